@@ -96,16 +96,21 @@ VerbResult<void> Rail::open() {
 
 VerbResult<Rail::Queue*> Rail::reserve(uint32_t completions) {
   const auto fits = [&](const auto& queue) { return !queue->broken && queue->depth - queue->reserved >= completions; };
+  const auto is_spent = [](const auto& queue) { return queue->broken && queue->reserved == 0; };
   auto found = std::ranges::find_if(queues_, fits);
   if (found == queues_.end()) {
-    if (auto made = make_queue(completions); !made) return std::unexpected(made.error());
-    found = queues_.end() - 1;
+    auto made = make_queue(completions);
+    if (!made) return std::unexpected(made.error());
+    // Devices have only so many. The others keep their places: poll() may be walking them.
+    found = std::ranges::find_if(queues_, is_spent);
+    if (found == queues_.end()) found = queues_.emplace(found);
+    *found = *std::move(made);
   }
   (*found)->reserved += completions;
   return found->get();
 }
 
-VerbResult<void> Rail::make_queue(uint32_t at_least) {
+VerbResult<std::unique_ptr<Rail::Queue>> Rail::make_queue(uint32_t at_least) {
   auto queue = std::make_unique<Queue>();
   const uint32_t most = device_.limits().completion_queue_depth - options_.shared_slots;
   queue->depth = std::max(at_least, std::min(kQueueDepth, most));
@@ -113,10 +118,9 @@ VerbResult<void> Rail::make_queue(uint32_t at_least) {
   if (!cq) return std::unexpected(cq.error());
   queue->cq = *std::move(cq);
   // A device that can't tell of completions is found out now, while the connection can still be another.
-  if (auto armed = queue->cq->request_notification(); !armed) return armed;
+  if (auto armed = queue->cq->request_notification(); !armed) return std::unexpected(armed.error());
   queue->armed = true;
-  queues_.push_back(std::move(queue));
-  return {};
+  return queue;
 }
 
 SlotMemory& Rail::slots(Role role, bool shares, uint32_t count) {
@@ -200,11 +204,11 @@ bool Rail::arm() {
 void Rail::take_events() {
   for (;;) {
     const auto taken = channel_->take_event();
-    if (!taken) return fail(fmt::format("{}: {}", device_.name(), taken.error().to_string()));
-    if (!*taken) return;
-    metrics_.events.add();
-    // Whichever queue it was: one that is armed twice tells twice, at worst.
+    if (taken && !*taken) return;
+    // Whichever queue it was, and also if the event can't be had: one that is armed twice tells twice, at worst.
     for (const auto& queue : queues_) queue->armed = false;
+    if (!taken) return fail(fmt::format("{}: {}", device_.name(), taken.error().to_string()));
+    metrics_.events.add();
   }
 }
 

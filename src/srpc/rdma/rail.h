@@ -92,7 +92,7 @@ class Rail final : private stream::SocketPoll::Events {
   void port_came_back();
   static void on_grace(void* self);
   void fail(const std::string& why);
-  VerbResult<void> make_queue(uint32_t at_least);
+  VerbResult<std::unique_ptr<Queue>> make_queue(uint32_t at_least);
   void hand_on(const WorkCompletion& completion);
   void make_shared();
 

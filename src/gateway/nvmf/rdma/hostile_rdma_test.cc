@@ -235,6 +235,8 @@ TEST_F(HostileRdmaHost, WhatADeviceDoesntLetGoOfIsKept) {
 }
 
 TEST_F(HostileRdmaHost, ADeviceThatFailsAnywhereCostsNoMoreThanTheConnection) {
+  reactor_host.reactor->set_mode(Mode::economy);
+  const Counter& sleeps = reactor_host.registry.counter("reactor_sleeps_total", "");
   expect_service();
   const int idle = target_machine.objects().total();
   bool failed = true;
@@ -246,6 +248,10 @@ TEST_F(HostileRdmaHost, ADeviceThatFailsAnywhereCostsNoMoreThanTheConnection) {
     if (run(&RdmaHost::open, &one, portal(), one.request(0))) {
       (void)run(&RdmaHost::connect, &one, std::string(kNqn), uint16_t{0}, uint16_t{0xffff});
     }
+    // Going to sleep takes calls, too.
+    const uint64_t before = sleeps.value();
+    const auto rest = +[](Reactor* reactor) -> Task<void> { (void)co_await reactor->sleep(milliseconds(1)); };
+    while (sleeps.value() < before + 2) run(rest, reactor_host.reactor);
     failed = target_machine.failed_call();
     tried = nth;
     target_machine.fail_call(0, 0);
