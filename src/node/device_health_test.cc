@@ -101,6 +101,22 @@ TEST_F(Latency, AgainstItsPeers) {
   EXPECT_FALSE(latency_.slow(std::array{0.0, 0.0})) << "idle ones say nothing";
 }
 
+TEST_F(Latency, TheFirstMomentsAreNotHeldAgainstPeers) {
+  run(3, 60'000);
+  EXPECT_FALSE(latency_.slow(std::array{300.0}));
+}
+
+TEST_F(Latency, OneStallIsNotSlownessAndStallsThatComeAgainAre) {
+  run(100, 300);
+  run(1, 2'000'000);
+  EXPECT_FALSE(latency_.slow(std::array{300.0}));
+  for (int i = 0; i < 2; ++i) {
+    run(3, 300);
+    run(1, 2'000'000);
+  }
+  EXPECT_TRUE(latency_.slow({}));
+}
+
 TEST_F(Latency, WhatIsQuickEnoughIsNotSlow) {
   run(100, 100);
   run(100, 4'000);

@@ -34,20 +34,25 @@ void DeviceLatency::sample(Totals totals) {
   const double mean = static_cast<double>(us) / static_cast<double>(count);
   // What a sick device does must not become usual within minutes; what lasts for a day is its load or its nature.
   const double doubt = is_unusual(mean) ? 1000 : 1;
-  ++intervals_;
+  latest_us_[intervals_++ % kRecent] = mean;
   // Plain means at first, so that the first interval doesn't weigh for ever.
-  recent_ += (mean - recent_) / std::min<double>(intervals_, 10);
+  recent_ += (mean - recent_) / std::min<double>(intervals_, kRecent);
   usual_ += (mean - usual_) / std::min<double>(intervals_, 1000) / doubt;
 }
 
+bool DeviceLatency::stays_slow(double normal) const {
+  const auto slow_intervals = std::ranges::count_if(latest_us_, [=](double us) { return is_slow(us, normal); });
+  return intervals_ >= kLearning && slow_intervals >= kLeastSlow && is_slow(recent_, normal);
+}
+
 std::optional<std::string> DeviceLatency::slow(std::span<const double> peers) const {
-  if (is_unusual(recent_)) return fmt::format("takes {}, and usually {}", text_of(recent_), text_of(usual_));
+  if (stays_slow(usual_)) return fmt::format("takes {}, and usually {}", text_of(recent_), text_of(usual_));
   std::vector<double> others(peers.begin(), peers.end());
   std::erase(others, 0.0);  // idle ones say nothing
   if (others.empty()) return std::nullopt;
   const auto middle = others.begin() + static_cast<ptrdiff_t>(others.size() / 2);
   std::ranges::nth_element(others, middle);
-  if (!is_slow(recent_, *middle)) return std::nullopt;
+  if (!stays_slow(*middle)) return std::nullopt;
   return fmt::format("takes {}, and the other devices {}", text_of(recent_), text_of(*middle));
 }
 

@@ -3,7 +3,8 @@
 // Each interval brings the time that the device's requests took, in sum and in number. Two moving means follow: one
 // over some ten busy intervals, one over some thousand, which is what the device is usually like. It is slow when it
 // takes several times as long as it used to, or as the middle one of its peers does, and long enough to matter. A
-// device that always was as slow as its load made it isn't: load comes and goes.
+// device that always was as slow as its load made it isn't: load comes and goes. Nor is one that has stalled once, or
+// of which little is known yet.
 //
 //   takes more than    and that many times its usual time    such as
 //   20 ms              5                                     a spinning disk that needs 40 ms for 8
@@ -13,6 +14,7 @@
 // below 5 ms.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -41,10 +43,15 @@ class DeviceLatency {
   // Whether a device that takes `us` is slow where `normal` is what it should take.
   static bool is_slow(double us, double normal);
   bool is_unusual(double us) const { return intervals_ >= kLearning && is_slow(us, usual_); }
+  // On average, and not only because of an interval or two.
+  bool stays_slow(double normal) const;
 
-  static constexpr uint32_t kLearning = 30;  // busy intervals before the past counts
+  static constexpr uint32_t kLearning = 30;  // busy intervals before it is judged
+  static constexpr uint32_t kRecent = 10;    // busy intervals
+  static constexpr uint32_t kLeastSlow = 3;  // of those
 
   Totals last_;
+  std::array<double, kRecent> latest_us_{};  // a ring
   double recent_ = 0;
   double usual_ = 0;
   uint32_t intervals_ = 0;  // that had requests
