@@ -33,7 +33,8 @@ function(cairn_module name)
     target_link_libraries(${flat}_test PRIVATE cairn_${flat} ${ARG_TEST_DEPS} GTest::gmock GTest::gtest_main)
     set_target_properties(${flat}_test PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
     cairn_precompiled(${flat}_test)
-    add_test(NAME ${flat} COMMAND ${flat}_test)
+    # Only what fails is named, or it is lost among hundreds that pass.
+    add_test(NAME ${flat} COMMAND ${flat}_test --gtest_brief=1)
     set(timeout 600)
     if(CAIRN_SANITIZE)
       set(timeout 3600)  # everything takes ten times as long

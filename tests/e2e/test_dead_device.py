@@ -61,6 +61,18 @@ class DeadDevice(Devices):
         """The device without bucket names and access keys."""
         return next(path for device, path in self.by_id.items() if device != self.system)
 
+    def crash_and_lose_system(self, node):
+        """Starts it again without the device that has bucket names and access keys. They may move until the last moment, so both are tried."""
+        node.kill()
+        for device, path in self.by_id.items():
+            kill_by_moving(path, self.folder)
+            node.start()
+            if any(g["id"] == 0 and g["device"] == device for g in self.status(node)["groups"]):
+                return path
+            node.kill()
+            (self.folder / "elsewhere").rename(path)
+        self.fail("group 0 is on no device")
+
     def read_all(self, node):
         """What is served, all of it right; everything else gets an error at once."""
         client, served = node.s3(timeout=10), set()
@@ -243,9 +255,7 @@ class DeadDevice(Devices):
         self.wait_for("taking the device back", lambda: self.devices(node)[str(gone)]["state"] == "active", 60)
         self.assertEqual(len(self.put_some(node, "back")), BUCKETS)
         # After a crash the device may have later keys than the store: then nothing is said about them.
-        node.kill()
-        kill_by_moving(gone, self.folder)
-        node.start()
+        self.crash_and_lose_system(node)
         self.assertEqual(node.s3(timeout=10).request("GET", "bucket-0").status, 503)
 
     def test_one_shard_of_a_device_is_broken(self):
@@ -276,11 +286,8 @@ class DeadDevice(Devices):
 
     def test_giving_up_with_bucket_names_and_keys_on_it(self):
         node = self.make_two()
-        gone = self.by_id[self.system]
         node.restart()  # notes how much lies where, for the day when it can't be seen
-        node.kill()
-        kill_by_moving(gone, self.folder)
-        node.start()
+        gone = self.crash_and_lose_system(node)
         self.assert_missing(node, gone)
         # Without access keys nobody can be let in, and everybody is told so at once.
         self.assertEqual(node.s3(timeout=10).request("GET", "bucket-0").status, 503)

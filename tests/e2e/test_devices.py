@@ -128,7 +128,7 @@ class Start(Devices):
         status = self.status(node)
         self.assertEqual([d["path"] for d in status["devices"]], [str(p) for p in paths])
         self.assertEqual({g["device"] for g in status["groups"]}, {d["id"] for d in status["devices"]})
-        self.assertEqual(status["health"], "ok")
+        self.assertEqual(status["health"], "ok", status["problems"])
         node.kill()
         node.start()
         self.check_objects(node, objects)
@@ -151,8 +151,8 @@ class Start(Devices):
 
         self.assertEqual(node.stop(), 0)
         for path in (self.folder / "c", paths[0]):
-            checked = suite.run([nodes.bin_folder() / "cairn-inspect", path, "--store", node.data / "store", "check"])
-            self.assertNotIn("0 chunks", checked.stdout)
+            checked = suite.run([nodes.bin_folder() / "cairn-inspect", path, "--store", node.data / "store", "--json", "check"])
+            self.assertGreater(sum(shard["chunks"] for shard in json.loads(checked.stdout)["shards"]), 0)
 
     def test_one_device_by_two_names(self):
         device = self.folder / "device"

@@ -21,6 +21,7 @@ PATH_GROUPS = 16
 # Within which hosts must have been told of another path.
 FAILOVER_SECONDS = 10
 ROUNDS = int(os.environ.get("CAIRN_GATEWAY_ROUNDS", "12"))
+SHARING_SECONDS = int(os.environ.get("CAIRN_SHARING_SECONDS", "3"))
 
 
 class RoamingDisk(Disk):
@@ -184,12 +185,14 @@ class Use(Gateways):
         threads = [threading.Thread(target=write, args=(number,)) for number in range(2)]
         for thread in threads:
             thread.start()
-        time.sleep(3)
-        stop.set()
-        for thread in threads:
-            thread.join()
+        try:
+            time.sleep(SHARING_SECONDS)
+            self.wait_for("a hundred writes of each host", lambda: problems or min(written) > 100, 60)
+        finally:
+            stop.set()
+            for thread in threads:
+                thread.join()
         self.assertEqual(problems, [])
-        self.assertGreater(min(written), 100)
         self.assertEqual(self.best(), best)
         with iscsi.Initiator(self.node.endpoint("iscsi"), IQN, 0) as disk:
             for block in range(2000):

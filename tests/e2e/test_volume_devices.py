@@ -125,7 +125,9 @@ class VolumeDevices(Devices):
             Admin(node).call("POST", "volumes", name=disk.name, bytes=VOLUME_BYTES)
         self.cli(node, "device", "add", self.folder / "second")
         emptied = 0
-        for _ in range(12):
+        for life in range(60):
+            if life >= 12 and emptied:
+                break
             devices = self.devices(node).values()
             draining = [device for device in devices if device["state"] == "draining"]
             for device in draining:

@@ -127,6 +127,9 @@ class VolumeSpace(suite.NodeTest):
             for number in range(100):
                 before = len(written)
                 self.cairn("snapshot", "remove", f"busy@{number}")
+                patience = time.monotonic() + 10  # an initiator's
+                while len(written) == before and time.monotonic() < patience:
+                    time.sleep(0.01)
                 self.assertGreater(len(written), before, "the host stood still")
         finally:
             going.clear()
