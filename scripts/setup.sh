@@ -12,7 +12,7 @@ set -eu
 BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build ccache pkg-config
   liburing-dev libisal-dev librocksdb-dev libssl-dev libfmt-dev libspdlog-dev nlohmann-json3-dev libpugixml-dev
   libcli11-dev libtomlplusplus-dev libboost-dev libcurl4-openssl-dev libprotobuf-dev protobuf-compiler libibverbs-dev librdmacm-dev
-  libjemalloc-dev python3"
+  libjemalloc-dev robin-map-dev python3"
 TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 git
   awscli s3cmd rclone python3-boto3 curl openssl fio groff-base strace
   rocksdb-tools qemu-system-x86 qemu-utils qemu-block-extra busybox-static kmod iproute2 ibverbs-providers tcpdump xfsprogs dmsetup nvme-cli

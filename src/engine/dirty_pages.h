@@ -14,6 +14,7 @@
 
 #include "engine/geometry.h"
 #include "engine/types.h"
+#include "engine/unit_table.h"
 #include "mem/buf.h"
 
 namespace cairn::engine {
@@ -72,6 +73,9 @@ class DirtyPages {
   bool flushing_under_way_ = false;
   Layer current_;
   Layer flushing_;
+  // A bit for each page of the layer, and no entry without one. Each read asks for pages, mostly in vain.
+  UnitTable<uint16_t> in_current_;
+  UnitTable<uint16_t> in_flushing_;
   boost::intrusive::list<Kept, boost::intrusive::constant_time_size<false>> by_age_;  // those in memory, oldest first
 };
 

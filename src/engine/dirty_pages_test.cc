@@ -52,7 +52,10 @@ TEST_F(DirtyPagesTest, DropsUnits) {
   EXPECT_TRUE(pages.none_of(Unit(1)));
   EXPECT_FALSE(pages.none_of(Unit(0)));
   EXPECT_FALSE(pages.none_of(Unit(2)));
+  pages.drop(HomePage(14));
+  EXPECT_NE(pages.find(HomePage(15)), nullptr);
   pages.drop(HomePage(15));
+  EXPECT_TRUE(pages.none_of(Unit(0)));
   EXPECT_EQ(pages.pages(), 1u);
   EXPECT_EQ(pages.memory_bytes(), kPageBytes);
 }

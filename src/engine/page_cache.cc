@@ -10,14 +10,11 @@ namespace {
 constexpr uint8_t kMaxHits = 3;
 constexpr uint64_t kSmallShare = 10;  // the small queue's part of the limit: one tenth
 
-Unit unit_of(HomePage home) { return Unit(static_cast<uint32_t>(home.value / kPagesPerUnit)); }
-uint8_t page_of(HomePage home) { return static_cast<uint8_t>(home.value % kPagesPerUnit); }
-
 }  // namespace
 
 PageCache::Node* PageCache::find(Unit unit) {
   const auto found = nodes_.find(unit);
-  return found == nodes_.end() ? nullptr : &found->second;
+  return found == nodes_.end() ? nullptr : found->second.get();
 }
 
 void PageCache::count(Node& node, Use use) {
@@ -27,13 +24,12 @@ void PageCache::count(Node& node, Use use) {
 mem::Buf PageCache::find_page(HomePage home, Use use) {
   Node* node = find(unit_of(home));
   if (node == nullptr) return {};
-  const uint8_t number = page_of(home);
+  const uint32_t number = page_in_unit(home);
   mem::Buf hit;
   if (node->whole.size() >= (size_t{number} + 1) * kPageBytes) {
     hit = node->whole.slice(size_t{number} * kPageBytes, kPageBytes);
-  } else {
-    const auto page = std::ranges::find(node->pages, number, &Page::number);
-    if (page != node->pages.end()) hit = page->buf;
+  } else if (node->has_single(number)) {
+    hit = *node->place_of(number);
   }
   if (hit) count(*node, use);
   return hit;
@@ -47,27 +43,22 @@ mem::Buf PageCache::find_unit(Unit unit, uint32_t pages, Use use) {
 }
 
 PageCache::Node& PageCache::find_or_make(Unit unit) {
-  auto [at, fresh] = nodes_.try_emplace(unit);
-  Node& node = at->second;
-  if (fresh) {
-    node.unit = unit;
-    node.in_main = ghosts_.erase(unit) > 0;
-    (node.in_main ? main_ : small_).push_front(node);
+  std::unique_ptr<Node>& node = nodes_[unit];
+  if (node == nullptr) {
+    node = std::make_unique<Node>();
+    node->unit = unit;
+    node->in_main = ghosts_.erase(unit) > 0;
+    (node->in_main ? main_ : small_).push_front(*node);
   }
-  return node;
+  return *node;
 }
 
-void PageCache::drop_pages(Node& node, size_t from, size_t to) {
-  for (size_t i = 0; i < node.pages.size();) {
-    Page& page = node.pages[i];
-    if (page.number < from || page.number >= to) {
-      ++i;
-      continue;
-    }
-    held_.release(page.buf);
-    page = std::move(node.pages.back());
-    node.pages.pop_back();
-  }
+void PageCache::drop_pages(Node& node, uint32_t from, uint32_t to) {
+  const auto first = node.place_of(from);
+  const auto end = node.place_of(to);
+  for (auto page = first; page != end; ++page) held_.release(*page);
+  node.pages.erase(first, end);
+  node.single &= static_cast<uint16_t>(~((1u << to) - (1u << from)));
 }
 
 void PageCache::account(Node& node, uint64_t before) {
@@ -80,14 +71,14 @@ void PageCache::insert_page(HomePage home, mem::Buf page) {
   if (!has_room_for(page)) return;
   Node& node = find_or_make(unit_of(home));
   const uint64_t before = node.bytes();
-  const uint8_t number = page_of(home);
+  const uint32_t number = page_in_unit(home);
   if (node.whole.size() > size_t{number} * kPageBytes) held_.release(node.whole);
-  const auto old = std::ranges::find(node.pages, number, &Page::number);
-  if (old != node.pages.end()) {
-    held_.replace(old->buf, std::move(page));
+  if (node.has_single(number)) {
+    held_.replace(*node.place_of(number), std::move(page));
   } else {
     held_.hold(page);
-    node.pages.push_back({number, std::move(page)});
+    node.pages.insert(node.place_of(number), std::move(page));
+    node.single |= static_cast<uint16_t>(1u << number);
   }
   account(node, before);
   make_room();
@@ -98,7 +89,7 @@ void PageCache::insert_unit(Unit unit, mem::Buf pages) {
   if (!has_room_for(pages)) return;
   Node& node = find_or_make(unit);
   const uint64_t before = node.bytes();
-  const size_t count = pages.size() / kPageBytes;
+  const auto count = static_cast<uint32_t>(pages.size() / kPageBytes);
   held_.replace(node.whole, std::move(pages));
   drop_pages(node, 0, count);
   account(node, before);
@@ -109,7 +100,7 @@ void PageCache::erase_page(HomePage home) {
   Node* node = find(unit_of(home));
   if (node == nullptr) return;
   const uint64_t before = node->bytes();
-  const uint8_t number = page_of(home);
+  const uint32_t number = page_in_unit(home);
   // The rest of a whole unit goes with it: splitting it up would pin all its memory for less.
   if (node->whole.size() > size_t{number} * kPageBytes) held_.release(node->whole);
   drop_pages(*node, number, number + 1u);

@@ -11,16 +11,17 @@
 // it here. (Of units that are not mapped anything may be here.)
 #pragma once
 
+#include <bit>
 #include <boost/container/small_vector.hpp>
 #include <boost/intrusive/list.hpp>
 #include <cstdint>
 #include <deque>
-#include <unordered_map>
-#include <unordered_set>
+#include <memory>
 
 #include "engine/geometry.h"
 #include "engine/held_blocks.h"
 #include "engine/metrics.h"
+#include "engine/unit_table.h"
 #include "mem/buf.h"
 
 namespace cairn::engine {
@@ -60,17 +61,17 @@ class PageCache {
   uint64_t bytes() const { return held_.bytes(); }
 
  private:
-  struct Page {
-    uint8_t number = 0;
-    mem::Buf buf;
-  };
   struct Node : boost::intrusive::list_base_hook<> {
     Unit unit{};
     uint8_t hits = 0;  // up to 3
     bool in_main = false;
+    uint16_t single = 0;  // a bit for each of `pages`
     mem::Buf whole;
-    boost::container::small_vector<Page, 1> pages;  // none of them in `whole`
+    boost::container::small_vector<mem::Buf, 1> pages;  // in their order; none of them in `whole`
 
+    bool has_single(uint32_t number) const { return (single >> number & 1) != 0; }
+    // Where that page is, or belongs.
+    auto place_of(uint32_t number) { return pages.begin() + std::popcount(single & ((1u << number) - 1)); }
     uint64_t bytes() const { return whole.size() + pages.size() * kPageBytes; }
   };
   using Queue = boost::intrusive::list<Node>;
@@ -80,7 +81,7 @@ class PageCache {
   Node* find(Unit unit);
   static void count(Node& node, Use use);
   Node& find_or_make(Unit unit);
-  void drop_pages(Node& node, size_t from, size_t to);
+  void drop_pages(Node& node, uint32_t from, uint32_t to);
   void account(Node& node, uint64_t before);
   void remove(Node& node);
   void remember(Unit unit);
@@ -91,11 +92,11 @@ class PageCache {
   Gauge& gauge_;
   HeldBlocks held_;
   uint64_t small_bytes_ = 0;
-  std::unordered_map<Unit, Node> nodes_;  // never iterated
-  Queue small_;                           // newest in front
+  UnitTable<std::unique_ptr<Node>> nodes_;
+  Queue small_;  // newest in front
   Queue main_;
   // Evicted from the small queue; `ghost_order_` may name ones that came back meanwhile.
-  std::unordered_set<Unit> ghosts_;
+  UnitSet ghosts_;
   std::deque<Unit> ghost_order_;
 };
 

@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
+
+#include "base/rng.h"
 #include "engine/testing/rig.h"
 
 namespace cairn::engine {
@@ -33,6 +36,26 @@ TEST_F(PageCacheTest, GivesPagesAndWholeUnits) {
   EXPECT_EQ(cache.find_unit(Unit(5), 2).size(), 2 * kPageBytes);
   EXPECT_FALSE(cache.find_unit(Unit(5), 3));
   EXPECT_FALSE(cache.find_page(home_page(Unit(5), 2)));
+}
+
+TEST_F(PageCacheTest, PagesOfAUnitComeAndGoInAnyOrder) {
+  SeededRng rng(1);
+  std::array<mem::Buf, kPagesPerUnit> expected;
+  for (int step = 0; step < 1000; ++step) {
+    const auto changed = static_cast<uint32_t>(rng.below(kPagesPerUnit));
+    expected[changed] = rng.chance(2, 3) ? memory(kPageBytes) : mem::Buf();
+    if (expected[changed]) {
+      cache.insert_page(home_page(Unit(4), changed), expected[changed]);
+    } else {
+      cache.erase_page(home_page(Unit(4), changed));
+    }
+    uint64_t bytes = 0;
+    for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
+      ASSERT_EQ(cache.find_page(home_page(Unit(4), page)).block(), expected[page].block()) << step;
+      bytes += expected[page].size();
+    }
+    ASSERT_EQ(cache.bytes(), bytes);
+  }
 }
 
 TEST_F(PageCacheTest, ErasesWhatWasSuperseded) {

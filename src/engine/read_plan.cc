@@ -83,10 +83,9 @@ void Planner::add_journal(uint32_t chunk_page, const DirtyPage& page) {
 
 // All of the pages or none: reading the gaps between cached pages costs more than reading everything.
 bool Planner::add_cached(const UnitSlot& slot, HomePage home, uint32_t chunk_page, uint32_t count) {
-  const auto from = static_cast<uint32_t>(home.value % kPagesPerUnit);
+  const uint32_t from = page_in_unit(home);
   const uint32_t* const crcs = slot.crc.data() + from;  // a page is at the same place in each unit that it may lie in
-  const Unit unit(static_cast<uint32_t>(home.value / kPagesPerUnit));
-  if (mem::Buf whole = state_.cache.find_unit(unit, from + count, use_)) {
+  if (mem::Buf whole = state_.cache.find_unit(unit_of(home), from + count, use_)) {
     add_memory(chunk_page, home, whole.slice(size_t{from} * kPageBytes, size_t{count} * kPageBytes), crcs);
     return true;
   }
