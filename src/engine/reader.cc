@@ -93,7 +93,7 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
       }
       keep(id, *plan, memory);
     }
-    if (!plan->memory_crcs.empty() && !check_memory(*plan)) continue;
+    if (!plan->memory_crcs.empty() && !check_memory(*plan, purpose)) continue;
     mem::BufChain all = assemble(*plan, std::move(memory));
     if (all.size() == size) co_return all;
     co_return all.slice(offset % kPageBytes, size);
@@ -155,15 +155,17 @@ uint16_t Reader::memory_check_turn() const {
 }
 
 // False: some of it has changed by itself, and isn't there any more.
-bool Reader::check_memory(const ReadPlan& plan) {
+bool Reader::check_memory(const ReadPlan& plan, mem::Purpose purpose) {
   const uint16_t turn = memory_check_turn();
+  // What isn't read for a client may be stored anew, or become the only copy.
+  const bool may_trust = turn != 0 && purpose == mem::Purpose::client;
   bool sound = true;
   for (const ReadPiece& piece : plan.pieces) {
     if (piece.source != ReadPiece::Source::memory) continue;
     for (uint32_t page = 0; page < piece.pages; ++page) {
       const size_t at = size_t{page} * kPageBytes;
       const uint32_t crc = plan.memory_crcs[piece.crc_at + page];
-      if (turn != 0 && mem::was_compared(piece.memory, at, kPageBytes, crc, turn)) continue;
+      if (may_trust && mem::was_compared(piece.memory, at, kPageBytes, crc, turn)) continue;
       if (crc32c(piece.memory.bytes().subspan(at, kPageBytes)) == crc) {
         mem::note_compared(piece.memory, at, kPageBytes, crc, turn);
         continue;
@@ -211,8 +213,7 @@ void Reader::keep_piece(const Chunk& chunk, const ReadPlan& plan, const ReadPiec
     if (current) {
       const mem::BufChain unit = memory.slice(begin + size_t{i} * kPageBytes, size_t{in_piece} * kPageBytes);
       if (of_unit == 0 && in_piece == in_unit && unit.slices().size() == 1) {
-        const HomePage home = piece.home + i;
-        state_.cache.insert_unit(Unit(static_cast<uint32_t>(home.value / kPagesPerUnit)), unit.slices().front());
+        state_.cache.insert_unit(unit_of(piece.home + i), unit.slices().front());
       } else {
         for (uint32_t k = 0; k < in_piece; ++k) {
           state_.cache.insert_page(piece.home + (i + k),

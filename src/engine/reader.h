@@ -100,7 +100,7 @@ class Reader {
   Task<Result<Finding>> fetch(ChunkId id, const ReadPlan& plan, const mem::BufChain& memory);
   Finding check(ChunkId id, const ReadPlan& plan, const mem::BufChain& memory);
   uint16_t memory_check_turn() const;
-  bool check_memory(const ReadPlan& plan);
+  bool check_memory(const ReadPlan& plan, mem::Purpose purpose);
   void report(ChunkId id, const ReadPiece& piece, uint32_t index);
   void keep(ChunkId id, const ReadPlan& plan, const mem::BufChain& memory);
   void keep_piece(const Chunk& chunk, const ReadPlan& plan, const ReadPiece& piece, const mem::BufChain& memory,

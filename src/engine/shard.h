@@ -44,7 +44,8 @@ struct ShardOptions {
   uint32_t read_ahead_bytes = 1 << 20;
   // Applied small writes kept in memory until they are home; beyond this they are read back from the journal.
   uint64_t dirty_bytes = 48 << 20;
-  // Pages in memory are compared with their checksums when they are read, each at most once in this time. Zero: always.
+  // Pages in memory are compared with their checksums when they are read; for mem::Purpose::client each at most once in
+  // this time. Zero: always.
   Duration memory_check_interval = seconds(1);
   // The chunk map: beyond it, maps of chunks that nobody uses are read from the store when they are needed. Never more
   // than 1 GiB for each TiB of the extent, or 16 MiB.

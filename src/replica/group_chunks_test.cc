@@ -71,6 +71,17 @@ struct GroupChunksTest : ::testing::Test {
   std::unique_ptr<Group> group;
 };
 
+// The page gets a new checksum, so nobody would ever know.
+TEST_F(GroupChunksTest, AnUpdateTakesNoFlippedBitAlong) {
+  std::string expected(kPageBytes, 'a');
+  const mem::BufChain kept = payload(expected);
+  ASSERT_TRUE(loop.run(&Group::chunk_write, group.get(), chunk(1), 0u, kept, CancelToken()));
+  ASSERT_EQ(read().value(), expected);  // compared a moment ago
+  const_cast<std::byte*>(kept.slices().front().data())[7] ^= std::byte{0x10};
+  ASSERT_TRUE(update(512, "new"));
+  EXPECT_EQ(read().value(), expected.replace(512, 3, "new"));
+}
+
 TEST_F(GroupChunksTest, UpdatesKeepWhatIsAroundThem) {
   std::string expected;
   for (int i = 0; i < 300; ++i) {
