@@ -2,9 +2,10 @@
 
 A whole node, on a file, on a loop device over memory ("fast"), and on a file in memory. All sides run in turn within each case. A write to
 Cairn is durable when it is answered, and so is fio's; qemu-storage-daemon may answer before, which favours it, and tgt does both. "added" is what the median has more than fio's on
-the device; it is held against as many bytes there and back between two threads that poll."""
+the device; it is held against as many bytes there and back between two threads that poll. The "bare target" is those two threads with one request to
+the device in between: what it adds, any target does. On devices Cairn reads without its cache, as the others do."""
 
-import statistics
+import functools
 
 import block_peers
 import lib
@@ -16,7 +17,7 @@ CACHED_SPAN = "16MiB"
 # NVMe/TCP to a disk in memory, both sides polling, on two cores of such a machine; Debian has no SPDK to measure beside.
 SPDK_RATE, SPDK_CPU_US = 234_000, 4.3
 CASES = (("read", 4 * KIB, 1), ("read", 4 * KIB, 32), ("read", 128 * KIB, 8), ("write", 4 * KIB, 1), ("write", 4 * KIB, 32), ("write", 128 * KIB, 8))
-RUNS, SECONDS = 3, 0.7
+RUNS, SECONDS = 5, 0.5
 METRICS = (("", "op/s", "higher", "iops"), (", p50", "us", "lower", "p50_us"), (", CPU of the server", "us/op", "lower", "server_cpu_us"),
            (", CPU of the client", "us/op", "lower", "client_cpu_us"))
 
@@ -42,13 +43,10 @@ def compare(name, found, ours, peer, note):
     return made
 
 
-def added(name, found, ours, case, ctx, seconds):
+def added(name, found, ours):
     """One at a time: what the way to the disk costs, beside the least that it could."""
-    op, size, _ = case
-    ask, answer = (72, size + 24) if op == "read" else (72 + size, 24)
-    local = statistics.median(run["p50_us"] for run in found["fio on the device"])
-    bare = [ctx.json(ctx.program("ping_pong"), ask, answer, seconds)["p50_us"] for _ in found[ours]]
-    return lib.make_case(f"{name}, added", "us", "lower", [run["p50_us"] - local for run in found[ours]], bare, "bare ping-pong, polling",
+    more = [run["p50_us"] - local["p50_us"] for run, local in zip(found[ours], found["fio on the device"])]
+    return lib.make_case(f"{name}, added", "us", "lower", more, [run["p50_us"] for run in found["ping-pong"]], "bare ping-pong, polling",
                          "the median above fio's on the device")
 
 
@@ -68,22 +66,19 @@ def in_memory(ctx):
             return cases
         cairn = block_peers.Cairn(ctx, device, SPAN_MIB)
         try:
-            def measure(op, size, depth):
-                span = CACHED_SPAN if op == "read" else None
-                return [cairn.nvme(op, size, depth, seconds, span) for _ in range(runs + 1)][1:]
+            def ours(op):
+                return {"ours": functools.partial(cairn.nvme, span=CACHED_SPAN if op == "read" else None)}
 
-            def bare(op, size, depth, key):
-                sizes = (72, size + 24) if op == "read" else (72 + size, 24)
-                return [ctx.json(ctx.program("ping_pong"), *sizes, seconds, depth)[key] for _ in range(runs)]
+            def beside_bare(op, size, depth, key):
+                found = samples(ours(op) | {"bare": block_peers.Bare(ctx).ping_pong}, (op, size, depth), runs, seconds)
+                return [[run[key] for run in found[side]] for side in ("ours", "bare")]
 
             # Before the small writes, which leave memory in small pieces.
-            add("in memory NVMe/TCP read 1 MiB depth 8", "op/s", "higher", [run["iops"] for run in measure("read", MIB, 8)],
-                bare("read", MIB, 8, "per_second"), "bare stream, polling")
+            add("in memory NVMe/TCP read 1 MiB depth 8", "op/s", "higher", *beside_bare("read", MIB, 8, "iops"), "bare stream, polling")
             for op in ("read", "write"):
                 name = f"in memory NVMe/TCP {op} 4 KiB"
-                add(f"{name} depth 1, p50", "us", "lower", [run["p50_us"] for run in measure(op, 4 * KIB, 1)], bare(op, 4 * KIB, 1, "p50_us"),
-                    "bare ping-pong, polling")
-                found = measure(op, 4 * KIB, 32)
+                add(f"{name} depth 1, p50", "us", "lower", *beside_bare(op, 4 * KIB, 1, "p50_us"), "bare ping-pong, polling")
+                found = samples(ours(op), (op, 4 * KIB, 32), runs, seconds)["ours"]
                 for suffix, unit, better, key, theirs in (("", "op/s", "higher", "iops", SPDK_RATE), (", CPU of the server", "us/op", "lower", "server_cpu_us", SPDK_CPU_US)):
                     add(f"{name} depth 32{suffix}", unit, better, [run[key] for run in found], [theirs], "SPDK 23.01", "theirs isn't measured here")
         finally:
@@ -96,6 +91,7 @@ def on_device(ctx, prefix, device, beside):
     cairn = block_peers.Cairn(ctx, device, SPAN_MIB)
     opened, cases = [cairn], []
     local = block_peers.Local(beside, SPAN_MIB, fio)
+    bare = block_peers.Bare(ctx, beside)
     sides = {"NVMe/TCP": cairn.nvme, "fio on the device": local.run}
     try:
         if lib.have("tgtd") and (ctx.build / "bench/iscsi_load").exists():
@@ -108,14 +104,18 @@ def on_device(ctx, prefix, device, beside):
             sides["qemu-storage-daemon NBD"] = opened[-1].run
         else:
             print("  qemu-storage-daemon is missing: scripts/setup.sh")
-        for case in CASES[1:2] if ctx.quick else CASES:
+        for case in CASES[:2] if ctx.quick else CASES:
             op, size, depth = case
             seconds = 0.2 if ctx.quick else SECONDS
             wanted = {name: run for name, run in sides.items() if op == "write" or not name.endswith("durable")}
+            if depth == 1:
+                wanted |= {"ping-pong": bare.ping_pong, "bare target": bare.target}
+            # Writes wait in the cache's memory until they go home.
+            cairn.set_cache("auto" if op == "write" else 0)
             found = samples(wanted, case, 1 if ctx.quick else min(ctx.runs, RUNS), seconds)
             before = len(cases)
             for ours, peers in (("NVMe/TCP", ("fio on the device", "tgt iSCSI", "tgt iSCSI, durable", "qemu-storage-daemon NBD")),
-                                ("iSCSI", ("tgt iSCSI", "tgt iSCSI, durable"))):
+                                ("iSCSI", ("tgt iSCSI", "tgt iSCSI, durable")), ("bare target", ())):
                 name = f"{prefix}{ours} {op} {storage.size_name(size)} depth {depth}"
                 for peer in peers:
                     if ours not in found or peer not in found:
@@ -123,7 +123,7 @@ def on_device(ctx, prefix, device, beside):
                     volatile = op == "write" and peer in ("tgt iSCSI", "qemu-storage-daemon NBD")
                     cases += compare(name, found, ours, peer, "only Cairn's is durable when answered" if volatile else "")
                 if ours in found and depth == 1:
-                    cases.append(added(name, found, ours, case, ctx, seconds))
+                    cases.append(added(name, found, ours))
             for made in cases[before:]:
                 print(lib.row(made), flush=True)
     finally:

@@ -54,6 +54,11 @@ class Cairn:
         url = f"iscsi://{self.node.endpoint('iscsi')}/{self.IQN}/0"
         return by_libiscsi(self.ctx, self.node.process.pid, url, self.span, op, size, depth, seconds)
 
+    def set_cache(self, size):
+        if self.node.settings.get("engine.cache", "auto") != size:
+            self.node.settings["engine.cache"] = size
+            self.node.restart()
+
     def add_gateway(self):
         """One in a process of its own; the caller closes it first."""
         return nodes.Node(settings={"gateway.node": self.node.endpoint("srpc"), "reactors": 1, "memory.arena": "64MiB"}).start()
@@ -119,6 +124,22 @@ class Nbd:
     def close(self):
         self.process.terminate()
         self.process.wait(30)
+
+
+class Bare:
+    """The same bytes there and back without a protocol (ping_pong_main.cc). It gives only "iops" and "p50_us"."""
+
+    def __init__(self, ctx, device=None):
+        self.ctx, self.device = ctx, device
+
+    def ping_pong(self, op, size, depth, seconds, *disk):
+        sizes = (72, size + 24) if op == "read" else (72 + size, 24)
+        done = self.ctx.json(self.ctx.program("ping_pong"), *sizes, seconds, depth, *disk)
+        return {"iops": done["per_second"], "p50_us": done["p50_us"]}
+
+    def target(self, *case):
+        """With one request of 4 KiB to the device in between, waited for in whichever way is quickest."""
+        return min((self.ping_pong(*case, self.device, wait) for wait in ("poll", "sleep", "block")), key=lambda done: done["p50_us"])
 
 
 class Local:

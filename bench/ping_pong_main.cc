@@ -1,20 +1,28 @@
 // ping_pong: so many bytes there and so many back over TCP on loopback, with recv() and send() on two threads that
 // poll, and nothing else: what no protocol can beat.
 //
-//   ping_pong ASK_BYTES ANSWER_BYTES SECONDS [DEPTH]
+//   ping_pong ASK_BYTES ANSWER_BYTES SECONDS [DEPTH [DEVICE poll|sleep|block]]
 //
-// DEPTH (1) is how many are under way at once.
+// DEPTH (1) is how many are under way at once. With a DEVICE, whose contents are destroyed, it is the least that a
+// target can be: before each answer it reads 4 KiB there, or, if it was asked with more bytes than it answers, writes
+// them durably. It polls or sleeps until io_uring is done with that, or uses calls that block.
+#include <fcntl.h>
+#include <liburing.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <deque>
+#include <optional>
+#include <random>
+#include <string_view>
 #include <thread>
 #include <vector>
 
@@ -46,16 +54,69 @@ bool poll_all(int socket, std::vector<char>& bytes) {
   return true;
 }
 
+class Disk {
+ public:
+  Disk(const char* path, std::string_view wait)
+      : fd_(open(path, O_RDWR | O_DIRECT)), polls_(wait == "poll"), blocks_(wait == "block") {
+    if (fd_ < 0) die(path);
+    pages_ = static_cast<uint64_t>(lseek(fd_, 0, SEEK_END)) / kPage;
+    errno = -io_uring_queue_init(4, &ring_,
+                                 IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN | IORING_SETUP_TASKRUN_FLAG);
+    if (errno != 0) die("io_uring");
+  }
+  Disk(const Disk&) = delete;
+  Disk& operator=(const Disk&) = delete;
+  ~Disk() {
+    io_uring_queue_exit(&ring_);
+    close(fd_);
+  }
+
+  // One page, anywhere.
+  void transfer(bool write) {
+    const auto offset = static_cast<off_t>(random_() % pages_ * kPage);
+    if (!(blocks_ ? by_calls(write, offset) : by_ring(write, offset))) die("the device");
+  }
+
+ private:
+  static constexpr int kPage = 4096;
+
+  bool by_calls(bool write, off_t offset) {
+    if (!write) return pread(fd_, page_.data(), kPage, offset) == kPage;
+    return pwrite(fd_, page_.data(), kPage, offset) == kPage && fdatasync(fd_) == 0;
+  }
+
+  bool by_ring(bool write, off_t offset) {
+    io_uring_sqe* request = io_uring_get_sqe(&ring_);
+    io_uring_prep_rw(write ? IORING_OP_WRITE : IORING_OP_READ, request, fd_, page_.data(), kPage, offset);
+    if (write) request->rw_flags = RWF_DSYNC;
+    io_uring_submit_and_wait(&ring_, polls_ ? 0 : 1);
+    io_uring_cqe* done = nullptr;
+    while (io_uring_peek_cqe(&ring_, &done) != 0) __builtin_ia32_pause();
+    const int result = done->res;
+    io_uring_cqe_seen(&ring_, done);
+    errno = result < 0 ? -result : EIO;
+    return result == kPage;
+  }
+
+  alignas(kPage) std::array<char, kPage> page_{1};
+  const int fd_;
+  const bool polls_;
+  const bool blocks_;
+  uint64_t pages_ = 0;
+  io_uring ring_{};
+  std::mt19937_64 random_{std::random_device{}()};
+};
+
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc != 4 && argc != 5) {
-    fprintf(stderr, "usage: ping_pong ASK_BYTES ANSWER_BYTES SECONDS [DEPTH]\n");
+  if (argc != 4 && argc != 5 && argc != 7) {
+    fprintf(stderr, "usage: ping_pong ASK_BYTES ANSWER_BYTES SECONDS [DEPTH [DEVICE poll|sleep|block]]\n");
     return 2;
   }
   std::vector<char> ask(std::strtoul(argv[1], nullptr, 10));
   std::vector<char> answer(std::strtoul(argv[2], nullptr, 10));
-  const size_t depth = argc == 5 ? std::strtoul(argv[4], nullptr, 10) : 1;
+  const size_t depth = argc >= 5 ? std::strtoul(argv[4], nullptr, 10) : 1;
   const int listener = socket(AF_INET, SOCK_STREAM, 0);
   sockaddr_in address{.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
   socklen_t length = sizeof address;
@@ -73,7 +134,12 @@ int main(int argc, char** argv) {
 
   std::thread other([&] {
     std::vector<char> asked(ask.size());
-    while (poll_all(server, asked)) send_all(server, answer);
+    std::optional<Disk> disk;
+    if (argc == 7) disk.emplace(argv[5], argv[6]);
+    while (poll_all(server, asked)) {
+      if (disk) disk->transfer(ask.size() > answer.size());
+      send_all(server, answer);
+    }
   });
   std::vector<double> latencies_us;
   std::vector<char> answered(answer.size());
