@@ -4,6 +4,8 @@
 
 #include "base/assert.h"
 
+#include "engine/unit_table.h"
+
 namespace cairn::engine {
 
 void SlotUnits::drop(Unit unit, Lsn by) {
@@ -14,7 +16,7 @@ void SlotUnits::drop(Unit unit, Lsn by) {
 
 // The page's bytes count for nobody any more, unless others have the unit.
 void SlotUnits::forget(HomePage home) {
-  if (state_.space.is_shared(Unit(static_cast<uint32_t>(home.value / kPagesPerUnit)))) return;
+  if (state_.space.is_shared(unit_of(home))) return;
   state_.dirty.drop(home);
   state_.cache.erase_page(home);
 }
