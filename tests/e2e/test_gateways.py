@@ -21,7 +21,6 @@ PATH_GROUPS = 16
 # Within which hosts must have been told of another path.
 FAILOVER_SECONDS = 10
 ROUNDS = int(os.environ.get("CAIRN_GATEWAY_ROUNDS", "12"))
-SHARING_SECONDS = int(os.environ.get("CAIRN_SHARING_SECONDS", "3"))
 
 
 class RoamingDisk(Disk):
@@ -186,7 +185,7 @@ class Use(Gateways):
         for thread in threads:
             thread.start()
         try:
-            time.sleep(SHARING_SECONDS)
+            time.sleep(3)
             self.wait_for("a hundred writes of each host", lambda: problems or min(written) > 100, 60)
         finally:
             stop.set()

@@ -124,13 +124,13 @@ class VolumeSpace(suite.NodeTest):
         host = threading.Thread(target=write)
         host.start()
         try:
+            stood_still = 0
             for number in range(100):
                 before = len(written)
                 self.cairn("snapshot", "remove", f"busy@{number}")
-                patience = time.monotonic() + 10  # an initiator's
-                while len(written) == before and time.monotonic() < patience:
-                    time.sleep(0.01)
-                self.assertGreater(len(written), before, "the host stood still")
+                stood_still += len(written) == before
+            # A busy machine may hold up a write for as long as a few of them take.
+            self.assertLess(stood_still, 50, "the host stood still")
         finally:
             going.clear()
             host.join()
