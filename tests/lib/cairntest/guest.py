@@ -40,8 +40,10 @@ BOOT_OPTIONS = (
     # Emulation is slow enough to look like a fault to whatever watches the clock.
     "no_timer_check tsc=reliable nowatchdog rcupdate.rcu_expedited=1 rcupdate.rcu_cpu_stall_suppress=1 "
     # Nobody attacks this kernel, and the numbers that it wants at boot are there at once.
-    "nokaslr mitigations=off random.trust_cpu=on"
+    "nokaslr mitigations=off init_on_alloc=0 random.trust_cpu=on"
 )
+# The oldest that runs our programs. A newer one promises fast string instructions, which are emulated byte by byte, and AVX.
+PROCESSOR = "Westmere,+rdrand"
 
 
 class GuestError(Exception):
@@ -128,7 +130,7 @@ class Guest:
         forwards = "".join(f",hostfwd=tcp:127.0.0.1:{host}-10.0.2.15:{guest}" for host, guest in self.forwards)
         line = ["qemu-system-x86_64", "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
                 "-machine", "q35,hpet=off,smm=off,usb=off,graphics=off" + (",kernel-irqchip=split" if self.iommu else ""),
-                "-accel", "tcg,thread=multi,tb-size=512", "-cpu", "max,la57=off",
+                "-accel", "tcg,thread=multi,tb-size=512", "-cpu", PROCESSOR,
                 "-smp", str(self.cpus), "-m", str(self.memory_mib), "-bios", "/usr/share/qemu/qboot.rom",
                 "-kernel", KERNEL / "vmlinux", "-initrd", self.folder / "initramfs",
                 "-append", f"{BOOT_OPTIONS} {'intel_iommu=on ' if self.iommu else ''}{self.append}",
