@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "base/rng.h"
+#include "base/units.h"
 #include "engine/device.h"
 #include "engine/disk_file.h"
 #include "engine/memory_device.h"
@@ -43,7 +44,6 @@
 namespace cairn::engine {
 namespace {
 
-constexpr uint64_t kMiB = uint64_t{1} << 20;
 // What a node gives a shard by default.
 constexpr size_t kDirtyBytes = 96 * kMiB;
 constexpr size_t kArenaBytes = 512 * kMiB;

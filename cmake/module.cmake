@@ -1,3 +1,6 @@
+# docs/decisions/0047-sources-in-batches.md
+option(CAIRN_UNITY "Compile a module's sources several at a time: faster from nothing, slower after one edit" ON)
+
 # cairn_module(NAME [DEPS target ...] [TEST_DEPS target ...])
 #
 # Makes the library cairn_NAME of all *.cc files of the current folder, and NAME_test of all its *_test.cc files. "/" in a
@@ -19,6 +22,7 @@ function(cairn_module name)
   if(sources OR ARG_EXTRA_SOURCES)
     add_library(cairn_${flat} STATIC ${sources} ${ARG_EXTRA_SOURCES})
     cairn_precompiled(cairn_${flat})
+    set_target_properties(cairn_${flat} PROPERTIES UNITY_BUILD ${CAIRN_UNITY} UNITY_BUILD_BATCH_SIZE 32)
     set(scope PUBLIC)
   else()
     add_library(cairn_${flat} INTERFACE)
@@ -33,6 +37,7 @@ function(cairn_module name)
     target_link_libraries(${flat}_test PRIVATE cairn_${flat} ${ARG_TEST_DEPS} GTest::gmock GTest::gtest_main)
     set_target_properties(${flat}_test PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
     cairn_precompiled(${flat}_test)
+    set_target_properties(${flat}_test PROPERTIES UNITY_BUILD ${CAIRN_UNITY} UNITY_BUILD_BATCH_SIZE 16)
     # Only what fails is named, or it is lost among hundreds that pass.
     add_test(NAME ${flat} COMMAND ${flat}_test --gtest_brief=1)
     set(timeout 600)

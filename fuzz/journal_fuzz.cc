@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/units.h"
 #include "engine/chunk_record.h"
 #include "engine/device_header.h"
 #include "engine/journal_format.h"

@@ -268,6 +268,9 @@ def compile_flags(tree):
                 skip = True
             elif word not in ("-c", "-MD", "-MMD", "--", entry["file"]) and not word.endswith((".cc", ".o")):
                 kept.append(word)
-        flags[str(pathlib.Path(entry["file"]).relative_to(tree.root)) if entry["file"].startswith(str(tree.root))
-              else entry["file"]] = kept
+        sources = [entry["file"]]
+        if "/Unity/" in entry["file"]:  # a batch: each of its sources is checked alone
+            sources = re.findall(r'#include "(.*)"', tree.read(entry["file"]))
+        for source in sources:
+            flags[source.removeprefix(f"{tree.root}/")] = kept
     return flags

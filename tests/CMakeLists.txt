@@ -75,13 +75,13 @@ if(fuzzers)
 endif()
 
 # The checks' own tests: each plants violations and sees them found.
-foreach(check format layers bans hygiene docs sizes headers tidy)
+foreach(check format layers names bans hygiene docs sizes headers tidy)
   add_test(NAME check_${check}_selftest COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-${check} --self-test)
   set_tests_properties(check_${check}_selftest PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
 # The checks that take seconds, over the tree. Headers and clang-tidy take minutes: `make check`.
-foreach(check format layers bans hygiene docs sizes)
+foreach(check format layers names bans hygiene docs sizes)
   add_test(NAME check_${check} COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-${check})
   set_tests_properties(check_${check} PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()

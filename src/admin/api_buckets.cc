@@ -9,7 +9,7 @@ namespace {
 
 using nlohmann::json;
 
-json to_json(const object::BucketInfo& bucket) {
+json bucket_json(const object::BucketInfo& bucket) {
   return {{"name", bucket.name}, {"owner", bucket.owner}, {"created_unix_ns", bucket.created_unix_ns}};
 }
 
@@ -21,7 +21,7 @@ Task<Response> Api::list_buckets(const Call&) {
   const auto buckets = co_await context_.objects.list_buckets(call_context());
   if (!buckets) co_return error_response(buckets.error());
   json list = json::array();
-  for (const auto& bucket : *buckets) list.push_back(to_json(bucket));
+  for (const auto& bucket : *buckets) list.push_back(bucket_json(bucket));
   co_return json_response({{"buckets", std::move(list)}});
 }
 
@@ -38,7 +38,7 @@ Task<Response> Api::create_bucket(const Call& call) {
     co_return error_response(Error(Errc::already_exists, fmt::format("bucket '{}' exists already", *name)));
   }
   if (!created) co_return error_response(created.error());
-  co_return json_response(to_json(*created), 201);
+  co_return json_response(bucket_json(*created), 201);
 }
 
 Task<Response> Api::show_bucket(const Call& call) {
@@ -48,7 +48,7 @@ Task<Response> Api::show_bucket(const Call& call) {
   const auto bucket = co_await context_.objects.head_bucket(name, call_context());
   if (bucket.code() == Errc::not_found) co_return error_response(no_bucket(name));
   if (!bucket) co_return error_response(bucket.error());
-  json answer = to_json(*bucket);
+  json answer = bucket_json(*bucket);
   if (*count) {
     uint64_t objects = 0;
     uint64_t bytes = 0;

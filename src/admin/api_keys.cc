@@ -11,7 +11,7 @@ using nlohmann::json;
 
 constexpr size_t kMaxNoteBytes = 256;
 
-json to_json(const object::ObjectStore::AccessKey& key) {
+json key_json(const object::ObjectStore::AccessKey& key) {
   return {{"access_key", key.access_key}, {"created_unix_ns", key.created_unix_ns}, {"note", key.note}};
 }
 
@@ -47,7 +47,7 @@ Task<Response> Api::list_keys(const Call&) {
   const auto keys = co_await context_.objects.list_access_keys(call_context());
   if (!keys) co_return error_response(keys.error());
   json list = json::array();
-  for (const auto& key : *keys) list.push_back(to_json(key));
+  for (const auto& key : *keys) list.push_back(key_json(key));
   co_return json_response({{"keys", std::move(list)}});
 }
 
@@ -74,7 +74,7 @@ Task<Response> Api::create_key(const Call& call) {
         Error(Errc::already_exists, fmt::format("access key '{}' exists already", key.access_key)));
   }
   if (!put) co_return error_response(put.error());
-  json answer = to_json(key);
+  json answer = key_json(key);
   answer["secret_key"] = key.secret_key;
   co_return json_response(answer, 201);
 }

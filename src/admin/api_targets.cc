@@ -21,7 +21,7 @@ namespace {
 
 constexpr size_t kMaxSecretBytes = 255;
 
-json to_json(const block::TargetRecord& target, const block::Catalog& catalog) {
+json target_json(const block::TargetRecord& target, const block::Catalog& catalog) {
   json volumes = json::array();
   for (const auto& [number, volume] : target.members) {
     const block::VolumeRecord* record = catalog.find(volume);
@@ -45,13 +45,14 @@ json to_json(const block::TargetRecord& target, const block::Catalog& catalog) {
 }
 
 // What a change of a target answers: the target as it is now.
-Response respond(const Result<void>& changed, const block::Catalog& catalog, std::string_view name, int status = 200) {
+Response respond_with_target(const Result<void>& changed, const block::Catalog& catalog, std::string_view name,
+                             int status = 200) {
   if (!changed) return error_response(changed.error());
   const auto target = catalog.targets.find(name);
   if (target == catalog.targets.end()) {
     return error_response(Error(Errc::not_found, fmt::format("target '{}' has been removed meanwhile", name)));
   }
-  return json_response(to_json(target->second, catalog), status);
+  return json_response(target_json(target->second, catalog), status);
 }
 
 // Empty: none.
@@ -67,7 +68,7 @@ Result<void> check_tls_key(std::string_view host, std::string_view key) {
 Task<Response> Api::list_targets(const Call&) {
   const block::Catalog& catalog = context_.node.volumes().catalog();
   json list = json::array();
-  for (const auto& [name, target] : catalog.targets) list.push_back(to_json(target, catalog));
+  for (const auto& [name, target] : catalog.targets) list.push_back(target_json(target, catalog));
   co_return json_response({{"targets", std::move(list)}});
 }
 
@@ -78,7 +79,7 @@ Task<Response> Api::create_target(const Call& call) {
   if (!name) co_return error_response(name.error());
   block::VolumeManager& volumes = context_.node.volumes();
   const auto created = co_await volumes.create_target(*name, volume_context());
-  co_return respond(created, volumes.catalog(), *name, 201);
+  co_return respond_with_target(created, volumes.catalog(), *name, 201);
 }
 
 Task<Response> Api::delete_target(const Call& call) {
@@ -99,7 +100,7 @@ Task<Response> Api::attach_volume(const Call& call) {
   const auto attached =
       co_await volumes.attach(std::string(call.argument), *volume,
                               static_cast<uint32_t>(std::min<uint64_t>(*number, UINT32_MAX)), volume_context());
-  co_return respond(attached, volumes.catalog(), call.argument);
+  co_return respond_with_target(attached, volumes.catalog(), call.argument);
 }
 
 Task<Response> Api::detach_volume(const Call& call) {
@@ -109,7 +110,7 @@ Task<Response> Api::detach_volume(const Call& call) {
   if (!volume) co_return error_response(volume.error());
   block::VolumeManager& volumes = context_.node.volumes();
   const auto detached = co_await volumes.detach(std::string(call.argument), *volume, volume_context());
-  co_return respond(detached, volumes.catalog(), call.argument);
+  co_return respond_with_target(detached, volumes.catalog(), call.argument);
 }
 
 Task<Response> Api::admit_host(const Call& call) {
@@ -131,7 +132,7 @@ Task<Response> Api::admit_host(const Call& call) {
                                                      .target_secret = *std::move(target_secret),
                                                      .tls_key = *std::move(tls_key)},
                                                     volume_context());
-  co_return respond(admitted, volumes.catalog(), call.argument);
+  co_return respond_with_target(admitted, volumes.catalog(), call.argument);
 }
 
 Task<Response> Api::expel_host(const Call& call) {
@@ -141,7 +142,7 @@ Task<Response> Api::expel_host(const Call& call) {
   if (!host) co_return error_response(host.error());
   block::VolumeManager& volumes = context_.node.volumes();
   const auto expelled = co_await volumes.expel_host(std::string(call.argument), *host, volume_context());
-  co_return respond(expelled, volumes.catalog(), call.argument);
+  co_return respond_with_target(expelled, volumes.catalog(), call.argument);
 }
 
 }  // namespace cairn::admin

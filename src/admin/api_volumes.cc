@@ -15,7 +15,7 @@ namespace {
 
 using nlohmann::json;
 
-json to_json(const block::VolumeRecord& volume, const block::VolumeManager& volumes) {
+json record_json(const block::VolumeRecord& volume, const block::VolumeManager& volumes) {
   json targets = json::array();
   for (const auto& [name, number] : volumes.catalog().places_of(volume.id)) {
     json place = names_of(volumes.catalog().targets.find(name)->second);
@@ -34,7 +34,7 @@ json to_json(const block::VolumeRecord& volume, const block::VolumeManager& volu
           {"targets", std::move(targets)}};
 }
 
-json to_json(const std::string& volume, const block::SnapshotRecord& snapshot) {
+json record_json(const std::string& volume, const block::SnapshotRecord& snapshot) {
   return {{"volume", volume},
           {"name", snapshot.name},
           {"bytes", snapshot.bytes},
@@ -102,7 +102,7 @@ Result<NewSnapshots> parse_new_snapshots(const Request& request) {
 Result<json> find_volume(const block::VolumeManager& volumes, const std::string& name) {
   const auto volume = volumes.catalog().volumes.find(name);
   if (volume == volumes.catalog().volumes.end()) return no_volume(name);
-  return to_json(volume->second, volumes);
+  return record_json(volume->second, volumes);
 }
 
 Response respond(const Result<json>& found, int status = 200) {
@@ -114,7 +114,7 @@ Response respond(const Result<json>& found, int status = 200) {
 Task<Response> Api::list_volumes(const Call&) {
   const block::Catalog& catalog = context_.node.volumes().catalog();
   json list = json::array();
-  for (const auto& [name, volume] : catalog.volumes) list.push_back(to_json(volume, context_.node.volumes()));
+  for (const auto& [name, volume] : catalog.volumes) list.push_back(record_json(volume, context_.node.volumes()));
   co_return json_response({{"volumes", std::move(list)}});
 }
 
@@ -200,7 +200,7 @@ Task<Response> Api::list_snapshots(const Call& call) {
   json list = json::array();
   for (const auto& [name, volume] : catalog.volumes) {
     if (!only->empty() && name != *only) continue;
-    for (const auto* snapshot : catalog.snapshots_of(volume.id)) list.push_back(to_json(name, *snapshot));
+    for (const auto* snapshot : catalog.snapshots_of(volume.id)) list.push_back(record_json(name, *snapshot));
   }
   co_return json_response({{"snapshots", std::move(list)}});
 }
@@ -216,7 +216,7 @@ Task<Response> Api::create_snapshots(const Call& call) {
     const auto volume = catalog.volumes.find(name);
     if (volume == catalog.volumes.end()) continue;  // removed since
     const auto snapshot = catalog.snapshots.find({volume->second.id, wanted->name});
-    if (snapshot != catalog.snapshots.end()) list.push_back(to_json(name, snapshot->second));
+    if (snapshot != catalog.snapshots.end()) list.push_back(record_json(name, snapshot->second));
   }
   co_return json_response({{"snapshots", std::move(list)}}, 201);
 }

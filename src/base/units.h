@@ -11,6 +11,11 @@
 
 namespace cairn {
 
+inline constexpr uint64_t kKiB = uint64_t{1} << 10;
+inline constexpr uint64_t kMiB = uint64_t{1} << 20;
+inline constexpr uint64_t kGiB = uint64_t{1} << 30;
+inline constexpr uint64_t kTiB = uint64_t{1} << 40;
+
 // A number with an optional fraction and one of B, K, M, G, T, P (also as KiB, kib, ...: powers of 1024) or KB, MB, ...
 // (powers of 1000). Without a suffix: bytes. A space before the suffix is fine. Errors: invalid_argument, naming what
 // was wrong.

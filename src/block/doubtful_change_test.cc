@@ -6,7 +6,7 @@
 namespace cairn::block {
 namespace {
 
-using Operation = client::MemoryClient::Operation;
+using ClientOperation = client::MemoryClient::Operation;
 using Fault = client::MemoryClient::Fault;
 
 // After which hosts take a disk for dead.
@@ -23,8 +23,8 @@ class DoubtfulChange : public ::testing::TestWithParam<bool> {
   }
   // The first batch finds out whether the store takes changes at all, the second is the change.
   void fail_in_the_midst() {
-    world_.client.set_fault_hook([this, batches = 0](Operation operation) mutable {
-      if (operation != Operation::kv_batch || ++batches < 2) return Fault::none;
+    world_.client.set_fault_hook([this, batches = 0](ClientOperation operation) mutable {
+      if (operation != ClientOperation::kv_batch || ++batches < 2) return Fault::none;
       if (batches == 2) return GetParam() ? Fault::lose_reply : Fault::lose_call;
       world_.client.set_missing({world_.client.system_group()});
       return Fault::none;
@@ -157,8 +157,8 @@ TEST(SlowStore, AChangeThatTakesEffectAfterItsAnswerIsFound) {
   BlockWorld world;
   ASSERT_TRUE(world.create("v", 1 << 20));
   ASSERT_TRUE(world.write("v", 0, std::string(512, 'a')));
-  world.client.set_fault_hook([batches = 0](Operation operation) mutable {
-    return operation == Operation::kv_batch && ++batches == 2 ? Fault::delay : Fault::none;
+  world.client.set_fault_hook([batches = 0](ClientOperation operation) mutable {
+    return operation == ClientOperation::kv_batch && ++batches == 2 ? Fault::delay : Fault::none;
   });
   EXPECT_EQ(world.run(&VolumeManager::snapshot, std::vector<std::string>{"v"}, std::string("s")).code(),
             Errc::timed_out);

@@ -20,7 +20,7 @@ constexpr Duration kJoinTime = seconds(2);
 // While a step takes its time.
 constexpr Duration kSignOfLife = milliseconds(500);
 constexpr Duration kLeaveTime = milliseconds(500);
-constexpr Duration kRetryPause = milliseconds(200);
+constexpr Duration kLinkRetryPause = milliseconds(200);
 // A node that starts again is back by then. Hosts give up a silent path after 5 s or more, and repeat what they sent
 // here on another one: what still waits here must not be done later. More than the node goes on serving us after a
 // question: what it takes to answer, and 3 s.
@@ -33,7 +33,7 @@ std::shared_ptr<srpc::Channel> GatewayLink::connect(Id128 client) const {
                                          srpc::ChannelOptions{.poll_group = 0,
                                                               .client_id = client,
                                                               .connect_timeout = kJoinTime,
-                                                              .backoff_max = kRetryPause,
+                                                              .backoff_max = kLinkRetryPause,
                                                               .keepalive = seconds(1),
                                                               .silence_timeout = seconds(3),
                                                               .keys = context_.keys});
@@ -58,7 +58,7 @@ Task<void> GatewayLink::close() { co_await scope_.close(); }
 Task<void> GatewayLink::run(Id128 gateway, Gateway own) {
   Errc said = Errc::ok;
   contact_ = Time::never();
-  for (; !scope_.token().cancelled(); (void)co_await context_.loop.sleep(kRetryPause, scope_.token())) {
+  for (; !scope_.token().cancelled(); (void)co_await context_.loop.sleep(kLinkRetryPause, scope_.token())) {
     if (context_.loop.now() >= bar_at()) co_await bar();
     // Of the time before: they end soon, or when bar() has let them.
     if (steps_.running() > 0) continue;
@@ -101,7 +101,7 @@ Task<Result<void>> GatewayLink::join(srpc::Channel* channel, methods::GatewayJoi
   CO_TRY(request.data, co_await replica::metadata_chain(&context_.pool, encode_gateway(*own), mem::Purpose::internal,
                                                         scope_.token()));
   const Time deadline =
-      std::min(context_.loop.now() + kJoinTime, std::max(bar_at(), context_.loop.now() + kRetryPause));
+      std::min(context_.loop.now() + kJoinTime, std::max(bar_at(), context_.loop.now() + kLinkRetryPause));
   CO_TRY(co_await channel->call<methods::GatewayJoin>(std::move(request),
                                                       {.deadline = deadline, .cancel = scope_.token()}));
   co_return Result<void>{};

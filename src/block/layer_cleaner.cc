@@ -8,8 +8,8 @@
 namespace cairn::block {
 namespace {
 
-constexpr size_t kPageOfChunks = 1000;
-constexpr Duration kRetryPause = seconds(10);
+constexpr size_t kChunksCleanedPerList = 1000;
+constexpr Duration kPauseAfterFailedCleaning = seconds(10);
 
 }  // namespace
 
@@ -24,7 +24,7 @@ Task<void> LayerCleaner::run(CancelToken token) {
     if (layers.empty()) continue;
     work_.set();  // until none is left
     if (!changer_.settled()) {
-      if (!co_await loop_.sleep(kRetryPause, token)) co_return;
+      if (!co_await loop_.sleep(kPauseAfterFailedCleaning, token)) co_return;
       continue;
     }
     // The youngest first: those without children need no clones.
@@ -32,7 +32,7 @@ Task<void> LayerCleaner::run(CancelToken token) {
       if (token.cancelled()) co_return;
       LOG(warn, "the space of a deleted volume or snapshot isn't free yet, trying again in 10 s: {}",
           cleaned.error().to_string());
-      (void)co_await loop_.sleep(kRetryPause, token);
+      (void)co_await loop_.sleep(kPauseAfterFailedCleaning, token);
     }
   }
 }
@@ -48,12 +48,12 @@ Task<Result<void>> LayerCleaner::for_each_chunk(LayerId layer, CancelToken token
   const engine::ChunkId before = LayerId{layer.family, layer.number - 1}.chunk(UINT32_MAX);
   for (const engine::GroupId group : client_.all_groups()) {
     for (engine::ChunkId after = before;;) {
-      CO_TRY(const auto chunks, co_await client_.chunk_list(group, after, kPageOfChunks, call(token)));
+      CO_TRY(const auto chunks, co_await client_.chunk_list(group, after, kChunksCleanedPerList, call(token)));
       for (const engine::ChunkId& chunk : chunks) {
         if (!control::VersionedChunk::is(chunk) || LayerId::of_chunk(chunk) != layer) break;
         CO_TRY(co_await what(chunk));
       }
-      if (chunks.size() < kPageOfChunks || LayerId::of_chunk(chunks.back()) != layer) break;
+      if (chunks.size() < kChunksCleanedPerList || LayerId::of_chunk(chunks.back()) != layer) break;
       after = chunks.back();
     }
   }

@@ -14,7 +14,7 @@ constexpr uint64_t kLeastBytes = 1 << 20;
 constexpr uint64_t kMostIops = 1'000'000'000;
 constexpr uint64_t kMostBytes = uint64_t{1} << 40;
 
-Result<void> check(std::string_view what, uint64_t rate, uint64_t burst, uint64_t least, uint64_t most) {
+Result<void> check_rate(std::string_view what, uint64_t rate, uint64_t burst, uint64_t least, uint64_t most) {
   if (rate == 0) {
     if (burst == 0) return {};
     return Error(Errc::invalid_argument, fmt::format("a burst of {} needs a limit that it goes beyond", what));
@@ -33,8 +33,9 @@ Result<void> check(std::string_view what, uint64_t rate, uint64_t burst, uint64_
 }  // namespace
 
 Result<void> check(const Limits& limits) {
-  TRY(check("operations per second", limits.iops, limits.burst_iops, kLeastIops, kMostIops));
-  return check("bytes per second", limits.bytes_per_second, limits.burst_bytes_per_second, kLeastBytes, kMostBytes);
+  TRY(check_rate("operations per second", limits.iops, limits.burst_iops, kLeastIops, kMostIops));
+  return check_rate("bytes per second", limits.bytes_per_second, limits.burst_bytes_per_second, kLeastBytes,
+                    kMostBytes);
 }
 
 }  // namespace cairn::block

@@ -6,7 +6,6 @@
 namespace cairn::block {
 namespace {
 
-constexpr uint64_t kChunk = engine::kChunkBytes;
 constexpr uint32_t kChunks = 40;
 
 class Losses : public ::testing::Test {

@@ -13,16 +13,16 @@ using control::id_bytes;
 using control::parse_id;
 
 // Apart from those of the object layer, which stand in the same map.
-enum class Type : uint8_t { volume = 32, snapshot = 33, layer = 34, target = 35, reservations = 36 };
-constexpr uint8_t kVersion = 1;
+enum class RecordType : uint8_t { volume = 32, snapshot = 33, layer = 34, target = 35, reservations = 36 };
+constexpr uint8_t kRecordVersion = 1;
 
-std::string seal(Type type, const google::protobuf::MessageLite& message) {
-  return control::seal_message(type, kVersion, message);
+std::string seal(RecordType type, const google::protobuf::MessageLite& message) {
+  return control::seal_message(type, kRecordVersion, message);
 }
 
 template <typename Message>
-Result<Message> unseal(Type type, std::string_view what, std::string_view bytes) {
-  return control::unseal_message<Message>(type, kVersion, what, bytes);
+Result<Message> unseal(RecordType type, std::string_view what, std::string_view bytes) {
+  return control::unseal_message<Message>(type, kRecordVersion, what, bytes);
 }
 
 bool is_size(uint64_t bytes, uint32_t block_bytes) {
@@ -46,12 +46,12 @@ std::string VolumeRecord::encode() const {
   out.set_burst_iops(limits.burst_iops);
   out.set_bytes_per_second(limits.bytes_per_second);
   out.set_burst_bytes_per_second(limits.burst_bytes_per_second);
-  return seal(Type::volume, out);
+  return seal(RecordType::volume, out);
 }
 
 Result<VolumeRecord> VolumeRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "a volume's record";
-  TRY(const auto in, unseal<proto::Volume>(Type::volume, kWhat, bytes));
+  TRY(const auto in, unseal<proto::Volume>(RecordType::volume, kWhat, bytes));
   VolumeRecord out{.name = in.name(),
                    .bytes = in.bytes(),
                    .block_bytes = in.block_bytes(),
@@ -79,12 +79,12 @@ std::string SnapshotRecord::encode() const {
   out.set_layer(layer);
   out.set_bytes(bytes);
   out.set_created_unix_ns(created_unix_ns);
-  return seal(Type::snapshot, out);
+  return seal(RecordType::snapshot, out);
 }
 
 Result<SnapshotRecord> SnapshotRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "a snapshot's record";
-  TRY(const auto in, unseal<proto::Snapshot>(Type::snapshot, kWhat, bytes));
+  TRY(const auto in, unseal<proto::Snapshot>(RecordType::snapshot, kWhat, bytes));
   SnapshotRecord out{
       .name = in.name(), .layer = in.layer(), .bytes = in.bytes(), .created_unix_ns = in.created_unix_ns()};
   TRY(out.volume, parse_id(in.volume(), kWhat));
@@ -108,12 +108,12 @@ std::string LayerRecord::encode() const {
   out.set_number(id.number);
   out.set_parent(parent);
   out.set_since(since);
-  return seal(Type::layer, out);
+  return seal(RecordType::layer, out);
 }
 
 Result<LayerRecord> LayerRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "a layer's record";
-  TRY(const auto in, unseal<proto::Layer>(Type::layer, kWhat, bytes));
+  TRY(const auto in, unseal<proto::Layer>(RecordType::layer, kWhat, bytes));
   const LayerRecord out{.id = {in.family(), in.number()}, .parent = in.parent(), .since = in.since()};
   // Parents are older: so nobody is their own ancestor.
   if (out.id.family > kMaxFamily || out.parent >= out.id.number) {
@@ -138,12 +138,12 @@ std::string TargetRecord::encode() const {
     host.set_target_secret(entry.target_secret);
     host.set_tls_key(entry.tls_key);
   }
-  return seal(Type::target, out);
+  return seal(RecordType::target, out);
 }
 
 Result<TargetRecord> TargetRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "a target's record";
-  TRY(const auto in, unseal<proto::Target>(Type::target, kWhat, bytes));
+  TRY(const auto in, unseal<proto::Target>(RecordType::target, kWhat, bytes));
   TargetRecord out{.name = in.name()};
   TRY(out.id, parse_id(in.id(), kWhat));
   for (const proto::Member& member : in.members()) {
@@ -170,12 +170,12 @@ std::string ReservationRecord::encode() const {
     registrant.set_key(entry.key);
   }
   out.set_keep_through_power_loss(state.keep_through_power_loss);
-  return seal(Type::reservations, out);
+  return seal(RecordType::reservations, out);
 }
 
 Result<ReservationRecord> ReservationRecord::decode(std::string_view key, std::string_view bytes) {
   constexpr std::string_view kWhat = "a record of reservations";
-  TRY(const auto in, unseal<proto::Reservations>(Type::reservations, kWhat, bytes));
+  TRY(const auto in, unseal<proto::Reservations>(RecordType::reservations, kWhat, bytes));
   if (in.type() > static_cast<uint32_t>(ReservationType::exclusive_access_all)) {
     return Error(Errc::corrupt, fmt::format("{}: values that can't be", kWhat));
   }

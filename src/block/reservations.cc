@@ -7,7 +7,7 @@ namespace cairn::block {
 namespace {
 
 using Action = ReservationCommand::Action;
-using Kind = ReservationNotice::Kind;
+using NoticeKind = ReservationNotice::Kind;
 using Type = ReservationType;
 
 bool is_for_registrants(Type type) { return type >= Type::write_exclusive_registrants; }
@@ -114,7 +114,7 @@ class Step {
   }
 
   Result<void> clear() {
-    for (const Registrant& other : state().registrants) notify(Kind::reservation_preempted, other.host);
+    for (const Registrant& other : state().registrants) notify(NoticeKind::reservation_preempted, other.host);
     state().registrants.clear();
     state().type = Type::none;
     state().holder.clear();
@@ -137,13 +137,13 @@ class Step {
     }
     const Type before = state().type;
     for (const Registrant& r : state().registrants) {
-      if (is_victim(r)) notify(Kind::registration_preempted, r.host);
+      if (is_victim(r)) notify(NoticeKind::registration_preempted, r.host);
     }
     if (takes_over) {
       std::erase_if(state().registrants, is_victim);
       take();
       // Those who stay registered may have another access now (SPC-4 section 5.13.11.2.5).
-      if (before != command_.type) notify_registrants(Kind::reservation_released);
+      if (before != command_.type) notify_registrants(NoticeKind::reservation_released);
     } else {
       // A host may name its own key to go itself (SPC-4 5.13.11.2.3).
       drop_if([&](const Registrant& r) { return r.key == command_.victim; });
@@ -168,15 +168,15 @@ class Step {
   }
 
   void end_reservation() {
-    if (is_for_registrants(state().type)) notify_registrants(Kind::reservation_released);
+    if (is_for_registrants(state().type)) notify_registrants(NoticeKind::reservation_released);
     state().type = Type::none;
     state().holder.clear();
   }
 
-  void notify(Kind kind, const std::string& host) {
+  void notify(NoticeKind kind, const std::string& host) {
     if (host != command_.host) next_.notices.push_back({kind, host});
   }
-  void notify_registrants(Kind kind) {
+  void notify_registrants(NoticeKind kind) {
     for (const Registrant& r : state().registrants) notify(kind, r.host);
   }
 

@@ -8,7 +8,7 @@ namespace cairn::block {
 namespace {
 
 // How soon those who wait look at new limits.
-constexpr Duration kLook = milliseconds(100);
+constexpr Duration kThrottleLook = milliseconds(100);
 
 }  // namespace
 
@@ -47,7 +47,7 @@ Task<Result<void>> Throttle::pass(uint64_t bytes, CancelToken cancel) {
     if (kept == nullptr) break;
     const Time from = std::max(take(kept->operations, operations_, 1), take(kept->bytes, bytes_, bytes));
     while (budgets_ == kept && loop_.now() < from) {
-      auto slept = co_await loop_.sleep(std::min(from - loop_.now(), kLook), cancel);
+      auto slept = co_await loop_.sleep(std::min(from - loop_.now(), kThrottleLook), cancel);
       if (slept) continue;
       // The rest of the portion isn't earned yet: the next one must not use it now.
       begin_anew();

@@ -6,13 +6,12 @@
 #include <deque>
 #include <vector>
 
+#include "base/units.h"
 #include "reactor/scope.h"
 #include "replica/testing/test_loop.h"
 
 namespace cairn::block {
 namespace {
-
-constexpr uint64_t kMiB = 1 << 20;
 
 class ThrottleTest : public testing::Test {
  protected:

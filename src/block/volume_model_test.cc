@@ -10,7 +10,6 @@
 namespace cairn::block {
 namespace {
 
-constexpr uint64_t kChunk = engine::kChunkBytes;
 constexpr uint32_t kSector = 512;
 
 // What each sector is filled with; absent: zeroes.

@@ -7,10 +7,8 @@
 namespace cairn::block {
 namespace {
 
-using Operation = client::MemoryClient::Operation;
+using ClientOperation = client::MemoryClient::Operation;
 using Fault = client::MemoryClient::Fault;
-
-constexpr uint64_t kChunk = engine::kChunkBytes;
 
 TEST(Volume, ReadsWhatWasWrittenAnywhere) {
   BlockWorld world;
@@ -199,8 +197,9 @@ TEST(Snapshot, ALostAnswerIsFoundOut) {
     ASSERT_TRUE(world.create("v", 1 << 20));
     ASSERT_TRUE(world.write("v", 0, std::string(512, 'a')));
     int batches = 0;  // the first finds out whether the store takes changes
-    world.client.set_fault_hook(
-        [&](Operation operation) { return operation == Operation::kv_batch && ++batches == 2 ? fault : Fault::none; });
+    world.client.set_fault_hook([&](ClientOperation operation) {
+      return operation == ClientOperation::kv_batch && ++batches == 2 ? fault : Fault::none;
+    });
     EXPECT_EQ(world.run(&VolumeManager::snapshot, std::vector<std::string>{"v"}, std::string("s")).code(),
               Errc::closed);
     const bool made = fault == Fault::lose_reply;

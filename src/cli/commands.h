@@ -82,4 +82,9 @@ std::string render_gateway_list(const nlohmann::json& answer, const Style& style
 // A script for bash that completes the commands and options of `app`.
 std::string bash_completion(const CLI::App& app);
 
+// When a bucket, a volume or a snapshot was made, in local time.
+inline std::string created_of(const nlohmann::json& object) {
+  return local_time(static_cast<int64_t>(number_of(object, "created_unix_ns")));
+}
+
 }  // namespace cairn::cli

@@ -11,10 +11,6 @@ namespace {
 
 using nlohmann::json;
 
-std::string created_of(const json& object) {
-  return local_time(static_cast<int64_t>(number_of(object, "created_unix_ns")));
-}
-
 }  // namespace
 
 std::string render_buckets(const json& answer, const Style& style) {

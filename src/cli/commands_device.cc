@@ -133,7 +133,7 @@ std::string render_removed(const json& answer, const Style& style) {
   return out;
 }
 
-Outcome remove(const Session& session, const std::string& name, bool lost) {
+Outcome remove_device(const Session& session, const std::string& name, bool lost) {
   const auto device = find_device(session, name);
   if (!device) return std::unexpected(device.error());
   return show(session, session.client.remove("/v1/devices/" + text_of(*device, "id") + (lost ? "?lost=true" : "")),
@@ -245,7 +245,8 @@ void add_device_commands(CLI::App& app, Action& chosen) {
   const auto lost = std::make_shared<bool>(false);
   auto* removed = add_named("remove", "let go of a device that was drained, or that is dead");
   removed->add_flag("--lost", *lost, "also with data on it that can't be had any more: gives it up for ever");
-  removed->callback([&chosen, name, lost] { chosen = [name, lost](Session& s) { return remove(s, *name, *lost); }; });
+  removed->callback(
+      [&chosen, name, lost] { chosen = [name, lost](Session& s) { return remove_device(s, *name, *lost); }; });
 
   add_named("check", "read its header, and measure reads and flushed writes")->callback([&chosen, name] {
     chosen = [name](Session& s) { return check(s, *name); };

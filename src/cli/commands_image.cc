@@ -17,7 +17,7 @@ namespace {
 using nlohmann::json;
 using Outcome = std::expected<std::string, Failure>;
 
-struct Options {
+struct ImageOptions {
   std::string volume;
   std::string file;
   std::string format;
@@ -59,7 +59,7 @@ std::expected<std::string, Failure> find_url(const Session& session, const std::
   return find_iscsi_url(volume, *targets, iscsi);
 }
 
-Outcome import_image(const Session& session, const Options& options) {
+Outcome import_image(const Session& session, const ImageOptions& options) {
   const auto image = inspect_image(options.file, options.format);
   if (!image) return std::unexpected(image.error());
   const auto iscsi = find_iscsi(session);
@@ -82,7 +82,7 @@ Outcome import_image(const Session& session, const Options& options) {
                      options.volume);
 }
 
-Outcome export_image(const Session& session, const Options& options) {
+Outcome export_image(const Session& session, const ImageOptions& options) {
   const auto iscsi = find_iscsi(session);
   if (!iscsi) return std::unexpected(iscsi.error());
   const auto volume = session.client.get(volume_path(options.volume));
@@ -99,7 +99,7 @@ Outcome export_image(const Session& session, const Options& options) {
 }  // namespace
 
 void add_image_commands(CLI::App& volume, Action& chosen) {
-  const auto options = std::make_shared<Options>();
+  const auto options = std::make_shared<ImageOptions>();
   const auto add = [&](const char* command, const char* help, const char* format_help) {
     auto* sub = volume.add_subcommand(command, help);
     sub->add_option("volume", options->volume, "the volume's name")->required()->type_name("VOLUME");

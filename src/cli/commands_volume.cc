@@ -14,10 +14,6 @@ using nlohmann::json;
 using Align = Table::Align;
 using Outcome = std::expected<std::string, Failure>;
 
-std::string created_of(const json& object) {
-  return local_time(static_cast<int64_t>(number_of(object, "created_unix_ns")));
-}
-
 // "default (1), db (3)": targets, and the volume's number in each.
 std::string targets_of(const json& volume) {
   std::string out;
@@ -64,7 +60,7 @@ struct NewVolume {
   bool no_target = false;
 };
 
-Outcome create(const Session& session, const NewVolume& wanted) {
+Outcome make_volume(const Session& session, const NewVolume& wanted) {
   if (wanted.size.empty() && wanted.source.empty()) {
     return std::unexpected(
         Failure{Exit::usage, "invalid_argument",
@@ -93,7 +89,7 @@ Outcome resize(const Session& session, const std::string& name, const std::strin
   });
 }
 
-Outcome remove(const Session& session, const std::string& name, bool with_snapshots) {
+Outcome remove_volume(const Session& session, const std::string& name, bool with_snapshots) {
   auto answer = session.client.remove(volume_path(name) + (with_snapshots ? "?snapshots=true" : ""));
   if (!answer && answer.error().code == "condition_failed") answer.error().message += " (--snapshots)";
   return show(session, answer, [](const json& removed, const Style&) {
@@ -119,7 +115,7 @@ void add_create(CLI::App& volume, Action& chosen) {
       "Examples:\n  cairn volume create vm1 20GiB\n"
       "  cairn volume create vm2 --from vm1@installed      as large as it was then\n"
       "  cairn volume create log 100GiB --block 4096 --target db");
-  create_volume->callback([&chosen, wanted] { chosen = [wanted](Session& s) { return create(s, *wanted); }; });
+  create_volume->callback([&chosen, wanted] { chosen = [wanted](Session& s) { return make_volume(s, *wanted); }; });
 }
 
 }  // namespace
@@ -222,7 +218,7 @@ void add_volume_commands(CLI::App& app, Action& chosen) {
   auto* removed = add_named("remove", "remove a volume with all its data; clones of it stay");
   removed->add_flag("--snapshots", *force, "with its snapshots");
   removed->callback(
-      [&chosen, name, force] { chosen = [name, force](Session& s) { return remove(s, *name, *force); }; });
+      [&chosen, name, force] { chosen = [name, force](Session& s) { return remove_volume(s, *name, *force); }; });
 
   add_activity_commands(*volume, chosen);
   add_image_commands(*volume, chosen);

@@ -10,7 +10,7 @@ namespace {
 using nlohmann::json;
 
 // "10.0.0.7:4420", "[::1]:4420", and the same behind "http://".
-HostAndPort split(std::string_view endpoint) {
+HostAndPort host_and_port_of(std::string_view endpoint) {
   if (const size_t scheme = endpoint.find("://"); scheme != std::string_view::npos) endpoint.remove_prefix(scheme + 3);
   const size_t colon = endpoint.rfind(':');
   HostAndPort out{std::string(endpoint.substr(0, colon)), ""};
@@ -39,8 +39,8 @@ std::string HostAndPort::to_string() const {
 std::optional<HostAndPort> find_service(const json& status, std::string_view service, std::string_view admin_endpoint) {
   for (const auto& gateway : list_of(status, "gateways")) {
     if (text_of(gateway, "service") != service) continue;
-    HostAndPort at = split(text_of(gateway, "address"));
-    if (is_any(at.host)) at.host = split(admin_endpoint).host;
+    HostAndPort at = host_and_port_of(text_of(gateway, "address"));
+    if (is_any(at.host)) at.host = host_and_port_of(admin_endpoint).host;
     if (is_any(at.host)) at.host = "127.0.0.1";  // we are on the node itself
     return at;
   }

@@ -36,7 +36,7 @@ class Pipe {
   std::array<int, 2> ends_{};
 };
 
-Failure failure_of(int error, const std::string& program) {
+Failure failure_to_run(int error, const std::string& program) {
   if (error == ENOENT) return {Exit::error, "not_found", fmt::format("{} isn't installed", program)};
   return {Exit::error, "io_error", fmt::format("{} can't be started: {}", program, std::strerror(error))};
 }
@@ -56,7 +56,7 @@ std::expected<ProgramEnd, Failure> run_program(const std::vector<std::string>& a
                                                const std::function<void(std::string_view)>& output) {
   Pipe out;
   Pipe err;
-  if (out.read_end() < 0 || err.read_end() < 0) return std::unexpected(failure_of(errno, arguments.front()));
+  if (out.read_end() < 0 || err.read_end() < 0) return std::unexpected(failure_to_run(errno, arguments.front()));
   posix_spawn_file_actions_t actions;
   ::posix_spawn_file_actions_init(&actions);
   ::posix_spawn_file_actions_adddup2(&actions, out.write_end(), STDOUT_FILENO);
@@ -69,7 +69,7 @@ std::expected<ProgramEnd, Failure> run_program(const std::vector<std::string>& a
   pid_t child = 0;
   const int error = ::posix_spawnp(&child, argv.front(), &actions, nullptr, argv.data(), environ);
   ::posix_spawn_file_actions_destroy(&actions);
-  if (error != 0) return std::unexpected(failure_of(error, arguments.front()));
+  if (error != 0) return std::unexpected(failure_to_run(error, arguments.front()));
   out.close_write_end();
   err.close_write_end();
 

@@ -3,12 +3,12 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include "base/units.h"
 
 namespace cairn::control {
 namespace {
 
-constexpr uint64_t kMiB = uint64_t{1} << 20;
-constexpr Id128 kNode{{1}};
+constexpr Id128 kBalancedNode{{1}};
 
 // A node whose groups really move.
 struct Node {
@@ -22,14 +22,14 @@ struct Node {
   Node(std::vector<uint32_t> shards, uint64_t bytes, uint32_t groups = 16) : group_bytes(groups) {
     std::vector<DeviceEntry> devices;
     for (const uint32_t count : shards) {
-      devices.push_back({.id = device(static_cast<uint8_t>(devices.size())), .node = kNode, .shards = count});
+      devices.push_back({.id = device(static_cast<uint8_t>(devices.size())), .node = kBalancedNode, .shards = count});
       shard_bytes[devices.back().id] = bytes;
     }
-    map = *make_single_node_map(Id128{{8}}, {.id = kNode, .name = "n", .address = "a:1"}, devices, groups);
+    map = *make_single_node_map(Id128{{8}}, {.id = kBalancedNode, .name = "n", .address = "a:1"}, devices, groups);
   }
   void add(uint8_t number, uint32_t shards, uint64_t bytes) {
     map.devices.push_back(
-        {.id = device(number), .node = kNode, .shards = shards, .first_shard = map.next_shard(kNode)});
+        {.id = device(number), .node = kBalancedNode, .shards = shards, .first_shard = map.next_shard(kBalancedNode)});
     shard_bytes[device(number)] = bytes;
   }
 

@@ -14,7 +14,7 @@ namespace {
 constexpr uint8_t kSealType = 1;
 // Version 1 knows one device for each node, whose shards are numbered from 0. What needs no more is still written so,
 // and a node of an older release reads it. Version 2 knows one replica for each group.
-constexpr uint8_t kVersion = 3;
+constexpr uint8_t kMapVersion = 3;
 // Far above what is planned for; keeps a damaged or hostile map from being worked with.
 constexpr uint32_t kMaxNodes = 4096;
 constexpr uint32_t kMaxDevices = 65'536;
@@ -156,7 +156,7 @@ std::string ClusterMap::encode() const {
 
 Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "cluster map";
-  TRY(const auto message, unseal_message<proto::Map>(kSealType, kVersion, kWhat, bytes));
+  TRY(const auto message, unseal_message<proto::Map>(kSealType, kMapVersion, kWhat, bytes));
   ClusterMap map;
   TRY(map.cluster, parse_id(message.cluster(), kWhat));
   map.epoch = message.epoch();

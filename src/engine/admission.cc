@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/units.h"
 #include "reactor/deadline.h"
 
 namespace cairn::engine {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/units.h"
 #include "engine/sealed_block.h"
 
 namespace cairn::engine {

@@ -4,6 +4,7 @@
 
 #include <cstring>
 
+#include "base/units.h"
 #include "engine/device_header.h"
 #include "engine/sealed_block.h"
 #include "engine/superblock.h"

@@ -8,6 +8,7 @@
 
 #include "base/status.h"
 #include "base/strong.h"
+#include "base/units.h"
 #include "engine/shard.h"
 #include "engine/types.h"
 
@@ -24,7 +25,6 @@ inline constexpr uint32_t kPagesPerChunk = kChunkBytes / kPageBytes;
 inline constexpr uint32_t kUnitsPerChunk = kChunkBytes / kUnitBytes;
 static_assert(kPagesPerUnit == 16, "a unit's pages are kept in 16-bit masks");
 
-inline constexpr uint64_t kMiB = uint64_t{1} << 20;
 inline constexpr uint64_t kDeviceHeaderBytes = kMiB;
 inline constexpr uint64_t kMinDeviceBytes = 256 * kMiB;
 inline constexpr uint64_t kMinShardBytes = 64 * kMiB;

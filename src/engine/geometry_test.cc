@@ -1,6 +1,7 @@
 #include "engine/geometry.h"
 
 #include <gtest/gtest.h>
+#include "base/units.h"
 
 namespace cairn::engine {
 namespace {

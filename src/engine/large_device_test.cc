@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/crc32c.h"
+#include "base/units.h"
 #include "engine/chunk_record.h"
 #include "engine/disk_file.h"
 #include "engine/shard.h"
@@ -23,14 +24,13 @@
 namespace cairn::engine {
 namespace {
 
-constexpr uint64_t kMegabyte = uint64_t{1} << 20;
-constexpr uint64_t kTerabyte = kMegabyte * kMegabyte;
-constexpr uint32_t kChunks = 1'000'000;
+constexpr uint64_t kTerabyte = kMiB * kMiB;
+constexpr uint32_t kManyChunks = 1'000'000;
 constexpr uint32_t kUnitsEach = 16;  // 1 MiB: the device is full
 constexpr GroupId kGroup{1};
 constexpr Index kLast{7};
 
-ChunkId chunk_id(uint32_t number) {
+ChunkId nth_chunk(uint32_t number) {
   ChunkId id;
   id.bytes[0] = 1;
   for (size_t i = 0; i < 4; ++i) id.bytes[15 - i] = static_cast<uint8_t>(number >> (8 * i));
@@ -47,7 +47,7 @@ class LargeDeviceTest : public ::testing::Test {
     ::close(fd);
     file = std::make_unique<DiskFile>(*DiskFile::open(path + "/device"));
     device = std::make_unique<UringDevice>(*reactor, *file, registry);
-    database = *kv::RocksStore::open({.path = path + "/map", .cache_bytes = 8 * kMegabyte});
+    database = *kv::RocksStore::open({.path = path + "/map", .cache_bytes = 8 * kMiB});
     store = database->view("s0/", helpers, *reactor, registry, "shard=\"0\"");
   }
   ~LargeDeviceTest() override {
@@ -72,7 +72,7 @@ class LargeDeviceTest : public ::testing::Test {
         ASSERT_TRUE(reactor->run_task(&kv::OrderedStore::flush, store.get()));
       batch.clear();
     };
-    for (uint32_t i = 0; i < kChunks; ++i) {
+    for (uint32_t i = 0; i < kManyChunks; ++i) {
       Chunk chunk{.group = kGroup, .size = kUnitsEach * kUnitBytes, .last_change = kLast, .slots = {}};
       for (uint32_t slot = 0; slot < kUnitsEach; ++slot) {
         UnitSlot& one = chunk.slot(slot);
@@ -80,7 +80,7 @@ class LargeDeviceTest : public ::testing::Test {
         one.present = UINT16_MAX;
         for (uint32_t& crc : one.crc) crc = slot == 1 ? of_hole : static_cast<uint32_t>(any.next());
       }
-      batch.push_back({chunk_key(chunk_id(i)), encode_chunk(chunk)});
+      batch.push_back({chunk_key(nth_chunk(i)), encode_chunk(chunk)});
       if (batch.size() == 500) write();
     }
     batch.push_back({mark_key(KeySpace::group_mark, kGroup), encode_mark({.index = kLast})});
@@ -107,7 +107,7 @@ class LargeDeviceTest : public ::testing::Test {
   void close(std::unique_ptr<Shard> shard) { reactor->run_task(&Shard::close, shard.get()); }
   void read_some(Shard& shard) {
     for (uint32_t i = 0; i < 500; ++i) {
-      const ChunkId id = chunk_id(i * 7919 % kChunks);
+      const ChunkId id = nth_chunk(i * 7919 % kManyChunks);
       const auto data =
           reactor->run_task([](Shard* it, ChunkId chunk) { return it->read(chunk, 65536, 8192); }, &shard, id);
       ASSERT_TRUE(data) << data.error().to_string();
@@ -120,14 +120,14 @@ class LargeDeviceTest : public ::testing::Test {
   Registry registry;
   std::unique_ptr<Reactor> reactor = *Reactor::create({.rng = rng, .registry = registry});
   OffloadPool helpers{"kv", 2};
-  mem::Arena arena = *mem::Arena::create(64 * kMegabyte);
-  mem::Pool pool{*reactor, registry, arena.memory(), 8 * kMegabyte};
+  mem::Arena arena = *mem::Arena::create(64 * kMiB);
+  mem::Pool pool{*reactor, registry, arena.memory(), 8 * kMiB};
   std::unique_ptr<DiskFile> file;
   std::unique_ptr<UringDevice> device;
   std::unique_ptr<kv::RocksStore> database;
   std::unique_ptr<kv::OrderedStore> store;
   std::vector<std::unique_ptr<Registry>> registries;
-  ShardExtent extent{.device = Id128::random(rng), .length = kTerabyte, .journal_bytes = 256 * kMegabyte};
+  ShardExtent extent{.device = Id128::random(rng), .length = kTerabyte, .journal_bytes = 256 * kMiB};
 };
 
 TEST_F(LargeDeviceTest, AMillionChunksStartSoonAndTakeLittleMemory) {
@@ -136,16 +136,16 @@ TEST_F(LargeDeviceTest, AMillionChunksStartSoonAndTakeLittleMemory) {
   close(open(0).shard);
   fill_map();
 
-  constexpr uint64_t kPinnedLimit = 160 * kMegabyte;
-  constexpr uint64_t kLimit = 1024 * kMegabyte;
+  constexpr uint64_t kPinnedLimit = 160 * kMiB;
+  constexpr uint64_t kLimit = 1024 * kMiB;
   for (const uint64_t map_bytes : {uint64_t{0}, kLimit}) {
     Opened opened = open(map_bytes);
     ASSERT_TRUE(opened.shard->health()) << opened.shard->health().error().message();
-    std::printf("%u chunks, %.0f GiB: open after %.2f s; the map has %.0f MiB, %s\n", kChunks,
+    std::printf("%u chunks, %.0f GiB: open after %.2f s; the map has %.0f MiB, %s\n", kManyChunks,
                 static_cast<double>(opened.shard->usage().used_bytes) / 1073741824.0, opened.seconds,
                 static_cast<double>(opened.memory_bytes) / 1048576.0,
                 map_bytes == 0 ? "all that must be there" : "and as much cached as it may");
-    EXPECT_EQ(opened.shard->usage().used_bytes, uint64_t{kChunks} * kUnitsEach * kUnitBytes);
+    EXPECT_EQ(opened.shard->usage().used_bytes, uint64_t{kManyChunks} * kUnitsEach * kUnitBytes);
     EXPECT_LT(opened.memory_bytes, map_bytes == 0 ? kPinnedLimit : kLimit);
     read_some(*opened.shard);
     close(std::move(opened.shard));

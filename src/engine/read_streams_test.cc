@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/rng.h"
+#include "base/units.h"
 #include "engine/geometry.h"
 #include "engine/testing/rig.h"
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/units.h"
 #include "engine/journal_check.h"
 #include "reactor/deadline.h"
 

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "base/log.h"
+#include "base/units.h"
 #include "engine/checkpoint_pace.h"
 #include "engine/chunk_map.h"
 #include "engine/damaged_pages.h"

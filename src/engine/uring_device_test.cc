@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "base/units.h"
 #include "engine/memory_device.h"
 #include "mem/arena.h"
 #include "mem/pool.h"
@@ -19,8 +20,6 @@
 
 namespace cairn::engine {
 namespace {
-
-constexpr uint64_t kMiB = uint64_t{1} << 20;
 
 class TempFolder {
  public:
@@ -79,7 +78,7 @@ mem::BufChain pattern(mem::Pool& pool, std::vector<size_t> sizes, uint8_t seed) 
   return chain;
 }
 
-std::vector<std::byte> content(const mem::BufChain& chain) {
+std::vector<std::byte> flattened(const mem::BufChain& chain) {
   std::vector<std::byte> bytes(chain.size());
   chain.copy_metadata_to(bytes);
   return bytes;
@@ -87,13 +86,13 @@ std::vector<std::byte> content(const mem::BufChain& chain) {
 
 Task<void> write_flush_read(BlockDevice* device, mem::Pool* pool) {
   auto written = pattern(*pool, {4096, 65536, 16384, 1048576}, 3);
-  const auto expected = content(written);
+  const auto expected = flattened(written);
   EXPECT_TRUE(co_await write(*device, 3 * kMiB, std::move(written)));
   EXPECT_TRUE(co_await flush(*device));
   // The same bytes through other pieces.
   auto into = pattern(*pool, {1048576, 4096, 65536, 16384}, 0);
   EXPECT_TRUE(co_await read(*device, 3 * kMiB, into));
-  EXPECT_EQ(content(into), expected);
+  EXPECT_EQ(flattened(into), expected);
   // The last block of the device.
   EXPECT_TRUE(co_await write(*device, device->size_bytes() - 4096, pattern(*pool, {4096}, 9)));
   auto last = pattern(*pool, {4096}, 0);

@@ -6,14 +6,13 @@
 #include <thread>
 #include <vector>
 
+#include "base/units.h"
 #include "mem/arena.h"
 #include "mem/chain_io.h"
 #include "reactor/listener.h"
 
 namespace cairn::mem {
 namespace {
-
-constexpr size_t kMiB = size_t{1} << 20;
 
 class HomeMailTest : public ::testing::TestWithParam<Mode> {
  protected:

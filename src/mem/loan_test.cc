@@ -5,13 +5,12 @@
 #include <cstring>
 #include <thread>
 
+#include "base/units.h"
 #include "mem/arena.h"
 #include "mem/home_mail.h"
 
 namespace cairn::mem {
 namespace {
-
-constexpr size_t kMiB = size_t{1} << 20;
 
 class LoanTest : public ::testing::Test {
  protected:

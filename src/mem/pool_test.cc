@@ -6,14 +6,13 @@
 #include <string>
 #include <vector>
 
+#include "base/units.h"
 #include "mem/arena.h"
 #include "mem/copy.h"
 #include "reactor/testing/test_loop.h"
 
 namespace cairn::mem {
 namespace {
-
-constexpr size_t kMiB = size_t{1} << 20;
 
 class PoolTest : public ::testing::Test {
  protected:

@@ -16,7 +16,7 @@ struct Rule {
 };
 constexpr std::array<Rule, 2> kRules{{{20'000, 5}, {5'000, 30}}};
 
-std::string text_of(double us) {
+std::string latency_text(double us) {
   return us < 1000 ? fmt::format("{:.0f} us", us) : fmt::format("{:.1f} ms", us / 1000);
 }
 
@@ -46,14 +46,14 @@ bool DeviceLatency::stays_slow(double normal) const {
 }
 
 std::optional<std::string> DeviceLatency::slow(std::span<const double> peers) const {
-  if (stays_slow(usual_)) return fmt::format("takes {}, and usually {}", text_of(recent_), text_of(usual_));
+  if (stays_slow(usual_)) return fmt::format("takes {}, and usually {}", latency_text(recent_), latency_text(usual_));
   std::vector<double> others(peers.begin(), peers.end());
   std::erase(others, 0.0);  // idle ones say nothing
   if (others.empty()) return std::nullopt;
   const auto middle = others.begin() + static_cast<ptrdiff_t>(others.size() / 2);
   std::ranges::nth_element(others, middle);
   if (!stays_slow(*middle)) return std::nullopt;
-  return fmt::format("takes {}, and the other devices {}", text_of(recent_), text_of(*middle));
+  return fmt::format("takes {}, and the other devices {}", latency_text(recent_), latency_text(*middle));
 }
 
 }  // namespace cairn::node

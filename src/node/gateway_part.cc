@@ -8,7 +8,7 @@
 namespace cairn::node {
 namespace {
 
-std::optional<srpc::KeyRing> keys_of(const GatewayPart::Shared& shared) {
+std::optional<srpc::KeyRing> gateway_keys_of(const GatewayPart::Shared& shared) {
   if (shared.settings.srpc_keys != "required") return std::nullopt;
   return srpc::KeyRing(shared.cluster_keys);
 }
@@ -32,7 +32,7 @@ GatewayPart::GatewayPart(Shared& shared, uint32_t index, std::span<std::byte> me
       worker_(std::move(reactor)),
       pool_(worker_.reactor(), registry_, memory, reserve_of(memory.size()), reserve_of(memory.size())),
       home_mail_(worker_.reactor(), pool_),
-      keys_(keys_of(shared)),
+      keys_(gateway_keys_of(shared)),
       transports_({.reactor = worker_.reactor(),
                    .registry = registry_,
                    .pool = pool_,

@@ -17,7 +17,7 @@ constexpr size_t kFewBatches = 1;
 constexpr Duration kStorePause = milliseconds(200);
 
 // What runs on the reactors of source and target. Results go where the mover waits for them.
-struct Steps {
+struct MoveSteps {
   using Outcome = Task<Result<void>>;
 
   static replica::CopySource source_of(StorageNode* node, engine::GroupId group) {
@@ -117,7 +117,7 @@ struct GroupMover::Way {
 
 Task<Result<void>> GroupMover::tell(uint16_t poll_group, control::ClusterMap map) {
   co_return co_await reactors_.on(
-      poll_group, [&map](StorageNode& node) { return Steps::set_map(&node, control::ClusterMap(map)); });
+      poll_group, [&map](StorageNode& node) { return MoveSteps::set_map(&node, control::ClusterMap(map)); });
 }
 
 Task<Result<void>> GroupMover::change_map(std::function<void(control::ClusterMap&)> change, CancelToken cancel) {
@@ -178,14 +178,14 @@ Task<Result<void>> GroupMover::move(control::Move move, Progress* progress, Canc
   }
   if (result) co_return result;
   const engine::GroupId group = move.group;
-  (void)co_await reactors_.on(way.source, [group](StorageNode& node) { return Steps::thaw(&node, group); });
-  (void)co_await reactors_.on(way.target, [group](StorageNode& node) { return Steps::drop(&node, group); });
+  (void)co_await reactors_.on(way.source, [group](StorageNode& node) { return MoveSteps::thaw(&node, group); });
+  (void)co_await reactors_.on(way.target, [group](StorageNode& node) { return MoveSteps::drop(&node, group); });
   co_return std::move(result).error().with_context(fmt::format("group {} stays where it is", group.value));
 }
 
 Task<Result<void>> GroupMover::copy(Way* way) {
   const control::Move move = way->move;
-  CO_TRY(co_await reactors_.on(way->target, [move](StorageNode& node) { return Steps::receive(&node, move); }));
+  CO_TRY(co_await reactors_.on(way->target, [move](StorageNode& node) { return MoveSteps::receive(&node, move); }));
   CO_TRY(co_await copy_all_chunks(way));
   CO_TRY(co_await copy_keys(way));
   co_return co_await finish_frozen(way);
@@ -205,19 +205,19 @@ Task<Result<void>> GroupMover::copy_all_chunks(Way* way) {
 Task<Result<uint64_t>> GroupMover::copy_chunks(Way* way, engine::Index since) {
   const engine::GroupId group = way->move.group;
   engine::Index position;
-  CO_TRY(
-      co_await reactors_.on(way->source, [&](StorageNode& node) { return Steps::position(&node, group, &position); }));
+  CO_TRY(co_await reactors_.on(way->source,
+                               [&](StorageNode& node) { return MoveSteps::position(&node, group, &position); }));
   uint64_t taken = 0;
   replica::ChunkList list;
   do {
     if (way->cancel.cancelled()) co_return Error(way->cancel.reason());
     const engine::ChunkId after = list.until;
-    CO_TRY(co_await reactors_.on(way->source,
-                                 [&](StorageNode& node) { return Steps::list(&node, group, after, since, &list); }));
+    CO_TRY(co_await reactors_.on(
+        way->source, [&](StorageNode& node) { return MoveSteps::list(&node, group, after, since, &list); }));
     uint64_t bytes = 0;
     uint64_t stored = 0;
     CO_TRY(co_await reactors_.on(way->target, [&](StorageNode& node) {
-      return Steps::take(&node, group, &list, since, &way->pace, &bytes, &stored);
+      return MoveSteps::take(&node, group, &list, since, &way->pace, &bytes, &stored);
     }));
     taken += bytes;
     way->progress.copied_bytes = stored;
@@ -230,20 +230,21 @@ Task<Result<void>> GroupMover::copy_keys(Way* way) {
   const engine::GroupId group = way->move.group;
   if (!way->frozen) {
     CO_TRY(co_await reactors_.on(
-        way->source, [&](StorageNode& node) { return Steps::watch(&node, group, options_.watched_key_bytes); }));
+        way->source, [&](StorageNode& node) { return MoveSteps::watch(&node, group, options_.watched_key_bytes); }));
   }
   kv::ScanResult page;
   std::string begin;
   do {
     if (way->cancel.cancelled()) co_return Error(way->cancel.reason());
-    CO_TRY(
-        co_await reactors_.on(way->source, [&](StorageNode& node) { return Steps::scan(&node, group, begin, &page); }));
+    CO_TRY(co_await reactors_.on(way->source,
+                                 [&](StorageNode& node) { return MoveSteps::scan(&node, group, begin, &page); }));
     if (page.items.empty()) break;
     begin = page.items.back().key + '\0';
     std::vector<kv::Mutation> mutations;
     mutations.reserve(page.items.size());
     for (auto& item : page.items) mutations.push_back({.key = std::move(item.key), .value = std::move(item.value)});
-    CO_TRY(co_await reactors_.on(way->target, [&](StorageNode& node) { return Steps::put(&node, group, &mutations); }));
+    CO_TRY(co_await reactors_.on(way->target,
+                                 [&](StorageNode& node) { return MoveSteps::put(&node, group, &mutations); }));
   } while (page.more);
   for (int round = 0; round < kRounds && !way->frozen; ++round) {
     CO_TRY(const auto batches, co_await copy_changed_keys(way));
@@ -255,33 +256,35 @@ Task<Result<void>> GroupMover::copy_keys(Way* way) {
 Task<Result<std::optional<size_t>>> GroupMover::copy_changed_keys(Way* way) {
   const engine::GroupId group = way->move.group;
   std::optional<std::vector<std::vector<kv::Mutation>>> batches;
-  CO_TRY(co_await reactors_.on(way->source, [&](StorageNode& node) { return Steps::changed(&node, group, &batches); }));
+  CO_TRY(co_await reactors_.on(way->source,
+                               [&](StorageNode& node) { return MoveSteps::changed(&node, group, &batches); }));
   if (!batches) {
     way->keys_forgotten = true;
     way->progress.keys_twice = true;
     co_return std::optional<size_t>();
   }
   for (auto& batch : *batches) {
-    CO_TRY(co_await reactors_.on(way->target, [&](StorageNode& node) { return Steps::put(&node, group, &batch); }));
+    CO_TRY(co_await reactors_.on(way->target, [&](StorageNode& node) { return MoveSteps::put(&node, group, &batch); }));
   }
   co_return std::optional(batches->size());
 }
 
 Task<Result<void>> GroupMover::finish_frozen(Way* way) {
   const engine::GroupId group = way->move.group;
-  CO_TRY(co_await reactors_.on(way->source, [group](StorageNode& node) { return Steps::freeze(&node, group); }));
+  CO_TRY(co_await reactors_.on(way->source, [group](StorageNode& node) { return MoveSteps::freeze(&node, group); }));
   way->frozen = true;
   CO_TRY(co_await copy_chunks(way, way->copied_to));
   CO_TRY(co_await copy_changed_keys(way));
   if (!way->keys_forgotten) co_return Result<void>{};
-  CO_TRY(co_await reactors_.on(way->target, [group](StorageNode& node) { return Steps::clear_keys(&node, group); }));
+  CO_TRY(
+      co_await reactors_.on(way->target, [group](StorageNode& node) { return MoveSteps::clear_keys(&node, group); }));
   co_return co_await copy_keys(way);
 }
 
 Task<Result<control::Load>> GroupMover::load() {
   control::Load load{.shards = {}, .group_bytes = std::vector<uint64_t>(map_.groups.size())};
   for (uint16_t poll_group = 0; poll_group < reactors_.count(); ++poll_group) {
-    CO_TRY(co_await reactors_.on(poll_group, [&](StorageNode& node) { return Steps::measure(&node, &load); }));
+    CO_TRY(co_await reactors_.on(poll_group, [&](StorageNode& node) { return MoveSteps::measure(&node, &load); }));
   }
   co_return load;
 }

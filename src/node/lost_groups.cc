@@ -12,7 +12,7 @@ namespace cairn::node {
 namespace {
 
 // On the reactor of the new shard.
-struct Steps {
+struct GiveUpSteps {
   static Task<Result<void>> receive(StorageNode* node, control::Move home) {
     CO_TRY(co_await node->groups().receive(home.group, home.to, node->stopping()));
     co_return Result<void>{};
@@ -31,8 +31,9 @@ struct Steps {
 
 Task<Result<void>> LostGroups::copy_keys(control::Move home, uint32_t old_shard) {
   const auto put = [&](std::vector<kv::Mutation>* mutations) {
-    return context_.reactors.on(poll_group_of(home),
-                                [&, mutations](StorageNode& node) { return Steps::put(&node, home.group, mutations); });
+    return context_.reactors.on(poll_group_of(home), [&, mutations](StorageNode& node) {
+      return GiveUpSteps::put(&node, home.group, mutations);
+    });
   };
   const auto store = context_.store_of(old_shard);
   CO_TRY(const auto keys,
@@ -56,7 +57,7 @@ Task<Result<void>> LostGroups::copy_keys(control::Move home, uint32_t old_shard)
 
 Task<Result<void>> LostGroups::fill(control::Move home, uint32_t old_shard) {
   CO_TRY(co_await context_.reactors.on(poll_group_of(home),
-                                       [home](StorageNode& node) { return Steps::receive(&node, home); }));
+                                       [home](StorageNode& node) { return GiveUpSteps::receive(&node, home); }));
   Result<void> copied = co_await copy_keys(home, old_shard);
   if (!copied) co_await drop(home);
   co_return copied;
@@ -64,7 +65,7 @@ Task<Result<void>> LostGroups::fill(control::Move home, uint32_t old_shard) {
 
 Task<void> LostGroups::drop(control::Move home) {
   (void)co_await context_.reactors.on(poll_group_of(home),
-                                      [home](StorageNode& node) { return Steps::drop(&node, home.group); });
+                                      [home](StorageNode& node) { return GiveUpSteps::drop(&node, home.group); });
 }
 
 Task<Result<void>> LostGroups::begin_anew(Id128 lost, const std::vector<control::Move>& homes, CancelToken cancel) {

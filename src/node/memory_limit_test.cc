@@ -5,11 +5,10 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include "base/units.h"
 
 namespace cairn::node {
 namespace {
-
-constexpr uint64_t kMiB = uint64_t{1} << 20;
 
 // A machine's /proc and /sys, as far as they matter here.
 class MemoryLimit : public ::testing::Test {

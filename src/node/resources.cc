@@ -13,9 +13,6 @@
 namespace cairn::node {
 namespace {
 
-constexpr uint64_t kMiB = uint64_t{1} << 20;
-constexpr uint64_t kGiB = uint64_t{1} << 30;
-constexpr uint64_t kTiB = uint64_t{1} << 40;
 constexpr uint64_t kHugePage = 2 * kMiB;
 constexpr uint64_t kMaxAutoReactors = 16;
 constexpr uint64_t kAutoShards = 8;

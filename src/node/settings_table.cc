@@ -1,3 +1,4 @@
+#include "base/units.h"
 #include "node/settings.h"
 
 namespace cairn::node {
@@ -5,10 +6,6 @@ namespace {
 
 using S = NodeSettings;
 
-constexpr uint64_t kKiB = 1024;
-constexpr uint64_t kMiB = 1024 * kKiB;
-constexpr uint64_t kGiB = 1024 * kMiB;
-constexpr uint64_t kTiB = 1024 * kGiB;
 constexpr uint64_t kMs = 1'000'000;
 constexpr uint64_t kSecond = 1000 * kMs;
 constexpr uint64_t kHour = 3600 * kSecond;

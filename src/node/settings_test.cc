@@ -5,6 +5,7 @@
 
 #include <set>
 
+#include "base/units.h"
 #include "base/version.h"
 #include "node/command_line.h"
 #include "node/config_file.h"
@@ -170,8 +171,6 @@ TEST(Resources, FitTheMachine) {
     for (const char* a : assignments) EXPECT_EQ(error_of(settings.set_assignment(a, "--set")), "");
     return resolve_resources(settings.values(), machine, shards);
   };
-  constexpr uint64_t kGiB = uint64_t{1} << 30;
-  constexpr uint64_t kMiB = uint64_t{1} << 20;
   EXPECT_EQ(resolve({}, {1, 8 * kGiB})->reactors, 1u);
   EXPECT_EQ(resolve({}, {2, 8 * kGiB})->reactors, 1u);
   EXPECT_EQ(resolve({}, {4, 8 * kGiB})->reactors, 3u);
@@ -194,7 +193,6 @@ TEST(Resources, FitTheMachine) {
 }
 
 TEST(Resources, DeviceSizes) {
-  constexpr uint64_t kGiB = uint64_t{1} << 30;
   Settings settings;
   EXPECT_EQ(*resolve_device_size(settings.values(), 100 * kGiB), 25 * kGiB);
   EXPECT_EQ(*resolve_device_size(settings.values(), 2 * kGiB), kGiB);

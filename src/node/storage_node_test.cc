@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/crc32c.h"
+#include "base/units.h"
 #include "engine/device.h"
 #include "kv/memory_store.h"
 #include "mem/arena.h"
@@ -21,7 +22,6 @@
 namespace cairn::node {
 namespace {
 
-constexpr uint64_t kMiB = uint64_t{1} << 20;
 constexpr Id128 kCluster{{1}};
 constexpr Id128 kNodeId{{2}};
 const std::string kBucket = "bucket";

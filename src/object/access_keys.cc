@@ -8,8 +8,8 @@
 namespace cairn::object {
 namespace {
 
-constexpr Duration kCacheTime = seconds(5);
-constexpr size_t kCacheEntries = 10'000;
+constexpr Duration kKeyCacheTime = seconds(5);
+constexpr size_t kCachedKeys = 10'000;
 // Longer names can't be stored, so they aren't looked for either: they come from whoever sends a request.
 constexpr size_t kMaxAccessKey = 256;
 
@@ -41,8 +41,8 @@ Task<Result<ObjectStore::AccessKey>> AccessKeys::get(std::string access_key, Cal
     co_return Error(Errc::not_found, "access key");
   }
   CO_TRY(auto key, decode_access_key(*bytes));
-  if (cache_.size() >= kCacheEntries) cache_.clear();
-  cache_.insert_or_assign(access_key, Cached{.key = key, .until = core_.loop.now() + kCacheTime});
+  if (cache_.size() >= kCachedKeys) cache_.clear();
+  cache_.insert_or_assign(access_key, Cached{.key = key, .until = core_.loop.now() + kKeyCacheTime});
   co_return key;
 }
 

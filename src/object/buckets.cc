@@ -7,8 +7,8 @@
 namespace cairn::object {
 namespace {
 
-constexpr Duration kCacheTime = seconds(10);
-constexpr size_t kCacheEntries = 10'000;
+constexpr Duration kBucketCacheTime = seconds(10);
+constexpr size_t kCachedBuckets = 10'000;
 
 Error no_bucket() { return {Errc::not_found, "bucket"}; }
 
@@ -16,8 +16,8 @@ Error no_bucket() { return {Errc::not_found, "bucket"}; }
 
 void Buckets::remember(const std::string& name, Ref ref) {
   // Rarely full; forgetting everything then costs one read per bucket in use.
-  if (cache_.size() >= kCacheEntries) cache_.clear();
-  cache_.insert_or_assign(name, Cached{.ref = ref, .until = core_.loop.now() + kCacheTime});
+  if (cache_.size() >= kCachedBuckets) cache_.clear();
+  cache_.insert_or_assign(name, Cached{.ref = ref, .until = core_.loop.now() + kBucketCacheTime});
 }
 
 Task<Result<std::optional<Buckets::Found>>> Buckets::find(std::string name, CallContext context) {

@@ -21,7 +21,7 @@ void append_escaped(std::string& out, std::string_view key) {
   }
 }
 
-void append(std::string& out, const Id128& id) {
+void append_id(std::string& out, const Id128& id) {
   out.append(reinterpret_cast<const char*>(id.bytes.data()), id.bytes.size());
 }
 
@@ -38,7 +38,7 @@ uint32_t parse_big_endian(std::string_view bytes) {
 
 std::string tagged(std::string_view tag, const Id128& id) {
   std::string out(tag);
-  append(out, id);
+  append_id(out, id);
   return out;
 }
 
@@ -86,13 +86,13 @@ std::string upload_key_prefix(Id128 bucket, std::string_view key) {
 
 std::string upload(Id128 bucket, std::string_view key, Id128 upload) {
   std::string out = upload_key_prefix(bucket, key);
-  append(out, upload);
+  append_id(out, upload);
   return out;
 }
 
 std::string part_prefix(Id128 bucket, Id128 upload) {
   std::string out = tagged(kParts, bucket);
-  append(out, upload);
+  append_id(out, upload);
   return out;
 }
 
@@ -105,7 +105,7 @@ std::string part(Id128 bucket, Id128 upload, uint32_t number) {
 std::string garbage(int64_t unix_ns, Id128 unique) {
   std::string out(kGarbage);
   append_big_endian(out, static_cast<uint64_t>(std::max<int64_t>(unix_ns, 0)));
-  append(out, unique);
+  append_id(out, unique);
   return out;
 }
 

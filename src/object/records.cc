@@ -24,17 +24,17 @@ enum class Type : uint8_t {
   access_key = 8,
   session_counter = 9,
 };
-constexpr uint8_t kVersion = 1;
+constexpr uint8_t kRecordVersion = 1;
 // Of an object's record whose bytes stand beside it: a release that doesn't know this would look for chunks.
 constexpr uint8_t kBesideVersion = 2;
 constexpr size_t kMd5Bytes = 16;
 
-std::string seal(Type type, const google::protobuf::MessageLite& message, uint8_t version = kVersion) {
+std::string seal(Type type, const google::protobuf::MessageLite& message, uint8_t version = kRecordVersion) {
   return control::seal_message(type, version, message);
 }
 
 template <typename Message>
-Result<Message> unseal(Type type, std::string_view what, std::string_view bytes, uint8_t newest = kVersion) {
+Result<Message> unseal(Type type, std::string_view what, std::string_view bytes, uint8_t newest = kRecordVersion) {
   return control::unseal_message<Message>(type, newest, what, bytes);
 }
 
@@ -143,7 +143,7 @@ std::string ObjectRecord::encode() const {
   message.set_part_count(part_count);
   if (!upload.is_zero()) message.set_upload(std::string(view(upload)));
   if (beside_crc) message.set_beside_crc32c(*beside_crc);
-  return seal(Type::object, message, beside_crc ? kBesideVersion : kVersion);
+  return seal(Type::object, message, beside_crc ? kBesideVersion : kRecordVersion);
 }
 
 Result<ObjectRecord> ObjectRecord::decode(std::string_view bytes) {
@@ -347,13 +347,13 @@ Result<ObjectStore::AccessKey> decode_access_key(std::string_view bytes) {
 
 std::string encode_session_counter(uint32_t last) {
   const Le32 value = last;
-  return control::seal(static_cast<uint8_t>(Type::session_counter), kVersion,
+  return control::seal(static_cast<uint8_t>(Type::session_counter), kRecordVersion,
                        std::string_view(reinterpret_cast<const char*>(&value), sizeof value));
 }
 
 Result<uint32_t> decode_session_counter(std::string_view bytes) {
   TRY(const std::string_view record,
-      control::unseal(static_cast<uint8_t>(Type::session_counter), kVersion, "session counter", bytes));
+      control::unseal(static_cast<uint8_t>(Type::session_counter), kRecordVersion, "session counter", bytes));
   Le32 value;
   if (record.size() != sizeof value) return Error(Errc::corrupt, "session counter: wrong size");
   // cairn-allow(memcpy): four bytes of a record

@@ -34,15 +34,15 @@ Result<void> see_garbage(References& out, std::string_view value) {
   return {};
 }
 
-struct Space {
+struct ReferringSpace {
   std::string_view prefix;
   Result<void> (*see)(References& out, std::string_view value);
 };
 // In this order; see the header.
-constexpr Space kSpaces[] = {{keys::kParts, &see_part},
-                             {keys::kTables, &see_table},
-                             {keys::kObjects, &see_object},
-                             {keys::kGarbage, &see_garbage}};
+constexpr ReferringSpace kSpaces[] = {{keys::kParts, &see_part},
+                                      {keys::kTables, &see_table},
+                                      {keys::kObjects, &see_object},
+                                      {keys::kGarbage, &see_garbage}};
 
 }  // namespace
 
@@ -71,7 +71,7 @@ Task<Result<void>> References::mark(const Base& base, client::CallContext contex
 }
 
 Task<Result<void>> References::mark_group(const Base& base, engine::GroupId group, client::CallContext context) {
-  for (const Space& space : kSpaces) {
+  for (const ReferringSpace& space : kSpaces) {
     std::string begin(space.prefix);
     const std::string end = kv::prefix_end(space.prefix);
     for (bool more = true; more;) {

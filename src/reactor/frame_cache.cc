@@ -7,7 +7,7 @@
 namespace cairn {
 namespace {
 
-constexpr size_t kStep = 256;
+constexpr size_t kClassBytes = 256;
 constexpr size_t kClasses = 16;  // up to 4 KiB
 constexpr size_t kMostOfAClass = 32;
 
@@ -40,7 +40,7 @@ struct Lists {
 
 thread_local Lists lists;  // cairn-allow(global): free memory, as malloc keeps it; nothing can tell
 
-constexpr size_t class_of(size_t bytes) { return (bytes - 1) / kStep; }
+constexpr size_t class_of(size_t bytes) { return (bytes - 1) / kClassBytes; }
 
 }  // namespace
 
@@ -48,7 +48,7 @@ void* FrameCache::allocate(size_t bytes) {
   const size_t index = class_of(bytes);
   if (!kCaches || index >= kClasses) return ::operator new(bytes);
   Lists::List& list = lists.of_class[index];
-  if (list.first == nullptr) return ::operator new((index + 1) * kStep);
+  if (list.first == nullptr) return ::operator new((index + 1) * kClassBytes);
   --list.count;
   return std::exchange(list.first, list.first->next);
 }

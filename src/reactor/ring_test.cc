@@ -13,8 +13,8 @@
 namespace cairn {
 namespace {
 
-struct Counted final : RingOp {
-  Counted() : RingOp(+[](RingOp& op, int32_t, uint32_t) { ++static_cast<Counted&>(op).completions; }) {}
+struct CountedOp final : RingOp {
+  CountedOp() : RingOp(+[](RingOp& op, int32_t, uint32_t) { ++static_cast<CountedOp&>(op).completions; }) {}
   int completions = 0;
 };
 
@@ -27,7 +27,7 @@ class RingTest : public ::testing::Test {
 
   Counter enters;
   std::unique_ptr<Ring> ring = *Ring::create(64, enters);
-  Counted op;
+  CountedOp op;
 };
 
 // A device shall not idle while a long round goes on: what is queued doesn't wait for the round's end.

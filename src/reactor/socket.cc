@@ -16,7 +16,7 @@ namespace {
 
 using detail::SocketCore;
 
-void set_option(int fd, int level, int name) {
+void switch_on(int fd, int level, int name) {
   const int on = 1;
   (void)::setsockopt(fd, level, name, &on, sizeof on);
 }
@@ -76,9 +76,9 @@ Result<Listener> Listener::open(Reactor& reactor, const Address& at, Options opt
   Fd fd(::socket(at.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!fd) return error_from_errno(errno, "socket");
   // After a restart the port may have connections in TIME_WAIT.
-  set_option(fd.get(), SOL_SOCKET, SO_REUSEADDR);
-  if (options.reuse_port) set_option(fd.get(), SOL_SOCKET, SO_REUSEPORT);
-  if (at.family() == AF_INET6) set_option(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY);
+  switch_on(fd.get(), SOL_SOCKET, SO_REUSEADDR);
+  if (options.reuse_port) switch_on(fd.get(), SOL_SOCKET, SO_REUSEPORT);
+  if (at.family() == AF_INET6) switch_on(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY);
   if (::bind(fd.get(), at.raw(), at.raw_size()) < 0 || ::listen(fd.get(), options.backlog) < 0) {
     const int error = errno;
     auto failed = error_from_errno(error, "listen on " + at.to_string());

@@ -85,11 +85,11 @@ Task<void> transfer(Reactor* reactor, Stream* left, Stream* right) {
 
 TEST_P(StreamTest, CarriesBytesThenTheEnd) { reactor->run_task(&transfer, reactor.get(), left.get(), right.get()); }
 
-Task<void> expect_recv(Stream* stream, CancelToken token, Errc expected) {
+Task<void> expect_stream_recv(Stream* stream, CancelToken token, Errc expected) {
   std::byte buffer[10];
   EXPECT_EQ((co_await stream->recv(buffer, token)).code(), expected);
 }
-Task<void> expect_send(Stream* stream, CancelToken token, Errc expected) {
+Task<void> expect_stream_send(Stream* stream, CancelToken token, Errc expected) {
   const auto much = pattern(32 << 20);
   EXPECT_EQ((co_await stream->send_all(std::span<const std::byte>(much), token)).code(), expected);
 }
@@ -97,8 +97,8 @@ Task<void> expect_send(Stream* stream, CancelToken token, Errc expected) {
 Task<void> cancel_both(Reactor* reactor, Stream* stream) {
   CancelSource source;
   Scope scope(*reactor);
-  scope.spawn(&expect_recv, stream, CancelToken(source), Errc::timed_out);
-  scope.spawn(&expect_send, stream, CancelToken(source), Errc::timed_out);
+  scope.spawn(&expect_stream_recv, stream, CancelToken(source), Errc::timed_out);
+  scope.spawn(&expect_stream_send, stream, CancelToken(source), Errc::timed_out);
   (void)co_await reactor->sleep(milliseconds(1));
   source.cancel(Errc::timed_out);
   co_await scope.join();
@@ -108,27 +108,27 @@ TEST_P(StreamTest, CancelsBothDirections) { reactor->run_task(&cancel_both, reac
 
 Task<void> close_both(Reactor* reactor, Stream* left, Stream* right) {
   Scope scope(*reactor);
-  scope.spawn(&expect_recv, left, CancelToken(), Errc::closed);
-  scope.spawn(&expect_send, left, CancelToken(), Errc::closed);
+  scope.spawn(&expect_stream_recv, left, CancelToken(), Errc::closed);
+  scope.spawn(&expect_stream_send, left, CancelToken(), Errc::closed);
   (void)co_await reactor->sleep(milliseconds(1));
   left->close();
   co_await scope.join();
-  co_await expect_recv(left, {}, Errc::closed);
-  co_await expect_send(left, {}, Errc::closed);
+  co_await expect_stream_recv(left, {}, Errc::closed);
+  co_await expect_stream_send(left, {}, Errc::closed);
   // The peer may still read what was sent, and then meets the end, one way or the other.
   for (;;) {
     std::byte buffer[1000];
     auto n = co_await right->recv(buffer, {});
     if (!n || *n == 0) break;
   }
-  co_await expect_send(right, {}, Errc::closed);
+  co_await expect_stream_send(right, {}, Errc::closed);
 }
 
 TEST_P(StreamTest, ClosingEndsEverything) { reactor->run_task(&close_both, reactor.get(), left.get(), right.get()); }
 
 Task<void> peer_vanishes(Reactor* reactor, std::unique_ptr<Stream> left, Stream* right) {
   Scope scope(*reactor);
-  scope.spawn(&expect_send, right, CancelToken(), Errc::closed);
+  scope.spawn(&expect_stream_send, right, CancelToken(), Errc::closed);
   (void)co_await reactor->sleep(milliseconds(1));
   left.reset();
   co_await scope.join();

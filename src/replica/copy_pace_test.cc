@@ -1,12 +1,12 @@
 #include "replica/copy_pace.h"
 
 #include <gtest/gtest.h>
+#include "base/units.h"
 
 namespace cairn::replica {
 namespace {
 
 TEST(CopyPace, RestsOnlyWhenOthersUseTheDevice) {
-  constexpr uint64_t kMiB = uint64_t{1} << 20;
   CopyPace pace;
   for (int i = 0; i < 100; ++i) EXPECT_EQ(pace.after(kMiB, milliseconds(10)), Duration{});
   EXPECT_EQ(pace.after(kMiB, milliseconds(15)), Duration{});

@@ -15,9 +15,8 @@ namespace {
 
 constexpr Duration kCopierTime = seconds(10);
 // A leader that hasn't applied everything after that time can't, for want of a majority.
-constexpr Duration kPatience = seconds(2);
+constexpr Duration kCopyPatience = seconds(2);
 constexpr Duration kKeepTime = seconds(10);
-constexpr size_t kBatchBytes = kv::kMaxBatchBytes / 4;  // and one value of any size
 constexpr size_t kWatchedKeyBytes = size_t{4} << 20;
 constexpr srpc::MethodOptions kFew{.max_concurrent = 64, .max_data = 0};
 
@@ -40,7 +39,7 @@ Result<Group*> CopyService::leading(Le32 group, raft::Index seen) {
     return Error(Errc::unavailable, "this replica does not lead the group");
   }
   RaftLog& log = *found->raft();
-  const bool is_new = host_.loop().now() < log.raft().leading_since() + kPatience;
+  const bool is_new = host_.loop().now() < log.raft().leading_since() + kCopyPatience;
   if (applied_by(log) < seen) log.know_committed(seen);
   if (applied_by(log) < seen || (is_new && !log.raft().has_applied_all())) {
     return Error(Errc::busy, "the new leader hasn't applied everything yet");
@@ -121,7 +120,7 @@ CopyService::Reply<methods::CopyChanges> CopyService::changes(srpc::CallContext&
     copier->changed = *std::move(changed);
   }
   std::vector<kv::Mutation> batch;
-  for (size_t bytes = 0; bytes < kBatchBytes && !copier->changed.empty();) {
+  for (size_t bytes = 0; bytes < kCopyBatchBytes && !copier->changed.empty();) {
     std::string key = copier->changed.extract(copier->changed.begin()).value();
     auto value = co_await group->copy_key(key, context.cancel);
     if (!value) co_return std::move(value).error();

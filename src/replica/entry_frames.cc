@@ -34,7 +34,7 @@ void append(std::string& out, const T& value) {
   out.append(reinterpret_cast<const char*>(&value), sizeof value);
 }
 template <typename T>
-T take(std::string_view& from) {
+T take_from_frame(std::string_view& from) {
   T value;
   // cairn-allow(memcpy): what an entry says, not payload
   std::memcpy(&value, from.data(), sizeof value);
@@ -53,8 +53,6 @@ std::string body_of(const Entry& entry) {
   return body;
 }
 
-bool has_payload(EntryKind kind) { return kind == EntryKind::chunk_write || kind == EntryKind::chunk_scatter; }
-
 Error wrong(const char* what) { return {Errc::protocol_error, std::string("entries of another replica: ") + what}; }
 
 Result<Entry> entry_of(const EntryFrame& frame, std::string_view body) {
@@ -71,7 +69,7 @@ Result<Entry> entry_of(const EntryFrame& frame, std::string_view body) {
       return entry;
     case EntryKind::chunk_clone: {
       if (body.size() != sizeof(CloneBody)) return wrong("a clone's source");
-      const auto clone = take<CloneBody>(body);
+      const auto clone = take_from_frame<CloneBody>(body);
       entry.source = clone.source;
       entry.source_offset = clone.source_offset;
       return entry;
@@ -81,7 +79,7 @@ Result<Entry> entry_of(const EntryFrame& frame, std::string_view body) {
         return wrong("the extents of a scattered write");
       }
       while (!body.empty()) {
-        const auto extent = take<ExtentBody>(body);
+        const auto extent = take_from_frame<ExtentBody>(body);
         entry.extents.push_back({.offset = extent.offset, .length = extent.length});
       }
       return entry;
@@ -137,7 +135,7 @@ Result<std::vector<KeptEntry>> unpack_entries(uint32_t count, std::string_view t
   uint64_t payload = 0;
   uint64_t bodies = 0;
   for (uint32_t i = 0; i < count; ++i) {
-    frames.push_back(take<EntryFrame>(tail));
+    frames.push_back(take_from_frame<EntryFrame>(tail));
     const EntryFrame& frame = frames.back();
     if (frame.length > engine::kChunkBytes) return wrong("a length beyond 4 MiB");
     if (has_payload(static_cast<EntryKind>(frame.kind))) payload += engine::round_up(frame.length, kPageBytes);

@@ -36,4 +36,8 @@ class EntryPacker {
 // Without group and index. Errors: protocol_error.
 Result<std::vector<KeptEntry>> unpack_entries(uint32_t count, std::string_view tail, mem::BufChain data);
 
+inline bool has_payload(engine::EntryKind kind) {
+  return kind == engine::EntryKind::chunk_write || kind == engine::EntryKind::chunk_scatter;
+}
+
 }  // namespace cairn::replica

@@ -19,7 +19,7 @@ using engine::Entry;
 using engine::EntryKind;
 using engine::kPageBytes;
 
-constexpr engine::ChunkId kChunk{{1}};
+constexpr engine::ChunkId kFramedChunk{{1}};
 
 struct EntryFramesTest : ::testing::Test {
   struct Message {
@@ -46,7 +46,7 @@ struct EntryFramesTest : ::testing::Test {
   static Entry of_chunk(EntryKind kind, uint32_t offset = 0, uint32_t length = 0) {
     Entry entry;
     entry.kind = kind;
-    entry.chunk = kChunk;
+    entry.chunk = kFramedChunk;
     entry.offset = offset;
     entry.length = length;
     return entry;
@@ -136,7 +136,7 @@ TEST_F(EntryFramesTest, WhatNoShardCouldTakeIsRefused) {
   const auto refused = [](uint8_t kind, uint32_t offset, uint32_t length) {
     methods::EntryFrame frame;
     frame.kind = kind;
-    frame.chunk = kChunk;
+    frame.chunk = kFramedChunk;
     frame.offset = offset;
     frame.length = length;
     const std::string tail(reinterpret_cast<const char*>(&frame), sizeof frame);

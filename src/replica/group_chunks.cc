@@ -20,7 +20,7 @@ using engine::kPageBytes;
 using Hold = PageLatches::Hold;
 using Mode = PageLatches::Mode;
 
-Entry entry_of(EntryKind kind, ChunkId chunk, Extent range = {}) {
+Entry chunk_entry(EntryKind kind, ChunkId chunk, Extent range = {}) {
   Entry entry;
   entry.kind = kind;
   entry.chunk = chunk;
@@ -50,7 +50,7 @@ Task<Result<void>> Group::change(Entry entry, CancelToken cancel) {
 }
 
 Task<Result<void>> Group::chunk_write(ChunkId chunk, uint32_t offset, mem::BufChain data, CancelToken cancel) {
-  Entry entry = entry_of(EntryKind::chunk_write, chunk, {offset, static_cast<uint32_t>(data.size())});
+  Entry entry = chunk_entry(EntryKind::chunk_write, chunk, {offset, static_cast<uint32_t>(data.size())});
   entry.payload = std::move(data);
   return change(std::move(entry), cancel);
 }
@@ -58,7 +58,7 @@ Task<Result<void>> Group::chunk_write(ChunkId chunk, uint32_t offset, mem::BufCh
 Task<Result<void>> Group::chunk_scatter(ChunkId chunk, std::vector<Extent> extents, mem::BufChain data,
                                         CancelToken cancel) {
   const uint32_t first = extents.empty() ? 0 : extents.front().offset;
-  Entry entry = entry_of(EntryKind::chunk_scatter, chunk, {first, static_cast<uint32_t>(data.size())});
+  Entry entry = chunk_entry(EntryKind::chunk_scatter, chunk, {first, static_cast<uint32_t>(data.size())});
   entry.extents = std::move(extents);
   entry.payload = std::move(data);
   return change(std::move(entry), cancel);
@@ -69,11 +69,11 @@ Task<Result<void>> Group::chunk_discard(ChunkId chunk, Extent range, CancelToken
   const auto first = static_cast<uint32_t>(engine::round_up(range.offset, kPageBytes));
   const uint32_t end = range.end() / kPageBytes * kPageBytes;
   if (first >= end) co_return Result<void>{};
-  co_return co_await change(entry_of(EntryKind::chunk_discard, chunk, {first, end - first}), cancel);
+  co_return co_await change(chunk_entry(EntryKind::chunk_discard, chunk, {first, end - first}), cancel);
 }
 
 Task<Result<void>> Group::chunk_delete(ChunkId chunk, CancelToken cancel) {
-  return change(entry_of(EntryKind::chunk_delete, chunk), cancel);
+  return change(chunk_entry(EntryKind::chunk_delete, chunk), cancel);
 }
 
 // One that is being made. None is while somebody copies the last of the state.
@@ -129,7 +129,7 @@ Task<Result<void>> Group::chunk_clone(ChunkId source, ChunkId chunk, CloneTo whe
   if (!hold.granted()) CO_TRY(co_await hold.wait(cancel));
   if (context_.shard.stat(chunk)) co_return Error(Errc::already_exists, "the chunk is there");
   if (!context_.shard.stat(source)) co_return Error(Errc::not_found, "there is no chunk to clone");
-  Entry entry = entry_of(EntryKind::chunk_clone, chunk);
+  Entry entry = chunk_entry(EntryKind::chunk_clone, chunk);
   entry.source = source;
   co_return co_await propose(std::move(entry), mem::Purpose::client, cancel);
 }
@@ -141,7 +141,7 @@ Task<Result<void>> Group::chunk_clone_range(ChunkId source, Extent range, ChunkI
   CO_TRY(co_await cloning.begin(cancel));
   CO_TRY(serving());
   if (!context_.shard.stat(source)) co_return Error(Errc::not_found, "there is no chunk to clone");
-  Entry entry = entry_of(EntryKind::chunk_clone, chunk, {offset, range.length});
+  Entry entry = chunk_entry(EntryKind::chunk_clone, chunk, {offset, range.length});
   entry.source = source;
   entry.source_offset = range.offset;
   co_return co_await change(std::move(entry), cancel);
@@ -190,7 +190,7 @@ Task<Result<void>> Group::write_bytes(ChunkId chunk, uint32_t offset, mem::BufCh
   edits_.give();
   if (!pages) co_return std::move(pages).error();
   const uint32_t head = offset % kPageBytes;
-  Entry entry = entry_of(EntryKind::chunk_write, chunk, {offset - head, static_cast<uint32_t>(pages->size())});
+  Entry entry = chunk_entry(EntryKind::chunk_write, chunk, {offset - head, static_cast<uint32_t>(pages->size())});
   entry.payload = *std::move(pages);
   co_return co_await propose(std::move(entry), mem::Purpose::client, cancel);
 }
@@ -232,8 +232,8 @@ Task<Result<void>> Group::chunk_zero(ChunkId chunk, Extent range, CancelToken ca
   const auto stat = context_.shard.stat(chunk);
   const uint32_t last = stat && end < stat->size ? std::max(first, end / kPageBytes * kPageBytes) : end;
   if (first < last) {
-    CO_TRY(
-        co_await propose(entry_of(EntryKind::chunk_zero, chunk, {first, last - first}), mem::Purpose::client, cancel));
+    CO_TRY(co_await propose(chunk_entry(EntryKind::chunk_zero, chunk, {first, last - first}), mem::Purpose::client,
+                            cancel));
   }
   if (last < end) CO_TRY(co_await zero_part(chunk, {last, end - last}, cancel));
   co_return Result<void>{};

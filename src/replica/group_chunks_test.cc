@@ -6,6 +6,7 @@
 #include <cstring>
 #include <string>
 
+#include "base/units.h"
 #include "engine/geometry.h"
 #include "mem/arena.h"
 #include "replica/group.h"
@@ -19,8 +20,6 @@ using engine::Extent;
 using engine::GroupId;
 using engine::kPageBytes;
 using engine::kUnitBytes;
-
-constexpr uint64_t kMiB = 1 << 20;
 
 ChunkId chunk(uint8_t number) { return {{7, 0, 0, number}}; }
 

@@ -15,10 +15,9 @@ namespace cairn::replica {
 namespace {
 
 constexpr size_t kListed = 1000;
-constexpr uint64_t kPageBytes = uint64_t{16} << 20;  // to copy before the source is asked again
+constexpr uint64_t kBytesPerList = uint64_t{16} << 20;  // to copy before the source is asked again
 constexpr uint32_t kPieceBytes = 1 << 20;
 constexpr size_t kChunksAtOnce = 4;
-constexpr size_t kBatchBytes = kv::kMaxBatchBytes / 4;  // and one value of any size
 constexpr engine::ChunkId kLastChunk = [] {
   engine::ChunkId id;
   id.bytes.fill(0xff);
@@ -72,7 +71,7 @@ Task<Result<ChunkList>> CopySource::list(engine::ChunkId after, engine::Index si
       list.chunks.back().parent = co_await source->find_parent(id);
       CO_TRY(source, group());
     }
-    if (to_copy < kPageBytes || id == ids.back()) continue;
+    if (to_copy < kBytesPerList || id == ids.back()) continue;
     list.more = true;
     list.until = id;
     break;
@@ -88,7 +87,7 @@ Task<Result<void>> CopySource::watch_keys(size_t most_bytes) {
 
 Task<Result<kv::ScanResult>> CopySource::scan(std::string begin) {
   CO_TRY(Group * source, group());
-  co_return co_await source->copy_keys({.begin = std::move(begin), .max_bytes = kBatchBytes}, stopping_);
+  co_return co_await source->copy_keys({.begin = std::move(begin), .max_bytes = kCopyBatchBytes}, stopping_);
 }
 
 Task<Result<std::optional<std::vector<std::vector<kv::Mutation>>>>> CopySource::changed_keys() {
@@ -97,11 +96,11 @@ Task<Result<std::optional<std::vector<std::vector<kv::Mutation>>>>> CopySource::
   const auto keys = source->take_changed_keys();
   if (!keys) co_return std::optional<Batches>();
   Batches batches;
-  size_t bytes = kBatchBytes;
+  size_t bytes = kCopyBatchBytes;
   for (const std::string& key : *keys) {
     CO_TRY(auto value, co_await source->copy_key(key, stopping_));
     const size_t size = key.size() + (value ? value->size() : 0) + sizeof(kv::MutationHeader);
-    if (bytes + size > kBatchBytes) {
+    if (bytes + size > kCopyBatchBytes) {
       batches.emplace_back();
       bytes = 0;
     }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "engine/types.h"
+#include "kv/batch.h"
 #include "kv/ordered_store.h"
 #include "reactor/cancel.h"
 #include "replica/copy_pace.h"
@@ -92,5 +93,8 @@ class CopyTarget {
   const Context context_;
   Group& copy_;
 };
+
+// Of the keys and values that are copied at a time.
+inline constexpr size_t kCopyBatchBytes = kv::kMaxBatchBytes / 4;  // and one value of any size
 
 }  // namespace cairn::replica

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/units.h"
 #include "mem/arena.h"
 #include "replica/testing/shard_rig.h"
 
@@ -12,7 +13,6 @@ namespace {
 using engine::ChunkId;
 using engine::GroupId;
 
-constexpr uint64_t kMiB = 1 << 20;
 constexpr Id128 kNode{{1}};
 constexpr Id128 kOld{{2}};
 constexpr Id128 kNew{{3}};

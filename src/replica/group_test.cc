@@ -4,6 +4,7 @@
 
 #include <map>
 
+#include "base/units.h"
 #include "mem/arena.h"
 #include "replica/testing/shard_rig.h"
 
@@ -14,9 +15,7 @@ using engine::ChunkId;
 using engine::GroupId;
 using Kind = kv::Condition::Kind;
 
-constexpr uint64_t kMiB = 1 << 20;
-
-ChunkId chunk(uint8_t number) { return {{7, 0, 0, number}}; }
+ChunkId chunk_numbered(uint8_t number) { return {{7, 0, 0, number}}; }
 
 struct GroupTest : ::testing::Test {
   ~GroupTest() override {
@@ -88,14 +87,14 @@ struct GroupTest : ::testing::Test {
 
 TEST_F(GroupTest, BothStateMachinesShareOneLog) {
   start();
-  ASSERT_TRUE(write(chunk(1), 100'000, 'a'));
+  ASSERT_TRUE(write(chunk_numbered(1), 100'000, 'a'));
   ASSERT_TRUE(set("key", "value"));
-  EXPECT_EQ(*read(chunk(1)), std::string(100'000, 'a'));
+  EXPECT_EQ(*read(chunk_numbered(1)), std::string(100'000, 'a'));
   EXPECT_EQ(get("key"), "value");
   EXPECT_EQ(group->status().last_index, engine::Index(2));
   EXPECT_EQ(group->status().applied_index, engine::Index(2));
-  ASSERT_TRUE(remove(chunk(1)));
-  EXPECT_EQ(read(chunk(1)).code(), Errc::not_found);
+  ASSERT_TRUE(remove(chunk_numbered(1)));
+  EXPECT_EQ(read(chunk_numbered(1)).code(), Errc::not_found);
 }
 
 TEST_F(GroupTest, ConditionsAreCheckedAtOnceAndChangeNothingWhenTheyFail) {
@@ -151,7 +150,7 @@ TEST_F(GroupTest, SurvivesRestartsAtRandomPoints) {
         if (!co_await test->group->kv_batch(std::move(batch), mem::Purpose::client, {})) co_return;
         model->kv[key] = value;
 
-        const ChunkId id = chunk(number);
+        const ChunkId id = chunk_numbered(number);
         const char fill = static_cast<char>('a' + i % 26);
         const bool deletes = i % 5 == 4;
         model->maybe[id].push_back(deletes ? '\0' : fill);
@@ -196,15 +195,15 @@ TEST_F(GroupTest, SurvivesRestartsAtRandomPoints) {
 TEST_F(GroupTest, GroupsOfOneShardDontMix) {
   start(GroupId(3));
   ASSERT_TRUE(set("key", "three"));
-  ASSERT_TRUE(write(chunk(1), 4096, 'a'));
+  ASSERT_TRUE(write(chunk_numbered(1), 4096, 'a'));
   auto other = loop.run(&Group::open, Group::Context{loop, *metrics, rig.shard(), rig.store()}, GroupId(4));
   std::swap(group, other);
   EXPECT_EQ(get("key"), std::nullopt);
   ASSERT_TRUE(set("key", "four"));
-  ASSERT_TRUE(write(chunk(2), 4096, 'b'));
+  ASSERT_TRUE(write(chunk_numbered(2), 4096, 'b'));
   const auto listed = loop.run(&Group::chunk_list, group.get(), ChunkId(), size_t{10}, CancelToken());
   ASSERT_TRUE(listed);
-  EXPECT_EQ(*listed, std::vector{chunk(2)});
+  EXPECT_EQ(*listed, std::vector{chunk_numbered(2)});
   std::swap(group, other);
   EXPECT_EQ(get("key"), "three");
   loop.run(&Group::close, other.get());
@@ -214,8 +213,8 @@ TEST_F(GroupTest, ListsInPages) {
   start();
   std::vector<ChunkId> all;
   for (uint8_t i = 0; i < 25; ++i) {
-    all.push_back(chunk(i));
-    ASSERT_TRUE(write(chunk(i), 4096, 'x'));
+    all.push_back(chunk_numbered(i));
+    ASSERT_TRUE(write(chunk_numbered(i), 4096, 'x'));
   }
   std::vector<ChunkId> listed;
   for (ChunkId after;;) {
@@ -233,7 +232,7 @@ TEST_F(GroupTest, AFullShardTakesDeletesAndBatches) {
   uint8_t written = 0;
   Result<void> refused;
   while (refused) {
-    refused = write(chunk(written), 4 * kMiB, 'x');
+    refused = write(chunk_numbered(written), 4 * kMiB, 'x');
     if (refused) ++written;
     ASSERT_LT(written, 20);
   }
@@ -242,19 +241,19 @@ TEST_F(GroupTest, AFullShardTakesDeletesAndBatches) {
   ASSERT_TRUE(set("key", "still"));
   // The last units, too.
   uint8_t small = 100;
-  while (write(chunk(small), engine::kUnitBytes, 'x')) ASSERT_LT(++small, 250);
+  while (write(chunk_numbered(small), engine::kUnitBytes, 'x')) ASSERT_LT(++small, 250);
   const kv::Batch data{.conditions = {}, .mutations = {{"data", "of a user"}}, .brings_data = true};
   EXPECT_EQ(batch(data).code(), Errc::no_space);
-  EXPECT_EQ(*read(chunk(0)), std::string(4 * kMiB, 'x'));
-  for (uint8_t i = 0; i < written; ++i) ASSERT_TRUE(remove(chunk(i)));
+  EXPECT_EQ(*read(chunk_numbered(0)), std::string(4 * kMiB, 'x'));
+  for (uint8_t i = 0; i < written; ++i) ASSERT_TRUE(remove(chunk_numbered(i)));
   // The space is back after the next checkpoint, which admission waits for.
-  EXPECT_TRUE(write(chunk(0), 4 * kMiB, 'y'));
+  EXPECT_TRUE(write(chunk_numbered(0), 4 * kMiB, 'y'));
   EXPECT_TRUE(batch(data));
 }
 
 TEST_F(GroupTest, AFencedDeviceStopsWritesNotReads) {
   start();
-  ASSERT_TRUE(write(chunk(1), 200'000, 'a'));
+  ASSERT_TRUE(write(chunk_numbered(1), 200'000, 'a'));
   ASSERT_TRUE(set("key", "value"));
   rig.device().fault = [](const engine::IoRequest& request) {
     return request.op == engine::IoRequest::Op::read ? Errc::ok : Errc::io_error;
@@ -263,7 +262,7 @@ TEST_F(GroupTest, AFencedDeviceStopsWritesNotReads) {
   EXPECT_EQ(group->status().health.code(), Errc::device_fenced);
   EXPECT_FALSE(group->status().leads);
   EXPECT_EQ(set("other", "x").code(), Errc::device_fenced);
-  EXPECT_EQ(*read(chunk(1)), std::string(200'000, 'a'));
+  EXPECT_EQ(*read(chunk_numbered(1)), std::string(200'000, 'a'));
   EXPECT_EQ(get("key"), "value");
 }
 
@@ -272,7 +271,7 @@ TEST_F(GroupTest, ClosingWaitsForWhatIsUnderWay) {
   bool done = false;
   struct Writer {
     static Task<void> run(GroupTest* test, bool* done) {
-      EXPECT_TRUE(co_await test->group->chunk_write(chunk(1), 0, test->payload(kMiB, 'a'), {}));
+      EXPECT_TRUE(co_await test->group->chunk_write(chunk_numbered(1), 0, test->payload(kMiB, 'a'), {}));
       *done = true;
     }
   };
@@ -303,12 +302,12 @@ TEST_F(GroupTest, AStoreThatFailsStopsTheGroupWithAReason) {
 TEST_F(GroupTest, AFrozenGroupAnswersReadsOnly) {
   start();
   ASSERT_TRUE(set("key", "value"));
-  ASSERT_TRUE(write(chunk(1), 5000, 'a'));
+  ASSERT_TRUE(write(chunk_numbered(1), 5000, 'a'));
   loop.run(&Group::freeze, group.get());
   EXPECT_EQ(set("key", "other").code(), Errc::unavailable) << "so that the client tries again";
-  EXPECT_EQ(write(chunk(1), 5000, 'b').code(), Errc::unavailable);
+  EXPECT_EQ(write(chunk_numbered(1), 5000, 'b').code(), Errc::unavailable);
   EXPECT_EQ(get("key"), "value");
-  EXPECT_EQ(*read(chunk(1)), std::string(5000, 'a'));
+  EXPECT_EQ(*read(chunk_numbered(1)), std::string(5000, 'a'));
   group->thaw();
   EXPECT_TRUE(set("key", "other"));
 }
@@ -352,7 +351,7 @@ TEST_F(GroupTest, KnowsWhichEarlierVersionAChunkComesFrom) {
 
 TEST_F(GroupTest, ClearsChunksAndKeysOfItsOwn) {
   start();
-  for (uint8_t i = 1; i < 40; ++i) ASSERT_TRUE(write(chunk(i), 5000, 'a'));
+  for (uint8_t i = 1; i < 40; ++i) ASSERT_TRUE(write(chunk_numbered(i), 5000, 'a'));
   ASSERT_TRUE(set("key", "value"));
   EXPECT_EQ(group->stored_bytes(), 39u * engine::kUnitBytes);
   ASSERT_TRUE(loop.run(&Group::clear, group.get(), CancelToken()));

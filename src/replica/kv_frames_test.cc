@@ -11,13 +11,13 @@ namespace {
 
 using Kind = kv::Condition::Kind;
 
-kv::Batch sample() {
+kv::Batch sample_batch() {
   return {.conditions = {{"a", Kind::absent}, {"", Kind::present}, {std::string(100, 'k'), Kind::equals, "value"}},
           .mutations = {{"put", "x"}, {"empty", ""}, {"gone", std::nullopt}}};
 }
 
 TEST(KvFrames, BatchesSurvive) {
-  const kv::Batch batch = sample();
+  const kv::Batch batch = sample_batch();
   const auto bytes = encode_batch_frames(batch);
   ASSERT_TRUE(bytes);
   const auto again = decode_batch_frames(*bytes, 3, 3);
@@ -34,7 +34,7 @@ TEST(KvFrames, BatchesSurvive) {
 }
 
 TEST(KvFrames, WrongCountsAndEveryCutAreRefused) {
-  const std::string bytes = *encode_batch_frames(sample());
+  const std::string bytes = *encode_batch_frames(sample_batch());
   EXPECT_EQ(decode_batch_frames(bytes, 2, 4).code(), Errc::invalid_argument);
   EXPECT_EQ(decode_batch_frames(bytes, 3, 2).code(), Errc::invalid_argument);
   EXPECT_EQ(decode_batch_frames(bytes, UINT32_MAX, 3).code(), Errc::invalid_argument);

@@ -15,7 +15,7 @@ using engine::kPageBytes;
 
 constexpr Duration kAnswerTime = seconds(1);  // a client's read may wait for it
 // Longer than it takes to notice that a connection is dead: bytes that a replica has aren't lost for that.
-constexpr Duration kPatience = seconds(5);
+constexpr Duration kRepairPatience = seconds(5);
 constexpr Duration kRest = milliseconds(50);
 
 // What is behind a chunk's end is zeroes in its last page.
@@ -66,7 +66,7 @@ Task<Result<mem::BufChain>> PeerRepair::fetch(engine::ChunkId chunk, uint32_t fi
   request.meta.offset = first_page * kPageBytes;
   request.meta.length = static_cast<uint32_t>(crcs.size() * kPageBytes);
   Best best;
-  const Time until = host_.loop().now() + kPatience;
+  const Time until = host_.loop().now() + kRepairPatience;
   while (!co_await ask_all(&request, crcs, &best, token) && host_.loop().now() < until) {
     CO_TRY(co_await host_.loop().sleep(kRest, token));
   }

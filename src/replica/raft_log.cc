@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "engine/whole_pages.h"
+#include "replica/entry_frames.h"
 #include "replica/solo_log.h"
 
 namespace cairn::replica {
@@ -16,8 +17,6 @@ namespace {
 
 using engine::Entry;
 using engine::EntryKind;
-
-bool has_payload(EntryKind kind) { return kind == EntryKind::chunk_write || kind == EntryKind::chunk_scatter; }
 
 Result<raft::EntryInfo> info_of(const Entry& entry) {
   raft::EntryInfo info{.term = raft::Term(entry.term.value), .bytes = EntryPacker::bytes_of(entry)};

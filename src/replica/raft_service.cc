@@ -13,7 +13,7 @@ using methods::RaftQuestion;
 
 namespace {
 
-constexpr Duration kPatience = milliseconds(200);
+constexpr Duration kRaftPatience = milliseconds(200);
 
 }  // namespace
 
@@ -56,7 +56,7 @@ Task<Result<srpc::Message<srpc::None>>> RaftService::ask(srpc::CallContext& cont
     std::memcpy(&question, request.tail.data() + i * sizeof question, sizeof question);
     scope_.spawn(&RaftService::answer_one, this, question, round, i);
   }
-  Deadline patience(context.loop, context.loop.now() + kPatience, context.cancel);
+  Deadline patience(context.loop, context.loop.now() + kRaftPatience, context.cancel);
   (void)co_await round->done.wait(patience.token());
   srpc::Message<srpc::None> reply;
   reply.tail.assign(reinterpret_cast<const char*>(round->answers.data()), count * sizeof(RaftAnswer));

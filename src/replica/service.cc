@@ -27,7 +27,7 @@ void Service::register_with(srpc::Server& server) {
   server.register_method<ChunkWrite>(*this, &Service::chunk_write, {.max_data = engine::kChunkBytes});
   server.register_method<ChunkRead>(*this, &Service::chunk_read, kNoPayload);
   server.register_method<ChunkDelete>(*this, &Service::chunk_delete, kNoPayload);
-  server.register_method<ChunkList>(*this, &Service::chunk_list, {.max_concurrent = 16, .max_data = 0});
+  server.register_method<methods::ChunkList>(*this, &Service::chunk_list, {.max_concurrent = 16, .max_data = 0});
   server.register_method<ChunkUpdate>(*this, &Service::chunk_update, {.max_data = engine::kChunkBytes});
   server.register_method<ChunkCompareAndWrite>(*this, &Service::chunk_compare_and_write,
                                                {.max_data = 2 * engine::kChunkBytes});

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/units.h"
 #include "kv/batch.h"
 
 namespace cairn::scenarios {
@@ -30,7 +31,7 @@ Id128 device_id(uint64_t seed) {
   return id;
 }
 
-uint64_t shard_bytes(const EngineSizes& sizes) { return engine::kMinJournalBytes + engine::kMiB + sizes.data_bytes; }
+uint64_t shard_bytes(const EngineSizes& sizes) { return engine::kMinJournalBytes + kMiB + sizes.data_bytes; }
 
 }  // namespace
 
@@ -49,7 +50,7 @@ EngineSizes EngineSizes::draw(Rng& rng) {
   constexpr uint32_t kChunkLimits[] = {64 << 10, 256 << 10, 1 << 20, 4 << 20};
   sizes.chunk_bytes = kChunkLimits[rng.below(std::size(kChunkLimits))];
   // One in four is so small that it runs full.
-  sizes.data_bytes = (rng.chance(1, 4) ? 1 + rng.below(4) : 8 + rng.below(24)) * engine::kMiB;
+  sizes.data_bytes = (rng.chance(1, 4) ? 1 + rng.below(4) : 8 + rng.below(24)) * kMiB;
   sizes.options.cache_bytes = rng.chance(1, 4) ? 256 << 10 : 8 << 20;
   sizes.options.dirty_bytes = rng.chance(1, 4) ? 128 << 10 : 4 << 20;
   // The maps of all chunks together take some 100 KiB.
@@ -75,7 +76,7 @@ EngineWorld::EngineWorld(const RunInput& run_input)
       rng(sim.make_rng("engine scenario")),
       plan(FaultPlan::draw(rng)),
       sizes(EngineSizes::draw(rng)),
-      extent_offset(rng.below(2) * engine::kMiB),
+      extent_offset(rng.below(2) * kMiB),
       disk(loop,
            {.size_bytes = extent_offset + shard_bytes(sizes), .garbage_seed = rng.chance(1, 8) ? input.seed + 1 : 0}),
       store(loop, {.read_max = microseconds(60), .flush_max = milliseconds(2)}),

@@ -22,14 +22,14 @@ constexpr uint32_t kSlotBytes = 4096;
 // After which a host gives a silent gateway up, at least.
 constexpr Duration kHostPatience = seconds(5);
 
-struct Troubles {
+struct GatewayTroubles {
   bool cuts = false;
   bool frozen_gateways = false;
   bool frozen_node = false;
   bool restarts = false;
   bool lost_connections = false;
 
-  static Troubles draw(Rng& rng) {
+  static GatewayTroubles draw(Rng& rng) {
     return {.cuts = rng.chance(1, 2),
             .frozen_gateways = rng.chance(1, 2),
             .frozen_node = rng.chance(1, 4),
@@ -52,7 +52,7 @@ using Slots = std::array<Slot, kHosts * kSlots>;
 class GatewayScenario {
  public:
   explicit GatewayScenario(const RunInput& input)
-      : world_(input), check_(world_.replicas.check), troubles_(Troubles::draw(world_.replicas.rng)) {}
+      : world_(input), check_(world_.replicas.check), troubles_(GatewayTroubles::draw(world_.replicas.rng)) {}
   RunOutcome run();
 
  private:
@@ -75,7 +75,7 @@ class GatewayScenario {
 
   GatewayWorld world_;
   Check& check_;
-  const Troubles troubles_;
+  const GatewayTroubles troubles_;
   bool ending_ = false;
   Slots slots_{};
   std::map<std::string, std::pair<Slots, Slots>> snapshots_;  // what each slot has at least, and at most

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/endian.h"
+#include "base/units.h"
 #include "engine/geometry.h"
 #include "engine/shard.h"
 #include "kv/memory_store.h"
@@ -26,8 +27,8 @@ namespace {
 using Bytes = std::vector<std::byte>;
 
 constexpr engine::GroupId kGroup{1};
-constexpr uint64_t kPoolReserveBytes = 4 << 20;
-constexpr uint32_t kCounterBytes = 8;
+constexpr uint64_t kGroupReserveBytes = 4 << 20;
+constexpr uint32_t kGroupCounterBytes = 8;
 
 // A write whose outcome is unknown.
 struct Doubt {
@@ -110,7 +111,7 @@ GroupWorld::GroupWorld(const RunInput& input)
       rng_(sim_.make_rng("group scenario")),
       plan_(FaultPlan::draw(rng_)),
       extent_{.device = Id128::random(rng_),
-              .length = engine::kMinJournalBytes + 16 * engine::kMiB,
+              .length = engine::kMinJournalBytes + 16 * kMiB,
               .journal_bytes = engine::kMinJournalBytes},
       disk_(loop_, {.size_bytes = extent_.length}),
       store_(loop_, {.read_max = microseconds(60), .flush_max = milliseconds(1)}) {
@@ -124,7 +125,7 @@ GroupWorld::GroupWorld(const RunInput& input)
     at += static_cast<uint32_t>(size);
     if (i == 0) {
       counter_at_ = at;
-      at += kCounterBytes;
+      at += kGroupCounterBytes;
     }
   }
 }
@@ -187,7 +188,7 @@ Task<void> GroupWorld::look(Range& range) {
 }
 
 Task<void> GroupWorld::count(SeededRng& rng) {
-  auto before = co_await read(chunk_, counter_at_, kCounterBytes);
+  auto before = co_await read(chunk_, counter_at_, kGroupCounterBytes);
   if (!before) co_return;
   const uint64_t value = number_in(*before);
   if (rng.chance(1, 2)) (void)co_await loop_.sleep(microseconds(static_cast<int64_t>(rng.below(100))));
@@ -211,9 +212,9 @@ Task<void> GroupWorld::count(SeededRng& rng) {
 // A snapshot is of one moment: no count is in it that comes later.
 Task<void> GroupWorld::clone() {
   if (!co_await group_->chunk_clone(chunk_, snapshot_, replica::Group::CloneTo::any, {})) co_return;
-  const auto first = co_await read(snapshot_, counter_at_, kCounterBytes);
+  const auto first = co_await read(snapshot_, counter_at_, kGroupCounterBytes);
   (void)co_await loop_.sleep(microseconds(200));
-  const auto second = co_await read(snapshot_, counter_at_, kCounterBytes);
+  const auto second = co_await read(snapshot_, counter_at_, kGroupCounterBytes);
   if (!first || !second) co_return;
   check_.that(*first == *second, "a snapshot changes with its source");
   coverage_.hit("group.cloned");
@@ -257,7 +258,7 @@ Task<void> GroupWorld::settle(Range* range) {
 }
 
 Task<void> GroupWorld::settle_counter() {
-  const auto found = co_await read(chunk_, counter_at_, kCounterBytes);
+  const auto found = co_await read(chunk_, counter_at_, kGroupCounterBytes);
   if (!check_.that(found.has_value(), "a read without faults failed")) co_return;
   const uint64_t value = number_in(*found);
   check_.that(value >= counted_ && value <= counted_ + perhaps_counted_,
@@ -273,7 +274,7 @@ void GroupWorld::settle_all() {
 
 void GroupWorld::start() {
   registry_ = std::make_unique<Registry>();
-  pool_ = std::make_unique<mem::Pool>(loop_, *registry_, input_.arena.memory(), kPoolReserveBytes);
+  pool_ = std::make_unique<mem::Pool>(loop_, *registry_, input_.arena.memory(), kGroupReserveBytes);
   metrics_ = std::make_unique<replica::GroupMetrics>(*registry_);
   auto opened =
       sim_.run(loop_, &engine::Shard::open, context(), extent_,
@@ -333,7 +334,7 @@ RunOutcome GroupWorld::run() {
     coverage_.expect(name);
   }
   registry_ = std::make_unique<Registry>();
-  pool_ = std::make_unique<mem::Pool>(loop_, *registry_, input_.arena.memory(), kPoolReserveBytes);
+  pool_ = std::make_unique<mem::Pool>(loop_, *registry_, input_.arena.memory(), kGroupReserveBytes);
   const auto formatted = sim_.run(loop_, &engine::Shard::format, context(), extent_);
   check_.that(formatted.has_value(), "formatting failed");
   pool_.reset();

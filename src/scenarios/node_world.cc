@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/units.h"
 #include "engine/geometry.h"
 #include "object/keys.h"
 
@@ -13,9 +14,9 @@ namespace {
 
 constexpr Id128 kCluster{{9}};
 constexpr Id128 kNode{{1}};
-constexpr size_t kPoolReserveBytes = 6 << 20;
+constexpr size_t kNodeReserveBytes = 6 << 20;
 
-uint64_t shard_bytes(uint64_t data_bytes) { return engine::kMinJournalBytes + engine::kMiB + data_bytes; }
+uint64_t node_shard_bytes(uint64_t data_bytes) { return engine::kMinJournalBytes + kMiB + data_bytes; }
 
 }  // namespace
 
@@ -30,7 +31,7 @@ NodeWorld::NodeWorld(const RunInput& run_input)
       loop(sim),
       rng(sim.make_rng("node scenario")),
       plan(FaultPlan::draw(rng)),
-      data_bytes((rng.chance(1, 4) ? 3 + rng.below(4) : 16 + rng.below(16)) * engine::kMiB),
+      data_bytes((rng.chance(1, 4) ? 3 + rng.below(4) : 16 + rng.below(16)) * kMiB),
       store(loop, {.read_max = microseconds(60), .flush_max = milliseconds(2)}),
       control_view_(store, "control/") {
   sim.trace().print_to(input.trace);
@@ -41,7 +42,8 @@ NodeWorld::NodeWorld(const RunInput& run_input)
   watched_key_bytes_ = rng.chance(1, 4) ? 100 : 1 << 20;
   const uint64_t devices = 1 + rng.below(3);
   for (uint64_t device = 0; device < devices; ++device) {
-    disks.push_back(std::make_unique<SimDisk>(loop, SimDisk::Options{.size_bytes = kShards * shard_bytes(data_bytes)}));
+    disks.push_back(
+        std::make_unique<SimDisk>(loop, SimDisk::Options{.size_bytes = kShards * node_shard_bytes(data_bytes)}));
   }
   for (uint64_t number = 0; number < devices * kShards; ++number) {
     views_.push_back(std::make_unique<kv::PrefixStore>(store, fmt::format("s{}/", number)));
@@ -53,15 +55,15 @@ NodeWorld::~NodeWorld() { ASSERT(node == nullptr); }
 engine::ShardExtent NodeWorld::extent(size_t device, uint32_t shard) const {
   return {.device = device_id(device),
           .shard = shard,
-          .offset = shard * shard_bytes(data_bytes),
-          .length = shard_bytes(data_bytes),
+          .offset = shard * node_shard_bytes(data_bytes),
+          .length = node_shard_bytes(data_bytes),
           .journal_bytes = engine::kMinJournalBytes};
 }
 
 void NodeWorld::new_life() {
   pool.reset();
   registry = std::make_unique<Registry>();
-  pool = std::make_unique<mem::Pool>(loop, *registry, input.arena.memory(), kPoolReserveBytes);
+  pool = std::make_unique<mem::Pool>(loop, *registry, input.arena.memory(), kNodeReserveBytes);
 }
 
 Result<void> NodeWorld::format() {

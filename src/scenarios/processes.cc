@@ -49,12 +49,12 @@ RunnerResult from_line(std::string_view line, uint64_t seed) {
   return one;
 }
 
-class Worker {
+class WorkerProcess {
  public:
-  Worker() = default;
-  Worker(const Worker&) = delete;
-  Worker& operator=(const Worker&) = delete;
-  ~Worker() {
+  WorkerProcess() = default;
+  WorkerProcess(const WorkerProcess&) = delete;
+  WorkerProcess& operator=(const WorkerProcess&) = delete;
+  ~WorkerProcess() {
     if (pid_ <= 0) return;
     ::kill(pid_, SIGKILL);
     (void)wait();
@@ -109,7 +109,7 @@ class Worker {
 Result<RunnerResult> run_seeds_in_processes(const Scenario& scenario, const RunnerOptions& options, unsigned processes,
                                             const SeedListener& before_seed, const SeedListener& progress) {
   ASSERT(processes > 0 && options.trace == nullptr);
-  std::vector<Worker> workers(processes);
+  std::vector<WorkerProcess> workers(processes);
   for (unsigned first = 0; first < processes; ++first) {
     TRY(workers[first].start([&](std::FILE* out) {
       auto arena = mem::Arena::create(kArenaBytes);
@@ -125,7 +125,7 @@ Result<RunnerResult> run_seeds_in_processes(const Scenario& scenario, const Runn
   RunnerResult result{.scenario = std::string(scenario.name), .first_seed = options.first_seed};
   for (uint64_t i = 0; i < options.seeds; ++i) {
     progress(options.first_seed + i, i);
-    Worker& worker = workers[i % processes];
+    WorkerProcess& worker = workers[i % processes];
     const auto line = worker.next_line();
     if (!line) {
       const int status = worker.wait();

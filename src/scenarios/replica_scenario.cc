@@ -13,7 +13,7 @@
 namespace cairn::scenarios {
 namespace {
 
-struct Troubles {
+struct ReplicaTroubles {
   bool kills = false;
   bool power_losses = false;
   bool cuts = false;
@@ -24,7 +24,7 @@ struct Troubles {
   bool lost_writes = false;
   bool replaced_disks = false;
 
-  static Troubles draw(Rng& rng) {
+  static ReplicaTroubles draw(Rng& rng) {
     return {.kills = rng.chance(1, 2),
             .power_losses = rng.chance(1, 3),
             .cuts = rng.chance(1, 2),
@@ -56,7 +56,7 @@ struct Troubles {
 class ReplicaScenario {
  public:
   explicit ReplicaScenario(const RunInput& input)
-      : world_(input), troubles_(Troubles::draw(world_.rng)), workload_(world_) {}
+      : world_(input), troubles_(ReplicaTroubles::draw(world_.rng)), workload_(world_) {}
   RunOutcome run();
 
  private:
@@ -75,7 +75,7 @@ class ReplicaScenario {
   SimMachine& any() { return *world_.machines[world_.rng.below(world_.machines.size())]; }
 
   ReplicaWorld world_;
-  const Troubles troubles_;
+  const ReplicaTroubles troubles_;
   ReplicaWorkload workload_;
 };
 

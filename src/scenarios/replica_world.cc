@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/units.h"
 #include "engine/geometry.h"
 
 namespace cairn::scenarios {
@@ -57,7 +58,7 @@ void SimMachine::replace_disk() {
   ASSERT(!running());
   ++disks_;
   disk_ = std::make_unique<SimDisk>(
-      loop_, SimDisk::Options{.size_bytes = engine::kMinJournalBytes + engine::kMiB + world_.sizes.data_bytes});
+      loop_, SimDisk::Options{.size_bytes = engine::kMinJournalBytes + kMiB + world_.sizes.data_bytes});
   store_ = std::make_unique<kv::MemoryStore>(
       loop_, kv::MemoryStore::Latency{.read_max = microseconds(60), .flush_max = milliseconds(1)});
   registry_ = std::make_unique<Registry>();

@@ -14,7 +14,7 @@ namespace cairn::scenarios {
 namespace {
 
 constexpr size_t kServers = 2;
-constexpr size_t kClients = 3;
+constexpr size_t kSrpcClients = 3;
 constexpr Duration kDuration = milliseconds(1500);
 // What may pass between a deadline and the end of its call: rounds of a loop.
 constexpr Duration kSlack = milliseconds(1);
@@ -98,7 +98,7 @@ World::World(const RunInput& input)
     servers_.push_back(std::make_unique<SimServer>(sim_, net_, scope_, take(server_memory), ledger_, plan_.few_credits,
                                                    input.sabotage != Sabotage::lives_look_alike, keys));
   }
-  for (size_t i = 0; i < kClients; ++i) {
+  for (size_t i = 0; i < kSrpcClients; ++i) {
     clients_.push_back(std::make_unique<SimClient>(sim_, net_, scope_, take(size_t{4} << 20), servers_, keys));
   }
   if (plan_.keys) {
@@ -253,7 +253,7 @@ Task<void> World::change_keys(World* world, Time until) {
   SeededRng& rng = world->keys_rng_;
   SimLoop& loop = world->main_;
   std::vector<std::optional<srpc::KeyRing>*> rings;
-  rings.reserve(kServers + kClients);
+  rings.reserve(kServers + kSrpcClients);
   for (auto& server : world->servers_) rings.push_back(&server->keys());
   for (auto& client : world->clients_) rings.push_back(&client->keys());
   while (loop.now() < until) {
@@ -296,7 +296,7 @@ Task<void> World::trouble(World* world, Time until) {
     (void)co_await loop.sleep(microseconds(static_cast<int64_t>(rng.below(100'000))));
     const size_t which = rng.below(kServers);
     SimServer& server = *world->servers_[which];
-    const Net::Node client = world->clients_[rng.below(kClients)]->node();
+    const Net::Node client = world->clients_[rng.below(kSrpcClients)]->node();
     const Duration pause = milliseconds(static_cast<int64_t>(rng.below(100)));
     switch (rng.below(6)) {
       case 0:

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <cstring>
 #include <iterator>
+#include "base/units.h"
 
 namespace cairn::scenarios {
 namespace {
 
-constexpr uint64_t kMiB = 1 << 20;
 constexpr uint64_t kVolumeBytes = 8 * kMiB;
 constexpr size_t kMaxVolumes = 4;
 constexpr size_t kMaxSnapshots = 4;

@@ -13,7 +13,7 @@ namespace {
 
 using namespace srpc::testing;
 
-struct Tally {
+struct BreakTally {
   int ok = 0;
   int lost = 0;  // ended with their connection
   int other = 0;
@@ -62,7 +62,7 @@ INSTANTIATE_TEST_SUITE_P(Transports, BrokenConnections, kAllCarriers, &name_of);
 INSTANTIATE_TEST_SUITE_P(ConnectionManager, BrokenConnections, kManagedCarrier, &name_of);
 
 template <Method M>
-Task<void> call_one(Channel* channel, uint64_t number, mem::BufChain data, uint32_t delay_us, Tally* tally) {
+Task<void> call_one(Channel* channel, uint64_t number, mem::BufChain data, uint32_t delay_us, BreakTally* tally) {
   const size_t size = data.size();
   const uint32_t crc = crc_of(data);
   auto reply = co_await channel->call<M>({.meta = {number, delay_us}, .data = std::move(data)});
@@ -78,8 +78,8 @@ Task<void> call_one(Channel* channel, uint64_t number, mem::BufChain data, uint3
 }
 
 struct Mixed {
-  Tally again;  // calls that may be repeated
-  Tally once;
+  BreakTally again;  // calls that may be repeated
+  BreakTally once;
 };
 
 // Of three sizes: in a header's company, in blocks of its own, in several.
@@ -162,7 +162,7 @@ TEST_P(BrokenConnections, HalfOpenOnesAreGivenUp) {
   }
 }
 
-Task<void> get_one(Channel* channel, uint32_t size, Tally* tally) {
+Task<void> get_one(Channel* channel, uint32_t size, BreakTally* tally) {
   auto reply = co_await channel->call<Get>({.meta = {.bytes = size, .crc = 0}});
   if (reply && reply->data.size() == size && crc_of(reply->data) == reply->meta.crc) {
     ++tally->ok;
@@ -180,7 +180,7 @@ TEST_P(BrokenConnections, ASlowReaderHoldsUpNobodyElse) {
   if (over_rdma()) client->run(&go_over, &slow);
   Channel& quick = make_channel();
   arm(Breaks::stops_reading, 20);
-  Tally late;
+  BreakTally late;
   Scope scope(*client->reactor);
   client->call([&] {
     for (int i = 0; i < 200; ++i) scope.spawn(&get_one, &slow, 30'000U, &late);
@@ -238,9 +238,9 @@ TEST_P(BrokenConnections, MemoryRunsOutAtEveryPoint) {
 TEST_P(BrokenConnections, AnswersComeInAnyOrder) {
   start({});
   Channel& channel = make_channel();
-  Tally tally;
+  BreakTally tally;
   client->run(
-      +[](Channel* c, mem::Pool* pool, Tally* t) -> Task<void> {
+      +[](Channel* c, mem::Pool* pool, BreakTally* t) -> Task<void> {
         Scope scope(c->loop());
         for (uint32_t i = 0; i < 200; ++i) {
           auto payload = co_await make_payload(pool, i * 97 % 9000);

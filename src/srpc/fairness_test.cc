@@ -14,7 +14,7 @@ using namespace srpc::testing;
 constexpr uint32_t kMany = 1000;
 constexpr uint64_t kOther = 1'000'000;  // number of the one call
 
-Task<void> one_echo(Channel* channel, uint64_t number) {
+Task<void> fair_echo(Channel* channel, uint64_t number) {
   auto reply = co_await channel->call<Echo>({.meta = {number, 0}});
   EXPECT_TRUE(reply) << reply.error().to_string();
 }
@@ -36,9 +36,9 @@ TEST(Fairness, OneCallPassesAThousand) {
   EXPECT_TRUE(bench.echo(many) && bench.echo(one));
   answered = 0;
   Scope scope(bench.loop);
-  for (uint64_t i = 0; i < kMany; ++i) scope.spawn(&one_echo, &many, i);
+  for (uint64_t i = 0; i < kMany; ++i) scope.spawn(&fair_echo, &many, i);
   // Behind all of them, as far as the network goes.
-  scope.spawn(&one_echo, &one, kOther);
+  scope.spawn(&fair_echo, &one, kOther);
   EXPECT_TRUE(bench.loop.run_until([&] { return scope.running() == 0; }));
   EXPECT_EQ(answered, kMany + 1);
   // What one connection may have served in one round, in the round before and in the same one.

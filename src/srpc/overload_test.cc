@@ -43,7 +43,7 @@ TEST(Overload, TellsEachWhenItsTurnCouldCome) {
   }
 }
 
-struct Tally {
+struct OverloadTally {
   int ok = 0;
   int busy = 0;
   int other = 0;
@@ -52,7 +52,7 @@ struct Tally {
 
 // Comes back when it is told to.
 template <Method M>
-Task<void> until_served(Channel* channel, Message<typename M::Request> request, Tally* tally) {
+Task<void> until_served(Channel* channel, Message<typename M::Request> request, OverloadTally* tally) {
   for (;;) {
     ErrorDetail detail;
     auto reply = co_await channel->call<M>(Message<typename M::Request>(request),
@@ -94,7 +94,7 @@ class OverloadOver : public AnyTransport {
     });
   }
   // 64 connections with 64 requests each.
-  static Task<void> put_everywhere(std::vector<Channel*> channels, mem::BufChain payload, Tally* tally) {
+  static Task<void> put_everywhere(std::vector<Channel*> channels, mem::BufChain payload, OverloadTally* tally) {
     Scope scope(channels.front()->loop());
     for (Channel* channel : channels) {
       for (int i = 0; i < 64; ++i) scope.spawn(&until_served<Put>, channel, Message<None>{.data = payload}, tally);
@@ -118,9 +118,9 @@ INSTANTIATE_TEST_SUITE_P(Transports, OverloadOver, kAllCarriers, &name_of);
 TEST_P(OverloadOver, WhoComesBackAsToldIsServed) {
   start({.max_running = 8});
   Channel& channel = make_channel();
-  Tally tally;
+  OverloadTally tally;
   client->run(
-      +[](Channel* c, Tally* t) -> Task<void> {
+      +[](Channel* c, OverloadTally* t) -> Task<void> {
         Scope scope(c->loop());
         for (int i = 0; i < 300; ++i) scope.spawn(&until_served<Echo>, c, Message<EchoBody>{.meta = {1, 2000}}, t);
         co_await scope.join();
@@ -141,7 +141,7 @@ TEST_P(OverloadOver, AFewBuffersServeMany) {
   hoard(1);
   std::vector<Channel*> all;
   for (int i = 0; i < 64; ++i) all.push_back(&make_channel());
-  Tally tally;
+  OverloadTally tally;
   client->run(&put_everywhere, all, data, &tally);
   EXPECT_EQ(tally.ok, 64 * 64);
   EXPECT_EQ(tally.other, 0);
@@ -157,8 +157,8 @@ TEST_P(OverloadOver, NothingIsFreeWhenTheyConnect) {
   hoard(0);
   std::vector<Channel*> all;
   for (int i = 0; i < 64; ++i) all.push_back(&make_channel());
-  Tally tally;
-  Tally small;
+  OverloadTally tally;
+  OverloadTally small;
   Scope waiting(*client->reactor);
   for (Channel* channel : all) {
     client->run(&until_served<Echo>, channel, Message<EchoBody>{}, &small);

@@ -22,7 +22,7 @@ namespace {
 
 using namespace srpc::testing;
 
-constexpr uint16_t kGroups = 3;
+constexpr uint16_t kPlacedGroups = 3;
 
 class PlacementTest : public ::testing::Test {
  protected:
@@ -32,7 +32,7 @@ class PlacementTest : public ::testing::Test {
         : keys(its_keys),
           host(index, Mode::economy, size_t{16} << 20),
           server(*host.reactor, host.registry, host.pool,
-                 {.poll_group = index, .poll_groups = kGroups, .keys = keys ? &*keys : nullptr}),
+                 {.poll_group = index, .poll_groups = kPlacedGroups, .keys = keys ? &*keys : nullptr}),
           methods(server) {}
     const std::optional<KeyRing> keys;
     Host host;
@@ -44,7 +44,7 @@ class PlacementTest : public ::testing::Test {
 
   explicit PlacementTest(const std::optional<KeyRing>& keys = std::nullopt) : client(100, Mode::economy) {
     std::vector<Reactor*> reactors;
-    for (uint16_t i = 0; i < kGroups; ++i) {
+    for (uint16_t i = 0; i < kPlacedGroups; ++i) {
       parts.push_back(std::make_unique<Part>(i, keys));
       reactors.push_back(parts.back()->host.reactor);
     }
@@ -95,7 +95,7 @@ Task<void> use_poll_group(Host* client, Address to, uint16_t wanted, int calls) 
     auto reply = co_await channel.call<Echo>({.meta = {1, 0}});
     EXPECT_TRUE(reply) << reply.error().to_string();
   }
-  EXPECT_EQ(channel.poll_groups(), kGroups);
+  EXPECT_EQ(channel.poll_groups(), kPlacedGroups);
   if (wanted != kAnyPollGroup) EXPECT_EQ(channel.poll_group(), wanted);
   co_await channel.close();
 }
@@ -103,7 +103,7 @@ Task<void> use_poll_group(Host* client, Address to, uint16_t wanted, int calls) 
 TEST_F(PlacementTest, ServesWhereTheClientWants) {
   constexpr int kConnections = 10;  // so that the kernel gives some to each listener
   constexpr int kCalls = 20;
-  for (uint16_t wanted = 0; wanted < kGroups; ++wanted) {
+  for (uint16_t wanted = 0; wanted < kPlacedGroups; ++wanted) {
     for (int i = 0; i < kConnections; ++i) client.run(&use_poll_group, &client, address, wanted, kCalls);
   }
   for (auto& part : parts) {
@@ -114,7 +114,7 @@ TEST_F(PlacementTest, ServesWhereTheClientWants) {
 
 TEST_F(PlacementTest, MovesNoMore) {
   // One connection for each poll group; once it is placed, calls enter no thread but their own.
-  for (uint16_t wanted = 0; wanted < kGroups; ++wanted) {
+  for (uint16_t wanted = 0; wanted < kPlacedGroups; ++wanted) {
     client.run(
         +[](std::vector<std::unique_ptr<Part>>* parts, Host* own, Address to, uint16_t group) -> Task<void> {
           co_await own->reactor->yield();
@@ -137,7 +137,7 @@ TEST_F(PlacementTest, MovesNoMore) {
 
 TEST_F(PlacementTest, RefusesWhatDoesNotExist) {
   RawPeer peer = RawPeer::connect(address.port());
-  ASSERT_TRUE(peer.send(hello_message(kGroups)));
+  ASSERT_TRUE(peer.send(hello_message(kPlacedGroups)));
   std::string text;
   EXPECT_EQ(peer.goodbye(&text), CloseReason::no_poll_group);
   EXPECT_NE(text.find("there are 3"), std::string::npos) << text;
@@ -195,7 +195,7 @@ TEST_F(PlacementWithKeys, ServesWhereTheClientWants) {
     EXPECT_EQ(channel.poll_group(), wanted);
     co_await channel.close();
   };
-  for (uint16_t wanted = 0; wanted < kGroups; ++wanted) {
+  for (uint16_t wanted = 0; wanted < kPlacedGroups; ++wanted) {
     for (int i = 0; i < 6; ++i) {
       client.run(use, &client, static_cast<Connector*>(new tcp::TcpConnector(*client.tcp, address)), wanted, &right);
     }

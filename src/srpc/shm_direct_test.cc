@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/units.h"
 #include "mem/arena.h"
 #include "reactor/scope.h"
 #include "srpc/channel.h"
@@ -22,8 +23,6 @@ namespace cairn::srpc::shm {
 namespace {
 
 using stream::RemotePiece;
-
-constexpr size_t kMiB = size_t{1} << 20;
 
 Fd sealed(size_t bytes, unsigned flags, int seals) {
   Fd fd(memfd_create("test", MFD_CLOEXEC | MFD_ALLOW_SEALING | flags));

@@ -305,12 +305,12 @@ TEST_P(Srpc, NoticesThatCannotBeSentSaySo) {
   EXPECT_EQ(host->call([&] { return methods->notes; }), 0u);
 }
 
-struct Listener {
+struct Observer {
   void hear(Message<EchoBody> message) { numbers.push_back(message.meta.number); }
   std::vector<uint64_t> numbers;
 };
 
-Task<void> subscribe_and_note(Channel* channel, Listener* listener, uint64_t count) {
+Task<void> subscribe_and_note(Channel* channel, Observer* listener, uint64_t count) {
   EXPECT_TRUE(co_await channel->call<Subscribe>({}));
   for (uint64_t i = 1; i <= count; ++i) {
     // What is pushed before an answer comes before it.
@@ -320,11 +320,11 @@ Task<void> subscribe_and_note(Channel* channel, Listener* listener, uint64_t cou
 }
 
 TEST_P(Srpc, PushesInOrderUntilTheConnectionEnds) {
-  Listener listener;
+  Observer listener;
   Channel& channel = client->call([&]() -> std::reference_wrapper<Channel> {
     channels.push_back(
         std::make_unique<Channel>(*client->reactor, client->metrics, connector(), with_keys(ChannelOptions{})));
-    channels.back()->on_push<Noted>(listener, &Listener::hear);
+    channels.back()->on_push<Noted>(listener, &Observer::hear);
     return *channels.back();
   });
   client->run(&subscribe_and_note, &channel, &listener, uint64_t{300});

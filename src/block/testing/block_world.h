@@ -113,4 +113,7 @@ class BlockWorld final : private VolumeHosts, private ReservationKeeper {
   }
 };
 
+// Of 64 bits, since offsets in a volume are made of it.
+inline constexpr uint64_t kChunk = engine::kChunkBytes;
+
 }  // namespace cairn::block

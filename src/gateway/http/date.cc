@@ -57,10 +57,10 @@ std::optional<int64_t> checked(std::optional<int> year, std::optional<int> month
 }
 
 // "08:49:37" at `at`.
-struct Clock {
+struct TimeOfDay {
   std::optional<int> hour, minute, second;
 };
-Clock clock_at(std::string_view text, size_t at) {
+TimeOfDay clock_at(std::string_view text, size_t at) {
   if (at + 8 > text.size() || text[at + 2] != ':' || text[at + 5] != ':') return {};
   return {number(text, at, 2), number(text, at + 3, 2), number(text, at + 6, 2)};
 }
@@ -68,7 +68,7 @@ Clock clock_at(std::string_view text, size_t at) {
 // "Sun, 06 Nov 1994 08:49:37 GMT"
 std::optional<int64_t> parse_imf_fixdate(std::string_view text) {
   if (text.size() != 29 || text.substr(3, 2) != ", " || text.substr(25) != " GMT") return std::nullopt;
-  const Clock clock = clock_at(text, 17);
+  const TimeOfDay clock = clock_at(text, 17);
   return checked(number(text, 12, 4), month_number(text.substr(8, 3)), number(text, 5, 2), clock.hour, clock.minute,
                  clock.second);
 }
@@ -82,7 +82,7 @@ std::optional<int64_t> parse_rfc850(std::string_view text) {
   if (text.size() != 22 || text[2] != '-' || text[6] != '-' || text.substr(18) != " GMT") return std::nullopt;
   auto year = number(text, 7, 2);
   if (year) *year += *year < 70 ? 2000 : 1900;
-  const Clock clock = clock_at(text, 10);
+  const TimeOfDay clock = clock_at(text, 10);
   return checked(year, month_number(text.substr(3, 3)), number(text, 0, 2), clock.hour, clock.minute, clock.second);
 }
 
@@ -90,7 +90,7 @@ std::optional<int64_t> parse_rfc850(std::string_view text) {
 std::optional<int64_t> parse_asctime(std::string_view text) {
   if (text.size() != 24 || text[3] != ' ' || text[7] != ' ' || text[10] != ' ' || text[19] != ' ') return std::nullopt;
   const auto day = text[8] == ' ' ? number(text, 9, 1) : number(text, 8, 2);
-  const Clock clock = clock_at(text, 11);
+  const TimeOfDay clock = clock_at(text, 11);
   return checked(number(text, 20, 4), month_number(text.substr(4, 3)), day, clock.hour, clock.minute, clock.second);
 }
 

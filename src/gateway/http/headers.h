@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -12,6 +13,8 @@ namespace cairn::http {
 bool equals_ignoring_case(std::string_view a, std::string_view b) noexcept;
 // Without leading and trailing spaces and tabs.
 std::string_view trim(std::string_view text) noexcept;
+// Of ASCII letters only, whatever the locale.
+std::string to_lower(std::string_view text);
 // Whether the comma-separated list `value` holds `token`, in any case.
 bool list_has_token(std::string_view value, std::string_view token) noexcept;
 

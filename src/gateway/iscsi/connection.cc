@@ -4,16 +4,13 @@
 #include <utility>
 
 #include "base/log.h"
+#include "gateway/iscsi/text.h"
 
 namespace cairn::iscsi {
 namespace {
 
 // For an initiator to take our last words.
 constexpr Duration kGoodbyeTime = seconds(2);
-
-std::string_view as_text(std::span<const std::byte> bytes) {
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
 
 }  // namespace
 

@@ -6,6 +6,7 @@
 #include <array>
 #include <span>
 #include <utility>
+#include "gateway/iscsi/text.h"
 
 namespace cairn::iscsi {
 namespace {
@@ -15,8 +16,6 @@ constexpr uint8_t kContinue = 0x40;
 constexpr uint8_t kSecurity = 0;
 constexpr uint8_t kOperational = 1;
 constexpr uint8_t kFullFeature = 3;
-// Of one negotiation, over however many requests.
-constexpr size_t kMaxText = 16 * 1024;
 
 std::optional<std::string_view> find(const std::vector<KeyValue>& pairs, std::string_view key) {
   const auto at = std::ranges::find(pairs, key, &KeyValue::key);

@@ -11,7 +11,6 @@ namespace cairn::iscsi {
 namespace {
 
 constexpr size_t kMaxManaging = 64;
-constexpr size_t kMaxText = 16 * 1024;
 constexpr uint8_t kTextContinues = 0x40;
 
 enum class Function : uint8_t {
@@ -32,9 +31,6 @@ enum class FunctionResponse : uint8_t {
   not_supported = 5,
 };
 
-std::string_view as_text(std::span<const std::byte> bytes) {
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
 std::vector<uint8_t> as_bytes(std::string_view text) { return {text.begin(), text.end()}; }
 
 Error broken(std::string why) { return Error(Errc::protocol_error, std::move(why)); }

@@ -24,4 +24,11 @@ std::optional<uint32_t> parse_number(std::string_view value);
 std::optional<std::string> parse_binary(std::string_view value);
 std::string hex_constant(std::string_view bytes);
 
+// Bytes of keys and values in one request, however many PDUs it comes in.
+inline constexpr size_t kMaxText = 16 * 1024;
+
+inline std::string_view as_text(std::span<const std::byte> bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
 }  // namespace cairn::iscsi

@@ -16,7 +16,6 @@ namespace {
 JoinAnswer invalid(uint32_t offset) { return {status::connect_invalid, offset}; }
 JoinAnswer invalid_data(uint32_t offset) { return {status::connect_invalid, offset | 1U << 16}; }
 
-constexpr size_t kMaxNqn = 223;
 constexpr uint64_t kAuthenticationWanted = 1U << 17;
 constexpr uint32_t kDhchapProtocol = 0xe9010100;  // SECP, SPSP1, SPSP0
 constexpr uint32_t kMaxAuthenticationData = 4096;

@@ -14,10 +14,10 @@ namespace cairn::nvmf {
 namespace {
 
 // Properties, which were registers when controllers were devices (NVMe Base 2.0 section 3.1.3).
-constexpr uint32_t kCapabilities = 0x00;
-constexpr uint32_t kVersion = 0x08;
-constexpr uint32_t kConfiguration = 0x14;
-constexpr uint32_t kStatus = 0x1c;
+constexpr uint32_t kCapabilitiesProperty = 0x00;
+constexpr uint32_t kVersionProperty = 0x08;
+constexpr uint32_t kConfigurationProperty = 0x14;
+constexpr uint32_t kStatusProperty = 0x1c;
 
 constexpr uint32_t kEnable = 1;
 constexpr uint32_t kShutdown = 3U << 14;
@@ -101,16 +101,16 @@ void Controller::on_silence() {
 Answer Controller::property_get(const Command& command) const {
   const bool eight_bytes = (command.cdw10 & 7) == 1;
   switch (command.cdw11) {
-    case kCapabilities:
+    case kCapabilitiesProperty:
       if (!eight_bytes) break;
       return answer_to(command, status::success, capabilities(server_.options_.limits));
-    case kVersion:
+    case kVersionProperty:
       if (eight_bytes) break;
       return answer_to(command, status::success, kNvmeVersion);
-    case kConfiguration:
+    case kConfigurationProperty:
       if (eight_bytes) break;
       return answer_to(command, status::success, configuration_);
-    case kStatus:
+    case kStatusProperty:
       if (eight_bytes) break;
       return answer_to(command, status::success, status_);
     default:
@@ -120,7 +120,8 @@ Answer Controller::property_get(const Command& command) const {
 }
 
 Answer Controller::property_set(const Command& command) {
-  if ((command.cdw10 & 7) != 0 || command.cdw11 != kConfiguration) return answer_to(command, status::invalid_field);
+  if ((command.cdw10 & 7) != 0 || command.cdw11 != kConfigurationProperty)
+    return answer_to(command, status::invalid_field);
   const uint32_t before = std::exchange(configuration_, command.cdw12.get());
   const auto rises = [&](uint32_t bits) { return (before & bits) == 0 && (configuration_ & bits) != 0; };
   if (rises(kEnable)) {

@@ -16,12 +16,6 @@ namespace {
 
 using Bytes = TestHost::Bytes;
 
-Bytes pattern(size_t size, uint8_t seed) {
-  Bytes bytes(size);
-  for (size_t i = 0; i < size; ++i) bytes[i] = static_cast<std::byte>(seed + i % 251);
-  return bytes;
-}
-
 TEST(NvmfServer, WritesAndReadsBack) {
   Rig rig;
   auto queues = rig.connect();
@@ -88,7 +82,7 @@ TEST(NvmfServer, AQueueNumberIsFreeAgainWhenItsConnectionHasEnded) {
   EXPECT_EQ(join().status, 0);
 }
 
-struct Refusal {
+struct RefusalCase {
   const char* what;
   std::string subsystem;
   uint16_t queue_id;
@@ -130,7 +124,7 @@ TEST(NvmfServer, RefusesWhoMayNotConnect) {
   rig.exports.set(rig.target);
   const auto admitted = rig.connect();
   constexpr uint32_t in_data = 1U << 16;
-  const Refusal refusals[] = {
+  const RefusalCase refusals[] = {
       {"no such subsystem", "nqn.2026-12.io.cairn:other", 0, 0xffff, {}, status::connect_invalid, in_data | 256},
       {"not a name", "test", 0, 0xffff, {}, status::connect_invalid, in_data | 256},
       {"a chosen controller", Rig::kNqn, 0, 7, {}, status::connect_invalid, in_data | 16},
@@ -155,7 +149,7 @@ TEST(NvmfServer, RefusesWhoMayNotConnect) {
        in_data | 256},
       {"an I/O queue beyond the limit", Rig::kNqn, 500, admitted.controller_id, {}, status::connect_invalid, 42},
   };
-  for (const Refusal& refusal : refusals) {
+  for (const RefusalCase& refusal : refusals) {
     SCOPED_TRACE(refusal.what);
     auto host = rig.host(refusal.options);
     const auto reply = rig.run(&TestHost::connect, host.get(), std::string(refusal.subsystem),

@@ -15,7 +15,6 @@
 namespace cairn::nvmf {
 namespace {
 
-constexpr size_t kMaxNqn = 223;
 constexpr size_t kMaxContext = 255;  // of what is derived
 
 // HKDF-Extract without salt and HKDF-Expand-Label (RFC 5869; RFC 8446, 7.1), for as many bytes as a digest has.

@@ -11,7 +11,7 @@ namespace {
 
 using testing::HasSubstr;
 
-const std::string kHost = "nqn.psk-test-host";
+const std::string kPskHost = "nqn.psk-test-host";
 const std::string kSubsystem = "nqn.psk-test-subsys";
 
 TEST(TlsKey, IsReadFromWhatHostsAreGiven) {
@@ -86,7 +86,7 @@ TEST(TlsKey, BecomesWhatTheSpecificationSays) {
     SCOPED_TRACE(c.identity);
     const auto key = TlsKey::parse("NVMeTLSkey-1:" + c.key);
     ASSERT_TRUE(key) << key.error().to_string();
-    const auto made = key->pre_shared({.version = c.version, .host = kHost, .subsystem = kSubsystem});
+    const auto made = key->pre_shared({.version = c.version, .host = kPskHost, .subsystem = kSubsystem});
     EXPECT_EQ(made.identity, c.identity);
     EXPECT_EQ(to_hex(made.secret), c.secret);
     EXPECT_EQ(made.hash == srpc::tls::PreSharedKey::Hash::sha384, made.secret.size() == 48);
@@ -96,7 +96,7 @@ TEST(TlsKey, BecomesWhatTheSpecificationSays) {
 TEST(TlsKey, BecomesWhatOlderHostsMakeOfIt) {
   const auto key = TlsKey::parse("NVMeTLSkey-1:01:VRLbtnN9AQb2WXW3c9+wEf/DRLz0QuLdbYvEhwtdWwNf9LrZ:");
   const auto made =
-      key->pre_shared({.version = 1, .host = kHost, .subsystem = kSubsystem}, TlsKey::Rule::without_lengths);
+      key->pre_shared({.version = 1, .host = kPskHost, .subsystem = kSubsystem}, TlsKey::Rule::without_lengths);
   EXPECT_EQ(made.identity,
             "NVMe1R01 nqn.psk-test-host nqn.psk-test-subsys 66GuqV08TsAGII39teWUfwQwizjv06Jy8jOcX3NAAzM=");
   EXPECT_EQ(to_hex(made.secret), "b9f5ab2a41ba6e72a23a12066302a2f775fa6c0942c8e0b18ca8ac07edf305e2");

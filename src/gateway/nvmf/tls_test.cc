@@ -13,16 +13,16 @@ namespace {
 
 using Bytes = TestHost::Bytes;
 
-const std::string kHost = TestHost::Options{}.nqn;
+const std::string kTlsHost = TestHost::Options{}.nqn;
 const std::string kKey = "NVMeTLSkey-1:01:dTfPsDIuweavtUHcLYUV+WzijKmT2THkSoy7rJJLQmXf2yu0:";
-const std::string kOther = "NVMeTLSkey-1:01:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh+KfiaR:";
+const std::string kOtherKey = "NVMeTLSkey-1:01:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh+KfiaR:";
 const std::string kLong = "NVMeTLSkey-1:02:mFARiw6TCuhTP8wl45dFUqir9k5DLn0VdjN3vVjxrz/cncEaEYQS1naZI1v+4Wv4X/jLgA==:";
 
 class ByTls : public ::testing::Test {
  protected:
   explicit ByTls(const Options& options = {}) : rig(options) { admit(kKey); }
   void admit(const std::string& key, const std::string& secret = "") {
-    rig.target.hosts = {{.name = kHost, .secret = secret, .tls_key = key}, {.name = "nqn.other", .tls_key = key}};
+    rig.target.hosts = {{.name = kTlsHost, .secret = secret, .tls_key = key}, {.name = "nqn.other", .tls_key = key}};
     rig.exports.set(rig.target);
   }
   // From another machine: the key is proof enough.
@@ -112,9 +112,9 @@ TEST_F(ByTls, TheTargetsMayBeAskedForEitherWay) {
 
 TEST_F(ByTls, WrongKeysEndTheConnection) {
   for (const auto& [key, subsystem, version, nqn] :
-       {std::tuple(kOther, std::string(Rig::kNqn), uint8_t{0}, kHost),  // it knows the name, not the key
-        {kOther, std::string(Rig::kNqn), uint8_t{1}, kHost},
-        {kKey, std::string("nqn.2026-12.io.cairn:none"), uint8_t{1}, kHost},
+       {std::tuple(kOtherKey, std::string(Rig::kNqn), uint8_t{0}, kTlsHost),  // it knows the name, not the key
+        {kOtherKey, std::string(Rig::kNqn), uint8_t{1}, kTlsHost},
+        {kKey, std::string("nqn.2026-12.io.cairn:none"), uint8_t{1}, kTlsHost},
         {kKey, std::string(Rig::kNqn), uint8_t{1}, std::string("nqn.nobody")}}) {
     auto end = host({.nqn = nqn});
     EXPECT_FALSE(secure(*end, key, subsystem, version));
@@ -126,7 +126,7 @@ TEST_F(ByTls, WrongKeysEndTheConnection) {
 
 TEST_F(ByTls, AKeyThatIsTakenAwayEndsTheController) {
   auto queues = rig.connect({.tls_key = kKey});
-  rig.target.hosts = {{.name = kHost}};
+  rig.target.hosts = {{.name = kTlsHost}};
   rig.exports.set(rig.target);
   EXPECT_EQ(rig.run(&TestHost::next, queues.admin.get()), std::nullopt);
   EXPECT_EQ(rig.run(&TestHost::next, queues.io.get()), std::nullopt);

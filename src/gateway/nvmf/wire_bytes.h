@@ -54,4 +54,7 @@ void set_bytes(To& to, const From& from) {
   std::memcpy(&to, &from, sizeof to);  // cairn-allow(memcpy): an identifier
 }
 
+// Bytes of an NVMe Qualified Name (base specification, 4.5).
+inline constexpr size_t kMaxNqn = 223;
+
 }  // namespace cairn::nvmf

@@ -61,7 +61,7 @@ S3Result<PartsPage> page_of(const http::Headers& headers) {
   return page;
 }
 
-void write_checksum(XmlWriter& xml, const object::Checksum& checksum) {
+void write_checksum_attribute(XmlWriter& xml, const object::Checksum& checksum) {
   xml.element("Checksum" + checksum.algorithm, checksum.value);
 }
 
@@ -90,7 +90,7 @@ void write_parts(XmlWriter& xml, const object::ObjectInfo& info, const PartsPage
     xml.open("Part");
     xml.element("PartNumber", uint64_t{part->number});
     xml.element("Size", part->size);
-    if (part->checksum) write_checksum(xml, *part->checksum);
+    if (part->checksum) write_checksum_attribute(xml, *part->checksum);
     xml.close();
   }
   xml.close();
@@ -110,7 +110,7 @@ Answer get_attributes(Call& call) {
   if (wants("ETag")) xml.element("ETag", info->etag);  // without quotes, unlike everywhere else
   if (wants("Checksum") && info->checksum) {
     xml.open("Checksum");
-    write_checksum(xml, *info->checksum);
+    write_checksum_attribute(xml, *info->checksum);
     xml.element("ChecksumType", info->checksum->full_object ? "FULL_OBJECT" : "COMPOSITE");
     xml.close();
   }

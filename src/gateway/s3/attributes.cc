@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include "gateway/http/headers.h"
 
 namespace cairn::s3 {
 namespace {
@@ -11,12 +12,6 @@ constexpr std::string_view kDefaultType = "binary/octet-stream";
 constexpr std::array<std::string_view, 6> kKept = {"cache-control",    "content-disposition",
                                                    "content-encoding", "content-language",
                                                    "expires",          "x-amz-website-redirect-location"};
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  std::ranges::transform(out, out.begin(), [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; });
-  return out;
-}
 
 std::string without_aws_chunked(std::string_view list) {
   std::string out;
@@ -37,7 +32,7 @@ S3Result<object::Attributes> attributes_of(const http::Headers& headers) {
   object::Attributes attributes;
   size_t user_bytes = 0;
   for (const auto& field : headers) {
-    std::string name = lower(field.name);
+    std::string name = http::to_lower(field.name);
     if (name == "content-type") {
       attributes.content_type = field.value;
     } else if (name.starts_with(kUserPrefix)) {

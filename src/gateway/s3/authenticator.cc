@@ -4,6 +4,7 @@
 #include <array>
 
 #include <fmt/format.h>
+#include "gateway/http/headers.h"
 
 namespace cairn::s3 {
 namespace {
@@ -22,12 +23,6 @@ bool is_payload_hash(std::string_view text) {
          std::ranges::all_of(text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
 }
 
-std::string lower(std::string_view text) {
-  std::string out(text);
-  std::ranges::transform(out, out.begin(), [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; });
-  return out;
-}
-
 }  // namespace
 
 Answer Authenticator::authenticate(Call& call) {
@@ -35,7 +30,7 @@ Answer Authenticator::authenticate(Call& call) {
   names.reserve(call.request.headers().size());
   AuthRequest request{call.request.head().method_text, call.request.path(), call.request.query(), {}};
   for (const auto& field : call.request.headers()) {
-    names.push_back(lower(field.name));
+    names.push_back(http::to_lower(field.name));
     // The host that the bucket was taken from: an absolute target's, whatever the field beside it says.
     request.headers.emplace_back(names.back(), names.back() == "host" ? call.request.host() : field.value);
   }

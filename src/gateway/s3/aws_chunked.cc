@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/hex.h"
 #include "base/sha256.h"
+#include "gateway/http/headers.h"
 
 namespace cairn::s3 {
 namespace {
@@ -16,16 +17,10 @@ S3Error bad_framing(std::string_view what) {
   return S3Error(Code::InvalidRequest, "The aws-chunked body is malformed: " + std::string(what) + ".");
 }
 
-std::string_view trim(std::string_view text) {
+std::string_view trim_unprintable(std::string_view text) {
   while (!text.empty() && static_cast<unsigned char>(text.front()) <= ' ') text.remove_prefix(1);
   while (!text.empty() && static_cast<unsigned char>(text.back()) <= ' ') text.remove_suffix(1);
   return text;
-}
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  std::ranges::transform(out, out.begin(), [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; });
-  return out;
 }
 
 }  // namespace
@@ -71,7 +66,7 @@ S3Result<size_t> AwsChunkedDecoder::consume(std::string_view bytes) {
 
 S3Result<void> AwsChunkedDecoder::on_head(std::string_view line) {
   const size_t semicolon = line.find(';');
-  const std::string_view digits = trim(line.substr(0, semicolon));
+  const std::string_view digits = trim_unprintable(line.substr(0, semicolon));
   uint64_t size = 0;
   const auto [end, problem] = std::from_chars(digits.data(), digits.data() + digits.size(), size, 16);
   if (digits.empty() || problem != std::errc() || end != digits.data() + digits.size()) {
@@ -82,7 +77,7 @@ S3Result<void> AwsChunkedDecoder::on_head(std::string_view line) {
   }
   chunk_signature_.clear();
   if (semicolon != std::string_view::npos) {
-    const std::string_view extension = trim(line.substr(semicolon + 1));
+    const std::string_view extension = trim_unprintable(line.substr(semicolon + 1));
     if (extension.starts_with(kSignature)) chunk_signature_ = extension.substr(kSignature.size());
   }
   if (options_.signer && chunk_signature_.empty()) {
@@ -123,8 +118,8 @@ S3Result<void> AwsChunkedDecoder::on_chunk_end() {
 S3Result<void> AwsChunkedDecoder::on_trailer(std::string_view line) {
   const size_t colon = line.find(':');
   if (colon == std::string_view::npos || colon == 0) return Code::MalformedTrailerError;
-  const std::string name = lower(trim(line.substr(0, colon)));
-  const std::string value(trim(line.substr(colon + 1)));
+  const std::string name = http::to_lower(trim_unprintable(line.substr(0, colon)));
+  const std::string value(trim_unprintable(line.substr(colon + 1)));
   if (name == "x-amz-trailer-signature") {
     trailer_signature_ = value;
     return {};

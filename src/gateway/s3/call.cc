@@ -1,15 +1,10 @@
 #include "gateway/s3/call.h"
 
 #include <algorithm>
+#include "gateway/http/headers.h"
 
 namespace cairn::s3 {
 namespace {
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  std::ranges::transform(out, out.begin(), [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; });
-  return out;
-}
 
 // "bucket" of "bucket.domain[:port]", or none when the host is no name below a domain of ours.
 std::optional<std::string_view> bucket_of_host(std::string_view host, const std::vector<std::string>& domains) {
@@ -34,7 +29,7 @@ S3Result<void> address_of(Call& call) {
   std::string_view rest = *path;
   if (rest.starts_with('/')) rest.remove_prefix(1);
   if (const auto bucket = bucket_of_host(call.request.host(), call.environment.settings.domains)) {
-    call.bucket = lower(*bucket);
+    call.bucket = http::to_lower(*bucket);
     call.key = rest;
     return {};
   }

@@ -18,17 +18,17 @@ std::string of(ChecksumKind kind, std::string_view text) {
   return stream->finish();
 }
 
-std::string hex_of(std::string_view base64) {
+std::string hex_of_base64(std::string_view base64) {
   const auto raw = from_base64(base64);
   return raw ? to_hex(bytes_of(*raw)) : "not base64";
 }
 
 TEST(Checksum, KnownAnswers) {
-  EXPECT_EQ(hex_of(of(ChecksumKind::crc32, "123456789")), "cbf43926");
-  EXPECT_EQ(hex_of(of(ChecksumKind::crc32c, "123456789")), "e3069283");
-  EXPECT_EQ(hex_of(of(ChecksumKind::crc64nvme, "123456789")), "ae8b14860a799888");
-  EXPECT_EQ(hex_of(of(ChecksumKind::sha1, "abc")), "a9993e364706816aba3e25717850c26c9cd0d89d");
-  EXPECT_EQ(hex_of(of(ChecksumKind::sha256, "abc")),
+  EXPECT_EQ(hex_of_base64(of(ChecksumKind::crc32, "123456789")), "cbf43926");
+  EXPECT_EQ(hex_of_base64(of(ChecksumKind::crc32c, "123456789")), "e3069283");
+  EXPECT_EQ(hex_of_base64(of(ChecksumKind::crc64nvme, "123456789")), "ae8b14860a799888");
+  EXPECT_EQ(hex_of_base64(of(ChecksumKind::sha1, "abc")), "a9993e364706816aba3e25717850c26c9cd0d89d");
+  EXPECT_EQ(hex_of_base64(of(ChecksumKind::sha256, "abc")),
             "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
   EXPECT_EQ(of(ChecksumKind::crc32, "hello world"), "DUoRhQ==");
 }

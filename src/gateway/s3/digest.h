@@ -5,6 +5,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include "base/hex.h"
 
 namespace cairn::s3 {
 
@@ -25,5 +26,8 @@ class Digest {
   struct State;
   std::unique_ptr<State> state_;
 };
+
+// A digest as it stands in an ETag or a signature.
+inline std::string hex_of(std::string_view raw) { return to_hex(std::as_bytes(std::span(raw))); }
 
 }  // namespace cairn::s3

@@ -6,8 +6,6 @@
 namespace cairn::s3 {
 namespace {
 
-constexpr std::string_view kDeclaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
-
 Task<void> wait_a_while(Call& call, Event& done) {
   Deadline patience(call.environment.loop, call.environment.loop.now() + call.environment.settings.patience);
   (void)co_await done.wait(patience.token());
@@ -15,7 +13,7 @@ Task<void> wait_a_while(Call& call, Event& done) {
 
 // The declaration was sent ahead: nothing may stand before it in a document.
 std::string without_declaration(std::string document) {
-  if (document.starts_with(kDeclaration)) document.erase(0, kDeclaration.size());
+  if (document.starts_with(kXmlDeclaration)) document.erase(0, kXmlDeclaration.size());
   return document;
 }
 
@@ -30,7 +28,7 @@ Answer detail::answer_when_done(Call& call, LateWork& late) {
   call.response.set_status(200);
   call.response.set_header("Content-Type", "application/xml");
   bool connected = (co_await call.response.begin_chunked()).has_value();
-  std::string blank(kDeclaration);
+  std::string blank(kXmlDeclaration);
   while (!late.done.is_set()) {
     if (connected) connected = (co_await call.response.write(std::exchange(blank, " "))).has_value();
     co_await wait_a_while(call, late.done);

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/hex.h"
+#include "base/units.h"
 #include "gateway/s3/digest.h"
 #include "gateway/s3/multipart_operations.h"
 #include "gateway/s3/testing/gateway_rig.h"
@@ -12,8 +13,6 @@ namespace {
 
 using namespace testing;
 using http::testing::TestResponse;
-
-constexpr size_t kMiB = size_t{1} << 20;
 
 std::string pattern(size_t size, int seed) {
   std::string text(size, '\0');

@@ -8,6 +8,7 @@
 #include "base/base64.h"
 #include "base/hex.h"
 #include "base/sha256.h"
+#include "gateway/s3/digest.h"
 
 namespace cairn::s3 {
 namespace {
@@ -34,8 +35,6 @@ bool is_sha256_hex(std::string_view text) {
   std::array<std::byte, 32> raw;
   return from_hex(text, raw);
 }
-
-std::string hex_of(std::string_view raw) { return to_hex(std::as_bytes(std::span(raw))); }
 
 std::optional<uint64_t> decimal(std::string_view text) {
   uint64_t value = 0;

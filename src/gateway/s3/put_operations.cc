@@ -3,6 +3,7 @@
 #include "base/hex.h"
 #include "gateway/s3/attributes.h"
 #include "gateway/s3/conditions.h"
+#include "gateway/s3/digest.h"
 #include "gateway/s3/list_parameters.h"
 #include "gateway/s3/names.h"
 #include "gateway/s3/part_number.h"
@@ -11,8 +12,6 @@
 
 namespace cairn::s3 {
 namespace {
-
-std::string hex_of(std::string_view raw) { return to_hex(std::as_bytes(std::span(raw))); }
 
 void set_result_headers(Call& call, const object::ObjectInfo& info) {
   call.response.set_header("ETag", "\"" + info.etag + "\"");

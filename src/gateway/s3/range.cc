@@ -21,7 +21,7 @@ std::optional<uint64_t> number(std::string_view text) {
   return problem == std::errc() ? value : UINT64_MAX;
 }
 
-std::string_view trim(std::string_view text) {
+std::string_view trim_spaces(std::string_view text) {
   while (!text.empty() && text.front() == ' ') text.remove_prefix(1);
   while (!text.empty() && text.back() == ' ') text.remove_suffix(1);
   return text;
@@ -29,7 +29,7 @@ std::string_view trim(std::string_view text) {
 
 // "5-9", "5-" or "-5"; none for anything else, "-" and "9-5" included.
 std::optional<Spec> parse_spec(std::string_view text) {
-  text = trim(text);
+  text = trim_spaces(text);
   const size_t dash = text.find('-');
   if (dash == std::string_view::npos) return std::nullopt;
   const std::string_view left = text.substr(0, dash);

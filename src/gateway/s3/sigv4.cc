@@ -78,7 +78,7 @@ bool is_signature(std::string_view text) {
          std::ranges::all_of(text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
 }
 
-S3Error malformed(std::string_view what) {
+S3Error malformed_authorization(std::string_view what) {
   return S3Error(Code::AuthorizationHeaderMalformed, fmt::format("The authorization header is malformed: {}.", what));
 }
 S3Error bad_query(std::string_view what) { return S3Error(Code::AuthorizationQueryParametersError, std::string(what)); }
@@ -94,7 +94,8 @@ S3Result<void> read_header_time(const AuthRequest& request, Authorization& out) 
   if (!at) return S3Error(Code::AccessDenied, "Authentication requires a valid Date or x-amz-date header.");
   out.signed_at_unix_s = *at;
   out.timestamp = format_amz_timestamp(*at);
-  if (!out.timestamp.starts_with(out.date)) return malformed("the credential's date differs from the request's");
+  if (!out.timestamp.starts_with(out.date))
+    return malformed_authorization("the credential's date differs from the request's");
   return {};
 }
 
@@ -107,7 +108,8 @@ S3Result<Authorization> parse_header(const AuthRequest& request, std::string_vie
   for (const std::string& item : split(value, ',')) {
     const std::string_view part = trim(item);
     const size_t equals = part.find('=');
-    if (equals == std::string_view::npos) return malformed("expected Credential=, SignedHeaders= and Signature=");
+    if (equals == std::string_view::npos)
+      return malformed_authorization("expected Credential=, SignedHeaders= and Signature=");
     const std::string_view name = part.substr(0, equals);
     const std::string_view content = part.substr(equals + 1);
     if (name == "Credential") {
@@ -119,9 +121,10 @@ S3Result<Authorization> parse_header(const AuthRequest& request, std::string_vie
       out.signature = content;
     }
   }
-  if (!credential) return malformed("the credential must read ACCESS_KEY/YYYYMMDD/REGION/s3/aws4_request");
-  if (!headers) return malformed("SignedHeaders must be a sorted list of lower-case names");
-  if (!signature) return malformed("the signature must be 64 lower-case hexadecimal digits");
+  if (!credential)
+    return malformed_authorization("the credential must read ACCESS_KEY/YYYYMMDD/REGION/s3/aws4_request");
+  if (!headers) return malformed_authorization("SignedHeaders must be a sorted list of lower-case names");
+  if (!signature) return malformed_authorization("the signature must be 64 lower-case hexadecimal digits");
   TRY(read_header_time(request, out));
   const auto hash = request.header("x-amz-content-sha256");
   if (!hash) return S3Error(Code::InvalidRequest, "Missing required header for this request: x-amz-content-sha256");

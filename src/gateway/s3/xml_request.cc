@@ -16,7 +16,7 @@ std::string_view local_name(const pugi::xml_node& node) {
   return colon == std::string_view::npos ? name : name.substr(colon + 1);
 }
 
-S3Error malformed(std::string_view what) {
+S3Error malformed_xml(std::string_view what) {
   return S3Error(Code::MalformedXML,
                  std::string(code_info(Code::MalformedXML).message) + " (" + std::string(what) + ")");
 }
@@ -55,8 +55,8 @@ size_t literal_size(std::string_view text) {
 S3Result<void> check_characters(std::string_view body) {
   for (std::string_view rest = body; !rest.empty();) {
     const Utf8Character character = utf8_front(rest);
-    if (character.size == 0) return malformed("not UTF-8");
-    if (!is_xml_character(character.code)) return malformed("a character that XML doesn't have");
+    if (character.size == 0) return malformed_xml("not UTF-8");
+    if (!is_xml_character(character.code)) return malformed_xml("a character that XML doesn't have");
     rest.remove_prefix(character.size);
   }
   for (size_t at = body.find_first_of("&<"); at != std::string_view::npos; at = body.find_first_of("&<", at)) {
@@ -65,7 +65,7 @@ S3Result<void> check_characters(std::string_view body) {
       continue;
     }
     const size_t size = reference_size(body.substr(at + 1));
-    if (size == std::string_view::npos) return malformed("\"&\" without one of XML's own references");
+    if (size == std::string_view::npos) return malformed_xml("\"&\" without one of XML's own references");
     at += 1 + size;
   }
   return {};
@@ -73,23 +73,24 @@ S3Result<void> check_characters(std::string_view body) {
 
 bool is_blank(std::string_view text) { return text.find_first_not_of(" \t\r\n") == std::string_view::npos; }
 
-S3Result<void> load(std::string_view body, std::string_view root, pugi::xml_document& document) {
+S3Result<void> load_document(std::string_view body, std::string_view root, pugi::xml_document& document) {
   if (body.size() > kMaxXmlBody) return Code::MaxMessageLengthExceeded;
   if (body.find("<!DOCTYPE") != std::string_view::npos || body.find("<!ENTITY") != std::string_view::npos) {
-    return malformed("document types are not accepted");
+    return malformed_xml("document types are not accepted");
   }
   TRY(check_characters(body));
   // Blanks are content here: keys may consist of them.
   const auto result =
       document.load_buffer(body.data(), body.size(), pugi::parse_default | pugi::parse_ws_pcdata | pugi::parse_fragment,
                            pugi::encoding_utf8);
-  if (!result) return malformed(result.description());
+  if (!result) return malformed_xml(result.description());
   const pugi::xml_node element = document.document_element();
-  if (!element || local_name(element) != root) return malformed("expected <" + std::string(root) + ">");
+  if (!element || local_name(element) != root) return malformed_xml("expected <" + std::string(root) + ">");
   // As a fragment the parser keeps what stands beside the root, for which XML has no place.
   for (const pugi::xml_node& node : document.children()) {
-    if (node.type() == pugi::node_element && node != element) return malformed("more than one root element");
-    if (node.type() != pugi::node_element && !is_blank(node.value())) return malformed("text beside the root element");
+    if (node.type() == pugi::node_element && node != element) return malformed_xml("more than one root element");
+    if (node.type() != pugi::node_element && !is_blank(node.value()))
+      return malformed_xml("text beside the root element");
   }
   return {};
 }
@@ -99,7 +100,7 @@ S3Result<std::string> text_of(const pugi::xml_node& node) {
   std::string text;
   for (const pugi::xml_node& child : node.children()) {
     if (child.type() == pugi::node_element)
-      return malformed("unexpected element inside <" + std::string(node.name()) + ">");
+      return malformed_xml("unexpected element inside <" + std::string(node.name()) + ">");
     text += child.value();
   }
   return text;
@@ -118,7 +119,7 @@ S3Result<DeleteBody::Item> parse_item(const pugi::xml_node& object) {
     const std::string_view name = local_name(child);
     TRY(auto text, text_of(child));
     if (name == "Key") {
-      if (has_key || text.empty()) return malformed("each <Object> needs one <Key>");
+      if (has_key || text.empty()) return malformed_xml("each <Object> needs one <Key>");
       has_key = true;
       item.key = std::move(text);
     } else if (name == "VersionId") {
@@ -131,7 +132,7 @@ S3Result<DeleteBody::Item> parse_item(const pugi::xml_node& object) {
                      "Deleting under conditions on size or time is not implemented by this server.");
     }
   }
-  if (!has_key) return malformed("each <Object> needs one <Key>");
+  if (!has_key) return malformed_xml("each <Object> needs one <Key>");
   return item;
 }
 
@@ -143,7 +144,8 @@ S3Result<CompletedPart> parse_part(const pugi::xml_node& node) {
     TRY(auto text, text_of(child));
     if (name == "PartNumber") {
       const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), part.number);
-      if (problem != std::errc() || end != text.data() + text.size()) return malformed("<PartNumber> is not a number");
+      if (problem != std::errc() || end != text.data() + text.size())
+        return malformed_xml("<PartNumber> is not a number");
       if (part.number < 1 || part.number > kMaxPartNumber) {
         return S3Error(Code::InvalidArgument, "Part number must be an integer between 1 and 10000, inclusive");
       }
@@ -153,7 +155,7 @@ S3Result<CompletedPart> parse_part(const pugi::xml_node& node) {
       if (const auto kind = checksum_by_name(name.substr(8))) part.checksum.emplace(*kind, std::move(text));
     }
   }
-  if (part.number == 0 || part.etag.empty()) return malformed("each <Part> needs <PartNumber> and <ETag>");
+  if (part.number == 0 || part.etag.empty()) return malformed_xml("each <Part> needs <PartNumber> and <ETag>");
   return part;
 }
 
@@ -161,7 +163,7 @@ S3Result<CompletedPart> parse_part(const pugi::xml_node& node) {
 
 S3Result<DeleteBody> parse_delete(std::string_view body) {
   pugi::xml_document document;
-  TRY(load(body, "Delete", document));
+  TRY(load_document(body, "Delete", document));
   DeleteBody out;
   for (const pugi::xml_node& child : document.document_element().children()) {
     if (child.type() != pugi::node_element) continue;
@@ -169,36 +171,36 @@ S3Result<DeleteBody> parse_delete(std::string_view body) {
       TRY(auto text, text_of(child));
       out.quiet = text == "true" || text == "1";
     } else if (local_name(child) == "Object") {
-      if (out.items.size() == kMaxDeleteKeys) return malformed("more than 1,000 keys");
+      if (out.items.size() == kMaxDeleteKeys) return malformed_xml("more than 1,000 keys");
       TRY(auto item, parse_item(child));
       out.items.push_back(std::move(item));
     } else {
-      return malformed("unexpected element");
+      return malformed_xml("unexpected element");
     }
   }
-  if (out.items.empty()) return malformed("no keys");
+  if (out.items.empty()) return malformed_xml("no keys");
   return out;
 }
 
 S3Result<std::vector<CompletedPart>> parse_complete_upload(std::string_view body) {
   pugi::xml_document document;
-  TRY(load(body, "CompleteMultipartUpload", document));
+  TRY(load_document(body, "CompleteMultipartUpload", document));
   std::vector<CompletedPart> parts;
   for (const pugi::xml_node& child : document.document_element().children()) {
     if (child.type() != pugi::node_element) continue;
-    if (local_name(child) != "Part") return malformed("unexpected element");
-    if (parts.size() == kMaxPartNumber) return malformed("more than 10,000 parts");
+    if (local_name(child) != "Part") return malformed_xml("unexpected element");
+    if (parts.size() == kMaxPartNumber) return malformed_xml("more than 10,000 parts");
     TRY(auto part, parse_part(child));
     parts.push_back(std::move(part));
   }
-  if (parts.empty()) return malformed("no parts");
+  if (parts.empty()) return malformed_xml("no parts");
   return parts;
 }
 
 S3Result<std::string> parse_create_bucket(std::string_view body) {
   if (body.empty()) return std::string();
   pugi::xml_document document;
-  TRY(load(body, "CreateBucketConfiguration", document));
+  TRY(load_document(body, "CreateBucketConfiguration", document));
   for (const pugi::xml_node& child : document.document_element().children()) {
     if (local_name(child) == "LocationConstraint") return text_of(child);
   }

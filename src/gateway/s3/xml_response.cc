@@ -9,8 +9,6 @@
 namespace cairn::s3 {
 namespace {
 
-constexpr std::string_view kDeclaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
-
 std::string quoted(std::string_view etag) { return fmt::format("\"{}\"", etag); }
 
 // Keys and what is derived from them, in the encoding that the client asked for.
@@ -84,7 +82,7 @@ void write_position_v2(XmlWriter& xml, const ListView& view, const object::ListR
 std::string render_error(const S3Error& error, std::string_view resource, std::string_view request_id,
                          std::string_view host_id) {
   // Errors have no namespace.
-  std::string out(kDeclaration);
+  std::string out(kXmlDeclaration);
   const auto add = [&](std::string_view name, std::string_view text) {
     out.append("<").append(name).append(">");
     append_xml_text(out, text);
@@ -117,7 +115,7 @@ std::string render_buckets(const BucketsView& view) {
 
 std::string render_location(std::string_view region) {
   // us-east-1 is told as an empty constraint, which is what clients of that region expect.
-  std::string out(kDeclaration);
+  std::string out(kXmlDeclaration);
   out.append("<LocationConstraint xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
   if (region != "us-east-1") append_xml_text(out, region);
   out.append("</LocationConstraint>");
@@ -181,7 +179,7 @@ std::string render_complete_upload(std::string_view location, std::string_view b
   xml.element("ETag", quoted(etag));
   write_checksum(xml, checksum);
   std::string out = std::move(xml).finish();
-  return declaration ? out : out.substr(kDeclaration.size());
+  return declaration ? out : out.substr(kXmlDeclaration.size());
 }
 
 std::string render_copy(std::string_view root, std::string_view etag, int64_t modified_unix_ns,

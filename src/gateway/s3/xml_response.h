@@ -80,4 +80,7 @@ std::string render_delete(const std::vector<DeleteOutcome>& outcomes, bool quiet
 // The owner's full control: what every bucket and object has while there are no other lists.
 std::string render_acl(std::string_view owner);
 
+// What each of these documents begins with.
+inline constexpr std::string_view kXmlDeclaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
+
 }  // namespace cairn::s3

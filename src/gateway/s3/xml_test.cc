@@ -11,7 +11,7 @@ namespace cairn::s3 {
 namespace {
 
 template <typename T>
-std::string outcome(const S3Result<T>& result) {
+std::string parse_outcome(const S3Result<T>& result) {
   return result ? "ok" : std::string(result.error().name());
 }
 
@@ -64,10 +64,10 @@ TEST(XmlRequest, TakesKeysWhole) {
     EXPECT_EQ(parsed->items.at(0).key, key) << text;
   }
   // With everything that may stand around a document.
-  EXPECT_EQ(
-      outcome(parse_delete("\xef\xbb\xbf<?xml version=\"1.0\"?>\n<!-- c -->\n<a:Delete xmlns:a=\"u\"><a:Object><a:Key>k"
-                           "</a:Key></a:Object></a:Delete>\n<!-- & -->\n")),
-      "ok");
+  EXPECT_EQ(parse_outcome(parse_delete(
+                "\xef\xbb\xbf<?xml version=\"1.0\"?>\n<!-- c -->\n<a:Delete xmlns:a=\"u\"><a:Object><a:Key>k"
+                "</a:Key></a:Object></a:Delete>\n<!-- & -->\n")),
+            "ok");
 }
 
 // What a lenient parser makes of these is another key.
@@ -76,19 +76,20 @@ TEST(XmlRequest, RefusesCharactersAndReferencesThatXmlDoesNotHave) {
   for (const std::string& text : {"a&#0;b"s, "a&#x0;"s, "a&b"s, "a&foo;"s, "a&;"s, "a&#;"s, "a&#x;"s, "a&#xZ;"s,
                                   "a&#-1;"s, "a&#xD800;"s, "a&#xFFFE;"s, "a&#x110000;"s, "a&#99999999999;"s, "a&amp"s,
                                   "a\0b"s, "a\x01"s, "a\xff"s, "a\xed\xa0\x80"s, "<![CDATA[\x02]]>"s}) {
-    EXPECT_EQ(outcome(parse_delete("<Delete><Object><Key>" + text + "</Key></Object></Delete>")), "MalformedXML")
+    EXPECT_EQ(parse_outcome(parse_delete("<Delete><Object><Key>" + text + "</Key></Object></Delete>")), "MalformedXML")
         << text;
   }
   const std::string good = "<Delete><Object><Key>k</Key></Object></Delete>";
   for (const std::string& body :
        {good + "x"s, "x"s + good, good + "\0"s, good + "<![CDATA[x]]>"s, "<!-- "s + good, "<![CDATA["s}) {
-    EXPECT_EQ(outcome(parse_delete(body)), "MalformedXML") << body;
+    EXPECT_EQ(parse_outcome(parse_delete(body)), "MalformedXML") << body;
   }
   // Conditions that aren't known must not be passed over.
   for (const char* condition :
        {"<Size>1</Size>", "<LastModifiedTime>Mon, 01 Jan 2001 00:00:00 GMT</LastModifiedTime>"}) {
-    EXPECT_EQ(outcome(parse_delete("<Delete><Object><Key>k</Key>" + std::string(condition) + "</Object></Delete>")),
-              "NotImplemented");
+    EXPECT_EQ(
+        parse_outcome(parse_delete("<Delete><Object><Key>k</Key>" + std::string(condition) + "</Object></Delete>")),
+        "NotImplemented");
   }
 }
 
@@ -111,7 +112,8 @@ TEST(XmlRequest, RefusesWhatItCannotBeSureOf) {
       {too_many, "MalformedXML"},
       {std::string(kMaxXmlBody + 1, ' '), "MaxMessageLengthExceeded"},
   };
-  for (const auto& [body, expected] : cases) EXPECT_EQ(outcome(parse_delete(body)), expected) << body.substr(0, 80);
+  for (const auto& [body, expected] : cases)
+    EXPECT_EQ(parse_outcome(parse_delete(body)), expected) << body.substr(0, 80);
 }
 
 TEST(XmlRequest, CompleteUpload) {
@@ -123,10 +125,10 @@ TEST(XmlRequest, CompleteUpload) {
   EXPECT_EQ((*parsed)[0].number, 2u);
   EXPECT_EQ((*parsed)[0].etag, "b");
   EXPECT_EQ((*parsed)[1].checksum, std::pair(ChecksumKind::crc32, std::string("DUoRhQ==")));
-  EXPECT_EQ(outcome(parse_complete_upload("<CompleteMultipartUpload/>")), "MalformedXML");
+  EXPECT_EQ(parse_outcome(parse_complete_upload("<CompleteMultipartUpload/>")), "MalformedXML");
   for (const char* number : {"0", "10001"}) {
-    EXPECT_EQ(outcome(parse_complete_upload("<CompleteMultipartUpload><Part><PartNumber>" + std::string(number) +
-                                            "</PartNumber><ETag>a</ETag></Part></CompleteMultipartUpload>")),
+    EXPECT_EQ(parse_outcome(parse_complete_upload("<CompleteMultipartUpload><Part><PartNumber>" + std::string(number) +
+                                                  "</PartNumber><ETag>a</ETag></Part></CompleteMultipartUpload>")),
               "InvalidArgument");
   }
 }
@@ -136,7 +138,7 @@ TEST(XmlRequest, CreateBucket) {
   EXPECT_EQ(*parse_create_bucket("<CreateBucketConfiguration><LocationConstraint>eu-west-1</LocationConstraint>"
                                  "</CreateBucketConfiguration>"),
             "eu-west-1");
-  EXPECT_EQ(outcome(parse_create_bucket("<x/>")), "MalformedXML");
+  EXPECT_EQ(parse_outcome(parse_create_bucket("<x/>")), "MalformedXML");
 }
 
 TEST(XmlResponse, EveryNameOfAListingSurvivesUrlEncoding) {

@@ -9,7 +9,7 @@ namespace cairn::srpc::inproc {
 namespace {
 
 // Messages delivered in one round; the rest waits for the next, so that others get their turn.
-constexpr size_t kBudget = 64;
+constexpr size_t kCrossBudget = 64;
 
 }  // namespace
 
@@ -104,7 +104,7 @@ void CrossEndpoint::receive(std::unique_ptr<Parcel> parcel) {
 void CrossEndpoint::deliver() {
   if (events_ == nullptr) return;
   if (std::exchange(drained_, false) && open_) events_->on_sent();
-  for (size_t n = 0; n < kBudget && open_ && !paused_ && !inbox_.empty(); ++n) {
+  for (size_t n = 0; n < kCrossBudget && open_ && !paused_ && !inbox_.empty(); ++n) {
     const std::unique_ptr<Parcel> parcel = std::move(inbox_.front());
     inbox_.pop_front();
     if (other().undelivered.fetch_sub(parcel->weight) == parcel->weight && other().wants_drained.exchange(false)) {

@@ -6,7 +6,7 @@ namespace cairn::srpc::inproc {
 namespace {
 
 // Messages handed over in one round; the rest waits for the next, so that others get their turn.
-constexpr size_t kBudget = 64;
+constexpr size_t kLocalBudget = 64;
 
 }  // namespace
 
@@ -63,7 +63,7 @@ void LocalEndpoint::receive(Header header, std::span<const std::byte> metadata, 
 void LocalEndpoint::deliver() {
   if (events_ == nullptr) return;
   const bool had_waiting = !inbox_.empty();
-  for (size_t n = 0; n < kBudget && can_deliver() && !inbox_.empty(); ++n) {
+  for (size_t n = 0; n < kLocalBudget && can_deliver() && !inbox_.empty(); ++n) {
     Waiting waiting = std::move(inbox_.front());
     inbox_.pop_front();
     inbox_bytes_ -= waiting.metadata.size() + waiting.data.size() + kHeaderBytes;

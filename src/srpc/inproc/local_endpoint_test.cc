@@ -14,18 +14,18 @@
 namespace cairn::srpc {
 namespace {
 
-struct EchoBody {
+struct Number {
   Le64 number;
 };
-struct Echo {
+struct Increment {
   static constexpr MethodId kId{7};
   static constexpr std::string_view kName = "echo";
-  using Request = EchoBody;
-  using Reply = EchoBody;
+  using Request = Number;
+  using Reply = Number;
 };
 
-Task<Result<Message<EchoBody>>> echo(CallContext&, Message<EchoBody> request) {
-  co_return Message<EchoBody>{.meta = {request.meta.number.get() + 1}, .tail = {}, .data = std::move(request.data)};
+Task<Result<Message<Number>>> increment(CallContext&, Message<Number> request) {
+  co_return Message<Number>{.meta = {request.meta.number.get() + 1}, .tail = {}, .data = std::move(request.data)};
 }
 
 struct World {
@@ -33,7 +33,7 @@ struct World {
     const auto at = (reinterpret_cast<uintptr_t>(memory.get()) + 4095) / 4096 * 4096;
     pool = std::make_unique<mem::Pool>(loop, registry, std::span(reinterpret_cast<std::byte*>(at), 3 << 20), 0);
     server = std::make_unique<Server>(loop, registry, *pool, ServerOptions{});
-    server->register_method<Echo>(&echo);
+    server->register_method<Increment>(&increment);
   }
   ~World() {
     loop.run([](Server* s) -> Task<void> { co_await s->drain(s->loop().now() + seconds(1)); }, server.get());
@@ -47,8 +47,8 @@ struct World {
   std::unique_ptr<Server> server;
 };
 
-Task<Result<Message<EchoBody>>> call_echo(Channel* channel, uint64_t number, mem::BufChain data) {
-  co_return co_await channel->call<Echo>({.meta = {number}, .tail = {}, .data = std::move(data)});
+Task<Result<Message<Number>>> call_echo(Channel* channel, uint64_t number, mem::BufChain data) {
+  co_return co_await channel->call<Increment>({.meta = {number}, .tail = {}, .data = std::move(data)});
 }
 
 Task<void> close(Channel* channel) { co_await channel->close(); }

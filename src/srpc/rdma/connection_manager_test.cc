@@ -18,7 +18,7 @@ namespace cairn::srpc::rdma {
 namespace {
 
 using namespace testing;
-using Kind = CmEvent::Kind;
+using EventKind = CmEvent::Kind;
 
 #define VERB_TRY(call) \
   if (auto done = (call); !done) return done
@@ -69,9 +69,9 @@ class ConnectionManagerTest : public ::testing::TestWithParam<bool> {
     VERB_TRY(client.open());
     VERB_TRY(client.make_id());
     VERB_TRY(client.id->resolve_address({}, listener.id->local(), seconds(10)));
-    VERB_TRY(client.expect(Kind::address_resolved));
+    VERB_TRY(client.expect(EventKind::address_resolved));
     VERB_TRY(client.id->resolve_route(seconds(10)));
-    return client.expect(Kind::route_resolved);
+    return client.expect(EventKind::route_resolved);
   }
   VerbResult<void> ask() {
     client.make_queue_pair();
@@ -81,7 +81,7 @@ class ConnectionManagerTest : public ::testing::TestWithParam<bool> {
         client.id->connect(*client.qp, {.private_data = bytes_of("may I?"), .reads_answered = 4, .reads_issued = 2}));
     auto request = listener.event();
     if (!request) return std::unexpected(request.error());
-    EXPECT_EQ(request->kind, Kind::connect_request);
+    EXPECT_EQ(request->kind, EventKind::connect_request);
     EXPECT_EQ(request->id, listener.id.get());
     EXPECT_EQ(text_of(request->private_data), "may I?");
     EXPECT_EQ(request->reads_answered, 2);
@@ -96,13 +96,13 @@ class ConnectionManagerTest : public ::testing::TestWithParam<bool> {
     server.post_receive();
     VERB_TRY(
         server.id->accept(*server.qp, {.private_data = bytes_of("you may"), .reads_answered = 2, .reads_issued = 4}));
-    VERB_TRY(client.expect(iwarp() ? Kind::established : Kind::connect_response));
+    VERB_TRY(client.expect(iwarp() ? EventKind::established : EventKind::connect_response));
     EXPECT_EQ(text_of(client.last.private_data), "you may");
     if (!iwarp()) {
       VERB_TRY(client.id->ready(*client.qp, {}));
       VERB_TRY(client.id->establish());
     }
-    return server.expect(Kind::established);
+    return server.expect(EventKind::established);
   }
   VerbResult<void> connect() {
     VERB_TRY(listen());
@@ -140,17 +140,17 @@ TEST_P(ConnectionManagerTest, ConnectsAndParts) {
   EXPECT_EQ(server.id->local(), listener.id->local());
   talk();
   ASSERT_TRUE(client.id->disconnect());
-  EXPECT_TRUE(server.expect(Kind::disconnected));
+  EXPECT_TRUE(server.expect(EventKind::disconnected));
   EXPECT_TRUE(client.silent());
   ASSERT_TRUE(server.id->disconnect());
-  EXPECT_TRUE(client.expect(Kind::disconnected));
+  EXPECT_TRUE(client.expect(EventKind::disconnected));
 }
 
 TEST_P(ConnectionManagerTest, AnEndThatGoesIsMissed) {
   ASSERT_TRUE(connect());
   client.qp.reset();
   client.id.reset();
-  EXPECT_TRUE(server.expect(Kind::disconnected));
+  EXPECT_TRUE(server.expect(EventKind::disconnected));
 }
 
 TEST_P(ConnectionManagerTest, SaysWhyNot) {
@@ -158,7 +158,7 @@ TEST_P(ConnectionManagerTest, SaysWhyNot) {
   ASSERT_TRUE(resolve());
   ASSERT_TRUE(ask());
   ASSERT_TRUE(server.id->reject(bytes_of("not you")));
-  auto refused = client.expect(Kind::connect_response);
+  auto refused = client.expect(EventKind::connect_response);
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().to_string(), "rdma_connect: Connection refused");
   EXPECT_EQ(text_of(client.last.private_data), "not you");
@@ -169,7 +169,7 @@ TEST_P(ConnectionManagerTest, SaysWhyNot) {
   ASSERT_TRUE(resolve());
   ASSERT_TRUE(ask());
   server.id.reset();
-  EXPECT_EQ(client.expect(Kind::connect_response).error().error, ECONNREFUSED);
+  EXPECT_EQ(client.expect(EventKind::connect_response).error().error, ECONNREFUSED);
   client.close();
   server.close();
   ASSERT_TRUE(resolve());
@@ -177,7 +177,7 @@ TEST_P(ConnectionManagerTest, SaysWhyNot) {
   client.make_queue_pair();
   ASSERT_TRUE(client.id->ready(*client.qp, {}));
   ASSERT_TRUE(client.id->connect(*client.qp, {}));
-  EXPECT_EQ(client.expect(Kind::connect_response).error().error, ECONNREFUSED);
+  EXPECT_EQ(client.expect(EventKind::connect_response).error().error, ECONNREFUSED);
 }
 
 TEST_P(ConnectionManagerTest, AClientThatGaveUpIsFoundOutWhenItIsAccepted) {
@@ -190,7 +190,7 @@ TEST_P(ConnectionManagerTest, AClientThatGaveUpIsFoundOutWhenItIsAccepted) {
   // The word of it may still be on its way.
   auto accepted = server.id->ready(*server.qp, {});
   if (accepted) accepted = server.id->accept(*server.qp, {});
-  if (accepted) accepted = server.expect(Kind::established);
+  if (accepted) accepted = server.expect(EventKind::established);
   EXPECT_FALSE(accepted);
 }
 
@@ -249,8 +249,8 @@ TEST_P(InjectedConnectionFaults, EveryCallFailsOnce) {
 TEST_P(InjectedConnectionFaults, ARemovedDeviceTellsItsConnections) {
   ASSERT_TRUE(connect());
   server_host.remove(*server_device);
-  EXPECT_TRUE(server.expect(Kind::device_removed));
-  EXPECT_TRUE(listener.expect(Kind::device_removed));
+  EXPECT_TRUE(server.expect(EventKind::device_removed));
+  EXPECT_TRUE(listener.expect(EventKind::device_removed));
   EXPECT_TRUE(client.silent());
 }
 
@@ -269,7 +269,7 @@ TEST_P(InjectedConnectionFaults, AddressesThatNobodyHas) {
   ASSERT_TRUE(client.make_id());
   EXPECT_EQ(client.id->listen(*Address::parse("10.0.0.9:1"), 1).error().error, EADDRNOTAVAIL);
   ASSERT_TRUE(client.id->resolve_address({}, *Address::parse("10.0.0.9:1"), seconds(1)));
-  const auto resolved = client.expect(Kind::address_resolved);
+  const auto resolved = client.expect(EventKind::address_resolved);
   ASSERT_FALSE(resolved);
   EXPECT_EQ(resolved.error().to_string(), "rdma_resolve_addr: No route to host");
 }

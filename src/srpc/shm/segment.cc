@@ -15,8 +15,8 @@
 namespace cairn::srpc::shm {
 namespace {
 
-constexpr uint32_t kMagic = 0x4d524853;  // "SHRM" in the order of the bytes
-constexpr uint32_t kVersion = 1;
+constexpr uint32_t kSegmentMagic = 0x4d524853;  // "SHRM" in the order of the bytes
+constexpr uint32_t kSegmentVersion = 1;
 constexpr size_t kControlBytes = 4096;
 constexpr size_t kControlOffset[] = {256, 512};
 constexpr int kSeals = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL;
@@ -50,7 +50,7 @@ Result<Segment::Created> Segment::create(uint32_t ring_bytes) {
   if (ftruncate(memfd.get(), static_cast<off_t>(size)) != 0) return error_from_errno(errno, "shared memory: ftruncate");
   if (fcntl(memfd.get(), F_ADD_SEALS, kSeals) != 0) return error_from_errno(errno, "shared memory: seals");
   TRY(const auto memory, map(memfd.get(), size));
-  new (memory.data()) SegmentHeader{kMagic, kVersion, ring_bytes};
+  new (memory.data()) SegmentHeader{kSegmentMagic, kSegmentVersion, ring_bytes};
   for (const size_t offset : kControlOffset) new (memory.data() + offset) RingControl{};
   return Created{Segment(memory, ring_bytes), std::move(memfd)};
 }
@@ -75,7 +75,7 @@ Result<Segment> Segment::adopt(const Fd& memfd) {
   TRY(const auto memory, map(memfd.get(), size));
   Segment segment(memory, ring_bytes);
   const auto& header = *std::launder(reinterpret_cast<const SegmentHeader*>(memory.data()));
-  if (header.magic != kMagic || header.version != kVersion || header.ring_bytes != ring_bytes) {
+  if (header.magic != kSegmentMagic || header.version != kSegmentVersion || header.ring_bytes != ring_bytes) {
     return Error(Errc::protocol_error, "shared memory: a segment of another version");
   }
   return segment;

@@ -124,4 +124,11 @@ class BytePipe {
   std::array<bool, 2> told_{};
 };
 
+// Something to send, in which a misplaced byte shows.
+inline std::string text_of_size(size_t size, unsigned seed) {
+  std::string text(size, '\0');
+  for (size_t i = 0; i < size; ++i) text[i] = static_cast<char>((i * 131 + i / 251 + seed) & 0xff);
+  return text;
+}
+
 }  // namespace cairn::srpc::testing

@@ -11,6 +11,7 @@
 #include "base/metrics.h"
 #include "reactor/deadline.h"
 #include "reactor/testing/test_loop.h"
+#include "srpc/testing/byte_pipe.h"
 #include "srpc/testing/keys.h"
 #include "srpc/tls/tls_context.h"
 
@@ -18,12 +19,6 @@ namespace cairn::srpc::tls {
 namespace {
 
 using srpc::testing::keys_of;
-
-std::string text_of_size(size_t size, unsigned seed) {
-  std::string text(size, '\0');
-  for (size_t i = 0; i < size; ++i) text[i] = static_cast<char>((i * 131 + i / 251 + seed) & 0xff);
-  return text;
-}
 
 // In pieces that fit no record, by two vectors each.
 Task<void> send_text(Stream* stream, std::string text, std::optional<Errc>* outcome) {
@@ -81,7 +76,7 @@ class SecurePair : public ::testing::Test {
     loop.run_until_idle();
   }
   void talk(End& from, End& to, size_t bytes) {
-    const std::string text = text_of_size(bytes, 5);
+    const std::string text = testing::text_of_size(bytes, 5);
     scope.spawn(&receive_text, to.stream.get(), &to.received, &to.ended);
     scope.spawn(&send_text, from.stream.get(), text, &from.sent);
     loop.run_until_idle();
@@ -118,7 +113,7 @@ TEST_F(SecurePair, CarriesBytesBothWays) {
     // Both at once, and then the end of each.
     client->received.clear();
     server->received.clear();
-    const std::string text = text_of_size(bytes, 9);
+    const std::string text = testing::text_of_size(bytes, 9);
     scope.spawn(&send_text, client->stream.get(), text, &client->sent);
     scope.spawn(&send_text, server->stream.get(), text, &server->sent);
     loop.run_until_idle();
@@ -177,7 +172,7 @@ TEST_F(SecurePair, PeekedBytesStay) {
 // A peer that takes nothing holds up the sender, until it is told to give up.
 TEST_F(SecurePair, SendingCanBeGivenUp) {
   connect(1000);
-  std::string text = text_of_size(1 << 20, 1);
+  std::string text = testing::text_of_size(1 << 20, 1);
   Deadline deadline(loop, loop.now() + seconds(1));
   const auto sent =
       loop.run([&] { return client->stream->send_all(std::as_bytes(std::span(text)), deadline.token()); });

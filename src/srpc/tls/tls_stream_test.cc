@@ -23,12 +23,6 @@ namespace {
 
 using namespace srpc::testing;
 
-std::string text_of_size(size_t size, unsigned seed) {
-  std::string text(size, '\0');
-  for (size_t i = 0; i < size; ++i) text[i] = static_cast<char>((i * 131 + i / 251 + seed) & 0xff);
-  return text;
-}
-
 class TlsPair {
  public:
   explicit TlsPair(const std::vector<uint8_t>& client_keys = {1}, const std::vector<uint8_t>& server_keys = {1},
@@ -86,8 +80,8 @@ TEST(TlsStream, CarriesBytesInWhateverPieces) {
         lane.most_at_once = piece;
         lane.room = room;
       }
-      const std::string request = text_of_size(100'000, 1);
-      const std::string reply = text_of_size(150'000, 2);
+      const std::string request = testing::text_of_size(100'000, 1);
+      const std::string reply = testing::text_of_size(150'000, 2);
       pair.client->ends_after_sending = pair.server->ends_after_sending = true;
       pair.begin();
       pair.client->send(request);
@@ -133,7 +127,7 @@ TEST(TlsStream, TheHandshakeIsShortAndNothingFollowsIt) {
 
 // A stream that is cut anywhere isn't taken for one that has ended.
 TEST(TlsStream, TellsACutFromAnEnd) {
-  const std::string request = text_of_size(300, 1);
+  const std::string request = testing::text_of_size(300, 1);
   const auto talk = [&](TlsPair& pair) {
     pair.client->ends_after_sending = pair.server->ends_after_sending = true;
     pair.begin();
@@ -164,7 +158,7 @@ TEST(TlsStream, TellsACutFromAnEnd) {
 }
 
 TEST(TlsStream, NothingCanBeAltered) {
-  const std::string request = text_of_size(200, 1);
+  const std::string request = testing::text_of_size(200, 1);
   const auto talk = [&](TlsPair& pair) {
     pair.client->ends_after_sending = pair.server->ends_after_sending = true;
     pair.begin();
@@ -230,7 +224,7 @@ TEST(TlsStream, ChangesItsKeysOnTheWay) {
   pair.server_tls->set_records_per_key(2);
   pair.pipe.lanes[kClient].room = 5000;
   pair.pipe.lanes[kServer].most_at_once = 333;
-  const std::string text = text_of_size(400'000, 3);
+  const std::string text = testing::text_of_size(400'000, 3);
   pair.begin();
   for (size_t at = 0; at < text.size(); at += 10'000) {
     pair.client->send(text.substr(at, 10'000));
@@ -248,8 +242,8 @@ TEST(TlsStream, ASessionMovesWithAllThatItHolds) {
   pair.run();
   pair.server->first_vector_only = true;
   pair.pipe.lanes[kServer].room = pair.pipe.lanes[kServer].waiting.size() + 10;
-  const std::string request = text_of_size(40'000, 1);
-  const std::string reply = text_of_size(5000, 2);
+  const std::string request = testing::text_of_size(40'000, 1);
+  const std::string reply = testing::text_of_size(5000, 2);
   pair.client->send(request);
   pair.server->on_receivable();
   EXPECT_EQ(pair.server->received.size(), 3U);

@@ -61,7 +61,7 @@ std::string interface_of(const std::string& device) {
   return ::if_nametoindex(name.c_str()) != 0 ? name : "";
 }
 
-uint32_t mtu_of(const std::string& interface) {
+uint32_t interface_mtu(const std::string& interface) {
   uint32_t mtu = 0;
   if (!interface.empty()) std::ifstream("/sys/class/net/" + interface + "/mtu") >> mtu;
   return mtu;
@@ -121,7 +121,7 @@ PortFacts port_facts(ibv_context& context, uint8_t port, const ibv_port_attr& at
   // Of several ports of one device each GID names its own.
   const auto named = std::ranges::find_if(facts.gids, [](const Gid& gid) { return !gid.netdev.empty(); });
   if (named != facts.gids.end()) facts.netdev = named->netdev;
-  facts.netdev_mtu_bytes = mtu_of(facts.netdev);
+  facts.netdev_mtu_bytes = interface_mtu(facts.netdev);
   if (facts.iwarp) facts.addresses = addresses_of(facts.netdev);
   return facts;
 }

@@ -9,8 +9,6 @@
 namespace cairn::srpc::doctor {
 namespace {
 
-constexpr uint64_t kUnlimited = UINT64_MAX;
-constexpr uint64_t kMiB = uint64_t{1} << 20;
 // An arena of one reactor, registered as a whole.
 constexpr uint64_t kLockedMemoryWanted = 256 * kMiB;
 constexpr uint64_t kDescriptorsNeeded = 1024;

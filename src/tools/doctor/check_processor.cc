@@ -10,8 +10,6 @@
 namespace cairn::srpc::doctor {
 namespace {
 
-constexpr uint64_t kUnlimited = UINT64_MAX;
-
 void check_cores(const Machine& machine, Findings& findings) {
   const auto list = value_of(machine.read("/proc/self/status").value_or(""), "Cpus_allowed_list");
   const auto cores = list ? count_cores(*list) : std::nullopt;

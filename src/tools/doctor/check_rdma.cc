@@ -7,18 +7,18 @@
 namespace cairn::srpc::doctor {
 namespace {
 
-constexpr std::string_view kSubject = "rdma";
+constexpr std::string_view kRdmaSubject = "rdma";
 
 void check_no_ports(const Machine& machine, const Error& error, Findings& findings) {
   const auto devices = machine.list("/sys/class/infiniband");
   if (devices.empty() && error.code() == Errc::not_found) {
-    findings.add(Level::note, kSubject, "no RDMA device: SRPC uses shared memory and TCP",
+    findings.add(Level::note, kRdmaSubject, "no RDMA device: SRPC uses shared memory and TCP",
                  "if there is hardware, load its driver (mlx5_ib, irdma, bnxt_re); to try without: 'rdma link add rxe0 "
                  "type rxe netdev INTERFACE'");
     return;
   }
   const bool no_files = machine.list("/dev/infiniband").empty();
-  findings.add(Level::warning, kSubject,
+  findings.add(Level::warning, kRdmaSubject,
                fmt::format("{} can't be used by this process ({}): SRPC uses TCP instead",
                            devices.empty() ? "RDMA" : fmt::format("{}", fmt::join(devices, ", ")),
                            error.message().empty() ? errc_name(error.code()) : error.message()),
@@ -41,7 +41,7 @@ void check_bond(const Machine& machine, const rdma::PortFacts& facts, Findings& 
   const std::string name = mode->substr(0, mode->find(' '));
   const bool fits = name == "active-backup" || name == "balance-xor" || name == "802.3ad";
   findings.add(
-      fits ? Level::ok : Level::warning, kSubject,
+      fits ? Level::ok : Level::warning, kRdmaSubject,
       fmt::format("{} port {}: {} belongs to {}, bonding mode {}", facts.device, facts.port, netdev, *bond, name),
       fits ? ""
            : "RDMA needs mode active-backup, balance-xor or 802.3ad; or take its ports as two rails, without a bond");
@@ -50,11 +50,11 @@ void check_bond(const Machine& machine, const rdma::PortFacts& facts, Findings& 
 void check_port(const Machine& machine, const rdma::PortFacts& facts, Findings& findings) {
   const auto choice = rdma::choose_gid(facts);
   if (!choice) {
-    findings.add(Level::warning, kSubject, choice.error().text + ": SRPC uses TCP instead", choice.error().fix);
+    findings.add(Level::warning, kRdmaSubject, choice.error().text + ": SRPC uses TCP instead", choice.error().fix);
     return;
   }
   if (facts.iwarp && !machine.exists("/dev/infiniband/rdma_cm")) {
-    findings.add(Level::warning, kSubject,
+    findings.add(Level::warning, kRdmaSubject,
                  rdma::describe(facts) + ": there is no connection manager, which iWARP needs: SRPC uses TCP instead",
                  "'modprobe rdma_ucm', in a container also '--device /dev/infiniband'");
     return;
@@ -64,7 +64,7 @@ void check_port(const Machine& machine, const rdma::PortFacts& facts, Findings& 
       fmt::format("{}: SRPC takes {}{}; MTU {}", rdma::describe(facts), gid, choice->why, choice->path_mtu_bytes);
   if (facts.max_mtu_bytes != 0) text += fmt::format(" of at most {}", facts.max_mtu_bytes);
   if (facts.netdev_mtu_bytes != 0) text += fmt::format(", interface {}", facts.netdev_mtu_bytes);
-  findings.add(choice->note.empty() ? Level::ok : Level::note, kSubject, std::move(text), choice->note);
+  findings.add(choice->note.empty() ? Level::ok : Level::note, kRdmaSubject, std::move(text), choice->note);
   check_bond(machine, facts, findings);
 }
 

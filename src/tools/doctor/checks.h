@@ -27,4 +27,7 @@ Findings examine(const Machine& machine);
 // The cores in a list such as "0-3,8"; nullopt for what isn't one.
 std::optional<uint64_t> count_cores(const std::string& list);
 
+// What a limit reads as where there is none.
+inline constexpr uint64_t kUnlimited = UINT64_MAX;
+
 }  // namespace cairn::srpc::doctor

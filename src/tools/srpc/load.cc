@@ -23,8 +23,6 @@
 namespace cairn::srpc::tools {
 namespace {
 
-constexpr size_t kMiB = size_t{1} << 20;
-
 // Of one thread: the payload that goes out, which all calls share, what comes back for each, and room for what
 // fragments.
 size_t memory_for(const Workload& workload) {

@@ -95,20 +95,20 @@ void provisioning(Call&, Parameters& out) {
 
 void supported_pages(Call& call, Parameters& out);
 
-struct Page {
+struct VpdPage {
   uint8_t code;
   void (*fill)(Call& call, Parameters& out);
 };
-constexpr auto kPages = std::to_array<Page>({{0x00, &supported_pages},
-                                             {0x80, &serial_number},
-                                             {0x83, &identification},
-                                             {0x86, &extended},
-                                             {0xb0, &block_limits},
-                                             {0xb1, &characteristics},
-                                             {0xb2, &provisioning}});
+constexpr auto kVpdPages = std::to_array<VpdPage>({{0x00, &supported_pages},
+                                                   {0x80, &serial_number},
+                                                   {0x83, &identification},
+                                                   {0x86, &extended},
+                                                   {0xb0, &block_limits},
+                                                   {0xb1, &characteristics},
+                                                   {0xb2, &provisioning}});
 
 void supported_pages(Call&, Parameters& out) {
-  for (const Page& page : kPages) out.u8(page.code);
+  for (const VpdPage& page : kVpdPages) out.u8(page.code);
 }
 
 }  // namespace
@@ -122,8 +122,8 @@ Task<Reply> inquiry(Call& call) {
     standard(call, out);
     co_return Reply(std::move(out), allocation_length);
   }
-  const auto page = std::ranges::find(kPages, code, &Page::code);
-  if (page == kPages.end() || call.volume == nullptr) co_return invalid_field(2);
+  const auto page = std::ranges::find(kVpdPages, code, &VpdPage::code);
+  if (page == kVpdPages.end() || call.volume == nullptr) co_return invalid_field(2);
   out.u8(0).u8(code).u16(0);
   page->fill(call, out);
   out.set_length_u16(2);

@@ -10,12 +10,12 @@ namespace {
 constexpr Sense kNothingSaved{.key = SenseKey::illegal_request, .code = 0x3900};
 enum class PageControl : uint8_t { current, changeable, defaults, saved };
 
-struct Page {
+struct ModePage {
   uint8_t code;
   std::array<uint8_t, 18> bytes;
   uint8_t size;
 };
-constexpr std::array<Page, 4> kPages = {{
+constexpr std::array<ModePage, 4> kModePages = {{
     {0x01, {0x80}, 10},                             // read-write error recovery: bad blocks are rewritten
     {0x08, {0}, 18},                                // caching: no volatile cache
     {0x0a, {0, 0x10, 0, 0, 0, 0, 0xff, 0xff}, 10},  // control: commands may be reordered; fixed sense data
@@ -23,7 +23,7 @@ constexpr std::array<Page, 4> kPages = {{
 }};
 constexpr uint8_t kSoftwareWriteProtect = 0x08;  // byte 4 of the control page
 
-void put_page(Parameters& out, const Page& page, PageControl control, bool read_only) {
+void put_page(Parameters& out, const ModePage& page, PageControl control, bool read_only) {
   out.u8(page.code).u8(page.size);
   auto bytes = page.bytes;
   if (control == PageControl::changeable) bytes = {};
@@ -42,7 +42,8 @@ Task<Reply> mode_sense(Call& call) {
   constexpr uint8_t kAll = 0x3f;
   if (control == PageControl::saved) co_return kNothingSaved;
   if (subpage != 0 && subpage != 0xff) co_return invalid_field(3);
-  if (code != kAll && std::ranges::find(kPages, code, &Page::code) == kPages.end()) co_return invalid_field(2);
+  if (code != kAll && std::ranges::find(kModePages, code, &ModePage::code) == kModePages.end())
+    co_return invalid_field(2);
 
   const block::VolumeInfo& info = call.volume->info();
   const unsigned device_specific = 0x10 | (info.read_only ? 0x80 : 0);  // DPO and FUA are understood
@@ -59,7 +60,7 @@ Task<Reply> mode_sense(Call& call) {
   if (block_bytes == 8) {
     out.u32(static_cast<uint32_t>(std::min<uint64_t>(info.blocks(), UINT32_MAX))).u32(info.block_bytes);
   }
-  for (const Page& page : kPages) {
+  for (const ModePage& page : kModePages) {
     if (code == kAll || code == page.code) put_page(out, page, control, info.read_only);
   }
   if (is_long) {

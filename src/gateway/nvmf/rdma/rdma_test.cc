@@ -6,18 +6,13 @@
 #include <string>
 
 #include "gateway/nvmf/rdma/testing/rdma_rig.h"
+#include "gateway/nvmf/testing/rig.h"
 #include "gateway/nvmf/wire_bytes.h"
 
 namespace cairn::nvmf {
 namespace {
 
 using Bytes = std::vector<std::byte>;
-
-Bytes pattern(size_t size, uint8_t seed) {
-  Bytes bytes(size);
-  for (size_t i = 0; i < size; ++i) bytes[i] = static_cast<std::byte>(seed + i % 251);
-  return bytes;
-}
 
 class NvmfRdma : public RdmaRig {};
 

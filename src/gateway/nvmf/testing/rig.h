@@ -126,4 +126,10 @@ class Rig {
   }
 };
 
+inline TestHost::Bytes pattern(size_t size, uint8_t seed) {
+  TestHost::Bytes bytes(size);
+  for (size_t i = 0; i < size; ++i) bytes[i] = static_cast<std::byte>(seed + i % 251);
+  return bytes;
+}
+
 }  // namespace cairn::nvmf

@@ -31,8 +31,6 @@ std::vector<std::byte> padded(std::span<const std::byte> bytes, size_t size, con
   return all;
 }
 
-std::unexpected<VerbError> failed(Verb verb, int error) { return std::unexpected(VerbError{verb, error}); }
-
 }  // namespace
 
 VerbResult<std::unique_ptr<CmChannel>> FakeConnectionManager::make_channel() {

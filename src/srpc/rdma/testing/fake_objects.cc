@@ -18,8 +18,6 @@ void ring(const Fd& event) {
   ASSERT(::write(event.get(), &one, sizeof one) == sizeof one);
 }
 
-std::unexpected<VerbError> failed(Verb verb, int error) { return std::unexpected(VerbError{verb, error}); }
-
 }  // namespace
 
 // --- FakeOpened ---

@@ -189,4 +189,6 @@ class FakeQp final : public VerbsQp {
   bool destroyed_ = false;
 };
 
+inline std::unexpected<VerbError> failed(Verb verb, int error) { return std::unexpected(VerbError{verb, error}); }
+
 }  // namespace cairn::srpc::rdma::testing

@@ -5,11 +5,6 @@
 #include "srpc/rdma/testing/fake_objects.h"
 
 namespace cairn::srpc::rdma::testing {
-namespace {
-
-std::unexpected<VerbError> failed(Verb verb, int error) { return std::unexpected(VerbError{verb, error}); }
-
-}  // namespace
 
 FakeQp::FakeQp(FakeOpened& opened, FakeDomain& domain, FakeCq& cq, const QpDepths& depths, FakeSrq* shared)
     : opened_(opened),
