@@ -94,11 +94,11 @@ def on_device(ctx, prefix, device, beside):
     bare = block_peers.Bare(ctx, beside)
     sides = {"NVMe/TCP": cairn.nvme, "fio on the device": local.run}
     try:
-        if lib.have("tgtd") and (ctx.build / "bench/iscsi_load").exists():
+        if lib.have("tgtd"):
             opened.append(block_peers.Tgt(ctx, beside, SPAN_MIB))
             sides |= {"iSCSI": cairn.iscsi, "tgt iSCSI": opened[-1].run, "tgt iSCSI, durable": opened[-1].run_durable}
         else:
-            print("  tgt or libiscsi-dev is missing: scripts/setup.sh --bench")
+            print("  tgt is missing: scripts/setup.sh --bench")
         if lib.have("qemu-storage-daemon"):
             opened.append(block_peers.Nbd(ctx, beside, SPAN_MIB, fio))
             sides["qemu-storage-daemon NBD"] = opened[-1].run

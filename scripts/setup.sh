@@ -16,10 +16,10 @@ BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build cca
 TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 git
   awscli s3cmd rclone python3-boto3 curl openssl fio groff-base strace
   rocksdb-tools qemu-system-x86 qemu-utils qemu-block-extra busybox-static kmod iproute2 ibverbs-providers tcpdump xfsprogs dmsetup nvme-cli
-  libiscsi-bin open-iscsi e2fsprogs"
+  libiscsi-bin libiscsi-dev open-iscsi e2fsprogs"
 NODE_PACKAGES="nodejs npm"
 # nginx starts a server on port 80, and all of them are large: only for those who ask for them.
-BENCH_PACKAGES="nginx-light ucx-utils libgrpc++-dev libcapnp-dev capnproto ceph-mon ceph-osd ceph-common tgt libiscsi-dev"
+BENCH_PACKAGES="nginx-light ucx-utils libgrpc++-dev libcapnp-dev capnproto ceph-mon ceph-osd ceph-common tgt"
 
 # A node and an npm from elsewhere do as well, and Debian's npm would want to replace them.
 if command -v node >/dev/null && command -v npm >/dev/null; then
