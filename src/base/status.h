@@ -53,8 +53,9 @@ Errc errc_from_wire(uint16_t value) noexcept;
 // A code and a sentence for people: what happened to what, and where there is a cure, the cure.
 class [[nodiscard]] Error {
  public:
-  explicit Error(Errc code) noexcept : code_(code) {}
-  Error(Errc code, std::string message) noexcept : code_(code), message_(std::move(message)) {}
+  // Cold: the compiler then keeps what leads to an error out of the way of what doesn't.
+  [[gnu::cold]] explicit Error(Errc code) noexcept : code_(code) {}
+  [[gnu::cold]] Error(Errc code, std::string message) noexcept : code_(code), message_(std::move(message)) {}
 
   Errc code() const noexcept { return code_; }
   const std::string& message() const noexcept { return message_; }
@@ -73,7 +74,7 @@ class [[nodiscard]] Result : public std::expected<T, Error> {
  public:
   using std::expected<T, Error>::expected;
   // NOLINTNEXTLINE(google-explicit-constructor): `return Error(...)` must read like that
-  Result(Error error) noexcept : std::expected<T, Error>(std::unexpected(std::move(error))) {}
+  [[gnu::cold]] Result(Error error) noexcept : std::expected<T, Error>(std::unexpected(std::move(error))) {}
   // NOLINTNEXTLINE(google-explicit-constructor)
   Result(Errc code) noexcept : Result(Error(code)) {}
 
@@ -86,7 +87,7 @@ class [[nodiscard]] Result<void> : public std::expected<void, Error> {
  public:
   using std::expected<void, Error>::expected;
   // NOLINTNEXTLINE(google-explicit-constructor)
-  Result(Error error) noexcept : std::expected<void, Error>(std::unexpected(std::move(error))) {}
+  [[gnu::cold]] Result(Error error) noexcept : std::expected<void, Error>(std::unexpected(std::move(error))) {}
   // NOLINTNEXTLINE(google-explicit-constructor)
   Result(Errc code) noexcept : Result(Error(code)) {}
 

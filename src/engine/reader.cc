@@ -189,6 +189,7 @@ void Reader::report(ChunkId id, const ReadPiece& piece, uint32_t index) {
 
 // What was read and is still what the map says goes to the cache.
 void Reader::keep(ChunkId id, const ReadPlan& plan, const mem::BufChain& memory) {
+  if (state_.cache.limit() == 0) return;
   const auto found = state_.chunks.find(id);
   if (found == state_.chunks.end() || refusing_ || state_.context.pool.has_waiters()) return;
   size_t at = 0;

@@ -9,7 +9,8 @@ namespace {
 
 constexpr size_t kClassBytes = 256;
 constexpr size_t kClasses = 16;  // up to 4 KiB
-constexpr size_t kMostOfAClass = 32;
+// A queue of 32 commands ends several frames of one class for each, all at once.
+constexpr size_t kMostOfAClass = 128;
 
 // AddressSanitizer finds who uses a frame that has ended only while its memory isn't used again.
 #if __has_feature(address_sanitizer)

@@ -172,7 +172,8 @@ Task<Result<void>> Group::propose(engine::Entry entry, mem::Purpose purpose, Can
 Task<Result<mem::BufChain>> Group::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                               CancelToken cancel, mem::Purpose purpose) {
   const UnderWay under_way(*this);
-  CO_TRY(co_await before_read(cancel));
+  // As a rule there is nothing to wait for, and that needs no coroutine.
+  if (!open_for_calls() || !log_->may_read()) CO_TRY(co_await before_read(cancel));
   co_return co_await context_.shard.read(chunk, offset, length, cancel, purpose);
 }
 

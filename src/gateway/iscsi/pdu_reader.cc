@@ -13,7 +13,8 @@ namespace cairn::iscsi {
 namespace {
 
 constexpr size_t kMaxPrefix = kHeaderBytes + 255 * 4 + 4;
-constexpr size_t kHeadersAhead = 10 * kHeaderBytes;
+// Data that comes among them must be copied, so it takes some commands without any to get here.
+constexpr size_t kHeadersAhead = 40 * kHeaderBytes;
 constexpr size_t kIntakeBytes = 4096;
 static_assert(kIntakeBytes > 2 * kMaxPrefix);
 
@@ -45,7 +46,7 @@ PduReader::Step PduReader::next() {
   if (phase_ == Phase::prefix && intake_.has(prefix_)) {
     if (!is_prefix_right()) return fail("the header's digest is wrong");
     intake_.drop(prefix_);
-    ahead_ = header_.data_bytes > 0 ? kHeaderBytes + header_digest_ : kHeadersAhead;
+    ahead_ = header_.data_bytes > 0 ? kHeaderBytes + header_digest_ : std::min(2 * ahead_, kHeadersAhead);
     // Those of other PDUs belong to commands that are under way.
     intake_.learn(header_.kind() == Opcode::scsi_command ? header_.data_bytes.get() : 0,
                   trailer_bytes() + kHeaderBytes + header_digest_);

@@ -88,6 +88,12 @@ Task<Result<TaskSet::Place>> TaskSet::wait_for_memory(CancelToken token) {
   co_return Place{};
 }
 
+bool TaskSet::try_share(Entry& task, uint64_t bytes) {
+  if (!memory_.try_take(share_for(bytes))) return false;
+  task.granted = share_for(bytes);
+  return true;
+}
+
 Task<Result<void>> TaskSet::wait_for_share(Entry& task, uint64_t bytes, CancelToken token) {
   CO_TRY(co_await memory_.take(share_for(bytes), token));
   task.granted = share_for(bytes);
@@ -110,8 +116,7 @@ void TaskSet::refuse_for_memory(Entry& task) {
 // All or nothing, and without waiting.
 bool TaskSet::take_memory(Entry& task, PduReader& reader) {
   const size_t room = task.transfer.room();
-  if (!memory_.try_take(share_for(room))) return false;
-  task.granted = share_for(room);
+  if (!try_share(task, room)) return false;
   mem::BufChain memory;
   // All of the command's data come with it, perhaps to where they belong.
   if (room > 0 && room == task.pdu.data_bytes) {
@@ -192,7 +197,6 @@ void TaskSet::ask_for_data(Entry& task) {
 }
 
 Task<Result<void>> TaskSet::gather(Entry& task) {
-  if (task.transfer.complete()) co_return Result<void>{};
   if (task.transfer.needed() > 0 && task.data.empty()) {
     CO_TRY(co_await wait_for_room(task, task.cancel));
   }
@@ -209,8 +213,7 @@ Task<scsi::Reply> TaskSet::perform(Entry& task) {
     const auto turn = co_await task.awaited->wait_for_turn(bytes.value_or(0), task.cancel);
     if (!turn) co_return turn.error();
   }
-  const auto gathered = co_await gather(task);
-  if (!gathered) co_return gathered.error();
+  if (!task.transfer.complete()) CO_TRY(co_await gather(task));
   if (task.aborted) co_return scsi::Status::task_aborted;
   if (task.transfer.broken()) co_return scsi::kDataPhaseError;
   if (task.admission.command == nullptr) co_return std::move(task.admission.refusal);
@@ -232,8 +235,7 @@ Task<scsi::Reply> TaskSet::perform(Entry& task) {
   if (volume != task.volume) co_return scsi::kNoLogicalUnit;
   if (command.handler == &scsi::read) {
     const uint64_t bytes = uint64_t{scsi::extent_of(call.cdb).blocks} * call.volume->info().block_bytes;
-    const auto share = co_await wait_for_share(task, bytes, task.cancel);
-    if (!share) co_return share.error();
+    if (!try_share(task, bytes)) CO_TRY(co_await wait_for_share(task, bytes, task.cancel));
   }
   co_return co_await command.handler(call);
 }
