@@ -23,8 +23,9 @@ class DeviceWait {
   void began() { ++under_way_; }
   void ended(Duration took);
 
+  bool busy() const { return under_way_ > 0; }
   // Whether to sleep now rather than poll.
-  bool sleeps() const { return sleeps_ && under_way_ > 0; }
+  bool sleeps() const { return sleeps_ && busy(); }
 
  private:
   static constexpr size_t kSamples = 48;

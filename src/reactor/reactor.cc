@@ -97,8 +97,8 @@ Reactor::Reactor(const Options& options, std::unique_ptr<Ring> ring, Fd event)
       ring_(std::move(ring)),
       remote_(std::move(event)),
       wake_ups_(std::make_unique<WakeUps>(*ring_, remote_.event_fd())),
-      spin_(options.mode, options.wake_cost),
-      polls_(spin_.polls()),
+      idle_(options.mode, options.wake_cost),
+      polls_(idle_.for_peers().polls()),
       last_event_(now_) {}
 
 Reactor::~Reactor() {
@@ -169,6 +169,7 @@ void Reactor::round() {
   now_ = clock_.now();
   (was_busy_ ? metrics_.work_ns : metrics_.spin_ns).add(static_cast<uint64_t>((now_ - before).ns));
   count_mode_time(now_ - before);
+  if (!was_busy_) idle_.polled(now_ - before);
   metrics_.rounds.add();
   turns_left_ = kTurns;
 
@@ -182,13 +183,12 @@ void Reactor::round() {
 
   was_busy_ = work > 0;
   if (was_busy_) {
-    spin_.idle_ended(now_ - last_event_, slept_);
+    idle_.idle_ended(now_ - last_event_);
     look_for_mode_switch();
     last_event_ = now_;
-    slept_ = false;
     return;
   }
-  if (polls_on()) {
+  if (idle_.polls_on(now_ - last_event_)) {
     __builtin_ia32_pause();
     look_for_preemption();
     return;
@@ -196,13 +196,9 @@ void Reactor::round() {
   if (may_sleep()) sleep_until_event();
 }
 
-// Nothing has happened in this round: whether to look again at once.
-bool Reactor::polls_on() const {
-  if (mode() == Mode::automatic && device_wait_.sleeps()) return false;
-  return spin_.budget().ns > (now_ - last_event_).ns;
-}
-
 size_t Reactor::poll_sources() {
+  // What the kernel has done shows only after an enter, and shouldn't wait behind the tries below.
+  if (ring_->wants_enter()) ring_->enter();
   size_t work = ring_->reap();
   // A try is a system call and takes longer than most of what is ready, which somebody waits for: that goes first.
   if (!has_ready() || now_ - last_hot_poll_ >= kHotPause) work += poll_hot();
@@ -218,7 +214,7 @@ size_t Reactor::poll_hot() {
   do {
     tries += hot_.size();
     if (const size_t succeeded = hot_.poll(now_); succeeded > 0) return succeeded;
-  } while (hot_.size() > 0 && !has_ready() && tries + hot_.size() <= kHotTries);
+  } while (hot_.size() > 0 && !has_ready() && !ring_->wants_enter() && tries + hot_.size() <= kHotTries);
   return 0;
 }
 
@@ -256,10 +252,11 @@ void Reactor::sleep_until_event() {
   now_ = clock_.now();
   count_mode_time(now_ - awake_since);
   count_wake_up();
-  slept_ = true;
+  idle_.woke(now_);
   metrics_.sleep_ns.add(static_cast<uint64_t>((now_ - asleep).ns));
   metrics_.sleeps.add();
-  metrics_.spin_budget_us.set(spin_.budget() == Duration{INT64_MAX} ? -1 : spin_.budget().us());
+  const Duration budget = idle_.for_peers().budget();
+  metrics_.spin_budget_us.set(budget == Duration{INT64_MAX} ? -1 : budget.us());
 }
 
 void Reactor::count_wake_up() {
@@ -280,13 +277,13 @@ void Reactor::count_mode_time(Duration time) {
 }
 
 void Reactor::set_mode(Mode mode) {
-  spin_.set_mode(mode);
+  idle_.set_mode(mode);
   look_for_mode_switch();
 }
 
 void Reactor::look_for_mode_switch() {
-  if (spin_.polls() == polls_) return;
-  polls_ = spin_.polls();
+  if (idle_.for_peers().polls() == polls_) return;
+  polls_ = idle_.for_peers().polls();
   metrics_.mode_switches.add();
 }
 
@@ -295,10 +292,9 @@ void Reactor::look_for_preemption() {
   if (mode() != Mode::automatic || now_ < next_preemption_look_) return;
   next_preemption_look_ = now_ + milliseconds(1);
   const int64_t switches = involuntary_switches();
-  if (switches == involuntary_switches_) return;
+  idle_.looked_for_preemption(switches != involuntary_switches_);
   metrics_.preemptions.add(static_cast<uint64_t>(switches - involuntary_switches_));
   involuntary_switches_ = switches;
-  spin_.preempted();
   look_for_mode_switch();
 }
 

@@ -7,7 +7,7 @@
 //                                                                                                         │
 //                   otherwise: cool the hot sockets, arm the pollers, sleep in one io_uring wait ◄─────────┘
 //
-// Performance mode never sleeps, economy mode never spins, automatic mode does what pays (spin_budget.h). A busy round
+// Performance mode never sleeps, economy mode never spins, automatic mode does what pays (idle_policy.h). A busy round
 // takes one system call for all it submits, and none when it submits nothing.
 //
 //   CO_TRY / TRY(auto reactor, Reactor::create({.index = 0, .rng = rng, .registry = registry}));
@@ -28,12 +28,11 @@
 #include "base/rng.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "reactor/device_wait.h"
 #include "reactor/hot_list.h"
+#include "reactor/idle_policy.h"
 #include "reactor/loop.h"
 #include "reactor/remote.h"
 #include "reactor/scope.h"
-#include "reactor/spin_budget.h"
 #include "reactor/task.h"
 
 namespace cairn {
@@ -82,10 +81,9 @@ class Reactor final : public Loop {
   template <typename Function, typename... Arguments>
   auto run_task(Function function, Arguments... arguments);
 
-  Mode mode() const { return spin_.mode(); }
+  Mode mode() const { return idle_.for_peers().mode(); }
   // On the reactor's thread, or before it runs.
   void set_mode(Mode mode);
-  const SpinBudget& spin_budget() const { return spin_; }
 
   // Where the time since the first run went; from any thread.
   struct TimeSpent {
@@ -112,9 +110,9 @@ class Reactor final : public Loop {
 
   Ring& ring() { return *ring_; }
   HotList& hot() { return hot_; }
-  DeviceWait& device_wait() { return device_wait_; }
+  DeviceWait& device_wait() { return idle_.devices(); }
   // Whether trying again next round is better than a notification.
-  bool spinning() const { return spin_.polls(); }
+  bool spinning() const { return idle_.stays_awake(now_); }
   // Operations that succeed at once don't suspend, so a busy peer could keep its coroutine running for ever. Each
   // round has so many turns; false: come back next round.
   bool take_turn() {
@@ -180,7 +178,6 @@ class Reactor final : public Loop {
   void sleep_until_event();
   void count_wake_up();
   void count_mode_time(Duration time);
-  bool polls_on() const;
   void look_for_mode_switch();
   void look_for_preemption();
 
@@ -192,17 +189,15 @@ class Reactor final : public Loop {
   RemoteQueue remote_;
   std::unique_ptr<WakeUps> wake_ups_;
   HotList hot_;
-  DeviceWait device_wait_;
   Lingering* lingering_ = nullptr;
   std::vector<Poller*> pollers_;
-  SpinBudget spin_;
-  bool polls_;  // spin_.polls() as it was counted last
+  IdlePolicy idle_;
+  bool polls_;  // for peers, as it was counted last
   std::atomic<bool> stop_{false};
   std::optional<pthread_t> thread_;
 
   Time last_hot_poll_;
   Time last_event_;       // when a round last found something
-  bool slept_ = false;    // since then
   bool was_busy_ = true;  // the last round found something
   uint32_t turns_left_ = kTurns;
   int64_t involuntary_switches_ = 0;

@@ -123,8 +123,11 @@ void SocketCore::Side::on_event(RingOp& op, int32_t result, uint32_t flags) {
     return;
   }
   const bool rearm = std::exchange(side.rearm_, false);
-  if (side.waiter_ == nullptr || side.try_waiter()) return;
+  if (side.waiter_ == nullptr) return;
+  side.waiter_->expect();
+  if (side.try_waiter()) return;
   // A false alarm, or the end of a poll that isn't wanted any more (the waiter is hot).
+  if (!side.hot()) side.waiter_->settle();
   if (!side.in_ring_ && (rearm || !side.hot())) side.arm();
 }
 

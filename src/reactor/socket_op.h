@@ -57,6 +57,10 @@ class SocketOp {
   void settle() {
     if (plan_ != nullptr) vectors_ = plan_->vectors(false);
   }
+  // An event says that something has come.
+  void expect() {
+    if (plan_ != nullptr) vectors_ = plan_->vectors(true);
+  }
   // Resumes the coroutine in this round.
   void finish(Errc reason);
 

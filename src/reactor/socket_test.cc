@@ -150,9 +150,11 @@ Task<void> receive_by_plan(Reactor* reactor) {
   // A reactor that never polls doesn't ask for more.
   EXPECT_EQ(plan.settled ? plan.late : plan.early, "first");
   Scope scope(*reactor);
+  plan.settled = false;  // or the bytes would be there before anybody waits
   scope.spawn(&send_when_settled, reactor, &pair.client, &plan);
   EXPECT_EQ(*co_await pair.server.recv(plan), 5u);
-  EXPECT_EQ(plan.late, "later");
+  // And once more when they have come.
+  EXPECT_EQ(plan.early, "later");
   co_await scope.join();
 }
 
