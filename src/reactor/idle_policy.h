@@ -6,7 +6,7 @@
 //
 // A disk that takes a millisecond is slept for, and its host may still send the next command within microseconds. And
 // the kernel's threads that serve a device take the core from the reactor, but are done when it answers. So each wait
-// has a budget of its own (spin_budget.h), and learns only from its own gaps and its own lost cores.
+// has a budget of its own (spin_budget.h), and learns only from its own gaps. Any lost core ends polling for devices.
 #pragma once
 
 #include "base/time.h"

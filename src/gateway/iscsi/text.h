@@ -1,8 +1,10 @@
 // The text that iSCSI negotiates in (RFC 7143 section 6.1): KEY=VALUE, each ended by a zero byte.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,7 +26,7 @@ std::optional<uint32_t> parse_number(std::string_view value);
 std::optional<std::string> parse_binary(std::string_view value);
 std::string hex_constant(std::string_view bytes);
 
-// Bytes of keys and values in one request, however many PDUs it comes in.
+// Bytes of keys and values in one negotiation, over however many requests.
 inline constexpr size_t kMaxText = 16 * 1024;
 
 inline std::string_view as_text(std::span<const std::byte> bytes) {

@@ -5,6 +5,8 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
+
 #include "base/hex.h"
 
 namespace cairn::s3 {
