@@ -10,8 +10,11 @@ ROUNDS ?= 50
 SECONDS ?= 60
 DESTDIR ?=
 PREFIX ?= /usr/local
+TUNED ?=
+TUNE := $(if $(filter 1,$(TUNED)),tuned)
+PROGRAMS := $(if $(TUNE),build/tuned,$(BUILD))
 
-.PHONY: help setup setup-build setup-bench configure build run test unit asan tsan check format bench sim crash fuzz soak install install-srpc clean
+.PHONY: help setup setup-build setup-bench configure build tuned run test unit asan tsan check format bench sim crash fuzz soak install install-srpc clean
 
 help:
 	@echo "Targets:"
@@ -28,13 +31,19 @@ configure:
 	@[ -f $(BUILD)/build.ninja ] || { echo "configure: $(BUILD)"; cmake --preset release >/dev/null; }
 
 ## make run                 install what is missing, build, and start one node in ./run (Ctrl-C stops it)
-run: setup-build configure
+run: setup-build configure $(TUNE)
 	@cmake --build $(BUILD) --target cairnd cairn
-	@exec scripts/run
+	@exec scripts/run --bin $(PROGRAMS)/cairnd
 
 ## make build               install what is missing and build everything into build/release
 build: setup configure
 	@cmake --build $(BUILD)
+
+## make tuned               a faster cairnd, compiled by a profile of its work; run, install and bench take it with TUNED=1
+tuned: setup
+	@cmake --preset release >/dev/null
+	@cmake --build $(BUILD) --target cairnd cairn cairn-bench bench_http_load peer_iscsi_load
+	@scripts/tune
 
 ## make test                install what is missing, build, and run all tests: unit, real clients, crashes, fuzzers
 test: build
@@ -63,9 +72,9 @@ format: setup
 	@scripts/format
 
 ## make bench [ONLY=name]   measure against the peers: build/bench/NAME.json and a table
-bench: setup-bench configure
+bench: setup-bench configure $(TUNE)
 	@cmake --build $(BUILD) --target bench_programs srpc-perf cairn-bench cairnd cairn
-	@bench/run.py --build $(BUILD) $(ONLY)
+	@bench/run.py --build $(PROGRAMS) $(ONLY)
 
 ## make sim SEEDS=n FROM=k  run n simulations from seed k
 sim: setup-build configure
@@ -89,9 +98,9 @@ soak: setup configure
 	@CAIRN_BIN=$(BUILD) tests/soak/soak.py --seconds $(SECONDS)
 
 ## make install DESTDIR=d   install the programs below d/usr/local (PREFIX= for elsewhere)
-install: setup-build configure
+install: setup-build configure $(TUNE)
 	@cmake --build $(BUILD) --target cairnd cairn cairn-inspect cairn-bench
-	@install -D -m 755 -t "$(DESTDIR)$(PREFIX)/bin" $(BUILD)/cairnd $(BUILD)/cairn $(BUILD)/cairn-inspect $(BUILD)/cairn-bench
+	@install -D -m 755 -t "$(DESTDIR)$(PREFIX)/bin" $(PROGRAMS)/cairnd $(BUILD)/cairn $(BUILD)/cairn-inspect $(BUILD)/cairn-bench
 	@echo "installed cairnd, cairn, cairn-inspect and cairn-bench into $(DESTDIR)$(PREFIX)/bin"
 
 ## make install-srpc DESTDIR=d  install SRPC alone, as a CMake package with its programs, below d/usr/local (PREFIX=)

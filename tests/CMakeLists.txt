@@ -25,6 +25,9 @@ if(TARGET cairnd)
   add_test(NAME bench_smoke COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/bench/run.py --quick --build ${PROJECT_BINARY_DIR}
            --out ${PROJECT_BINARY_DIR}/bench-smoke)
   set_tests_properties(bench_smoke PROPERTIES LABELS bench TIMEOUT 1200 RUN_SERIAL ON ENVIRONMENT "${environment}")
+
+  add_test(NAME bench_training COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/bench/training.py --seconds 0.1 --build ${PROJECT_BINARY_DIR})
+  set_tests_properties(bench_training PROPERTIES LABELS bench TIMEOUT 600 ENVIRONMENT "${environment}")
 endif()
 
 # SRPC's programs, and SRPC as a package. A sanitizer's libraries can't be linked without its flags, so that build has none.
