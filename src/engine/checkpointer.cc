@@ -78,7 +78,7 @@ uint64_t Checkpointer::grant(uint64_t gain) const {
 }
 
 Task<Result<void>> Checkpointer::write_all(const Cut& cut) {
-  if (!state_.dirty.flush_layer().empty()) {
+  if (state_.dirty.flush_layer().size() > 0) {
     CO_TRY(co_await write_superblock(state_.superblock.tail, state_.superblock.checkpoint, false));
     CO_TRY(co_await note_effective(cut));
     CO_TRY(co_await write_home());
@@ -124,13 +124,13 @@ Task<void> Checkpointer::leave_word() {
 Task<Result<void>> Checkpointer::write_home() {
   Scope scope(state_.context.loop);
   Home home{.run_ended{state_.context.loop}};
-  const DirtyPages::Layer& layer = state_.dirty.flush_layer();  // stays as it is, but for memory that is shed
-  for (auto at = layer.begin(); at != layer.end() && home.first_error == Errc::ok && !home.unreadable;) {
+  DirtyLayer& layer = state_.dirty.flush_layer();  // stays as it is, but for memory that is shed
+  for (auto at = layer.next_home(); at && home.first_error == Errc::ok && !home.unreadable;) {
     Pages pages;
     do {
-      pages.emplace_back(at->first, at->second);
-      ++at;
-    } while (at != layer.end() && pages.size() < kMaxRunPages && at->first == pages.back().first + 1);
+      pages.emplace_back(*at, *layer.find(*at));
+      at = layer.next_home();
+    } while (at && pages.size() < kMaxRunPages && *at == pages.back().first + 1);
     while (home.under_way >= state_.pace.writes(journal_.room(journal_.reserve()))) {
       home.run_ended.reset();
       (void)co_await home.run_ended.wait();
@@ -258,16 +258,16 @@ Task<void> Checkpointer::finish(const Cut& cut) {
   journal_.set_tail(cut.tail);
   state_.space.release_below(cut.tail);
   // What was written a moment ago is likely to be read, and most of it is in memory still.
-  auto layer = state_.dirty.end_flush();
+  auto arrivals = state_.dirty.end_flush().arrivals();
   state_.share_memory();
-  size_t kept = 0;
-  for (auto& [home, page] : layer) {
+  for (size_t seen = 1; !arrivals.empty(); ++seen, arrivals.pop_front()) {
+    if (seen % kKeepAtOnce == 0) co_await state_.context.loop.yield();
+    auto& [home, page] = arrivals.front();
     // A newer version, or a unit that was given up meanwhile: the one isn't asked for here, the other is erased from
     // the cache before it is used again.
     if (page.buf.empty() || state_.dirty.find(home) != nullptr) continue;
     if (state_.context.pool.has_waiters()) break;
     state_.cache.insert_page(home, std::move(page.buf));
-    if (++kept % kKeepAtOnce == 0) co_await state_.context.loop.yield();
   }
 }
 

@@ -8,36 +8,21 @@
 // the unit isn't used again before the checkpoint under way has ended.
 #pragma once
 
-#include <boost/intrusive/list.hpp>
 #include <cstdint>
-#include <map>
 
+#include "engine/dirty_layer.h"
 #include "engine/geometry.h"
-#include "engine/types.h"
-#include "engine/unit_table.h"
-#include "mem/buf.h"
 
 namespace cairn::engine {
 
-struct DirtyPage {
-  Lsn lsn{};  // where it lies in the journal
-  uint32_t crc = 0;
-  mem::Buf buf;  // one page, or empty: to be read from the journal
-};
-
 class DirtyPages {
  public:
-  // A page, and its place among those in memory while it is one of them.
-  struct Kept : DirtyPage,
-                boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {};
-  using Layer = std::map<HomePage, Kept>;  // ordered: neighbours are written home together
-
   // At most `memory_limit` bytes of pages are kept in memory; the oldest give way.
   explicit DirtyPages(uint64_t memory_limit) : memory_limit_(memory_limit) {}
 
   void put(HomePage home, DirtyPage page);
   // The unit or page was superseded; it need not be written home.
-  void drop(HomePage home);
+  void drop(HomePage home) { current_.drop(home); }
   void drop_unit(Unit unit);
 
   // From now on the page is read from the journal.
@@ -46,18 +31,17 @@ class DirtyPages {
   // Null when the page is at its home. Valid until the next change.
   const DirtyPage* find(HomePage home) const;
   // True when no page of the unit is here, which is the usual case for large reads.
-  bool none_of(Unit unit) const;
+  bool none_of(Unit unit) const { return !current_.has_any_of(unit) && !flushing_.has_any_of(unit); }
 
-  bool flushing() const { return flushing_under_way_; }
-  const Layer& flush_layer() const { return flushing_; }
-  bool has_new() const { return !current_.empty(); }
+  DirtyLayer& flush_layer() { return flushing_; }
+  bool has_new() const { return current_.size() > 0; }
   size_t pages() const { return current_.size() + flushing_.size(); }
-  uint64_t memory_bytes() const { return memory_bytes_; }
+  uint64_t memory_bytes() const { return current_.memory_bytes() + flushing_.memory_bytes(); }
   uint64_t memory_limit() const { return memory_limit_; }
 
   void begin_flush();
-  // The layer is at home.
-  Layer end_flush();
+  // The layer is at home. Its memory goes with it.
+  DirtyLayer end_flush();
   // The checkpoint failed: its layer goes back under the current one.
   void abort_flush();
 
@@ -65,18 +49,10 @@ class DirtyPages {
   uint64_t shed(uint64_t bytes);
 
  private:
-  // Returns what that frees.
-  uint64_t give_up_memory(Kept& page);
-
   const uint64_t memory_limit_;
-  uint64_t memory_bytes_ = 0;
   bool flushing_under_way_ = false;
-  Layer current_;
-  Layer flushing_;
-  // A bit for each page of the layer, and no entry without one. Each read asks for pages, mostly in vain.
-  UnitTable<uint16_t> in_current_;
-  UnitTable<uint16_t> in_flushing_;
-  boost::intrusive::list<Kept, boost::intrusive::constant_time_size<false>> by_age_;  // those in memory, oldest first
+  DirtyLayer current_;
+  DirtyLayer flushing_;
 };
 
 }  // namespace cairn::engine

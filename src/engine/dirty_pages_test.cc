@@ -23,7 +23,7 @@ TEST_F(DirtyPagesTest, TheNewestIsFound) {
   EXPECT_EQ(pages.find(HomePage(33))->lsn, Lsn(1));
   pages.put(HomePage(33), page(2));
   EXPECT_EQ(pages.find(HomePage(33))->lsn, Lsn(2));
-  EXPECT_EQ(pages.flush_layer().at(HomePage(33)).lsn, Lsn(1));
+  EXPECT_EQ(pages.flush_layer().find(HomePage(33))->lsn, Lsn(1));
   const auto layer = pages.end_flush();
   EXPECT_EQ(layer.size(), 1u);
   EXPECT_EQ(pages.find(HomePage(33))->lsn, Lsn(2));
@@ -43,6 +43,32 @@ TEST_F(DirtyPagesTest, AFailedFlushGoesBackUnderWhatIsNewer) {
   pages.begin_flush();
   EXPECT_EQ(pages.flush_layer().size(), 2u);
   (void)pages.end_flush();
+}
+
+TEST_F(DirtyPagesTest, PagesGoHomeOnceEachAndInOrderAlsoAtTheSecondTry) {
+  for (uint64_t p : {9u, 3u, 40u, 3u, 5u, 4u}) pages.put(HomePage(p), page(p));
+  pages.drop(HomePage(5));
+  pages.drop(HomePage(9));
+  pages.put(HomePage(9), page(10));
+  for (int tries = 0; tries < 2; ++tries) {
+    pages.begin_flush();
+    for (uint64_t p : {3u, 4u, 9u, 40u}) EXPECT_EQ(pages.flush_layer().next_home(), HomePage(p));
+    EXPECT_EQ(pages.flush_layer().next_home(), std::nullopt);
+    EXPECT_EQ(pages.find(HomePage(9))->lsn, Lsn(10));
+    pages.abort_flush();
+  }
+  EXPECT_EQ(pages.memory_bytes(), 4 * kPageBytes);
+}
+
+TEST_F(DirtyPagesTest, APageThatIsWrittenAgainIsYoungAgain) {
+  pages.put(HomePage(1), page(1));
+  pages.put(HomePage(2), page(2));
+  EXPECT_EQ(pages.shed(1), kPageBytes);
+  pages.put(HomePage(1), page(3));
+  EXPECT_EQ(pages.shed(1), kPageBytes);
+  EXPECT_TRUE(pages.find(HomePage(2))->buf.empty());
+  EXPECT_FALSE(pages.find(HomePage(1))->buf.empty());
+  EXPECT_EQ(pages.shed(UINT64_MAX), kPageBytes);
 }
 
 TEST_F(DirtyPagesTest, DropsUnits) {

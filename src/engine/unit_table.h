@@ -1,4 +1,4 @@
-// UnitTable, UnitSet: what each request looks up by a unit's number.
+// UnitTable, UnitSet, PageTable: what each request looks up by the number of a unit or a page.
 //
 // Entries lie in one array, so a look-up misses the processor's cache once; the standard library's tables follow three
 // pointers, its trees a dozen. Entries move when others come or go, and their order means nothing: never iterate.
@@ -16,9 +16,9 @@ namespace cairn::engine {
 
 // The tables go by the low bits, in which the first units of all chunks may be alike.
 struct UnitHash {
-  size_t operator()(Unit unit) const noexcept {
+  size_t operator()(auto number) const noexcept {
     constexpr uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
-    const uint64_t once = unit.value * kGoldenRatio;
+    const uint64_t once = number.value * kGoldenRatio;
     return (once ^ once >> 32) * kGoldenRatio >> 32;
   }
 };
@@ -26,6 +26,8 @@ struct UnitHash {
 template <typename T>
 using UnitTable = tsl::robin_map<Unit, T, UnitHash>;
 using UnitSet = tsl::robin_set<Unit, UnitHash>;
+template <typename T>
+using PageTable = tsl::robin_map<HomePage, T, UnitHash>;
 
 constexpr Unit unit_of(HomePage home) { return Unit(static_cast<uint32_t>(home.value / kPagesPerUnit)); }
 constexpr uint32_t page_in_unit(HomePage home) { return static_cast<uint32_t>(home.value % kPagesPerUnit); }
