@@ -85,7 +85,6 @@ Task<Result<void>> Output::run(Duration patience, CancelToken token) {
       CO_TRY(co_await wake_.wait(token));
       continue;
     }
-    sending.clear();
     std::swap(sending, queued_);
     waiting_bytes_ = 0;
     for (size_t next = 0; next < sending.size();) {
@@ -96,6 +95,7 @@ Task<Result<void>> Output::run(Duration patience, CancelToken token) {
     for (const Item& item : sending) {
       if (item.grant.owner != nullptr) item.grant.owner->give(item.grant.units);
     }
+    sending.clear();
     sent_some_.set();
   }
 }

@@ -419,6 +419,17 @@ TEST(IscsiServer, AWriteNeverGetsIntoAnotherVolume) {
   for (const auto& volume : rig.volumes) EXPECT_EQ(volume->bytes()[0], std::byte{});
 }
 
+TEST(IscsiServer, AQuietSessionHoldsNothingOfWhatItHasRead) {
+  Rig rig;
+  Initiator initiator(rig);
+  ASSERT_TRUE(initiator.login());
+  initiator.settle();
+  const size_t free = rig.pool->free_bytes();
+  ASSERT_TRUE(initiator.read(read_10(0, 8), 4096));
+  EXPECT_EQ(initiator.next(), std::nullopt);
+  EXPECT_EQ(rig.pool->free_bytes(), free);
+}
+
 TEST(IscsiServer, WhoWaitsForAVolumesLimitsHoldsNoMemory) {
   Rig rig;
   Initiator initiator(rig);
