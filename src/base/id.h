@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -20,6 +21,14 @@ struct Id128 {
   std::array<uint8_t, 16> bytes{};
 
   auto operator<=>(const Id128&) const = default;
+  // The same order, in a third of the instructions: each request looks its chunk up in trees.
+  friend constexpr bool operator<(const Id128& a, const Id128& b) {
+    const auto number = [](const Id128& id) {
+      const auto halves = std::bit_cast<std::array<uint64_t, 2>>(id.bytes);
+      return __uint128_t{std::byteswap(halves[0])} << 64 | std::byteswap(halves[1]);
+    };
+    return number(a) < number(b);
+  }
   bool is_zero() const { return *this == Id128{}; }
   // 32 lower-case hexadecimal digits.
   std::string to_string() const;

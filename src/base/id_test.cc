@@ -11,6 +11,17 @@
 namespace cairn {
 namespace {
 
+TEST(Id128, LessIsBytewise) {
+  for (size_t at = 0; at < sizeof(Id128); ++at) {
+    Id128 low;
+    Id128 high;
+    for (size_t later = at + 1; later < sizeof(Id128); ++later) low.bytes[later] = 0xff;
+    high.bytes[at] = 0x80;
+    EXPECT_TRUE(low < high && high > low) << at;
+    EXPECT_FALSE(high < low || high < Id128(high)) << at;
+  }
+}
+
 TEST(Hex, GoesThereAndBack) {
   const uint8_t bytes[] = {0x00, 0x7f, 0x80, 0xff, 0xab};
   const auto text = to_hex(std::as_bytes(std::span(bytes)));

@@ -99,15 +99,27 @@ Errc errc_from_wire(uint16_t value) noexcept {
   return value < kNames.size() ? static_cast<Errc>(value) : Errc::unknown;
 }
 
+Error::Error(Errc code, std::string message) noexcept
+    : code_(code), message_(message.empty() ? nullptr : std::make_unique<std::string>(std::move(message)).release()) {}
+
+Error::Error(const Error& other) : Error(other.code_, other.message()) {}
+
+void Error::Delete::operator()(const std::string* message) const noexcept { delete message; }
+
+const std::string& Error::message() const noexcept {
+  static const std::string kNone;
+  return message_ ? *message_ : kNone;
+}
+
 std::string Error::to_string() const {
   std::string text(errc_name(code_));
-  if (!message_.empty()) text.append(": ").append(message_);
+  if (message_) text.append(": ").append(*message_);
   return text;
 }
 
 Error Error::with_context(std::string_view context) && {
   std::string text(context);
-  if (!message_.empty()) text.append(": ").append(message_);
+  if (message_) text.append(": ").append(*message_);
   return Error(code_, std::move(text));
 }
 

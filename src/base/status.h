@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <expected>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -55,18 +56,28 @@ class [[nodiscard]] Error {
  public:
   // Cold: the compiler then keeps what leads to an error out of the way of what doesn't.
   [[gnu::cold]] explicit Error(Errc code) noexcept : code_(code) {}
-  [[gnu::cold]] Error(Errc code, std::string message) noexcept : code_(code), message_(std::move(message)) {}
+  [[gnu::cold]] Error(Errc code, std::string message) noexcept;
+  [[gnu::cold]] Error(const Error& other);
+  Error(Error&&) noexcept = default;
+  Error& operator=(const Error& other) { return *this = Error(other); }
+  Error& operator=(Error&&) noexcept = default;
+  ~Error() = default;
 
   Errc code() const noexcept { return code_; }
-  const std::string& message() const noexcept { return message_; }
+  const std::string& message() const noexcept;
   // "no_space: device 'd0' is full"
   std::string to_string() const;
   // The same code, with "context: " put before the message.
   Error with_context(std::string_view context) &&;
 
  private:
+  struct Delete {
+    [[gnu::cold]] void operator()(const std::string* message) const noexcept;
+  };
+
   Errc code_;
-  std::string message_;
+  // Null: none. Not in place, because each Result that is handed on would bring the code that moves a string.
+  std::unique_ptr<const std::string, Delete> message_;
 };
 
 template <typename T>

@@ -24,6 +24,17 @@ Result<int> sum(int a, int b, bool ok) {
   return *first + *second;
 }
 
+TEST(Error, ACopyOutlivesItsOriginal) {
+  Error copy(Errc::busy);
+  EXPECT_EQ(Error(copy).message(), "");
+  {
+    const Error original(Errc::no_space, "full");
+    copy = original;
+    EXPECT_EQ(original.message(), "full");
+  }
+  EXPECT_EQ(copy.to_string(), "no_space: full");
+}
+
 TEST(Result, TryReturnsTheFirstError) {
   EXPECT_EQ(*sum(1, 2, true), 3);
   EXPECT_EQ(sum(1, 2, true).code(), Errc::ok);

@@ -91,6 +91,11 @@ std::optional<Error> Admission::refusal() const {
   return std::nullopt;
 }
 
+Permit Admission::try_admit(Need need, Lane lane) {
+  const bool is_first = turns_[static_cast<size_t>(lane)].available() > 0;
+  return is_first && !refusal() && try_take(need, lane) == Outcome::fits ? Permit(*this, need) : Permit();
+}
+
 Task<Result<Permit>> Admission::admit(Need need, Lane lane, CancelToken token) {
   if (auto error = refusal()) co_return *std::move(error);
   if (token.cancelled()) co_return Error(token.reason());

@@ -136,12 +136,15 @@ Result<void> Planner::add_slot(const Chunk& chunk, uint32_t chunk_page, uint32_t
 }  // namespace
 
 Result<ReadPlan> plan_read(ShardState& state, const Chunk& chunk, uint32_t first, uint32_t count, PageCache::Use use) {
-  ReadPlan plan;
-  Planner planner(state, plan, use);
+  Result<ReadPlan> plan;  // made in its place: a plan is dear to move
+  Planner planner(state, *plan, use);
   for (uint32_t page = first; page < first + count;) {
     const uint32_t from = page % kPagesPerUnit;
     const uint32_t to = std::min(kPagesPerUnit, from + (first + count - page));
-    TRY(planner.add_slot(chunk, page, from, to));
+    if (auto added = planner.add_slot(chunk, page, from, to); !added) {
+      plan = std::move(added).error();
+      break;
+    }
     page += to - from;
   }
   return plan;

@@ -132,8 +132,13 @@ Task<Result<Permit>> ShardImpl::admit(const Entry& entry, mem::Purpose purpose, 
                                   id.to_string(), found->second.group.value));
     }
   }
-  auto permit = co_await admission_.admit(Admission::need_of(entry), admission_.lane_of(entry, purpose), token);
-  if (permit) permit->hold(std::move(pins));
+  const Need need = Admission::need_of(entry);
+  const Admission::Lane lane = admission_.lane_of(entry, purpose);
+  Permit permit = token.cancelled() ? Permit() : admission_.try_admit(need, lane);
+  if (!permit) {
+    CO_TRY(permit, co_await admission_.admit(need, lane, token));
+  }
+  permit.hold(std::move(pins));
   co_return permit;
 }
 

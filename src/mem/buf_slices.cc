@@ -4,6 +4,13 @@
 
 namespace cairn::mem {
 
+void BufSlices::take_several(BufSlices& other) noexcept {
+  size_ = std::exchange(other.size_, 0);
+  heap_ = std::exchange(other.heap_, nullptr);
+  capacity_ = std::exchange(other.capacity_, uint32_t{kInline});
+  if (heap_ == nullptr) std::uninitialized_move_n(other.inline_, size_, inline_);
+}
+
 void BufSlices::append_copies(const BufSlices& other) {
   const size_t wanted = size_ + other.size();
   if (wanted > capacity_) grow(wanted);

@@ -71,14 +71,14 @@ class BufSlices {
   }
   // Into one that holds nothing. A Buf that was moved from owns nothing and is left without a destructor call.
   void take(BufSlices& other) noexcept {
-    size_ = std::exchange(other.size_, 0);
-    if (other.heap_ != nullptr) {
-      heap_ = std::exchange(other.heap_, nullptr);
-      capacity_ = std::exchange(other.capacity_, uint32_t{kInline});
-      return;
+    if (other.size_ > 1 || other.heap_ != nullptr) [[unlikely]] {
+      take_several(other);
+    } else if (other.size_ == 1) {
+      size_ = std::exchange(other.size_, 0);
+      std::construct_at(inline_, std::move(other.inline_[0]));
     }
-    for (size_t i = 0; i < size_; ++i) std::construct_at(inline_ + i, std::move(other.inline_[i]));
   }
+  void take_several(BufSlices& other) noexcept;
   void append_copies(const BufSlices& other);
   void grow(size_t capacity);
   void clear_some();

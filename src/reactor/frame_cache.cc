@@ -23,23 +23,32 @@ struct Free {
   Free* next;
 };
 
-struct Lists {
-  struct List {
-    Free* first = nullptr;
-    size_t count = 0;
-  };
-  std::array<List, kClasses> of_class;
+struct List {
+  Free* first = nullptr;
+  size_t room = 0;  // for more frames
+};
 
-  ~Lists() {
-    for (List& list : of_class) {
-      // Frames that end later on this thread, in destructors of others, find the lists full.
-      list.count = kMostOfAClass;
+// Without constructor or destructor, so that a call needn't ask whether they have run.
+// cairn-allow(global): free memory, as malloc keeps it; nothing can tell
+constinit thread_local std::array<List, kClasses> lists;
+
+// The lists have room while it lives. Frames that end later on this thread, in destructors of others, are freed.
+struct ListKeeper {
+  ListKeeper() {
+    for (List& list : lists) list.room = kMostOfAClass;
+  }
+  ~ListKeeper() {
+    for (List& list : lists) {
+      list.room = 0;
       while (list.first != nullptr) ::operator delete(std::exchange(list.first, list.first->next));
     }
   }
 };
 
-thread_local Lists lists;  // cairn-allow(global): free memory, as malloc keeps it; nothing can tell
+[[gnu::noinline]] void* new_frame(size_t bytes) {
+  thread_local const ListKeeper keeper;  // cairn-allow(global): as above
+  return ::operator new(bytes);
+}
 
 constexpr size_t class_of(size_t bytes) { return (bytes - 1) / kClassBytes; }
 
@@ -48,18 +57,19 @@ constexpr size_t class_of(size_t bytes) { return (bytes - 1) / kClassBytes; }
 void* FrameCache::allocate(size_t bytes) {
   const size_t index = class_of(bytes);
   if (!kCaches || index >= kClasses) return ::operator new(bytes);
-  Lists::List& list = lists.of_class[index];
-  if (list.first == nullptr) return ::operator new((index + 1) * kClassBytes);
-  --list.count;
+  List& list = lists[index];
+  if (list.first == nullptr) return new_frame((index + 1) * kClassBytes);
+  ++list.room;
+  __builtin_prefetch(list.first->next);  // commands come in batches, and the next frame has lain since the last one
   return std::exchange(list.first, list.first->next);
 }
 
 void FrameCache::release(void* frame, size_t bytes) noexcept {
   const size_t index = class_of(bytes);
   if (!kCaches || index >= kClasses) return ::operator delete(frame);
-  Lists::List& list = lists.of_class[index];
-  if (list.count == kMostOfAClass) return ::operator delete(frame);
-  ++list.count;
+  List& list = lists[index];
+  if (list.room == 0) return ::operator delete(frame);
+  --list.room;
   list.first = new (frame) Free{list.first};
 }
 

@@ -152,7 +152,7 @@ Task<Result<void>> Group::before_key_read(CancelToken cancel) {
   co_return co_await before_read(cancel);
 }
 
-Task<Result<void>> Group::propose(engine::Entry entry, mem::Purpose purpose, CancelToken cancel) {
+Task<Result<void>> Group::propose(engine::Entry&& entry, mem::Purpose purpose, CancelToken cancel) {
   entry.group = id_;
   Result<engine::Permit> permit = co_await context_.shard.admit(entry, purpose, cancel);
   if (!permit) {

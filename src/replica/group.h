@@ -217,7 +217,7 @@ class Group final : private StateMachine {
   Task<Result<void>> before_key_read(CancelToken cancel);
   Task<Result<void>> before_copy(CancelToken cancel);
   Task<Result<std::vector<engine::ChunkId>>> list_chunks(engine::ChunkId after, size_t limit, CancelToken cancel);
-  Task<Result<void>> propose(engine::Entry entry, mem::Purpose purpose, CancelToken cancel);
+  Task<Result<void>> propose(engine::Entry&& entry, mem::Purpose purpose, CancelToken cancel);
   // An entry that changes pages without having looked at them.
   Task<Result<void>> change(engine::Entry entry, CancelToken cancel);
   // With a latch on all pages that the data touches.

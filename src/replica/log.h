@@ -50,7 +50,7 @@ class Log {
   // Gives the entry its term and index, and returns when it is committed and applied here. Indexes follow the order of
   // the calls. Not cancelable: what has an index runs its course. Errors: unavailable (doesn't lead: nothing has
   // happened); any other one leaves open whether it took effect.
-  virtual Task<Result<void>> propose(engine::Entry entry, engine::Permit permit) = 0;
+  virtual Task<Result<void>> propose(engine::Entry&& entry, engine::Permit&& permit) = 0;
 
   // True: a read started now sees everything that was acknowledged before. False: wait for read_barrier() first (a
   // leader that must ask the others whether it still is one).

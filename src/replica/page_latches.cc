@@ -15,29 +15,32 @@ PageLatches::Hold::Hold(PageLatches& latches, engine::ChunkId chunk, engine::Ext
       end_page_(range.length == 0 ? engine::kPagesPerChunk : engine::pages_of(range.end())),
       mode_(mode),
       changed_(latches.loop_) {
-  Holds& holds = latches_.chunks_[chunk_];
-  place_ = holds.insert(holds.end(), this);
-  granted_ = is_free(holds, *this);
+  Holds& holds = latches_.bucket_of(chunk_);
+  holds.push_back(*this);
+  if (mode_ == Mode::alone) ++latches_.alone_;
+  granted_ = latches_.alone_ == 0 || is_free(holds, *this);
 }
 
 PageLatches::Hold::~Hold() {
-  const auto found = latches_.chunks_.find(chunk_);
-  Holds& holds = found->second;
-  holds.erase(place_);
-  if (holds.empty()) {
-    latches_.chunks_.erase(found);
-    return;
-  }
-  for (Hold* hold : holds) {
-    if (hold->granted_ || !is_free(holds, *hold)) continue;
-    hold->granted_ = true;
-    hold->changed_.set();
+  Holds& holds = latches_.bucket_of(chunk_);
+  auto later = holds.erase(holds.iterator_to(*this));
+  if (latches_.alone_ == 0) return;
+  if (mode_ == Mode::alone) --latches_.alone_;
+  for (; later != holds.end(); ++later) {
+    if (!is_in_way_of(*later) || !is_free(holds, *later)) continue;
+    later->granted_ = true;
+    later->changed_.set();
   }
 }
 
+PageLatches::Holds& PageLatches::bucket_of(engine::ChunkId chunk) {
+  // A chunk's number reaches only the high bits.
+  return buckets_[std::hash<engine::ChunkId>{}(chunk) >> (64 - kBucketBits)];
+}
+
 bool PageLatches::is_free(const Holds& holds, const Hold& hold) {
-  const auto own = std::ranges::find(holds, &hold);
-  return std::none_of(holds.begin(), own, [&](const Hold* earlier) { return earlier->is_in_way_of(hold); });
+  return std::none_of(holds.begin(), holds.iterator_to(hold),
+                      [&](const Hold& earlier) { return earlier.is_in_way_of(hold); });
 }
 
 Task<Result<void>> PageLatches::Hold::wait(CancelToken cancel) {

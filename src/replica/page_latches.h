@@ -12,8 +12,8 @@
 // none waits for ever.
 #pragma once
 
-#include <list>
-#include <map>
+#include <array>
+#include <boost/intrusive/list.hpp>
 
 #include "base/status.h"
 #include "engine/types.h"
@@ -29,7 +29,7 @@ class PageLatches {
   enum class Mode : uint8_t { change, alone };
 
   // Takes its place when it is made, and gives it up when it is destroyed: before its latches.
-  class Hold {
+  class Hold : public boost::intrusive::list_base_hook<> {
    public:
     // The pages that `range` touches; the whole chunk when its length is 0.
     Hold(PageLatches& latches, engine::ChunkId chunk, engine::Extent range, Mode mode);
@@ -44,8 +44,8 @@ class PageLatches {
    private:
     friend class PageLatches;
     bool is_in_way_of(const Hold& later) const {
-      return first_page_ < later.end_page_ && later.first_page_ < end_page_ &&
-             (mode_ == Mode::alone || later.mode_ == Mode::alone);
+      return (mode_ == Mode::alone || later.mode_ == Mode::alone) && chunk_ == later.chunk_ &&
+             first_page_ < later.end_page_ && later.first_page_ < end_page_;
     }
 
     PageLatches& latches_;
@@ -55,21 +55,23 @@ class PageLatches {
     const Mode mode_;
     bool granted_ = false;
     Event changed_;
-    std::list<Hold*>::iterator place_;
   };
 
   explicit PageLatches(Loop& loop) : loop_(loop) {}
   PageLatches(const PageLatches&) = delete;
   PageLatches& operator=(const PageLatches&) = delete;
 
-  bool idle() const { return chunks_.empty(); }
-
  private:
-  using Holds = std::list<Hold*>;  // in order of arrival
+  using Holds = boost::intrusive::list<Hold, boost::intrusive::constant_time_size<false>>;  // in order of arrival
+  static constexpr int kBucketBits = 5;
+
+  Holds& bucket_of(engine::ChunkId chunk);
   static bool is_free(const Holds& holds, const Hold& hold);
 
   Loop& loop_;
-  std::map<engine::ChunkId, Holds> chunks_;
+  // Chunks share them, so that a write allocates nothing here.
+  std::array<Holds, size_t{1} << kBucketBits> buckets_;
+  size_t alone_ = 0;  // holds of that mode. Mostly none, and then nobody has to look at the others
 };
 
 }  // namespace cairn::replica

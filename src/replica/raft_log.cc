@@ -234,7 +234,7 @@ void RaftLog::write(KeptEntry kept, mem::BufChain payload, engine::Permit permit
   writer_.append(std::move(entry), std::move(permit));
 }
 
-Task<Result<void>> RaftLog::propose(Entry entry, engine::Permit permit) {
+Task<Result<void>> RaftLog::propose(Entry&& entry, engine::Permit&& permit) {
   if (!leads()) {
     CO_TRY(taking_part());
     co_return Error(Errc::unavailable, "this replica does not lead the group");

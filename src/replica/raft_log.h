@@ -67,7 +67,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
     if (failed_) return *failed_;
     return {};
   }
-  Task<Result<void>> propose(engine::Entry entry, engine::Permit permit) override;
+  Task<Result<void>> propose(engine::Entry&& entry, engine::Permit&& permit) override;
   bool may_read() const override { return takes_part() && raft_->may_read(clock_.now()); }
   Task<Result<void>> read_barrier(CancelToken cancel) override;
 

@@ -130,7 +130,6 @@ Task<Result<void>> Session::place_command(PduReader& reader, CancelToken token) 
 
 Task<Result<void>> Session::handle(PduReader& reader, CancelToken token) {
   const Header& header = reader.header();
-  const auto request = as<RequestPdu>(header);
   switch (header.kind()) {
     case Opcode::scsi_command:
       if (header.data_bytes == 0) {
@@ -145,8 +144,13 @@ Task<Result<void>> Session::handle(PduReader& reader, CancelToken token) {
       tasks_->finish(as<DataOutPdu>(header));
       co_return Result<void>{};
     default:
-      break;
+      co_return co_await handle_request(reader);
   }
+}
+
+Task<Result<void>> Session::handle_request(const PduReader& reader) {
+  const Header& header = reader.header();
+  const auto request = as<RequestPdu>(header);
   CO_TRY(const bool accepted, accept(request));
   if (!accepted) co_return Result<void>{};
   // These are done at once; what a task management function does takes time, and doesn't hold up the window.

@@ -55,6 +55,8 @@ class Session {
  private:
   // Whether a request's number is the next one; false: ignored.
   Result<bool> accept(const RequestPdu& pdu);
+  // All but commands and their data. Apart, since its frame is too large for the frame cache.
+  [[gnu::noinline]] Task<Result<void>> handle_request(const PduReader& reader);
   Task<Result<void>> place_command(PduReader& reader, CancelToken token);
   void put(PduReader& reader, TaskSet::Place place);
   void nop(const RequestPdu& pdu, std::span<const std::byte> data);

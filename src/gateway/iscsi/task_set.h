@@ -117,7 +117,7 @@ class TaskSet {
   bool take_memory(Entry& entry, PduReader& reader);
   uint64_t share_for(uint64_t bytes) const { return std::min(bytes, most_memory_); }
   Task<Result<void>> wait_for_share(Entry& entry, uint64_t bytes, CancelToken token);
-  bool try_share(Entry& task, uint64_t bytes);
+  bool try_share(Entry& entry, uint64_t bytes);
   Task<Result<void>> wait_for_room(Entry& entry, CancelToken token);
   bool owes_data() const;
   void refuse_for_memory(Entry& entry);

@@ -25,6 +25,7 @@ std::unique_ptr<Endpoint> StreamGroup::make_endpoint(std::unique_ptr<ByteStream>
 }
 
 size_t StreamGroup::poll(size_t budget) {
+  if (hot_.empty() && dirty_.empty()) return 0;  // in each round of a node without peers
   size_t work = flush_dirty();
   const uint32_t allowance = hot_count_ == 0 ? 0 : hot_limits_.misses / static_cast<uint32_t>(hot_count_);
   // By index: what is received may add to the list and remove from it.
