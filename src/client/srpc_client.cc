@@ -23,11 +23,13 @@ struct SrpcClient::Metrics {
       : retries(registry.counter("client_retries_total", "Calls sent again: refused, or their connection was lost")),
         map_updates(registry.counter("client_map_updates_total", "Newer cluster maps taken")),
         own_chunks(registry.counter("client_own_chunks_total",
-                                    "Reads and writes of chunks that the own reactor has, done without a message")) {}
+                                    "Reads and writes of chunks that the own reactor has, done without a message")),
+        other_chunks(registry.counter("client_other_chunks_total", "Reads and writes of chunks that took a message")) {}
 
   Counter& retries;
   Counter& map_updates;
   Counter& own_chunks;
+  Counter& other_chunks;
 };
 
 namespace {
@@ -232,6 +234,7 @@ Task<Result<void>> SrpcClient::chunk_write(engine::ChunkId chunk, uint32_t offse
     auto written = co_await own->chunk_write(chunk, offset, data, call.token());
     if (!is_refused(written.code())) co_return written;
   }
+  metrics_->other_chunks.add();
   srpc::Message<methods::ChunkWriteRequest> request;
   request.meta.chunk = chunk;
   request.meta.offset = offset;
@@ -247,6 +250,7 @@ Task<Result<mem::BufChain>> SrpcClient::chunk_read(engine::ChunkId chunk, uint32
     auto data = co_await own->chunk_read(chunk, offset, length, call.token(), mem::Purpose::client);
     if (!is_refused(data.code())) co_return data;
   }
+  metrics_->other_chunks.add();
   srpc::Message<methods::ChunkReadRequest> request;
   request.meta.chunk = chunk;
   request.meta.offset = offset;

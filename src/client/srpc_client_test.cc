@@ -96,6 +96,7 @@ TEST_F(SrpcClientTest, OwnGroupsAreAskedWithoutAMessage) {
   EXPECT_EQ(replica::metadata_bytes(*read), std::string(4096, 'x'));
   EXPECT_EQ(call(&Client::chunk_read, chunk(2), 0u, 1u, CallContext{}).code(), Errc::not_found);
   EXPECT_EQ(own.value(), 3u);
+  EXPECT_EQ(rig.registry->counter("client_other_chunks_total", "").value(), 0u);
   EXPECT_EQ(messages.value(), 0u);
 
   const CallContext late{.deadline = rig.loop.now()};
