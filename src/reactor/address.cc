@@ -89,6 +89,10 @@ void Address::set_port(uint16_t port) {
   (family() == AF_INET ? storage_.v4.sin_port : storage_.v6.sin6_port) = htons(port);
 }
 
+bool Address::is_ipv4() const {
+  return family() == AF_INET || (family() == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&storage_.v6.sin6_addr));
+}
+
 bool Address::is_loopback() const {
   if (family() == AF_INET) return (ntohl(storage_.v4.sin_addr.s_addr) >> 24) == 127;
   if (family() != AF_INET6) return false;

@@ -227,6 +227,7 @@ TEST_F(Discovery, ShowsTheWaysByOtherGateways) {
   block::Paths paths(block::Gateway{.number = 1});
   paths.add({.number = 4, .nvmf = "127.0.0.1:4420"});
   paths.add({.number = 5, .nvmf = ""});
+  paths.add({.number = 6, .nvmf = "[::1]:4420"});  // the host came by IPv4
   rig.exports.set_paths(paths);
   EXPECT_EQ(next_event(*host), 0x70f002U);
   EXPECT_THAT(subsystems(), ElementsAre(kDiscoveryNqn, Rig::kNqn, Rig::kNqn));

@@ -54,7 +54,11 @@ std::vector<Port> Controller::ports() const {
     const auto address = Address::parse(gateway.nvmf);
     // Who isn't on this machine would look for it on its own.
     const bool reachable = address && (!address->is_loopback() || identity_.from_loopback());
-    if (number != own && reachable) ports.push_back({.id = number, .address = *address, .own = false});
+    if (number == own || !reachable) continue;
+    // One entry of a family that the host hasn't fails all of `nvme connect-all`.
+    const auto is_alike = [&](const Address& ours) { return ours.is_ipv4() == address->is_ipv4(); };
+    if (identity_.addresses.empty() || std::ranges::any_of(identity_.addresses, is_alike))
+      ports.push_back({.id = number, .address = *address, .own = false});
   }
   return ports;
 }
