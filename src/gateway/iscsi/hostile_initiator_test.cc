@@ -186,10 +186,8 @@ TEST(HostileInitiator, GetsWhatTheSpecificationSays) {
   EXPECT_EQ(rig.pool->free_bytes(), free_before);
 }
 
-// CAIRN_REPEATS=5000 makes more than a hundred thousand of them.
 TEST(HostileInitiator, LeavesNothingBehindHoweverOftenItComes) {
-  const char* wanted = std::getenv("CAIRN_REPEATS");
-  const int rounds = wanted == nullptr ? 100 : std::atoi(wanted);
+  const auto rounds = static_cast<int>(100'000 / attacks().size()) + 1;
   Rig rig;
   const size_t free_before = rig.pool->free_bytes();
   size_t before = 0;

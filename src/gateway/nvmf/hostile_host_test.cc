@@ -136,10 +136,8 @@ TEST_F(HostileHost, GetsTheRightErrorAndIsCutOff) {
   EXPECT_EQ(rig.pool.free_bytes(), rig.pool.total_bytes());
 }
 
-// CAIRN_REPEATS=5000 makes more than a hundred thousand of them.
 TEST_F(HostileHost, LeavesNothingBehindHoweverOftenItComes) {
-  const char* wanted = std::getenv("CAIRN_REPEATS");
-  const int rounds = wanted == nullptr ? 200 : std::atoi(wanted);
+  const auto rounds = static_cast<int>(100'000 / std::size(kWrong)) + 1;
   size_t before = 0;
   for (int round = -20; round < rounds; ++round) {
     if (round == 0) before = ::mallinfo2().uordblks;  // by now all that is kept for reuse is there
