@@ -161,7 +161,7 @@ Result<bool> decode_update(std::string_view bytes, HostUpdate& update) {
     TRY(update.news.volume, parse_id(in.news_volume(), kUpdate));
   }
   for (const proto::ReservationNotice& notice : in.notices()) {
-    if (notice.kind() > static_cast<uint32_t>(ReservationNotice::Kind::reservation_released)) {
+    if (notice.kind() > static_cast<uint32_t>(ReservationNotice::Kind::reset)) {
       return malformed("news of a reservation");
     }
     update.news.notices.push_back({static_cast<ReservationNotice::Kind>(notice.kind()), notice.host()});
@@ -205,7 +205,7 @@ std::string encode_reservation(const VolumeReservation& reservation) {
 
 Result<VolumeReservation> decode_reservation(std::string_view bytes) {
   TRY(const auto in, parse<proto::ReservationCommand>(kReservation, bytes));
-  if (in.action() > static_cast<uint32_t>(ReservationCommand::Action::release_spc2) ||
+  if (in.action() > static_cast<uint32_t>(ReservationCommand::Action::reset) ||
       in.type() > static_cast<uint32_t>(ReservationType::exclusive_access_all)) {
     return malformed(kReservation);
   }

@@ -36,6 +36,7 @@ class Step {
   Result<void> dispatch() {
     if (command_.action == Action::reserve_spc2) return reserve_spc2();
     if (command_.action == Action::release_spc2) return release_spc2();
+    if (command_.action == Action::reset) return reset();
     if (state().is_spc2()) return conflict();
     switch (command_.action) {
       case Action::register_key:
@@ -73,10 +74,15 @@ class Step {
 
   Result<void> release_spc2() {
     if (!state().is_spc2()) return state().registrants.empty() ? Result<void>{} : conflict();
-    if (!state().holds(command_.host)) return {};
-    state().registrants.clear();
-    state().type = Type::none;
-    state().holder.clear();
+    if (state().holds(command_.host)) drop_all();
+    return {};
+  }
+
+  // Persistent reservations stay (SAM-5 section 6.3.3).
+  Result<void> reset() {
+    if (state().is_spc2()) drop_all();
+    next_.notices.push_back({NoticeKind::reset, {}});
+    next_.fences = true;
     return {};
   }
 
@@ -115,9 +121,7 @@ class Step {
 
   Result<void> clear() {
     for (const Registrant& other : state().registrants) notify(NoticeKind::reservation_preempted, other.host);
-    state().registrants.clear();
-    state().type = Type::none;
-    state().holder.clear();
+    drop_all();
     ++state().generation;
     return {};
   }
@@ -137,7 +141,10 @@ class Step {
     }
     const Type before = state().type;
     for (const Registrant& r : state().registrants) {
-      if (is_victim(r)) notify(NoticeKind::registration_preempted, r.host);
+      if (!is_victim(r)) continue;
+      next_.fences = true;
+      notify(NoticeKind::registration_preempted, r.host);
+      if (command_.action == Action::preempt_and_abort) notify(NoticeKind::commands_aborted, r.host);
     }
     if (takes_over) {
       std::erase_if(state().registrants, is_victim);
@@ -150,6 +157,12 @@ class Step {
     }
     ++state().generation;
     return {};
+  }
+
+  void drop_all() {
+    state().registrants.clear();
+    state().type = Type::none;
+    state().holder.clear();
   }
 
   void take() {
@@ -206,7 +219,9 @@ bool ReservationState::is_spc2() const { return registrants.size() == 1 && regis
 bool ReservationState::may_read(std::string_view host) const { return lets_others_read(type) || may_write(host); }
 
 Result<ReservationChange> apply(const ReservationState& state, const ReservationCommand& command) {
-  return Step(state, command).run();
+  TRY(ReservationChange change, Step(state, command).run());
+  if (change.state.type != Type::none && change.state != state) change.fences = true;
+  return change;
 }
 
 }  // namespace cairn::block

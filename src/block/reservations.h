@@ -42,6 +42,9 @@ struct ReservationNotice {
     registration_preempted,
     reservation_preempted,
     reservation_released,
+    // What the host has sent and the volume hasn't begun must never be done: its gateway sees to that at once.
+    commands_aborted,
+    reset,  // the same for all hosts of SCSI; none is named
   };
   Kind kind{};
   std::string host;
@@ -67,15 +70,17 @@ struct ReservationState {
 
 struct ReservationCommand {
   enum class Action : uint8_t {
-    register_key,     // new_key 0 ends the registration
-    replace_key,      // only of a host that is registered
-    reserve,          // `type`
-    release,          // `type`
-    clear,            // all registrations and the reservation
-    preempt,          // whoever has `victim` loses registration and reservation; `type` is ours if they held it
-    set_persistence,  // keep_through_power_loss
-    reserve_spc2,     // by whoever isn't registered, while nobody is
-    release_spc2,     // ok if it isn't ours
+    register_key,       // new_key 0 ends the registration
+    replace_key,        // only of a host that is registered
+    reserve,            // `type`
+    release,            // `type`
+    clear,              // all registrations and the reservation
+    preempt,            // whoever has `victim` loses registration and reservation; `type` is ours if they held it
+    set_persistence,    // keep_through_power_loss
+    reserve_spc2,       // by whoever isn't registered, while nobody is
+    release_spc2,       // ok if it isn't ours
+    preempt_and_abort,  // as preempt, and the victims' commands end
+    reset,              // of the logical unit, by anybody: RESERVE and all commands of SCSI end
   };
   Action action{};
   std::string host{};
@@ -92,6 +97,8 @@ struct ReservationCommand {
 struct ReservationChange {
   ReservationState state;
   std::vector<ReservationNotice> notices;  // none for the host that gave the command
+  // Others may have lost their access: what the volume has begun must end before this is answered.
+  bool fences = false;
 };
 
 // Errors: condition_failed: a reservation conflict; invalid_argument: the specification calls the command wrong.

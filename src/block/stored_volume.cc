@@ -35,6 +35,13 @@ bool is_in_pages(uint32_t offset, const mem::BufChain& data) {
   });
 }
 
+// The last moment at which a change can be called off (docs/decisions/0034-aborts-wait-for-writes.md).
+Result<void> commit_to(client::CallContext& context) {
+  if (context.cancel.cancelled()) return Error(context.cancel.reason());
+  context.cancel = {};
+  return {};
+}
+
 }  // namespace
 
 StoredVolume::StoredVolume(const Context& context, VolumeInfo info, std::vector<LayerRecord> layers)
@@ -98,6 +105,23 @@ Task<Result<void>> StoredVolume::wait(Gate::Pass* pass, CancelToken cancel) {
   co_return Result<void>{};
 }
 
+void StoredVolume::note_outcome(uint32_t chunk, Errc code) {
+  if (code == Errc::timed_out) overdue_.insert(data_.layers().front().id.chunk(chunk));
+}
+
+Task<Result<void>> StoredVolume::await_overdue(Time until) {
+  while (!overdue_.empty()) {
+    const engine::ChunkId chunk = *overdue_.begin();
+    // A clone of itself is never made, but is refused only when all earlier changes of the chunk have ended.
+    auto cloned = co_await context_.client.chunk_clone(chunk, chunk, {.deadline = until});
+    const Errc code = cloned.code();
+    // A device that has failed does nothing more, and must not keep anybody from removing the volume.
+    if (code != Errc::already_exists && code != Errc::not_found && !client::out_of_service(code)) co_return cloned;
+    overdue_.erase(chunk);
+  }
+  co_return Result<void>{};
+}
+
 Task<Result<void>> StoredVolume::answer(Error error, Gate::Pass* pass) {
   if (context_.doubts != nullptr && Doubts::leaves(error.code())) {
     pass->leave();
@@ -131,7 +155,7 @@ Task<Result<void>> StoredVolume::write(uint64_t offset, mem::BufChain data, Call
   Counted counted(*this, Operation::write, data.size());
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
-  context.cancel = {};
+  CO_TRY(commit_to(context));
   Range left{offset, data.size()};
   CO_TRY(check_change(left, kMaxTransfer));
   while (left.length > 0) {
@@ -141,6 +165,7 @@ Task<Result<void>> StoredVolume::write(uint64_t offset, mem::BufChain data, Call
     const auto own = data_.known_own_chunk(chunk);
     Result<void> written = own ? co_await write_to(*own, extent.offset, std::move(part), context)
                                : co_await write_chunk(chunk, extent.offset, std::move(part), context);
+    note_outcome(chunk, written.code());
     if (!written) co_return co_await answer(std::move(written).error(), &pass);
   }
   counted.succeeded();
@@ -163,7 +188,7 @@ Task<Result<void>> StoredVolume::compare_and_write(uint64_t offset, mem::BufChai
   Counted counted(*this, Operation::write, data.size());
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
-  context.cancel = {};
+  CO_TRY(commit_to(context));
   const Range range{offset, data.size()};
   CO_TRY(check_change(range, kMaxTransfer));
   if (expected.size() != data.size()) co_return Error(Errc::invalid_argument, "the two parts differ in length");
@@ -178,6 +203,7 @@ Task<Result<void>> StoredVolume::compare_and_write(uint64_t offset, mem::BufChai
   CO_TRY(const engine::ChunkId own, co_await data_.own_chunk(chunk, context));
   auto done = co_await context_.client.chunk_compare_and_write(own, extent.offset, std::move(expected), std::move(data),
                                                                context);
+  note_outcome(chunk, done.code());
   // That they differ is an answer.
   if (done || done.code() == Errc::condition_failed) counted.succeeded();
   if (!done) co_return co_await answer(std::move(done).error(), &pass);
@@ -194,7 +220,9 @@ Task<Result<void>> StoredVolume::for_each_piece(Range range, F what, CallContext
     CO_TRY(const std::vector<uint32_t> chunks, co_await data_.present(first, last, context));
     for (const uint32_t chunk : chunks) {
       const uint64_t begin = std::max(part.offset, uint64_t{chunk} * kChunkBytes);
-      CO_TRY(co_await what(first_piece({begin, part.end() - begin})));
+      Result<void> done = co_await what(first_piece({begin, part.end() - begin}));
+      note_outcome(chunk, done.code());
+      if (!done) co_return done;
     }
   }
   co_return Result<void>{};
@@ -204,7 +232,7 @@ Task<Result<void>> StoredVolume::zero(Range range, CallContext context) {
   Counted counted(*this, Operation::discard, range.length);
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
-  context.cancel = {};
+  CO_TRY(commit_to(context));
   CO_TRY(check_change(range, UINT64_MAX));
   auto done =
       co_await for_each_piece(range, [this, context](Piece piece) { return zero_piece(piece, context); }, context);
@@ -222,7 +250,7 @@ Task<Result<void>> StoredVolume::discard(Range range, CallContext context) {
   Counted counted(*this, Operation::discard, range.length);
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
-  context.cancel = {};
+  CO_TRY(commit_to(context));
   CO_TRY(check_change(range, UINT64_MAX));
   auto done =
       co_await for_each_piece(range, [this, context](Piece piece) { return discard_piece(piece, context); }, context);

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -41,6 +42,8 @@ class StoredVolume final : public Volume {
 
   // No call is under way from then on, and others wait, until open().
   Task<Result<void>> pause(CancelToken token) { return gate_.close(token); }
+  // While paused: changes that were answered with timed_out have been made, or never will be.
+  Task<Result<void>> await_overdue(Time until);
   void resume() { gate_.open(); }
   // The same without waiting: calls may still be under way.
   void hold() { gate_.hold(); }
@@ -101,6 +104,7 @@ class StoredVolume final : public Volume {
 
   Activity& counts();
   Task<Result<void>> wait(Gate::Pass* pass, CancelToken cancel);
+  void note_outcome(uint32_t chunk, Errc code);
   // The answer to a change that failed so.
   Task<Result<void>> answer(Error error, Gate::Pass* pass);
   Result<void> check(Range range, uint64_t most) const;
@@ -118,6 +122,7 @@ class StoredVolume final : public Volume {
   VolumeInfo info_;
   LayeredData data_;
   Gate gate_;
+  std::set<engine::ChunkId> overdue_;  // a change of theirs has left the gate, and may still be under way
   ReservationState reservations_;
   Throttle throttle_;
   // Most volumes aren't used on most reactors.

@@ -65,7 +65,7 @@ class Volume {
 
   // Exactly `length` bytes, at most kMaxTransfer; what was never written or has been discarded reads as zeroes.
   virtual Task<Result<mem::BufChain>> read(uint64_t offset, uint32_t length, CallContext context) = 0;
-  // Changes can be cancelled while they wait for the volume, and no longer.
+  // Changes can be cancelled before they begin and while they wait for the volume, and no longer.
   //
   // At most kMaxTransfer. Copies nothing if each slice is aligned to 4 KiB in memory, offset and length too.
   virtual Task<Result<void>> write(uint64_t offset, mem::BufChain data, CallContext context) = 0;
@@ -79,7 +79,8 @@ class Volume {
   // The parts of the range that hold data, ascending and apart, at a granularity of at least 4 KiB.
   virtual Task<Result<std::vector<Range>>> mapped(Range range, CallContext context) = 0;
 
-  // Who may use the volume: see reservations.h. The state as of now on this reactor.
+  // Who may use the volume: see reservations.h. The state as of now on this reactor: to be looked at right before each
+  // call, with no wait in between.
   virtual const ReservationState& reservations() const = 0;
   // Returns when all gateways on all reactors obey the new state, and calls have ended that were begun under another
   // one. (A call that waited meanwhile answers busy.) Errors: condition_failed (a reservation conflict),

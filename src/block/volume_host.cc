@@ -14,6 +14,7 @@ Task<Result<void>> VolumeHost::pause(std::set<Id128> volumes, Time until) {
     const std::shared_ptr<StoredVolume> volume = found->second;
     CO_TRY(co_await volume->pause(deadline.token()));
     paused_.insert(id);
+    CO_TRY(co_await volume->await_overdue(until));
   }
   co_return Result<void>{};
 }

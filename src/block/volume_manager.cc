@@ -357,9 +357,8 @@ Task<Result<void>> VolumeManager::reserve(Id128 volume, ReservationCommand comma
         const auto at = edit.next().reservations.find(volume);
         const ReservationState before = at == edit.next().reservations.end() ? ReservationState{} : at->second.state;
         TRY(ReservationChange done, apply(before, command));
-        // Others may have lost their access: what they began before has ended when this is answered.
-        if (done.state.type != ReservationType::none && done.state != before) edit.pauses.insert(volume);
-        edit.put(ReservationRecord{.volume = volume, .state = std::move(done.state)});
+        if (done.fences) edit.pauses.insert(volume);
+        if (done.state != before) edit.put(ReservationRecord{.volume = volume, .state = std::move(done.state)});
         edit.news = {.volume = volume, .notices = std::move(done.notices)};
         return {};
       },

@@ -99,7 +99,7 @@ class Client {
   virtual Task<Result<void>> chunk_discard(engine::ChunkId chunk, engine::Extent range, CallContext context) = 0;
   // `chunk`, which doesn't exist yet, becomes what `source` is at this moment; no data moves. Both are in one group
   // (control::VersionedChunk). Errors: already_exists: it does; not_found: there is no
-  // source.
+  // source. Either is said only when the changes of `chunk` that came before have ended.
   virtual Task<Result<void>> chunk_clone(engine::ChunkId source, engine::ChunkId chunk, CallContext context) = 0;
   // Deleting what isn't there is ok.
   virtual Task<Result<void>> chunk_delete(engine::ChunkId chunk, CallContext context) = 0;

@@ -234,6 +234,22 @@ TEST_F(GroupChunksTest, ClonesAndTheirSourcesGoTheirOwnWays) {
 
 // Two who want to write to a chunk that is still its source's: the slower one's clone must not undo the faster one's
 // write.
+// Volumes wait so for changes whose callers have given up.
+TEST_F(GroupChunksTest, ACloneOfItselfIsRefusedAfterEarlierChanges) {
+  const auto write_one = [](Group* to, mem::BufChain data) -> Task<void> {
+    EXPECT_TRUE(co_await to->chunk_write(chunk(1), 0, std::move(data), {}));
+  };
+  const auto clone = [&] {
+    return loop.run(&Group::chunk_clone, group.get(), chunk(1), chunk(1), Group::CloneTo::absent, CancelToken()).code();
+  };
+  EXPECT_EQ(clone(), Errc::not_found);
+  Scope scope(loop);
+  scope.spawn(write_one, group.get(), payload("a"));
+  EXPECT_FALSE(rig.shard().stat(chunk(1)));
+  EXPECT_EQ(clone(), Errc::already_exists);
+  loop.run(&Scope::join, &scope);
+}
+
 TEST_F(GroupChunksTest, OnlyOneCloneFindsTheChunkAbsent) {
   ASSERT_TRUE(write(0, std::string(kUnitBytes, 'a')));
   std::vector<Errc> outcomes;

@@ -61,6 +61,19 @@ class VolumeSpace(suite.NodeTest):
                 return offset
             offset += iscsi.PORTION
 
+    def test_an_extended_copy_is_as_thin_as_its_source(self):
+        source, copy = self.disk("source", "32MiB"), self.disk("copy", "32MiB")
+        source.write(5 * MIB + 512, payload.make(1, iscsi.PORTION))
+        copy.write(9 * MIB, payload.make(2, iscsi.PORTION))
+        written = self.node.metric("engine_device_written_bytes_total")
+        source.copy_to(copy, 30 * MIB)
+        self.assertLess(self.node.metric("engine_device_written_bytes_total") - written, 10 * MIB)
+        for offset in range(0, 32 * MIB, MIB):
+            self.assertTrue(source.read(offset, MIB) == copy.read(offset, MIB), offset)
+        for name in ("source", "copy"):
+            self.cairn("volume", "remove", name)
+        self.wait_for_free(self.free_before, "after both have gone")
+
     def test_a_full_device(self):
         old, new = self.disk("old", "32MiB"), self.disk("new", "2GiB")
         for offset in range(0, 32 * MIB, iscsi.PORTION):

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "engine/types.h"
+#include "reactor/turn.h"
 
 namespace cairn::block {
 
@@ -34,6 +35,16 @@ Task<Result<void>> MemoryVolume::begin(Range range, CallContext context) {
   co_return Result<void>{};
 }
 
+Task<Result<void>> MemoryVolume::begin_change(Gate::Pass* pass, Range range, CallContext context) {
+  if (!pass->granted()) {
+    const ReservationState before = reservations_;
+    CO_TRY(co_await pass->wait(context.cancel));
+    if (reservations_ != before) co_return Error(Errc::busy);
+  }
+  if (context.cancel.cancelled()) co_return Error(Errc::cancelled);
+  co_return co_await begin(range, {});
+}
+
 Task<Result<mem::BufChain>> MemoryVolume::read(uint64_t offset, uint32_t length, CallContext context) {
   CO_TRY(co_await begin({offset, length}, context));
   CO_TRY(mem::BufChain memory, co_await pool_.alloc_chain(length, mem::Purpose::client, context.cancel));
@@ -50,20 +61,22 @@ Task<Result<mem::BufChain>> MemoryVolume::read(uint64_t offset, uint32_t length,
   co_return data;
 }
 
-Task<Result<void>> MemoryVolume::write(uint64_t offset, mem::BufChain data, CallContext /*context*/) {
-  CO_TRY(co_await begin({offset, data.size()}, {}));
+Task<Result<void>> MemoryVolume::write(uint64_t offset, mem::BufChain data, CallContext context) {
+  Gate::Pass pass(changes_);
+  CO_TRY(co_await begin_change(&pass, {offset, data.size()}, context));
   data.copy_metadata_to(std::span(bytes_).subspan(offset, data.size()));
   co_await take_time();
   co_return Result<void>{};
 }
 
 Task<Result<void>> MemoryVolume::compare_and_write(uint64_t offset, mem::BufChain expected, mem::BufChain data,
-                                                   CallContext /*context*/) {
+                                                   CallContext context) {
   if (expected.size() != data.size()) co_return Error(Errc::invalid_argument, "the two parts differ in length");
   if (offset / kAtomicBoundary != (offset + data.size() - 1) / kAtomicBoundary) {
     co_return Error(Errc::invalid_argument, "crosses an atomic boundary");
   }
-  CO_TRY(co_await begin({offset, data.size()}, {}));
+  Gate::Pass pass(changes_);
+  CO_TRY(co_await begin_change(&pass, {offset, data.size()}, context));
   std::vector<std::byte> wanted(expected.size());
   expected.copy_metadata_to(wanted);
   const auto there = std::span(bytes_).subspan(offset, wanted.size());
@@ -76,8 +89,9 @@ Task<Result<void>> MemoryVolume::compare_and_write(uint64_t offset, mem::BufChai
   co_return Result<void>{};
 }
 
-Task<Result<void>> MemoryVolume::zero(Range range, CallContext /*context*/) {
-  CO_TRY(co_await begin(range, {}));
+Task<Result<void>> MemoryVolume::zero(Range range, CallContext context) {
+  Gate::Pass pass(changes_);
+  CO_TRY(co_await begin_change(&pass, range, context));
   std::ranges::fill(std::span(bytes_).subspan(range.offset, range.length), std::byte{});
   co_return Result<void>{};
 }
@@ -104,7 +118,11 @@ Task<Result<std::vector<Range>>> MemoryVolume::mapped(Range range, CallContext c
 
 Task<Result<void>> MemoryVolume::reserve(ReservationCommand command, CallContext context) {
   CO_TRY(co_await begin({}, context));
+  CO_TRY(co_await reserving_.take());
+  const Turn turn(reserving_);
   CO_TRY(ReservationChange change, apply(reservations_, command));
+  if (change.fences) CO_TRY(co_await changes_.close({}));
+  changes_.open();
   reservations_ = std::move(change.state);
   if (exports_ != nullptr) {
     for (Exports::Listener* listener : exports_->listeners_) listener->reservation_changed(info_.id, change.notices);

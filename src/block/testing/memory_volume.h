@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "block/exports.h"
+#include "block/gate.h"
 #include "mem/pool.h"
 #include "reactor/loop.h"
 #include "reactor/sync.h"
@@ -58,6 +59,7 @@ class MemoryVolume final : public Volume {
   friend class MemoryExports;
 
   Task<Result<void>> begin(Range range, CallContext context);
+  Task<Result<void>> begin_change(Gate::Pass* pass, Range range, CallContext context);
   Task<void> take_time();
 
   Loop& loop_;
@@ -66,6 +68,8 @@ class MemoryVolume final : public Volume {
   Options options_;
   std::vector<std::byte> bytes_;
   ReservationState reservations_;
+  Gate changes_{loop_};
+  Semaphore reserving_{loop_, 1};
   std::optional<Error> next_error_;
   std::optional<Semaphore> turns_;
   MemoryExports* exports_ = nullptr;

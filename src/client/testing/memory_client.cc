@@ -44,6 +44,7 @@ Task<Result<void>> MemoryClient::before(Operation operation, engine::GroupId gro
   if (context.deadline <= loop_.now()) co_return Error(Errc::timed_out);
   if (missing_.contains(group)) co_return Error(Errc::device_fenced, "its device is missing");
   if (passage.fault == Fault::refuse) co_return Error(Errc::unavailable, "refused on demand");
+  if (passage.fault == Fault::time_out) co_return Error(Errc::timed_out, "on demand");
   if (passage.fault == Fault::lose_call) co_return Error(Errc::closed, "lost on demand, without effect");
   co_return Result<void>{};
 }

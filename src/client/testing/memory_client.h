@@ -42,6 +42,7 @@ class MemoryClient final : public Client {
     lose_call,   // Errc::closed, no effect
     lose_reply,  // Errc::closed, with its effect
     delay,       // Errc::timed_out; a batch takes effect just before the group's next one
+    time_out,    // Errc::timed_out, no effect
   };
 
   struct Options {

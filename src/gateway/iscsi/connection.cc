@@ -47,19 +47,6 @@ void Connection::fail(const Error& error) {
   }
 }
 
-void Connection::abort(const TaskSet::Which& which, const scsi::Sense& attention, Resets& resets) {
-  if (!session_ || session_->nexus() == nullptr) return;
-  session_->nexus()->attend_volume(*which.volume, attention);
-  resets.begin();
-  // In our own scope: the session stays until it is done.
-  scope_.spawn(&Connection::run_abort, this, which, &resets);
-}
-
-Task<void> Connection::run_abort(TaskSet::Which which, Resets* resets) {
-  co_await session_->tasks()->abort(which);
-  resets->end();
-}
-
 Task<void> Connection::run() {
   server_.metrics_->connections.add(1);
   scope_.spawn(&Connection::send, this);

@@ -27,28 +27,6 @@ class Connection {
   // Begins the end. The first reason counts.
   void end(CloseReason reason);
 
-  // Counts who still has to end what.
-  class Resets {
-   public:
-    explicit Resets(Loop& loop) : all_(loop) {}
-    void begin() {
-      ++left_;
-      all_.reset();  // one before may have had nothing to end
-    }
-    void end() {
-      if (--left_ == 0) all_.set();
-    }
-    Task<void> done() {
-      if (left_ > 0) (void)co_await all_.wait();
-    }
-
-   private:
-    size_t left_ = 0;
-    Event all_;
-  };
-  // Ends commands for a volume, and tells the initiator by this unit attention. `resets` lives until that is done.
-  void abort(const TaskSet::Which& which, const scsi::Sense& attention, Resets& resets);
-
   bool is_ending() const { return reason_.has_value(); }
 
   // Null until it has logged in.
@@ -64,7 +42,6 @@ class Connection {
   void begin_session();
   Task<void> send();
   Task<void> watch();
-  Task<void> run_abort(TaskSet::Which which, Resets* resets);
   void fail(const Error& error);
   // What is queued leaves, if there is somebody who may still take it.
   Task<void> say_goodbye();

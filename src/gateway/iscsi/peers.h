@@ -1,12 +1,11 @@
-// Peers: the iSCSI servers of a node's other reactors. Connections of one initiator may be accepted anywhere; these few
-// events are for all of them. Control work only: nothing of it happens while data moves.
+// Peers: the iSCSI servers of a node's other reactors. Connections of one initiator may be accepted anywhere, and a
+// new session must end the old one wherever that is. Control work only: nothing of it happens while data moves.
 //
 //   ReactorPeers peers;                        // one per reactor
 //   peers.add(worker_1, server_1);             // every other one, before they start
 //   server_0.set_peers(&peers);
 #pragma once
 
-#include <string>
 #include <vector>
 
 #include "gateway/iscsi/server.h"
@@ -19,8 +18,6 @@ class Peers {
   virtual ~Peers() = default;
   // Ends no more of them once `given_up` is cancelled: what comes then is newer than who asks.
   virtual Task<void> end_session(Server::SessionName name, CancelToken given_up) = 0;
-  virtual Task<void> reset_unit(Id128 volume) = 0;
-  virtual Task<void> fence(Id128 volume, std::vector<std::string> registrants) = 0;
 };
 
 class ReactorPeers final : public Peers {
@@ -30,8 +27,6 @@ class ReactorPeers final : public Peers {
   void add(Worker& worker, Server& server) { others_.push_back({&worker, &server}); }
 
   Task<void> end_session(Server::SessionName name, CancelToken given_up) override;
-  Task<void> reset_unit(Id128 volume) override;
-  Task<void> fence(Id128 volume, std::vector<std::string> registrants) override;
 
  private:
   struct Other {

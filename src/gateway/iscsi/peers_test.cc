@@ -124,7 +124,7 @@ class Client {
   uint32_t cmd_sn_ = 0;
 };
 
-TEST(IscsiPeers, SessionsAndResetsAreOfTheWholeNode) {
+TEST(IscsiPeers, SessionsAreOfTheWholeNode) {
   Part first(0);
   Part second(1);
   first.peers->add(*second.worker, *second.server);
@@ -142,9 +142,6 @@ TEST(IscsiPeers, SessionsAndResetsAreOfTheWholeNode) {
     Client again(second_port, 1);
     EXPECT_EQ(old.next().opcode, 0);
     EXPECT_EQ(other.is_ready(), 0U);
-    again.send(TaskManagementPdu{.opcode = 0x42, .flags = 0x85, .task_tag = 9});
-    EXPECT_EQ(again.next().opcode, 0x22);
-    EXPECT_EQ(other.is_ready(), 0x2903U);
   }
   EXPECT_TRUE(first.worker->call(&Part::close, &first).get());
   EXPECT_TRUE(second.worker->call(&Part::close, &second).get());

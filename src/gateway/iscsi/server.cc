@@ -15,18 +15,6 @@ namespace {
 
 void cancel_scope(void* scope) { static_cast<Scope*>(scope)->cancel(Errc::cancelled); }
 
-scsi::Sense attention_of(block::ReservationNotice::Kind kind) {
-  switch (kind) {
-    case block::ReservationNotice::Kind::registration_preempted:
-      return scsi::kRegistrationsPreempted;
-    case block::ReservationNotice::Kind::reservation_preempted:
-      return scsi::kReservationsPreempted;
-    case block::ReservationNotice::Kind::reservation_released:
-      break;
-  }
-  return scsi::kReservationsReleased;
-}
-
 }  // namespace
 
 Server::Server(const Context& context, Options options)
@@ -94,43 +82,6 @@ Task<void> Server::replace_sessions(SessionName name, const Connection* by, Canc
   if (peers_ != nullptr) co_await peers_->end_session(std::move(name), given_up);
 }
 
-Task<void> Server::reset_unit(Id128 volume) {
-  Connection::Resets resets(context_.loop);
-  for (Connection* one : connections_) one->abort({.volume = volume}, scsi::kResetOccurred, resets);
-  co_await resets.done();
-}
-
-Task<void> Server::fence_here(Id128 volume, std::vector<std::string> registrants) {
-  Connection::Resets resets(context_.loop);
-  for (Connection* one : connections_) {
-    Session* session = one->session();
-    if (session == nullptr || session->nexus() == nullptr) continue;
-    if (std::ranges::find(registrants, session->nexus()->registrant()) == registrants.end()) continue;
-    one->abort({.volume = volume, .only_medium = true}, scsi::kCommandsCleared, resets);
-  }
-  co_await resets.done();
-}
-
-Task<void> Server::fence(Id128 volume, std::vector<std::string> registrants) {
-  co_await fence_here(volume, registrants);
-  if (peers_ != nullptr) co_await peers_->fence(volume, std::move(registrants));
-}
-
-Task<void> Server::reset_everywhere(Id128 volume) {
-  co_await reset_unit(volume);
-  if (peers_ != nullptr) co_await peers_->reset_unit(volume);
-  // SCSI-2's reservations end with a reset; persistent ones don't.
-  for (const auto& [name, target] : context_.exports.targets()) {
-    for (const auto& [number, unit] : target->volumes) {
-      if (unit->info().id != volume || !unit->reservations().is_spc2()) continue;
-      const std::shared_ptr<block::Volume> kept = unit;  // the target may be replaced meanwhile
-      (void)co_await kept->reserve(
-          {.action = block::ReservationCommand::Action::release_spc2, .host = kept->reservations().holder}, {});
-      co_return;
-    }
-  }
-}
-
 void Server::targets_changed() {
   for (Connection* one : connections_) refresh(*one);
 }
@@ -148,10 +99,7 @@ void Server::refresh(Connection& connection) {
 void Server::reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) {
   for (const block::ReservationNotice& notice : notices) {
     for (Connection* one : connections_) {
-      Session* session = one->session();
-      if (session == nullptr || session->nexus() == nullptr) continue;
-      if (session->nexus()->registrant() != notice.host) continue;
-      session->nexus()->attend_volume(volume, attention_of(notice.kind));
+      if (Session* session = one->session()) session->hear(volume, notice);
     }
   }
 }

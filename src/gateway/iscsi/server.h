@@ -22,7 +22,6 @@
 #include "base/rng.h"
 #include "base/time.h"
 #include "block/exports.h"
-#include "gateway/iscsi/fence.h"
 #include "gateway/iscsi/metrics.h"
 #include "mem/pool.h"
 #include "reactor/cancel.h"
@@ -57,7 +56,7 @@ struct Options {
 class Connection;
 class Peers;
 
-class Server final : public Fence, private block::Exports::Listener {
+class Server final : private block::Exports::Listener {
  public:
   struct Context {
     Loop& loop;
@@ -94,10 +93,6 @@ class Server final : public Fence, private block::Exports::Listener {
   };
   // Returns when those of this name have ended that were there before.
   Task<void> end_session(SessionName name);
-  // A logical unit reset that came to another reactor: ends all commands for the volume.
-  Task<void> reset_unit(Id128 volume);
-  // What these registrants have under way for it here.
-  Task<void> fence_here(Id128 volume, std::vector<std::string> registrants);
 
  private:
   friend class Connection;
@@ -108,9 +103,7 @@ class Server final : public Fence, private block::Exports::Listener {
   // since another one has come after it.
   Task<void> replace_sessions(SessionName name, const Connection* by, CancelToken given_up);
   Task<void> end_sessions(const SessionName& name, const Connection* but);
-  Task<void> reset_everywhere(Id128 volume);
 
-  Task<void> fence(Id128 volume, std::vector<std::string> registrants) override;
   // Gives its session the target as it is now, or ends it.
   void refresh(Connection& connection);
   void targets_changed() override;

@@ -29,6 +29,7 @@ enum class FunctionResponse : uint8_t {
   no_unit = 2,
   no_reassignment = 4,
   not_supported = 5,
+  rejected = 255,
 };
 
 std::vector<uint8_t> as_bytes(std::string_view text) { return {text.begin(), text.end()}; }
@@ -52,7 +53,6 @@ Session::Session(const Context& context, const SessionParameters& agreed, std::s
                                   .nexus = *nexus_,
                                   .metrics = *server.metrics_,
                                   .scope = context.scope,
-                                  .fence = context.server,
                                   .data_time = server.options_.data_time,
                                   .stalled = context.stalled});
 }
@@ -62,6 +62,26 @@ bool Session::update(std::shared_ptr<const block::Target> target) {
   if (target == nullptr || !target->admits(agreed_.initiator, agreed_.from)) return false;
   nexus_->update(std::move(target));
   return true;
+}
+
+// The volume has nothing under way when commands are to end, so there is nothing to wait for.
+void Session::hear(Id128 volume, const block::ReservationNotice& notice) {
+  using Kind = block::ReservationNotice::Kind;
+  if (!nexus_ || (notice.kind != Kind::reset && notice.host != nexus_->registrant())) return;
+  switch (notice.kind) {
+    case Kind::registration_preempted:
+      return nexus_->attend_volume(volume, scsi::kRegistrationsPreempted);
+    case Kind::reservation_preempted:
+      return nexus_->attend_volume(volume, scsi::kReservationsPreempted);
+    case Kind::reservation_released:
+      return nexus_->attend_volume(volume, scsi::kReservationsReleased);
+    case Kind::commands_aborted:
+      tasks_->call_off({.volume = volume, .only_medium = true});
+      return nexus_->attend_volume(volume, scsi::kCommandsCleared);
+    case Kind::reset:
+      tasks_->call_off({.volume = volume});
+      return nexus_->attend_volume(volume, scsi::kResetOccurred);
+  }
 }
 
 Result<bool> Session::accept(const RequestPdu& pdu) {
@@ -316,6 +336,12 @@ Task<void> Session::end() {
   }
 }
 
+Task<Result<void>> Session::reset(std::shared_ptr<block::Volume> unit) {
+  // Our own are waited for: the initiator may use their tags again when it has the answer.
+  co_await tasks_->abort({.volume = unit->info().id});
+  co_return co_await unit->reserve({.action = block::ReservationCommand::Action::reset}, {});
+}
+
 Task<void> Session::manage(TaskManagementPdu pdu) {
   const auto function = static_cast<Function>(pdu.flags & 0x7f);
   const auto lun = scsi::decode_lun(pdu.lun);
@@ -333,12 +359,14 @@ Task<void> Session::manage(TaskManagementPdu pdu) {
       break;
     case Function::logical_unit_reset:
       if (volume == nullptr) response = FunctionResponse::no_unit;
-      if (volume != nullptr) co_await context_.server.reset_everywhere(volume->info().id);
+      if (volume != nullptr && !co_await reset(volume)) response = FunctionResponse::rejected;
       break;
     case Function::target_warm_reset:
     case Function::target_cold_reset: {
       const block::Target whole = nexus_->target();
-      for (const auto& [number, unit] : whole.volumes) co_await context_.server.reset_everywhere(unit->info().id);
+      for (const auto& [number, unit] : whole.volumes) {
+        if (!co_await reset(unit)) response = FunctionResponse::rejected;
+      }
       break;
     }
     case Function::task_reassign:

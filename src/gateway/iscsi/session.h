@@ -36,6 +36,8 @@ class Session {
   // After a logout, when its answer is queued.
   bool logged_out() const { return logged_out_; }
 
+  // Of a volume, for whichever host.
+  void hear(Id128 volume, const block::ReservationNotice& notice);
   // Ends all commands, and what SCSI lets end with the nexus.
   Task<void> end();
 
@@ -43,7 +45,6 @@ class Session {
   const CommandWindow& window() const { return window_; }
   // Null in a discovery session.
   scsi::Nexus* nexus() { return nexus_ ? &*nexus_ : nullptr; }
-  TaskSet* tasks() { return tasks_ ? &*tasks_ : nullptr; }
   // The target, or null when it is gone. False: the initiator has no business here any more.
   bool update(std::shared_ptr<const block::Target> target);
 
@@ -64,6 +65,8 @@ class Session {
   Result<void> answer_text(const std::string& request);
   std::string targets(std::string_view which) const;
   Task<void> log_out(const RequestPdu& pdu);
+  // On all gateways.
+  Task<Result<void>> reset(std::shared_ptr<block::Volume> unit);
   Task<void> manage(TaskManagementPdu pdu);
   void reject(const Header& header, RejectReason reason);
 

@@ -228,8 +228,7 @@ Task<scsi::Reply> TaskSet::perform(Entry& task) {
                   .data_out = std::move(data),
                   .pool = context_.pool,
                   // The volume gives up no change that it has begun: see above.
-                  .context = {.cancel = task.cancel},
-                  .aborted = task.cancel};
+                  .context = {.cancel = task.cancel}};
   // The unit may have gone while its data came, and another volume may have its number now.
   const Id128 volume = call.volume == nullptr ? Id128{} : call.volume->info().id;
   if (volume != task.volume) co_return scsi::kNoLogicalUnit;
@@ -237,12 +236,15 @@ Task<scsi::Reply> TaskSet::perform(Entry& task) {
     const uint64_t bytes = uint64_t{scsi::extent_of(call.cdb).blocks} * call.volume->info().block_bytes;
     if (!try_share(task, bytes)) CO_TRY(co_await wait_for_share(task, bytes, task.cancel));
   }
+  // Another host may have taken the unit while this waited.
+  if (call.volume != nullptr && !scsi::may_use(context_.nexus, *call.volume, command.access)) {
+    co_return scsi::Status::reservation_conflict;
+  }
   co_return co_await command.handler(call);
 }
 
 Task<void> TaskSet::run(Entry* task) {
   scsi::Reply reply = co_await perform(*task);
-  if (!reply.fenced.empty()) co_await context_.fence.fence(task->volume, std::move(reply.fenced));
   // Before the answer, which tells the initiator that it may send another.
   if (!is_immediate(task->pdu)) context_.window.end();
   if (!task->aborted) answer(*task, std::move(reply));
@@ -323,12 +325,16 @@ bool TaskSet::matches(const Entry& task, const Which& which) {
           (task.admission.command != nullptr && task.admission.command->access != scsi::Access::unless_spc2));
 }
 
-Task<void> TaskSet::abort(Which which) {
+void TaskSet::call_off(const Which& which) {
   for (auto& [tag, task] : tasks_) {
     if (!matches(*task, which)) continue;
     task->aborted = true;
     task->cancel.cancel();
   }
+}
+
+Task<void> TaskSet::abort(Which which) {
+  call_off(which);
   // Those whose own PDU isn't complete have done nothing yet, and won't.
   const auto is_left = [&](const auto& entry) {
     return entry.second->aborted && entry.second->started && matches(*entry.second, which);

@@ -24,7 +24,6 @@
 
 #include "base/time.h"
 #include "gateway/iscsi/command_window.h"
-#include "gateway/iscsi/fence.h"
 #include "gateway/iscsi/metrics.h"
 #include "gateway/iscsi/output.h"
 #include "gateway/iscsi/parameters.h"
@@ -49,7 +48,6 @@ class TaskSet {
     scsi::Nexus& nexus;
     ServerMetrics& metrics;
     Scope& scope;
-    Fence& fence;
     Duration data_time;     // for an initiator to send what it was asked for
     CancelSource& stalled;  // cancelled when it doesn't
   };
@@ -81,10 +79,12 @@ class TaskSet {
     std::optional<uint32_t> tag{};
     std::optional<uint32_t> lun{};
     std::optional<Id128> volume{};
-    // Not the commands about reservations: of two who fence each other at once, neither waits for the other.
+    // Not the commands about reservations: of two who fence each other at once, each gets an answer.
     bool only_medium = false;
   };
   Task<void> abort(Which which);
+  // The same without waiting: none of them begins another change.
+  void call_off(const Which& which);
   // Nothing more comes: all of them end, also one whose data was just arriving.
   Task<void> end();
   bool has(uint32_t tag) const { return tasks_.contains(tag); }

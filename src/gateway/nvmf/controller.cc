@@ -244,8 +244,9 @@ void Controller::on_reservation(Id128 volume, const std::vector<block::Reservati
     if (seen.id != volume) continue;
     const auto masks = masked_notices_.find(nsid);
     for (const block::ReservationNotice& notice : notices) {
-      // 1: registration preempted, 2: reservation released, 3: reservation preempted.
       using Kind = block::ReservationNotice::Kind;
+      if (notice.kind == Kind::commands_aborted || notice.kind == Kind::reset) continue;
+      // 1: registration preempted, 2: reservation released, 3: reservation preempted.
       const uint8_t kind = notice.kind == Kind::registration_preempted ? 1
                            : notice.kind == Kind::reservation_released ? 2
                                                                        : 3;

@@ -55,9 +55,14 @@ IoQueue::IoQueue(Server& server, Identity identity, std::shared_ptr<QueueCounts>
       registrant_(identity_.host.registrant()),
       counts_(std::move(counts)),
       host_(host),
-      comparing_(server.context_.loop, 1) {}
+      comparing_(server.context_.loop, 1) {
+  server_.context_.exports.add(*this);
+}
 
-IoQueue::~IoQueue() { server_.leave(identity_.controller_id, identity_.queue_id, identity_.connection); }
+IoQueue::~IoQueue() {
+  server_.context_.exports.remove(*this);
+  server_.leave(identity_.controller_id, identity_.queue_id, identity_.connection);
+}
 
 Time IoQueue::now() const { return server_.context_.loop.now(); }
 
@@ -100,7 +105,7 @@ IoQueue::Place IoQueue::find_volume(const Command& command, Access access) const
     }
   }
   if (access == Access::write && at->second->info().read_only) return {.status = status::write_protected};
-  return {.volume = at->second};
+  return {.volume = at->second, .preemptions = preemptions_};
 }
 
 IoQueue::Place IoQueue::find_blocks(const Command& command, Access access) const {
@@ -118,6 +123,7 @@ IoQueue::Place IoQueue::find_blocks(const Command& command, Access access) const
 }
 
 IoQueue::Place IoQueue::find_again(const Place& before, const Command& command, Access access) const {
+  if (was_preempted(before)) return {.status = status::preempted};
   // Not all commands are about one run of blocks.
   Place place = before.range.length == 0 ? find_volume(command, access) : find_blocks(command, access);
   if (place.status.ok() && (place.volume->info().id != before.volume->info().id || place.range != before.range)) {

@@ -5,10 +5,13 @@
 // it waits for more.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "block/exports.h"
 #include "gateway/nvmf/controller.h"
 #include "gateway/nvmf/metrics.h"
 #include "gateway/nvmf/queue.h"
@@ -16,7 +19,7 @@
 
 namespace cairn::nvmf {
 
-class IoQueue final : public Queue {
+class IoQueue final : public Queue, private block::Exports::Listener {
  public:
   struct Identity {
     uint16_t controller_id = 0;
@@ -39,12 +42,18 @@ class IoQueue final : public Queue {
     Status status{};
     std::shared_ptr<block::Volume> volume{};
     block::Range range{};
+    uint64_t preemptions = 0;  // of this queue, when it was found
   };
   struct Handler {
     uint8_t opcode;
     Task<Answer> (IoQueue::*run)(Request);
   };
   static const Handler kHandlers[];
+
+  void targets_changed() override {}
+  void paths_changed() override {}
+  void reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) override;
+  bool was_preempted(const Place& since) const;
 
   Place find_volume(const Command& command, Access access) const;
   Place find_blocks(const Command& command, Access access) const;
@@ -89,6 +98,9 @@ class IoQueue final : public Queue {
   const std::string registrant_;
   const std::shared_ptr<QueueCounts> counts_;
   HostMemory& host_;
+  // How often Preempt and Abort has hit this host, and which of these times was the last for a volume.
+  uint64_t preemptions_ = 0;
+  std::map<Id128, uint64_t> last_preemption_;
   std::optional<Request> fused_first_;
   Semaphore comparing_;  // each holds up to a transfer's bytes outside of the pool
 };

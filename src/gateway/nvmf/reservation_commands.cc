@@ -63,7 +63,7 @@ Status parse_acquire(const Request& request, const ReservationState& /*state*/, 
   command.victim = key_at(request, 8);
   const uint32_t action = request.command.cdw10 & 7;
   if (action > 2 || ignores_key(request)) return status::invalid_field;
-  command.action = action == 0 ? Action::reserve : Action::preempt;
+  command.action = action == 0 ? Action::reserve : action == 1 ? Action::preempt : Action::preempt_and_abort;
   return read_type(request, command);
 }
 
@@ -96,6 +96,19 @@ struct ReportEntry {
 static_assert(sizeof(ReportEntry) == 64);
 
 }  // namespace
+
+void IoQueue::reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) {
+  for (const block::ReservationNotice& notice : notices) {
+    if (notice.kind == block::ReservationNotice::Kind::commands_aborted && notice.host == registrant_) {
+      last_preemption_[volume] = ++preemptions_;
+    }
+  }
+}
+
+bool IoQueue::was_preempted(const Place& since) const {
+  const auto last = last_preemption_.find(since.volume->info().id);
+  return last != last_preemption_.end() && last->second > since.preemptions;
+}
 
 IoQueue::Place IoQueue::find_registrable(const Command& command) const {
   Place place = find_volume(command, Access::none);

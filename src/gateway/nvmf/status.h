@@ -45,6 +45,7 @@ inline constexpr Status invalid_sgl_length{0x00f};
 inline constexpr Status invalid_sgl_offset{0x016};
 inline constexpr Status atomic_unit_exceeded{0x014};
 inline constexpr Status host_id_format{0x018};
+inline constexpr Status preempted{0x01b};  // Command Aborted due to Preempt and Abort
 inline constexpr Status write_protected{0x020};
 inline constexpr Status interrupted{0x021, Status::Retry::later};
 inline constexpr Status transport_error{0x022, Status::Retry::at_once};

@@ -1,4 +1,4 @@
-"""An iSCSI initiator that is just enough to read, write and discard, one command at a time: so a test knows of each write whether it
+"""An iSCSI initiator that is just enough to use a disk and to share it, one command at a time: so a test knows of each write whether it
 was answered, and how.
 
     with Initiator(node.endpoint("iscsi"), "iqn.2026-12.io.cairn:default", lun=0) as disk:
@@ -12,9 +12,10 @@ BLOCK = 512
 PORTION = 65536  # one command's data, which goes with it
 MOST_UNMAPPED = 256 << 30  # by one command: the block limits page says so
 
-LOGIN, COMMAND, LOGOUT = 0x43, 0x01, 0x46
-LOGIN_RESPONSE, RESPONSE, DATA_IN, NOP_IN = 0x23, 0x21, 0x25, 0x20
+LOGIN, COMMAND, MANAGE, DATA_OUT = 0x43, 0x01, 0x42, 0x05
+LOGIN_RESPONSE, RESPONSE, DATA_IN, NOP_IN, MANAGED, R2T = 0x23, 0x21, 0x25, 0x20, 0x22, 0x31
 UNIT_ATTENTION = 6
+WRITE_EXCLUSIVE_REGISTRANTS = 5
 
 
 class ScsiError(Exception):
@@ -24,6 +25,7 @@ class ScsiError(Exception):
         self.status = status
         self.key = sense[4] & 15 if len(sense) > 4 else 0
         self.code = struct.unpack(">H", sense[14:16])[0] if len(sense) >= 16 else 0
+        self.is_conflict, self.is_miscompare = status == 0x18, self.key == 0xe
         super().__init__(f"status {status:#x}, sense key {self.key:#x}, code {self.code:#06x}")
 
     @property
@@ -41,6 +43,7 @@ class Initiator:
         """`port`: sessions with the same name and port take each other's place."""
         host, _, number = endpoint.rpartition(":")
         self.lun, self.tag, self.cmd_sn, self.stat_sn = lun, 0, 1, 0
+        self.attentions = []  # the codes of all that it was told
         self.socket = socket.create_connection((host.strip("[]"), int(number)), timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         try:
@@ -59,7 +62,10 @@ class Initiator:
         self.socket.close()
 
     def read(self, offset, length):
-        return self._command(struct.pack(">BxQIxx", 0x88, offset // BLOCK, length // BLOCK), 0x40, length)
+        got = self._command(struct.pack(">BxQIxx", 0x88, offset // BLOCK, length // BLOCK), 0x40, length)
+        if len(got) != length:
+            raise ConnectionError(f"{len(got)} of {length} bytes")
+        return got
 
     def write(self, offset, data):
         assert len(data) <= PORTION
@@ -73,6 +79,59 @@ class Initiator:
             self._command(struct.pack(">B6xHB", 0x42, 8 + len(ranges), 0), 0x20, 8 + len(ranges),
                           struct.pack(">HH4x", 6 + len(ranges), len(ranges)) + ranges)
             offset, length = offset + part, length - part
+
+    def begin_write(self, offset, data):
+        """Returns when the target has asked for the data: a function that sends it. Then see answer()."""
+        self._post(struct.pack(">BxQIxx", 0x8A, offset // BLOCK, len(data) // BLOCK), 0x20, len(data))
+        asked, _ = self._receive()
+        assert asked[0] == R2T, asked.hex()
+        return lambda: self._send(struct.pack(">BB2xI16s24x", DATA_OUT, 0x80, len(data), asked[8:24]), data)
+
+    def compare_and_write(self, offset, expected, data):
+        self._command(struct.pack(">BxQIxx", 0x89, offset // BLOCK, len(data) // BLOCK), 0x20, 2 * len(data), expected + data)
+
+    def copy_to(self, other, length):
+        """The beginning of the disk to that of another initiator's, by EXTENDED COPY."""
+        units = b"".join(struct.pack(">B3x20s4xI", 0xE4, one.designator(), BLOCK) for one in (self, other))
+        segment = struct.pack(">BxHHH2xH16x", 2, 24, 0, 1, length // BLOCK)
+        whole = struct.pack(">2xH4xI4x", len(units), len(segment)) + units + segment
+        self._command(struct.pack(">B9xI", 0x83, len(whole)), 0x20, len(whole), whole)
+
+    def designator(self):
+        """The disk's NAA name, as its device identification page has it."""
+        rest = self._command(struct.pack(">BBBH", 0x12, 1, 0x83, 1024), 0x40, 1024)[4:]
+        while rest[1] & 15 != 3:
+            rest = rest[4 + rest[3]:]
+        return rest[:4 + rest[3]]
+
+    def register(self, key):
+        """To be kept through a loss of power."""
+        self._reserve_out(6, 0, key, 1)
+
+    def reserve(self, key):
+        """Only those write who are registered."""
+        self._reserve_out(1, key, 0)
+
+    def preempt(self, key, victim, abort=False):
+        self._reserve_out(5 if abort else 4, key, victim)
+
+    def reservations(self):
+        """The generation, all keys, and that of the holder."""
+        keys, held = (self._command(struct.pack(">BB5xH", 0x5E, action, 1024), 0x40, 1024) for action in (0, 1))
+        return int.from_bytes(keys[:4], "big"), {key for key, in struct.iter_unpack(">Q", keys[8:])}, int.from_bytes(held[8:16], "big") or None
+
+    def reserve_6(self):
+        self._command(b"\x16", 0, 0)
+
+    def reset(self):
+        """Of the logical unit."""
+        self.tag += 1
+        self._send(struct.pack(">BB6xH6xIiI20x", MANAGE, 0x85, self.lun, self.tag, -1, self.cmd_sn), b"")
+        header, _ = self._receive()
+        assert (header[0], header[2]) == (MANAGED, 0), header.hex()
+
+    def _reserve_out(self, action, key, other_key, flags=0):
+        self._command(struct.pack(">BBB2xI", 0x5F, action, WRITE_EXCLUSIVE_REGISTRANTS, 24), 0x20, 24, struct.pack(">QQ4xB3x", key, other_key, flags))
 
     def _login(self, name, target, port):
         keys = {"InitiatorName": name, "TargetName": target, "SessionType": "Normal", "AuthMethod": "None", "InitialR2T": "Yes",
@@ -94,17 +153,26 @@ class Initiator:
             except ScsiError as error:
                 if error.key != UNIT_ATTENTION:
                     raise
+                self.attentions.append(error.code)
 
     def _try(self, cdb, direction, length, data=b""):
+        self._post(cdb, direction, length, data)
+        return self.answer()
+
+    def _post(self, cdb, direction, length, data=b""):
         self.tag += 1
         self._send(struct.pack(">BB2xI2sHIIIII16s", COMMAND, 0x81 | direction, len(data), struct.pack(">H", self.lun), 0, 0, self.tag, length,
                                self.cmd_sn, self.stat_sn + 1, cdb), data)
         self.cmd_sn += 1
+
+    def answer(self):
+        """To the last command: what it has read."""
         got = bytearray()
         while True:
             header, data = self._receive()
             if header[0] == NOP_IN:
                 continue
+            assert header[0] != RESPONSE or header[16:20] == struct.pack(">I", self.tag), "an answer to an earlier command"
             if header[0] == DATA_IN:
                 got += data
                 if header[1] & 1 == 0:
@@ -113,8 +181,6 @@ class Initiator:
                 raise ConnectionError(f"not an answer: {header.hex()}")
             if header[3] != 0:
                 raise ScsiError(header[3], data)
-            if direction == 0x40 and len(got) != length:
-                raise ConnectionError(f"{len(got)} of {length} bytes")
             return bytes(got)
 
     def _send(self, header, data):

@@ -8,19 +8,6 @@ namespace {
 // These answer always, also of units that aren't there and in front of a unit attention (SPC-4 section 5.14).
 bool is_discovery(const Cdb& cdb) { return cdb.opcode() == 0x12 || cdb.opcode() == 0xa0 || cdb.opcode() == 0x03; }
 
-bool may_run(const block::ReservationState& state, const Command& command, const std::string& registrant) {
-  if (command.access == Access::always) return true;
-  if (state.is_spc2()) return state.holder == registrant;
-  switch (command.access) {
-    case Access::reads:
-      return state.may_read(registrant);
-    case Access::writes:
-      return state.may_write(registrant);
-    default:
-      return true;
-  }
-}
-
 std::optional<Sense> check_extent(const block::VolumeInfo& info, const Cdb& cdb) {
   const Extent extent = extent_of(cdb);
   // Protection information, which the medium hasn't; the 6-byte commands have their LBA there.
@@ -30,6 +17,27 @@ std::optional<Sense> check_extent(const block::VolumeInfo& info, const Cdb& cdb)
 }
 
 }  // namespace
+
+bool may_use(const Nexus& nexus, const block::Volume& volume, Access access) {
+  const block::ReservationState& state = volume.reservations();
+  const std::string& registrant = nexus.registrant();
+  if (access == Access::always) return true;
+  if (state.is_spc2()) return state.holder == registrant;
+  switch (access) {
+    case Access::reads:
+      return state.may_read(registrant);
+    case Access::writes:
+      return state.may_write(registrant);
+    default:
+      return true;
+  }
+}
+
+Task<Result<void>> take_turn(Call& call, block::Volume& volume, uint64_t bytes) {
+  if (call.context.cancel.cancelled()) co_return Error(call.context.cancel.reason());
+  if (!volume.try_turn(bytes)) CO_TRY(co_await volume.wait_for_turn(bytes, call.context.cancel));
+  co_return Result<void>{};
+}
 
 Admission admit(Nexus& nexus, std::optional<uint32_t> lun, const Cdb& cdb, uint64_t announced) {
   const auto refuse = [](Reply reply) { return Admission{.refusal = std::move(reply)}; };
@@ -46,7 +54,7 @@ Admission admit(Nexus& nexus, std::optional<uint32_t> lun, const Cdb& cdb, uint6
     const auto same = [&](const Command& other) { return other.opcode == cdb.opcode(); };
     return refuse(std::ranges::any_of(all_commands(), same) ? invalid_field(1) : kInvalidOpcode);
   }
-  if (!may_run(volume->reservations(), *command, nexus.registrant())) return refuse(Status::reservation_conflict);
+  if (!may_use(nexus, *volume, command->access)) return refuse(Status::reservation_conflict);
   const block::VolumeInfo& info = volume->info();
   if (command->has_extent) {
     if (const auto failure = check_extent(info, cdb)) return refuse(*failure);

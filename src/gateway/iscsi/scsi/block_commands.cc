@@ -30,6 +30,8 @@ Sense miscompare(size_t offset) {
 Task<Reply> look_at(Call& call, Bytes range) {
   while (range.length > 0) {
     const auto n = static_cast<uint32_t>(std::min<uint64_t>(range.length, block::Volume::kMaxTransfer));
+    CO_TRY(co_await take_turn(call, *call.volume, n));
+    if (!may_use(call.nexus, *call.volume, Access::reads)) co_return Status::reservation_conflict;
     const auto data = co_await call.volume->read(range.offset, n, call.context);
     if (!data) co_return data.error();
     range.offset += n;
@@ -79,6 +81,8 @@ Task<Reply> verify(Call& call) {
   uint64_t done = 0;
   while (done < range.length) {
     const uint64_t n = compared == 1 ? range.length : call.data_out.size();
+    CO_TRY(co_await take_turn(call, *call.volume, n));
+    if (!may_use(call.nexus, *call.volume, Access::reads)) co_return Status::reservation_conflict;
     const auto there = co_await call.volume->read(range.offset + done, static_cast<uint32_t>(n), call.context);
     if (!there) co_return there.error();
     if (const auto at = mem::first_difference(call.data_out, *there)) co_return miscompare(done + *at);
@@ -119,6 +123,7 @@ Task<Reply> or_write(Call& call) {
       if (!before) co_return before.error();
       auto after = co_await bitwise_or(call.pool, *before, mask, call.context.cancel);
       if (!after) co_return after.error();
+      if (!may_use(call.nexus, *call.volume, Access::writes)) co_return Status::reservation_conflict;
       const auto written =
           co_await call.volume->compare_and_write(offset, *std::move(before), *std::move(after), call.context);
       if (written) break;

@@ -10,7 +10,6 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <string>
 #include <vector>
 
 #include "base/big_endian.h"
@@ -48,8 +47,6 @@ struct Reply {
   // Data-in: parameter data, or what was read.
   std::vector<uint8_t> parameters{};
   mem::BufChain data{};
-  // Registrants that have lost the unit: what they still have under way for it ends before this is answered.
-  std::vector<std::string> fenced{};
 
   // NOLINTNEXTLINE(google-explicit-constructor): `return kOutOfRange;`
   Reply(const Sense& failure) : status(Status::check_condition), sense(failure) {}
@@ -76,8 +73,6 @@ struct Call {
   mem::BufChain data_out;  // of Admission::data_out_bytes
   mem::Pool& pool;
   block::Volume::CallContext context{};
-  // For those that change the medium in many steps: between two of them they may end.
-  CancelToken aborted{};
 };
 
 // Who may use it while others have a reservation (SPC-4 table 71, SBC-3 table 13).
@@ -121,6 +116,12 @@ struct Admission {
 // Checks what can be checked without data: that unit and command exist, unit attentions, reservations. `announced` is
 // how much data the initiator has for it.
 Admission admit(Nexus& nexus, std::optional<uint32_t> lun, const Cdb& cdb, uint64_t announced);
+
+// As far as reservations go, and only until the next wait.
+bool may_use(const Nexus& nexus, const block::Volume& volume, Access access);
+// Before each step of a command that moves more than it was admitted with: waits for the volume's limits. Errors: the
+// reason for which the command was aborted.
+Task<Result<void>> take_turn(Call& call, block::Volume& volume, uint64_t bytes);
 
 // The handlers, by what they are about.
 Task<Reply> inquiry(Call& call);

@@ -12,6 +12,7 @@
 #include "gateway/iscsi/scsi/command.h"
 #include "gateway/iscsi/scsi/naa.h"
 #include "mem/arena.h"
+#include "reactor/scope.h"
 #include "reactor/testing/test_loop.h"
 
 namespace cairn::scsi {
@@ -54,7 +55,7 @@ class ScsiCommands : public ::testing::Test {
               .cdb = cdb,
               .data_out = chain_of(out),
               .pool = pool_,
-              .aborted = aborted_};
+              .context = {.cancel = aborted_}};
     return answer_of(loop_.run(admission.command->handler, std::ref(call)));
   }
   static Answer answer_of(const Reply& reply) {
@@ -210,11 +211,49 @@ TEST_F(ScsiCommands, CopiesBetweenUnits) {
   EXPECT_EQ(give(kCopy, list).sense, 0xa0d02U);
 }
 
+TEST_F(ScsiCommands, ACopyMayOverlapItsSource) {
+  auto& bytes = volumes_[0]->bytes();
+  for (size_t at = 0; at < bytes.size(); ++at) bytes[at] = static_cast<std::byte>(at / 512 % 251);
+  const auto before = bytes;
+  std::string list = copy_list();
+  list[80 + 7] = 0;    // to the first unit
+  list[80 + 10] = 16;  // 4,098 blocks
+  EXPECT_EQ(give(kCopy, list).status, Status::good);
+  EXPECT_TRUE(std::ranges::equal(std::span(before).subspan(5 * 512, 4098 * 512),
+                                 std::span(bytes).subspan(40 * 512, 4098 * 512)));
+}
+
+// The command gets its turn only when another host has the unit.
+TEST_F(ScsiCommands, LongCommandsKeepToLimitsAndToReservationsThatComeMeanwhile) {
+  using Action = block::ReservationCommand::Action;
+  const auto take_unit = [](Loop* loop, block::MemoryVolume* unit) -> Task<void> {
+    (void)co_await loop->sleep(seconds(1));
+    EXPECT_TRUE(co_await unit->reserve({.action = Action::reserve_spc2, .host = "other"}, {}));
+    unit->allow();
+    (void)co_await loop->sleep(seconds(1));
+    EXPECT_TRUE(co_await unit->reserve({.action = Action::release_spc2, .host = "other"}, {}));
+  };
+  const auto status_of = [&](const std::vector<uint8_t>& cdb, const std::string& out, uint32_t lun) {
+    Scope scope(loop_);
+    scope.spawn(take_unit, &loop_, volumes_[1].get());
+    const Status status = give(cdb, out, lun).status;
+    for (int i = 0; i < 5; ++i) loop_.advance(seconds(1));
+    return status;
+  };
+  write(5, std::string(1024, 'k'));
+  volumes_[1]->limit();
+  EXPECT_EQ(status_of(kCopy, copy_list(), 0), Status::check_condition);
+  EXPECT_EQ(status_of({0x41, 0, 0, 0, 0, 40, 0, 0, 2}, std::string(512, 's'), 1),
+            Status::reservation_conflict);                                                     // WRITE SAME
+  EXPECT_EQ(status_of({0x2f, 0, 0, 0, 0, 40, 0, 0, 2}, {}, 1), Status::reservation_conflict);  // VERIFY
+  EXPECT_EQ(read(40, 2, 1), std::string(1024, '\0'));
+}
+
 TEST_F(ScsiCommands, ACopyEndsWhenItIsAborted) {
   write(5, std::string(1024, 'k'));
   aborted_.cancel();
   EXPECT_EQ(give(kCopy, copy_list()).status, Status::check_condition);
-  EXPECT_EQ(read(40, 2, 1), std::string(1024, '\0'));
+  EXPECT_EQ(volumes_[1]->bytes()[40 * 512], std::byte{});
 }
 
 TEST_F(ScsiCommands, ErrorsOfVolumesAreTold) {

@@ -1,5 +1,6 @@
 // EXTENDED COPY (LID1) between logical units of one target (SPC-4 sections 5.17.6 and 6.4), as ESXi and Windows use it
 // to clone. Only what they send is taken: identification descriptors, and block to block segments.
+// The copy is as thin as its source, but shares nothing with it: docs/decisions/0049-extended-copy-moves-data.md.
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -7,6 +8,7 @@
 
 #include "gateway/iscsi/scsi/command.h"
 #include "gateway/iscsi/scsi/naa.h"
+#include "mem/compare.h"
 
 namespace cairn::scsi {
 namespace {
@@ -21,6 +23,7 @@ constexpr uint16_t kMaxSegments = 64;
 constexpr uint32_t kMaxListBytes = kMaxTargets * kTargetBytes + kMaxSegments * kSegmentBytes;
 constexpr uint32_t kMaxSegmentBytes = 65'535U * 512;  // the field's limit in blocks
 constexpr uint32_t kMaxPiece = 1024 * 1024;
+constexpr size_t kGrain = 64 * 1024;  // of holes: a smaller one saves no space
 
 using Unit = std::shared_ptr<block::Volume>;
 
@@ -82,7 +85,7 @@ bool fits(const Unit& unit, uint64_t lba, uint64_t blocks) {
   return lba <= all && blocks <= all - lba;
 }
 
-std::optional<Sense> check(const Call& call, const CopyList& list, const Segment& segment) {
+std::optional<Sense> check(const CopyList& list, const Segment& segment) {
   if (segment.source >= list.targets.size() || segment.destination >= list.targets.size())
     return kCopyTargetUnreachable;
   const Unit& source = list.targets[segment.source];
@@ -91,22 +94,43 @@ std::optional<Sense> check(const Call& call, const CopyList& list, const Segment
   if (source->info().block_bytes != destination->info().block_bytes) return kCopyFailed;
   if (!fits(source, segment.from, segment.blocks) || !fits(destination, segment.to, segment.blocks)) return kCopyFailed;
   if (destination->info().read_only) return kCopyFailed;
-  const std::string& registrant = call.nexus.registrant();
-  if (!source->reservations().may_read(registrant) || !destination->reservations().may_write(registrant)) {
-    return kCopyFailed;
-  }
   return std::nullopt;
 }
 
-// By reference: what was read is written from the same memory.
+// By reference: what was read is written from the same memory. What is all zeroes takes no space.
+Task<Result<void>> write_sparsely(Call& call, const Unit& unit, uint64_t offset, mem::BufChain data) {
+  const auto grain_at = [&](size_t at) {
+    return data.slice(at, std::min(data.size() - at, kGrain - (offset + at) % kGrain));
+  };
+  for (size_t begin = 0, end = 0; begin < data.size(); begin = end) {
+    const bool hole = mem::is_zero(grain_at(begin));
+    do {
+      end += grain_at(end).size();
+    } while (end < data.size() && mem::is_zero(grain_at(end)) == hole);
+    if (!may_use(call.nexus, *unit, Access::writes)) co_return Error(Errc::condition_failed);
+    if (hole) {
+      CO_TRY(co_await unit->discard({offset + begin, end - begin}, call.context));
+    } else {
+      CO_TRY(co_await unit->write(offset + begin, data.slice(begin, end - begin), call.context));
+    }
+  }
+  co_return Result<void>{};
+}
+
 Task<Result<void>> copy(Call& call, const Unit& source, const Unit& destination, const Segment& segment) {
   const uint64_t block = source->info().block_bytes;
-  for (uint64_t done = 0; done < segment.blocks * block;) {
-    // Gigabytes may be left, and whoever aborts waits.
-    if (call.aborted.cancelled()) co_return Error(call.aborted.reason());
-    const auto n = static_cast<uint32_t>(std::min<uint64_t>(segment.blocks * block - done, kMaxPiece));
-    CO_TRY(mem::BufChain data, co_await source->read(segment.from * block + done, n, call.context));
-    CO_TRY(co_await destination->write(segment.to * block + done, std::move(data), call.context));
+  const uint64_t bytes = segment.blocks * block;
+  // Or it would overwrite what it has yet to read.
+  const bool backwards =
+      source == destination && segment.from < segment.to && segment.to < segment.from + segment.blocks;
+  for (uint64_t done = 0; done < bytes;) {
+    const auto n = static_cast<uint32_t>(std::min<uint64_t>(bytes - done, kMaxPiece));
+    const uint64_t at = backwards ? bytes - done - n : done;
+    CO_TRY(co_await take_turn(call, *source, n));
+    CO_TRY(co_await take_turn(call, *destination, n));
+    if (!may_use(call.nexus, *source, Access::reads)) co_return Error(Errc::condition_failed);
+    CO_TRY(mem::BufChain data, co_await source->read(segment.from * block + at, n, call.context));
+    CO_TRY(co_await write_sparsely(call, destination, segment.to * block + at, std::move(data)));
     done += n;
   }
   co_return Result<void>{};
@@ -114,7 +138,7 @@ Task<Result<void>> copy(Call& call, const Unit& source, const Unit& destination,
 
 Task<Reply> copy_all(Call& call, const CopyList& list, Nexus::CopyResult& result) {
   for (const Segment& segment : list.segments) {
-    if (const auto failure = check(call, list, segment)) co_return *failure;
+    if (const auto failure = check(list, segment)) co_return *failure;
     const Unit& source = list.targets[segment.source];
     const auto done = co_await copy(call, source, list.targets[segment.destination], segment);
     if (!done) co_return outcome_of(done.error()).status == Status::busy ? Reply(Status::busy) : Reply(kCopyFailed);

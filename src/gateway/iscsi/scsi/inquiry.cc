@@ -66,7 +66,7 @@ void identification(Call& call, Parameters& out) {
 
 void extended(Call&, Parameters& out) {
   out.u8(0);
-  out.u8(0x07);  // head of queue, ordered and simple tasks
+  out.u8(0x01);  // simple tasks only
   out.zeroes(58);
 }
 

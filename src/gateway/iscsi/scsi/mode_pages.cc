@@ -16,10 +16,10 @@ struct ModePage {
   uint8_t size;
 };
 constexpr std::array<ModePage, 4> kModePages = {{
-    {0x01, {0x80}, 10},                             // read-write error recovery: bad blocks are rewritten
-    {0x08, {0}, 18},                                // caching: no volatile cache
-    {0x0a, {0, 0x10, 0, 0, 0, 0, 0xff, 0xff}, 10},  // control: commands may be reordered; fixed sense data
-    {0x1c, {0x08, 0}, 10},                          // informational exceptions: none are reported
+    {0x01, {0x80}, 10},                                // read-write error recovery: bad blocks are rewritten
+    {0x08, {0}, 18},                                   // caching: no volatile cache
+    {0x0a, {0x20, 0x10, 0, 0, 0, 0, 0xff, 0xff}, 10},  // control: a task set for each nexus, in any order; fixed sense
+    {0x1c, {0x08, 0}, 10},                             // informational exceptions: none are reported
 }};
 constexpr uint8_t kSoftwareWriteProtect = 0x08;  // byte 4 of the control page
 

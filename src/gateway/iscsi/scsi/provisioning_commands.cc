@@ -34,12 +34,13 @@ Task<Reply> write_same(Call& call) {
     if (!done) co_return done.error();
     co_return Reply();
   }
-  const uint64_t piece = std::min<uint64_t>(range.length, kPatternPiece);
-  const auto pattern = co_await repeat(call.pool, call.data_out, piece, call.context.cancel);
-  if (!pattern) co_return pattern.error();
   while (range.length > 0) {
-    const uint64_t n = std::min(range.length, piece);
-    const auto written = co_await call.volume->write(range.offset, pattern->slice(0, n), call.context);
+    const uint64_t n = std::min<uint64_t>(range.length, kPatternPiece);
+    CO_TRY(co_await take_turn(call, *call.volume, n));
+    // Anew each time: who waits for a turn holds no memory.
+    CO_TRY(mem::BufChain pattern, co_await repeat(call.pool, call.data_out, n, call.context.cancel));
+    if (!may_use(call.nexus, *call.volume, Access::writes)) co_return Status::reservation_conflict;
+    const auto written = co_await call.volume->write(range.offset, std::move(pattern), call.context);
     if (!written) co_return written.error();
     range.offset += n;
     range.length -= n;
@@ -70,6 +71,7 @@ Task<Reply> unmap(Call& call) {
     if (blocks > 0) ranges.push_back(range);
   }
   for (const block::Range& range : ranges) {
+    if (!may_use(call.nexus, *call.volume, Access::writes)) co_return Status::reservation_conflict;
     const auto done = co_await call.volume->discard(range, call.context);
     if (!done) co_return done.error();
   }

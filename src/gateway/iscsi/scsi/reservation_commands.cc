@@ -88,15 +88,6 @@ void put_capabilities(Parameters& out, const block::ReservationState& state) {
   out.u8(0x80 | 0x40 | 0x20 | 0x08 | 0x02).u8(0x01).u16(0);
 }
 
-// Whom this key is of; 0, which only works where all hold the reservation: everybody.
-std::vector<std::string> others_with(const block::ReservationState& state, uint64_t key, const std::string& self) {
-  std::vector<std::string> found;
-  for (const block::Registrant& registrant : state.registrants) {
-    if (registrant.host != self && (key == 0 || registrant.key == key)) found.push_back(registrant.host);
-  }
-  return found;
-}
-
 Reply reply_of(const Result<void>& done, const Sense& invalid) {
   if (done) return {};
   if (done.code() == Errc::invalid_argument) return invalid;
@@ -174,17 +165,11 @@ Task<Reply> reserve_out(Call& call) {
       break;
     case OutAction::preempt:
     case OutAction::preempt_and_abort:
-      command.action = Action::preempt;
+      command.action = action == OutAction::preempt ? Action::preempt : Action::preempt_and_abort;
       command.victim = action_key;
       break;
   }
-  std::vector<std::string> fenced;
-  if (action == OutAction::preempt_and_abort) {
-    fenced = others_with(call.volume->reservations(), action_key, call.nexus.registrant());
-  }
-  Reply reply = reply_of(co_await call.volume->reserve(std::move(command), call.context), invalid);
-  if (reply.status == Status::good) reply.fenced = std::move(fenced);
-  co_return reply;
+  co_return reply_of(co_await call.volume->reserve(std::move(command), call.context), invalid);
 }
 
 Task<Reply> reserve_6(Call& call) {

@@ -1,0 +1,135 @@
+"""An NVMe/TCP host that is just enough to share a disk with others, one command at a time. Its methods are those of iscsi.Initiator.
+
+    with Host(node.endpoint("nvmf"), "nqn.2026-12.io.cairn:default", namespace=1, number=1) as disk:
+        disk.write(4096, bytes(512))
+"""
+
+import socket
+import struct
+
+BLOCK = 512
+CAPSULE, RESPONSE, H2C_DATA, C2H_DATA, R2T = 4, 5, 6, 7, 9
+WRITE, READ, COMPARE, REGISTER, REPORT, ACQUIRE, FABRICS = 0x01, 0x02, 0x05, 0x0D, 0x0E, 0x11, 0x7F
+WRITE_EXCLUSIVE_REGISTRANTS = 3
+
+
+class NvmeError(Exception):
+    def __init__(self, field):
+        super().__init__(f"status {field >> 1:#x}")
+        self.status = field >> 1 & 0x7FF
+        self.is_conflict, self.is_miscompare = self.status == 0x83, self.status == 0x285
+        self.is_passing = field >> 15 == 0  # without "do not retry"
+
+
+class Queue:
+    def __init__(self, endpoint):
+        host, _, port = endpoint.rpartition(":")
+        self.socket = socket.create_connection((host.strip("[]"), int(port)), 60)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.input, self.command_id = self.socket.makefile("rb"), 0
+        self.send(0, bytes(120))
+        self.receive()
+
+    def close(self):
+        self.input.close()
+        self.socket.close()
+
+    def send(self, kind, header, data=b"", flags=0):
+        length = 8 + len(header)
+        self.socket.sendall(struct.pack("<4BI", kind, flags, length, length if data else 0, length + len(data)) + header + data)
+
+    def receive(self):
+        """The PDU's type, the rest of its header, and its data."""
+        kind, _, header, _, length = struct.unpack("<4BI", self.input.read(8))
+        return kind, self.input.read(header - 8), self.input.read(length - header)
+
+    def post(self, opcode, namespace, words, data=b"", later=0, fuse=0):
+        """`words`: from CDW10 on. `later`: bytes that don't go with the capsule, in either direction."""
+        self.command_id = (self.command_id + 1) % 0xFFFF
+        self.send(CAPSULE, struct.pack("<BBHI24xI3xB24s", opcode, 0x40 | fuse, self.command_id, namespace, len(data) or later,
+                                       0x01 if data else 0x5A, words), data)
+
+    def answer(self):
+        """What was read, or else the completion's result."""
+        got = b""
+        while (pdu := self.receive())[0] == C2H_DATA:
+            got += pdu[2]
+        assert pdu[0] == RESPONSE, pdu
+        result, status = struct.unpack("<Q6xH", pdu[1])
+        if status >> 1:
+            raise NvmeError(status)
+        return got or result
+
+    def call(self, *command, **more):
+        self.post(*command, **more)
+        return self.answer()
+
+
+def blocks(offset, length):
+    return struct.pack("<QH", offset // BLOCK, length // BLOCK - 1)
+
+
+class Host:
+    def __init__(self, endpoint, subsystem, namespace, number):
+        """`number`: those with the same one are the same host."""
+        def connect(queue, queue_id, controller):
+            names = struct.pack("<16sH238x256s512s", bytes([number]), controller, subsystem.encode(), b"nqn.2026-12.io.cairn.tests:%d" % number)
+            return queue.call(FABRICS, 1, struct.pack("<2xHH", queue_id, 31), names) & 0xFFFF
+
+        self.namespace, self.admin, self.io = namespace, Queue(endpoint), Queue(endpoint)
+        controller = connect(self.admin, 0, 0xFFFF)
+        self.admin.call(FABRICS, 0, struct.pack("<4xIQ", 0x14, 0x460001))  # Property Set: enable
+        connect(self.io, 1, controller)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
+
+    def close(self):
+        self.io.close()
+        self.admin.close()
+
+    def read(self, offset, length):
+        return self.io.call(READ, self.namespace, blocks(offset, length), later=length)
+
+    def write(self, offset, data):
+        self.io.call(WRITE, self.namespace, blocks(offset, len(data)), data)
+
+    def begin_write(self, offset, data):
+        self.io.post(WRITE, self.namespace, blocks(offset, len(data)), later=len(data))
+        kind, asked, _ = self.io.receive()
+        assert kind == R2T, kind
+        return lambda: self.io.send(H2C_DATA, asked, data, flags=4)
+
+    def answer(self):
+        return self.io.answer()
+
+    def compare_and_write(self, offset, expected, data):
+        self.io.post(COMPARE, self.namespace, blocks(offset, len(data)), expected, fuse=1)
+        self.io.post(WRITE, self.namespace, blocks(offset, len(data)), data, fuse=2)
+        try:
+            self.answer()
+        except NvmeError:
+            self.io.receive()  # the second fails with the first
+            raise
+        self.answer()
+
+    def register(self, key):
+        self.io.call(REGISTER, self.namespace, struct.pack("<I", 3 << 30), struct.pack("<QQ", 0, key))
+
+    def reserve(self, key):
+        self._acquire(0, key, 0)
+
+    def preempt(self, key, victim, abort=False):
+        self._acquire(2 if abort else 1, key, victim)
+
+    def reservations(self):
+        report = self.io.call(REPORT, self.namespace, struct.pack("<II", 255, 1), later=1024)
+        generation, count = struct.unpack_from("<IxH", report)
+        entries = [struct.unpack_from("<2xB5xQ", report, 64 * (number + 1)) for number in range(count)]
+        return generation, {key for _, key in entries}, next((key for holds, key in entries if holds), None)
+
+    def _acquire(self, action, key, victim):
+        self.io.call(ACQUIRE, self.namespace, bytes([action, WRITE_EXCLUSIVE_REGISTRANTS]), struct.pack("<QQ", key, victim))
