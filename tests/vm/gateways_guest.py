@@ -33,7 +33,7 @@ def one_is_best(live=PATHS):
     """For each namespace, among as many paths that work."""
     for namespace in range(1, NAMESPACES + 1):
         states = paths(namespace)
-        if len(states) != live or states.count("optimized") != 1 or set(states) > {"optimized", "non-optimized"}:
+        if len(states) != live or states.count("optimized") != 1 or not set(states) <= {"optimized", "non-optimized"}:
             return False
     return True
 
@@ -50,6 +50,8 @@ def gateways_come_and_go():
     """Under load, which hears nothing of it. The others take over, and what has come back is used again."""
     loads = [fio(disk(namespace), "--rw=randwrite --bs=16k --size=12m --rate=400k") for namespace in (1, 2, 3)]
     ask_host("kill_gateway 0")
+    until(lambda: one_is_best(PATHS - 1), "the others in place of one that was killed")
+    ask_host("start_gateway 0")
     until(one_is_best, "the killed gateway's return")
     ask_host("stop_gateway 1")
     until(lambda: one_is_best(PATHS - 1), "the others in place of one that has stopped")

@@ -104,7 +104,7 @@ class Diary(threading.Thread):
         self.join()
 
 
-def snapshot_while_mounted(disk, volume, find_clone, options):
+def snapshot_while_mounted(disk, volume, find_clone, options, cli=cairn):
     """The volume has the files of files_survive(). A clone of the snapshot has what was there at that moment: what was durable
     before, and nothing that came later."""
     with mounted(disk):
@@ -112,12 +112,12 @@ def snapshot_while_mounted(disk, volume, find_clone, options):
         diary.start()
         until(lambda: diary.durable > 2, "the first lines")
         earliest = diary.durable
-        cairn(f"snapshot create {volume}@moment")
+        cli(f"snapshot create {volume}@moment")
         latest = diary.begun
         until(lambda: diary.durable > latest + 2, "further lines")
         diary.end()
         sh(f"rm -r {MOUNT}/tree")
-    cairn(f"volume create clone --from {volume}@moment")
+    cli(f"volume create clone --from {volume}@moment")
     with mounted(until(find_clone, "the clone's disk"), options):
         sh(f"diff -r {TREE} {MOUNT}/tree")
         lines = (MOUNT / "diary").read_text().splitlines()

@@ -4,6 +4,7 @@ in the guest."""
 
 import json
 import pathlib
+import re
 import time
 
 from initiator import (arguments, ask_host, cairn, end_of, files_survive, fio, node_is_killed, run, sh, size_of, snapshot_while_mounted,
@@ -92,6 +93,26 @@ def random_writes():
         end_of(fio(SECOND, "--rw=randwrite --bsrange=4k-1m --size=24m"))
 
 
+def reads_of_what_changes():
+    """A digest is of the bytes that were sent, though another host overwrites them meanwhile (P11)."""
+    size = 2 << 20
+
+    def changes():
+        read = f"dd if={FIRST} bs=4k count=1 iflag=direct status=none | cksum"
+        before = sh(read)
+        until(lambda: sh(read) != before, "the other host's writes")
+    known = set(sh("dmesg").splitlines())
+    with Connected("--hdr-digest --data-digest"):
+        ask_host(f"overwrite {size}")
+        changes()
+        sizes = ":".join(f"{512 << shift}/" for shift in range(12))
+        end_of(fio(FIRST, f"--rw=randread --bssplit={sizes} --size={size} --io_size=48m --norandommap --randrepeat=0 --verify=0"))
+        changes()
+        ask_host("stop_overwriting")
+        news = "\n".join(line for line in sh("dmesg").splitlines() if line not in known)
+    assert "new ctrl" in news and not re.search("digest|error|reconnect", news, re.IGNORECASE), news
+
+
 def resize():
     with Connected():
         before = size_of(FIRST)
@@ -142,4 +163,5 @@ def reservations():
 
 cairn("volume create one 1GiB")
 cairn("volume create two 1GiB --block 4096")
-run((discovery, questions, access, file_systems, random_writes, resize, node_goes_away, reservations, two_paths, over_rdma), ARGS.checks)
+run((discovery, questions, access, file_systems, random_writes, reads_of_what_changes, resize, node_goes_away, reservations, two_paths,
+     over_rdma), ARGS.checks)

@@ -1,49 +1,102 @@
 """NVMe over RDMA: the guest's kernel, and a node in the same guest, since soft-RoCE doesn't reach the host. One device talks to
-itself."""
+itself, so each of two is a path."""
 
+import functools
 import json
 import pathlib
 import re
 import sys
 import time
 
-from initiator import end_of, files_survive, fio, sh, until
+from initiator import end_of, files_survive, fio, sh, size_of, snapshot_while_mounted, until, verified_writes
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node  # noqa: E402
 
 MODULES = ["rdma_rxe", "nvme_rdma", "dummy", "loop"]
-ADDRESS = "10.9.0.1"
+ADDRESSES = ["10.9.0.1", "10.9.1.1"]
 SUBSYSTEM = "nqn.2026-12.io.cairn:default"
-SETTINGS = {"device.path": "/dev/loop0", "device.size": "auto", "reactors": 2, "memory.arena": "128MiB", "listen.nvmf": ADDRESS,
-            "volumes.open_networks": f"{ADDRESS}/32"}
+SETTINGS = {"device.path": "/dev/loop0", "device.size": "auto", "reactors": 2, "memory.arena": "128MiB", "listen.nvmf": "0.0.0.0",
+            "volumes.open_networks": "10.9.0.0/16"}
 
 
 def queue_pairs():
-    return int(re.search(r"rxe0: .*\bqp (\d+)", sh("rdma res show"))[1])
+    said = sh("rdma res show")
+    return [int(re.search(rf"rxe{path}: .*\bqp (\d+)", said)[1]) for path in range(len(ADDRESSES))]
+
+
+def cairn(served, command):
+    done = served.cli(*command.split())
+    assert done.returncode == 0, done.stderr
+
+
+def find_disk(namespace):
+    return next(pathlib.Path("/dev").glob(f"nvme*n{namespace}"), None)
+
+
+def connect(at, queues):
+    """The new controller's folder."""
+    controllers = pathlib.Path("/sys/class/nvme")
+    before = set(controllers.iterdir())
+    sh(f"nvme connect {at} -n {SUBSYSTEM} -i {queues} --reconnect-delay=1 --keep-alive-tmo=5 --ctrl-loss-tmo=600")
+    new, = set(controllers.iterdir()) - before
+    return new
+
+
+def file_systems(served, disk):
+    files_survive(disk, "ext4 -q")
+    files_survive(disk, "xfs -q -f")
+    snapshot_while_mounted(disk, "one", lambda: find_disk(2), "nouuid", functools.partial(cairn, served))
+    cairn(served, "volume remove clone")
+
+
+def resize(served, disk):
+    """What is new can be used."""
+    before = size_of(disk)
+    cairn(served, f"volume resize one {2 * before}")
+    until(lambda: size_of(disk) == 2 * before, "the new size")
+    end_of(fio(disk, f"--rw=randwrite --bsrange=512-128k --size=6m --offset={before}"))
+
+
+def node_goes_away(served, disk):
+    load = fio(disk, "--rw=randwrite --bs=16k --size=8m --rate=2m")
+    time.sleep(2)
+    served.kill()
+    served.start()
+    end_of(load)
+
+
+def two_paths(disk, controllers):
+    """The load uses both when the link of the second goes down."""
+    sh("echo round-robin | tee /sys/class/nvme-subsystem/*/iopolicy")
+    counters = until(lambda: next(controllers[1].glob("nvme*n1/stat"), None), "a second path")
+    load = fio(disk, "--rw=randwrite --bs=16k --size=6m --rate=2m")
+    until(lambda: int(counters.read_text().split()[4]) > 0, "writes by the second path")
+    sh("ip link set rd1 down")
+    until(lambda: [(each / "state").read_text().strip() for each in controllers] == ["live", "connecting"], "the end of a path")
+    end_of(load)
 
 
 def over_rdma():
-    sh(f"ip link add rd0 type dummy && ip addr add {ADDRESS}/24 dev rd0 && ip link set rd0 up")
-    sh("rdma link add rxe0 type rxe netdev rd0 && truncate -s 1G /tmp/disk && losetup /dev/loop0 /tmp/disk")
+    for path, address in enumerate(ADDRESSES):
+        sh(f"ip link add rd{path} type dummy && ip addr add {address}/24 dev rd{path} && ip link set rd{path} up")
+        sh(f"rdma link add rxe{path} type rxe netdev rd{path}")
+    sh("truncate -s 1G /tmp/disk && losetup /dev/loop0 /tmp/disk")
     idle = queue_pairs()
     with node.Node(settings=SETTINGS) as served:
         port = served.ready["endpoints"]["nvmf"].rpartition(":")[2]
         served.settings["ports.nvmf"] = port
-        created = served.cli("volume", "create", "one", "512MiB")
-        assert created.returncode == 0, created.stderr
-        at = f"-t rdma -a {ADDRESS} -s {port}"
+        cairn(served, "volume create one 512MiB")
+        at, other = (f"-t rdma -a {address} -s {port}" for address in ADDRESSES)
         records = json.loads(sh(f"nvme discover {at} -o json 2>/dev/null"))["records"]
         assert [record["trtype"] for record in records if record["subnqn"] == SUBSYSTEM] == ["rdma"], records
-        sh(f"nvme connect {at} -n {SUBSYSTEM} -i 2 --reconnect-delay=1 --keep-alive-tmo=5 --ctrl-loss-tmo=600")
-        disk = until(lambda: next(iter(pathlib.Path("/dev").glob("nvme*n1")), None), "the disk")
-        files_survive(disk, "ext4 -q")
-        end_of(fio(disk, "--rw=randwrite --bsrange=512-128k --size=6m"))
-        load = fio(disk, "--rw=randwrite --bs=16k --size=8m --rate=2m")
-        time.sleep(2)
-        served.kill()
-        served.start()
-        end_of(load)
+        first = connect(at, 2)
+        disk = until(lambda: find_disk(1), "the disk")
+        file_systems(served, disk)
+        verified_writes(disk, "--size=4m")
+        resize(served, disk)
+        node_goes_away(served, disk)
+        two_paths(disk, [first, connect(other, 1)])
         sh("nvme disconnect-all")
         until(lambda: served.metric("nvmf_rdma_queue_pairs") == 0, "the end of all queues")
     until(lambda: queue_pairs() == idle, "the end of all queue pairs")

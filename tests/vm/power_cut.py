@@ -1,7 +1,7 @@
 """A machine that loses power while clients write to the node on it, and its disk afterwards.
 
  host                                                  guest
- clients ── PUT, DELETE ─────────────────────────────► cairnd ── ext4 with the store ── loop ┐ one emulated NVMe disk
+ clients ── PUT, DELETE, iSCSI's WRITE ──────────────► cairnd ── ext4 with the store ── loop ┐ one emulated NVMe disk
  the log of the disk's writes ◄─────────────────────────────── the device ───────────── loop ┘ with a volatile cache
 
 The loop devices are there for forced unit access: QEMU's NVMe disk says that it has it, and takes such writes for common ones, so that
@@ -12,6 +12,7 @@ import collections
 import contextlib
 import hashlib
 import http.client
+import itertools
 import os
 import random
 import socket
@@ -19,8 +20,9 @@ import struct
 import subprocess
 import threading
 import time
+import zlib
 
-from cairntest import guest, mounts, node, payload, s3, suite
+from cairntest import guest, iscsi, mounts, node, payload, s3, suite
 
 MIB = 1 << 20
 # Of the disk: where the file system with the data directory lies, and the device.
@@ -28,6 +30,8 @@ PARTITIONS = [(MIB, 127 * MIB), (128 * MIB, 320 * MIB)]
 SETTINGS = {"reactors": 1, "memory.arena": "64MiB", "engine.checkpoint_interval": "1s", "store.write_buffer": "1MiB"}
 BUCKET, OBJECTS, CLIENTS = "power", 12, 4
 SIZES = [0, 100, 5000, 65536, 100_000, 300_000]
+TARGET, VOLUME_BYTES, PAGE = "iqn.2026-12.io.cairn:default", 2 * MIB, 4096
+WRITE_SIZES = [iscsi.BLOCK, iscsi.BLOCK, PAGE, 65536]
 # The guest is some thirty times slower than its host.
 START_SECONDS = 240
 IN_GUEST = """set -e
@@ -75,17 +79,32 @@ def node_on(image, folder):
             served.kill()
 
 
+def sectors_of(data, offset=0):
+    """A checksum of each, by its number."""
+    return {(offset + at) // iscsi.BLOCK: zlib.crc32(data[at:at + iscsi.BLOCK]) for at in range(0, len(data), iscsi.BLOCK)}
+
+
+def read_volume(served):
+    with iscsi.Initiator(served.endpoint("iscsi"), TARGET, 0) as volume:
+        return sectors_of(b"".join(volume.read(at, iscsi.PORTION) for at in range(0, VOLUME_BYTES, iscsi.PORTION)))
+
+
 def blank_disk(image, folder):
-    """With a node's empty bucket. The keys to it."""
+    """With a node's empty bucket, and a volume whose second half is a hole. The keys to the one, and the sectors of the other."""
     image.write_bytes(partition_table())
     os.truncate(image, sum(PARTITIONS[-1]))
     with node_on(image, folder) as (served, client):
         client.create_bucket(BUCKET)
-        return served.access_key, served.secret_key
+        created = served.cli("volume", "create", "power", str(VOLUME_BYTES))
+        assert created.returncode == 0, created.stderr
+        with iscsi.Initiator(served.endpoint("iscsi"), TARGET, 0) as volume:
+            for at in range(0, VOLUME_BYTES // 2, iscsi.PORTION):
+                volume.write(at, payload.make(at, iscsi.PORTION))
+        return (served.access_key, served.secret_key), read_volume(served)
 
 
 class History:
-    """What was written under each key, and when, in positions of the disk's log. `before`: what was there when it began."""
+    """What was written to each key or sector, and when, in positions of the disk's log. `before`: what was there when it began."""
 
     Event = collections.namedtuple("Event", "state begun acknowledged")
 
@@ -139,6 +158,36 @@ class Writer(threading.Thread):
                 self.history.events[key].append(History.Event(state, begun, acknowledged))
 
 
+class VolumeWriter(threading.Thread):
+    """Writes sectors within pages (P14), pages and more until the node is gone. It never flushes: an answer says that it is durable."""
+
+    def __init__(self, history, volume, rng):
+        super().__init__()
+        self.history, self.volume, self.random = history, volume, rng
+        self.problem, self.acknowledged_sizes = None, set()
+
+    def run(self):
+        sizes = itertools.cycle(WRITE_SIZES)
+        with self.volume, contextlib.suppress(OSError):
+            while self.problem is None:
+                self.write(next(sizes))
+
+    def write(self, size):
+        offset = self.random.randrange(0, VOLUME_BYTES - size + 1, min(size, PAGE))
+        data = self.random.randbytes(size)
+        begun, acknowledged = self.history.now(), None
+        try:
+            self.volume.write(offset, data)
+            acknowledged = self.history.now()
+            self.acknowledged_sizes.add(size)
+        except iscsi.ScsiError as error:
+            if not error.is_passing:
+                self.problem = f"{size} bytes at {offset}: {error}"
+        finally:
+            for sector, state in sectors_of(data, offset).items():
+                self.history.events[sector].append(History.Event(state, begun, acknowledged))
+
+
 def answers(client):
     try:
         return client.request("HEAD", BUCKET).status == 200
@@ -149,41 +198,47 @@ def answers(client):
 
 @contextlib.contextmanager
 def machine_with(image, log):
-    """A guest that serves from the image, and the port of the host's where it does. Its end is a power cut."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port = probe.getsockname()[1]
+    """A guest that serves from the image, and the host's ports for its S3 and iSCSI. Its end is a power cut."""
+    with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as other:
+        s3_port, iscsi_port = one.getsockname()[1], other.getsockname()[1]
     drive = (f"driver=blklogwrites,node-name=disk,log-sector-size=512,file.driver=file,file.filename={image},"
              f"log.driver=file,log.filename={log}")
-    machine = guest.Guest(modules=["ext4", "nvme", "loop"], forwards=[(port, 9000)],
+    machine = guest.Guest(modules=["ext4", "nvme", "loop"], forwards=[(s3_port, 9000), (iscsi_port, 3260)],
                           qemu=["-blockdev", drive, "-device", "nvme,drive=disk,serial=cairn,write-cache=on"])
-    settings = {**SETTINGS, "device.path": "/dev/loop2", "listen.default": "0.0.0.0", "s3.public_hosts": "127.0.0.1"}
+    settings = {**SETTINGS, "device.path": "/dev/loop2", "listen.default": "0.0.0.0", "s3.public_hosts": "127.0.0.1",
+                "volumes.open_networks": "10.0.2.2/32"}
     words = " ".join(f"--set {name}={value}" for name, value in settings.items())
     machine.start(["bash", "-c", f"{IN_GUEST}exec {node.bin_folder()}/cairnd --data /tmp/disk/data {words}"])
     try:
         said = [machine.output.readline() for _ in range(3)]
         assert said == [b"write back\n", b"write back\n", b"0\n"], f"not a disk with a volatile cache: {said}"
-        yield machine, port
+        yield machine, s3_port, iscsi_port
     finally:
         machine.close()  # SIGKILL
 
 
 def write_until_killed(image, log, keys, before, seconds, rng):
-    """The history of that machine, whose disk's writes are in the log."""
-    history = History(log, before)
-    with machine_with(image, log) as (machine, port):
+    """The histories of that machine, whose disk's writes are in the log. They and `before` are pairs: of objects, of sectors."""
+    objects, sectors = (History(log, states) for states in before)
+    with machine_with(image, log) as (machine, s3_port, iscsi_port):
         deadline = time.monotonic() + START_SECONDS
-        client = s3.Client(f"127.0.0.1:{port}", *keys, timeout=START_SECONDS)
+        client = s3.Client(f"127.0.0.1:{s3_port}", *keys, timeout=START_SECONDS)
         while not answers(client):
             assert time.monotonic() < deadline, "the node in the guest doesn't serve"
             assert machine.process.poll() is None, "the guest ended"
             time.sleep(0.2)
         client.drop()
-        writers = [Writer(n, history, client, random.Random(rng.random())) for n in range(CLIENTS)]
+        volume = iscsi.Initiator(f"127.0.0.1:{iscsi_port}", TARGET, 0, timeout=START_SECONDS)
+        host = VolumeWriter(sectors, volume, random.Random(rng.random()))
+        writers = [host, *(Writer(n, objects, client, random.Random(rng.random())) for n in range(CLIENTS))]
         for writer in writers:
             writer.start()
+        while host.is_alive() and host.acknowledged_sizes != set(WRITE_SIZES):
+            assert time.monotonic() < deadline, f"of the volume's writes only {host.acknowledged_sizes} were acknowledged"
+            time.sleep(0.1)
         time.sleep(seconds)
+        assert host.is_alive(), host.problem or "the iSCSI connection ended before the power did"
     for writer in writers:
         writer.join()
         assert writer.problem is None, writer.problem
-    return history
+    return objects, sectors

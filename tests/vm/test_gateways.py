@@ -3,7 +3,6 @@
 
 import pathlib
 import sys
-import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "lib"))
@@ -30,11 +29,7 @@ class GatewaysTest(suite.unittest.TestCase):
                 gateway.settings[f"ports.{name}"] = endpoint.rpartition(":")[2]
             gateways.append(gateway)
 
-        def kill(number):
-            gateways[int(number)].kill()
-            time.sleep(2)
-            gateways[int(number)].start()
-        served.requests["kill_gateway"] = kill
+        served.requests["kill_gateway"] = lambda number: gateways[int(number)].kill()
         served.requests["stop_gateway"] = lambda number: gateways[int(number)].stop()
         served.requests["start_gateway"] = lambda number: gateways[int(number)].start()
         status, said = served.run_guest(HERE / "gateways_guest.py", [], ["nvme_tcp"])

@@ -18,6 +18,9 @@ class NvmeTest(suite.unittest.TestCase):
             suite.need(program)
         served = volume_node.VolumeNode("nvmf")
         self.addCleanup(served.close)
+        other_host = volume_node.Overwriter(served.node)
+        self.addCleanup(other_host.stop)
+        served.requests.update(overwrite=other_host.start, stop_overwriting=other_host.stop)
         # CAIRN_CHECKS="resize reservations" runs only these.
         status, said = served.run_guest(HERE / "nvme_guest.py", os.environ.get("CAIRN_CHECKS", "").split(), ["nvme_tcp", *over_rdma.MODULES])
         self.assertEqual(status, 0, said)

@@ -1,12 +1,14 @@
 """A node whose volumes a guest uses. The guest changes them itself, with the `cairn` command; a line "@host REQUEST" of its
 output asks for what only the host can do."""
 
+import concurrent.futures
+import random
 import socket
 import sys
 import threading
 import time
 
-from cairntest import guest, node
+from cairntest import guest, iscsi, node
 
 SECONDS = 900
 # Of the host, for the guest.
@@ -67,6 +69,28 @@ def shut(end):
         end.shutdown(socket.SHUT_RDWR)
     except OSError:
         pass
+
+
+class Overwriter:
+    """Another host, which writes to the beginning of the first volume over and over."""
+
+    def __init__(self, served):
+        self.served, self.writing, self.over = served, None, False
+
+    def start(self, size):
+        self.writing = concurrent.futures.ThreadPoolExecutor(1).submit(self.write, int(size))
+
+    def write(self, size):
+        with iscsi.Initiator(self.served.endpoint("iscsi"), "iqn.2026-12.io.cairn:default", 0) as disk:
+            while not self.over:
+                length = random.choice([iscsi.BLOCK, 4096, iscsi.PORTION])
+                disk.write(random.randrange(0, size, length), random.randbytes(length))
+
+    def stop(self):
+        """Raises what went wrong."""
+        self.over = True
+        if self.writing:
+            self.writing.result()
 
 
 class VolumeNode:
