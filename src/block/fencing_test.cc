@@ -2,6 +2,8 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "block/testing/block_world.h"
 
@@ -13,10 +15,10 @@ class Fencing : public ::testing::Test {
   using Cluster = client::MemoryClient;
 
   void SetUp() override { ASSERT_TRUE(world_.create("v", 1 << 20)); }
-  Result<void> reset() {
-    return world_.loop.run(&Volume::reserve, world_.volume("v").get(),
-                           ReservationCommand{.action = ReservationCommand::Action::reset}, client::CallContext{});
+  Result<void> reserve(ReservationCommand command) {
+    return world_.loop.run(&Volume::reserve, world_.volume("v").get(), std::move(command), client::CallContext{});
   }
+  Result<void> reset() { return reserve({.action = ReservationCommand::Action::reset}); }
   // All devices but the catalog's, and a write on the other reactor gives up.
   void let_devices_hang() {
     world_.client.set_fault_hook([](Cluster::Operation operation) {
@@ -42,6 +44,26 @@ TEST_F(Fencing, DoesNotWaitForADeviceThatHasFailedSince) {
   const auto groups = world_.client.all_groups();
   world_.client.set_missing({groups.begin(), groups.end()});
   EXPECT_TRUE(reset());
+}
+
+TEST_F(Fencing, GatewaysHearOfItAlsoIfTheStoresAnswerIsLost) {
+  struct Ear : Exports::Listener {
+    void targets_changed() override {}
+    void paths_changed() override {}
+    void reservation_changed(Id128, const std::vector<ReservationNotice>& notices) override { heard += notices.size(); }
+    size_t heard = 0;
+  } ear;
+  ASSERT_TRUE(reserve({.action = ReservationCommand::Action::reserve_spc2, .host = "a"}));
+  world_.hosts[1]->add(ear);
+  for (const auto fault : {Cluster::Fault::lose_call, Cluster::Fault::lose_reply}) {
+    // The first batch finds out whether the store takes changes at all.
+    world_.client.set_fault_hook([fault, batches = 0](Cluster::Operation operation) mutable {
+      return operation == Cluster::Operation::kv_batch && ++batches == 2 ? fault : Cluster::Fault::none;
+    });
+    EXPECT_FALSE(reset());
+    EXPECT_EQ(ear.heard, fault == Cluster::Fault::lose_reply ? 1U : 0U);
+  }
+  world_.hosts[1]->remove(ear);
 }
 
 TEST_F(Fencing, AChangeThatWasCalledOffDoesNotBegin) {

@@ -81,7 +81,7 @@ class Step {
   // Persistent reservations stay (SAM-5 section 6.3.3).
   Result<void> reset() {
     if (state().is_spc2()) drop_all();
-    next_.notices.push_back({NoticeKind::reset, {}});
+    next_.notices.push_back({NoticeKind::reset, command_.host});
     next_.fences = true;
     return {};
   }

@@ -44,7 +44,7 @@ struct ReservationNotice {
     reservation_released,
     // What the host has sent and the volume hasn't begun must never be done: its gateway sees to that at once.
     commands_aborted,
-    reset,  // the same for all hosts of SCSI; none is named
+    reset,  // the same for all hosts of SCSI but the one that is named, which asked for it
   };
   Kind kind{};
   std::string host;
@@ -96,7 +96,7 @@ struct ReservationCommand {
 
 struct ReservationChange {
   ReservationState state;
-  std::vector<ReservationNotice> notices;  // none for the host that gave the command
+  std::vector<ReservationNotice> notices;  // but for a reset, none for the host that gave the command
   // Others may have lost their access: what the volume has begun must end before this is answered.
   bool fences = false;
 };

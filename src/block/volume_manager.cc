@@ -145,6 +145,7 @@ Task<Result<void>> VolumeManager::commit(Plan plan, CallContext context) {
                                                     mem::Purpose::internal, context);
     if (!stored) {
       const bool in_doubt = client::outcome_unknown(stored.code()) || stored.code() == Errc::condition_failed;
+      if (in_doubt) news_in_doubt_ = std::move(plan.news);
       if (!in_doubt) {
         co_await resume();
       } else if (auto settled = co_await settle(std::move(plan.frozen_in_doubt)); !settled) {
@@ -215,9 +216,12 @@ Task<Result<void>> VolumeManager::find_out() {
 Task<Result<void>> VolumeManager::adopt(Catalog stored) {
   const CatalogChange change = difference(catalog_, stored);
   // What goes by the old records must have ended, as with any other change.
-  if (auto volumes = stored.volumes_in(change); !volumes.empty()) CO_TRY(co_await pause(std::move(volumes)));
+  const auto volumes = stored.volumes_in(change);
+  if (!volumes.empty()) CO_TRY(co_await pause(volumes));
   catalog_ = std::move(stored);
-  co_await tell_all(change, {});
+  ReservationNews news = std::exchange(news_in_doubt_, {});
+  if (!volumes.contains(news.volume)) news = {};
+  co_await tell_all(change, std::move(news));
   co_return Result<void>{};
 }
 

@@ -182,7 +182,8 @@ class VolumeManager final : public ReservationKeeper, private CatalogChanger {
   std::map<uint16_t, HostControl*> gateways_;  // other processes
   Activities past_activities_;                 // of those that have gone
   Result<void> known_ = Error(Errc::unavailable, "the records of volumes are being read");
-  bool settled_ = true;  // whether it is known what became of the last change
+  bool settled_ = true;            // whether it is known what became of the last change
+  ReservationNews news_in_doubt_;  // to be told if their change turns out to be made
   Semaphore changing_;
   Semaphore resizing_;  // while one clears what is beyond the old or new size, no other may put that into use
   Scope scope_;

@@ -31,9 +31,9 @@ class Address {
   uint16_t port() const;
   void set_port(uint16_t port);
   // 127.0.0.0/8, ::1, and the former written as IPv6.
+  bool is_loopback() const;
   // Also when a socket of IPv6 shows it as ::ffff:a.b.c.d.
   bool is_ipv4() const;
-  bool is_loopback() const;
   bool operator==(const Address& other) const;
 
   const sockaddr* raw() const { return &storage_.any; }

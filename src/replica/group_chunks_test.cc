@@ -232,8 +232,6 @@ TEST_F(GroupChunksTest, ClonesAndTheirSourcesGoTheirOwnWays) {
   EXPECT_EQ(read(chunk(2))->find('b'), 3 * kUnitBytes + 10);
 }
 
-// Two who want to write to a chunk that is still its source's: the slower one's clone must not undo the faster one's
-// write.
 // Volumes wait so for changes whose callers have given up.
 TEST_F(GroupChunksTest, ACloneOfItselfIsRefusedAfterEarlierChanges) {
   const auto write_one = [](Group* to, mem::BufChain data) -> Task<void> {
@@ -250,6 +248,8 @@ TEST_F(GroupChunksTest, ACloneOfItselfIsRefusedAfterEarlierChanges) {
   loop.run(&Scope::join, &scope);
 }
 
+// Two who want to write to a chunk that is still its source's: the slower one's clone must not undo the faster one's
+// write.
 TEST_F(GroupChunksTest, OnlyOneCloneFindsTheChunkAbsent) {
   ASSERT_TRUE(write(0, std::string(kUnitBytes, 'a')));
   std::vector<Errc> outcomes;

@@ -32,6 +32,9 @@ class MemoryVolume final : public Volume {
   MemoryVolume(Loop& loop, mem::Pool& pool, VolumeInfo info) : MemoryVolume(loop, pool, std::move(info), Options{}) {}
 
   void fail_next(Error error) { next_error_ = std::move(error); }
+  // As if a change were under way, until go_on().
+  void hang() { hanging_.emplace(changes_); }
+  void go_on() { hanging_.reset(); }
   // Followed by MemoryExports::tell_changed().
   void resize(uint64_t bytes);
   std::vector<std::byte>& bytes() { return bytes_; }
@@ -69,6 +72,7 @@ class MemoryVolume final : public Volume {
   std::vector<std::byte> bytes_;
   ReservationState reservations_;
   Gate changes_{loop_};
+  std::optional<Gate::Pass> hanging_;
   Semaphore reserving_{loop_, 1};
   std::optional<Error> next_error_;
   std::optional<Semaphore> turns_;

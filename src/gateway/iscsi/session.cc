@@ -6,12 +6,16 @@
 #include <utility>
 
 #include "gateway/iscsi/text.h"
+#include "reactor/turn.h"
 
 namespace cairn::iscsi {
 namespace {
 
 constexpr size_t kMaxManaging = 64;
 constexpr uint8_t kTextContinues = 0x40;
+
+// For the reset of one unit to get its turn among the changes of volumes.
+constexpr Duration kResetTime = seconds(10);
 
 enum class Function : uint8_t {
   abort_task = 1,
@@ -40,7 +44,10 @@ Error broken(std::string why) { return Error(Errc::protocol_error, std::move(why
 
 Session::Session(const Context& context, const SessionParameters& agreed, std::shared_ptr<const block::Target> target,
                  uint32_t first_cmd_sn)
-    : context_(context), agreed_(agreed), window_(first_cmd_sn, context.server.options_.queue_depth) {
+    : context_(context),
+      agreed_(agreed),
+      window_(first_cmd_sn, context.server.options_.queue_depth),
+      resetting_(context.server.context_.loop, 1) {
   if (target == nullptr) return;
   const Server& server = context.server;
   nexus_.emplace(scsi::Nexus::Names{agreed_.initiator_port(), server.options_.portal_group}, std::move(target),
@@ -65,6 +72,11 @@ bool Session::update(std::shared_ptr<const block::Target> target) {
 }
 
 // The volume has nothing under way when commands are to end, so there is nothing to wait for.
+void Session::clear_commands(Id128 volume) {
+  tasks_->call_off({.volume = volume, .only_medium = true});
+  nexus_->note_clearing(volume);
+}
+
 void Session::hear(Id128 volume, const block::ReservationNotice& notice) {
   using Kind = block::ReservationNotice::Kind;
   if (!nexus_ || (notice.kind != Kind::reset && notice.host != nexus_->registrant())) return;
@@ -76,10 +88,11 @@ void Session::hear(Id128 volume, const block::ReservationNotice& notice) {
     case Kind::reservation_released:
       return nexus_->attend_volume(volume, scsi::kReservationsReleased);
     case Kind::commands_aborted:
-      tasks_->call_off({.volume = volume, .only_medium = true});
+      clear_commands(volume);
       return nexus_->attend_volume(volume, scsi::kCommandsCleared);
     case Kind::reset:
-      tasks_->call_off({.volume = volume});
+      // What was sent behind our own reset isn't meant (RFC 7143 section 11.5.1).
+      if (notice.host != nexus_->registrant()) clear_commands(volume);
       return nexus_->attend_volume(volume, scsi::kResetOccurred);
   }
 }
@@ -325,6 +338,7 @@ Task<void> Session::log_out(const RequestPdu& pdu) {
 }
 
 Task<void> Session::end() {
+  ended_ = true;
   if (!tasks_) co_return;
   co_await tasks_->end();
   const auto volumes = nexus_->target().volumes;  // the target may be replaced meanwhile
@@ -336,10 +350,20 @@ Task<void> Session::end() {
   }
 }
 
-Task<Result<void>> Session::reset(std::shared_ptr<block::Volume> unit) {
+Task<Result<void>> Session::reset(std::optional<uint32_t> lun) {
+  const auto units = nexus_->target().volumes;  // the target may be replaced meanwhile
   // Our own are waited for: the initiator may use their tags again when it has the answer.
-  co_await tasks_->abort({.volume = unit->info().id});
-  co_return co_await unit->reserve({.action = block::ReservationCommand::Action::reset}, {});
+  co_await tasks_->abort({.lun = lun});
+  // One at a time, and no more once the session has ended: its successor's login waits for it.
+  CO_TRY(co_await resetting_.take());
+  const Turn turn(resetting_);
+  for (const auto& [number, unit] : units) {
+    if (lun && *lun != scsi::lun_of(number)) continue;
+    if (ended_) co_return Error(Errc::closed);
+    CO_TRY(co_await unit->reserve({.action = block::ReservationCommand::Action::reset, .host = nexus_->registrant()},
+                                  {.deadline = context_.server.context_.loop.now() + kResetTime}));
+  }
+  co_return Result<void>{};
 }
 
 Task<void> Session::manage(TaskManagementPdu pdu) {
@@ -359,16 +383,12 @@ Task<void> Session::manage(TaskManagementPdu pdu) {
       break;
     case Function::logical_unit_reset:
       if (volume == nullptr) response = FunctionResponse::no_unit;
-      if (volume != nullptr && !co_await reset(volume)) response = FunctionResponse::rejected;
+      if (volume != nullptr && !co_await reset(lun)) response = FunctionResponse::rejected;
       break;
     case Function::target_warm_reset:
-    case Function::target_cold_reset: {
-      const block::Target whole = nexus_->target();
-      for (const auto& [number, unit] : whole.volumes) {
-        if (!co_await reset(unit)) response = FunctionResponse::rejected;
-      }
+    case Function::target_cold_reset:
+      if (!co_await reset(std::nullopt)) response = FunctionResponse::rejected;
       break;
-    }
     case Function::task_reassign:
       response = FunctionResponse::no_reassignment;
       break;

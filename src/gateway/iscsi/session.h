@@ -13,6 +13,7 @@
 #include "gateway/iscsi/pdu_reader.h"
 #include "gateway/iscsi/server.h"
 #include "gateway/iscsi/task_set.h"
+#include "reactor/sync.h"
 
 namespace cairn::iscsi {
 
@@ -65,8 +66,9 @@ class Session {
   Result<void> answer_text(const std::string& request);
   std::string targets(std::string_view which) const;
   Task<void> log_out(const RequestPdu& pdu);
-  // On all gateways.
-  Task<Result<void>> reset(std::shared_ptr<block::Volume> unit);
+  void clear_commands(Id128 volume);
+  // Of one unit or of all, on all gateways.
+  Task<Result<void>> reset(std::optional<uint32_t> lun);
   Task<void> manage(TaskManagementPdu pdu);
   void reject(const Header& header, RejectReason reason);
 
@@ -81,6 +83,8 @@ class Session {
   bool logged_out_ = false;
   uint32_t next_ping_ = 0;
   size_t managing_ = 0;  // task management functions under way
+  Semaphore resetting_;
+  bool ended_ = false;
 };
 
 }  // namespace cairn::iscsi

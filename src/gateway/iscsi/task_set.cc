@@ -37,6 +37,10 @@ std::optional<uint64_t> medium_bytes(const scsi::Admission& admission, const scs
   return admission.command->modifies ? std::optional(admission.data_out_bytes) : std::nullopt;
 }
 
+bool uses_medium(const scsi::Command* command) {
+  return command != nullptr && (command->access == scsi::Access::reads || command->access == scsi::Access::writes);
+}
+
 bool is_immediate(const ScsiCommandPdu& pdu) { return (pdu.opcode & kImmediate) != 0; }
 
 }  // namespace
@@ -320,9 +324,7 @@ void TaskSet::send_data(Entry& task, const scsi::Reply& reply, uint32_t bytes, u
 
 bool TaskSet::matches(const Entry& task, const Which& which) {
   return (!which.tag || *which.tag == task.pdu.task_tag) && (!which.lun || which.lun == task.lun) &&
-         (!which.volume || *which.volume == task.volume) &&
-         (!which.only_medium ||
-          (task.admission.command != nullptr && task.admission.command->access != scsi::Access::unless_spc2));
+         (!which.volume || *which.volume == task.volume) && (!which.only_medium || uses_medium(task.admission.command));
 }
 
 void TaskSet::call_off(const Which& which) {

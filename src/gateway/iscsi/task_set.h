@@ -79,7 +79,7 @@ class TaskSet {
     std::optional<uint32_t> tag{};
     std::optional<uint32_t> lun{};
     std::optional<Id128> volume{};
-    // Not the commands about reservations: of two who fence each other at once, each gets an answer.
+    // Not the commands about reservations: they can't be called back, so their initiator must hear what came of them.
     bool only_medium = false;
   };
   Task<void> abort(Which which);

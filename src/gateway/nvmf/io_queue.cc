@@ -309,7 +309,8 @@ Task<Answer> IoQueue::verify(Request request) {
   Abortable reading(host_.abortables(), command.cid, host_.serving());
   for (uint64_t at = place.range.offset; status.ok() && at < place.range.end(); at += kVerifyStep) {
     const auto step = static_cast<uint32_t>(std::min<uint64_t>(kVerifyStep, place.range.end() - at));
-    if (!place.volume->try_turn(step)) co_await wait_for_turn(place, step, command, Access::read);
+    place = find_again(place, command, Access::read);
+    if (place.status.ok() && !place.volume->try_turn(step)) co_await wait_for_turn(place, step, command, Access::read);
     if (!place.status.ok()) co_return done(command, CommandKind::other, begun, place, place.status);
     status = status_of((co_await place.volume->read(at, step, {.cancel = reading.token()})).code(), false);
     if (reading.aborted()) status = status::aborted;

@@ -223,6 +223,30 @@ TEST_F(ScsiCommands, ACopyMayOverlapItsSource) {
                                  std::span(bytes).subspan(40 * 512, 4098 * 512)));
 }
 
+TEST_F(ScsiCommands, ACopyThatOverlapsIsNotToBeRepeated) {
+  std::string list = copy_list();
+  list[80 + 7] = 0;  // to the first unit
+  volumes_[0]->fail_next(Error(Errc::busy));
+  EXPECT_EQ(give(kCopy, list).status, Status::busy);
+  list[80 + 27] = 6;
+  volumes_[0]->fail_next(Error(Errc::busy));
+  EXPECT_EQ(give(kCopy, list).status, Status::check_condition);
+}
+
+TEST_F(ScsiCommands, ACopyEndsWithTheCommandsForItsDestination) {
+  const auto clear = [](Loop* loop, Nexus* nexus, block::MemoryVolume* unit) -> Task<void> {
+    (void)co_await loop->sleep(seconds(1));
+    nexus->note_clearing(unit->info().id);
+    unit->allow();
+  };
+  write(5, std::string(1024, 'k'));
+  volumes_[1]->limit();
+  Scope scope(loop_);
+  scope.spawn(clear, &loop_, &*nexus_, volumes_[1].get());
+  EXPECT_EQ(give(kCopy, copy_list()).status, Status::check_condition);
+  EXPECT_EQ(volumes_[1]->bytes()[40 * 512], std::byte{});
+}
+
 // The command gets its turn only when another host has the unit.
 TEST_F(ScsiCommands, LongCommandsKeepToLimitsAndToReservationsThatComeMeanwhile) {
   using Action = block::ReservationCommand::Action;

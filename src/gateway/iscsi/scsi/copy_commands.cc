@@ -38,7 +38,14 @@ struct Segment {
 struct CopyList {
   std::vector<Unit> targets{};  // null: not one of ours
   std::vector<Segment> segments{};
+  uint64_t clearings = 0;  // of its targets, when it began
 };
+
+uint64_t clearings_of(const Call& call, const CopyList& list) {
+  uint64_t sum = 0;
+  for (const Unit& unit : list.targets) sum += unit == nullptr ? 0 : call.nexus.clearings(unit->info().id);
+  return sum;
+}
 
 // By the NAA name of a unit's device identification page, which is what initiators take.
 Unit find_unit(const Call& call, std::span<const uint8_t> descriptor) {
@@ -98,7 +105,8 @@ std::optional<Sense> check(const CopyList& list, const Segment& segment) {
 }
 
 // By reference: what was read is written from the same memory. What is all zeroes takes no space.
-Task<Result<void>> write_sparsely(Call& call, const Unit& unit, uint64_t offset, mem::BufChain data) {
+Task<Result<void>> write_sparsely(Call& call, const CopyList& list, const Unit& unit, uint64_t offset,
+                                  mem::BufChain data) {
   const auto grain_at = [&](size_t at) {
     return data.slice(at, std::min(data.size() - at, kGrain - (offset + at) % kGrain));
   };
@@ -108,6 +116,7 @@ Task<Result<void>> write_sparsely(Call& call, const Unit& unit, uint64_t offset,
       end += grain_at(end).size();
     } while (end < data.size() && mem::is_zero(grain_at(end)) == hole);
     if (!may_use(call.nexus, *unit, Access::writes)) co_return Error(Errc::condition_failed);
+    if (clearings_of(call, list) != list.clearings) co_return Error(Errc::cancelled);
     if (hole) {
       CO_TRY(co_await unit->discard({offset + begin, end - begin}, call.context));
     } else {
@@ -117,7 +126,9 @@ Task<Result<void>> write_sparsely(Call& call, const Unit& unit, uint64_t offset,
   co_return Result<void>{};
 }
 
-Task<Result<void>> copy(Call& call, const Unit& source, const Unit& destination, const Segment& segment) {
+Task<Result<void>> copy(Call& call, const CopyList& list, const Segment& segment) {
+  const Unit& source = list.targets[segment.source];
+  const Unit& destination = list.targets[segment.destination];
   const uint64_t block = source->info().block_bytes;
   const uint64_t bytes = segment.blocks * block;
   // Or it would overwrite what it has yet to read.
@@ -130,18 +141,34 @@ Task<Result<void>> copy(Call& call, const Unit& source, const Unit& destination,
     CO_TRY(co_await take_turn(call, *destination, n));
     if (!may_use(call.nexus, *source, Access::reads)) co_return Error(Errc::condition_failed);
     CO_TRY(mem::BufChain data, co_await source->read(segment.from * block + at, n, call.context));
-    CO_TRY(co_await write_sparsely(call, destination, segment.to * block + at, std::move(data)));
+    CO_TRY(co_await write_sparsely(call, list, destination, segment.to * block + at, std::move(data)));
     done += n;
   }
   co_return Result<void>{};
 }
 
+// Then it must not be answered with BUSY half-way: the initiator would repeat it, with a source that has changed.
+bool overwrites_its_source(const CopyList& list) {
+  for (const Segment& reads : list.segments) {
+    for (const Segment& writes : list.segments) {
+      const bool same = list.targets[reads.source] == list.targets[writes.destination];
+      if (same && reads.from < writes.to + writes.blocks && writes.to < reads.from + reads.blocks) return true;
+    }
+  }
+  return false;
+}
+
 Task<Reply> copy_all(Call& call, const CopyList& list, Nexus::CopyResult& result) {
   for (const Segment& segment : list.segments) {
     if (const auto failure = check(list, segment)) co_return *failure;
+  }
+  for (const Segment& segment : list.segments) {
     const Unit& source = list.targets[segment.source];
-    const auto done = co_await copy(call, source, list.targets[segment.destination], segment);
-    if (!done) co_return outcome_of(done.error()).status == Status::busy ? Reply(Status::busy) : Reply(kCopyFailed);
+    const auto done = co_await copy(call, list, segment);
+    if (!done) {
+      const bool again = outcome_of(done.error()).status == Status::busy && !overwrites_its_source(list);
+      co_return again ? Reply(Status::busy) : Reply(kCopyFailed);
+    }
     ++result.segments;
     result.kibibytes += static_cast<uint32_t>(uint64_t{segment.blocks} * source->info().block_bytes / 1024);
   }
@@ -157,6 +184,7 @@ Task<Reply> extended_copy(Call& call) {
   call.data_out.copy_metadata_to(std::as_writable_bytes(std::span(bytes)));
   CopyList list;
   if (const auto failure = parse(call, bytes, list)) co_return *failure;
+  list.clearings = clearings_of(call, list);
   Nexus::CopyResult result;
   const Reply reply = co_await copy_all(call, list, result);
   constexpr unsigned kDiscardResult = 3;  // LIST ID USAGE

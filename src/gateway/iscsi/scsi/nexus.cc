@@ -102,6 +102,16 @@ std::optional<Sense> Nexus::take_attention(uint32_t lun) {
   return first;
 }
 
+void Nexus::note_clearing(Id128 volume) {
+  if (std::ranges::any_of(units_, [&](const auto& unit) { return unit.second.seen.id == volume; }))
+    ++clearings_[volume];
+}
+
+uint64_t Nexus::clearings(Id128 volume) const {
+  const auto found = clearings_.find(volume);
+  return found == clearings_.end() ? 0 : found->second;
+}
+
 void Nexus::keep_copy_result(uint8_t list, CopyResult result) { copies_[list] = result; }
 
 std::optional<Nexus::CopyResult> Nexus::take_copy_result(uint8_t list) {

@@ -50,6 +50,10 @@ class Nexus {
   void attend_volume(Id128 volume, const Sense& attention);
   std::optional<Sense> take_attention(uint32_t lun);
 
+  // How often others have ended our commands for a volume. A copy that was sent to another unit learns it so.
+  void note_clearing(Id128 volume);
+  uint64_t clearings(Id128 volume) const;
+
   // How copies ended, by the initiator's list identifiers, until it asks.
   struct CopyResult {
     bool good = false;
@@ -70,6 +74,7 @@ class Nexus {
   std::shared_ptr<const block::Target> target_;
   const block::Paths& paths_;
   std::map<uint32_t, Unit> units_;  // by LUN
+  std::map<Id128, uint64_t> clearings_;
   std::map<uint8_t, CopyResult> copies_;
 };
 
