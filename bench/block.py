@@ -5,6 +5,7 @@ Cairn is durable when it is answered, and so is fio's; qemu-storage-daemon may a
 the device; it is held against as many bytes there and back between two threads that poll. The "bare target" is those two threads with one request to
 the device in between: what it adds, any target does. On devices Cairn reads without its cache, as the others do."""
 
+import contextlib
 import functools
 
 import block_peers
@@ -50,6 +51,22 @@ def added(name, found, ours):
                          "the median above fio's on the device")
 
 
+def in_memory_beside_tgt(ctx, cairn, runs, seconds):
+    """Both take each page from their file."""
+    with storage.memory_file(SPAN_MIB) as file:
+        if file is None or not lib.have("tgtd"):
+            return []
+        with contextlib.closing(block_peers.Tgt(ctx, file, SPAN_MIB)) as tgt:
+            cases = []
+            for op in ("write", "read"):
+                cairn.set_cache("auto" if op == "write" else 0)
+                found = samples({"NVMe/TCP": cairn.nvme, "iSCSI": cairn.iscsi, "tgt iSCSI": tgt.run}, (op, 4 * KIB, 32), runs, seconds)
+                for ours in ("NVMe/TCP", "iSCSI"):
+                    cases += compare(f"in memory, uncached, {ours} {op} 4 KiB depth 32", found, ours, "tgt iSCSI", "")
+    print(*map(lib.row, cases), sep="\n", flush=True)
+    return cases
+
+
 def in_memory(ctx):
     """A node whose disk is a file in memory: what the way there and the node itself cost. Reads find it in the node's cache, as those of SPDK
     find it in the target's memory."""
@@ -81,6 +98,8 @@ def in_memory(ctx):
                 found = samples(ours(op), (op, 4 * KIB, 32), runs, seconds)["ours"]
                 for suffix, unit, better, key, theirs in (("", "op/s", "higher", "iops", SPDK_RATE), (", CPU of the server", "us/op", "lower", "server_cpu_us", SPDK_CPU_US)):
                     add(f"{name} depth 32{suffix}", unit, better, [run[key] for run in found], [theirs], "SPDK 23.01", "theirs isn't measured here")
+            if not ctx.quick:
+                cases += in_memory_beside_tgt(ctx, cairn, runs, seconds)
         finally:
             cairn.close()
     return cases
