@@ -272,7 +272,8 @@ TEST_F(GatewayTest, KeepsItsNumberForEver) {
     gateway.wait_served();
   }
   EXPECT_EQ(TestGateway(node, 8).place.number, 3);
-  world.stop();  // the records of volumes can still be read
+  world.loop.run_for(seconds(10));  // until their sessions, which use the manager, have ended
+  world.stop();                     // the records of volumes can still be read
   world.start();
   node.service.open(*world.manager);
   EXPECT_EQ(TestGateway(node, 7).place.number, 2);
