@@ -7,13 +7,21 @@
 
 #include "gateway/iscsi/chap.h"
 #include "gateway/iscsi/testing/initiator.h"
+#include "gateway/iscsi/testing/steps.h"
 
 namespace cairn::iscsi {
 namespace {
 
 using testing::Initiator;
 using testing::kIqn;
+using testing::let_slow_calls_end;
+using testing::make_slow;
+using testing::read_10;
 using testing::Rig;
+using testing::Sense;
+using testing::sense_of;
+using testing::status_of;
+using testing::write_10;
 
 std::string value_of(const std::string& text, std::string_view key) {
   const auto pairs = parse_text(text);
@@ -23,38 +31,12 @@ std::string value_of(const std::string& text, std::string_view key) {
   return "";
 }
 
-// WRITE(10) and READ(10) of `blocks` at `lba`.
-std::vector<uint8_t> write_10(uint8_t lba, uint8_t blocks) { return {0x2a, 0, 0, 0, 0, lba, 0, 0, blocks}; }
-std::vector<uint8_t> read_10(uint8_t lba, uint8_t blocks) { return {0x28, 0, 0, 0, 0, lba, 0, 0, blocks}; }
-
-struct Sense {
-  unsigned key = 0;
-  unsigned code = 0;
-  bool operator==(const Sense&) const = default;
-};
-Sense sense_of(const std::optional<Initiator::Reply>& reply) {
-  if (!reply || reply->data.size() < 20) return {};
-  const auto byte = [&](size_t at) { return static_cast<uint8_t>(reply->data[at]); };
-  return {byte(4) & 0x0fU, byte(14) * 256U + byte(15)};
-}
-unsigned status_of(const std::optional<Initiator::Reply>& reply) { return reply ? reply->pdu.specific[1] : 0xffU; }
-
 unsigned reserve_out(Initiator& who, uint8_t action, uint8_t type, char key, char new_key) {
   std::string list(24, '\0');
   list[7] = key;
   list[15] = new_key;
   who.send(who.command({0x5f, action, type, 0, 0, 0, 0, 0, 24}, ScsiCommandPdu::kWrite, 24), list);
   return status_of(who.next());
-}
-
-// Each call of the first volume takes seconds, six at most.
-void make_slow(Rig& rig) {
-  rig.volumes[0] = std::make_shared<block::MemoryVolume>(rig.loop, *rig.pool, rig.volumes[0]->info(),
-                                                         block::MemoryVolume::Options{.latency_max = seconds(3)});
-  rig.export_volumes({});
-}
-void let_slow_calls_end(Rig& rig) {
-  for (int i = 0; i < 7; ++i) rig.loop.advance(seconds(1));
 }
 
 TEST(IscsiServer, LogsInAndTellsWhatItIs) {
@@ -467,49 +449,6 @@ TEST(IscsiServer, AVolumeThatStallsEndsNoSession) {
   while (reply && reply->kind() == Opcode::scsi_response) reply = initiator.next();
   ASSERT_TRUE(reply);
   EXPECT_EQ(reply->kind(), Opcode::nop_in);
-}
-
-TEST(IscsiServer, AResetEndsCommandsAndIsTold) {
-  Rig rig;
-  Initiator initiator(rig);
-  ASSERT_TRUE(initiator.login());
-  initiator.settle();
-  initiator.send(initiator.command({0x16}));
-  ASSERT_EQ(status_of(initiator.next()), 0U);
-  EXPECT_TRUE(rig.volumes[0]->reservations().is_spc2());
-  // It waits for data that never comes.
-  const auto write = initiator.command(write_10(0, 8), ScsiCommandPdu::kWrite, 4096);
-  initiator.send(write);
-  ASSERT_EQ(initiator.next()->kind(), Opcode::ready_to_transfer);
-  initiator.send(TaskManagementPdu{.opcode = 0x42, .flags = 0x85, .task_tag = 99, .cmd_sn = initiator.cmd_sn});
-  const auto done = initiator.next();
-  ASSERT_TRUE(done);
-  EXPECT_EQ(done->kind(), Opcode::task_management_response);
-  EXPECT_EQ(done->pdu.specific[0], 0);
-  EXPECT_FALSE(rig.volumes[0]->reservations().is_spc2());
-  initiator.send(initiator.command({0x00}));
-  EXPECT_EQ(sense_of(initiator.next()), (Sense{6, 0x2903}));
-}
-
-// The one who asks for it has nothing under way itself.
-TEST(IscsiServer, AResetWaitsForWhatOthersWrite) {
-  Rig rig;
-  make_slow(rig);
-  Initiator idle(rig);
-  Initiator writer(rig);
-  writer.isid = 2;
-  ASSERT_TRUE(idle.login() && writer.login());
-  idle.settle();
-  writer.settle();
-  writer.send(writer.command(write_10(0, 1), ScsiCommandPdu::kWrite, 512), std::string(512, 'x'));
-  EXPECT_EQ(writer.next(), std::nullopt);
-  idle.send(TaskManagementPdu{.opcode = 0x42, .flags = 0x85, .task_tag = 99, .cmd_sn = idle.cmd_sn});
-  EXPECT_EQ(idle.next(), std::nullopt);
-  let_slow_calls_end(rig);
-  const auto done = idle.next();
-  ASSERT_TRUE(done);
-  EXPECT_EQ(done->kind(), Opcode::task_management_response);
-  EXPECT_EQ(rig.volumes[0]->bytes()[0], std::byte{'x'});
 }
 
 // Two ports of one host, which have registered the keys 1 and 2.

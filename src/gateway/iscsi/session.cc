@@ -73,7 +73,7 @@ bool Session::update(std::shared_ptr<const block::Target> target) {
 
 // The volume has nothing under way when commands are to end, so there is nothing to wait for.
 void Session::clear_commands(Id128 volume) {
-  tasks_->call_off({.volume = volume, .only_medium = true});
+  tasks_->call_off({.medium = volume});
   nexus_->note_clearing(volume);
 }
 

@@ -324,7 +324,7 @@ void TaskSet::send_data(Entry& task, const scsi::Reply& reply, uint32_t bytes, u
 
 bool TaskSet::matches(const Entry& task, const Which& which) {
   return (!which.tag || *which.tag == task.pdu.task_tag) && (!which.lun || which.lun == task.lun) &&
-         (!which.volume || *which.volume == task.volume) && (!which.only_medium || uses_medium(task.admission.command));
+         (!which.medium || (*which.medium == task.volume && uses_medium(task.admission.command)));
 }
 
 void TaskSet::call_off(const Which& which) {

@@ -78,9 +78,9 @@ class TaskSet {
   struct Which {
     std::optional<uint32_t> tag{};
     std::optional<uint32_t> lun{};
-    std::optional<Id128> volume{};
-    // Not the commands about reservations: they can't be called back, so their initiator must hear what came of them.
-    bool only_medium = false;
+    // Those that use this volume's medium. Not those about reservations: they can't be called back, so their initiator
+    // must hear what came of them.
+    std::optional<Id128> medium{};
   };
   Task<void> abort(Which which);
   // The same without waiting: none of them begins another change.
