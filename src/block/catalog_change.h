@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -36,6 +37,8 @@ class CatalogEdit {
   const uint64_t epoch;
   // Volumes that must not be used while the change is made: their layers are others afterwards.
   std::set<Id128> pauses{};
+  // The change is made only if this has no data once they have paused.
+  std::optional<LayerRecord> if_empty{};
   ReservationNews news{};
 
   const CatalogChange& change() const { return change_; }

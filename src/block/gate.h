@@ -58,6 +58,15 @@ class Gate {
     bool granted_ = false;
   };
 
+  // For who must pass two: to wait for one from within the other would hold up whoever closes both.
+  static Task<Result<void>> both_open(Gate* one, Gate* other, CancelToken token) {
+    while (!one->opened_.is_set() || !other->opened_.is_set()) {
+      Pass pass(one->opened_.is_set() ? *other : *one);
+      CO_TRY(co_await pass.wait(token));
+    }
+    co_return Result<void>{};
+  }
+
   // Errors: the token's reason; the gate is open then.
   Task<Result<void>> close(CancelToken token) {
     opened_.reset();

@@ -212,4 +212,12 @@ Task<Result<void>> GatewayLink::reserve(Id128 volume, ReservationCommand command
   co_return Result<void>{};
 }
 
+Task<Result<void>> GatewayLink::join_family(Id128 volume, Id128 relative, Time deadline) {
+  const auto channel = channel_;
+  if (channel == nullptr) co_return Error(Errc::unavailable, "the node can't be reached now");
+  CO_TRY(co_await channel->call<methods::GatewayFamily>({.meta = {.volume = volume, .relative = relative}},
+                                                        {.deadline = deadline, .cancel = scope_.token()}));
+  co_return Result<void>{};
+}
+
 }  // namespace cairn::block

@@ -72,8 +72,9 @@ class GatewayLink final {
   // There are Doubts: joins anew, which settles them.
   void join_again();
 
-  // As ReservationKeeper has it.
+  // As CatalogKeeper has them.
   Task<Result<void>> reserve(Id128 volume, ReservationCommand command, Time deadline);
+  Task<Result<void>> join_family(Id128 volume, Id128 relative, Time deadline);
 
  private:
   std::shared_ptr<srpc::Channel> connect(Id128 client) const;

@@ -6,6 +6,7 @@
 //   gateway_join     id, client | a gateway          None
 //   gateway_next     the last step, how it ended | what it brought       a step | what it is about
 //   gateway_reserve  None | a reservation            None
+//   gateway_family   volume, relative                None
 //   gateway_leave    None                            None
 //
 // A gateway joins, and then asks for one step after the other: gateway_next answers the last one and waits for the
@@ -74,6 +75,19 @@ struct GatewayReserve {
   static constexpr std::string_view kName = "gateway_reserve";
   static constexpr bool kSequenced = true;
   using Request = srpc::None;
+  using Reply = srpc::None;
+};
+
+struct GatewayFamilyRequest {
+  Id128 volume;
+  Id128 relative;
+};
+// CatalogKeeper::join_family.
+struct GatewayFamily {
+  static constexpr srpc::MethodId kId{0x0606};
+  static constexpr std::string_view kName = "gateway_family";
+  static constexpr bool kIdempotent = true;
+  using Request = GatewayFamilyRequest;
   using Reply = srpc::None;
 };
 

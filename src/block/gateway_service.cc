@@ -32,12 +32,14 @@ void GatewayService::register_with(srpc::Server& server) {
                                                {.max_concurrent = 64, .slow_call = seconds(5)});
   server.register_method<methods::GatewayLeave>(*this, &GatewayService::leave, {.max_concurrent = 16, .max_data = 0});
   server.register_method<methods::GatewayReserve>(*this, &GatewayService::reserve, {.max_concurrent = 256});
+  server.register_method<methods::GatewayFamily>(*this, &GatewayService::join_family,
+                                                 {.max_concurrent = 256, .max_data = 0});
 }
 
 Task<void> GatewayService::close() {
   manager_ = nullptr;
   co_await scope_.close();
-  while (reserving_ > 0) (void)co_await context_.loop.sleep(milliseconds(1));
+  while (changing_ > 0) (void)co_await context_.loop.sleep(milliseconds(1));
 }
 
 Result<std::shared_ptr<GatewayService::Session>> GatewayService::find(Id128 client) {
@@ -173,10 +175,22 @@ GatewayService::Reply<methods::GatewayReserve> GatewayService::reserve(srpc::Cal
   if (auto known = find(context.client_id); !known) co_return std::move(known).error();
   if (manager_ == nullptr) co_return not_open();
   CO_TRY(VolumeReservation wanted, decode_reservation(replica::metadata_bytes(request.data)));
-  ++reserving_;
+  ++changing_;
   auto reserved = co_await manager_->reserve(wanted.volume, std::move(wanted.command), {.deadline = context.deadline});
-  --reserving_;
+  --changing_;
   if (!reserved) co_return std::move(reserved).error();
+  co_return srpc::Message<srpc::None>();
+}
+
+GatewayService::Reply<methods::GatewayFamily> GatewayService::join_family(srpc::CallContext& context,
+                                                                          Request<methods::GatewayFamily> request) {
+  CO_TRY(find(context.client_id));
+  if (manager_ == nullptr) co_return not_open();
+  ++changing_;
+  auto joined =
+      co_await manager_->join_family(request.meta.volume, request.meta.relative, {.deadline = context.deadline});
+  --changing_;
+  if (!joined) co_return std::move(joined).error();
   co_return srpc::Message<srpc::None>();
 }
 

@@ -69,6 +69,7 @@ class GatewayService {
   Reply<methods::GatewayNext> next(srpc::CallContext& context, Request<methods::GatewayNext> request);
   Reply<methods::GatewayLeave> leave(srpc::CallContext& context, Request<methods::GatewayLeave> request);
   Reply<methods::GatewayReserve> reserve(srpc::CallContext& context, Request<methods::GatewayReserve> request);
+  Reply<methods::GatewayFamily> join_family(srpc::CallContext& context, Request<methods::GatewayFamily> request);
 
   // `anew`: its hosts of before have gone.
   Task<void> introduce(Session* session, bool anew);
@@ -81,7 +82,7 @@ class GatewayService {
   VolumeManager* manager_ = nullptr;                    // null: not open
   std::map<Id128, std::shared_ptr<Session>> sessions_;  // by the client that calls; calls under way keep theirs
   Event gone_;                                          // set and reset
-  size_t reserving_ = 0;
+  size_t changing_ = 0;
   Scope scope_;
 };
 

@@ -52,7 +52,7 @@ struct Node {
 };
 
 // With one reactor.
-class TestGateway final : private GatewayReactors, private ReservationKeeper, private replica::Connectors {
+class TestGateway final : private GatewayReactors, private CatalogKeeper, private replica::Connectors {
  public:
   TestGateway(Node& node, uint8_t id)
       : node_(node),
@@ -99,6 +99,9 @@ class TestGateway final : private GatewayReactors, private ReservationKeeper, pr
   }
   Task<Result<void>> reserve(Id128 volume, ReservationCommand command, client::CallContext context) override {
     return link.reserve(volume, std::move(command), context.deadline);
+  }
+  Task<Result<void>> join_family(Id128 volume, Id128 relative, client::CallContext context) override {
+    return link.join_family(volume, relative, context.deadline);
   }
 
   class Connector final : public srpc::Connector {

@@ -6,8 +6,8 @@
 //   snapshot a  snapshot b ◄── layer 3  a clone of b writes here
 //
 // A layer has the chunks that were written since it began, each whole: the first write to a chunk clones it from the
-// nearest layer below (no data moves). Layers with a common ancestor are a family; chunks of one number are in one
-// group, whatever their layer.
+// nearest layer below (no data moves). Layers that may share space are a family: those with a common ancestor, and
+// those of volumes that began as copies of them. Its chunks of one number are in one group, whatever their layer.
 //
 // A chunk's id is a control::VersionedChunk: its version is the layer's number.
 #pragma once

@@ -102,6 +102,11 @@ Task<Result<std::vector<uint32_t>>> LayeredData::present(uint32_t first, uint32_
   co_return chunks;
 }
 
+Task<Result<std::optional<ChunkId>>> LayeredData::visible_chunk(uint32_t chunk, CallContext context) {
+  CO_TRY(const Found found, co_await find(chunk, {}, context));
+  co_return found.place < layers_.size() ? std::optional(layers_[found.place].id.chunk(chunk)) : std::nullopt;
+}
+
 Task<Result<void>> LayeredData::check_own(uint32_t chunk, CallContext context) {
   auto found = co_await client_.chunk_read(layers_.front().id.chunk(chunk), 0, 0, context);
   if (found.code() == Errc::not_found) co_return lost();

@@ -35,6 +35,8 @@ class LayeredData {
   Task<Result<mem::BufChain>> read(uint32_t chunk, engine::Extent range, CallContext context);
   // Those of the chunks from `first` to `last` that don't read as zeroes for want of data, ascending.
   Task<Result<std::vector<uint32_t>>> present(uint32_t first, uint32_t last, CallContext context);
+  // What read() would take it from; none: it reads as zeroes.
+  Task<Result<std::optional<engine::ChunkId>>> visible_chunk(uint32_t chunk, CallContext context);
   // The id to change the chunk under, if that is known without asking.
   std::optional<engine::ChunkId> known_own_chunk(uint32_t chunk) const;
   // The same, from now on.

@@ -45,4 +45,14 @@ Task<Result<std::vector<uint32_t>>> mapped_chunks(client::Client& client, std::v
   co_return found;
 }
 
+Task<Result<void>> check_empty(client::Client& client, LayerRecord layer, client::CallContext context) {
+  for (const engine::GroupId group : client.all_groups()) {
+    CO_TRY(const auto next, co_await client.chunk_list(group, before(layer.id, 0), 1, context));
+    if ((!next.empty() && LayerId::of_chunk(next.front()) == layer.id) || client.lost_chunks(group) > layer.since) {
+      co_return Error(Errc::condition_failed, "the volume has data");
+    }
+  }
+  co_return Result<void>{};
+}
+
 }  // namespace cairn::block

@@ -21,4 +21,7 @@ struct ChunkRange {
 Task<Result<std::vector<uint32_t>>> mapped_chunks(client::Client& client, std::vector<LayerRecord> layers,
                                                   ChunkRange range, client::CallContext context);
 
+// Errors: condition_failed: it has a chunk, or may have lost one; the client's.
+Task<Result<void>> check_empty(client::Client& client, LayerRecord layer, client::CallContext context);
+
 }  // namespace cairn::block

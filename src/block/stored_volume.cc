@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "block/mapped_chunks.h"
+
 namespace cairn::block {
 namespace {
 
@@ -22,6 +24,9 @@ StoredVolume::Piece first_piece(Range range) {
 // Large ranges are mostly empty, so it is asked what is there: for so many bytes at once, since a list takes memory.
 constexpr uint64_t kPart = uint64_t{4} << 40;
 
+// Hosts take a disk for dead after 30 s, and the data has yet to be moved when this has failed.
+constexpr Duration kMostJoin = seconds(10);
+
 void skip(Range& range, uint64_t bytes) {
   range.offset += bytes;
   range.length -= bytes;
@@ -34,6 +39,8 @@ bool is_in_pages(uint32_t offset, const mem::BufChain& data) {
     return reinterpret_cast<uintptr_t>(buf.data()) % kPageBytes == 0 && buf.size() % kPageBytes == 0;
   });
 }
+
+Error reservations_changed() { return {Errc::busy, "the volume's reservations have changed: try again"}; }
 
 // The last moment at which a change can be called off (docs/decisions/0034-aborts-wait-for-writes.md).
 Result<void> commit_to(client::CallContext& context) {
@@ -101,7 +108,7 @@ Result<void> StoredVolume::check_change(Range range, uint64_t most) const {
 Task<Result<void>> StoredVolume::wait(Gate::Pass* pass, CancelToken cancel) {
   const ReservationState before = reservations_;
   CO_TRY(co_await pass->wait(cancel));
-  if (reservations_ != before) co_return Error(Errc::busy, "the volume's reservations have changed: try again");
+  if (reservations_ != before) co_return reservations_changed();
   co_return Result<void>{};
 }
 
@@ -275,6 +282,58 @@ Task<Result<void>> StoredVolume::discard_piece(Piece piece, CallContext context)
   co_return Result<void>{};
 }
 
+Task<Result<void>> StoredVolume::clone_from(Volume* source, Range range, CallContext context) {
+  auto* other = dynamic_cast<StoredVolume*>(source);
+  if (other == nullptr || other == this) co_return Error(Errc::unsupported);
+  if ((range.offset | range.length) % kCloneGrain != 0)
+    co_return Error(Errc::invalid_argument, "not multiples of 64 KiB");
+  const std::pair before(reservations_, other->reservations_);
+  if (family() != other->family()) co_await try_to_join(other->info_.id, context);
+
+  CO_TRY(co_await Gate::both_open(&gate_, &other->gate_, context.cancel));
+  Gate::Pass pass(gate_);
+  Gate::Pass source_pass(other->gate_);
+  ASSERT(pass.granted() && source_pass.granted());
+  if (family() != other->family()) co_return Error(Errc::unsupported);
+  Counted counted(*this, Operation::write, range.length);
+  if (before != std::pair(reservations_, other->reservations_)) co_return reservations_changed();
+  CO_TRY(commit_to(context));
+  CO_TRY(check_change(range, UINT64_MAX));
+  CO_TRY(other->check(range, UINT64_MAX));
+  while (range.length > 0) {
+    const Piece piece = first_piece(range);
+    skip(range, piece.extent.length);
+    Result<void> cloned = co_await clone_piece(&other->data_, piece, context);
+    note_outcome(piece.chunk, cloned.code());
+    if (cloned) continue;
+    source_pass.leave();
+    co_return co_await answer(std::move(cloned).error(), &pass);
+  }
+  counted.succeeded();
+  co_return Result<void>{};
+}
+
+// The keeper would stop the volume to see whether it has data: so it is asked only if there seems to be none.
+Task<void> StoredVolume::try_to_join(Id128 relative, CallContext context) {
+  if (data_.layers().size() > 1) co_return;
+  context.deadline = std::min(context.deadline, context_.loop.now() + kMostJoin);
+  if (!co_await check_empty(context_.client, data_.layers().front(), context)) co_return;
+  (void)co_await context_.keeper.join_family(info_.id, relative, context);
+}
+
+Task<Result<void>> StoredVolume::clone_piece(LayeredData* source, Piece piece, CallContext context) {
+  CO_TRY(const auto from, co_await source->visible_chunk(piece.chunk, context));
+  if (from) {
+    CO_TRY(const engine::ChunkId own, co_await data_.own_chunk(piece.chunk, context));
+    auto cloned = co_await context_.client.chunk_clone_range(*from, own, piece.extent, context);
+    if (cloned.code() == Errc::not_found) co_return Error(Errc::busy, "the source has changed: try again");
+    co_return cloned;
+  }
+  CO_TRY(const auto present, co_await data_.present(piece.chunk, piece.chunk, context));
+  if (present.empty()) co_return Result<void>{};
+  co_return co_await discard_piece(piece, context);
+}
+
 Task<Result<std::vector<Range>>> StoredVolume::mapped(Range range, CallContext context) {
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
@@ -293,7 +352,7 @@ Task<Result<void>> StoredVolume::add_piece(std::vector<Range>* found, Piece piec
 
 Task<Result<void>> StoredVolume::reserve(ReservationCommand command, CallContext context) {
   if (removed_) co_return Error(Errc::not_found, "the volume has been deleted");
-  co_return co_await context_.reservations.reserve(info_.id, std::move(command), context);
+  co_return co_await context_.keeper.reserve(info_.id, std::move(command), context);
 }
 
 }  // namespace cairn::block

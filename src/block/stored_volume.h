@@ -19,13 +19,15 @@
 
 namespace cairn::block {
 
-// Where changes of reservations are decided, for all reactors.
-class ReservationKeeper {
+// Where it is decided, for all reactors, what hosts want changed in the catalog.
+class CatalogKeeper {
  public:
   virtual Task<Result<void>> reserve(Id128 volume, ReservationCommand command, client::CallContext context) = 0;
+  // The volume becomes one of the other's family. condition_failed: it has data or snapshots.
+  virtual Task<Result<void>> join_family(Id128 volume, Id128 relative, client::CallContext context) = 0;
 
  protected:
-  ~ReservationKeeper() = default;
+  ~CatalogKeeper() = default;
 };
 
 class StoredVolume final : public Volume {
@@ -35,7 +37,7 @@ class StoredVolume final : public Volume {
     Loop& loop;
     client::Client& client;
     mem::Pool& pool;
-    ReservationKeeper& reservations;
+    CatalogKeeper& keeper;
     Doubts* doubts = nullptr;  // null: there are none, the node is here
   };
   StoredVolume(const Context& context, VolumeInfo info, std::vector<LayerRecord> layers);
@@ -72,6 +74,7 @@ class StoredVolume final : public Volume {
                                        CallContext context) override;
   Task<Result<void>> zero(Range range, CallContext context) override;
   Task<Result<void>> discard(Range range, CallContext context) override;
+  Task<Result<void>> clone_from(Volume* source, Range range, CallContext context) override;
   // By chunks of 4 MiB.
   Task<Result<std::vector<Range>>> mapped(Range range, CallContext context) override;
   const ReservationState& reservations() const override { return reservations_; }
@@ -114,6 +117,9 @@ class StoredVolume final : public Volume {
   Task<Result<void>> for_each_piece(Range range, F what, CallContext context);
   Task<Result<void>> zero_piece(Piece piece, CallContext context);
   Task<Result<void>> discard_piece(Piece piece, CallContext context);
+  uint64_t family() const { return data_.layers().front().id.family; }
+  Task<void> try_to_join(Id128 relative, CallContext context);
+  Task<Result<void>> clone_piece(LayeredData* source, Piece piece, CallContext context);
   static Task<Result<void>> add_piece(std::vector<Range>* found, Piece piece);
   Task<Result<void>> write_chunk(uint32_t chunk, uint32_t offset, mem::BufChain data, CallContext context);
   Task<Result<void>> write_to(engine::ChunkId chunk, uint32_t offset, mem::BufChain data, CallContext context);

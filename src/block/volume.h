@@ -50,6 +50,8 @@ class Volume {
   static constexpr uint32_t kMaxTransfer = 4 * 1024 * 1024;
   // compare_and_write() doesn't cross a multiple of this.
   static constexpr uint64_t kAtomicBoundary = 4 * 1024 * 1024;
+  // clone_from() takes multiples of this.
+  static constexpr uint64_t kCloneGrain = engine::kUnitBytes;
 
   virtual ~Volume() = default;
 
@@ -76,6 +78,10 @@ class Volume {
   // Any length. zero() keeps the space, or takes it; discard() gives it back, and the range reads as zeroes.
   virtual Task<Result<void>> zero(Range range, CallContext context) = 0;
   virtual Task<Result<void>> discard(Range range, CallContext context) = 0;
+  // The range becomes what another volume of this reactor has at the same place; no data moves, and they share the
+  // space. That takes volumes of one family (layer.h); one without data and snapshots joins its source's for it.
+  // unsupported: these two can't share, and nothing has changed.
+  virtual Task<Result<void>> clone_from(Volume* source, Range range, CallContext context) = 0;
   // The parts of the range that hold data, ascending and apart, at a granularity of at least 4 KiB.
   virtual Task<Result<std::vector<Range>>> mapped(Range range, CallContext context) = 0;
 

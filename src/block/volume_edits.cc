@@ -332,6 +332,26 @@ Task<Result<void>> VolumeManager::roll_back(std::string volume, std::string snap
       context);
 }
 
+Task<Result<void>> VolumeManager::join_family(Id128 volume, Id128 relative, CallContext context) {
+  return change(
+      [=](CatalogEdit& edit) -> Result<void> {
+        const VolumeRecord* found = edit.next().find(volume);
+        const VolumeRecord* other = edit.next().find(relative);
+        if (found == nullptr || other == nullptr) return Error(Errc::not_found, "the volume has been deleted");
+        if (found->layer.family == other->layer.family) return {};
+        edit.if_empty = edit.next().layers.at(found->layer);
+        if (edit.if_empty->parent != 0 || !edit.next().snapshots_of(volume).empty()) {
+          return Error(Errc::condition_failed, "the volume has snapshots, or is a clone");
+        }
+        VolumeRecord joined = *found;
+        TRY(joined.layer, add_layer(edit, other->layer.family, 0));
+        edit.pauses.insert(volume);
+        edit.put(std::move(joined));
+        return {};
+      },
+      context);
+}
+
 Task<Result<void>> VolumeManager::create_target(std::string name, CallContext context) {
   const Id128 id = Id128::random(context_.loop.rng());
   return change([=](CatalogEdit& edit) { return add_target(edit, id, name); }, context);

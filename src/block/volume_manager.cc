@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "block/gateway_numbers.h"
+#include "block/mapped_chunks.h"
 #include "block/volume_metrics.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
@@ -121,7 +122,12 @@ Result<VolumeManager::Plan> VolumeManager::make_plan(const Editor& editor) {
   CatalogEdit edit(catalog_, context_.client.epoch());
   const Result<void> edited = editor(edit);
   Plan plan;
-  if (edited) plan = {.pauses = edit.pauses, .frozen_in_doubt = would_lose_writes(edit), .news = edit.news};
+  if (edited) {
+    plan = {.pauses = edit.pauses,
+            .frozen_in_doubt = would_lose_writes(edit),
+            .if_empty = edit.if_empty,
+            .news = edit.news};
+  }
   plan.change = edit.take_back();
   if (!edited) return edited.error();
   return plan;
@@ -137,6 +143,12 @@ Task<Result<void>> VolumeManager::commit(Plan plan, CallContext context) {
       co_return std::move(paused).error().with_context("the volume's requests don't come to an end");
     }
     context.deadline = std::min(context.deadline, context_.loop.now() + kMostStore);
+  }
+  if (plan.if_empty) {
+    if (auto empty = co_await check_empty(context_.client, *plan.if_empty, context); !empty) {
+      co_await resume();
+      co_return empty;
+    }
   }
   if (changes) {
     kv::Batch batch = batch_of(plan.change);

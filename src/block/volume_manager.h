@@ -50,7 +50,7 @@ class VolumeHosts {
   ~VolumeHosts() = default;
 };
 
-class VolumeManager final : public ReservationKeeper, private CatalogChanger {
+class VolumeManager final : public CatalogKeeper, private CatalogChanger {
  public:
   using CallContext = client::CallContext;
 
@@ -125,6 +125,7 @@ class VolumeManager final : public ReservationKeeper, private CatalogChanger {
   Task<Result<void>> expel_host(std::string target, std::string host, CallContext context);
 
   Task<Result<void>> reserve(Id128 volume, ReservationCommand command, CallContext context) override;
+  Task<Result<void>> join_family(Id128 volume, Id128 relative, CallContext context) override;
 
   // Another process that serves the volumes: `host` is told all that there is, and from then on takes part in each
   // change. In place of the one of that number, if there is one. `host` stays until remove_gateway() has returned.
@@ -150,6 +151,7 @@ class VolumeManager final : public ReservationKeeper, private CatalogChanger {
     CatalogChange change{};
     std::set<Id128> pauses{};
     std::set<Id128> frozen_in_doubt{};
+    std::optional<LayerRecord> if_empty{};
     ReservationNews news{};
   };
   Result<Plan> make_plan(const Editor& editor);

@@ -50,6 +50,7 @@ class Model {
       return;
     }
     auto& [name, content] = any(volumes_);
+    if (dice < 12 || (content.empty() && dice < 40)) return copy(name, content);
     if (dice < 50) return write(name, content);
     if (dice < 60) return clear(name, content);
     if (dice < 75) return check(name, content, any_range());
@@ -86,6 +87,16 @@ class Model {
     const auto how = rng_.chance(1, 2) ? &Volume::discard : &Volume::zero;
     ASSERT_TRUE(world_.loop.run(how, world_.volume(name, rng_.below(2)).get(), range, client::CallContext{}));
     content.erase(content.lower_bound(range.offset), content.lower_bound(range.end()));
+  }
+  void copy(const std::string& name, Content& content) {
+    const auto& [source, from] = any(volumes_);
+    const uint64_t offset = rng_.below(3) * kChunk;
+    const Range range{offset, rng_.chance(1, 2) ? Volume::kCloneGrain : 3 * kChunk - offset};
+    const auto copied = world_.clone_range(source, name, range, rng_.below(2));
+    if (copied.code() == Errc::unsupported) return;
+    ASSERT_TRUE(copied);
+    content.erase(content.lower_bound(range.offset), content.lower_bound(range.end()));
+    content.insert(from.lower_bound(range.offset), from.lower_bound(range.end()));
   }
   void check(const std::string& name, const Content& content, Range range) {
     const auto found = world_.read(name, range.offset, static_cast<uint32_t>(range.length), rng_.below(2));

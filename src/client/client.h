@@ -101,6 +101,9 @@ class Client {
   // (control::VersionedChunk). Errors: already_exists: it does; not_found: there is no
   // source. Either is said only when the changes of `chunk` that came before have ended.
   virtual Task<Result<void>> chunk_clone(engine::ChunkId source, engine::ChunkId chunk, CallContext context) = 0;
+  // The same of one range, in place of what `chunk` has there: whole units of 64 KiB. not_found: there is no source.
+  virtual Task<Result<void>> chunk_clone_range(engine::ChunkId source, engine::ChunkId chunk, engine::Extent range,
+                                               CallContext context) = 0;
   // Deleting what isn't there is ok.
   virtual Task<Result<void>> chunk_delete(engine::ChunkId chunk, CallContext context) = 0;
   // Up to `limit` ids of the group greater than `after`, ascending.

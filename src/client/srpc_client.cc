@@ -301,6 +301,15 @@ Task<Result<void>> SrpcClient::chunk_clone(engine::ChunkId source, engine::Chunk
   co_return Result<void>{};
 }
 
+Task<Result<void>> SrpcClient::chunk_clone_range(engine::ChunkId source, engine::ChunkId chunk, engine::Extent range,
+                                                 CallContext context) {
+  srpc::Message<methods::ChunkCloneRangeRequest> request{
+      .meta = {.group = {}, .source = source, .chunk = chunk, .offset = range.offset, .length = range.length}};
+  CO_TRY(co_await call<methods::ChunkCloneRange>(group_of_chunk(chunk), std::move(request), Repeat::when_refused,
+                                                 context));
+  co_return Result<void>{};
+}
+
 Task<Result<void>> SrpcClient::chunk_delete(engine::ChunkId chunk, CallContext context) {
   srpc::Message<methods::ChunkDeleteRequest> request;
   request.meta.chunk = chunk;

@@ -82,6 +82,8 @@ class SrpcClient final : public Client {
   Task<Result<void>> chunk_zero(engine::ChunkId chunk, engine::Extent range, CallContext context) override;
   Task<Result<void>> chunk_discard(engine::ChunkId chunk, engine::Extent range, CallContext context) override;
   Task<Result<void>> chunk_clone(engine::ChunkId source, engine::ChunkId chunk, CallContext context) override;
+  Task<Result<void>> chunk_clone_range(engine::ChunkId source, engine::ChunkId chunk, engine::Extent range,
+                                       CallContext context) override;
   Task<Result<void>> chunk_delete(engine::ChunkId chunk, CallContext context) override;
   Task<Result<std::vector<engine::ChunkId>>> chunk_list(engine::GroupId group, engine::ChunkId after, size_t limit,
                                                         CallContext context) override;

@@ -90,6 +90,10 @@ Task<Result<void>> GatewayPart::reserve(Id128 volume, block::ReservationCommand 
   return shared_.reserve(worker_.reactor(), volume, std::move(command), context.deadline);
 }
 
+Task<Result<void>> GatewayPart::join_family(Id128 volume, Id128 relative, client::CallContext context) {
+  return shared_.join_family(worker_.reactor(), volume, relative, context.deadline);
+}
+
 Task<Result<void>> GatewayPart::stop_serving(Duration grace) {
   co_await volume_front_.close(grace);
   co_return Result<void>();

@@ -31,7 +31,7 @@
 
 namespace cairn::node {
 
-class GatewayPart final : private block::ReservationKeeper {
+class GatewayPart final : private block::CatalogKeeper {
  public:
   // What all parts share; outlives them.
   struct Shared {
@@ -44,9 +44,10 @@ class GatewayPart final : private block::ReservationKeeper {
     control::ClusterMap map;
     std::string node;  // where it is reached; what the map says may be an address of its own machine alone
     VolumeFront::Shared& volume_front;
-    // block::GatewayLink::reserve, from any part's reactor.
+    // Those of block::GatewayLink, from any part's reactor.
     std::function<Task<Result<void>>(Reactor& home, Id128 volume, block::ReservationCommand command, Time deadline)>
         reserve;
+    std::function<Task<Result<void>>(Reactor& home, Id128 volume, Id128 relative, Time deadline)> join_family;
     std::function<void()> join_again;  // GatewayLink::join_again, from any thread
   };
   static Result<std::unique_ptr<GatewayPart>> create(Shared& shared, uint32_t index, std::span<std::byte> memory);
@@ -75,6 +76,7 @@ class GatewayPart final : private block::ReservationKeeper {
   GatewayPart(Shared& shared, uint32_t index, std::span<std::byte> memory, std::unique_ptr<SystemRng> rng,
               std::unique_ptr<Registry> registry, std::unique_ptr<Reactor> reactor);
   Task<Result<void>> reserve(Id128 volume, block::ReservationCommand command, client::CallContext context) override;
+  Task<Result<void>> join_family(Id128 volume, Id128 relative, client::CallContext context) override;
 
   // To the node as the gateway was told to reach it.
   class ToNode final : public client::SrpcClient::Connectors {

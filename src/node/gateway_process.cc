@@ -170,6 +170,11 @@ Result<void> GatewayProcess::make_parts() {
             return parts_.front()->worker().ask(home, &block::GatewayLink::reserve, &*link_, volume, std::move(command),
                                                 deadline);
           },
+      .join_family =
+          [this](Reactor& home, Id128 volume, Id128 relative, Time deadline) {
+            return parts_.front()->worker().ask(home, &block::GatewayLink::join_family, &*link_, volume, relative,
+                                                deadline);
+          },
       .join_again =
           [this] { parts_.front()->worker().reactor().post_from_any_thread([this] { link_->join_again(); }); }});
   for (uint32_t i = 0; i < count; ++i) {

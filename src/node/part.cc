@@ -259,6 +259,10 @@ Task<Result<void>> Part::reserve(Id128 volume, block::ReservationCommand command
   return shared_.volumes.reserve(reactor(), volume, std::move(command), context.deadline);
 }
 
+Task<Result<void>> Part::join_family(Id128 volume, Id128 relative, client::CallContext context) {
+  return shared_.volumes.join_family(reactor(), volume, relative, context.deadline);
+}
+
 Task<Result<void>> Part::serve_until(Id128 client, Time until) {
   storage_.server().serve_until(client, until);
   co_return Result<void>();

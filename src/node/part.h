@@ -47,7 +47,7 @@
 
 namespace cairn::node {
 
-class Part final : private block::ReservationKeeper {
+class Part final : private block::CatalogKeeper {
  public:
   // What all parts of a node share; outlives them.
   struct Shared {
@@ -144,6 +144,7 @@ class Part final : private block::ReservationKeeper {
   Reactor& reactor() { return worker_.reactor(); }
   Task<void> watch_health();
   Task<Result<void>> reserve(Id128 volume, block::ReservationCommand command, client::CallContext context) override;
+  Task<Result<void>> join_family(Id128 volume, Id128 relative, client::CallContext context) override;
 
   // What is left of a missing device: its shards' part of the store.
   struct EmptySeat {

@@ -77,4 +77,9 @@ Task<Result<void>> VolumeKeeper::reserve(Reactor& home, Id128 volume, block::Res
                                                   std::move(command), context);
 }
 
+Task<Result<void>> VolumeKeeper::join_family(Reactor& home, Id128 volume, Id128 relative, Time deadline) {
+  return parts_.front()->worker().ask(home, &block::VolumeManager::join_family, &*manager_, volume, relative,
+                                      client::CallContext{.deadline = deadline});
+}
+
 }  // namespace cairn::node

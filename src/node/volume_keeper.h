@@ -34,6 +34,7 @@ class VolumeKeeper final : private block::VolumeHosts {
 
   // From any part's reactor, `home`.
   Task<Result<void>> reserve(Reactor& home, Id128 volume, block::ReservationCommand command, Time deadline);
+  Task<Result<void>> join_family(Reactor& home, Id128 volume, Id128 relative, Time deadline);
 
  private:
   Task<Result<void>> on_all(Step step) override;

@@ -10,6 +10,7 @@
 //   chunk_zero    ChunkRead                                      -
 //   chunk_discard ChunkRead                                      -
 //   chunk_clone   ChunkClone                                     -
+//   chunk_clone_range  ChunkCloneRange                           -
 //   chunk_list    ChunkList                                      Count                  | ids of 16 bytes
 //   kv_get        KvGet          | key                           KvValue       | value  | or value
 //   kv_scan       KvScan         | begin, end                    KvItems       | items  | or items
@@ -131,6 +132,20 @@ struct ChunkClone {
   using Reply = srpc::None;
 };
 
+struct ChunkCloneRangeRequest {
+  Le32 group;
+  Id128 source;
+  Id128 chunk;
+  Le32 offset;  // in both
+  Le32 length;
+};
+struct ChunkCloneRange {
+  static constexpr srpc::MethodId kId{0x010a};
+  static constexpr std::string_view kName = "chunk_clone_range";
+  using Request = ChunkCloneRangeRequest;
+  using Reply = srpc::None;
+};
+
 struct GroupOnly {
   Le32 group;
 };
@@ -221,7 +236,7 @@ struct GroupStatusMethod {
 };
 
 static_assert(sizeof(ChunkWriteRequest) == 24 && sizeof(ChunkReadRequest) == 28 && sizeof(ChunkDeleteRequest) == 20);
-static_assert(sizeof(ChunkCloneRequest) == 36);
+static_assert(sizeof(ChunkCloneRequest) == 36 && sizeof(ChunkCloneRangeRequest) == 44);
 static_assert(sizeof(ChunkListRequest) == 24 && sizeof(CountReply) == 4 && sizeof(GroupOnly) == 4);
 static_assert(sizeof(KvValueReply) == 8 && sizeof(KvScanRequest) == 16 && sizeof(KvItemsReply) == 12);
 static_assert(sizeof(KvBatchRequest) == 16 && sizeof(LeaseRenewRequest) == 24 && sizeof(LeaseMemoryReply) == 8);

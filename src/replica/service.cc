@@ -34,6 +34,7 @@ void Service::register_with(srpc::Server& server) {
   server.register_method<ChunkZero>(*this, &Service::chunk_zero, kNoPayload);
   server.register_method<ChunkDiscard>(*this, &Service::chunk_discard, kNoPayload);
   server.register_method<ChunkClone>(*this, &Service::chunk_clone, kNoPayload);
+  server.register_method<ChunkCloneRange>(*this, &Service::chunk_clone_range, kNoPayload);
   server.register_method<KvGet>(*this, &Service::kv_get, {.max_data = 0, .max_tail = kMaxKeyBytes});
   server.register_method<KvScan>(*this, &Service::kv_scan,
                                  {.max_concurrent = 256, .max_data = 0, .max_tail = 2 * kMaxKeyBytes});
@@ -141,10 +142,20 @@ Service::Reply<methods::ChunkDiscard> Service::chunk_discard(srpc::CallContext& 
 Service::Reply<methods::ChunkClone> Service::chunk_clone(srpc::CallContext& context,
                                                          Request<methods::ChunkClone> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
-  if (host_.map().group_of_chunk(request.meta.source) != group->id()) {
-    co_return Error(Errc::invalid_argument, "the source belongs to another group");
-  }
+  CO_TRY(find_for_chunk(context, request.meta.group, request.meta.source));
   CO_TRY(co_await group->chunk_clone(request.meta.source, request.meta.chunk, Group::CloneTo::absent, context.cancel));
+  co_return srpc::Message<srpc::None>{};
+}
+
+Service::Reply<methods::ChunkCloneRange> Service::chunk_clone_range(srpc::CallContext& context,
+                                                                    Request<methods::ChunkCloneRange> request) {
+  const auto& meta = request.meta;
+  CO_TRY(Group * group, find_for_chunk(context, meta.group, meta.chunk));
+  CO_TRY(find_for_chunk(context, meta.group, meta.source));
+  // To the engine that would mean all of it.
+  if (meta.length == 0) co_return Error(Errc::invalid_argument, "the length is zero");
+  CO_TRY(co_await group->chunk_clone_range(meta.source, {meta.offset, meta.length}, meta.chunk, meta.offset,
+                                           context.cancel));
   co_return srpc::Message<srpc::None>{};
 }
 

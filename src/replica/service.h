@@ -34,6 +34,8 @@ class Service {
   Reply<methods::ChunkZero> chunk_zero(srpc::CallContext& context, Request<methods::ChunkZero> request);
   Reply<methods::ChunkDiscard> chunk_discard(srpc::CallContext& context, Request<methods::ChunkDiscard> request);
   Reply<methods::ChunkClone> chunk_clone(srpc::CallContext& context, Request<methods::ChunkClone> request);
+  Reply<methods::ChunkCloneRange> chunk_clone_range(srpc::CallContext& context,
+                                                    Request<methods::ChunkCloneRange> request);
   Reply<methods::KvGet> kv_get(srpc::CallContext& context, Request<methods::KvGet> request);
   Reply<methods::KvScan> kv_scan(srpc::CallContext& context, Request<methods::KvScan> request);
   Reply<methods::KvBatch> kv_batch(srpc::CallContext& context, Request<methods::KvBatch> request);

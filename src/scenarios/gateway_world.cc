@@ -86,6 +86,10 @@ Task<Result<void>> SimGateway::reserve(Id128 volume, block::ReservationCommand c
   return link_.reserve(volume, std::move(command), context.deadline);
 }
 
+Task<Result<void>> SimGateway::join_family(Id128 volume, Id128 relative, client::CallContext context) {
+  return link_.join_family(volume, relative, context.deadline);
+}
+
 GatewayWorld::GatewayWorld(const RunInput& input)
     : replicas(input, {.machines = 1, .groups = 2, .others = kGateways}), connectors_(replicas.net, machine().node()) {
   replicas.start();
@@ -124,8 +128,8 @@ Task<Result<void>> GatewayWorld::open() {
                                                                              .connectors = connectors_,
                                                                              .client_id = Id128{{6}}},
                                                  replicas.map);
-  own_ = std::make_unique<block::VolumeHost>(
-      block::StoredVolume::Context{node.loop(), *client_, node.pool(), no_reservations_});
+  own_ =
+      std::make_unique<block::VolumeHost>(block::StoredVolume::Context{node.loop(), *client_, node.pool(), no_keeper_});
   manager_ = std::make_unique<block::VolumeManager>(block::VolumeManager::Context{
       .loop = node.loop(), .client = *client_, .pool = node.pool(), .wall = wall_, .hosts = *this});
   service_ = std::make_unique<block::GatewayService>(

@@ -21,7 +21,7 @@ namespace cairn::scenarios {
 
 // A gateway with one reactor. Hosts are connected to it until it lets them go; what it has of theirs is dropped then.
 class SimGateway final : private block::GatewayReactors,
-                         private block::ReservationKeeper,
+                         private block::CatalogKeeper,
                          private block::Exports::Listener {
  public:
   SimGateway(ReplicaWorld& world, uint32_t number, std::span<std::byte> memory);
@@ -57,6 +57,7 @@ class SimGateway final : private block::GatewayReactors,
   Task<void> lose() override;
   Task<void> bar() override;
   Task<Result<void>> reserve(Id128 volume, block::ReservationCommand command, client::CallContext context) override;
+  Task<Result<void>> join_family(Id128 volume, Id128 relative, client::CallContext context) override;
   void targets_changed() override {}
   void reservation_changed(Id128, const std::vector<block::ReservationNotice>&) override {}
   void paths_changed() override;
@@ -105,17 +106,18 @@ class GatewayWorld final : private block::VolumeHosts {
    public:
     int64_t unix_ns() const override { return 1'800'000'000'000'000'000; }
   };
-  class NoReservations final : public block::ReservationKeeper {
+  class NoKeeper final : public block::CatalogKeeper {
     Task<Result<void>> reserve(Id128, block::ReservationCommand, client::CallContext) override {
       co_return Error(Errc::unsupported);
     }
+    Task<Result<void>> join_family(Id128, Id128, client::CallContext) override { co_return Error(Errc::unsupported); }
   };
   Task<Result<void>> on_all(Step step) override { co_return co_await step(*own_); }
   Task<Result<void>> open();
   Task<void> close();
 
   SimWallClock wall_;
-  NoReservations no_reservations_;
+  NoKeeper no_keeper_;
   Registry registry_;
   SimConnectors connectors_;
   std::unique_ptr<client::SrpcClient> client_;

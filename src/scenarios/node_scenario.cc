@@ -158,6 +158,7 @@ RunOutcome NodeScenario::run() {
                            "volume.write",
                            "volume.snapshot",
                            "volume.clone",
+                           "volume.copy",
                            "volume.roll_back",
                            "volume.remove",
                            "volume.remove_snapshot",

@@ -113,11 +113,16 @@ Task<void> VolumeWorkload::administrator(VolumeWorkload* self, uint64_t seed) {
   while (self->goes_on()) {
     const auto* volume = self->any(rng, self->volumes_);
     const auto* snapshot = self->any(rng, self->snapshots_);
-    const uint64_t dice = rng.below(20);
+    const uint64_t dice = rng.below(24);
     if (volume == nullptr || dice == 0) {
       if (self->volumes_.size() < kMaxVolumes) co_await self->create();
     } else if (dice < 8) {
       if (self->snapshots_.size() < kMaxSnapshots) co_await self->snapshot(volume->first);
+    } else if (dice >= 20) {
+      const std::string from = volume->first;
+      if (self->volumes_.size() < kMaxVolumes) co_await self->create();
+      const auto* to = self->any(rng, self->volumes_);
+      if (to != nullptr && to->first != from) co_await self->copy(from, to->first);
     } else if (dice == 8) {
       co_await self->remove(volume->first);
     } else if (snapshot != nullptr && self->volumes_.at(snapshot->first.first).usable()) {
@@ -258,12 +263,29 @@ Task<void> VolumeWorkload::roll_back(SnapshotName to) {
     Slot& slot = content.slots[i];
     if (done) slot = then.slots[i];
     // It holds what it was or what it is to be; the snapshot is the newer one after an earlier way back.
-    if (unknown) {
-      slot.acknowledged = std::min(slot.acknowledged, then.slots[i].acknowledged);
-      slot.begun = std::max(slot.begun, then.slots[i].begun);
-    }
+    if (unknown) slot.allow(then.slots[i]);
   }
   content.in_doubt = false;
+}
+
+Task<void> VolumeWorkload::copy(std::string from, std::string to) {
+  Content& content = volumes_.at(to);
+  co_await reserve_alone(content);
+  const Content before = volumes_.at(from);
+  const auto source = host_->find(manager_->catalog().volumes.at(from).id);
+  const auto destination = host_->find(manager_->catalog().volumes.at(to).id);
+  const auto copied = co_await destination->clone_from(source.get(), {0, kVolumeBytes}, context());
+  content.in_doubt = false;
+  if (copied.code() == Errc::unsupported) co_return;
+  const bool done = made(copied, "copy");
+  for (uint32_t i = 0; i < kSlots; ++i) {
+    const Slot now{.acknowledged = before.slots[i].acknowledged, .begun = volumes_.at(from).slots[i].begun};
+    if (done) content.slots[i] = now;
+    content.slots[i].allow(now);
+    for (auto& [snapshot, then] : snapshots_) {
+      if (snapshot.first == to && then.in_doubt) then.slots[i].allow(now);
+    }
+  }
 }
 
 Task<void> VolumeWorkload::remove(std::string name) {

@@ -6,6 +6,7 @@
 // one that was begun; a snapshot, any that the volume could hold while the snapshot was made.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <map>
 #include <memory>
@@ -19,7 +20,7 @@
 
 namespace cairn::scenarios {
 
-class VolumeWorkload final : private block::VolumeHosts, private block::ReservationKeeper {
+class VolumeWorkload final : private block::VolumeHosts, private block::CatalogKeeper {
  public:
   explicit VolumeWorkload(NodeWorld& world);
 
@@ -45,6 +46,12 @@ class VolumeWorkload final : private block::VolumeHosts, private block::Reservat
     uint64_t acknowledged = 0;
     uint64_t begun = 0;
     bool writing = false;
+
+    // It may also hold what the other one may.
+    void allow(const Slot& other) {
+      acknowledged = std::min(acknowledged, other.acknowledged);
+      begun = std::max(begun, other.begun);
+    }
   };
   struct Content {
     std::array<Slot, kSlots> slots{};
@@ -62,6 +69,8 @@ class VolumeWorkload final : private block::VolumeHosts, private block::Reservat
   Task<void> create();
   Task<void> snapshot(std::string name);
   Task<void> clone(SnapshotName from);
+  // As EXTENDED COPY does it, while hosts write to the source.
+  Task<void> copy(std::string from, std::string to);
   Task<void> roll_back(SnapshotName to);
   Task<void> remove(std::string name);
   Task<void> remove_snapshot(SnapshotName name);
@@ -82,6 +91,9 @@ class VolumeWorkload final : private block::VolumeHosts, private block::Reservat
   Task<Result<void>> on_all(Step step) override { co_return co_await step(*host_); }
   Task<Result<void>> reserve(Id128 volume, block::ReservationCommand command, client::CallContext context) override {
     return manager_->reserve(volume, std::move(command), context);
+  }
+  Task<Result<void>> join_family(Id128 volume, Id128 relative, client::CallContext context) override {
+    return manager_->join_family(volume, relative, context);
   }
 
   NodeWorld& world_;

@@ -62,6 +62,7 @@ class VolumeSpace(suite.NodeTest):
             offset += iscsi.PORTION
 
     def test_an_extended_copy_is_as_thin_as_its_source(self):
+        """Also where it can't be a clone, since the destination has data."""
         source, copy = self.disk("source", "32MiB"), self.disk("copy", "32MiB")
         source.write(5 * MIB + 512, payload.make(1, iscsi.PORTION))
         copy.write(9 * MIB, payload.make(2, iscsi.PORTION))

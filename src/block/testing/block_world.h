@@ -16,7 +16,7 @@
 
 namespace cairn::block {
 
-class BlockWorld final : private VolumeHosts, private ReservationKeeper {
+class BlockWorld final : private VolumeHosts, private CatalogKeeper {
  public:
   explicit BlockWorld(uint64_t seed = 1)
       : loop(seed),
@@ -79,6 +79,10 @@ class BlockWorld final : private VolumeHosts, private ReservationKeeper {
     data->copy_metadata_to(std::as_writable_bytes(std::span(out)));
     return out;
   }
+  Result<void> clone_range(const std::string& from, const std::string& to, Range range, size_t host = 0) {
+    return loop.run(&Volume::clone_from, volume(to, host).get(), volume(from, host).get(), range,
+                    client::CallContext{});
+  }
   mem::BufChain payload(std::string_view bytes) {
     mem::BufChain chain;
     while (!bytes.empty()) {
@@ -110,6 +114,9 @@ class BlockWorld final : private VolumeHosts, private ReservationKeeper {
   }
   Task<Result<void>> reserve(Id128 volume, ReservationCommand command, client::CallContext context) override {
     return manager->reserve(volume, std::move(command), context);
+  }
+  Task<Result<void>> join_family(Id128 volume, Id128 relative, client::CallContext context) override {
+    return manager->join_family(volume, relative, context);
   }
 };
 

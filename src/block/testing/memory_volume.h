@@ -53,6 +53,7 @@ class MemoryVolume final : public Volume {
                                        CallContext context) override;
   Task<Result<void>> zero(Range range, CallContext context) override;
   Task<Result<void>> discard(Range range, CallContext context) override;
+  Task<Result<void>> clone_from(Volume*, Range, CallContext) override { co_return Error(Errc::unsupported); }
   // By 4 KiB pages that hold anything but zeroes.
   Task<Result<std::vector<Range>>> mapped(Range range, CallContext context) override;
   const ReservationState& reservations() const override { return reservations_; }

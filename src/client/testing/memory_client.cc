@@ -168,6 +168,21 @@ Task<Result<void>> MemoryClient::chunk_clone(engine::ChunkId source, engine::Chu
   co_return Result<void>{};
 }
 
+Task<Result<void>> MemoryClient::chunk_clone_range(engine::ChunkId source, engine::ChunkId chunk, engine::Extent range,
+                                                   CallContext context) {
+  ASSERT(group_of_chunk(source) == group_of_chunk(chunk) && source != chunk);
+  ASSERT(range.length > 0 && (range.offset | range.length) % engine::kUnitBytes == 0);
+  Passage passage;
+  CO_TRY(co_await before(Operation::chunk_clone, group_of_chunk(chunk), passage, context));
+  if (!chunks_.contains(source)) co_return Error(Errc::not_found, "there is no chunk to clone");
+  const std::vector<std::byte>& from = chunks_.at(source).bytes;
+  CO_TRY(Chunk * target, grow(chunk, from.size() > range.offset ? std::min<size_t>(from.size(), range.end()) : 0));
+  for (size_t at = range.offset; at < std::min<size_t>(range.end(), target->bytes.size()); ++at) {
+    target->bytes[at] = at < from.size() ? from[at] : std::byte{};
+  }
+  co_return co_await after(passage);
+}
+
 Task<Result<mem::BufChain>> MemoryClient::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                                      CallContext context) {
   Passage passage;

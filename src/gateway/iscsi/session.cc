@@ -74,7 +74,7 @@ bool Session::update(std::shared_ptr<const block::Target> target) {
 // The volume has nothing under way when commands are to end, so there is nothing to wait for.
 void Session::clear_commands(Id128 volume) {
   tasks_->call_off({.medium = volume});
-  nexus_->note_clearing(volume);
+  nexus_->end_uses(volume);
 }
 
 void Session::hear(Id128 volume, const block::ReservationNotice& notice) {

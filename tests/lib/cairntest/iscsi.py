@@ -90,10 +90,10 @@ class Initiator:
     def compare_and_write(self, offset, expected, data):
         self._command(struct.pack(">BxQIxx", 0x89, offset // BLOCK, len(data) // BLOCK), 0x20, 2 * len(data), expected + data)
 
-    def copy_to(self, other, length):
-        """The beginning of the disk to that of another initiator's, by EXTENDED COPY."""
+    def copy_to(self, other, length, offset=0):
+        """A part of the disk to the same place of another initiator's, by EXTENDED COPY."""
         units = b"".join(struct.pack(">B3x20s4xI", 0xE4, one.designator(), BLOCK) for one in (self, other))
-        segment = struct.pack(">BxHHH2xH16x", 2, 24, 0, 1, length // BLOCK)
+        segment = struct.pack(">BxHHH2xHQQ", 2, 24, 0, 1, length // BLOCK, offset // BLOCK, offset // BLOCK)
         whole = struct.pack(">2xH4xI4x", len(units), len(segment)) + units + segment
         self._command(struct.pack(">B9xI", 0x83, len(whole)), 0x20, len(whole), whole)
 

@@ -236,13 +236,32 @@ TEST_F(ScsiCommands, ACopyThatOverlapsIsNotToBeRepeated) {
 TEST_F(ScsiCommands, ACopyEndsWithTheCommandsForItsDestination) {
   const auto clear = [](Loop* loop, Nexus* nexus, block::MemoryVolume* unit) -> Task<void> {
     (void)co_await loop->sleep(seconds(1));
-    nexus->note_clearing(unit->info().id);
+    nexus->end_uses(unit->info().id);
     unit->allow();
   };
   write(5, std::string(1024, 'k'));
   volumes_[1]->limit();
   Scope scope(loop_);
   scope.spawn(clear, &loop_, &*nexus_, volumes_[1].get());
+  EXPECT_EQ(give(kCopy, copy_list()).status, Status::check_condition);
+  EXPECT_EQ(volumes_[1]->bytes()[40 * 512], std::byte{});
+}
+
+TEST_F(ScsiCommands, ACopyThatWaitsAtItsDestinationWritesNothingAfterAReset) {
+  const auto reset = [](Nexus* nexus, block::MemoryVolume* unit) -> Task<void> {
+    EXPECT_TRUE(co_await unit->reserve({.action = block::ReservationCommand::Action::reset}, {}));
+    nexus->end_uses(unit->info().id);
+  };
+  const auto let_go = [](Loop* loop, block::MemoryVolume* unit) -> Task<void> {
+    (void)co_await loop->sleep(seconds(5));
+    unit->go_on();
+  };
+  write(5, std::string(1024, 'k'));
+  volumes_[1]->hang();
+  Scope scope(loop_);
+  scope.spawn(reset, &*nexus_, volumes_[1].get());
+  scope.spawn(let_go, &loop_, volumes_[1].get());
+  for (int i = 0; i < 2; ++i) loop_.advance(seconds(1));
   EXPECT_EQ(give(kCopy, copy_list()).status, Status::check_condition);
   EXPECT_EQ(volumes_[1]->bytes()[40 * 512], std::byte{});
 }

@@ -1,6 +1,6 @@
 // EXTENDED COPY (LID1) between logical units of one target (SPC-4 sections 5.17.6 and 6.4), as ESXi and Windows use it
 // to clone. Only what they send is taken: identification descriptors, and block to block segments.
-// The copy is as thin as its source, but shares nothing with it: docs/decisions/0049-extended-copy-moves-data.md.
+// When it is a clone, and when data moves: docs/decisions/0049-extended-copy-clones.md.
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -38,13 +38,14 @@ struct Segment {
 struct CopyList {
   std::vector<Unit> targets{};  // null: not one of ours
   std::vector<Segment> segments{};
-  uint64_t clearings = 0;  // of its targets, when it began
 };
 
-uint64_t clearings_of(const Call& call, const CopyList& list) {
-  uint64_t sum = 0;
-  for (const Unit& unit : list.targets) sum += unit == nullptr ? 0 : call.nexus.clearings(unit->info().id);
-  return sum;
+std::vector<Id128> volumes_of(const CopyList& list) {
+  std::vector<Id128> volumes;
+  for (const Unit& unit : list.targets) {
+    if (unit != nullptr) volumes.push_back(unit->info().id);
+  }
+  return volumes;
 }
 
 // By the NAA name of a unit's device identification page, which is what initiators take.
@@ -105,8 +106,7 @@ std::optional<Sense> check(const CopyList& list, const Segment& segment) {
 }
 
 // By reference: what was read is written from the same memory. What is all zeroes takes no space.
-Task<Result<void>> write_sparsely(Call& call, const CopyList& list, const Unit& unit, uint64_t offset,
-                                  mem::BufChain data) {
+Task<Result<void>> write_sparsely(Call& call, const Unit& unit, uint64_t offset, mem::BufChain data) {
   const auto grain_at = [&](size_t at) {
     return data.slice(at, std::min(data.size() - at, kGrain - (offset + at) % kGrain));
   };
@@ -116,7 +116,6 @@ Task<Result<void>> write_sparsely(Call& call, const CopyList& list, const Unit& 
       end += grain_at(end).size();
     } while (end < data.size() && mem::is_zero(grain_at(end)) == hole);
     if (!may_use(call.nexus, *unit, Access::writes)) co_return Error(Errc::condition_failed);
-    if (clearings_of(call, list) != list.clearings) co_return Error(Errc::cancelled);
     if (hole) {
       CO_TRY(co_await unit->discard({offset + begin, end - begin}, call.context));
     } else {
@@ -126,25 +125,48 @@ Task<Result<void>> write_sparsely(Call& call, const CopyList& list, const Unit& 
   co_return Result<void>{};
 }
 
+Task<Result<void>> move_data(Call& call, const Unit& source, block::Range from, const Unit& destination, uint64_t to) {
+  // Or it would overwrite what it has yet to read.
+  const bool backwards = source == destination && from.offset < to && to < from.end();
+  for (uint64_t done = 0; done < from.length;) {
+    const auto n = static_cast<uint32_t>(std::min<uint64_t>(from.length - done, kMaxPiece));
+    const uint64_t at = backwards ? from.length - done - n : done;
+    CO_TRY(co_await take_turn(call, *source, n));
+    CO_TRY(co_await take_turn(call, *destination, n));
+    if (!may_use(call.nexus, *source, Access::reads)) co_return Error(Errc::condition_failed);
+    CO_TRY(mem::BufChain data, co_await source->read(from.offset + at, n, call.context));
+    CO_TRY(co_await write_sparsely(call, destination, to + at, std::move(data)));
+    done += n;
+  }
+  co_return Result<void>{};
+}
+
+// unsupported: nothing of it can be shared, and nothing has changed.
+Task<Result<void>> clone(Call& call, const Unit& source, block::Range range, const Unit& destination) {
+  constexpr uint64_t kWhole = block::Volume::kCloneGrain;
+  const uint64_t begin = (range.offset + kWhole - 1) / kWhole * kWhole;
+  const uint64_t end = range.end() / kWhole * kWhole;
+  if (begin >= end) co_return Error(Errc::unsupported);
+  CO_TRY(co_await take_turn(call, *destination, 0));
+  if (!may_use(call.nexus, *source, Access::reads) || !may_use(call.nexus, *destination, Access::writes)) {
+    co_return Error(Errc::condition_failed);
+  }
+  // Before the two ends, with which the destination would have data of its own.
+  CO_TRY(co_await destination->clone_from(source.get(), {begin, end - begin}, call.context));
+  CO_TRY(co_await move_data(call, source, {range.offset, begin - range.offset}, destination, range.offset));
+  co_return co_await move_data(call, source, {end, range.end() - end}, destination, end);
+}
+
 Task<Result<void>> copy(Call& call, const CopyList& list, const Segment& segment) {
   const Unit& source = list.targets[segment.source];
   const Unit& destination = list.targets[segment.destination];
   const uint64_t block = source->info().block_bytes;
-  const uint64_t bytes = segment.blocks * block;
-  // Or it would overwrite what it has yet to read.
-  const bool backwards =
-      source == destination && segment.from < segment.to && segment.to < segment.from + segment.blocks;
-  for (uint64_t done = 0; done < bytes;) {
-    const auto n = static_cast<uint32_t>(std::min<uint64_t>(bytes - done, kMaxPiece));
-    const uint64_t at = backwards ? bytes - done - n : done;
-    CO_TRY(co_await take_turn(call, *source, n));
-    CO_TRY(co_await take_turn(call, *destination, n));
-    if (!may_use(call.nexus, *source, Access::reads)) co_return Error(Errc::condition_failed);
-    CO_TRY(mem::BufChain data, co_await source->read(segment.from * block + at, n, call.context));
-    CO_TRY(co_await write_sparsely(call, list, destination, segment.to * block + at, std::move(data)));
-    done += n;
+  const block::Range from{segment.from * block, segment.blocks * block};
+  if (segment.from == segment.to) {
+    auto cloned = co_await clone(call, source, from, destination);
+    if (cloned.code() != Errc::unsupported) co_return cloned;
   }
-  co_return Result<void>{};
+  co_return co_await move_data(call, source, from, destination, segment.to * block);
 }
 
 // Then it must not be answered with BUSY half-way: the initiator would repeat it, with a source that has changed.
@@ -184,9 +206,11 @@ Task<Reply> extended_copy(Call& call) {
   call.data_out.copy_metadata_to(std::as_writable_bytes(std::span(bytes)));
   CopyList list;
   if (const auto failure = parse(call, bytes, list)) co_return *failure;
-  list.clearings = clearings_of(call, list);
+  Nexus::Use use(call.nexus, volumes_of(list), call.context.cancel);
+  const CancelToken own = std::exchange(call.context.cancel, use.token());
   Nexus::CopyResult result;
   const Reply reply = co_await copy_all(call, list, result);
+  call.context.cancel = own;
   constexpr unsigned kDiscardResult = 3;  // LIST ID USAGE
   if ((bytes[1] >> 3 & 3) != kDiscardResult) call.nexus.keep_copy_result(bytes[0], result);
   co_return reply;

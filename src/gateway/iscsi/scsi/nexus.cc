@@ -102,14 +102,18 @@ std::optional<Sense> Nexus::take_attention(uint32_t lun) {
   return first;
 }
 
-void Nexus::note_clearing(Id128 volume) {
-  if (std::ranges::any_of(units_, [&](const auto& unit) { return unit.second.seen.id == volume; }))
-    ++clearings_[volume];
+Nexus::Use::Use(Nexus& nexus, std::vector<Id128> volumes, CancelToken command)
+    : nexus_(nexus),
+      volumes_(std::move(volumes)),
+      with_command_(command, [](void* self) { static_cast<Use*>(self)->ended_.cancel(); }, this) {
+  if (command.cancelled()) ended_.cancel();
+  nexus.uses_.push_back(this);
 }
 
-uint64_t Nexus::clearings(Id128 volume) const {
-  const auto found = clearings_.find(volume);
-  return found == clearings_.end() ? 0 : found->second;
+void Nexus::end_uses(Id128 volume) {
+  for (Use* use : uses_) {
+    if (std::ranges::count(use->volumes_, volume) > 0) use->ended_.cancel();
+  }
 }
 
 void Nexus::keep_copy_result(uint8_t list, CopyResult result) { copies_[list] = result; }

@@ -50,9 +50,24 @@ class Nexus {
   void attend_volume(Id128 volume, const Sense& attention);
   std::optional<Sense> take_attention(uint32_t lun);
 
-  // How often others have ended our commands for a volume. A copy that was sent to another unit learns it so.
-  void note_clearing(Id128 volume);
-  uint64_t clearings(Id128 volume) const;
+  // A command that uses other units than the one it was sent to: its token is also cancelled when others end our
+  // commands for one of these volumes.
+  class Use {
+   public:
+    Use(Nexus& nexus, std::vector<Id128> volumes, CancelToken command);
+    Use(const Use&) = delete;
+    Use& operator=(const Use&) = delete;
+    ~Use() { std::erase(nexus_.uses_, this); }
+    CancelToken token() { return ended_; }
+
+   private:
+    friend class Nexus;
+    Nexus& nexus_;
+    std::vector<Id128> volumes_;
+    CancelSource ended_;
+    CancelCallback with_command_;
+  };
+  void end_uses(Id128 volume);
 
   // How copies ended, by the initiator's list identifiers, until it asks.
   struct CopyResult {
@@ -74,7 +89,7 @@ class Nexus {
   std::shared_ptr<const block::Target> target_;
   const block::Paths& paths_;
   std::map<uint32_t, Unit> units_;  // by LUN
-  std::map<Id128, uint64_t> clearings_;
+  std::vector<Use*> uses_;
   std::map<uint8_t, CopyResult> copies_;
 };
 
