@@ -10,7 +10,9 @@ import struct
 BLOCK = 512
 CAPSULE, RESPONSE, H2C_DATA, C2H_DATA, R2T = 4, 5, 6, 7, 9
 WRITE, READ, COMPARE, REGISTER, REPORT, ACQUIRE, FABRICS = 0x01, 0x02, 0x05, 0x0D, 0x0E, 0x11, 0x7F
+GET_LOG, IDENTIFY, SET_FEATURES, EVENT_REQUEST = 0x02, 0x06, 0x09, 0x0C
 WRITE_EXCLUSIVE_REGISTRANTS = 3
+ANA_LOG, OPTIMIZED, NON_OPTIMIZED, INACCESSIBLE = 0x0C, 1, 2, 3
 
 
 class NvmeError(Exception):
@@ -130,6 +132,18 @@ class Host:
         generation, count = struct.unpack_from("<IxH", report)
         entries = [struct.unpack_from("<2xB5xQ", report, 64 * (number + 1)) for number in range(count)]
         return generation, {key for _, key in entries}, next((key for holds, key in entries if holds), None)
+
+    def ana_log(self):
+        """Its count of changes, {group: state} and {namespace: group}."""
+        page = self.admin.call(GET_LOG, 0, struct.pack("<BxH", ANA_LOG, 1023), later=4096)
+        changes, count = struct.unpack_from("<QH", page)
+        states, groups, at = {}, {}, 16
+        for _ in range(count):
+            group, namespaces, state = struct.unpack_from("<II8xB", page, at)
+            states[group] = state
+            groups.update(dict.fromkeys(struct.unpack_from(f"<{namespaces}I", page, at + 32), group))
+            at += 32 + 4 * namespaces
+        return changes, states, groups
 
     def _acquire(self, action, key, victim):
         self.io.call(ACQUIRE, self.namespace, bytes([action, WRITE_EXCLUSIVE_REGISTRANTS]), struct.pack("<QQ", key, victim))
