@@ -67,6 +67,11 @@ void StoredVolume::remove() {
   throttle_.set(nullptr);
 }
 
+bool StoredVolume::is_near(uint64_t offset) const {
+  const engine::ChunkId chunk = data_.layers().front().id.chunk(static_cast<uint32_t>(offset / kChunkBytes));
+  return context_.client.is_near(context_.client.group_of_chunk(chunk));
+}
+
 Activity& StoredVolume::counts() {
   if (activity_ == nullptr) activity_ = std::make_unique<Activity>();
   return *activity_;

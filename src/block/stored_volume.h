@@ -66,6 +66,7 @@ class StoredVolume final : public Volume {
   void forget_activity() { activity_.reset(); }
 
   const VolumeInfo& info() const override { return info_; }
+  bool is_near(uint64_t offset) const override;
   bool try_turn(uint64_t bytes) override { return throttle_.try_pass(bytes); }
   Task<Result<void>> wait_for_turn(uint64_t bytes, CancelToken cancel) override;
   Task<Result<mem::BufChain>> read(uint64_t offset, uint32_t length, CallContext context) override;

@@ -57,6 +57,9 @@ class Volume {
 
   // Size and name may change between two calls (Exports tells).
   virtual const VolumeInfo& info() const = 0;
+  // Whether this reactor stores that byte itself; the same up to the next multiple of kAtomicBoundary. A hint: data
+  // moves, and is reached from everywhere.
+  virtual bool is_near(uint64_t offset) const = 0;
 
   // The volume's limits. Whoever is about to do something with so many bytes passes here first, before it has memory
   // for them: what waits for its turn must not keep others from theirs. False: it isn't its turn yet, see

@@ -76,6 +76,8 @@ class Client {
   // The group of cluster-wide state: bucket names, access keys.
   virtual engine::GroupId system_group() const = 0;
   virtual std::vector<engine::GroupId> all_groups() const = 0;
+  // Whether this reactor has the group now, and reaches it without a message.
+  virtual bool is_near(engine::GroupId group) const = 0;
   // Whether a chunk that isn't there may have been lost with a device: if it can be older than `lost_chunks`, which is
   // the epoch of the map with which its group began anew (0: never).
   virtual uint64_t epoch() const = 0;

@@ -68,6 +68,7 @@ class SrpcClient final : public Client {
   engine::GroupId group_of_key(Id128 salt) const override { return map_.group_of_key(salt); }
   engine::GroupId system_group() const override { return control::kSystemGroup; }
   std::vector<engine::GroupId> all_groups() const override;
+  bool is_near(engine::GroupId group) const override { return own_group(group, {}) != nullptr; }
   uint64_t epoch() const override { return map_.epoch; }
   uint64_t lost_chunks(engine::GroupId group) const override { return map_.groups.at(group.value).lost_chunks; }
 

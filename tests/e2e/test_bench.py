@@ -17,6 +17,29 @@ MIB = 1 << 20
 IC_RESP = struct.pack("<BBBBI4xI", 1, 0, 128, 0, 128, MIB).ljust(128, b"\0")
 
 
+class OfSeveralReactors(srpc.ProgramTest):
+    program = "cairn-bench"
+
+    def test_with_a_queue_for_each_nothing_crosses_threads(self):
+        node = nodes.Node(device_size="4GiB", settings={"reactors": 4}).start()
+        self.addCleanup(node.close)
+        # Of more stripes than one answer tells of.
+        self.assertEqual(node.cli("volume", "create", "vol1", "40GiB").returncode, 0)
+
+        def own_and_other(*arguments):
+            before = node.metrics()
+            done = self.run_program("nvme", node.endpoint("nvmf"), "--seconds", "0.1", "--queues", "4", "--depth", "32", *arguments)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            after = node.metrics()
+            return [after[name] > before[name] for name in ("client_own_chunks_total", "client_other_chunks_total")]
+
+        self.assertTrue(own_and_other()[1])
+        # By chance four queues would reach four reactors once in ten times.
+        for _ in range(4):
+            self.assertEqual(own_and_other("--near"), [True, False])
+        self.assertEqual(own_and_other("--near", "--op", "write", "--overwrite", "--span", "128MiB"), [True, False])
+
+
 class OfANode(srpc.ProgramTest):
     program = "cairn-bench"
 

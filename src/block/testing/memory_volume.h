@@ -40,6 +40,7 @@ class MemoryVolume final : public Volume {
   std::vector<std::byte>& bytes() { return bytes_; }
 
   const VolumeInfo& info() const override { return info_; }
+  bool is_near(uint64_t) const override { return true; }
   // One turn is given by each allow(); there are as many as anybody wants until limit().
   void limit() { turns_.emplace(loop_, 0); }
   void allow() { turns_->give(); }

@@ -58,6 +58,7 @@ class MemoryClient final : public Client {
   engine::GroupId group_of_key(Id128 salt) const override;
   engine::GroupId system_group() const override { return engine::GroupId(0); }
   std::vector<engine::GroupId> all_groups() const override;
+  bool is_near(engine::GroupId) const override { return true; }
   uint64_t epoch() const override { return epoch_; }
   uint64_t lost_chunks(engine::GroupId group) const override { return groups_[group.value].lost_chunks; }
 

@@ -46,6 +46,7 @@ const IoQueue::Handler IoQueue::kHandlers[] = {
     {Nvm::reservation_acquire, &IoQueue::reservation_acquire},
     {Nvm::reservation_release, &IoQueue::reservation_release},
     {Nvm::reservation_report, &IoQueue::reservation_report},
+    {Nvm::near_stripes, &IoQueue::near_stripes},
     {Admin::fabrics, &IoQueue::disconnect},
 };
 
@@ -323,6 +324,24 @@ Task<Answer> IoQueue::flush(Request request) {
   // What was answered is on stable storage already.
   const Place place = command.nsid == kAllNamespaces ? Place{} : find_volume(command, Access::none);
   co_return done(command, CommandKind::other, now(), place, place.status);
+}
+
+Task<Answer> IoQueue::near_stripes(Request request) {
+  const Command& command = request.command;
+  const Place place = find_blocks(command, Access::none);
+  Status status = place.status;
+  if (status.ok() && !host_.reaches(command.data)) status = status::invalid_sgl_type;
+  if (status.ok() && command.data.bytes() != Nvm::kNearStripesBytes) status = status::invalid_sgl_length;
+  Answer answer = done(command, CommandKind::other, now(), place, status);
+  if (!status.ok()) co_return answer;
+  answer.bytes.resize(Nvm::kNearStripesBytes);
+  const uint64_t first = place.range.offset / Volume::kAtomicBoundary;
+  for (size_t bit = 0; bit < 8 * answer.bytes.size(); ++bit) {
+    const uint64_t offset = (first + bit) * Volume::kAtomicBoundary;
+    if (offset >= place.volume->info().bytes) break;
+    if (place.volume->is_near(offset)) answer.bytes[bit / 8] |= std::byte{1} << bit % 8;
+  }
+  co_return answer;
 }
 
 Task<Answer> IoQueue::disconnect(Request request) {

@@ -82,6 +82,7 @@ class IoQueue final : public Queue, private block::Exports::Listener {
   Task<Answer> manage_dataset(Request request);
   Task<Answer> verify(Request request);
   Task<Answer> flush(Request request);
+  Task<Answer> near_stripes(Request request);
   Task<Answer> disconnect(Request request);
   Task<Answer> reservation_register(Request request);
   Task<Answer> reservation_acquire(Request request);

@@ -167,8 +167,9 @@ Page effects_page() {
                                Admin::get_features, Admin::async_event, Admin::keep_alive}) {
     page.admin[opcode] = supported;
   }
-  for (const uint8_t opcode : {Nvm::flush, Nvm::read, Nvm::compare, Nvm::verify, Nvm::reservation_register,
-                               Nvm::reservation_report, Nvm::reservation_acquire, Nvm::reservation_release}) {
+  for (const uint8_t opcode :
+       {Nvm::flush, Nvm::read, Nvm::compare, Nvm::verify, Nvm::reservation_register, Nvm::reservation_report,
+        Nvm::reservation_acquire, Nvm::reservation_release, Nvm::near_stripes}) {
     page.io[opcode] = supported;
   }
   for (const uint8_t opcode : {Nvm::write, Nvm::write_zeroes, Nvm::dataset_management}) page.io[opcode] = changes_data;

@@ -55,10 +55,15 @@ Server::~Server() {
 Task<void> Server::accept_from(cairn::Listener* listener) {
   return accept_all(context_.loop, "nvmf", *listener, accepting_, [this](Socket socket) {
     watch_peer(socket);
-    const Address reached_at = socket.local();
-    const block::Origin from = block::origin_of(socket.peer(), options_.open_networks);
-    serve(std::make_unique<SocketStream>(std::move(socket)), from, reached_at);
+    if (group_.size() == 1) return serve(std::move(socket));
+    group_.deal(std::move(socket));
   });
+}
+
+void Server::serve(Socket socket) {
+  const Address reached_at = socket.local();
+  const block::Origin from = block::origin_of(socket.peer(), options_.open_networks);
+  serve(std::make_unique<SocketStream>(std::move(socket)), from, reached_at);
 }
 
 bool Server::admits_one_more(std::string_view peer) {

@@ -78,8 +78,10 @@ class Server final : private block::Exports::Listener {
   // Stopped before.
   ~Server() override;
 
-  // Accepts until the listener is closed or the server stops. `listener` outlives it.
+  // Accepts, for the whole group, until the listener is closed or the server stops. `listener` outlives it.
   Task<void> accept_from(cairn::Listener* listener);
+  // One that the group has dealt to this server.
+  void serve(Socket socket);
   // Takes a connection that came from elsewhere; `reached_at`: this end's address, as the host knows it.
   void serve(std::unique_ptr<Stream> stream, block::Origin from, Address reached_at = {});
   // The same in two steps, for other transports. False: it can't be taken, which is counted and logged.

@@ -1,6 +1,9 @@
 #include "gateway/nvmf/server_group.h"
 
+#include <string>
 #include <utility>
+
+#include "gateway/nvmf/server.h"
 
 namespace cairn::nvmf {
 
@@ -23,6 +26,20 @@ void ServerGroup::post(size_t index, Work work) {
         next(at.server);
       },
       &slot);
+}
+
+void ServerGroup::deal(Socket socket) {
+  Address host = socket.peer();
+  if (!host.valid()) return;  // it has gone already
+  host.set_port(0);
+  const size_t hand = std::hash<std::string>()(host.to_string()) % dealt_.size();
+  post(0, [this, hand, accepted = socket.release()](Server*) mutable {
+    // Hosts begin at different servers.
+    const size_t index = (hand + dealt_[hand]++) % size();
+    post(index, [reactor = slots_[index].reactor, fd = std::move(accepted)](Server* server) mutable {
+      if (server != nullptr) server->serve(Socket(*reactor, std::move(fd)));
+    });
+  });
 }
 
 }  // namespace cairn::nvmf

@@ -1,5 +1,5 @@
-// ServerGroup: connects the servers of all reactors of a node. Connections of one host come to any of them, since the
-// kernel spreads them; the queues of one controller find each other by its identifier, which tells on which server it
+// ServerGroup: connects the servers of all reactors of a node. Connections of one host are dealt to them in turn;
+// the queues of one controller find each other by its identifier, which tells on which server it
 // lives.
 //
 //   ServerGroup group(2);
@@ -9,6 +9,7 @@
 // Control messages only: when a queue begins or ends. Between two servers they arrive in the order they were posted.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <deque>
 #include <functional>
@@ -16,6 +17,7 @@
 
 #include "reactor/loop.h"
 #include "reactor/reactor.h"
+#include "reactor/socket.h"
 
 namespace cairn::nvmf {
 
@@ -38,6 +40,9 @@ class ServerGroup {
   // From any thread: calls work(server) on that server's thread, with null if it isn't there.
   using Work = std::move_only_function<void(Server*)>;
   void post(size_t index, Work work);
+  // From the socket's thread: gives a new connection to the server after the one that got its host's last. The
+  // kernel's hash would leave a third of the reactors without one when a host has a queue for each.
+  void deal(Socket socket);
 
  private:
   struct Slot {
@@ -47,6 +52,7 @@ class ServerGroup {
     Server* server = nullptr;   // only its own thread looks at it
   };
   std::deque<Slot> slots_;
+  std::array<size_t, 256> dealt_{};  // by a hash of the host's address; the first server's thread's
 };
 
 }  // namespace cairn::nvmf

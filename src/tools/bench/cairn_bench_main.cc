@@ -22,9 +22,10 @@ Examples:
   cairn-bench nvme                                       4 KiB reads, one at a time and 32 at once, of a node here
   cairn-bench nvme 10.0.0.7 --nqn nqn.2026-12.io.cairn:db --depth 1,8,32
   cairn-bench nvme --op read,write --overwrite --size 128KiB --depth 8 --json
+  cairn-bench nvme --queues 8 --near                     a queue for each of 8 reactors; no command changes threads
   cairn-bench nvme 10.0.0.7 --against-local /dev/nvme0n1   what the way to the target adds to a disk here
 
-It is a client of its own: no kernel initiator, one queue, one thread that polls. Any NVMe/TCP target will do that wants
+It is a client of its own: no kernel initiator, one thread that polls. Any NVMe/TCP target will do that wants
 no authentication and no TLS. Writes are durable on both sides (FUA, O_DSYNC). They destroy what the volume holds, and
 with --against-local what the device holds, so they need --overwrite.
 
@@ -45,6 +46,8 @@ struct Words {
   std::vector<std::string> operations = {"read"};
   std::string size = "4KiB";
   std::vector<uint32_t> depths = {1, 32};
+  uint32_t queues = 1;
+  bool near = false;
   double seconds = 3;
   std::string span;
   std::string local;
@@ -73,7 +76,7 @@ Result<Address> find_target(const std::string& text) {
 }
 
 Result<std::vector<Workload>> plan_of(const Words& words) {
-  Workload base{.seconds = words.seconds};
+  Workload base{.queues = words.queues, .near = words.near, .seconds = words.seconds};
   TRY(const uint64_t size, parse_size(words.size));
   if (size < 512 || size > (uint64_t{16} << 20)) {
     return Error(Errc::invalid_argument, fmt::format("--size {}: between 512 and 16MiB", words.size));
@@ -166,6 +169,10 @@ void add_nvme(CLI::App& app, Words& words) {
       ->type_name("N,...")
       ->delimiter(',')
       ->check(CLI::Range(1, 1024));
+  nvme->add_option("--queues", words.queues, "over how many queues they are spread (1)")
+      ->type_name("N")
+      ->check(CLI::Range(1, 64));
+  nvme->add_flag("--near", words.near, "send each by the queue whose reactor has its data (Cairn only)");
   nvme->add_option("--seconds", words.seconds, "how long to measure each (3)")
       ->type_name("N")
       ->check(CLI::Range(0.05, 3600.0));

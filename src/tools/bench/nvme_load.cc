@@ -54,7 +54,9 @@ Command property(uint8_t type, uint32_t offset, uint32_t value) {
   return command;
 }
 
-// One load on one queue.
+constexpr uint8_t kAnyQueue = UINT8_MAX;
+
+// One load.
 class Runner {
  public:
   struct Disk {
@@ -62,11 +64,13 @@ class Runner {
     uint32_t block;
     uint32_t capsule_data;
     uint64_t places;  // where a command may begin, in steps of its size
+    uint64_t stripe_bytes;
+    std::vector<uint8_t> near{};  // the queue for each stripe; empty: any
   };
-  Runner(NvmeConnection& queue, const Workload& workload, const Disk& disk)
-      : queue_(queue),
+  Runner(std::span<NvmeConnection> queues, const Workload& workload, Disk disk)
+      : queues_(queues),
         workload_(workload),
-        disk_(disk),
+        disk_(std::move(disk)),
         data_(workload.size, std::byte{0x5a}),
         began_(workload.depth),
         random_(workload.seed) {}
@@ -77,15 +81,16 @@ class Runner {
     const Time end = start + nanoseconds(static_cast<int64_t>(workload_.seconds * 1e9));
     const int64_t cpu = srpc::tools::process_cpu_us();
     for (uint32_t id = 0; id < workload_.depth; ++id) submit(static_cast<uint16_t>(id));
-    TRY(queue_.flush());
+    TRY(flush());
     Time heard = start;
-    while (running_ > 0) {
-      TRY(const bool came, queue_.poll([&](const DataHeader& header) { return on_pdu(header, measured); }));
+    for (size_t turn = 0; running_ > 0; ++turn) {
+      NvmeConnection& queue = queues_[turn % queues_.size()];
+      TRY(const bool came, queue.poll([&](const DataHeader& header) { return on_pdu(queue, header, measured); }));
       const Time now = clock_.now();
       stopping_ = stopping_ || now >= end;
       if (came) {
         heard = now;
-        TRY(queue_.flush());
+        TRY(flush());
       } else if (now - heard > kPatience) {
         return Error(Errc::timed_out, fmt::format("{} commands haven't been answered for 30 s", running_));
       }
@@ -96,6 +101,16 @@ class Runner {
   }
 
  private:
+  Result<void> flush() {
+    for (NvmeConnection& queue : queues_) TRY(queue.flush());
+    return {};
+  }
+
+  NvmeConnection& queue_for(uint16_t id, uint64_t block) {
+    const uint8_t near = disk_.near.empty() ? kAnyQueue : disk_.near[block * disk_.block / disk_.stripe_bytes];
+    return queues_[near == kAnyQueue ? id % queues_.size() : near];
+  }
+
   void submit(uint16_t id) {
     const uint64_t first = random_.below(disk_.places) * (workload_.size / disk_.block);
     Command command{.opcode = workload_.writes ? Nvm::write : Nvm::read, .cid = id, .nsid = disk_.namespace_id};
@@ -105,12 +120,12 @@ class Runner {
     const bool along = workload_.writes && workload_.size <= disk_.capsule_data;
     command.data.type = along ? SglDescriptor::in_capsule : SglDescriptor::transport;
     command.data.length = workload_.size;
-    queue_.add(command, along ? std::span<const std::byte>(data_) : std::span<const std::byte>());
+    queue_for(id, first).add(command, along ? std::span<const std::byte>(data_) : std::span<const std::byte>());
     began_[id] = clock_.now();
     ++running_;
   }
 
-  Result<void> on_pdu(const DataHeader& header, Measured& measured) {
+  Result<void> on_pdu(NvmeConnection& queue, const DataHeader& header, Measured& measured) {
     switch (header.common.type) {
       case PduType::c2h_data:
         if ((header.common.flags & PduFlags::success) != 0) return done(header.cid, measured);
@@ -119,7 +134,7 @@ class Runner {
         if (!workload_.writes || header.offset > data_.size() || header.length > data_.size() - header.offset) {
           return Error(Errc::protocol_error, "the target asks for data that no command has");
         }
-        queue_.add_data(header, std::span(data_).subspan(header.offset, header.length));
+        queue.add_data(header, std::span(data_).subspan(header.offset, header.length));
         return {};
       case PduType::capsule_resp: {
         const auto completion = read_at<CapsuleResp>(bytes_of(header), 0).completion;
@@ -143,7 +158,7 @@ class Runner {
     return {};
   }
 
-  NvmeConnection& queue_;
+  const std::span<NvmeConnection> queues_;
   const Workload& workload_;
   const Disk disk_;
   const Bytes data_;
@@ -194,7 +209,33 @@ Result<void> NvmeTarget::identify() {
   }
   block_ = 1U << shift;
   bytes_ = disk.size << shift;
+  const auto maker = read_at<IdentifyController>(controller.data, 0);
+  if (std::string_view(maker.model_number, sizeof maker.model_number).starts_with("Cairn")) {
+    stripe_bytes_ = uint64_t{disk.optimal_boundary} << shift;
+  }
   return {};
+}
+
+Result<std::vector<uint8_t>> NvmeTarget::find_near(std::span<NvmeConnection> queues, uint64_t span) const {
+  constexpr size_t kAtOnce = 8 * size_t{Nvm::kNearStripesBytes};
+  constexpr uint64_t kMostStripes = 1 << 28;
+  if (stripe_bytes_ == 0) return Error(Errc::unsupported, "only Cairn says which queue is near: leave --near out");
+  if (span / stripe_bytes_ > kMostStripes) return Error(Errc::too_large, "too much for --near: name a --span");
+  std::vector<uint8_t> near((span - 1) / stripe_bytes_ + 1, kAnyQueue);
+  for (size_t queue = 0; queue < queues.size(); ++queue) {
+    for (size_t first = 0; first < near.size(); first += kAtOnce) {
+      const uint64_t block = first * stripe_bytes_ / block_;
+      Command command{.opcode = Nvm::near_stripes, .nsid = name_.namespace_id};
+      command.cdw10 = static_cast<uint32_t>(block);
+      command.cdw11 = static_cast<uint32_t>(block >> 32);
+      TRY(const auto reply, queues[queue].call(command, {}, Nvm::kNearStripesBytes));
+      for (size_t bit = 0; bit < std::min(kAtOnce, near.size() - first); ++bit) {
+        if ((reply.data[bit / 8] >> bit % 8 & std::byte{1}) != std::byte{})
+          near[first + bit] = static_cast<uint8_t>(queue);
+      }
+    }
+  }
+  return near;
 }
 
 Result<Measured> NvmeTarget::run(const Workload& workload) {
@@ -204,9 +245,17 @@ Result<Measured> NvmeTarget::run(const Workload& workload) {
                  fmt::format("{} bytes: a command takes whole blocks of {}, and at most what is measured",
                              workload.size, block_));
   }
-  TRY(NvmeConnection queue, NvmeConnection::open(name_.address));
-  TRY(join(queue, name_, 1, controller_, std::max(workload.depth + 1, 2U)));
-  return Runner(queue, workload, {name_.namespace_id, block_, capsule_data_, span / workload.size}).run();
+  std::vector<NvmeConnection> queues;
+  for (uint32_t id = 1; id <= workload.queues; ++id) {
+    TRY(NvmeConnection queue, NvmeConnection::open(name_.address));
+    TRY(join(queue, name_, static_cast<uint16_t>(id), controller_, std::max(workload.depth + 1, 2U)));
+    queues.push_back(std::move(queue));
+  }
+  Runner::Disk disk{name_.namespace_id, block_, capsule_data_, span / workload.size, stripe_bytes_};
+  if (workload.near) {
+    TRY(disk.near, find_near(queues, span));
+  }
+  return Runner(queues, workload, std::move(disk)).run();
 }
 
 }  // namespace cairn::bench

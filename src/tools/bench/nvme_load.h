@@ -1,8 +1,10 @@
-// NvmeTarget: a controller of one's own at a target, and a load on one of its namespaces, by one queue and one thread
+// NvmeTarget: a controller of one's own at a target, and a load on one of its namespaces, by one thread
 // that polls.
 #pragma once
 
+#include <span>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "reactor/address.h"
@@ -31,12 +33,14 @@ class NvmeTarget {
   NvmeTarget(Name name, NvmeConnection admin) : name_(std::move(name)), admin_(std::move(admin)) {}
   Result<void> enable();
   Result<void> identify();
+  Result<std::vector<uint8_t>> find_near(std::span<NvmeConnection> queues, uint64_t span) const;
 
   Name name_;
   NvmeConnection admin_;
   uint16_t controller_ = 0;
   uint64_t bytes_ = 0;
   uint32_t block_ = 0;
+  uint64_t stripe_bytes_ = 0;  // 0: not a Cairn, for which alone we know what its own commands mean
   uint32_t capsule_data_ = 0;  // what a write can bring along
 };
 
