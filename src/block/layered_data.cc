@@ -60,22 +60,18 @@ Task<Result<LayeredData::Found>> LayeredData::find(uint32_t chunk, Extent range,
 }
 
 Task<Result<mem::BufChain>> LayeredData::read(uint32_t chunk, Extent range, CallContext context) {
-  mem::BufChain all;
-  if (single()) {  // most volumes
-    auto data = co_await client_.chunk_read(layers_.front().id.chunk(chunk), range.offset, range.length, context);
-    if (data) {
-      all = *std::move(data);
-    } else if (data.code() != Errc::not_found) {
-      co_return data;
-    } else if (may_be_lost(0, chunk)) {
-      co_return lost();
-    }
-  } else {
-    CO_TRY(Found found, co_await find(chunk, range, context));
-    all = std::move(found.data);
+  CO_TRY(Found found, co_await find(chunk, range, context));
+  if (found.data.size() < range.length) CO_TRY(fill_with_zeroes(found.data, range.length));
+  co_return std::move(found.data);
+}
+
+Result<mem::BufChain> LayeredData::complete(uint32_t chunk, Result<mem::BufChain> read, size_t length) {
+  if (read.code() == Errc::not_found) {
+    if (may_be_lost(0, chunk)) return lost();
+    read = mem::BufChain();
   }
-  if (all.size() < range.length) CO_TRY(fill_with_zeroes(all, range.length));
-  co_return all;
+  if (read) TRY(fill_with_zeroes(*read, length));
+  return read;
 }
 
 Task<Result<std::vector<uint32_t>>> LayeredData::present(uint32_t first, uint32_t last, CallContext context) {

@@ -33,6 +33,10 @@ class LayeredData {
 
   // Exactly range.length bytes.
   Task<Result<mem::BufChain>> read(uint32_t chunk, engine::Extent range, CallContext context);
+  // No other layer counts for the chunk any more, as with most: it can be read from the own one without read(). Where
+  // that fails or gives too little, complete() makes of it what read() would have.
+  bool is_settled(uint32_t chunk) const { return single() || known(chunk) == 0 || known(chunk) == layers_.size(); }
+  Result<mem::BufChain> complete(uint32_t chunk, Result<mem::BufChain> read, size_t length);
   // Those of the chunks from `first` to `last` that don't read as zeroes for want of data, ascending.
   Task<Result<std::vector<uint32_t>>> present(uint32_t first, uint32_t last, CallContext context);
   // What read() would take it from; none: it reads as zeroes.
@@ -59,8 +63,6 @@ class LayeredData {
   bool may_be_lost(Place place, uint32_t chunk) const;
   Task<Result<void>> check_own(uint32_t chunk, CallContext context);
   bool single() const { return layers_.size() == 1; }
-  // Nothing is to be cloned into the own layer any more.
-  bool is_settled(uint32_t chunk) const { return single() || known(chunk) == 0 || known(chunk) == layers_.size(); }
   Result<void> fill_with_zeroes(mem::BufChain& data, size_t size);
 
   client::Client& client_;

@@ -151,12 +151,17 @@ Task<Result<mem::BufChain>> StoredVolume::read(uint64_t offset, uint32_t length,
   mem::BufChain all;
   while (left.length > 0) {
     const auto [chunk, extent] = first_piece(left);
-    CO_TRY(mem::BufChain data, co_await data_.read(chunk, extent, context));
+    const engine::ChunkId own = data_.layers().front().id.chunk(chunk);
+    auto data =
+        co_await (data_.is_settled(chunk) ? context_.client.chunk_read(own, extent.offset, extent.length, context)
+                                          : data_.read(chunk, extent, context));
+    if (!data || data->size() < extent.length) data = data_.complete(chunk, std::move(data), extent.length);
+    if (!data) co_return data;
     skip(left, extent.length);
     if (all.empty()) {
-      all = std::move(data);
+      all = *std::move(data);
     } else {
-      all.append(std::move(data));
+      all.append(*std::move(data));
     }
   }
   counted.succeeded();

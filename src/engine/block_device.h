@@ -96,7 +96,7 @@ class IoAwaiter : private IoRequest {
  private:
   BlockDevice& device_;
   mem::BufChain memory_;
-  boost::container::small_vector<iovec, mem::BufChain::kInline> vectors_;
+  boost::container::small_vector<iovec, mem::BufChain::kFewSlices> vectors_;
   std::coroutine_handle<> handle_;
 };
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -121,7 +122,62 @@ struct Chunk {
 
 static_assert(sizeof(Chunk) == 40);
 
-// Ordered, because chunks are listed in order and nothing may depend on a hash's order.
-using ChunkMap = std::map<ChunkId, Chunk>;
+// For tables that go by the low bits: ids count in their last bytes.
+struct ChunkHash {
+  size_t operator()(const ChunkId& id) const noexcept {
+    constexpr uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
+    const auto halves = std::bit_cast<std::array<uint64_t, 2>>(id.bytes);
+    return (halves[0] * kGoldenRatio ^ std::byteswap(halves[1])) * kGoldenRatio >> 32;
+  }
+};
+
+// Ordered, because chunks are listed in order and nothing may depend on a hash's order. A request looks its chunk up
+// several times, at twenty steps each in a terabyte: so where the last ones were found is remembered.
+class ChunkMap : private std::map<ChunkId, Chunk> {
+ public:
+  ChunkMap() = default;
+  ChunkMap(ChunkMap&& other) noexcept { *this = std::move(other); }
+  ChunkMap& operator=(ChunkMap&& other) noexcept {
+    clear();
+    swap(other);
+    other.clear();
+    return *this;
+  }
+
+  using map::at, map::begin, map::contains, map::emplace, map::emplace_hint, map::empty, map::end, map::size,
+      map::upper_bound;
+
+  iterator find(const ChunkId& id) {
+    iterator& recent = recent_[ChunkHash()(id) % recent_.size()];
+    if (recent == end() || recent->first != id) recent = map::find(id);
+    return recent;
+  }
+  const_iterator find(const ChunkId& id) const { return const_cast<ChunkMap&>(*this).find(id); }
+  Chunk& operator[](const ChunkId& id) {
+    const auto found = find(id);
+    return found != end() ? found->second : map::operator[](id);
+  }
+  void erase(iterator chunk) {
+    recent_[ChunkHash()(chunk->first) % recent_.size()] = end();
+    map::erase(chunk);
+  }
+  void erase(const ChunkId& id) {
+    if (const auto found = find(id); found != end()) erase(found);
+  }
+  void clear() {
+    recent_ = none_recent();
+    map::clear();
+  }
+
+ private:
+  using Recent = std::array<iterator, 512>;
+  Recent none_recent() {
+    Recent none;
+    none.fill(end());
+    return none;
+  }
+
+  mutable Recent recent_ = none_recent();
+};
 
 }  // namespace cairn::engine

@@ -24,8 +24,8 @@ class DeviceGroup {
   void add(IoRequest::Op op, uint64_t offset, mem::BufChain memory) {
     Part& part = add_part(op, offset, memory.size());
     part.memory = std::move(memory);
-    part.vectors.resize(part.memory.slices().size());
-    part.memory.to_iovecs({part.vectors.data(), part.vectors.size()});
+    for (const mem::Buf& buf : part.memory.slices())
+      part.vectors.push_back({const_cast<std::byte*>(buf.data()), buf.size()});
   }
   void add_discard(uint64_t offset, uint64_t length) { (void)add_part(IoRequest::Op::discard, offset, length); }
 
@@ -45,7 +45,7 @@ class DeviceGroup {
   struct Part : IoRequest {
     DeviceGroup* group = nullptr;
     mem::BufChain memory;
-    boost::container::small_vector<iovec, mem::BufChain::kInline> vectors;
+    boost::container::small_vector<iovec, mem::BufChain::kFewSlices> vectors;
 
     static void done_one(IoRequest& request) {
       DeviceGroup& group = *static_cast<Part&>(request).group;

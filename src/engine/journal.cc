@@ -122,7 +122,13 @@ Task<void> Journal::run() {
       continue;
     }
     mark_due_ = false;
-    co_await write(take_batch());
+    // Stands in the list before it waits for memory: payload writes may end meanwhile, and fencing must find its ops.
+    Batch& batch = *batches_.emplace_back(take_batch());
+    batch.own_writes = 1;
+    ++writing_;
+    batch.meta = pool_.try_alloc_blocks(batch.header.meta_bytes, mem::kMaxBlock, mem::Purpose::internal);
+    if (batch.meta.empty()) co_await wait_for_memory(&batch);
+    write(batch);
   }
 }
 
@@ -181,25 +187,20 @@ std::unique_ptr<Journal::Batch> Journal::take_batch() {
   return batch;
 }
 
-Task<void> Journal::write(std::unique_ptr<Batch> owned) {
-  Batch& batch = *owned;
-  // Stands in the list before it waits for memory: payload writes may end meanwhile, and fencing must find its ops.
-  batch.own_writes = 1;
-  ++writing_;
-  batches_.push_back(std::move(owned));
-  auto meta = co_await pool_.alloc_chain(batch.header.meta_bytes, mem::Purpose::internal);
-  if (!meta) fence(Error(meta.error()).with_context("no memory for the journal"));
-  if (fenced_) {
-    on_written(batch, Errc::ok);  // ends its ops
-    co_return;
-  }
-  batch.meta = *std::move(meta);
+Task<void> Journal::wait_for_memory(Batch* batch) {
+  auto meta = co_await pool_.alloc_chain(batch->header.meta_bytes, mem::Purpose::internal);
+  if (!meta) co_return fence(Error(meta.error()).with_context("no memory for the journal"));
+  batch->meta = *std::move(meta);
+}
+
+void Journal::write(Batch& batch) {
+  if (fenced_) return on_written(batch, Errc::ok);  // ends its ops
   BatchEncoder::Pieces pieces;
   for (mem::Buf piece : batch.meta.slices()) pieces.push_back(piece.writable_bytes());
   BatchEncoder encoder(std::move(pieces));
   for (Op* op : batch.ops) {
     encoder.add(op->entry_.record);
-    op->entry_.record.body = {};
+    if (!op->entry_.record.body.empty()) op->entry_.record.body = {};
   }
   encoder.seal(batch.header, config_.identity);
   // A mark itself needs none.

@@ -119,7 +119,8 @@ class Journal {
   // quiet time could be taken for a torn tail.
   bool wants_mark() const;
   std::unique_ptr<Batch> take_batch();
-  Task<void> write(std::unique_ptr<Batch> batch);
+  Task<void> wait_for_memory(Batch* batch);
+  void write(Batch& batch);
   void submit_write(Batch& batch);
   void on_written(Batch& batch, Errc result);
   void on_payload_written(Op& op, Errc result);

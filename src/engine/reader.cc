@@ -7,7 +7,6 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
-#include "engine/device_group.h"
 #include "engine/journal.h"
 #include "engine/unit_check.h"
 #include "mem/checksums.h"
@@ -80,8 +79,15 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
     if (plan->device_bytes > 0) {
       // What the cache keeps of it are units.
       const size_t largest_block = state_.cache.limit() > 0 ? kUnitBytes : mem::kMaxBlock;
-      CO_TRY(memory, co_await state_.context.pool.alloc_blocks(plan->device_bytes, largest_block, purpose, token));
-      CO_TRY(Finding finding, co_await fetch(id, *plan, memory));
+      memory = state_.context.pool.try_alloc_blocks(plan->device_bytes, largest_block, purpose);
+      if (memory.empty()) {
+        CO_TRY(memory, co_await state_.context.pool.alloc_blocks(plan->device_bytes, largest_block, purpose, token));
+      }
+      DeviceGroup reads(state_.context.device, plan->pieces.size());
+      add_reads(reads, *plan, memory);
+      const Time begin = state_.context.loop.now();
+      CO_TRY(end_reads(id, co_await reads, begin));
+      Finding finding = check(id, *plan, memory);
       if (!finding.spoiled.empty() && !co_await refetch(state_, id, std::move(finding.spoiled), token)) {
         co_return Error(Errc::corrupt, fmt::format("chunk {}: bytes on the device do not match their checksum, see the "
                                                    "log for where",
@@ -101,21 +107,21 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
   co_return Error(Errc::busy, "the chunk was overwritten again and again while it was read");
 }
 
-Task<Result<Reader::Finding>> Reader::fetch(ChunkId id, const ReadPlan& plan, const mem::BufChain& memory) {
-  DeviceGroup group(state_.context.device, plan.pieces.size());
-  mem::BufChain rest = memory;
+void Reader::add_reads(DeviceGroup& group, const ReadPlan& plan, mem::BufChain memory) {
   for (const ReadPiece& piece : plan.pieces) {
     if (piece.source != ReadPiece::Source::device && piece.source != ReadPiece::Source::journal) continue;
     const uint64_t at = piece.source == ReadPiece::Source::device ? state_.layout.page_offset(piece.home)
                                                                   : Journal::device_offset(state_.layout, piece.lsn);
-    group.add(IoRequest::Op::read, at, rest.split_front(size_t{piece.pages} * kPageBytes));
+    group.add(IoRequest::Op::read, at, memory.split_front(size_t{piece.pages} * kPageBytes));
   }
   state_.metrics.read_bytes.add(plan.device_bytes);
-  const Time begin = state_.context.loop.now();
-  const Errc result = co_await group;
-  state_.client_reads.add(state_.context.loop.now() - begin, state_.context.loop.now());
-  if (result != Errc::ok) co_return Error(result, fmt::format("chunk {}: the device failed a read", id.to_string()));
-  co_return check(id, plan, memory);
+}
+
+Result<void> Reader::end_reads(ChunkId id, Errc result, Time begin) {
+  const Time now = state_.context.loop.now();
+  state_.client_reads.add(now - begin, now);
+  if (result != Errc::ok) return Error(result, fmt::format("chunk {}: the device failed a read", id.to_string()));
+  return {};
 }
 
 Reader::Finding Reader::check(ChunkId id, const ReadPlan& plan, const mem::BufChain& memory) {

@@ -15,6 +15,7 @@
 
 #include <list>
 
+#include "engine/device_group.h"
 #include "engine/read_plan.h"
 #include "engine/read_streams.h"
 #include "engine/refetch.h"
@@ -97,7 +98,8 @@ class Reader {
   bool is_coming(ChunkId id, uint32_t offset, uint32_t length) const;
   Task<Result<void>> wait_for_coming(ChunkId id, uint32_t offset, uint32_t length, CancelToken token);
 
-  Task<Result<Finding>> fetch(ChunkId id, const ReadPlan& plan, const mem::BufChain& memory);
+  void add_reads(DeviceGroup& group, const ReadPlan& plan, mem::BufChain memory);
+  Result<void> end_reads(ChunkId id, Errc result, Time begin);
   Finding check(ChunkId id, const ReadPlan& plan, const mem::BufChain& memory);
   uint16_t memory_check_turn() const;
   bool check_memory(const ReadPlan& plan, mem::Purpose purpose);

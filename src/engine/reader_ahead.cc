@@ -52,8 +52,12 @@ Task<void> Reader::bring_into_cache(Piece piece) {
     memory.append(*std::move(block));
   }
   state_.metrics.read_ahead_bytes.add(plan->device_bytes);
-  const auto finding = co_await fetch(piece.chunk, *plan, memory);
-  if (finding && !finding->changed && finding->spoiled.empty()) keep(piece.chunk, *plan, memory);
+  DeviceGroup reads(state_.context.device, plan->pieces.size());
+  add_reads(reads, *plan, memory);
+  const Time begin = state_.context.loop.now();
+  if (!end_reads(piece.chunk, co_await reads, begin)) co_return;
+  const Finding finding = check(piece.chunk, *plan, memory);
+  if (!finding.changed && finding.spoiled.empty()) keep(piece.chunk, *plan, memory);
 }
 
 bool Reader::is_coming(ChunkId id, uint32_t offset, uint32_t length) const {

@@ -63,7 +63,7 @@ class ShardImpl::UnitWrites {
   struct Write : IoRequest {
     Journal::Op* op_ = nullptr;
     mem::BufChain memory;
-    boost::container::small_vector<iovec, mem::BufChain::kInline> vectors;
+    boost::container::small_vector<iovec, mem::BufChain::kFewSlices> vectors;
   };
   boost::container::small_vector<Write, 1> writes_;
 };
@@ -132,14 +132,17 @@ Task<Result<Permit>> ShardImpl::admit(const Entry& entry, mem::Purpose purpose, 
                                   id.to_string(), found->second.group.value));
     }
   }
-  const Need need = Admission::need_of(entry);
-  const Admission::Lane lane = admission_.lane_of(entry, purpose);
-  Permit permit = token.cancelled() ? Permit() : admission_.try_admit(need, lane);
-  if (!permit) {
-    CO_TRY(permit, co_await admission_.admit(need, lane, token));
-  }
+  CO_TRY(Permit permit,
+         co_await admission_.admit(Admission::need_of(entry), admission_.lane_of(entry, purpose), token));
   permit.hold(std::move(pins));
   co_return permit;
+}
+
+Permit ShardImpl::try_admit(const Entry& entry) {
+  if (entry.kind != EntryKind::chunk_write || !check(entry) || !state_.slots.has(entry.chunk)) return {};
+  Permit permit = admission_.try_admit(Admission::need_of(entry), admission_.lane_of(entry, mem::Purpose::client));
+  if (permit) permit.hold({state_.slots.pin(entry.chunk)});
+  return permit;
 }
 
 // How far the chunk may reach when an entry that is appended now is applied.

@@ -38,6 +38,7 @@ class ShardImpl final : public Shard,
   Index applied_index(GroupId group) const override;
 
   Task<Result<Permit>> admit(const Entry& entry, mem::Purpose purpose, CancelToken token) override;
+  Permit try_admit(const Entry& entry) override;
   Task<Result<void>> append(Entry entry, Permit permit) override;
   using Shard::apply;
   void apply(GroupId group, Index index) override;

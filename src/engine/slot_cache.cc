@@ -21,9 +21,9 @@ ChunkPin SlotCache::pin(ChunkId chunk) {
 }
 
 void SlotCache::unpin(ChunkId chunk) {
-  const auto found = pins_.find(chunk);
+  auto found = pins_.find(chunk);
   ASSERT(found != pins_.end());
-  if (--found->second == 0) pins_.erase(found);
+  if (--found.value() == 0) pins_.erase(found);
 }
 
 bool SlotCache::has(ChunkId chunk) const {

@@ -11,9 +11,10 @@
 // and one that has changed stays until a checkpoint has saved it.
 #pragma once
 
+#include <tsl/robin_map.h>
+
 #include <cstdint>
 #include <set>
-#include <unordered_map>
 
 #include "base/metrics.h"
 #include "engine/chunk_map.h"
@@ -82,7 +83,7 @@ class SlotCache final : public ChunkPinOwner {
   const Map map_;
   const uint64_t limit_;
   const Metrics metrics_;
-  std::unordered_map<ChunkId, uint32_t> pins_;  // never walked through
+  tsl::robin_map<ChunkId, uint32_t, ChunkHash> pins_;  // never walked through
   std::set<ChunkId> loading_;
   Event arrived_;  // one of them is there, or can't be
   uint64_t slot_bytes_ = 0;

@@ -14,7 +14,8 @@ namespace cairn::mem {
 
 class BufChain {
  public:
-  static constexpr size_t kInline = BufSlices::kInline;
+  // For whoever keeps something for each slice: 4 MiB in blocks of 1 MiB.
+  static constexpr size_t kFewSlices = 4;
 
   BufChain() = default;
   // NOLINTNEXTLINE(google-explicit-constructor): one Buf is a chain of one

@@ -91,8 +91,8 @@ TEST_F(BufChainTest, IsAssignedWhateverBothHold) {
     for (size_t i = 0; i < slices; ++i) chain.append(make(10));
     return chain;
   };
-  for (const size_t from : {size_t{0}, size_t{1}, BufChain::kInline, 3 * BufChain::kInline}) {
-    for (const size_t to : {size_t{0}, size_t{1}, BufChain::kInline, 3 * BufChain::kInline}) {
+  for (const size_t from : {size_t{0}, size_t{1}, BufChain::kFewSlices, 3 * BufChain::kFewSlices}) {
+    for (const size_t to : {size_t{0}, size_t{1}, BufChain::kFewSlices, 3 * BufChain::kFewSlices}) {
       const BufChain source = chain_of(from);
       BufChain target = chain_of(to);
       target = source;

@@ -4,28 +4,22 @@
 
 namespace cairn::mem {
 
-void BufSlices::take_several(BufSlices& other) noexcept {
-  size_ = std::exchange(other.size_, 0);
-  heap_ = std::exchange(other.heap_, nullptr);
-  capacity_ = std::exchange(other.capacity_, uint32_t{kInline});
-  if (heap_ == nullptr) std::uninitialized_move_n(other.inline_, size_, inline_);
-}
-
 void BufSlices::append_copies(const BufSlices& other) {
   const size_t wanted = size_ + other.size();
-  if (wanted > capacity_) grow(wanted);
+  if (wanted > capacity()) grow(wanted);
   std::uninitialized_copy(other.begin(), other.end(), end());
   size_ = static_cast<uint32_t>(wanted);
 }
 
 void BufSlices::grow(size_t capacity) {
+  capacity = std::max<size_t>(capacity, 4);
   Buf* const larger = std::allocator<Buf>().allocate(capacity);
   std::uninitialized_move(begin(), end(), larger);
   const uint32_t size = size_;
   release();
   heap_ = larger;
   size_ = size;
-  capacity_ = static_cast<uint32_t>(capacity);
+  heap_capacity_ = static_cast<uint32_t>(capacity);
 }
 
 void BufSlices::erase_front(size_t n) {
@@ -41,11 +35,13 @@ void BufSlices::clear_some() {
 }
 
 void BufSlices::release() {
-  std::destroy(begin(), end());
-  if (heap_ != nullptr) std::allocator<Buf>().deallocate(heap_, capacity_);
-  heap_ = nullptr;
-  size_ = 0;
-  capacity_ = kInline;
+  const uint32_t size = std::exchange(size_, 0);
+  if (heap_capacity_ > 0) {
+    std::destroy_n(heap_, size);
+    std::allocator<Buf>().deallocate(heap_, std::exchange(heap_capacity_, 0));
+  } else if (size > 0) {
+    std::destroy_at(&one_);
+  }
 }
 
 }  // namespace cairn::mem

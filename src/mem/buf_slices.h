@@ -1,11 +1,12 @@
-// BufSlices: the Bufs that a chain consists of, in order. A few need no allocation.
+// BufSlices: the Bufs that a chain consists of, in order. One needs no allocation.
 //
 // Not a general small vector, because each call moves some fifteen chains and nearly all of them are empty or of one
-// slice: whether there is anything to move or to give back is one look, and what was moved needs no destructor.
+// slice: a move is three words without a branch, and the coroutine frames that hold them stay small.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <memory>
 #include <utility>
 
@@ -16,9 +17,6 @@ namespace cairn::mem {
 
 class BufSlices {
  public:
-  // Requests of up to 4 MiB in 1 MiB blocks need no allocation.
-  static constexpr size_t kInline = 4;
-
   BufSlices() noexcept {}
   BufSlices(const BufSlices& other) { append_copies(other); }
   BufSlices(BufSlices&& other) noexcept { take(other); }
@@ -30,12 +28,12 @@ class BufSlices {
   }
   BufSlices& operator=(BufSlices&& other) noexcept {
     if (this == &other) return *this;
-    if (size_ > 0 || heap_ != nullptr) release();
+    if (holds_any()) release();
     take(other);
     return *this;
   }
   ~BufSlices() {
-    if (size_ > 0 || heap_ != nullptr) release();
+    if (holds_any()) release();
   }
 
   size_t size() const { return size_; }
@@ -52,7 +50,7 @@ class BufSlices {
   Buf& back() { return (*this)[size_ - 1]; }
 
   void push_back(Buf&& buf) {
-    if (size_ == capacity_) grow(2 * size_t{capacity_});
+    if (size_ == capacity()) grow(2 * size_t{size_});
     std::construct_at(data() + size_, std::move(buf));
     ++size_;
   }
@@ -63,33 +61,31 @@ class BufSlices {
   }
 
  private:
-  Buf* data() { return heap_ != nullptr ? heap_ : inline_; }
-  const Buf* data() const { return heap_ != nullptr ? heap_ : inline_; }
+  Buf* data() { return heap_capacity_ > 0 ? heap_ : &one_; }
+  const Buf* data() const { return heap_capacity_ > 0 ? heap_ : &one_; }
+  size_t capacity() const { return heap_capacity_ > 0 ? heap_capacity_ : 1; }
+  bool holds_any() const { return size_ != 0 || heap_capacity_ != 0; }
   size_t checked(size_t i) const {
     ASSERT(i < size_);
     return i;
   }
-  // Into one that holds nothing. A Buf that was moved from owns nothing and is left without a destructor call.
+  // Into one that holds nothing. Nobody points to a Buf, so its bytes can move.
   void take(BufSlices& other) noexcept {
-    if (other.size_ > 1 || other.heap_ != nullptr) [[unlikely]] {
-      take_several(other);
-    } else if (other.size_ == 1) {
-      size_ = std::exchange(other.size_, 0);
-      std::construct_at(inline_, std::move(other.inline_[0]));
-    }
+    std::memcpy(static_cast<void*>(this), &other, sizeof other);  // cairn-allow(memcpy): references, never payload
+    other.size_ = 0;
+    other.heap_capacity_ = 0;
   }
-  void take_several(BufSlices& other) noexcept;
   void append_copies(const BufSlices& other);
   void grow(size_t capacity);
   void clear_some();
   void release();
 
-  Buf* heap_ = nullptr;  // null: they are in inline_
-  uint32_t size_ = 0;
-  uint32_t capacity_ = kInline;
   union {
-    Buf inline_[kInline];  // the first size_ of them are alive
+    Buf one_;    // alive if size_ is 1
+    Buf* heap_;  // if heap_capacity_ isn't 0
   };
+  uint32_t size_ = 0;
+  uint32_t heap_capacity_ = 0;
 };
 
 }  // namespace cairn::mem

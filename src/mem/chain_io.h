@@ -24,7 +24,7 @@ struct SendMemory {
     chain.to_iovecs({vectors.data(), vectors.size()});
   }
   BufChain chain;
-  boost::container::small_vector<iovec, BufChain::kInline> vectors;
+  boost::container::small_vector<iovec, BufChain::kFewSlices> vectors;
 };
 
 class [[nodiscard]] SendChainAwaiter : private SendMemory, public cairn::detail::CompletionAwaiter {

@@ -9,7 +9,7 @@ namespace cairn::mem {
 struct Loan {
   BufChain held;
   // One for each slice of it. The borrower's, as is the count of those that it has still.
-  boost::container::small_vector<LoanedBlock, BufChain::kInline> blocks;
+  boost::container::small_vector<LoanedBlock, BufChain::kFewSlices> blocks;
   size_t out = 0;
 };
 

@@ -245,12 +245,20 @@ Task<Result<Buf>> Pool::alloc(size_t size, Purpose purpose, CancelToken token) {
   co_return chain.slices().front();
 }
 
-Task<Result<BufChain>> Pool::alloc_blocks(size_t size, size_t largest, Purpose purpose, CancelToken token) {
+BufChain Pool::try_alloc_blocks(size_t size, size_t largest, Purpose purpose) {
   BufChain chain;
   const Shape shape{.largest = largest};
-  if (size == 0) co_return chain;
+  if (size > 0 && can_ever_give(size, purpose, shape) && turn(purpose).available() > 0) {
+    (void)try_take_reclaiming(size, purpose, shape, chain);
+  }
+  return chain;
+}
+
+Task<Result<BufChain>> Pool::alloc_blocks(size_t size, size_t largest, Purpose purpose, CancelToken token) {
+  BufChain chain = try_alloc_blocks(size, largest, purpose);
+  if (chain.size() == size) co_return chain;
+  const Shape shape{.largest = largest};
   if (!can_ever_give(size, purpose, shape)) co_return too_large();
-  if (turn(purpose).available() > 0 && try_take_reclaiming(size, purpose, shape, chain)) co_return chain;
   CO_TRY(co_await wait_and_take(size, purpose, shape, token, chain));
   co_return chain;
 }

@@ -88,6 +88,8 @@ class Pool {
   // The same in blocks of at most `largest` bytes (a class's size), for whoever keeps parts of it longer than others: a
   // part keeps its whole block.
   Task<Result<BufChain>> alloc_blocks(size_t size, size_t largest, Purpose purpose, CancelToken token);
+  // The same without waiting; empty: not now.
+  BufChain try_alloc_blocks(size_t size, size_t largest, Purpose purpose);
 
   size_t free_bytes() const { return free_bytes_; }
   // Somebody waits for memory: a cache takes nothing in now.

@@ -24,6 +24,7 @@ class AbsentShard final : public engine::Shard {
   const std::string& group_state(engine::GroupId) const override { return no_state_; }
 
   Task<Result<engine::Permit>> admit(const engine::Entry&, mem::Purpose, CancelToken) override { co_return why_; }
+  engine::Permit try_admit(const engine::Entry&) override { return {}; }
   Task<Result<void>> append(engine::Entry, engine::Permit) override { co_return why_; }
   // Nothing was appended.
   void apply(engine::GroupId, engine::Index) override { ASSERT(false); }

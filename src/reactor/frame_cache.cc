@@ -7,8 +7,8 @@
 namespace cairn {
 namespace {
 
-constexpr size_t kClassBytes = 256;
-constexpr size_t kClasses = 16;  // up to 4 KiB
+constexpr size_t kClassBytes = 64;
+constexpr size_t kClasses = 64;  // up to 4 KiB
 // A queue of 32 commands ends several frames of one class for each, all at once.
 constexpr size_t kMostOfAClass = 128;
 

@@ -54,6 +54,9 @@ class Scope {
   // A coroutine that starts at once and frees itself at its end.
   struct Detached {
     struct promise_type {
+      static void* operator new(size_t bytes) { return FrameCache::allocate(bytes); }
+      static void operator delete(void* frame, size_t bytes) noexcept { FrameCache::release(frame, bytes); }
+
       Detached get_return_object() noexcept { return {}; }
       std::suspend_never initial_suspend() noexcept { return {}; }
       std::suspend_never final_suspend() noexcept { return {}; }

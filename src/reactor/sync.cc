@@ -33,8 +33,7 @@ void Waiter::on_cancel(void* self) {
 
 }  // namespace detail
 
-void Event::set() {
-  set_ = true;
+void Event::wake_all() {
   while (!waiters_.empty()) waiters_.wake_front(Errc::ok);
 }
 

@@ -68,7 +68,10 @@ class Event {
   explicit Event(Loop& loop) : loop_(loop) {}
 
   bool is_set() const { return set_; }
-  void set();
+  void set() {
+    set_ = true;
+    if (!waiters_.empty()) wake_all();
+  }
   void reset() { set_ = false; }
 
   class Awaiter;
@@ -76,6 +79,8 @@ class Event {
   Awaiter wait(CancelToken token = {});
 
  private:
+  void wake_all();
+
   Loop& loop_;
   bool set_ = false;
   detail::WaitList waiters_;

@@ -154,16 +154,18 @@ Task<Result<void>> Group::before_key_read(CancelToken cancel) {
 
 Task<Result<void>> Group::propose(engine::Entry&& entry, mem::Purpose purpose, CancelToken cancel) {
   entry.group = id_;
-  Result<engine::Permit> permit = co_await context_.shard.admit(entry, purpose, cancel);
+  const bool is_usual = purpose == mem::Purpose::client && !cancel.cancelled();
+  engine::Permit permit = is_usual ? context_.shard.try_admit(entry) : engine::Permit();
   if (!permit) {
-    context_.metrics.refused.add();
-    co_return std::move(permit).error();
+    auto admitted = co_await context_.shard.admit(entry, purpose, cancel);
+    if (!admitted) context_.metrics.refused.add();
+    CO_TRY(permit, std::move(admitted));
   }
   CO_TRY(serving());  // it may have waited long
   const Time start = context_.loop.now();
   context_.metrics.proposals.add();
   if (proposing_++ == 0) settled_.reset();
-  Result<void> done = co_await log_->propose(std::move(entry), *std::move(permit));
+  Result<void> done = co_await log_->propose(std::move(entry), std::move(permit));
   if (--proposing_ == 0) settled_.set();
   context_.metrics.propose_us.record_us(static_cast<uint64_t>((context_.loop.now() - start).us()));
   co_return done;

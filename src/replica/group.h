@@ -205,6 +205,7 @@ class Group final : private StateMachine {
   Group(Context context, engine::GroupId id);
   Task<Result<void>> recover();
   Task<Result<void>> apply(Committed entry) override;
+  void apply_to_chunk(engine::Index index) override { context_.shard.apply(id_, index); }
 
   Task<Result<void>> clear_chunks(CancelToken cancel);
   void note_changed_keys(const std::string& body);

@@ -30,6 +30,8 @@ class StateMachine {
   // In index order, one at a time, on every replica. An error says that this replica can't go on: what it holds is
   // behind what was committed, so it must serve nothing until it is opened again.
   virtual Task<Result<void>> apply(Committed entry) = 0;
+  // The same for an entry of a chunk, which neither waits nor fails.
+  virtual void apply_to_chunk(engine::Index index) = 0;
 
  protected:
   ~StateMachine() = default;

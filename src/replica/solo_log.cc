@@ -49,6 +49,12 @@ Task<Result<void>> SoloLog::propose(engine::Entry&& entry, engine::Permit&& perm
   Result<void> appended = co_await shard_.append(std::move(entry), std::move(permit));
   if (!appended) co_return fail(std::move(appended).error());
 
+  // Unless a batch of keys before it still waits for the store.
+  if (engine::is_of_chunk(committed.kind) && !failed_ && committed.index == applied_ + 1) {
+    machine_.apply_to_chunk(committed.index);
+    applied_ = committed.index;
+    co_return Result<void>{};
+  }
   (void)co_await applying_.take();
   Result<void> applied;
   if (failed_) {

@@ -91,7 +91,7 @@ void Connection::prove(std::string host, std::string subsystem) {
 
 // --- Commands ---
 
-void Connection::start(Request request) {
+void Connection::start(Request&& request) {
   ++running_;
   request.cancel = listening_;
   if (queue_ != nullptr && authenticator_ != nullptr &&
@@ -104,7 +104,7 @@ void Connection::start(Request request) {
   }
 }
 
-void Connection::on_answer(Answer answer, void* self) {
+void Connection::on_answer(Answer&& answer, void* self) {
   auto& connection = *static_cast<Connection*>(self);
   --connection.running_;
   connection.answer(std::move(answer));

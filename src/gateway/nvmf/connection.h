@@ -68,7 +68,7 @@ class Connection : public HostMemory {
   virtual void become_io_queue() {}
 
   // --- What it needs for that ---
-  void start(Request request);
+  void start(Request&& request);
   bool queue_is_full() const { return running_ >= entries_; }
   bool is_open() const { return reason_ == CloseReason::count_; }
   size_t commands() const { return running_; }
@@ -104,7 +104,7 @@ class Connection : public HostMemory {
   CancelToken serving() override { return serving_; }
   Abortables& abortables() override { return abortables_; }
 
-  static void on_answer(Answer answer, void* self);
+  static void on_answer(Answer&& answer, void* self);
   Task<Answer> connect(Request request);
   // Both make queue_ if it goes well.
   JoinAnswer connect_admin(const ConnectData& data, Host host, uint32_t keep_alive_ms);

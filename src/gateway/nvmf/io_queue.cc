@@ -58,11 +58,18 @@ IoQueue::IoQueue(Server& server, Identity identity, std::shared_ptr<QueueCounts>
       host_(host),
       comparing_(server.context_.loop, 1) {
   server_.context_.exports.add(*this);
+  targets_changed();
 }
 
 IoQueue::~IoQueue() {
   server_.context_.exports.remove(*this);
   server_.leave(identity_.controller_id, identity_.queue_id, identity_.connection);
+}
+
+void IoQueue::targets_changed() {
+  const auto& targets = server_.context_.exports.targets();
+  const auto found = targets.find(identity_.target);
+  target_ = found == targets.end() ? nullptr : found->second;
 }
 
 Time IoQueue::now() const { return server_.context_.loop.now(); }
@@ -91,12 +98,9 @@ Task<Answer> IoQueue::execute(Request request) {
 Task<Answer> IoQueue::refuse(Request request, Status status) { co_return answer_to(request.command, status); }
 
 IoQueue::Place IoQueue::find_volume(const Command& command, Access access) const {
-  // Looked up each time: the exports' view is replaced as a whole when something changes.
-  const auto& targets = server_.context_.exports.targets();
-  const auto target = targets.find(identity_.target);
-  if (target == targets.end()) return {.status = status::invalid_namespace};
-  const auto at = target->second->volumes.find(command.nsid);
-  if (at == target->second->volumes.end()) return {.status = status::invalid_namespace};
+  if (target_ == nullptr) return {.status = status::invalid_namespace};
+  const auto at = target_->volumes.find(command.nsid);
+  if (at == target_->volumes.end()) return {.status = status::invalid_namespace};
   if (!server_.context_.exports.paths().serves(server_.options_.gateway)) return {.status = status::inaccessible};
   const block::ReservationState& reservations = at->second->reservations();
   if (reservations.type != block::ReservationType::none) {

@@ -50,7 +50,7 @@ class IoQueue final : public Queue, private block::Exports::Listener {
   };
   static const Handler kHandlers[];
 
-  void targets_changed() override {}
+  void targets_changed() override;
   void paths_changed() override {}
   void reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) override;
   bool was_preempted(const Place& since) const;
@@ -99,6 +99,7 @@ class IoQueue final : public Queue, private block::Exports::Listener {
   const std::string registrant_;
   const std::shared_ptr<QueueCounts> counts_;
   HostMemory& host_;
+  std::shared_ptr<const block::Target> target_;  // null: it has been removed
   // How often Preempt and Abort has hit this host, and which of these times was the last for a volume.
   uint64_t preemptions_ = 0;
   std::map<Id128, uint64_t> last_preemption_;
