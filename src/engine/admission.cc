@@ -10,12 +10,7 @@
 namespace cairn::engine {
 
 Admission::Admission(ShardState& state, Journal& journal, Listener& listener)
-    : state_(state),
-      journal_(journal),
-      listener_(listener),
-      turns_{Semaphore(state.context.loop, 1), Semaphore(state.context.loop, 1), Semaphore(state.context.loop, 1),
-             Semaphore(state.context.loop, 1), Semaphore(state.context.loop, 1)},
-      changed_(state.context.loop) {}
+    : state_(state), journal_(journal), listener_(listener) {}
 
 Need Admission::need_of(const Entry& entry) {
   Need need;
@@ -92,15 +87,14 @@ std::optional<Error> Admission::refusal() const {
 }
 
 Permit Admission::try_admit(Need need, Lane lane) {
-  const bool is_first = turns_[static_cast<size_t>(lane)].available() > 0;
-  return is_first && !refusal() && try_take(need, lane) == Outcome::fits ? Permit(*this, need) : Permit();
+  return queue(lane).empty() && !refusal() && try_take(need, lane) == Outcome::fits ? Permit(*this, need) : Permit();
 }
 
 Task<Result<Permit>> Admission::admit(Need need, Lane lane, CancelToken token) {
   if (auto error = refusal()) co_return *std::move(error);
   if (token.cancelled()) co_return Error(token.reason());
   // Those who wait in this lane go first.
-  if (turns_[static_cast<size_t>(lane)].available() > 0) {
+  if (queue(lane).empty()) {
     const Outcome outcome = try_take(need, lane);
     if (outcome == Outcome::fits) co_return Permit(*this, need);
     if (outcome == Outcome::no_units) co_return too_late(outcome);
@@ -117,36 +111,36 @@ Task<Result<Permit>> Admission::admit(Need need, Lane lane, CancelToken token) {
 
 Task<Result<Permit>> Admission::wait(Need need, Lane lane, CancelToken token) {
   Deadline deadline(state_.context.loop, state_.context.loop.now() + state_.options.admission_wait, token);
-  Semaphore& turn = turns_[static_cast<size_t>(lane)];
-  Outcome outcome = Outcome::no_journal_yet;
-  if (!co_await turn.take(1, deadline.token())) {
-    if (token.cancelled()) co_return Error(token.reason());
-    co_return too_late(outcome);
+  Waiter waiter(state_.context.loop, need);
+  queue(lane).push_back(waiter);
+  serve(lane);
+  (void)co_await waiter.answered.wait(deadline.token());
+  if (!waiter.answer) {
+    queue(lane).erase(Queue::s_iterator_to(waiter));
+    serve(lane);  // the next may need less
+    waiter.answer = too_late(waiter.outcome);
   }
-  Result<Permit> result = Errc::busy;
-  for (;;) {
+  if (token.cancelled()) co_return Error(token.reason());
+  co_return *std::move(waiter.answer);
+}
+
+// All that fit, at once. If each let the next one in, that would take a round of the reactor; newcomers would line up
+// as fast as the queue gets on, and it would never end.
+void Admission::serve(Lane lane) {
+  for (Queue& waiters = queue(lane); !waiters.empty(); waiters.pop_front()) {
+    Waiter& waiter = waiters.front();
     if (auto error = refusal()) {
-      result = *std::move(error);
-      break;
+      waiter.answer = *std::move(error);
+    } else if (waiter.outcome = try_take(waiter.need, lane); waiter.outcome == Outcome::fits) {
+      waiter.answer = Permit(*this, waiter.need);
+    } else if (waiter.outcome == Outcome::no_units) {
+      waiter.answer = too_late(waiter.outcome);
+    } else {
+      if (checkpoint_helps(waiter.outcome)) listener_.want_checkpoint();
+      return;
     }
-    outcome = try_take(need, lane);
-    if (outcome == Outcome::fits) {
-      result = Permit(*this, need);
-      break;
-    }
-    if (outcome == Outcome::no_units) {
-      result = too_late(outcome);
-      break;
-    }
-    if (checkpoint_helps(outcome)) listener_.want_checkpoint();
-    changed_.reset();
-    if (!co_await changed_.wait(deadline.token())) {
-      result = token.cancelled() ? Error(token.reason()) : too_late(outcome);
-      break;
-    }
+    waiter.answered.set();
   }
-  turn.give();
-  co_return result;
 }
 
 // Otherwise what is missing waits for an entry to be applied or a read to end, which is told by changed(), too.

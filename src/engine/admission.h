@@ -20,6 +20,7 @@
 #pragma once
 
 #include <array>
+#include <boost/intrusive/list.hpp>
 #include <optional>
 
 #include "base/status.h"
@@ -57,7 +58,9 @@ class Admission final : public PermitOwner {
   Task<Result<Permit>> admit(Need need, Lane lane, CancelToken token);
   void give_back(Need need) override;
   // Units or journal became free, or the shard's state changed.
-  void changed() { changed_.set(); }
+  void changed() {
+    for (size_t lane = 0; waiting_ > 0 && lane < kLanes; ++lane) serve(static_cast<Lane>(lane));
+  }
   // Refuses everything from now on, and what waits.
   void close() {
     closed_ = true;
@@ -67,7 +70,17 @@ class Admission final : public PermitOwner {
 
  private:
   enum class Outcome : uint8_t { fits, no_units, no_units_yet, no_journal_yet };
+  struct Waiter : boost::intrusive::list_base_hook<> {
+    Waiter(Loop& loop, Need its_need) : need(its_need), answered(loop) {}
+    const Need need;
+    Outcome outcome = Outcome::no_journal_yet;  // of its last try
+    std::optional<Result<Permit>> answer;       // Invariant: it is in its lane's queue until it has one
+    Event answered;
+  };
+  using Queue = boost::intrusive::list<Waiter>;
 
+  Queue& queue(Lane lane) { return queues_[static_cast<size_t>(lane)]; }
+  void serve(Lane lane);
   bool has_homes(const Entry& entry, Extent range) const;
   Outcome try_take(Need need, Lane lane);
   std::optional<Error> refusal() const;
@@ -78,8 +91,7 @@ class Admission final : public PermitOwner {
   ShardState& state_;
   Journal& journal_;
   Listener& listener_;
-  std::array<Semaphore, kLanes> turns_;
-  Event changed_;
+  std::array<Queue, kLanes> queues_;
   size_t waiting_ = 0;
   bool closed_ = false;
 };

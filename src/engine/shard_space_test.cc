@@ -236,6 +236,30 @@ TEST_F(ShardSpaceTest, AFullJournalMakesWritersWait) {
   EXPECT_TRUE(rig.write(chunk_id(1), 0, pattern(1000, 1)));
 }
 
+TEST_F(ShardSpaceTest, AllWhoWaitGoOnTogetherWhenThereIsRoom) {
+  rig.start();
+  Entry key = Rig::simple_entry(EntryKind::kv_batch, {});
+  key.body = "a=b";
+  std::vector<Permit> permits;
+  const auto admit = [](Rig* r, const Entry* entry, CancelToken token, std::vector<Permit>* out) -> Task<void> {
+    if (auto permit = co_await r->shard->admit(*entry, mem::Purpose::client, token)) out->push_back(*std::move(permit));
+  };
+  Scope scope(rig.loop);
+  CancelSource first;
+  while (scope.running() == 0) scope.spawn(admit, &rig, &key, CancelToken(first), &permits);
+  while (scope.running() < 21) scope.spawn(admit, &rig, &key, CancelToken(), &permits);
+
+  // The first gives up just as its turn comes: what it was given goes back.
+  const size_t all = permits.size();
+  first.cancel();
+  permits.clear();
+  rig.loop.step();
+  EXPECT_EQ(permits.size(), 20u);
+  while (scope.running() == 0) scope.spawn(admit, &rig, &key, scope.token(), &permits);
+  EXPECT_EQ(permits.size(), all);
+  rig.loop.run(&Scope::close, &scope);
+}
+
 TEST_F(ShardSpaceTest, CachesGiveMemoryBack) {
   rig.options.shard.cache_bytes = 1000 * test::kMegabyte;  // more than there is
   rig.options.shard.dirty_bytes = 1000 * test::kMegabyte;

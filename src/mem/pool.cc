@@ -44,8 +44,6 @@ Pool::Pool(Loop& loop, Registry& registry, std::span<std::byte> memory, size_t r
       sums_(new PageSum[memory.size() / kPage]),
       free_class_(memory.size() / kPage, kNotFree),
       free_slot_(memory.size() / kPage, 0),
-      turns_{Semaphore(loop, 1), Semaphore(loop, 1), Semaphore(loop, 1)},
-      freed_(loop),
       copied_(registry.counter("mem_payload_bytes_copied_total", "Payload bytes copied in memory by our own code")),
       free_gauge_(registry.gauge("mem_pool_free_bytes", "Arena bytes not in use")),
       waits_(registry.counter("mem_pool_waits_total", "Allocations that had to wait for memory")) {
@@ -114,7 +112,9 @@ void Pool::free_block(Block* block) noexcept {
   free_gauge_.set(static_cast<int64_t>(free_bytes_));
   push_free(class_index, page);
   merge(class_index, page, Spare::keep);
-  if (has_waiters()) freed_.set();
+  for (const auto& waiters : queues_) {
+    if (!waiters.empty()) waiters.front()->woken.set();
+  }
 }
 
 size_t Pool::first_sibling(size_t class_index, size_t page) {
@@ -151,7 +151,7 @@ bool Pool::merge_spares(size_t class_index) {
 }
 
 bool Pool::has_waiters() const {
-  return std::ranges::any_of(turns_, [](const Semaphore& turn) { return turn.available() == 0; });
+  return std::ranges::any_of(queues_, [](const auto& waiters) { return !waiters.empty(); });
 }
 
 size_t Pool::kept_from(Purpose purpose) const {
@@ -208,30 +208,43 @@ bool Pool::try_take_reclaiming(size_t size, Purpose purpose, Shape shape, BufCha
   return false;
 }
 
-Task<Result<void>> Pool::wait_and_take(size_t size, Purpose purpose, Shape shape, CancelToken token, BufChain& out) {
-  waits_.add();
-  CO_TRY(co_await turn(purpose).take(1, token));
-  while (!try_take_reclaiming(size, purpose, shape, out)) {
-    freed_.reset();
-    auto waited = co_await freed_.wait(token);
-    if (!waited) {
-      turn(purpose).give();
-      co_return std::move(waited).error();
-    }
+// All that fit, at once: at one for each round of the reactor, newcomers would keep the queue from ever ending.
+void Pool::serve(Purpose purpose) {
+  for (auto& waiters = queue(purpose); !waiters.empty(); waiters.pop_front()) {
+    Waiter& waiter = *waiters.front();
+    if (!try_take_reclaiming(waiter.size, purpose, waiter.shape, waiter.out)) return;
+    waiter.woken.set();
   }
-  turn(purpose).give();
-  co_return Result<void>();
+}
+
+Task<Result<void>> Pool::wait_and_take(size_t size, Purpose purpose, Shape shape, CancelToken token, BufChain& out) {
+  ASSERT(size > 0 && out.empty());
+  waits_.add();
+  Waiter waiter{.size = size, .shape = shape, .out = out, .woken{loop_}};
+  queue(purpose).push_back(&waiter);
+  Result<void> waited;
+  while (waited && out.empty()) {
+    if (queue(purpose).front() == &waiter) serve(purpose);
+    if (!out.empty()) break;
+    waiter.woken.reset();
+    waited = co_await waiter.woken.wait(token);
+  }
+  if (out.empty()) {
+    std::erase(queue(purpose), &waiter);
+    serve(purpose);  // the next may need less
+  }
+  co_return waited;
 }
 
 Result<Buf> Pool::try_alloc(size_t size, Purpose purpose) {
   const size_t class_index = class_of(size);
   // Mostly there is a block, and nobody to ask for it.
-  if (turn(purpose).available() > 0 && free_bytes_ >= kClassBytes[class_index] + kept_from(purpose)) {
+  if (queue(purpose).empty() && free_bytes_ >= kClassBytes[class_index] + kept_from(purpose)) {
     if (Block* block = take(class_index)) return Buf(block, 0, static_cast<uint32_t>(size));
   }
   BufChain chain;
   // Those who wait go first.
-  if (turn(purpose).available() == 0 || !try_take_reclaiming(size, purpose, {.one_block = true}, chain)) {
+  if (!queue(purpose).empty() || !try_take_reclaiming(size, purpose, {.one_block = true}, chain)) {
     return Errc::busy;
   }
   return chain.slices().front();
@@ -248,7 +261,7 @@ Task<Result<Buf>> Pool::alloc(size_t size, Purpose purpose, CancelToken token) {
 BufChain Pool::try_alloc_blocks(size_t size, size_t largest, Purpose purpose) {
   BufChain chain;
   const Shape shape{.largest = largest};
-  if (size > 0 && can_ever_give(size, purpose, shape) && turn(purpose).available() > 0) {
+  if (size > 0 && can_ever_give(size, purpose, shape) && queue(purpose).empty()) {
     (void)try_take_reclaiming(size, purpose, shape, chain);
   }
   return chain;

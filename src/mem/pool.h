@@ -9,6 +9,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <span>
 #include <vector>
@@ -112,7 +113,6 @@ class Pool {
   struct Node;
 
   static size_t class_of(size_t size);
-  Semaphore& turn(Purpose purpose) { return turns_[static_cast<size_t>(purpose)]; }
   size_t kept_from(Purpose purpose) const;
   Block* take(size_t class_index);
   static size_t first_sibling(size_t class_index, size_t page);
@@ -130,6 +130,14 @@ class Pool {
   bool can_ever_give(size_t size, Purpose purpose, Shape shape) const;
   bool try_take(size_t size, Purpose purpose, Shape shape, BufChain& out);
   bool try_take_reclaiming(size_t size, Purpose purpose, Shape shape, BufChain& out);
+  struct Waiter {
+    size_t size;
+    Shape shape;
+    BufChain& out;  // Invariant: it is in its queue while this is empty
+    Event woken;
+  };
+  std::deque<Waiter*>& queue(Purpose purpose) { return queues_[static_cast<size_t>(purpose)]; }
+  void serve(Purpose purpose);
   Task<Result<void>> wait_and_take(size_t size, Purpose purpose, Shape shape, CancelToken token, BufChain& out);
   bool is_own(const Block* block) const {
     return block->pool == this && block >= blocks_.get() && block < blocks_.get() + memory_.size() / kPage;
@@ -158,10 +166,9 @@ class Pool {
   static constexpr size_t kNoGroup = SIZE_MAX;
   std::array<size_t, kClassBytes.size()> spare_;
 
-  // Waiters queue for a turn; the one whose turn it is waits for freed_. A queue for each purpose, because nobody may
-  // stand behind those who wait for him.
-  std::array<Semaphore, kPurposes> turns_;
-  Event freed_;
+  // The first of a queue is woken when something is freed. A queue for each purpose, because nobody may stand behind
+  // those who wait for him.
+  std::array<std::deque<Waiter*>, kPurposes> queues_;
   Counter& copied_;
   Gauge& free_gauge_;
   Counter& waits_;

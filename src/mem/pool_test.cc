@@ -237,6 +237,20 @@ TEST_F(PoolTest, WaitersAreServedInOrderWhateverTheirSize) {
   EXPECT_FALSE(pool.has_waiters());
 }
 
+TEST_F(PoolTest, AllWhoWaitGoOnTogetherWhenThereIsRoom) {
+  std::string log;
+  std::vector<BufChain> held;
+  Scope scope(loop);
+  scope.spawn(&take, &pool, 4 * kMiB, Purpose::client, 'a', &log, &held, CancelToken());
+  for (const char name : {'b', 'c', 'd', 'e'})
+    scope.spawn(&take, &pool, kPage, Purpose::client, name, &log, &held, CancelToken());
+  held.clear();
+  loop.run_round();
+  EXPECT_FALSE(pool.has_waiters());
+  loop.run_ready_only();
+  EXPECT_EQ(log, "abcde");
+}
+
 TEST_F(PoolTest, CancellingWaitersLetsTheNextOnesThrough) {
   std::string log;
   std::vector<BufChain> held;
