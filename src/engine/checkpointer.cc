@@ -15,7 +15,7 @@ constexpr size_t kMaxRunPages = 128;
 // Small, since reads and writes wait while the store takes them into its memory.
 constexpr size_t kStoreWriteBytes = 32 * 1024;
 constexpr int kStoreTries = 8;
-constexpr size_t kKeepAtOnce = 256;
+constexpr size_t kRetireAtOnce = 32;  // units
 constexpr int kUnreadableTries = 32;  // half a second apart, when they come by themselves
 
 }  // namespace
@@ -125,12 +125,12 @@ Task<Result<void>> Checkpointer::write_home() {
   Scope scope(state_.context.loop);
   Home home{.run_ended{state_.context.loop}};
   DirtyLayer& layer = state_.dirty.flush_layer();  // stays as it is, but for memory that is shed
-  for (auto at = layer.next_home(); at && home.first_error == Errc::ok && !home.unreadable;) {
+  for (auto* at = layer.next_home(); at != nullptr && home.first_error == Errc::ok && !home.unreadable;) {
     Pages pages;
     do {
-      pages.emplace_back(*at, *layer.find(*at));
+      pages.emplace_back(at->home, at->page);
       at = layer.next_home();
-    } while (at && pages.size() < kMaxRunPages && *at == pages.back().first + 1);
+    } while (at != nullptr && pages.size() < kMaxRunPages && at->home == pages.back().first + 1);
     while (home.under_way >= state_.pace.writes(journal_.room(journal_.reserve()))) {
       home.run_ended.reset();
       (void)co_await home.run_ended.wait();
@@ -252,23 +252,32 @@ Task<Result<void>> Checkpointer::store_write(std::vector<kv::Mutation> mutations
   co_return Error(Errc::busy, "the store does not keep up with its flushes");
 }
 
+// The cache may have what the pages replaced. And what was written a moment ago is likely to be read, and most of it is
+// in memory still.
+Task<void> Checkpointer::retire_pages() {
+  DirtyLayer& layer = state_.dirty.flush_layer();
+  for (size_t units = 1; layer.size() > 0; ++units) {
+    auto pages = layer.take_oldest();
+    state_.share_memory();
+    for (auto& [home, page] : pages) {
+      if (page.buf.empty() || state_.context.pool.has_waiters()) {
+        state_.cache.erase_page(home);
+      } else {
+        state_.cache.insert_page(home, std::move(page.buf));
+      }
+    }
+    if (units % kRetireAtOnce == 0) co_await state_.context.loop.yield();
+  }
+  state_.dirty.end_flush();
+}
+
 Task<void> Checkpointer::finish(const Cut& cut) {
+  // First: until then a page may be read from the journal.
+  co_await retire_pages();
   state_.saved_applies = cut.applies;
   state_.image.end();
   journal_.set_tail(cut.tail);
   state_.space.release_below(cut.tail);
-  // What was written a moment ago is likely to be read, and most of it is in memory still.
-  auto arrivals = state_.dirty.end_flush().arrivals();
-  state_.share_memory();
-  for (size_t seen = 1; !arrivals.empty(); ++seen, arrivals.pop_front()) {
-    if (seen % kKeepAtOnce == 0) co_await state_.context.loop.yield();
-    auto& [home, page] = arrivals.front();
-    // A newer version, or a unit that was given up meanwhile: the one isn't asked for here, the other is erased from
-    // the cache before it is used again.
-    if (page.buf.empty() || state_.dirty.find(home) != nullptr) continue;
-    if (state_.context.pool.has_waiters()) break;
-    state_.cache.insert_page(home, std::move(page.buf));
-  }
 }
 
 }  // namespace cairn::engine

@@ -95,6 +95,7 @@ class Checkpointer {
   Task<Result<void>> write_maps(const Cut& cut);
   Task<Result<void>> note_effective(const Cut& cut);
   Task<Result<void>> store_write(std::vector<kv::Mutation> mutations);
+  Task<void> retire_pages();
   Task<void> finish(const Cut& cut);
 
   ShardState& state_;

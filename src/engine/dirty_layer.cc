@@ -1,8 +1,23 @@
 #include "engine/dirty_layer.h"
 
+#include <bit>
+#include <utility>
+
 #include "base/assert.h"
 
 namespace cairn::engine {
+
+uint32_t DirtyLayer::Places::pop() {
+  const int first = std::countr_zero(pages);
+  pages &= static_cast<uint16_t>(pages - 1);
+  return of[first];
+}
+
+const uint32_t* DirtyLayer::place_of(HomePage home) const {
+  const auto found = places_.find(unit_of(home));
+  const uint32_t page = page_in_unit(home);
+  return found != places_.end() && found->second.has(page) ? &found->second.of[page] : nullptr;
+}
 
 uint64_t DirtyLayer::give_up_memory(size_t place) {
   const uint64_t freed = std::exchange(arrivals_[place].page.buf, {}).size();
@@ -12,33 +27,37 @@ uint64_t DirtyLayer::give_up_memory(size_t place) {
 
 void DirtyLayer::put(HomePage home, DirtyPage page) {
   ASSERT(page.buf.empty() || page.buf.size() == kPageBytes);
-  const auto place = static_cast<uint32_t>(arrivals_.size());
-  if (const auto [at, is_new] = places_.try_emplace(home, place); is_new) {
-    ++units_[unit_of(home)];
-    homes_.push(home);
+  Places& places = places_[unit_of(home)];
+  const uint32_t number = page_in_unit(home);
+  if (places.pages == 0) units_.push(unit_of(home));
+  if (places.has(number)) {
+    give_up_memory(places.of[number]);
   } else {
-    give_up_memory(std::exchange(at.value(), place));
+    ++size_;
   }
+  places.pages |= static_cast<uint16_t>(1u << number);
+  places.of[number] = static_cast<uint32_t>(arrivals_.size());
   memory_bytes_ += page.buf.size();
   arrivals_.push_back({home, std::move(page)});
 }
 
 void DirtyLayer::drop(HomePage home) {
   if (!forget_memory(home)) return;
-  places_.erase(home);
-  if (--units_.at(unit_of(home)) == 0) units_.erase(unit_of(home));
+  --size_;
+  uint16_t& pages = places_.at(unit_of(home)).pages;
+  pages &= static_cast<uint16_t>(~(1u << page_in_unit(home)));
+  if (pages == 0) places_.erase(unit_of(home));
 }
 
 const DirtyPage* DirtyLayer::find(HomePage home) const {
-  const auto found = places_.find(home);
-  return found == places_.end() ? nullptr : &arrivals_[found->second].page;
+  const uint32_t* place = place_of(home);
+  return place == nullptr ? nullptr : &arrivals_[*place].page;
 }
 
 bool DirtyLayer::forget_memory(HomePage home) {
-  const auto found = places_.find(home);
-  if (found == places_.end()) return false;
-  give_up_memory(found->second);
-  return true;
+  const uint32_t* place = place_of(home);
+  if (place != nullptr) give_up_memory(*place);
+  return place != nullptr;
 }
 
 uint64_t DirtyLayer::shed(uint64_t bytes) {
@@ -47,13 +66,31 @@ uint64_t DirtyLayer::shed(uint64_t bytes) {
   return freed;
 }
 
-std::optional<HomePage> DirtyLayer::next_home() {
-  while (!homes_.empty()) {
-    const HomePage home = homes_.top();
-    while (!homes_.empty() && homes_.top() == home) homes_.pop();
-    if (places_.contains(home)) return home;
+const DirtyLayer::Arrival* DirtyLayer::next_home() {
+  while (going_home_.pages == 0) {
+    if (units_.empty()) return nullptr;
+    const Unit unit = units_.top();
+    while (!units_.empty() && units_.top() == unit) units_.pop();
+    if (const auto found = places_.find(unit); found != places_.end()) going_home_ = found->second;
+    for (Places all = going_home_; all.pages != 0;) __builtin_prefetch(&arrivals_[all.pop()]);
   }
-  return std::nullopt;
+  const Arrival& arrival = arrivals_[going_home_.pop()];
+  // The caller writes the page before this one meanwhile.
+  __builtin_prefetch(arrival.page.buf.block());
+  return &arrival;
+}
+
+DirtyLayer::OfOneUnit DirtyLayer::take_oldest() {
+  ASSERT(size_ > 0);
+  while (find(arrivals_[oldest_].home) != &arrivals_[oldest_].page) ++oldest_;
+  const Unit unit = unit_of(arrivals_[oldest_].home);
+  OfOneUnit taken;
+  for (Places left = places_.at(unit); left.pages != 0; --size_) {
+    taken.push_back(std::move(arrivals_[left.pop()]));
+    memory_bytes_ -= taken.back().page.buf.size();
+  }
+  places_.erase(unit);
+  return taken;
 }
 
 void DirtyLayer::move_onto(DirtyLayer& other) && {

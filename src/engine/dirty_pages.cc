@@ -31,15 +31,16 @@ void DirtyPages::begin_flush() {
   std::swap(flushing_, current_);
 }
 
-DirtyLayer DirtyPages::end_flush() {
+void DirtyPages::end_flush() {
   ASSERT(flushing_under_way_);
   flushing_under_way_ = false;
-  return std::exchange(flushing_, {});
+  flushing_ = {};
 }
 
 void DirtyPages::abort_flush() {
   DirtyLayer both;
-  end_flush().move_onto(both);
+  std::move(flushing_).move_onto(both);
+  end_flush();
   std::move(current_).move_onto(both);
   current_ = std::move(both);
 }

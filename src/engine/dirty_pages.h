@@ -41,7 +41,7 @@ class DirtyPages {
 
   void begin_flush();
   // The layer is at home. Its memory goes with it.
-  DirtyLayer end_flush();
+  void end_flush();
   // The checkpoint failed: its layer goes back under the current one.
   void abort_flush();
 

@@ -24,8 +24,7 @@ TEST_F(DirtyPagesTest, TheNewestIsFound) {
   pages.put(HomePage(33), page(2));
   EXPECT_EQ(pages.find(HomePage(33))->lsn, Lsn(2));
   EXPECT_EQ(pages.flush_layer().find(HomePage(33))->lsn, Lsn(1));
-  const auto layer = pages.end_flush();
-  EXPECT_EQ(layer.size(), 1u);
+  pages.end_flush();
   EXPECT_EQ(pages.find(HomePage(33))->lsn, Lsn(2));
   EXPECT_EQ(pages.memory_bytes(), kPageBytes);
 }
@@ -42,7 +41,7 @@ TEST_F(DirtyPagesTest, AFailedFlushGoesBackUnderWhatIsNewer) {
   EXPECT_EQ(pages.memory_bytes(), 2 * kPageBytes);
   pages.begin_flush();
   EXPECT_EQ(pages.flush_layer().size(), 2u);
-  (void)pages.end_flush();
+  pages.end_flush();
 }
 
 TEST_F(DirtyPagesTest, PagesGoHomeOnceEachAndInOrderAlsoAtTheSecondTry) {
@@ -52,12 +51,27 @@ TEST_F(DirtyPagesTest, PagesGoHomeOnceEachAndInOrderAlsoAtTheSecondTry) {
   pages.put(HomePage(9), page(10));
   for (int tries = 0; tries < 2; ++tries) {
     pages.begin_flush();
-    for (uint64_t p : {3u, 4u, 9u, 40u}) EXPECT_EQ(pages.flush_layer().next_home(), HomePage(p));
-    EXPECT_EQ(pages.flush_layer().next_home(), std::nullopt);
+    for (uint64_t p : {3u, 4u, 9u, 40u}) EXPECT_EQ(pages.flush_layer().next_home()->home, HomePage(p));
+    EXPECT_EQ(pages.flush_layer().next_home(), nullptr);
     EXPECT_EQ(pages.find(HomePage(9))->lsn, Lsn(10));
     pages.abort_flush();
   }
   EXPECT_EQ(pages.memory_bytes(), 4 * kPageBytes);
+}
+
+TEST_F(DirtyPagesTest, PagesLeaveUnitByUnitTheOldestFirst) {
+  for (uint64_t p : {3u, 40u, 17u, 33u, 3u}) pages.put(HomePage(p), page(p));
+  pages.drop(HomePage(17));
+  pages.begin_flush();
+  const auto taken = pages.flush_layer().take_oldest();
+  ASSERT_EQ(taken.size(), 2u);
+  EXPECT_EQ(taken[0].home, HomePage(33));
+  EXPECT_EQ(taken[1].page.lsn, Lsn(40));
+  EXPECT_TRUE(pages.none_of(Unit(2)));
+  EXPECT_EQ(pages.memory_bytes(), kPageBytes);
+  EXPECT_EQ(pages.flush_layer().take_oldest().front().home, HomePage(3));
+  EXPECT_EQ(pages.pages(), 0u);
+  pages.end_flush();
 }
 
 TEST_F(DirtyPagesTest, APageThatIsWrittenAgainIsYoungAgain) {
@@ -98,7 +112,7 @@ TEST_F(DirtyPagesTest, MemoryIsBoundedPagesAreNot) {
   pages.begin_flush();
   EXPECT_EQ(pages.shed(UINT64_MAX), 15 * kPageBytes);
   EXPECT_EQ(pages.memory_bytes(), 0u);
-  (void)pages.end_flush();
+  pages.end_flush();
 }
 
 TEST_F(DirtyPagesTest, OverwritingOnePageForeverCostsOnePage) {

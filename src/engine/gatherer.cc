@@ -159,7 +159,9 @@ bool Gatherer::take_effect(const Move& move) {
     if ((move.pages >> page & 1) == 0) continue;
     // As if by an entry in the last batch: the other unit waits for the checkpoint that saves this.
     const HomePage home = units_.place(chunk, move.slot * kPagesPerUnit + page, Lsn(journal_.next().value - 1));
-    state_.dirty.drop(home);  // a clone's that is gone
+    // Of a clone that is gone.
+    state_.dirty.drop(home);
+    state_.cache.erase_page(home);
   }
   return true;
 }

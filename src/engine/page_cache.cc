@@ -68,7 +68,7 @@ void PageCache::account(Node& node, uint64_t before) {
 
 void PageCache::insert_page(HomePage home, mem::Buf page) {
   ASSERT(page.size() == kPageBytes);
-  if (!has_room_for(page)) return;
+  if (!has_room_for(page)) return erase_page(home);
   Node& node = find_or_make(unit_of(home));
   const uint64_t before = node.bytes();
   const uint32_t number = page_in_unit(home);

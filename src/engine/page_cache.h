@@ -8,7 +8,8 @@
 //                  └─ not ─▶ evicted, its number remembered in `ghosts`: coming back soon, it goes to main
 //
 // What is here of a mapped unit is what the chunk map says: whoever supersedes a page or takes a unit into use erases
-// it here. (Of units that are not mapped anything may be here.)
+// it here. Not so a small write, which would wait for that: its page is dirty (dirty_pages.h) and isn't looked for here
+// until a checkpoint has put it here. Of units that are not mapped anything may be here.
 #pragma once
 
 #include <bit>

@@ -71,6 +71,24 @@ TEST_F(ShardMemoryTest, ChecksumsThatCameWithThePayloadAreTheOnesOfAnyOther) {
   EXPECT_EQ(rig.read(chunk_id(1)).value(), bytes);
 }
 
+// A stale page wouldn't be served, but be taken for one that has changed by itself.
+TEST_F(ShardMemoryTest, ACheckpointLeavesNothingInTheCacheThatSmallWritesReplaced) {
+  const ChunkId chunk = chunk_id(1);
+  for (const uint64_t dirty_bytes : {uint64_t{0}, test::kMegabyte}) {
+    rig.options.shard.dirty_bytes = dirty_bytes;
+    rig.reopen();
+    auto bytes = pattern(kUnitBytes, dirty_bytes);
+    ASSERT_TRUE(rig.write(chunk, 0, bytes));
+    const auto page = pattern(kPageBytes, 2);
+    ASSERT_TRUE(rig.write(chunk, kPageBytes, page));
+    std::ranges::copy(page, bytes.begin() + kPageBytes);
+    EXPECT_EQ(rig.read(chunk).value(), bytes);
+    ASSERT_TRUE(rig.checkpoint());
+    EXPECT_EQ(rig.read(chunk).value(), bytes);
+    EXPECT_EQ(spoiled(), 0u) << dirty_bytes;
+  }
+}
+
 // Between the cache and the reply.
 TEST_F(ShardMemoryTest, WhatChangesInTheCacheIsReadFromTheDevice) {
   const auto bytes = pattern(128 * 1024, 1);

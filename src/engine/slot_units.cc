@@ -89,9 +89,7 @@ HomePage SlotUnits::place(Chunk& chunk, uint32_t page, Lsn by) {
   const uint32_t of_unit = page % kPagesPerUnit;
   Slots::Body& body = chunk.slots.change();
   if (!body.inherited.empty()) take_out(body, index, static_cast<uint16_t>(1u << of_unit), by);
-  const HomePage home = home_page(body.units[index].unit, of_unit);
-  state_.cache.erase_page(home);
-  return home;
+  return home_page(body.units[index].unit, of_unit);
 }
 
 void SlotUnits::share(Chunk& chunk, uint32_t slot, const Chunk& source, uint32_t source_slot) {

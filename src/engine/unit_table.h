@@ -1,4 +1,4 @@
-// UnitTable, UnitSet, PageTable: what each request looks up by the number of a unit or a page.
+// UnitTable, UnitSet: what each request looks up by the number of a unit.
 //
 // Entries lie in one array, so a look-up misses the processor's cache once; the standard library's tables follow three
 // pointers, its trees a dozen. Entries move when others come or go, and their order means nothing: never iterate.
@@ -26,8 +26,6 @@ struct UnitHash {
 template <typename T>
 using UnitTable = tsl::robin_map<Unit, T, UnitHash>;
 using UnitSet = tsl::robin_set<Unit, UnitHash>;
-template <typename T>
-using PageTable = tsl::robin_map<HomePage, T, UnitHash>;
 
 constexpr Unit unit_of(HomePage home) { return Unit(static_cast<uint32_t>(home.value / kPagesPerUnit)); }
 constexpr uint32_t page_in_unit(HomePage home) { return static_cast<uint32_t>(home.value % kPagesPerUnit); }
