@@ -74,6 +74,10 @@ Result<DiskFile> DiskFile::open(const std::string& path) {
     return error_from_errno(errno, "lock device '" + path + "'");
   }
   TRY(file.look());
+  if (file.in_memory_ && !file.discard_) {
+    // An optimisation only.
+    if (auto mapped = MappedFile::map(file.fd(), file.size_)) file.mapped_ = *std::move(mapped);
+  }
   return file;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/fd.h"
 #include "base/status.h"
+#include "engine/mapped_file.h"
 
 namespace cairn::engine {
 
@@ -35,6 +36,8 @@ class DiskFile {
 
   // On tmpfs: for trying things out, and for measuring what is not the disk.
   bool in_memory() const { return in_memory_; }
+  // Of one in memory that isn't sparse; else null.
+  const MappedFile* mapped() const { return mapped_.get(); }
 
   // A durable write is best asked for with it (O_DSYNC), not followed by a flush. On a file whose disk has a volatile
   // cache and no forced unit access, the file system flushes on a worker of the kernel's that has to wait for a
@@ -56,6 +59,7 @@ class DiskFile {
   bool direct_ = true;
   bool durable_writes_ = false;
   bool in_memory_ = false;
+  std::unique_ptr<MappedFile> mapped_;
   // The one word that its reactors share: looked at once per flush, written once in the file's life. A message between
   // reactors would come too late for a flush that ends at the same moment.
   // cairn-allow(lock): as above

@@ -130,13 +130,14 @@ void UringDevice::Slot::run_here(std::span<const iovec> parts) {
   const int fd = device->file_.fd();
   const auto at = static_cast<off_t>(request->offset + request->done);
   const int count = static_cast<int>(parts.size());
+  const MappedFile* mapped = device->file_.mapped();
   ssize_t result = 0;
   switch (request->op) {
     case IoRequest::Op::read:
-      result = ::preadv(fd, parts.data(), count, at);
+      result = mapped != nullptr ? mapped->read(at, parts) : ::preadv(fd, parts.data(), count, at);
       break;
     case IoRequest::Op::write:
-      result = ::pwritev(fd, parts.data(), count, at);
+      result = mapped != nullptr ? mapped->write(at, parts) : ::pwritev(fd, parts.data(), count, at);
       break;
     case IoRequest::Op::flush:
       break;

@@ -3,8 +3,8 @@
 // Short transfers go on where they ended. Requests beyond the queue depth wait here, in order: more in the kernel would
 // only make it use threads of its own. Flushes run on the kernel's threads in any case (fdatasync sleeps).
 //
-// A file in memory (tmpfs) is read and written by plain calls: the ring would wake a thread of the kernel's for each
-// request, which takes longer than the copy.
+// A file in memory (tmpfs) is read and written at once, through its mapping or by plain calls: the ring would wake a
+// thread of the kernel's for each request, which takes longer than the copy.
 #pragma once
 
 #include <array>

@@ -1,0 +1,54 @@
+#include "engine/mapped_file.h"
+
+#include <emmintrin.h>
+#include <sys/mman.h>
+
+#include <cerrno>
+#include <cstring>
+
+#include "base/assert.h"
+
+namespace cairn::engine {
+
+Result<std::unique_ptr<MappedFile>> MappedFile::map(int fd, uint64_t size) {
+  void* memory = ::mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+  if (memory == MAP_FAILED) return error_from_errno(errno, "mmap");
+  std::unique_ptr<MappedFile> file(new MappedFile({static_cast<std::byte*>(memory), size}));
+  (void)::madvise(memory, size, MADV_DONTDUMP);
+  // A page fault costs more than the system call that this is to save.
+  if (::madvise(memory, size, MADV_POPULATE_WRITE) != 0) return error_from_errno(errno, "madvise");
+  return file;
+}
+
+MappedFile::~MappedFile() { ::munmap(memory_.data(), memory_.size()); }
+
+std::byte* MappedFile::at(uint64_t offset, size_t length) const {
+  ASSERT(offset <= memory_.size() && length <= memory_.size() - offset);
+  return memory_.data() + offset;
+}
+
+size_t MappedFile::read(uint64_t offset, std::span<const iovec> into) const {
+  size_t done = 0;
+  for (const iovec& part : into) {
+    // cairn-allow(memcpy): the disk's own transfer
+    std::memcpy(part.iov_base, at(offset + done, part.iov_len), part.iov_len);
+    done += part.iov_len;
+  }
+  return done;
+}
+
+// Past the processor's caches, as a drive does it: nobody reads this soon, and it would displace the engine's tables.
+size_t MappedFile::write(uint64_t offset, std::span<const iovec> from) const {
+  size_t done = 0;
+  for (const iovec& part : from) {
+    ASSERT((offset | part.iov_len) % sizeof(__m128i) == 0);
+    auto* to = reinterpret_cast<__m128i*>(at(offset + done, part.iov_len));
+    const auto* source = static_cast<const __m128i*>(part.iov_base);
+    for (size_t i = 0; i < part.iov_len / sizeof(__m128i); ++i) _mm_stream_si128(to + i, _mm_loadu_si128(source + i));
+    done += part.iov_len;
+  }
+  _mm_sfence();
+  return done;
+}
+
+}  // namespace cairn::engine
