@@ -33,7 +33,7 @@ class Pool;
 
 class ExpectedData {
  public:
-  static constexpr size_t kMostMessages = 8;
+  static constexpr size_t kMostMessages = 16;
   // Of the data of one. For more, a system call doesn't matter.
   static constexpr size_t kMostBytes = 8192;
   static constexpr size_t kMostBetween = 128;

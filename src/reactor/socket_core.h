@@ -53,9 +53,9 @@ class SocketCore final : public Reactor::Lingering {
       waiter_ = nullptr;
       core_.reactor_.hot().remove(*this);
     }
-    // A receive got less than it asked for. If a poll is armed, the next byte is an event, and until it comes there is
-    // no use in trying. (Unless the peer has ended: then the end was part of an event that has passed.)
-    void note_short_receive() { drained_ = in_ring_ && !disarming_ && !ended_; }
+    // After a receive that got less than it asked for, the next one waits without a try: that would fail, and hold up
+    // the request that has just come. (Unless the peer has ended: then the end was part of an event that has passed.)
+    void note_receive(bool was_short) { drained_ = was_short && !ended_; }
     bool drained() const { return drained_; }
     SocketOp* waiter() { return waiter_; }
     bool in_ring() const { return in_ring_; }
@@ -78,7 +78,7 @@ class SocketCore final : public Reactor::Lingering {
     bool in_ring_ = false;    // a poll is armed, or its end is under way
     bool disarming_ = false;  // its end is under way
     bool rearm_ = false;      // arm anew when it has ended
-    bool drained_ = false;    // nothing to receive until the next event
+    bool drained_ = false;    // the last receive took all that there was, and no event has come since
     bool ended_ = false;      // an event told of the peer's end, or of an error
     bool brisk_ = true;       // the last event came within HotList::kPatience
   };

@@ -18,11 +18,7 @@ constexpr const char* kNames[] = {"recv", "recv", "send", "send", "accept", "con
 }  // namespace
 
 SocketOp::SocketOp(SocketCore* core, ReceivePlan& plan, CancelToken token)
-    : core_(core),
-      vectors_(plan.vectors(core != nullptr && core->reactor().spinning())),
-      plan_(&plan),
-      token_(token),
-      kind_(Kind::recv) {}
+    : core_(core), plan_(&plan), token_(token), kind_(Kind::recv) {}
 
 SocketOp::~SocketOp() {
   ASSERT(!waiting_);
@@ -94,6 +90,7 @@ bool SocketOp::attempt() {
 }
 
 bool SocketOp::attempt_recv(int flags) {
+  if (plan_ != nullptr && vectors_.empty()) vectors_ = plan_->vectors(core_->reactor().spinning());
   size_t asked = 0;
   for (const iovec& vector : vectors_) asked += vector.iov_len;
   ASSERT(asked > 0);  // or 0 received would read like the end of the stream
@@ -110,7 +107,7 @@ bool SocketOp::attempt_recv(int flags) {
   } while (n < 0 && errno == EINTR);
   if (n < 0) return keep_errno();
   done_ = static_cast<size_t>(n);
-  if (done_ > 0 && done_ < asked && kind_ == Kind::recv) core_->in_.note_short_receive();
+  if (kind_ == Kind::recv) core_->in_.note_receive(done_ > 0 && done_ < asked);
   return true;
 }
 

@@ -67,7 +67,7 @@ class SocketOp {
   SocketCore* core_;
   iovec one_{};
   std::span<iovec> vectors_;
-  ReceivePlan* plan_ = nullptr;
+  ReceivePlan* plan_ = nullptr;  // asked for vectors_ when they are needed
   Address peer_;
   CancelToken token_;
   CancelCallback callback_;

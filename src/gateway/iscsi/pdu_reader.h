@@ -91,7 +91,7 @@ class PduReader final : public ReceivePlan {
   std::vector<iovec> pieces_;  // where the data goes; none: nowhere
   std::vector<std::byte> small_;
   mem::Intake intake_;
-  std::array<iovec, 32> vectors_;
+  std::array<iovec, 40> vectors_;
 };
 
 }  // namespace cairn::iscsi

@@ -108,7 +108,7 @@ class PduReader final : public ReceivePlan {
   uint32_t crc_ = 0;
   std::vector<iovec> memory_;  // what is left to fill
   size_t memory_at_ = 0;       // the entry to fill next
-  std::array<iovec, 32> vectors_;
+  std::array<iovec, 40> vectors_;
 };
 
 }  // namespace cairn::nvmf
