@@ -23,6 +23,7 @@ class DeviceWait {
   void began() { ++under_way_; }
   void ended(Duration took);
 
+  uint64_t under_way() const { return under_way_; }
   bool busy() const { return under_way_ > 0; }
   // Whether to sleep now rather than poll.
   bool sleeps() const { return sleeps_ && busy(); }

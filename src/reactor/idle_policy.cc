@@ -24,6 +24,7 @@ bool IdlePolicy::polls_on(Duration idle) const {
 
 void IdlePolicy::polled(Duration round) {
   if (!devices_.busy() && round > for_peers_.wake_cost()) held_up_ = true;
+  if (round > for_devices_.max()) core_is_needed_ = true;
 }
 
 void IdlePolicy::woke(Time now) {
@@ -33,6 +34,7 @@ void IdlePolicy::woke(Time now) {
 
 void IdlePolicy::idle_ended(Duration gap) {
   if (devices_.busy()) devices_worked_ = true;
+  if (devices_.under_way() > 1) core_is_needed_ = true;
   const Sleep sleep = std::exchange(sleep_, Sleep::none);
   // A peer that needs this very core sends only once we sleep: it would always seem that a little more had caught it.
   if (sleep == Sleep::for_peer && shares_core_ && for_peers_.budget() >= for_peers_.max() / 2) {
@@ -42,12 +44,13 @@ void IdlePolicy::idle_ended(Duration gap) {
 }
 
 void IdlePolicy::looked_for_preemption(bool preempted) {
-  if (preempted) for_devices_.preempted();
+  if (preempted && (core_is_needed_ || !devices_worked_)) for_devices_.preempted();
   // The kernel doesn't say when it was, but a round that finds nothing is short unless the core is gone.
   if (preempted && (held_up_ || !devices_worked_)) for_peers_.preempted();
   shares_core_ = preempted && devices_worked_;
   devices_worked_ = false;
   held_up_ = false;
+  core_is_needed_ = false;
 }
 
 }  // namespace cairn

@@ -6,7 +6,10 @@
 //
 // A disk that takes a millisecond is slept for, and its host may still send the next command within microseconds. And
 // the kernel's threads that serve a device take the core from the reactor, but are done when it answers. So each wait
-// has a budget of its own (spin_budget.h), and learns only from its own gaps. Any lost core ends polling for devices.
+// has a budget of its own (spin_budget.h), and learns only from its own gaps.
+//
+// A lost core ends polling for devices, but for one case: the threads that serve a lone request run for microseconds,
+// one after the other, and each would first have to wake the core. For them the reactor stays awake and gives way.
 #pragma once
 
 #include "base/time.h"
@@ -26,6 +29,8 @@ class IdlePolicy {
 
   // Whether to look again, `idle` after the last event.
   bool polls_on(Duration idle) const;
+  // Whether to offer the core to other threads before that.
+  bool gives_way() const { return shares_core_ && devices_.busy(); }
   // Whether the reactor is likely to stay awake. If not, sockets keep their notifications: to give one up and to arm it
   // again for each sleep costs more than trying the socket saves.
   bool stays_awake(Time now) const { return for_peers_.polls() && now >= sleepy_until_; }
@@ -50,7 +55,8 @@ class IdlePolicy {
   bool shares_core_ = false;  // at the last look for preemption, and perhaps only with devices
   // Since the last look for preemption:
   bool devices_worked_ = false;
-  bool held_up_ = false;  // while polling for a peer
+  bool held_up_ = false;         // while polling for a peer
+  bool core_is_needed_ = false;  // by more than the threads that serve one request
 };
 
 }  // namespace cairn

@@ -51,10 +51,27 @@ TEST_F(IdlePolicyTest, ARareHostIsSleptForAndItsQuickDiskIsNot) {
   EXPECT_FALSE(policy.polls_on({}));
 }
 
-TEST_F(IdlePolicyTest, ADevicesThreadsGetTheCoreOnlyWhileItWorks) {
+TEST_F(IdlePolicyTest, TheThreadsOfALoneRequestAreGivenWay) {
   const Caught caught = serve(100, kSoon, kSoon, true);
-  EXPECT_EQ(caught.commands, 100);
-  EXPECT_EQ(caught.completions, 1);
+  EXPECT_EQ(caught.commands + caught.completions, 200);
+  EXPECT_FALSE(policy.gives_way());
+  policy.devices().began();
+  EXPECT_TRUE(policy.gives_way());
+  policy.looked_for_preemption(false);
+  EXPECT_FALSE(policy.gives_way());
+}
+
+TEST_F(IdlePolicyTest, TheThreadsOfSeveralRequestsGetTheCore) {
+  policy.devices().began();
+  EXPECT_EQ(serve(100, kSoon, kSoon, true).completions, 1);
+}
+
+TEST_F(IdlePolicyTest, WhoKeepsTheCoreThatWasOfferedEndsPollingForDevices) {
+  policy.devices().began();
+  policy.idle_ended(kSoon);
+  policy.polled(kLate);
+  policy.looked_for_preemption(true);
+  EXPECT_FALSE(policy.polls_on({}));
 }
 
 TEST_F(IdlePolicyTest, WhoTakesTheCoreBetweenRequestsEndsAllPolling) {

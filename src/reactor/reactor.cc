@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <pthread.h>
+#include <sched.h>
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -189,7 +190,11 @@ void Reactor::round() {
     return;
   }
   if (idle_.polls_on(now_ - last_event_)) {
-    __builtin_ia32_pause();
+    if (idle_.gives_way()) {
+      sched_yield();
+    } else {
+      __builtin_ia32_pause();
+    }
     look_for_preemption();
     return;
   }
