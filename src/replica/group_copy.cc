@@ -183,10 +183,8 @@ Task<Result<void>> CopyTarget::delete_missing(const ChunkList& list) {
 }
 
 Task<Result<void>> CopyTarget::take_chunk(ListedChunk chunk) {
-  // What an earlier round left would show through the holes.
-  if (copy_.chunk_stat(chunk.id)) CO_TRY(co_await copy_.chunk_delete(chunk.id, context_.stopping));
-  CO_TRY(const bool cloned, co_await clone_parent(chunk));
-  const auto put = cloned ? &CopyTarget::write_what_differs : &CopyTarget::write;
+  CO_TRY(const bool is_there, co_await begin_chunk(chunk));
+  const auto put = is_there ? &CopyTarget::write_what_differs : &CopyTarget::write;
   for (uint32_t at = 0; at < chunk.size; at += kPieceBytes) {
     const uint32_t length = std::min(kPieceBytes, chunk.size - at);
     auto data = co_await context_.source.read(chunk.id, at, length, context_.stopping);
@@ -202,14 +200,25 @@ Task<Result<void>> CopyTarget::take_chunk(ListedChunk chunk) {
   co_return co_await copy_.chunk_zero(chunk.id, {end, chunk.size - end}, context_.stopping);
 }
 
-// Versions are copied in their order, so the parent is here, if anything is. Without this, snapshots would share
-// nothing any more after a move, and a device might not hold them.
-Task<Result<bool>> CopyTarget::clone_parent(ListedChunk chunk) {
+// Without this, snapshots and copies would share nothing any more after a move, and a device might not hold them. A
+// chunk can't be made shorter.
+Task<Result<bool>> CopyTarget::begin_chunk(ListedChunk chunk) {
+  if (const auto left = copy_.chunk_stat(chunk.id)) {
+    // By an earlier round: others may be clones of it by now. One that has a parent follows that.
+    if (control::VersionedChunk::is(chunk.id) && chunk.parent == 0 && left->size <= chunk.size) co_return true;
+    CO_TRY(co_await copy_.chunk_delete(chunk.id, context_.stopping));
+  }
+  // Versions are copied in their order, so the parent is here, if anything is.
   const engine::ChunkId parent = parent_of(chunk);
   const auto stat = copy_.chunk_stat(parent);
-  // A chunk can't be made shorter. It may have changed since it was listed.
-  if (!stat || stat->size > chunk.size) co_return false;
-  CO_TRY(co_await copy_.chunk_clone(parent, chunk.id, Group::CloneTo::any, context_.stopping));
+  if (!stat) co_return false;
+  if (stat->size <= chunk.size) {
+    CO_TRY(co_await copy_.chunk_clone(parent, chunk.id, Group::CloneTo::any, context_.stopping));
+    co_return true;
+  }
+  const uint32_t whole_units = chunk.size / engine::kUnitBytes * engine::kUnitBytes;
+  if (whole_units == 0) co_return false;
+  CO_TRY(co_await copy_.chunk_clone_range(parent, {0, whole_units}, chunk.id, 0, context_.stopping));
   co_return true;
 }
 
@@ -218,9 +227,10 @@ Task<Result<void>> CopyTarget::write_what_differs(engine::ChunkId chunk, uint32_
     const size_t length = std::min<size_t>(engine::kUnitBytes, data.size() - at);
     const uint32_t position = offset + static_cast<uint32_t>(at);
     mem::BufChain unit = data.slice(at, length);
-    CO_TRY(const mem::BufChain here, co_await copy_.chunk_read(chunk, position, static_cast<uint32_t>(length),
-                                                               context_.stopping, mem::Purpose::request));
-    if (here.size() == length && !mem::first_difference(unit, here)) continue;
+    auto here = co_await copy_.chunk_read(chunk, position, static_cast<uint32_t>(length), context_.stopping,
+                                          mem::Purpose::request);
+    if (!here && here.code() != Errc::corrupt) co_return std::move(here).error();
+    if (here && here->size() == length && !mem::first_difference(unit, *here)) continue;
     if (mem::is_zero(unit)) {
       const engine::Extent zeroes{position, static_cast<uint32_t>(length)};
       CO_TRY(co_await copy_.chunk_zero(chunk, zeroes, context_.stopping));

@@ -85,8 +85,8 @@ class CopyTarget {
   struct Work;
   Task<Result<void>> delete_missing(const ChunkList& list);
   Task<Result<void>> take_chunk(ListedChunk chunk);
-  // Makes it a clone of its parent, if that is here: most of it is the same. Whether it did.
-  Task<Result<bool>> clone_parent(ListedChunk chunk);
+  // True: the chunk is here with mostly the same data, kept or cloned from its parent. False: it isn't here.
+  Task<Result<bool>> begin_chunk(ListedChunk chunk);
   Task<Result<void>> write_what_differs(engine::ChunkId chunk, uint32_t offset, mem::BufChain data);
   Task<Result<void>> write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data);
 

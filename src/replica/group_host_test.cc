@@ -5,6 +5,7 @@
 
 #include "base/units.h"
 #include "mem/arena.h"
+#include "replica/group_copy.h"
 #include "replica/testing/shard_rig.h"
 
 namespace cairn::replica {
@@ -152,6 +153,77 @@ TEST_F(GroupHostTest, ADeviceMayGoAndComeBackWithItsGroups) {
            std::vector<GroupHost::ShardRef>{{kOld, 0, &old_rig.shard(), &old_rig.store()}});
   ASSERT_TRUE(host->find(kGroup));
   EXPECT_EQ(**loop.run(&Group::kv_get, *host->find(kGroup), std::string("key"), CancelToken()), "value");
+}
+
+struct GroupCopyTest : GroupHostTest, ChunkReader {
+  GroupCopyTest() {
+    start();
+    source = *host->find(kGroup);
+    copy = *receive();
+  }
+
+  static ChunkId version(uint32_t number) {
+    return control::VersionedChunk{.family = 1, .version = number, .number = 7}.id();
+  }
+  void fill(uint32_t number, uint32_t offset, size_t size, char with) {
+    mem::Buf data = *pool->try_alloc(size, mem::Purpose::internal);
+    std::memset(data.writable(), with, size);
+    ASSERT_TRUE(
+        loop.run(&Group::chunk_write, source, version(number), offset, mem::BufChain(std::move(data)), CancelToken()));
+  }
+  Task<Result<mem::BufChain>> read(ChunkId chunk, uint32_t offset, uint32_t length, CancelToken cancel) override {
+    return source->chunk_read(chunk, offset, length, cancel, mem::Purpose::request);
+  }
+  std::string contents(Group* group, uint32_t number) {
+    const auto data = loop.run(&Group::chunk_read, group, version(number), 0u, engine::kChunkBytes, CancelToken(),
+                               mem::Purpose::client);
+    std::string bytes(data->size(), '\0');
+    data->copy_metadata_to(std::as_writable_bytes(std::span(bytes)));
+    return bytes;
+  }
+  // One round; then the copy is the same, and returns what it takes.
+  uint64_t copy_changes() {
+    CopySource from(*host, kGroup, {});
+    CopyTarget to({.loop = loop, .pool = *pool, .source = *this, .stopping = {}}, *copy);
+    CopyPace pace;
+    const engine::Index since = std::exchange(copied, *from.position());
+    EXPECT_TRUE(loop.run(&CopyTarget::take, &to, *loop.run(&CopySource::list, &from, ChunkId(), since), since, &pace));
+    for (const uint32_t number : {1u, 2u}) EXPECT_TRUE(contents(copy, number) == contents(source, number));
+    return new_rig.shard().stored_bytes(kGroup);
+  }
+  void clone() {
+    ASSERT_TRUE(loop.run(&Group::chunk_clone, source, version(1), version(2), Group::CloneTo::any, CancelToken()));
+  }
+
+  Group* source = nullptr;
+  Group* copy = nullptr;
+  engine::Index copied{};
+};
+
+TEST_F(GroupCopyTest, ACloneKeepsSharingWithASourceThatIsWrittenMeanwhile) {
+  fill(1, 0, kMiB, 'a');
+  clone();
+  EXPECT_EQ(copy_changes(), kMiB);
+  fill(1, 0, engine::kPageBytes, 'b');
+  const engine::Extent hole{4 * engine::kUnitBytes, engine::kUnitBytes};
+  ASSERT_TRUE(loop.run(&Group::chunk_discard, source, version(1), hole, CancelToken()));
+  EXPECT_EQ(copy_changes(), kMiB + engine::kUnitBytes);
+}
+
+TEST_F(GroupCopyTest, ACloneThatIsMadeAnewSharesAnew) {
+  for (const char with : {'a', 'b'}) {
+    fill(1, 0, kMiB, with);
+    clone();
+    EXPECT_EQ(copy_changes(), kMiB);
+  }
+}
+
+TEST_F(GroupCopyTest, ACloneKeepsSharingWithASourceThatHasGrown) {
+  fill(1, 0, kMiB - engine::kPageBytes, 'a');
+  clone();
+  fill(1, kMiB, engine::kUnitBytes, 'b');
+  // But for the clone's last unit, which isn't full.
+  EXPECT_EQ(copy_changes(), kMiB + 2 * engine::kUnitBytes);
 }
 
 }  // namespace

@@ -107,8 +107,7 @@ Task<Result<void>> Group::take_over(RaftLog::CopiedState copied) {
 }
 
 Task<uint32_t> Group::find_parent(engine::ChunkId chunk) {
-  const auto stat = chunk_stat(chunk);
-  if (!stat || !control::VersionedChunk::is(chunk)) co_return 0;
+  if (!chunk_stat(chunk) || !control::VersionedChunk::is(chunk)) co_return 0;
   const UnderWay under_way(*this);
   co_await context_.loop.yield();  // for some it takes long
   const auto own_id = control::VersionedChunk::of(chunk);
@@ -120,8 +119,7 @@ Task<uint32_t> Group::find_parent(engine::ChunkId chunk) {
     at = control::VersionedChunk::of(next.front());
     if (at.id() >= chunk || at.family.get() != own_id.family.get() || at.version >= own_id.version) break;
     at.number = own_id.number;
-    // A clone of a longer one couldn't be made shorter.
-    if (const auto there = chunk_stat(at.id()); there && there->size <= stat->size) earlier.push_back(at.id());
+    if (chunk_stat(at.id())) earlier.push_back(at.id());
     at.number = UINT32_MAX;
   }
   const std::vector<uint32_t> own = co_await context_.shard.units(chunk);
