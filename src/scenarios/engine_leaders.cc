@@ -71,6 +71,8 @@ void EngineWorld::settle_overruled() {
     const auto found = std::ranges::find_if(
         entries, [&](const Entry& entry) { return entry.group == group->id && entry.index == Index(overruled->from); });
     if (found == entries.end() || found->term.value != overruled->ops.front().term) continue;
+    // What replaced them may even have been applied, if it has rotted at the journal's very end.
+    if (damaged && model.applied(group->id) >= overruled->from) model.restart(group->id, overruled->from - 1);
     (void)model.cut(group->id, overruled->from - 1);
     for (const LogOp& op : overruled->ops) (void)model.append(group->id, op);
     coverage.hit("recovery.overruled_are_back");
