@@ -10,9 +10,9 @@
 //   ...
 //   co_await server.stop(seconds(10));                               // new connections are refused
 //
-// `exports` is the reactor's own view. A connection is a queue and stays on the reactor that accepted it; its commands
-// go to the volumes from there. Stop all servers side by side, and no reactor before that is done: a queue may be
-// waiting for word from its controller's.
+// `exports` is the reactor's own view. A connection is a queue and stays on the reactor that it is dealt to; its
+// commands go to the volumes from there. Stop all servers side by side, and no reactor before that is done: a queue may
+// be waiting for word from its controller's.
 #pragma once
 
 #include <cstdint>
