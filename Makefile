@@ -42,7 +42,7 @@ build: setup configure
 ## make tuned               a faster cairnd, compiled by a profile of its work; run, install and bench take it with TUNED=1
 tuned: setup
 	@cmake --preset release >/dev/null
-	@cmake --build $(BUILD) --target cairnd cairn cairn-bench bench_http_load peer_iscsi_load
+	@cmake --build $(BUILD) --target cairnd cairn cairn-bench bench_http_load bench_iscsi_bare_host peer_iscsi_load
 	@scripts/tune
 
 ## make test                install what is missing, build, and run all tests: unit, real clients, crashes, fuzzers

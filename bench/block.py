@@ -3,7 +3,9 @@
 A whole node, on a file, on a loop device over memory ("fast"), and on a file in memory. All sides run in turn within each case. A write to
 Cairn is durable when it is answered, and so is fio's; qemu-storage-daemon may answer before, which favours it, and tgt does both. "added" is what the median has more than fio's on
 the device; it is held against as many bytes there and back between two threads that poll. The "bare target" is those two threads with one request to
-the device in between: what it adds, any target does. On devices Cairn reads without its cache, as the others do."""
+the device in between: what it adds, any target does. On devices Cairn reads without its cache, as the others do.
+
+Over iSCSI, 4 KiB go by a host that costs what the one for NVMe does (iscsi_bare_host_main.cc), and on devices once more by libiscsi."""
 
 import contextlib
 import functools
@@ -52,7 +54,7 @@ def added(name, found, ours):
 
 
 def in_memory_beside_tgt(ctx, cairn, runs, seconds):
-    """Both take each page from their file."""
+    """Both take each page from their file: Cairn from its mapping, as SPDK does from memory, and tgt by system calls."""
     with storage.memory_file(SPAN_MIB) as file:
         if file is None or not lib.have("tgtd"):
             return []
@@ -62,7 +64,7 @@ def in_memory_beside_tgt(ctx, cairn, runs, seconds):
                 cairn.set_cache("auto" if op == "write" else 0)
                 found = samples({"NVMe/TCP": cairn.nvme, "iSCSI": cairn.iscsi, "tgt iSCSI": tgt.run}, (op, 4 * KIB, 32), runs, seconds)
                 for ours in ("NVMe/TCP", "iSCSI"):
-                    cases += compare(f"in memory, uncached, {ours} {op} 4 KiB depth 32", found, ours, "tgt iSCSI", "")
+                    cases += compare(f"in memory, uncached, {ours} {op} 4 KiB depth 32", found, ours, "tgt iSCSI", "only Cairn maps the file")
     print(*map(lib.row, cases), sep="\n", flush=True)
     return cases
 
@@ -83,20 +85,23 @@ def in_memory(ctx):
             return cases
         cairn = block_peers.Cairn(ctx, device, SPAN_MIB)
         try:
-            def ours(op):
-                return {"ours": functools.partial(cairn.nvme, span=CACHED_SPAN if op == "read" else None)}
+            def ours(op, span=CACHED_SPAN):
+                return {"ours": functools.partial(cairn.nvme, span=span if op == "read" else None)}
 
-            def beside_bare(op, size, depth, key):
-                found = samples(ours(op) | {"bare": block_peers.Bare(ctx).ping_pong}, (op, size, depth), runs, seconds)
+            def beside_bare(op, size, depth, key, span=CACHED_SPAN):
+                found = samples(ours(op, span) | {"bare": block_peers.Bare(ctx).ping_pong}, (op, size, depth), runs, seconds)
                 return [[run[key] for run in found[side]] for side in ("ours", "bare")]
 
             # Before the small writes, which leave memory in small pieces.
-            add("in memory NVMe/TCP read 1 MiB depth 8", "op/s", "higher", *beside_bare("read", MIB, 8, "iops"), "bare stream, polling")
+            add("in memory NVMe/TCP read 1 MiB depth 8", "op/s", "higher", *beside_bare("read", MIB, 8, "iops"), "bare stream, polling",
+                "the stream sends one MiB again and again, from the processor's cache")
+            add("in memory NVMe/TCP read the same 1 MiB depth 8", "op/s", "higher", *beside_bare("read", MIB, 8, "iops", "1MiB"), "bare stream, polling")
             for op in ("read", "write"):
                 name = f"in memory NVMe/TCP {op} 4 KiB"
                 add(f"{name} depth 1, p50", "us", "lower", *beside_bare(op, 4 * KIB, 1, "p50_us"), "bare ping-pong, polling")
                 found = samples(ours(op), (op, 4 * KIB, 32), runs, seconds)["ours"]
-                for suffix, unit, better, key, theirs in (("", "op/s", "higher", "iops", SPDK_RATE), (", CPU of the server", "us/op", "lower", "server_cpu_us", SPDK_CPU_US)):
+                for suffix, unit, better, key, theirs in (("", "op/s", "higher", "iops", SPDK_RATE), (", CPU of the server", "us/op", "lower", "server_cpu_us", SPDK_CPU_US),
+                                                          (", CPU of the client", "us/op", "lower", "client_cpu_us", SPDK_CPU_US)):
                     add(f"{name} depth 32{suffix}", unit, better, [run[key] for run in found], [theirs], "SPDK 23.01", "theirs isn't measured here")
             if not ctx.quick:
                 cases += in_memory_beside_tgt(ctx, cairn, runs, seconds)
@@ -129,12 +134,16 @@ def on_device(ctx, prefix, device, beside):
             wanted = {name: run for name, run in sides.items() if op == "write" or not name.endswith("durable")}
             if depth == 1:
                 wanted |= {"ping-pong": bare.ping_pong, "bare target": bare.target}
+            if size == 4 * KIB and "iSCSI" in sides:
+                tgt = "tgt iSCSI, durable" if op == "write" else "tgt iSCSI"
+                wanted |= {f"{side} by libiscsi": functools.partial(sides[side], libiscsi=True) for side in ("iSCSI", tgt)}
             # Writes wait in the cache's memory until they go home.
             cairn.set_cache("auto" if op == "write" else 0)
             found = samples(wanted, case, 1 if ctx.quick else min(ctx.runs, RUNS), seconds)
             before = len(cases)
             for ours, peers in (("NVMe/TCP", ("fio on the device", "tgt iSCSI", "tgt iSCSI, durable", "qemu-storage-daemon NBD")),
-                                ("iSCSI", ("tgt iSCSI", "tgt iSCSI, durable")), ("bare target", ())):
+                                ("iSCSI", ("tgt iSCSI", "tgt iSCSI, durable")),
+                                ("iSCSI by libiscsi", ("tgt iSCSI by libiscsi", "tgt iSCSI, durable by libiscsi")), ("bare target", ())):
                 name = f"{prefix}{ours} {op} {storage.size_name(size)} depth {depth}"
                 for peer in peers:
                     if ours not in found or peer not in found:

@@ -12,6 +12,8 @@ from storage import MIB
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/lib"))
 from cairntest import node as nodes  # noqa: E402
 
+BARE_HOST_BYTES = 8192
+
 
 def with_server_cpu(pid, measure):
     before = lib.cpu_seconds(pid)
@@ -20,9 +22,13 @@ def with_server_cpu(pid, measure):
     return done
 
 
-def by_libiscsi(ctx, pid, url, span, op, size, depth, seconds):
+def by_iscsi(ctx, pid, unit, span, op, size, depth, seconds, libiscsi):
+    """`unit` is (port, target, LUN). By libiscsi where that is asked for, or the data are too much for iscsi_bare_host."""
+    url = "iscsi://127.0.0.1:{}/{}/{}".format(*unit)
+    host = [ctx.program("iscsi_load"), url] if libiscsi or size > BARE_HOST_BYTES else [ctx.program("iscsi_bare_host"), *unit]
+
     def measure():
-        done = ctx.json(ctx.program("iscsi_load"), url, op, size, depth, seconds, span, timeout=120)
+        done = ctx.json(*host, op, size, depth, seconds, span, timeout=120)
         return {"iops": done["kops"] * 1e3, "p50_us": done["p50_us"], "client_cpu_us": done["cpu_us_per_call"]}, done["calls"]
     return with_server_cpu(pid, measure)
 
@@ -50,9 +56,10 @@ class Cairn:
             return {"iops": run["per_second"], "p50_us": run["p50_us"], "client_cpu_us": run["cpu_us"]}, run["operations"]
         return with_server_cpu(self.node.process.pid, measure)
 
-    def iscsi(self, op, size, depth, seconds):
-        url = f"iscsi://{self.node.endpoint('iscsi')}/{self.IQN}/0"
-        return by_libiscsi(self.ctx, self.node.process.pid, url, self.span, op, size, depth, seconds)
+    def iscsi(self, op, size, depth, seconds, libiscsi=False, at=None):
+        node = at or self.node
+        unit = (node.endpoint("iscsi").rpartition(":")[2], self.IQN, 0)
+        return by_iscsi(self.ctx, node.process.pid, unit, self.span, op, size, depth, seconds, libiscsi)
 
     def set_cache(self, size):
         if self.node.settings.get("engine.cache", "auto") != size:
@@ -74,12 +81,11 @@ class Tgt:
 
     def __init__(self, ctx, device, span_mib):
         self.ctx, self.span = ctx, span_mib * MIB
-        port, self.control = lib.free_port(), str(os.getpid() % 30000 + 1)  # no port, whatever its manual calls it
-        self.url = f"iscsi://127.0.0.1:{port}/{self.IQN}"
-        self.process = subprocess.Popen(["tgtd", "-f", "-C", self.control, "--iscsi", f"portal=127.0.0.1:{port}"], stdout=subprocess.DEVNULL,
+        self.port, self.control = lib.free_port(), str(os.getpid() % 30000 + 1)  # no port, whatever its manual calls it
+        self.process = subprocess.Popen(["tgtd", "-f", "-C", self.control, "--iscsi", f"portal=127.0.0.1:{self.port}"], stdout=subprocess.DEVNULL,
                                         stderr=subprocess.DEVNULL)
         try:
-            lib.wait_port(port)
+            lib.wait_port(self.port)
             self.admin("target", "new", "-T", self.IQN)
             self.admin("logicalunit", "new", "--lun", "1", "-b", device, "--bstype", "aio")
             self.admin("logicalunit", "new", "--lun", "2", "-b", device, "--bstype", "rdwr", "--bsoflags", "sync")
@@ -91,11 +97,11 @@ class Tgt:
     def admin(self, mode, op, *arguments):
         subprocess.run(["tgtadm", "-C", self.control, "--lld", "iscsi", "--mode", mode, "--op", op, "--tid", "1", *map(str, arguments)], check=True)
 
-    def run(self, op, size, depth, seconds, lun=1):
-        return by_libiscsi(self.ctx, self.process.pid, f"{self.url}/{lun}", self.span, op, size, depth, seconds)
+    def run(self, op, size, depth, seconds, libiscsi=False, lun=1):
+        return by_iscsi(self.ctx, self.process.pid, (self.port, self.IQN, lun), self.span, op, size, depth, seconds, libiscsi)
 
-    def run_durable(self, op, size, depth, seconds):
-        return self.run(op, size, depth, seconds, lun=2)
+    def run_durable(self, op, size, depth, seconds, libiscsi=False):
+        return self.run(op, size, depth, seconds, libiscsi, lun=2)
 
     def close(self):
         self.process.kill()  # it ignores SIGTERM
@@ -148,6 +154,10 @@ class Local:
 
     def run(self, op, size, depth, seconds):
         done = self.fio.on_device(self.device, self.span_mib, op, size, depth, seconds)
+        if depth == 1:
+            # It may be the wake-up that takes most of the time, which a target saves. The processor's time stays that of sleeping.
+            polled = self.fio.on_device(self.device, self.span_mib, op, size, depth, seconds, polls=True)
+            done |= {"iops": max(done["iops"], polled["iops"]), "p50_us": min(done["p50_us"], polled["p50_us"])}
         return {"iops": done["iops"], "p50_us": done["p50_us"], "client_cpu_us": done["cpu_us_per_op"], "server_cpu_us": 0}
 
     def close(self):

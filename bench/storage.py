@@ -97,8 +97,11 @@ class Fio:
                 "p999_us": percentiles["99.900000"] / 1e3, "cpu_us_per_op": max(cpu - self.start_cpu, 0) / count * 1e6,
                 "written_per_byte": written / (count * size)}
 
-    def on_device(self, path, span_mib, op, size, depth, seconds):
+    def on_device(self, path, span_mib, op, size, depth, seconds, polls=False):
         """A durable write is the faster of two kinds: O_DSYNC, or a flush after each."""
         base = [f"--filename={path}", "--ioengine=io_uring", "--direct=1", f"--size={span_mib}m", "--fallocate=none"]
         kinds = [["--sync=dsync"], ["--fdatasync=1"]] if op == "write" else [[]]
+        if polls:
+            # Not with flushes: they wouldn't wait for their writes.
+            kinds = [[*kinds[0], "--iodepth_batch_complete=0"]]
         return max((self.run(op, size, depth, seconds, base + kind) for kind in kinds), key=lambda done: done["iops"])

@@ -29,8 +29,7 @@ def volumes(ctx, seconds):
 
         serve("NVMe/TCP and iSCSI", cairn.nvme, cairn.iscsi)
         with contextlib.closing(cairn.add_gateway()) as gateway:
-            url = f"iscsi://{gateway.endpoint('iscsi')}/{cairn.IQN}/0"
-            serve("a gateway in another process", lambda *case: block_peers.by_libiscsi(ctx, gateway.process.pid, url, cairn.span, *case))
+            serve("a gateway in another process", lambda *case: cairn.iscsi(*case, at=gateway))
         cairn.set_cache("8MiB")
         serve("reads that miss the cache", cairn.nvme, cairn.iscsi, ops=("read",))
         cairn.set_cache("auto")
