@@ -152,7 +152,8 @@ class Shard {
   // and payload. When one is applied, those that follow it and whose effects are in the checkpoint are, too.
   virtual std::vector<Entry> waiting(GroupId group) const = 0;
   // The entries from `from` on, all durable and none of them applied, will never be: a
-  // newer leader has others in their place. The next append gives the first one of those, with a later term.
+  // newer leader has others in their place. The next append gives the first one of those, with a later term. Only
+  // for a group that has a durable state: of any other, a replay takes the gap that this can leave for damage.
   virtual void truncate(GroupId group, Index from) = 0;
   // The payload of an entry that isn't applied yet, in whole pages, checked: after a restart another replica may lack
   // it. Errors: not_found (it is applied by now, or was taken back), corrupt, io_error, the pool's.

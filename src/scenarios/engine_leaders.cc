@@ -17,7 +17,8 @@ Task<void> EngineWorld::overrule(Group& group, SeededRng& chance) {
   const uint64_t applied = model.applied(group.id);
   const uint64_t last = model.last(group.id);
   // What is on its way to the disk would have to arrive first.
-  if (powered_ && shard->health() && group.durable == last && last > applied) {
+  const bool has_leaders = powered_ && !shard->group_state(group.id).empty();
+  if (has_leaders && shard->health() && group.durable == last && last > applied) {
     const uint64_t from = applied + 1 + chance.below(last - applied);
     co_await check_payload(group, from);
     // Others have appended meanwhile.
