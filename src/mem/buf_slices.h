@@ -71,6 +71,7 @@ class BufSlices {
   }
   // Into one that holds nothing. Nobody points to a Buf, so its bytes can move.
   void take(BufSlices& other) noexcept {
+    // NOLINTNEXTLINE(bugprone-undefined-memory-manipulation): as said above
     std::memcpy(static_cast<void*>(this), &other, sizeof other);  // cairn-allow(memcpy): references, never payload
     other.size_ = 0;
     other.heap_capacity_ = 0;
