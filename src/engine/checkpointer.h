@@ -7,7 +7,8 @@
 //   3  pages home, neighbours in one write; flush
 //   4  map records into the store, last the groups' marks and the checkpoint's number; flush of the store
 //   5  superblock with the new tail (its write flushes)
-//   6  the journal before the tail is free, and so are the units superseded by entries before it
+//   6  the pages aren't dirty any more, and replace what the cache has of them
+//   7  the journal before the tail is free, and so are the units superseded by entries before it
 //
 // A crash at any point replays from the old tail, or the new one. Then it finds
 //   before 4: the old map. Pages may be home already; their entries are replayed and cover them.

@@ -137,6 +137,7 @@ class Shard {
 
   // Takes what the entry needs (its index and term don't matter yet), so that nothing that has an index is refused.
   // Waits, in the order of the calls, while the journal is full or a checkpoint is about to free units; bounded.
+  // Room is given in that order, but a later call that finds room may return before those that waited.
   // Deletes, discards and kv batches need no units and may use the journal's reserve, so a full shard takes them.
   // Errors: no_space (a client's write, below the reserve), busy (waited too long, or too many wait), invalid_argument
   // (could never be taken), device_fenced, corrupt (damaged), closed, the token's reason.

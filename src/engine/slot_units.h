@@ -30,7 +30,8 @@ class SlotUnits {
   bool has_own(const Chunk& chunk, uint32_t slot) const;
   // It gets one.
   void give_own(Chunk& chunk, uint32_t slot, Unit fresh);
-  // Where the page is written to, in the slot's own unit. What it was is gone; its bit and CRC are the caller's.
+  // Where the page is written to, in the slot's own unit. Its bit and CRC are the caller's, and so is what the cache
+  // has of that place: the caller makes the page dirty, or erases it there.
   HomePage place(Chunk& chunk, uint32_t page, Lsn by);
   // The slot becomes what the other chunk's is; it was a hole.
   void share(Chunk& chunk, uint32_t slot, const Chunk& source, uint32_t source_slot);

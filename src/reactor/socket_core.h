@@ -1,7 +1,8 @@
 // SocketCore: the part of a socket that the reactor sees: who waits for which direction, and how the reactor learns
 // that it may go on. Used by Socket and Listener only.
 //
-// A direction's waiter tries its system call at once. When that would block, it waits in one of two ways:
+// A direction's waiter tries its system call at once, unless the last receive took all that there was. Then, and when
+// the call would block, it waits in one of two ways:
 //
 //      would block, spinning, list has room         misses too often, or the reactor goes to sleep
 //   ─────────────────────────────────────► hot ────────────────────────────────────────────────────► armed
