@@ -5,13 +5,14 @@
 
 #include <cstring>
 
+#include "base/prefetch.h"
+
 namespace cairn {
 namespace {
 
 // isa-l folds with PCLMUL and is three times as fast on long input, but costs a dispatch and a set-up on short input.
 constexpr size_t kShort = 64;
 constexpr size_t kSinglePage = 4096;
-constexpr size_t kCacheLine = 64;
 
 uint32_t crc_short(const std::byte* p, size_t n, uint32_t state) {
   uint64_t wide = state;
@@ -38,9 +39,7 @@ uint32_t crc32c(std::span<const std::byte> bytes, uint32_t previous) noexcept {
   const uint32_t state = ~previous;
   if (bytes.size() <= kShort) return ~crc_short(bytes.data(), bytes.size(), state);
   // A single page often comes from a device or has lain long, and ends before the processor has learnt to fetch ahead.
-  if (bytes.size() == kSinglePage) {
-    for (size_t at = 0; at < kSinglePage; at += kCacheLine) __builtin_prefetch(bytes.data() + at);
-  }
+  if (bytes.size() == kSinglePage) prefetch(bytes);
   // isa-l's signature lacks const and takes an int; it reads only.
   auto* p = reinterpret_cast<unsigned char*>(const_cast<std::byte*>(bytes.data()));
   size_t left = bytes.size();

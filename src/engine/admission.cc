@@ -86,8 +86,8 @@ std::optional<Error> Admission::refusal() const {
   return std::nullopt;
 }
 
-Permit Admission::try_admit(Need need, Lane lane) {
-  return queue(lane).empty() && !refusal() && try_take(need, lane) == Outcome::fits ? Permit(*this, need) : Permit();
+Permit Admission::try_admit(Need need) {
+  return waiting_ == 0 && !refusal() && try_take(need, Lane::client) == Outcome::fits ? Permit(*this, need) : Permit();
 }
 
 Task<Result<Permit>> Admission::admit(Need need, Lane lane, CancelToken token) {

@@ -53,8 +53,8 @@ class Admission final : public PermitOwner {
   static Need need_of(const Entry& entry);
   Lane lane_of(const Entry& entry, mem::Purpose purpose) const;
 
-  // Empty unless it can be had at once; admit() then waits, or says why not.
-  Permit try_admit(Need need, Lane lane);
+  // For a client's write: empty unless nobody waits and any lane would give it; admit() then looks closer.
+  Permit try_admit(Need need);
   Task<Result<Permit>> admit(Need need, Lane lane, CancelToken token);
   void give_back(Need need) override;
   // Units or journal became free, or the shard's state changed.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/prefetch.h"
 #include "engine/group_units.h"
 #include "mem/copy.h"
 
@@ -30,6 +31,19 @@ void Applier::apply(PendingEntry& entry) {
     case EntryKind::group_state:
       return;
   }
+}
+
+const UnitSlot* Applier::find_slot(ChunkId chunk, uint32_t offset) const {
+  const auto found = state_.chunks.find(chunk);
+  return found == state_.chunks.end() ? nullptr : found->second.find_slot(offset / kUnitBytes);
+}
+
+void Applier::prefetch_slot(ChunkId chunk, uint32_t offset) const {
+  if (const UnitSlot* slot = find_slot(chunk, offset)) prefetch(std::as_bytes(std::span(slot, 1)));
+}
+
+void Applier::prefetch_dirty(ChunkId chunk, uint32_t offset) const {
+  if (const UnitSlot* slot = find_slot(chunk, offset)) state_.dirty.prefetch(slot->unit);
 }
 
 // The chunk of an entry that makes one if there is none.

@@ -13,6 +13,11 @@ class Applier {
 
   void apply(PendingEntry& entry);
 
+  // What apply() will look at for a write at `offset` is fetched while the write is under way: its slot, and, once
+  // that has arrived, its unit's dirty pages. The chunk is pinned.
+  void prefetch_slot(ChunkId chunk, uint32_t offset) const;
+  void prefetch_dirty(ChunkId chunk, uint32_t offset) const;
+
  private:
   void write(PendingEntry& entry);
   void write_units(PendingEntry& entry, Chunk& chunk);
@@ -24,6 +29,7 @@ class Applier {
   void clear_range(const PendingEntry& entry, Chunk& chunk, uint32_t from, uint32_t to);
   void clone(const PendingEntry& entry);
   void clone_range(const PendingEntry& entry, const Chunk* source);
+  const UnitSlot* find_slot(ChunkId chunk, uint32_t offset) const;
   Chunk& changed_chunk(const Record& record);
   mem::Buf own_page(mem::Buf page);
 

@@ -97,11 +97,6 @@ class SteadyWritesTest : public ::testing::Test {
     rig.loop.run_until([&] { return scope.running() == 0; });
     return longest;
   }
-  uint64_t counter(std::string_view name) {
-    const std::string text = Registry::expose({{rig.registry.get(), ""}});
-    const size_t at = text.find("\n" + std::string(name) + "{");
-    return at == std::string::npos ? 0 : std::stoull(text.substr(text.find(' ', at)));
-  }
 
   uint64_t reads_before = 0;
   Rig rig{{.shard_bytes = 128 * test::kMegabyte,
@@ -114,7 +109,7 @@ class SteadyWritesTest : public ::testing::Test {
 // nobody would be answered if the journal were full by then. All times are the loop's.
 TEST_F(SteadyWritesTest, NobodyWaitsForAWholeCheckpoint) {
   const Duration longest = write_for(seconds(3));
-  EXPECT_GT(counter("engine_checkpoints_total"), 3u);
+  EXPECT_GT(rig.counter("engine_checkpoints_total"), 3u);
   EXPECT_LT(longest, milliseconds(15)) << longest.us() << " us";
 }
 
@@ -122,7 +117,7 @@ TEST_F(SteadyWritesTest, NobodyWaitsForAWholeCheckpoint) {
 TEST_F(SteadyWritesTest, NothingIsReadBackFromTheJournal) {
   rig.options.shard.dirty_bytes = 32 * test::kMegabyte;
   (void)write_for(seconds(3));
-  EXPECT_GT(counter("engine_checkpoints_total"), 3u);
+  EXPECT_GT(rig.counter("engine_checkpoints_total"), 3u);
   EXPECT_EQ(rig.device->counts[static_cast<size_t>(IoRequest::Op::read)] - reads_before, 0u);
 }
 

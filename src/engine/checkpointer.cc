@@ -15,7 +15,6 @@ constexpr size_t kMaxRunPages = 128;
 // Small, since reads and writes wait while the store takes them into its memory.
 constexpr size_t kStoreWriteBytes = 32 * 1024;
 constexpr int kStoreTries = 8;
-constexpr size_t kRetireAtOnce = 32;  // units
 constexpr int kUnreadableTries = 32;  // half a second apart, when they come by themselves
 
 }  // namespace
@@ -36,7 +35,7 @@ Task<Result<void>> Checkpointer::run() {
   auto result = co_await write_all(cut);
   state_.pace.end();
   if (result) {
-    co_await finish(cut);
+    finish(cut);
     state_.metrics.checkpoints.add();
     state_.metrics.checkpoint_us.record_us(static_cast<uint64_t>((state_.context.loop.now() - started).us()));
   } else {
@@ -123,14 +122,14 @@ Task<void> Checkpointer::leave_word() {
 
 Task<Result<void>> Checkpointer::write_home() {
   Scope scope(state_.context.loop);
-  Home home{.run_ended{state_.context.loop}};
-  DirtyLayer& layer = state_.dirty.flush_layer();  // stays as it is, but for memory that is shed
+  DirtyLayer& layer = state_.dirty.flush_layer();  // stays as it is, but for its memory
+  Home home{.all_to_cache = layer.memory_bytes() <= state_.cache.room_for_newcomers(), .run_ended{state_.context.loop}};
   for (auto* at = layer.next_home(); at != nullptr && home.first_error == Errc::ok && !home.unreadable;) {
     Pages pages;
     do {
-      pages.emplace_back(at->home, at->page);
+      pages.push_back(at);
       at = layer.next_home();
-    } while (at != nullptr && pages.size() < kMaxRunPages && at->home == pages.back().first + 1);
+    } while (at != nullptr && pages.size() < kMaxRunPages && at->home == pages.back()->home + 1);
     while (home.under_way >= state_.pace.writes(journal_.room(journal_.reserve()))) {
       home.run_ended.reset();
       (void)co_await home.run_ended.wait();
@@ -156,45 +155,66 @@ Task<Result<void>> Checkpointer::write_home() {
 }
 
 Task<void> Checkpointer::write_run(Pages pages, Home* home) {
-  // A page that the journal can't give any more splits the run.
-  for (size_t i = 0; i < pages.size();) {
+  // A page that an earlier try has written, or that the journal can't give any more, splits the run.
+  for (size_t first = 0, end = 0; first < pages.size(); first = ++end) {
     mem::BufChain chain;
-    const HomePage first = pages[i].first;
-    for (; i < pages.size(); ++i) {
-      DirtyPage& page = pages[i].second;
-      // Once it is home the journal's copy is gone: what has changed in memory since isn't written over it.
-      if (!page.buf.empty() && crc32c(page.buf.bytes()) != page.crc) {
-        state_.metrics.spoiled_memory_pages.add();
-        page.buf = {};
+    for (; end < pages.size() && !pages[end]->page.settled; ++end) {
+      if (is_sound_in_memory(*pages[end])) {
+        chain.append(pages[end]->page.buf);
+        continue;
       }
-      if (page.buf.empty()) {
-        const auto loaded = co_await load_from_journal(pages[i].first, page);
-        if (loaded.code() != Errc::ok && loaded.code() != Errc::corrupt) home->unreadable = true;
-        if (!loaded) break;
+      auto loaded = co_await load_from_journal(*pages[end]);
+      if (!loaded) {
+        home->unreadable |= loaded.code() != Errc::corrupt;
+        state_.cache.erase_page(pages[end]->home);
+        break;
       }
-      chain.append(page.buf);
+      chain.append(*std::move(loaded));
     }
-    if (i < pages.size()) ++i;
     if (chain.empty() || journal_.fenced()) continue;
     state_.metrics.home_bytes.add(chain.size());
-    auto written = co_await write(state_.context.device, state_.layout.page_offset(first), std::move(chain));
-    if (!written && home->first_error == Errc::ok) home->first_error = written.error().code();
+    const uint64_t offset = state_.layout.page_offset(pages[first]->home);
+    if (const auto written = co_await write(state_.context.device, offset, std::move(chain))) {
+      for (size_t i = first; i < end; ++i) settle(*pages[i], home->all_to_cache);
+    } else if (home->first_error == Errc::ok) {
+      home->first_error = written.error().code();
+    }
   }
   if (state_.pace.pages_home(pages.size())) listener_.on_checkpoint_progress();
   --home->under_way;
   home->run_ended.set();
 }
 
+// Once it is home the journal's copy is gone: what has changed in memory since isn't written over it.
+bool Checkpointer::is_sound_in_memory(const DirtyLayer::Arrival& arrival) {
+  if (arrival.page.buf.empty()) return false;
+  if (crc32c(arrival.page.buf.bytes()) == arrival.page.crc) return true;
+  state_.metrics.spoiled_memory_pages.add();
+  state_.dirty.flush_layer().forget_memory(arrival.home);
+  return false;
+}
+
+// What was written a moment ago may well be read, but a flood of it only washes itself out of the cache. And memory
+// that is given back now is still in the processor's cache when the next write is received into it (decision 0051).
+void Checkpointer::settle(DirtyLayer::Arrival& arrival, bool all_to_cache) {
+  mem::Buf memory = state_.dirty.flush_layer().settle(arrival);
+  state_.share_memory();
+  const bool wanted = all_to_cache || state_.cache.is_in_use(unit_of(arrival.home));
+  if (wanted && !memory.empty() && !state_.context.pool.has_waiters()) {
+    state_.cache.insert_page(arrival.home, std::move(memory));
+  } else {
+    state_.cache.erase_page(arrival.home);
+  }
+}
+
 // A page whose only copy is rotten stays where it is: its home still has older bytes, which don't match the CRC in the
 // map, so reading it says so. Errors: corrupt (the page is given up), those of the pool and the device (not yet).
-Task<Result<void>> Checkpointer::load_from_journal(HomePage home, DirtyPage& page) {
+Task<Result<mem::Buf>> Checkpointer::load_from_journal(const DirtyLayer::Arrival& arrival) {
+  const auto& [home, page] = arrival;
   CO_TRY(mem::Buf buf, co_await state_.context.pool.alloc(kPageBytes, mem::Purpose::internal));
   const auto loaded =
       co_await read_patiently(state_.context.device, Journal::device_offset(state_.layout, page.lsn), buf);
-  if (loaded && crc32c(buf.bytes()) == page.crc) {
-    page.buf = std::move(buf);
-    co_return Result<void>{};
-  }
+  if (loaded && crc32c(buf.bytes()) == page.crc) co_return buf;
   if (!loaded && unreadable_in_a_row_ < kUnreadableTries) co_return loaded.error();
   state_.metrics.corrupt_pages.add();
   LOG(error,
@@ -252,28 +272,8 @@ Task<Result<void>> Checkpointer::store_write(std::vector<kv::Mutation> mutations
   co_return Error(Errc::busy, "the store does not keep up with its flushes");
 }
 
-// The cache may have what the pages replaced. And what was written a moment ago is likely to be read, and most of it is
-// in memory still.
-Task<void> Checkpointer::retire_pages() {
-  DirtyLayer& layer = state_.dirty.flush_layer();
-  for (size_t units = 1; layer.size() > 0; ++units) {
-    auto pages = layer.take_oldest();
-    state_.share_memory();
-    for (auto& [home, page] : pages) {
-      if (page.buf.empty() || state_.context.pool.has_waiters()) {
-        state_.cache.erase_page(home);
-      } else {
-        state_.cache.insert_page(home, std::move(page.buf));
-      }
-    }
-    if (units % kRetireAtOnce == 0) co_await state_.context.loop.yield();
-  }
+void Checkpointer::finish(const Cut& cut) {
   state_.dirty.end_flush();
-}
-
-Task<void> Checkpointer::finish(const Cut& cut) {
-  // First: until then a page may be read from the journal.
-  co_await retire_pages();
   state_.saved_applies = cut.applies;
   state_.image.end();
   journal_.set_tail(cut.tail);

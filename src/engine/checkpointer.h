@@ -4,10 +4,10 @@
 //   1  at one moment: tail := the first batch with an entry that isn't applied; the dirty pages and the changed chunks
 //      become this checkpoint's, new ones gather for the next
 //   2  superblock with the old tail and the durable position (only when there are pages to write home, see below)
-//   3  pages home, neighbours in one write; flush
+//   3  pages home, neighbours in one write; each then gives its memory to the cache or back to the pool; flush
 //   4  map records into the store, last the groups' marks and the checkpoint's number; flush of the store
 //   5  superblock with the new tail (its write flushes)
-//   6  the pages aren't dirty any more, and replace what the cache has of them
+//   6  the pages aren't dirty any more
 //   7  the journal before the tail is free, and so are the units superseded by entries before it
 //
 // A crash at any point replays from the old tail, or the new one. Then it finds
@@ -21,7 +21,7 @@
 // units of entries that it can't be sure were durable. The superblock makes it sure, so that it never looks at a unit
 // that was overwritten meanwhile.
 //
-// A failed write or flush fences the shard; a failure of the store leaves everything as it was for the next try. So
+// A failed write or flush fences the shard; a failure of the store leaves the pages dirty for the next try. So
 // does a device that can't read the journal, where a page may have its only copy: a controller that is reset answers
 // again after some seconds. Only then is the page given up, so that one bad sector doesn't stop the shard for good.
 #pragma once
@@ -84,20 +84,22 @@ class Checkpointer {
   uint64_t grant(uint64_t gain) const;
   Task<Result<void>> write_all(const Cut& cut);
   Task<Result<void>> write_home();
-  using Pages = boost::container::small_vector<std::pair<HomePage, DirtyPage>, 1>;  // neighbours, mostly none
+  using Pages = boost::container::small_vector<DirtyLayer::Arrival*, 4>;  // neighbours, mostly none
   struct Home {
-    size_t under_way = 0;  // runs
+    bool all_to_cache = false;  // else only pages of units that are being read
+    size_t under_way = 0;       // runs
     Event run_ended;
     Errc first_error = Errc::ok;  // of the writes
     bool unreadable = false;      // a page's only copy can't be read now
   };
   Task<void> write_run(Pages pages, Home* home);
-  Task<Result<void>> load_from_journal(HomePage home, DirtyPage& page);
+  bool is_sound_in_memory(const DirtyLayer::Arrival& arrival);
+  Task<Result<mem::Buf>> load_from_journal(const DirtyLayer::Arrival& arrival);
+  void settle(DirtyLayer::Arrival& arrival, bool all_to_cache);
   Task<Result<void>> write_maps(const Cut& cut);
   Task<Result<void>> note_effective(const Cut& cut);
   Task<Result<void>> store_write(std::vector<kv::Mutation> mutations);
-  Task<void> retire_pages();
-  Task<void> finish(const Cut& cut);
+  void finish(const Cut& cut);
 
   ShardState& state_;
   Journal& journal_;

@@ -1,17 +1,14 @@
 #include "engine/dirty_layer.h"
 
+#include <algorithm>
 #include <bit>
+#include <boost/container/static_vector.hpp>
 #include <utility>
 
 #include "base/assert.h"
+#include "base/prefetch.h"
 
 namespace cairn::engine {
-
-uint32_t DirtyLayer::Places::pop() {
-  const int first = std::countr_zero(pages);
-  pages &= static_cast<uint16_t>(pages - 1);
-  return of[first];
-}
 
 const uint32_t* DirtyLayer::place_of(HomePage home) const {
   const auto found = places_.find(unit_of(home));
@@ -41,6 +38,11 @@ void DirtyLayer::put(HomePage home, DirtyPage page) {
   arrivals_.push_back({home, std::move(page)});
 }
 
+// The table doesn't say where an entry would lie, so it is looked for. Look-ups in a row wait for memory together.
+void DirtyLayer::prefetch(Unit unit) const {
+  if (const auto found = places_.find(unit); found != places_.end()) __builtin_prefetch(&found->second.of.back());
+}
+
 void DirtyLayer::drop(HomePage home) {
   if (!forget_memory(home)) return;
   --size_;
@@ -66,31 +68,44 @@ uint64_t DirtyLayer::shed(uint64_t bytes) {
   return freed;
 }
 
-const DirtyLayer::Arrival* DirtyLayer::next_home() {
-  while (going_home_.pages == 0) {
-    if (units_.empty()) return nullptr;
-    const Unit unit = units_.top();
-    while (!units_.empty() && units_.top() == unit) units_.pop();
-    if (const auto found = places_.find(unit); found != places_.end()) going_home_ = found->second;
-    for (Places all = going_home_; all.pages != 0;) __builtin_prefetch(&arrivals_[all.pop()]);
+// Unit, page, block, bytes: each is found by the one before, and none is in the processor's cache. So each step is
+// taken for several units before the next, and they wait together.
+void DirtyLayer::line_up() {
+  constexpr size_t kUnitsAtOnce = 16;
+  boost::container::static_vector<Unit, kUnitsAtOnce> units;
+  for (; !units_.empty(); units_.pop()) {
+    if (!units.empty() && units.back() == units_.top()) continue;
+    if (units.size() == kUnitsAtOnce) break;
+    units.push_back(units_.top());
   }
-  const Arrival& arrival = arrivals_[going_home_.pop()];
-  // The caller writes the page before this one meanwhile.
-  __builtin_prefetch(arrival.page.buf.block());
-  return &arrival;
+  boost::container::static_vector<const Places*, kUnitsAtOnce> found;
+  for (const Unit unit : units) {
+    if (const auto at = places_.find(unit); at != places_.end()) found.push_back(&at->second);
+  }
+  for (const Places* places : found) {
+    for (uint32_t left = places->pages; left != 0; left &= left - 1) {
+      going_home_.push_back(&arrivals_[places->of[std::countr_zero(left)]]);
+      __builtin_prefetch(&going_home_.back()->page.buf);
+    }
+  }
+  for (const Arrival* arrival : going_home_) __builtin_prefetch(arrival->page.buf.block());
+  for (const Arrival* arrival : going_home_) __builtin_prefetch(arrival->page.buf.data());
+  std::ranges::reverse(going_home_);
 }
 
-DirtyLayer::OfOneUnit DirtyLayer::take_oldest() {
-  ASSERT(size_ > 0);
-  while (find(arrivals_[oldest_].home) != &arrivals_[oldest_].page) ++oldest_;
-  const Unit unit = unit_of(arrivals_[oldest_].home);
-  OfOneUnit taken;
-  for (Places left = places_.at(unit); left.pages != 0; --size_) {
-    taken.push_back(std::move(arrivals_[left.pop()]));
-    memory_bytes_ -= taken.back().page.buf.size();
-  }
-  places_.erase(unit);
-  return taken;
+DirtyLayer::Arrival* DirtyLayer::next_home() {
+  while (going_home_.empty() && !units_.empty()) line_up();
+  if (going_home_.empty()) return nullptr;
+  Arrival* const arrival = going_home_.back();
+  going_home_.pop_back();
+  cairn::prefetch(arrival->page.buf.bytes());  // the caller writes the page before this one meanwhile
+  return arrival;
+}
+
+mem::Buf DirtyLayer::settle(Arrival& arrival) {
+  arrival.page.settled = true;
+  memory_bytes_ -= arrival.page.buf.size();
+  return std::move(arrival.page.buf);
 }
 
 void DirtyLayer::move_onto(DirtyLayer& other) && {

@@ -9,7 +9,6 @@
 #pragma once
 
 #include <array>
-#include <boost/container/static_vector.hpp>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -26,6 +25,8 @@ namespace cairn::engine {
 struct DirtyPage {
   Lsn lsn{};  // where it lies in the journal
   uint32_t crc = 0;
+  // It has been written home, perhaps not flushed yet, and the cache has these bytes of it or none.
+  bool settled = false;
   mem::Buf buf;  // one page, or empty: to be read from the journal
 };
 
@@ -35,11 +36,12 @@ class DirtyLayer {
     HomePage home{};
     DirtyPage page;
   };
-  using OfOneUnit = boost::container::static_vector<Arrival, kPagesPerUnit>;
 
   // Replaces what was there.
   void put(HomePage home, DirtyPage page);
   void drop(HomePage home);
+  // Before a put() into the unit.
+  void prefetch(Unit unit) const;
 
   // Null when it isn't here. Valid until the next change.
   const DirtyPage* find(HomePage home) const;
@@ -53,9 +55,9 @@ class DirtyLayer {
   uint64_t shed(uint64_t bytes);
 
   // For a layer that neither takes nor drops pages any more: each once, by ascending homes, then null. They stay.
-  const Arrival* next_home();
-  // Takes out the oldest page and the others of its unit. There must be one.
-  OfOneUnit take_oldest();
+  Arrival* next_home();
+  // The page has been written home. Returns its memory, if it has any; the caller brings the cache up to date.
+  mem::Buf settle(Arrival& arrival);
   // Puts all pages, oldest first, over those of `other`.
   void move_onto(DirtyLayer& other) &&;
 
@@ -66,22 +68,20 @@ class DirtyLayer {
     std::array<uint32_t, kPagesPerUnit> of{};
 
     bool has(uint32_t page) const { return (pages >> page & 1) != 0; }
-    // The first page's, which has none then.
-    uint32_t pop();
   };
 
   const uint32_t* place_of(HomePage home) const;
   // Returns what that frees.
   uint64_t give_up_memory(size_t place);
+  void line_up();
 
   std::deque<Arrival> arrivals_;
   UnitTable<Places> places_;
   size_t size_ = 0;
   // A heap is sorted bit by bit. It still has what was dropped, and twice what has come again since.
   std::priority_queue<Unit, std::vector<Unit>, std::greater<>> units_;
-  Places going_home_;  // what next_home() has left of a unit
+  std::vector<Arrival*> going_home_;  // next_home()'s next, the first at the end
   size_t shed_ = 0;
-  size_t oldest_ = 0;  // all before it are gaps
   uint64_t memory_bytes_ = 0;
 };
 

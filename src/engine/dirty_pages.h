@@ -21,6 +21,8 @@ class DirtyPages {
   explicit DirtyPages(uint64_t memory_limit) : memory_limit_(memory_limit) {}
 
   void put(HomePage home, DirtyPage page);
+  // Before a put() into the unit.
+  void prefetch(Unit unit) const { current_.prefetch(unit); }
   // The unit or page was superseded; it need not be written home.
   void drop(HomePage home) { current_.drop(home); }
   void drop_unit(Unit unit);
@@ -40,7 +42,7 @@ class DirtyPages {
   uint64_t memory_limit() const { return memory_limit_; }
 
   void begin_flush();
-  // The layer is at home. Its memory goes with it.
+  // The layer is at home.
   void end_flush();
   // The checkpoint failed: its layer goes back under the current one.
   void abort_flush();

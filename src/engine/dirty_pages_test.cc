@@ -59,19 +59,30 @@ TEST_F(DirtyPagesTest, PagesGoHomeOnceEachAndInOrderAlsoAtTheSecondTry) {
   EXPECT_EQ(pages.memory_bytes(), 4 * kPageBytes);
 }
 
-TEST_F(DirtyPagesTest, PagesLeaveUnitByUnitTheOldestFirst) {
-  for (uint64_t p : {3u, 40u, 17u, 33u, 3u}) pages.put(HomePage(p), page(p));
-  pages.drop(HomePage(17));
+TEST_F(DirtyPagesTest, ManyUnitsGoHomeInOrderWhateverWasDropped) {
+  for (uint64_t unit = 100; unit > 0; --unit) {
+    pages.put(HomePage(unit * kPagesPerUnit), page(unit));
+    pages.drop_unit(Unit(static_cast<uint32_t>(unit)));
+    if (unit > 40) pages.put(HomePage(unit * kPagesPerUnit + 1), page(unit));
+  }
   pages.begin_flush();
-  const auto taken = pages.flush_layer().take_oldest();
-  ASSERT_EQ(taken.size(), 2u);
-  EXPECT_EQ(taken[0].home, HomePage(33));
-  EXPECT_EQ(taken[1].page.lsn, Lsn(40));
-  EXPECT_TRUE(pages.none_of(Unit(2)));
-  EXPECT_EQ(pages.memory_bytes(), kPageBytes);
-  EXPECT_EQ(pages.flush_layer().take_oldest().front().home, HomePage(3));
-  EXPECT_EQ(pages.pages(), 0u);
+  for (uint64_t unit = 41; unit <= 100; ++unit) {
+    EXPECT_EQ(pages.flush_layer().next_home()->home, HomePage(unit * kPagesPerUnit + 1));
+  }
+  EXPECT_EQ(pages.flush_layer().next_home(), nullptr);
   pages.end_flush();
+}
+
+TEST_F(DirtyPagesTest, ASettledPageStaysWithoutItsMemoryUntilItIsWrittenAgain) {
+  pages.put(HomePage(3), page(1));
+  pages.begin_flush();
+  EXPECT_EQ(pages.flush_layer().settle(*pages.flush_layer().next_home()).size(), kPageBytes);
+  EXPECT_EQ(pages.memory_bytes(), 0u);
+  pages.abort_flush();
+  EXPECT_TRUE(pages.find(HomePage(3))->settled);
+  EXPECT_EQ(pages.find(HomePage(3))->lsn, Lsn(1));
+  pages.put(HomePage(3), page(2));
+  EXPECT_FALSE(pages.find(HomePage(3))->settled);
 }
 
 TEST_F(DirtyPagesTest, APageThatIsWrittenAgainIsYoungAgain) {

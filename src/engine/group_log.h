@@ -1,7 +1,7 @@
 // What a shard knows of a group: mostly its part of the journal, which is appended and not yet applied.
 #pragma once
 
-#include <boost/container/deque.hpp>
+#include <boost/ptr_container/ptr_deque.hpp>
 #include <map>
 #include <string>
 
@@ -19,13 +19,14 @@ struct GroupLog {
   std::string state;        // EntryKind::group_state
   Index effective{};        // applied before a crash, at least: see KeySpace::effective_mark
   uint64_t used_units = 0;  // in the maps of its chunks, shared ones once
-  // Entries stay in place until they are applied.
-  boost::container::deque<PendingEntry, void, boost::container::deque_options_t<boost::container::block_size<32U>>>
-      pending;
+  // Entries stay in place until they are applied. Each has an allocation of its own: the allocator gives what any
+  // group has just freed, whereas a ring for each group is never in the processor's cache.
+  boost::ptr_deque<PendingEntry> pending;
 
   PendingEntry& push() {
     ++last;
-    return pending.emplace_back();
+    pending.push_back(new PendingEntry);
+    return pending.back();
   }
   void pop() {
     ASSERT(!pending.empty());

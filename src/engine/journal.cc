@@ -206,6 +206,7 @@ void Journal::write(Batch& batch) {
   // A mark itself needs none.
   marked_ = batch.ops.empty() ? batch.header.end() : batch.header.durable;
   submit_write(batch);
+  for (const Op* op : batch.ops) listener_.on_writing(op->entry_.record);
 }
 
 void Journal::submit_write(Batch& batch) {
@@ -327,7 +328,6 @@ void Journal::acknowledge(size_t count) {
     }
     batches_.pop_front();
   }
-  listener_.on_durable();
   if (queue_.empty() && batches_.empty() && marked_ < durable_ && !stopping_) {
     loop_.arm_in(mark_timer_, config_.idle_mark_delay);
   }

@@ -40,11 +40,12 @@ namespace cairn::engine {
 
 class Journal {
  public:
-  // Told when the journal is fenced, at once and only the first time.
   class Listener {
    public:
+    // At once, and only the first time.
     virtual void on_fenced(const Error& why) = 0;
-    virtual void on_durable() = 0;  // durable() moved
+    // The entry's batch has gone to the device.
+    virtual void on_writing(const Record& record) = 0;
 
    protected:
     ~Listener() = default;

@@ -1,6 +1,6 @@
 #include "engine/mapped_file.h"
 
-#include <emmintrin.h>
+#include <immintrin.h>
 #include <sys/mman.h>
 
 #include <cerrno>
@@ -9,6 +9,23 @@
 #include "base/assert.h"
 
 namespace cairn::engine {
+namespace {
+
+constexpr size_t kLine = sizeof(__m512i);
+
+// A line by one store: a page's stores then fit the processor's queue, and it goes on while they drain.
+[[gnu::target("avx512f")]] void stream_lines(std::byte* to, const std::byte* from, size_t bytes) {
+  for (size_t at = 0; at < bytes; at += kLine) _mm512_stream_si512(to + at, _mm512_loadu_si512(from + at));
+}
+
+void stream(std::byte* to, const std::byte* from, size_t bytes) {
+  if (__builtin_cpu_supports("avx512f")) return stream_lines(to, from, bytes);
+  for (size_t at = 0; at < bytes; at += sizeof(__m128i)) {
+    _mm_stream_si128(reinterpret_cast<__m128i*>(to + at), _mm_loadu_si128(reinterpret_cast<const __m128i*>(from + at)));
+  }
+}
+
+}  // namespace
 
 Result<std::unique_ptr<MappedFile>> MappedFile::map(int fd, uint64_t size) {
   void* memory = ::mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
@@ -41,14 +58,13 @@ size_t MappedFile::read(uint64_t offset, std::span<const iovec> into) const {
 size_t MappedFile::write(uint64_t offset, std::span<const iovec> from) const {
   size_t done = 0;
   for (const iovec& part : from) {
-    ASSERT((offset | part.iov_len) % sizeof(__m128i) == 0);
-    auto* to = reinterpret_cast<__m128i*>(at(offset + done, part.iov_len));
-    const auto* source = static_cast<const __m128i*>(part.iov_base);
-    for (size_t i = 0; i < part.iov_len / sizeof(__m128i); ++i) _mm_stream_si128(to + i, _mm_loadu_si128(source + i));
+    ASSERT((offset | part.iov_len) % kLine == 0);
+    stream(at(offset + done, part.iov_len), static_cast<const std::byte*>(part.iov_base), part.iov_len);
     done += part.iov_len;
   }
-  _mm_sfence();
   return done;
 }
+
+void MappedFile::finish_writes() { _mm_sfence(); }
 
 }  // namespace cairn::engine

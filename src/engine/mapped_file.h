@@ -26,6 +26,8 @@ class MappedFile {
   // From any thread. Offsets, lengths and addresses are as O_DIRECT wants them. Both return the bytes moved: all.
   size_t read(uint64_t offset, std::span<const iovec> into) const;
   size_t write(uint64_t offset, std::span<const iovec> from) const;
+  // Other threads see what this one has written. Waiting for that takes as long as writing a page, so once for several.
+  static void finish_writes();
 
  private:
   explicit MappedFile(std::span<std::byte> memory) : memory_(memory) {}

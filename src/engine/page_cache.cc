@@ -42,6 +42,13 @@ mem::Buf PageCache::find_unit(Unit unit, uint32_t pages, Use use) {
   return node->whole.slice(0, size_t{pages} * kPageBytes);
 }
 
+bool PageCache::is_in_use(Unit unit) {
+  const Node* node = find(unit);
+  return node != nullptr && (node->hits > 0 || node->in_main);
+}
+
+uint64_t PageCache::room_for_newcomers() const { return limit_ / kSmallShare; }
+
 PageCache::Node& PageCache::find_or_make(Unit unit) {
   std::unique_ptr<Node>& node = nodes_[unit];
   if (node == nullptr) {

@@ -9,7 +9,7 @@
 //
 // What is here of a mapped unit is what the chunk map says: whoever supersedes a page or takes a unit into use erases
 // it here. Not so a small write, which would wait for that: its page is dirty (dirty_pages.h) and isn't looked for here
-// until a checkpoint has put it here. Of units that are not mapped anything may be here.
+// until a checkpoint has put it here or erased it. Of units that are not mapped anything may be here.
 #pragma once
 
 #include <bit>
@@ -41,6 +41,11 @@ class PageCache {
   mem::Buf find_page(HomePage home, Use use = Use::any);
   // The unit's first `pages` pages in one piece.
   mem::Buf find_unit(Unit unit, uint32_t pages, Use use = Use::any);
+
+  // Something of the unit has been asked for since it came.
+  bool is_in_use(Unit unit);
+  // More that comes at one time would displace itself, before anybody can ask for it.
+  uint64_t room_for_newcomers() const;
 
   // One page; or the unit's first pages in one piece. Replaces what was here.
   void insert_page(HomePage home, mem::Buf page);

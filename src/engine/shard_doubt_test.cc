@@ -52,11 +52,6 @@ class ShardDoubtTest : public ::testing::Test {
   static Task<void> propose(Rig* r, Entry entry, Errc* result) {
     *result = (co_await Rig::propose(r, std::move(entry), mem::Purpose::client)).code();
   }
-  uint64_t counter(std::string_view name) {
-    const std::string text = Registry::expose({{rig.registry.get(), ""}});
-    const size_t at = text.find("\n" + std::string(name) + "{");
-    return at == std::string::npos ? 0 : std::stoull(text.substr(text.find(' ', at)));
-  }
   // The store gets the chunks' maps, and not their groups' marks.
   void cut_off_checkpoint() {
     int writes = 0;
@@ -90,7 +85,7 @@ TEST_F(ShardDoubtTest, LostPayloadOfTheVeryLastEntryIsCutAndCounted) {
   rig.open();
   ASSERT_TRUE(rig.shard->health());
   EXPECT_EQ(rig.shard->last_index(GroupId(1)), Index(1));
-  EXPECT_EQ(counter("engine_cut_entries_total"), 1u);
+  EXPECT_EQ(rig.counter("engine_cut_entries_total"), 1u);
   EXPECT_EQ(rig.read(chunk_id(1)).value(), pattern(4096, 1));
 }
 
@@ -119,7 +114,7 @@ TEST_F(ShardDoubtTest, WhatTheStoreHasAppliedWasDurable) {
   EXPECT_EQ(rig.read(chunk_id(2)).code(), Errc::corrupt);
   EXPECT_EQ(rig.read(chunk_id(2), 65536, 4096).value(),
             std::vector(large.begin() + 65536, large.begin() + 65536 + 4096));
-  EXPECT_EQ(counter("engine_cut_entries_total"), 0u);
+  EXPECT_EQ(rig.counter("engine_cut_entries_total"), 0u);
 }
 
 // A is acknowledged, and then B and C are under way at once, since B writes to a unit and needs a flush. The power

@@ -140,8 +140,10 @@ Task<Result<Permit>> ShardImpl::admit(const Entry& entry, mem::Purpose purpose, 
 
 Permit ShardImpl::try_admit(const Entry& entry) {
   if (entry.kind != EntryKind::chunk_write || !check(entry) || !state_.slots.has(entry.chunk)) return {};
-  Permit permit = admission_.try_admit(Admission::need_of(entry), admission_.lane_of(entry, mem::Purpose::client));
-  if (permit) permit.hold({state_.slots.pin(entry.chunk)});
+  Permit permit = admission_.try_admit(Admission::need_of(entry));
+  if (!permit) return {};
+  permit.hold({state_.slots.pin(entry.chunk)});
+  applier_.prefetch_slot(entry.chunk, entry.offset);
   return permit;
 }
 

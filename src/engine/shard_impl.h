@@ -77,7 +77,9 @@ class ShardImpl final : public Shard,
 
   // Journal, Reader, Admission, Checkpointer, Recycler, Scrubber, Pool:
   void on_fenced(const Error& why) override;
-  void on_durable() override {}
+  void on_writing(const Record& record) override {
+    if (record.plan.head_pages > 0) applier_.prefetch_dirty(record.chunk, record.offset);
+  }
   void on_read_done() override;
   void on_damage(ChunkId chunk, uint32_t page) override {
     if (state_.options.repair != nullptr) scrubber_.look_after(chunk, page);

@@ -26,13 +26,8 @@ class ShardMemoryTest : public ::testing::Test {
   }
   // The rig has the default: once a second.
   void wait_for_the_next_check() { rig.loop.run_for(seconds(1)); }
-  uint64_t spoiled() { return counter("engine_spoiled_memory_pages_total"); }
-  uint64_t corrupt() { return counter("engine_corrupt_pages_total"); }
-  uint64_t counter(std::string_view name) {
-    const std::string text = Registry::expose({{rig.registry.get(), ""}});
-    const size_t at = text.find("\n" + std::string(name) + "{");
-    return at == std::string::npos ? 0 : std::stoull(text.substr(text.find(' ', at)));
-  }
+  uint64_t spoiled() { return rig.counter("engine_spoiled_memory_pages_total"); }
+  uint64_t corrupt() { return rig.counter("engine_corrupt_pages_total"); }
 
   Rig rig;
 };

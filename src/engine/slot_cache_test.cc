@@ -18,14 +18,8 @@ std::vector<std::byte> content(uint64_t chunk) { return pattern(100'000 + chunk 
 
 class SlotCacheTest : public ::testing::Test {
  protected:
-  uint64_t loads() { return counter("engine_map_loads_total{"); }
-  uint64_t map_bytes() { return counter("engine_map_bytes{"); }
-  uint64_t counter(std::string_view name) {
-    const std::string text = Registry::expose({{rig.registry.get(), ""}});
-    const size_t at = text.find("\n" + std::string(name));
-    EXPECT_NE(at, std::string::npos);
-    return std::stoull(text.substr(text.find("} ", at) + 2));
-  }
+  uint64_t loads() { return rig.counter("engine_map_loads_total"); }
+  uint64_t map_bytes() { return rig.counter("engine_map_bytes"); }
   void fill() {
     for (uint64_t i = 1; i <= kChunks; ++i) ASSERT_TRUE(rig.write(chunk_id(i), 0, content(i)));
   }

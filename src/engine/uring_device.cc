@@ -147,6 +147,7 @@ void UringDevice::Slot::run_here(std::span<const iovec> parts) {
   }
   result_ = static_cast<int32_t>(result < 0 ? -errno : result);
   const auto complete = [](void* slot) {
+    MappedFile::finish_writes();
     on_complete(*static_cast<Slot*>(slot), static_cast<Slot*>(slot)->result_, 0);
   };
   device->reactor_.post(complete, this);

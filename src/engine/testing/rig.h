@@ -186,6 +186,14 @@ class Rig {
     chain->copy_metadata_to(bytes);
     return bytes;
   }
+  // Of the shard as it was opened last: the first series of that name, or the one whose labels end so.
+  uint64_t counter(std::string_view name, std::string_view last_label = "") const {
+    const std::string text = Registry::expose({{registry.get(), ""}});
+    const std::string end = std::string(last_label) + "} ";
+    const size_t at = text.find(end, text.find("\n" + std::string(name) + "{"));
+    ASSERT(at != std::string::npos);
+    return std::stoull(text.substr(at + end.size()));
+  }
 
   Options options;
   SeededRng rng;

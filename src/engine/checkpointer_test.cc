@@ -1,0 +1,94 @@
+// What becomes of small writes' memory when they go home (docs/decisions/0051).
+#include <gtest/gtest.h>
+
+#include "engine/testing/rig.h"
+
+namespace cairn::engine {
+namespace {
+
+using test::chunk_id;
+using test::pattern;
+using test::Rig;
+
+class CheckpointerTest : public ::testing::Test {
+ protected:
+  // A cache of 1,024 pages, a tenth of them for newcomers.
+  static constexpr uint32_t kFew = 20;
+  static constexpr uint32_t kFlood = 320;
+
+  CheckpointerTest() : rig({.shard = {.cache_bytes = 4 * test::kMegabyte, .read_ahead_bytes = 0}}) { rig.start(); }
+
+  void write_pages(uint32_t count, uint64_t seed) {
+    for (uint32_t page = 0; page < count; ++page) {
+      ASSERT_TRUE(rig.write(chunk_id(1), page * kPageBytes, pattern(kPageBytes, seed + page)));
+    }
+  }
+  // Returns how many came from the device.
+  uint64_t read_pages(uint32_t count, uint64_t seed) {
+    const uint64_t before = rig.counter("engine_cache_misses_total");
+    for (uint32_t page = count; page-- > 0;) {
+      EXPECT_EQ(rig.read(chunk_id(1), page * kPageBytes, kPageBytes).value(), pattern(kPageBytes, seed + page)) << page;
+    }
+    // What an older page in the cache would be taken for.
+    EXPECT_EQ(rig.counter("engine_spoiled_memory_pages_total"), 0u);
+    return rig.counter("engine_cache_misses_total") - before;
+  }
+  void fail_a_checkpoint() {
+    rig.store->set_fault_hook([](auto) { return Errc::io_error; });
+    ASSERT_FALSE(rig.checkpoint());
+    rig.store->set_fault_hook({});
+  }
+
+  Rig rig;
+};
+
+TEST_F(CheckpointerTest, AFewPagesStayInTheCache) {
+  write_pages(kFew, 1000);
+  ASSERT_TRUE(rig.checkpoint());
+  EXPECT_EQ(read_pages(kFew, 1000), 0u);
+}
+
+TEST_F(CheckpointerTest, AFloodGoesBackToThePoolAndTakesAlongWhatItReplaced) {
+  const size_t free = rig.pool->free_bytes();
+  write_pages(kFew, 1000);
+  ASSERT_TRUE(rig.checkpoint());
+  write_pages(kFlood, 2000);
+  ASSERT_TRUE(rig.checkpoint());
+  EXPECT_EQ(rig.pool->free_bytes(), free);
+  EXPECT_EQ(read_pages(kFlood, 2000), kFlood);
+}
+
+TEST_F(CheckpointerTest, WhatIsBeingReadStaysInTheCacheThroughAFlood) {
+  write_pages(kPagesPerUnit, 1000);
+  ASSERT_TRUE(rig.checkpoint());
+  read_pages(kPagesPerUnit, 1000);
+  write_pages(kFlood, 2000);
+  ASSERT_TRUE(rig.checkpoint());
+  EXPECT_EQ(read_pages(kPagesPerUnit, 2000), 0u);
+}
+
+TEST_F(CheckpointerTest, BeforeItsEndPagesComeFromTheCacheOrTheJournal) {
+  write_pages(kFew, 1000);
+  fail_a_checkpoint();
+  EXPECT_EQ(read_pages(kFew, 1000), 0u);
+  write_pages(kFlood, 2000);
+  EXPECT_EQ(read_pages(kFlood, 2000), 0u);
+  fail_a_checkpoint();
+  EXPECT_GT(read_pages(kFlood, 2000), 0u);
+}
+
+TEST_F(CheckpointerTest, TheNextTryWritesHomeOnlyWhatIsNew) {
+  write_pages(kFlood, 1000);
+  fail_a_checkpoint();
+  const auto page = pattern(kPageBytes, 1);
+  ASSERT_TRUE(rig.write(chunk_id(1), kFew * kPageBytes, page));
+  ASSERT_TRUE(rig.checkpoint());
+  EXPECT_EQ(rig.counter("engine_written_bytes_total", R"(kind="home")"), (kFlood + 1) * kPageBytes);
+  rig.crash();
+  rig.open();
+  read_pages(kFew, 1000);
+  EXPECT_EQ(rig.read(chunk_id(1), kFew * kPageBytes, kPageBytes).value(), page);
+}
+
+}  // namespace
+}  // namespace cairn::engine
