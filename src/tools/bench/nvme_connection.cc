@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <cstring>
 #include <utility>
 
@@ -87,7 +88,7 @@ void NvmeConnection::add(const Command& command, std::span<const std::byte> data
   if (!data.empty()) capsule.common.pdo = sizeof capsule;
   capsule.common.plen = static_cast<uint32_t>(sizeof capsule + data.size());
   append(output_, capsule);
-  output_.insert(output_.end(), data.begin(), data.end());
+  if (!data.empty()) payloads_.push_back({output_.size(), data});
 }
 
 void NvmeConnection::add_data(const DataHeader& r2t, std::span<const std::byte> data) {
@@ -102,19 +103,38 @@ void NvmeConnection::add_data(const DataHeader& r2t, std::span<const std::byte> 
                      .plen = static_cast<uint32_t>(sizeof header + piece.size())};
     header.length = static_cast<uint32_t>(piece.size());
     append(output_, header);
-    output_.insert(output_.end(), piece.begin(), piece.end());
+    payloads_.push_back({output_.size(), piece});
     header.offset = header.offset + header.length;
   }
 }
 
 Result<void> NvmeConnection::flush() {
-  for (size_t at = 0; at < output_.size();) {
-    const ssize_t n = ::send(socket_.get(), output_.data() + at, output_.size() - at, MSG_NOSIGNAL);
+  vectors_.clear();
+  size_t at = 0;
+  for (const Payload& payload : payloads_) {
+    vectors_.push_back({output_.data() + at, payload.at - at});
+    vectors_.push_back({const_cast<std::byte*>(payload.bytes.data()), payload.bytes.size()});
+    at = payload.at;
+  }
+  if (at < output_.size()) vectors_.push_back({output_.data() + at, output_.size() - at});
+  auto sent = send(vectors_);
+  output_.clear();
+  payloads_.clear();
+  return sent;
+}
+
+Result<void> NvmeConnection::send(std::span<iovec> vectors) {
+  while (!vectors.empty()) {
+    msghdr message{};
+    message.msg_iov = vectors.data();
+    message.msg_iovlen = std::min<size_t>(vectors.size(), IOV_MAX);
+    const ssize_t n = ::sendmsg(socket_.get(), &message, MSG_NOSIGNAL);
     if (n < 0 && errno == EINTR) continue;
     if (n < 0) return error_from_errno(errno, "send");
-    at += static_cast<size_t>(n);
+    auto sent = static_cast<size_t>(n);
+    for (; !vectors.empty() && sent >= vectors[0].iov_len; vectors = vectors.subspan(1)) sent -= vectors[0].iov_len;
+    if (sent > 0) vectors[0] = {static_cast<std::byte*>(vectors[0].iov_base) + sent, vectors[0].iov_len - sent};
   }
-  output_.clear();
   return {};
 }
 

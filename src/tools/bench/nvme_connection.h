@@ -4,6 +4,8 @@
 // Nothing that a target sends is taken on trust: a PDU of a wrong length or kind is an error.
 #pragma once
 
+#include <sys/uio.h>
+
 #include <span>
 #include <string>
 #include <vector>
@@ -23,7 +25,8 @@ class NvmeConnection {
   // Connected, and agreed on the protocol.
   static Result<NvmeConnection> open(const Address& target);
 
-  // A command, with its data in the capsule if there is any. Queued until flush().
+  // A command, with its data in the capsule if there is any. Queued until flush(); data aren't copied, and must stay
+  // until then.
   void add(const nvmf::Command& command, std::span<const std::byte> data);
   // What the target asked for, in as many PDUs as it wants.
   void add_data(const nvmf::DataHeader& r2t, std::span<const std::byte> data);
@@ -52,6 +55,7 @@ class NvmeConnection {
  private:
   explicit NvmeConnection(Fd socket);
   Result<void> agree();
+  Result<void> send(std::span<iovec> vectors);
   // Waits for all of it.
   Result<void> receive(std::span<std::byte> into);
   Result<Bytes> receive_pdu();
@@ -60,7 +64,13 @@ class NvmeConnection {
   Result<bool> next_header();
 
   Fd socket_;
-  Bytes output_;
+  Bytes output_;  // headers
+  struct Payload {
+    size_t at = 0;  // of output_, where it belongs
+    std::span<const std::byte> bytes;
+  };
+  std::vector<Payload> payloads_;
+  std::vector<iovec> vectors_;  // for flush()
   Bytes input_;
   uint32_t max_data_ = 0;  // that the target takes in one PDU
   size_t begin_ = 0;
