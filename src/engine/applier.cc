@@ -88,6 +88,7 @@ void Applier::write_units(PendingEntry& entry, Chunk& chunk) {
     if (entry.direct_payload.empty() || state_.context.pool.has_waiters()) continue;
     const mem::BufChain unit = entry.direct_payload.slice(size_t{i} * kUnitBytes, size_t{pages} * kPageBytes);
     if (unit.slices().size() != 1 || !state_.context.pool.owns(unit.slices().front())) continue;
+    if (!state_.cache.takes_written(state_.context.loop.now())) continue;
     state_.cache.insert_unit(slot.unit, unit.slices().front());
   }
 }

@@ -123,7 +123,7 @@ Task<void> Checkpointer::leave_word() {
 Task<Result<void>> Checkpointer::write_home() {
   Scope scope(state_.context.loop);
   DirtyLayer& layer = state_.dirty.flush_layer();  // stays as it is, but for its memory
-  Home home{.all_to_cache = layer.memory_bytes() <= state_.cache.room_for_newcomers(), .run_ended{state_.context.loop}};
+  Home home{.run_ended{state_.context.loop}};
   for (auto* at = layer.next_home(); at != nullptr && home.first_error == Errc::ok && !home.unreadable;) {
     Pages pages;
     do {
@@ -175,7 +175,7 @@ Task<void> Checkpointer::write_run(Pages pages, Home* home) {
     state_.metrics.home_bytes.add(chain.size());
     const uint64_t offset = state_.layout.page_offset(pages[first]->home);
     if (const auto written = co_await write(state_.context.device, offset, std::move(chain))) {
-      for (size_t i = first; i < end; ++i) settle(*pages[i], home->all_to_cache);
+      for (size_t i = first; i < end; ++i) settle(*pages[i]);
     } else if (home->first_error == Errc::ok) {
       home->first_error = written.error().code();
     }
@@ -194,12 +194,12 @@ bool Checkpointer::is_sound_in_memory(const DirtyLayer::Arrival& arrival) {
   return false;
 }
 
-// What was written a moment ago may well be read, but a flood of it only washes itself out of the cache. And memory
-// that is given back now is still in the processor's cache when the next write is received into it (decision 0051).
-void Checkpointer::settle(DirtyLayer::Arrival& arrival, bool all_to_cache) {
+// What was written a moment ago may well be read, all the more if its unit is being read.
+void Checkpointer::settle(DirtyLayer::Arrival& arrival) {
   mem::Buf memory = state_.dirty.flush_layer().settle(arrival);
   state_.share_memory();
-  const bool wanted = all_to_cache || state_.cache.is_in_use(unit_of(arrival.home));
+  const bool wanted =
+      state_.cache.takes_written(state_.context.loop.now()) || state_.cache.is_in_use(unit_of(arrival.home));
   if (wanted && !memory.empty() && !state_.context.pool.has_waiters()) {
     state_.cache.insert_page(arrival.home, std::move(memory));
   } else {

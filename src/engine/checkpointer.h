@@ -86,8 +86,7 @@ class Checkpointer {
   Task<Result<void>> write_home();
   using Pages = boost::container::small_vector<DirtyLayer::Arrival*, 4>;  // neighbours, mostly none
   struct Home {
-    bool all_to_cache = false;  // else only pages of units that are being read
-    size_t under_way = 0;       // runs
+    size_t under_way = 0;  // runs
     Event run_ended;
     Errc first_error = Errc::ok;  // of the writes
     bool unreadable = false;      // a page's only copy can't be read now
@@ -95,7 +94,7 @@ class Checkpointer {
   Task<void> write_run(Pages pages, Home* home);
   bool is_sound_in_memory(const DirtyLayer::Arrival& arrival);
   Task<Result<mem::Buf>> load_from_journal(const DirtyLayer::Arrival& arrival);
-  void settle(DirtyLayer::Arrival& arrival, bool all_to_cache);
+  void settle(DirtyLayer::Arrival& arrival);
   Task<Result<void>> write_maps(const Cut& cut);
   Task<Result<void>> note_effective(const Cut& cut);
   Task<Result<void>> store_write(std::vector<kv::Mutation> mutations);

@@ -1,4 +1,4 @@
-// What becomes of small writes' memory when they go home (docs/decisions/0051).
+// What becomes of the memory of what is written (docs/decisions/0051).
 #include <gtest/gtest.h>
 
 #include "engine/testing/rig.h"
@@ -12,7 +12,7 @@ using test::Rig;
 
 class CheckpointerTest : public ::testing::Test {
  protected:
-  // A cache of 1,024 pages, a tenth of them for newcomers.
+  // A cache of 64 units.
   static constexpr uint32_t kFew = 20;
   static constexpr uint32_t kFlood = 320;
 
@@ -33,6 +33,13 @@ class CheckpointerTest : public ::testing::Test {
     EXPECT_EQ(rig.counter("engine_spoiled_memory_pages_total"), 0u);
     return rig.counter("engine_cache_misses_total") - before;
   }
+  // Elsewhere, and more than the cache takes in this second.
+  void flood() {
+    for (uint32_t page = 0; page < 65; ++page) {
+      ASSERT_TRUE(rig.write(chunk_id(2), page * kPageBytes, pattern(kPageBytes, page)));
+    }
+    ASSERT_TRUE(rig.checkpoint());
+  }
   void fail_a_checkpoint() {
     rig.store->set_fault_hook([](auto) { return Errc::io_error; });
     ASSERT_FALSE(rig.checkpoint());
@@ -52,17 +59,30 @@ TEST_F(CheckpointerTest, AFloodGoesBackToThePoolAndTakesAlongWhatItReplaced) {
   const size_t free = rig.pool->free_bytes();
   write_pages(kFew, 1000);
   ASSERT_TRUE(rig.checkpoint());
-  write_pages(kFlood, 2000);
+  flood();
+  write_pages(kFew, 2000);
   ASSERT_TRUE(rig.checkpoint());
-  EXPECT_EQ(rig.pool->free_bytes(), free);
-  EXPECT_EQ(read_pages(kFlood, 2000), kFlood);
+  EXPECT_LE(free - rig.pool->free_bytes(), 64 * kPageBytes);
+  EXPECT_EQ(read_pages(kFew, 2000), kFew);
+}
+
+TEST_F(CheckpointerTest, WholeUnitsAreCachedAgainWhenTheFloodIsOver) {
+  flood();
+  for (const uint64_t from_device : {kPagesPerUnit, 0u}) {
+    ASSERT_TRUE(rig.write(chunk_id(3), 0, pattern(kUnitBytes, from_device)));
+    const uint64_t before = rig.counter("engine_cache_misses_total");
+    EXPECT_EQ(rig.read(chunk_id(3)).value(), pattern(kUnitBytes, from_device));
+    EXPECT_EQ(rig.counter("engine_cache_misses_total") - before, from_device);
+    rig.loop.run_for(seconds(1));
+  }
 }
 
 TEST_F(CheckpointerTest, WhatIsBeingReadStaysInTheCacheThroughAFlood) {
   write_pages(kPagesPerUnit, 1000);
   ASSERT_TRUE(rig.checkpoint());
   read_pages(kPagesPerUnit, 1000);
-  write_pages(kFlood, 2000);
+  flood();
+  write_pages(kPagesPerUnit, 2000);
   ASSERT_TRUE(rig.checkpoint());
   EXPECT_EQ(read_pages(kPagesPerUnit, 2000), 0u);
 }

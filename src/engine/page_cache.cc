@@ -47,7 +47,15 @@ bool PageCache::is_in_use(Unit unit) {
   return node != nullptr && (node->hits > 0 || node->in_main);
 }
 
-uint64_t PageCache::room_for_newcomers() const { return limit_ / kSmallShare; }
+// A flood would only wash itself out again. Memory that isn't kept is still in the processor's cache when the next
+// write is received into it. A page counts as a unit does, since it is as much work (decision 0051).
+bool PageCache::takes_written(Time now) {
+  if (now >= written_until_) {
+    written_until_ = now + seconds(1);
+    written_ = 0;
+  }
+  return ++written_ <= limit_ / kUnitBytes;
+}
 
 PageCache::Node& PageCache::find_or_make(Unit unit) {
   std::unique_ptr<Node>& node = nodes_[unit];

@@ -19,6 +19,7 @@
 #include <deque>
 #include <memory>
 
+#include "base/time.h"
 #include "engine/geometry.h"
 #include "engine/held_blocks.h"
 #include "engine/metrics.h"
@@ -44,8 +45,8 @@ class PageCache {
 
   // Something of the unit has been asked for since it came.
   bool is_in_use(Unit unit);
-  // More that comes at one time would displace itself, before anybody can ask for it.
-  uint64_t room_for_newcomers() const;
+  // Whether one more page or unit that was written should be inserted: in a second, as many as it has room for units.
+  bool takes_written(Time now);
 
   // One page; or the unit's first pages in one piece. Replaces what was here.
   void insert_page(HomePage home, mem::Buf page);
@@ -98,6 +99,8 @@ class PageCache {
   Gauge& gauge_;
   HeldBlocks held_;
   uint64_t small_bytes_ = 0;
+  uint64_t written_ = 0;  // offered in the second that ends at `written_until_`
+  Time written_until_;
   UnitTable<std::unique_ptr<Node>> nodes_;
   Queue small_;  // newest in front
   Queue main_;
