@@ -16,11 +16,13 @@ import storage
 from storage import KIB, MIB
 
 DEVICE_MIB, SPAN_MIB = 2048, 256
-CACHED_SPAN = "16MiB"
+CACHED_SPAN = 16 * MIB
 # NVMe/TCP to a disk in memory, both sides polling, on two cores of such a machine; Debian has no SPDK to measure beside.
 SPDK_RATE, SPDK_CPU_US = 234_000, 4.3
 CASES = (("read", 4 * KIB, 1), ("read", 4 * KIB, 32), ("read", 128 * KIB, 8), ("write", 4 * KIB, 1), ("write", 4 * KIB, 32), ("write", 128 * KIB, 8))
 RUNS, SECONDS = 5, 0.5
+# What is added is the small difference of two times that drift, so at depth 1 each turn is cut into so many.
+SHORT_TURNS = 4
 METRICS = (("", "op/s", "higher", "iops"), (", p50", "us", "lower", "p50_us"), (", CPU of the server", "us/op", "lower", "server_cpu_us"),
            (", CPU of the client", "us/op", "lower", "client_cpu_us"))
 
@@ -89,13 +91,17 @@ def in_memory(ctx):
                 return {"ours": functools.partial(cairn.nvme, span=span if op == "read" else None)}
 
             def beside_bare(op, size, depth, key, span=CACHED_SPAN):
-                found = samples(ours(op, span) | {"bare": block_peers.Bare(ctx).ping_pong}, (op, size, depth), runs, seconds)
+                bare = functools.partial(block_peers.Bare(ctx).ping_pong, span=span if op == "read" and size == MIB else None)
+                found = samples(ours(op, span) | {"bare": bare}, (op, size, depth), runs, seconds)
                 return [[run[key] for run in found[side]] for side in ("ours", "bare")]
 
             # Before the small writes, which leave memory in small pieces.
             add("in memory NVMe/TCP read 1 MiB depth 8", "op/s", "higher", *beside_bare("read", MIB, 8, "iops"), "bare stream, polling",
-                "the stream sends one MiB again and again, from the processor's cache")
-            add("in memory NVMe/TCP read the same 1 MiB depth 8", "op/s", "higher", *beside_bare("read", MIB, 8, "iops", "1MiB"), "bare stream, polling")
+                "both send out of 16 MiB")
+            add("in memory NVMe/TCP read the same 1 MiB depth 8", "op/s", "higher", *beside_bare("read", MIB, 8, "iops", MIB), "bare stream, polling",
+                "both send from the processor's cache")
+            add("in memory NVMe/TCP write 1 MiB depth 8", "op/s", "higher", *beside_bare("write", MIB, 8, "iops"), "bare stream, polling",
+                "the stream stores nothing")
             for op in ("read", "write"):
                 name = f"in memory NVMe/TCP {op} 4 KiB"
                 add(f"{name} depth 1, p50", "us", "lower", *beside_bare(op, 4 * KIB, 1, "p50_us"), "bare ping-pong, polling")
@@ -130,7 +136,8 @@ def on_device(ctx, prefix, device, beside):
             print("  qemu-storage-daemon is missing: scripts/setup.sh")
         for case in CASES[:2] if ctx.quick else CASES:
             op, size, depth = case
-            seconds = 0.2 if ctx.quick else SECONDS
+            cut = SHORT_TURNS if depth == 1 else 1
+            seconds, runs = (0.2, 1) if ctx.quick else (SECONDS / cut, min(ctx.runs, RUNS) * cut)
             wanted = {name: run for name, run in sides.items() if op == "write" or not name.endswith("durable")}
             if depth == 1:
                 wanted |= {"ping-pong": bare.ping_pong, "bare target": bare.target}
@@ -139,7 +146,7 @@ def on_device(ctx, prefix, device, beside):
                 wanted |= {f"{side} by libiscsi": functools.partial(sides[side], libiscsi=True) for side in ("iSCSI", tgt)}
             # Writes wait in the cache's memory until they go home.
             cairn.set_cache("auto" if op == "write" else 0)
-            found = samples(wanted, case, 1 if ctx.quick else min(ctx.runs, RUNS), seconds)
+            found = samples(wanted, case, runs, seconds)
             before = len(cases)
             for ours, peers in (("NVMe/TCP", ("fio on the device", "tgt iSCSI", "tgt iSCSI, durable", "qemu-storage-daemon NBD")),
                                 ("iSCSI", ("tgt iSCSI", "tgt iSCSI, durable")),

@@ -138,9 +138,10 @@ class Bare:
     def __init__(self, ctx, device=None):
         self.ctx, self.device = ctx, device
 
-    def ping_pong(self, op, size, depth, seconds, *disk):
+    def ping_pong(self, op, size, depth, seconds, *disk, span=None):
+        """With a `span`, answers come from all over so many bytes."""
         sizes = (72, size + 24) if op == "read" else (72 + size, 24)
-        done = self.ctx.json(self.ctx.program("ping_pong"), *sizes, seconds, depth, *disk)
+        done = self.ctx.json(self.ctx.program("ping_pong"), *sizes, seconds, depth, *([span] if span else disk))
         return {"iops": done["per_second"], "p50_us": done["p50_us"]}
 
     def target(self, *case):

@@ -1,15 +1,18 @@
 // ping_pong: so many bytes there and so many back over TCP on loopback, with recv() and send() on two threads that
 // poll, and nothing else: what no protocol can beat.
 //
-//   ping_pong ASK_BYTES ANSWER_BYTES SECONDS [DEPTH [DEVICE poll|sleep|block]]
+//   ping_pong ASK_BYTES ANSWER_BYTES SECONDS [DEPTH [SPAN_BYTES | DEVICE poll|sleep|block]]
 //
-// DEPTH (1) is how many are under way at once. With a DEVICE, whose contents are destroyed, it is the least that a
-// target can be: before each answer it reads 4 KiB there, or, if it was asked with more bytes than it answers, writes
-// them durably. It polls or sleeps until io_uring is done with that, or uses calls that block.
+// DEPTH (1) is how many are under way at once. With SPAN_BYTES the answers come from random places in so much memory,
+// as a target's do; else they are the same bytes, which the processor's cache holds. With a DEVICE, whose contents are
+// destroyed, it is the least that a target can be: before each answer it reads 4 KiB there, or, if it was asked with
+// more bytes than it answers, writes them durably. It polls or sleeps until io_uring is done with that, or uses calls
+// that block.
 #include <fcntl.h>
 #include <liburing.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -22,6 +25,7 @@
 #include <deque>
 #include <optional>
 #include <random>
+#include <span>
 #include <string_view>
 #include <thread>
 #include <vector>
@@ -35,7 +39,7 @@ using Clock = std::chrono::steady_clock;
   exit(1);
 }
 
-void send_all(int socket, const std::vector<char>& bytes) {
+void send_all(int socket, std::span<const char> bytes) {
   for (size_t at = 0; at < bytes.size();) {
     const ssize_t n = send(socket, bytes.data() + at, bytes.size() - at, MSG_NOSIGNAL);
     if (n < 0) die("send");
@@ -52,6 +56,17 @@ bool poll_all(int socket, std::vector<char>& bytes) {
     if (n > 0) at += static_cast<size_t>(n);
   }
   return true;
+}
+
+// As a node's arena is. Never freed.
+std::span<char> huge_memory(size_t bytes) {
+  constexpr size_t kHugePage = size_t{2} << 20;
+  const size_t whole = (bytes + kHugePage - 1) / kHugePage * kHugePage;
+  auto* memory = static_cast<char*>(std::aligned_alloc(kHugePage, whole));
+  if (memory == nullptr) die("memory");
+  madvise(memory, whole, MADV_HUGEPAGE);
+  std::fill_n(memory, whole, 1);
+  return {memory, bytes};
 }
 
 class Disk {
@@ -110,12 +125,14 @@ class Disk {
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc != 4 && argc != 5 && argc != 7) {
-    fprintf(stderr, "usage: ping_pong ASK_BYTES ANSWER_BYTES SECONDS [DEPTH [DEVICE poll|sleep|block]]\n");
+  if (argc < 4 || argc > 7) {
+    fprintf(stderr, "usage: ping_pong ASK_BYTES ANSWER_BYTES SECONDS [DEPTH [SPAN_BYTES | DEVICE poll|sleep|block]]\n");
     return 2;
   }
   std::vector<char> ask(std::strtoul(argv[1], nullptr, 10));
-  std::vector<char> answer(std::strtoul(argv[2], nullptr, 10));
+  const size_t answer_bytes = std::strtoul(argv[2], nullptr, 10);
+  const size_t places = argc == 6 ? std::max<size_t>(1, std::strtoul(argv[5], nullptr, 10) / answer_bytes) : 1;
+  const std::span<const char> answers = huge_memory(places * answer_bytes);
   const size_t depth = argc >= 5 ? std::strtoul(argv[4], nullptr, 10) : 1;
   const int listener = socket(AF_INET, SOCK_STREAM, 0);
   sockaddr_in address{.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
@@ -136,13 +153,14 @@ int main(int argc, char** argv) {
     std::vector<char> asked(ask.size());
     std::optional<Disk> disk;
     if (argc == 7) disk.emplace(argv[5], argv[6]);
+    std::minstd_rand random(std::random_device{}());
     while (poll_all(server, asked)) {
-      if (disk) disk->transfer(ask.size() > answer.size());
-      send_all(server, answer);
+      if (disk) disk->transfer(ask.size() > answer_bytes);
+      send_all(server, answers.subspan(random() % places * answer_bytes, answer_bytes));
     }
   });
   std::vector<double> latencies_us;
-  std::vector<char> answered(answer.size());
+  std::vector<char> answered(answer_bytes);
   std::deque<Clock::time_point> asked;
   const auto begin = Clock::now();
   const auto end = begin + std::chrono::duration<double>(std::atof(argv[3]));
