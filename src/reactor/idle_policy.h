@@ -12,6 +12,8 @@
 // one after the other, and each would first have to wake the core. For them the reactor stays awake and gives way.
 #pragma once
 
+#include <algorithm>
+
 #include "base/time.h"
 #include "reactor/device_wait.h"
 #include "reactor/spin_budget.h"
@@ -35,25 +37,26 @@ class IdlePolicy {
   // again for each sleep costs more than trying the socket saves.
   bool stays_awake(Time now) const { return for_peers_.polls() && now >= sleepy_until_; }
 
-  // A round has found nothing, and took so long.
+  // A round has found nothing, and took so long; has found something.
   void polled(Duration round);
+  void worked(Duration round) { longest_round_ = std::max(longest_round_, round); }
   // A sleep has ended, and nothing has been looked at yet.
   void woke(Time now);
   // An event has ended an idle gap.
   void idle_ended(Duration gap);
-  // Now and then: whether the kernel has taken the core since the last time.
-  void looked_for_preemption(bool preempted);
+  // Now and then: how often the kernel has taken the core since the last time.
+  void looked_for_preemption(int64_t times);
 
  private:
-  enum class Sleep : uint8_t { none, for_peer, for_device };
-
   SpinBudget for_peers_;
   SpinBudget for_devices_;
   DeviceWait devices_;
-  Sleep sleep_ = Sleep::none;  // since the last event
+  bool slept_ = false;  // since the last event
+  bool waited_for_device_ = false;
   Time sleepy_until_;
   bool shares_core_ = false;  // at the last look for preemption, and perhaps only with devices
   // Since the last look for preemption:
+  Duration longest_round_;
   bool devices_worked_ = false;
   bool held_up_ = false;         // while polling for a peer
   bool core_is_needed_ = false;  // by more than the threads that serve one request

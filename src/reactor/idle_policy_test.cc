@@ -9,12 +9,14 @@ class IdlePolicyTest : public ::testing::Test {
  protected:
   static constexpr Duration kSoon = microseconds(20);
   static constexpr Duration kLate = milliseconds(5);
+  static constexpr int kOften = 10;
 
   // As a reactor would. True: polling caught the event.
   bool wait(Duration gap) {
     const bool caught = policy.polls_on(gap);
-    now = now + gap;
+    now = now + gap + (caught ? Duration{} : waking);
     if (!caught) policy.woke(now);
+    policy.polled({});
     return caught;
   }
 
@@ -22,15 +24,17 @@ class IdlePolicyTest : public ::testing::Test {
     int commands = 0;
     int completions = 0;
   };
-  Caught serve(int requests, Duration host, Duration device, bool preempted = false) {
+  Caught serve(int requests, Duration host, Duration device, int preempted = 0) {
     Caught caught;
     for (int i = 0; i < requests; ++i) {
+      Time before = now;
       caught.commands += wait(host);
       policy.devices().began();
-      policy.idle_ended(host);
+      policy.idle_ended(now - before);
+      before = now;
       caught.completions += wait(device);
       policy.devices().ended(device);
-      policy.idle_ended(device);
+      policy.idle_ended(now - before);
       policy.looked_for_preemption(preempted);
     }
     return caught;
@@ -38,6 +42,7 @@ class IdlePolicyTest : public ::testing::Test {
 
   IdlePolicy policy{Mode::automatic, microseconds(30)};
   Time now;
+  Duration waking;
 };
 
 TEST_F(IdlePolicyTest, ASlowDiskIsSleptForAndItsQuickHostIsNot) {
@@ -52,31 +57,31 @@ TEST_F(IdlePolicyTest, ARareHostIsSleptForAndItsQuickDiskIsNot) {
 }
 
 TEST_F(IdlePolicyTest, TheThreadsOfALoneRequestAreGivenWay) {
-  const Caught caught = serve(100, kSoon, kSoon, true);
+  const Caught caught = serve(100, kSoon, kSoon, kOften);
   EXPECT_EQ(caught.commands + caught.completions, 200);
   EXPECT_FALSE(policy.gives_way());
   policy.devices().began();
   EXPECT_TRUE(policy.gives_way());
-  policy.looked_for_preemption(false);
+  policy.looked_for_preemption(0);
   EXPECT_FALSE(policy.gives_way());
 }
 
 TEST_F(IdlePolicyTest, TheThreadsOfSeveralRequestsGetTheCore) {
   policy.devices().began();
-  EXPECT_EQ(serve(100, kSoon, kSoon, true).completions, 1);
+  EXPECT_EQ(serve(100, kSoon, kSoon, kOften).completions, 1);
 }
 
 TEST_F(IdlePolicyTest, WhoKeepsTheCoreThatWasOfferedEndsPollingForDevices) {
   policy.devices().began();
   policy.idle_ended(kSoon);
   policy.polled(kLate);
-  policy.looked_for_preemption(true);
+  policy.looked_for_preemption(1);
   EXPECT_FALSE(policy.polls_on({}));
 }
 
 TEST_F(IdlePolicyTest, WhoTakesTheCoreBetweenRequestsEndsAllPolling) {
   policy.polled(kLate);
-  serve(1, kSoon, kSoon, true);
+  serve(1, kSoon, kSoon, kOften);
   const Caught caught = serve(5, kSoon, kSoon);
   EXPECT_EQ(caught.commands + caught.completions, 0);
   EXPECT_GT(serve(100, kSoon, kSoon).commands, 80);
@@ -89,15 +94,29 @@ TEST_F(IdlePolicyTest, AHostOnTheSameCoreIsMostlySleptFor) {
     // It gets to run when the polling is over.
     const Duration polled = policy.for_peers().budget();
     in_vain = in_vain + polled;
-    serve(1, polled + kSoon, kSoon, true);
+    serve(1, polled + kSoon, kSoon, kOften);
   }
   EXPECT_LT(in_vain / kRequests, policy.for_peers().wake_cost());
 }
 
-TEST_F(IdlePolicyTest, WithoutDevicesEveryPreemptionCounts) {
-  serve(1, kSoon, kSoon);
-  policy.looked_for_preemption(true);
+TEST_F(IdlePolicyTest, WithoutDevicesPreemptionsCountIfTheyAreManyOrLong) {
+  policy.looked_for_preemption(1);
+  EXPECT_TRUE(policy.polls_on({}));
+  policy.looked_for_preemption(kOften);
   EXPECT_FALSE(policy.polls_on({}));
+  policy.set_mode(Mode::automatic);
+  policy.worked(kLate);
+  policy.looked_for_preemption(1);
+  EXPECT_FALSE(policy.polls_on({}));
+}
+
+// A virtual machine on a busy host.
+TEST_F(IdlePolicyTest, WhereWakingTakesLongQuickEventsAreFoundOutAllTheSame) {
+  serve(100, kLate, kLate);
+  waking = kLate;
+  serve(20, kSoon, kSoon);
+  const Caught caught = serve(100, kSoon, kSoon);
+  EXPECT_EQ(caught.commands + caught.completions, 200);
 }
 
 TEST_F(IdlePolicyTest, SocketsStayArmedWhileDevicesAreSleptFor) {
@@ -110,7 +129,7 @@ TEST_F(IdlePolicyTest, SocketsStayArmedWhileDevicesAreSleptFor) {
 
 TEST_F(IdlePolicyTest, PinnedModesLearnNothing) {
   policy.set_mode(Mode::performance);
-  const Caught all = serve(1'000, kLate, kLate, true);
+  const Caught all = serve(1'000, kLate, kLate, kOften);
   EXPECT_EQ(all.commands + all.completions, 2'000);
   policy.set_mode(Mode::economy);
   const Caught none = serve(1'000, kSoon, kSoon);

@@ -170,7 +170,12 @@ void Reactor::round() {
   now_ = clock_.now();
   (was_busy_ ? metrics_.work_ns : metrics_.spin_ns).add(static_cast<uint64_t>((now_ - before).ns));
   count_mode_time(now_ - before);
-  if (!was_busy_) idle_.polled(now_ - before);
+  if (was_busy_) {
+    idle_.worked(now_ - before);
+    last_event_ = now_;
+  } else {
+    idle_.polled(now_ - before);
+  }
   metrics_.rounds.add();
   turns_left_ = kTurns;
 
@@ -186,7 +191,6 @@ void Reactor::round() {
   if (was_busy_) {
     idle_.idle_ended(now_ - last_event_);
     look_for_mode_switch();
-    last_event_ = now_;
     return;
   }
   if (idle_.polls_on(now_ - last_event_)) {
@@ -297,7 +301,7 @@ void Reactor::look_for_preemption() {
   if (mode() != Mode::automatic || now_ < next_preemption_look_) return;
   next_preemption_look_ = now_ + milliseconds(1);
   const int64_t switches = involuntary_switches();
-  idle_.looked_for_preemption(switches != involuntary_switches_);
+  idle_.looked_for_preemption(switches - involuntary_switches_);
   metrics_.preemptions.add(static_cast<uint64_t>(switches - involuntary_switches_));
   involuntary_switches_ = switches;
   look_for_mode_switch();

@@ -197,7 +197,7 @@ class Reactor final : public Loop {
   std::optional<pthread_t> thread_;
 
   Time last_hot_poll_;
-  Time last_event_;       // when a round last found something
+  Time last_event_;       // the end of the last round that found something
   bool was_busy_ = true;  // the last round found something
   uint32_t turns_left_ = kTurns;
   int64_t involuntary_switches_ = 0;

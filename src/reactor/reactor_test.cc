@@ -135,10 +135,14 @@ TEST(ReactorModes, AutomaticGivesUpPollingWhenNothingComes) {
   EXPECT_TRUE(world.reactor->spinning());
   world.reactor->run_task(&sleep_long, world.reactor.get(), 6);
   EXPECT_FALSE(world.reactor->spinning());
-  // An idle reactor now does a handful of rounds per event and no more.
-  const uint64_t rounds = metric(world.registry, "reactor_rounds_total");
-  world.reactor->run_task(&sleep_long, world.reactor.get(), 5);
-  EXPECT_LT(metric(world.registry, "reactor_rounds_total") - rounds, 50u);
+  // An idle reactor now does a handful of rounds per event and no more, but for a probe now and then.
+  int polled = 0;
+  for (int i = 0; i < 8; ++i) {
+    const uint64_t rounds = metric(world.registry, "reactor_rounds_total");
+    world.reactor->run_task(&sleep_long, world.reactor.get(), 1);
+    polled += metric(world.registry, "reactor_rounds_total") - rounds > 10;
+  }
+  EXPECT_LE(polled, 3);
   world.reactor->set_mode(Mode::performance);
   const uint64_t sleeps = metric(world.registry, "reactor_sleeps_total");
   world.reactor->run_task(&sleep_a_while, world.reactor.get(), 1);

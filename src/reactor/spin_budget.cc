@@ -1,6 +1,7 @@
 #include "reactor/spin_budget.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace cairn {
 namespace {
@@ -9,6 +10,7 @@ namespace {
 constexpr Duration kStep = microseconds(5);
 // How many sleeps a preemption counts. Few, so that one stray interrupt of a busy machine doesn't cost much.
 constexpr int kHoldSleeps = 8;
+constexpr int kLongestProbePause = 16;
 
 }  // namespace
 
@@ -19,6 +21,7 @@ SpinBudget::SpinBudget(Mode mode, Duration wake_cost) : mode_(mode), wake_cost_(
 void SpinBudget::set_mode(Mode mode) {
   mode_ = mode;
   hold_ = 0;
+  probes_ = false;
   switch (mode) {
     case Mode::performance:
       budget_ = Duration{INT64_MAX};
@@ -33,25 +36,40 @@ void SpinBudget::set_mode(Mode mode) {
 }
 
 void SpinBudget::idle_ended(Duration gap, bool slept) {
-  if (mode_ != Mode::automatic || !slept) return;  // caught while polling: the budget is right
-  if (hold_ > 0) {
-    --hold_;
+  if (mode_ != Mode::automatic) return;
+  if (!slept) {
+    if (!probes_ || gap <= budget_) return;  // the budget is right
+    probes_ = false;
+    probe_pause_ = 1;
+    budget_ = std::min(max(), std::max(wake_cost_, gap * 2));
     return;
   }
-  if (gap <= max()) {
+  if (std::exchange(probes_, false)) probe_pause_ = std::min(2 * probe_pause_, kLongestProbePause);
+  if (gap > max()) {
+    hold_ = 0;  // whoever needed the core has had it
+    budget_ = budget_ / 2;
+    if (budget_ < kStep) budget_ = Duration{};
+    plan_probe();
+  } else if (hold_ > 0) {
+    --hold_;
+  } else {
     // Straight to what would have caught this one with some room, but not at once to the most.
     budget_ = std::min({max(), std::max(budget_ * 2, kStep), gap * 2});
     budget_ = std::max(budget_, kStep);
-  } else {
-    budget_ = budget_ / 2;
-    if (budget_ < kStep) budget_ = Duration{};
   }
+}
+
+void SpinBudget::plan_probe() {
+  if (budget_ >= wake_cost_ || ++long_sleeps_ < probe_pause_) return;
+  long_sleeps_ = 0;
+  probes_ = true;
 }
 
 void SpinBudget::preempted() {
   if (mode_ != Mode::automatic) return;
   budget_ = Duration{};
   hold_ = kHoldSleeps;
+  probes_ = false;
 }
 
 }  // namespace cairn

@@ -5,6 +5,10 @@
 //   - an event came soon after the reactor had gone to sleep: a larger budget would have caught it: grow
 //   - nothing came for long: shrink, in the end to nothing, so that an idle reactor doesn't poll at all
 //   - the kernel took the core away while we polled: somebody needs it more: give the budget up for a while
+//
+// But a sleeper can't tell a late event from a late wake-up, and a virtual processor that has slept may get its turn
+// back only after milliseconds: all events then seem rare, for ever. So now and then it polls without a budget, a
+// probe.
 #pragma once
 
 #include <cstdint>
@@ -37,16 +41,24 @@ class SpinBudget {
   // (up to the budget), economy when it sleeps at once.
   bool polls() const { return budget_.ns > 0; }
 
-  // An event ended an idle gap. `slept`: the reactor was asleep by then.
+  // Whether to look again after so long a time without an event.
+  bool polls_on(Duration idle) const { return idle < budget_ || (probes_ && idle < wake_cost_); }
+
+  // An event ended an idle gap, of no length if it was there at once. `slept`: the reactor was asleep by then.
   void idle_ended(Duration gap, bool slept);
   // The reactor lost its core against its will while it polled.
   void preempted();
 
  private:
+  void plan_probe();
+
   Mode mode_;
   Duration wake_cost_;
   Duration budget_;
-  int hold_ = 0;  // sleeps to go before growing is allowed again
+  int hold_ = 0;         // sleeps to go before growing is allowed again
+  bool probes_ = false;  // until the next sleep
+  int probe_pause_ = 1;  // in long sleeps; grows while probes catch nothing
+  int long_sleeps_ = 0;  // since the last probe
 };
 
 }  // namespace cairn

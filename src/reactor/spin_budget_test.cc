@@ -63,6 +63,28 @@ TEST(SpinBudget, PreemptionEndsPollingForAWhile) {
   EXPECT_LT(sleeps, 100);
 }
 
+TEST(SpinBudget, ProbesInVainBecomeRare) {
+  SpinBudget budget(Mode::automatic, kWake);
+  int probes = 0;
+  for (int i = 0; i < 1'000; ++i) {
+    budget.idle_ended(kLong, true);
+    budget.idle_ended({}, false);  // what the event leads to
+    probes += budget.polls_on(kWake / 2);
+    EXPECT_FALSE(budget.polls_on(kWake));
+  }
+  EXPECT_GT(probes, 50);
+  EXPECT_LT(probes, 70);
+}
+
+TEST(SpinBudget, OneLongSleepMakesUpForAPreemption) {
+  SpinBudget budget(Mode::automatic, kWake);
+  budget.preempted();
+  budget.idle_ended(kLong, true);
+  ASSERT_TRUE(budget.polls_on(kWake / 2));
+  budget.idle_ended(kWake / 2, false);
+  EXPECT_EQ(budget.budget(), kWake);
+}
+
 TEST(SpinBudget, SettingAModeStartsAfresh) {
   SpinBudget budget(Mode::automatic, kWake);
   budget.set_mode(Mode::performance);
