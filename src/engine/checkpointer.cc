@@ -142,6 +142,7 @@ Task<Result<void>> Checkpointer::write_home() {
     if (journal_.fenced()) co_return *journal_.fenced();
     if (home.unreadable) {
       ++unreadable_in_a_row_;
+      state_.dirty.doubt_homes();  // its controller may have been reset
       co_return Error(Errc::io_error, "the device can't read the journal, where small writes have their only copy");
     }
     unreadable_in_a_row_ = 0;
@@ -175,7 +176,7 @@ Task<void> Checkpointer::write_run(Pages pages, Home* home) {
     state_.metrics.home_bytes.add(chain.size());
     const uint64_t offset = state_.layout.page_offset(pages[first]->home);
     if (const auto written = co_await write(state_.context.device, offset, std::move(chain))) {
-      for (size_t i = first; i < end; ++i) settle(*pages[i]);
+      for (size_t i = first; i < end && !journal_.fenced(); ++i) settle(*pages[i]);
     } else if (home->first_error == Errc::ok) {
       home->first_error = written.error().code();
     }

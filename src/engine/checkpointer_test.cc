@@ -40,6 +40,14 @@ class CheckpointerTest : public ::testing::Test {
     }
     ASSERT_TRUE(rig.checkpoint());
   }
+  enum class Area : uint8_t { journal, data };
+  void rot(Area area) {
+    const ShardLayout layout = *ShardLayout::of(rig.extent);
+    const std::span all(*rig.contents);
+    std::ranges::fill(
+        area == Area::data ? all.subspan(layout.data_offset) : all.subspan(layout.journal_offset, layout.journal_bytes),
+        std::byte{1});
+  }
   void fail_a_checkpoint() {
     rig.store->set_fault_hook([](auto) { return Errc::io_error; });
     ASSERT_FALSE(rig.checkpoint());
@@ -87,14 +95,23 @@ TEST_F(CheckpointerTest, WhatIsBeingReadStaysInTheCacheThroughAFlood) {
   EXPECT_EQ(read_pages(kPagesPerUnit, 2000), 0u);
 }
 
-TEST_F(CheckpointerTest, BeforeItsEndPagesComeFromTheCacheOrTheJournal) {
+TEST_F(CheckpointerTest, BeforeItsEndPagesComeFromTheCacheOrTheirHomes) {
   write_pages(kFew, 1000);
   fail_a_checkpoint();
   EXPECT_EQ(read_pages(kFew, 1000), 0u);
   write_pages(kFlood, 2000);
   EXPECT_EQ(read_pages(kFlood, 2000), 0u);
+  rot(Area::journal);
   fail_a_checkpoint();
   EXPECT_GT(read_pages(kFlood, 2000), 0u);
+}
+
+TEST_F(CheckpointerTest, AFencedShardTrustsOnlyItsJournal) {
+  write_pages(kFlood, 1000);
+  fail_a_checkpoint();
+  rig.shard->fence(Error(Errc::io_error, "a flush failed"));
+  rot(Area::data);
+  EXPECT_EQ(read_pages(kFlood, 1000), kFlood);
 }
 
 TEST_F(CheckpointerTest, TheNextTryWritesHomeOnlyWhatIsNew) {

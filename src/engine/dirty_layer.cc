@@ -108,6 +108,10 @@ mem::Buf DirtyLayer::settle(Arrival& arrival) {
   return std::move(arrival.page.buf);
 }
 
+void DirtyLayer::unsettle_all() {
+  for (Arrival& arrival : arrivals_) arrival.page.settled = false;
+}
+
 void DirtyLayer::move_onto(DirtyLayer& other) && {
   for (Arrival& arrival : arrivals_) {
     if (find(arrival.home) == &arrival.page) other.put(arrival.home, std::move(arrival.page));

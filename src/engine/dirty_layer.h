@@ -25,9 +25,8 @@ namespace cairn::engine {
 struct DirtyPage {
   Lsn lsn{};  // where it lies in the journal
   uint32_t crc = 0;
-  // It has been written home, perhaps not flushed yet, and the cache has these bytes of it or none.
-  bool settled = false;
-  mem::Buf buf;  // one page, or empty: to be read from the journal
+  bool settled = false;  // written home, where it is read, by a checkpoint that hasn't come to its end
+  mem::Buf buf;          // one page, or empty: to be read from the journal
 };
 
 class DirtyLayer {
@@ -58,6 +57,7 @@ class DirtyLayer {
   Arrival* next_home();
   // The page has been written home. Returns its memory, if it has any; the caller brings the cache up to date.
   mem::Buf settle(Arrival& arrival);
+  void unsettle_all();
   // Puts all pages, oldest first, over those of `other`.
   void move_onto(DirtyLayer& other) &&;
 

@@ -22,7 +22,8 @@ void DirtyPages::forget_memory(HomePage home) {
 
 const DirtyPage* DirtyPages::find(HomePage home) const {
   const DirtyPage* page = current_.find(home);
-  return page != nullptr ? page : flushing_.find(home);
+  if (page == nullptr) page = flushing_.find(home);
+  return page != nullptr && page->settled ? nullptr : page;
 }
 
 void DirtyPages::begin_flush() {
@@ -43,6 +44,11 @@ void DirtyPages::abort_flush() {
   end_flush();
   std::move(current_).move_onto(both);
   current_ = std::move(both);
+}
+
+void DirtyPages::doubt_homes() {
+  flushing_.unsettle_all();
+  current_.unsettle_all();
 }
 
 uint64_t DirtyPages::shed(uint64_t bytes) {

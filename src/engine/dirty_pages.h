@@ -1,4 +1,4 @@
-// Small writes that are applied but not yet at their home: the journal has them, memory usually, too.
+// Small writes that are applied but not yet at their home for good: the journal has them, memory usually, too.
 //
 // Two layers, as in a log-structured tree: `begin_flush` turns what has gathered into a layer that a checkpoint writes
 // home while new writes gather above it. A page is looked up in both, the newer one first.
@@ -30,7 +30,7 @@ class DirtyPages {
   // From now on the page is read from the journal.
   void forget_memory(HomePage home);
 
-  // Null when the page is at its home. Valid until the next change.
+  // Null when the page is to be read at its home. Valid until the next change.
   const DirtyPage* find(HomePage home) const;
   // True when no page of the unit is here, which is the usual case for large reads.
   bool none_of(Unit unit) const { return !current_.has_any_of(unit) && !flushing_.has_any_of(unit); }
@@ -46,6 +46,9 @@ class DirtyPages {
   void end_flush();
   // The checkpoint failed: its layer goes back under the current one.
   void abort_flush();
+
+  // The device may have forgotten what was written home and not flushed: that is the journal's again.
+  void doubt_homes();
 
   // Gives up memory (not pages) until `bytes` are free or none is left; returns what was freed.
   uint64_t shed(uint64_t bytes);

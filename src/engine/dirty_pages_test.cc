@@ -73,16 +73,15 @@ TEST_F(DirtyPagesTest, ManyUnitsGoHomeInOrderWhateverWasDropped) {
   pages.end_flush();
 }
 
-TEST_F(DirtyPagesTest, ASettledPageStaysWithoutItsMemoryUntilItIsWrittenAgain) {
+TEST_F(DirtyPagesTest, ASettledPageIsAtHomeUntilThatIsDoubted) {
   pages.put(HomePage(3), page(1));
   pages.begin_flush();
   EXPECT_EQ(pages.flush_layer().settle(*pages.flush_layer().next_home()).size(), kPageBytes);
   EXPECT_EQ(pages.memory_bytes(), 0u);
   pages.abort_flush();
-  EXPECT_TRUE(pages.find(HomePage(3))->settled);
+  EXPECT_EQ(pages.find(HomePage(3)), nullptr);
+  pages.doubt_homes();
   EXPECT_EQ(pages.find(HomePage(3))->lsn, Lsn(1));
-  pages.put(HomePage(3), page(2));
-  EXPECT_FALSE(pages.find(HomePage(3))->settled);
 }
 
 TEST_F(DirtyPagesTest, APageThatIsWrittenAgainIsYoungAgain) {

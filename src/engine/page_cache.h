@@ -43,7 +43,7 @@ class PageCache {
   // The unit's first `pages` pages in one piece.
   mem::Buf find_unit(Unit unit, uint32_t pages, Use use = Use::any);
 
-  // Something of the unit has been asked for since it came.
+  // Something of the unit has been asked for since it came, or it has come back soon.
   bool is_in_use(Unit unit);
   // Whether one more page or unit that was written should be inserted: in a second, as many as it has room for units.
   bool takes_written(Time now);

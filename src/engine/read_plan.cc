@@ -108,7 +108,7 @@ void Planner::add_page(const Chunk& chunk, const UnitSlot& slot, uint32_t chunk_
     if (!add_cached(slot, home, chunk_page, 1)) add_device(slot, home, chunk_page, of_unit, of_unit + 1);
   } else if (dirty->buf) {
     add_memory(chunk_page, home, dirty->buf, &dirty->crc);
-  } else if (!dirty->settled || !add_cached(slot, home, chunk_page, 1)) {
+  } else {
     add_journal(chunk_page, *dirty);
   }
 }

@@ -142,7 +142,7 @@ class Shard {
   // Errors: no_space (a client's write, below the reserve), busy (waited too long, or too many wait), invalid_argument
   // (could never be taken), device_fenced, corrupt (damaged), closed, the token's reason.
   virtual Task<Result<Permit>> admit(const Entry& entry, mem::Purpose purpose, CancelToken token = {}) = 0;
-  // The same for a client's chunk_write that has nothing to wait for. Empty: ask admit().
+  // The same for a client's chunk_write while there is plenty of room and nobody waits. Empty: ask admit().
   virtual Permit try_admit(const Entry& entry) = 0;
   // Durable when it returns ok, payload included. Entries of one group come in index order without gaps (call in order;
   // awaiting may overlap) and are acknowledged in order. A group_state has no index, and nothing to apply. Errors:

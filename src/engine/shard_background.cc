@@ -10,6 +10,7 @@ constexpr size_t kWorthSaving = 1000;  // chunks
 }  // namespace
 
 void ShardImpl::on_fenced(const Error& /*why*/) {
+  state_.dirty.doubt_homes();
   admission_.changed();
   checkpoint_wanted_.set();
 }
