@@ -66,10 +66,10 @@ void SpinBudget::plan_probe() {
 }
 
 void SpinBudget::preempted() {
-  if (mode_ != Mode::automatic) return;
+  // A probe hears of all that happened since the last one, and is over in a moment anyway.
+  if (mode_ != Mode::automatic || probes_) return;
   budget_ = Duration{};
   hold_ = kHoldSleeps;
-  probes_ = false;
 }
 
 }  // namespace cairn

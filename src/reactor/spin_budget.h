@@ -3,7 +3,7 @@
 // Sleeping saves a core and costs each event a wake-up. Polling for as long as a wake-up costs loses at most a factor
 // of two against knowing the future, so that is where the budget starts; from there it follows what happens:
 //   - an event came soon after the reactor had gone to sleep: a larger budget would have caught it: grow
-//   - nothing came for long: shrink, in the end to nothing, so that an idle reactor doesn't poll at all
+//   - nothing came for long: shrink, in the end to nothing, so that an idle reactor hardly polls
 //   - the kernel took the core away while we polled: somebody needs it more: give the budget up for a while
 //
 // But a sleeper can't tell a late event from a late wake-up, and a virtual processor that has slept may get its turn
@@ -35,10 +35,10 @@ class SpinBudget {
   void set_mode(Mode mode);
   Duration wake_cost() const { return wake_cost_; }
   Duration max() const { return wake_cost_ * kMaxWakeCosts; }
-  // How long to poll from the last event on. Zero: not at all.
+  // How long to poll from the last event on. Zero: only for a probe.
   Duration budget() const { return budget_; }
   // In which of the two modes the reactor is now, automatic or not: performance while an idle moment is polled through
-  // (up to the budget), economy when it sleeps at once.
+  // (up to the budget), economy when it sleeps at once, probes aside.
   bool polls() const { return budget_.ns > 0; }
 
   // Whether to look again after so long a time without an event.

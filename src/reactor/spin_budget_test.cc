@@ -80,6 +80,7 @@ TEST(SpinBudget, OneLongSleepMakesUpForAPreemption) {
   SpinBudget budget(Mode::automatic, kWake);
   budget.preempted();
   budget.idle_ended(kLong, true);
+  budget.preempted();  // old news
   ASSERT_TRUE(budget.polls_on(kWake / 2));
   budget.idle_ended(kWake / 2, false);
   EXPECT_EQ(budget.budget(), kWake);
