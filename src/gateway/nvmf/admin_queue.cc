@@ -91,6 +91,8 @@ Answer AdminQueue::run_fabrics(const Command& command) {
       return controller_.property_set(command);
     case Fabrics::connect:
       return answer_to(command, status::sequence_error);
+    case Fabrics::disconnect:
+      return answer_to(command, status::invalid_queue_type);
     default:
       return answer_to(command, status::invalid_field);
   }

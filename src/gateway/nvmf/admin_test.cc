@@ -55,14 +55,37 @@ TEST_F(AdminCommands, IdentifyTellsWhatThereIs) {
   EXPECT_EQ(1U << controller.mdts, block::Volume::kMaxTransfer / 4096);
   const auto first = read_at<IdentifyNamespace>(identify(0x00, 1).data, 0);
   EXPECT_EQ(first.size, 16384U);
-  EXPECT_EQ(first.format_table[0].block_shift, 9);
-  EXPECT_EQ(first.write_granularity, 7);  // 4 KiB, less one block
-  EXPECT_EQ(read_at<IdentifyNamespace>(identify(0x00, 2).data, 0).format_table[0].block_shift, 12);
   EXPECT_EQ(read_at<IdentifyNamespace>(identify(0x00, 7).data, 0).size, 0U);
   // Linux would discard a whole volume with one command otherwise.
   const auto limits = identify(0x06).data;
   EXPECT_EQ(limits[3], std::byte{32});
   EXPECT_EQ(read_at<Le32>(limits, 4), 1U << 24);
+}
+
+// P14. By the specification's offsets, not by our structure.
+TEST_F(AdminCommands, NamespacesTellWhichSizesAreGood) {
+  for (const auto& [nsid, block_bytes] : {std::pair(1U, 512U), {2U, 4096U}}) {
+    SCOPED_TRACE(block_bytes);
+    const Bytes page = identify(0x00, nsid).data;
+    const auto bytes_at = [&](size_t offset) { return (read_at<Le16>(page, offset) + 1U) * block_bytes; };
+    EXPECT_EQ(page[24] & std::byte{0x12}, std::byte{0x12});         // NSFEAT: NSABP and OPTPERF
+    EXPECT_EQ(page[25], std::byte{0});                              // NLBAF: one format
+    EXPECT_EQ(page[26], std::byte{0});                              // FLBAS: that one
+    EXPECT_EQ(read_at<Le16>(page, 128), 0U);                        // no metadata
+    EXPECT_EQ(1U << std::to_integer<int>(page[130]), block_bytes);  // LBADS
+    EXPECT_EQ(bytes_at(34), 4096U);                                 // NAWUN
+    EXPECT_EQ(bytes_at(36), 4096U);                                 // NAWUPF
+    EXPECT_EQ(bytes_at(38), 4096U);                                 // NACWU
+    EXPECT_EQ(bytes_at(40), 4096U);                                 // NABSN
+    EXPECT_EQ(read_at<Le16>(page, 42), 0U);                         // NABO
+    EXPECT_EQ(bytes_at(44), 4096U);                                 // NABSPF
+    EXPECT_EQ(read_at<Le16>(page, 46) * block_bytes, 4U << 20);     // NOIOB
+    EXPECT_EQ(bytes_at(64), 4096U);                                 // NPWG
+    EXPECT_EQ(bytes_at(66), 4096U);                                 // NPWA
+    EXPECT_EQ(bytes_at(68), 4096U);                                 // NPDG
+    EXPECT_EQ(bytes_at(70), 4096U);                                 // NPDA
+    EXPECT_EQ(bytes_at(72), 65536U);                                // NOWS, on purpose: docs/conformance.md
+  }
 }
 
 TEST_F(AdminCommands, UnknownThingsAreRefused) {
@@ -232,6 +255,51 @@ TEST_F(Discovery, ShowsTheWaysByOtherGateways) {
   EXPECT_EQ(next_event(*host), 0x70f002U);
   EXPECT_THAT(subsystems(), ElementsAre(kDiscoveryNqn, Rig::kNqn, Rig::kNqn));
   EXPECT_EQ(read_at<Le16>(log_page(*host, 0x70, 1024, 3 * 1024).data, 4), 4U);  // the port's number
+}
+
+// P15. Hosts read the header, the entries, and the header again, and begin anew if its generation is another.
+TEST_F(Discovery, AHostNoticesWhatChangesBetweenItsReads) {
+  const auto permit = [this](int number, const std::string& nqn) {
+    rig.exports.set(
+        {.id = Id128::random(rig.loop.rng()), .name = "t" + std::to_string(number), .hosts = {{.name = nqn}}});
+  };
+  const std::string ours = TestHost::Options{}.nqn;
+  rig.exports.erase("test");
+  for (int i = 0; i < 10; ++i) permit(i, i == 3 || i == 7 ? ours : "nqn.2014-08.org:x");
+  const std::string t3 = "nqn.2026-12.io.cairn:t3";
+  const std::string t7 = "nqn.2026-12.io.cairn:t7";
+  // GENCNT and NUMREC.
+  const auto header = [this] {
+    const Bytes head = log_page(*host, 0x70, 1024).data;
+    return std::pair(read_at<Le64>(head, 0).get(), read_at<Le64>(head, 8).get());
+  };
+  const auto first = header();
+  EXPECT_THAT(subsystems(), ElementsAre(kDiscoveryNqn, t3, t7));
+  EXPECT_EQ(header(), first);
+
+  // A port comes.
+  block::Paths paths(block::Gateway{.number = 1});
+  paths.add({.number = 2, .nvmf = "127.0.0.1:4420"});
+  rig.exports.set_paths(paths);
+  for (uint32_t i = 1; i <= first.second; ++i) EXPECT_EQ(log_page(*host, 0x70, 1024, 1024 * i).status, 0);
+  const auto second = header();
+  EXPECT_GT(second.first, first.first);
+  EXPECT_THAT(subsystems(), ElementsAre(kDiscoveryNqn, t3, t7, t3, t7));
+
+  // It goes: the page ends where its first entry was, and offsets beyond the end are errors (section 5.16).
+  paths.remove(2);
+  rig.exports.set_paths(paths);
+  EXPECT_EQ(log_page(*host, 0x70, 1024, 4 * 1024).data, Bytes(1024));
+  EXPECT_EQ(log_page(*host, 0x70, 1024, 5 * 1024).status, status::invalid_field.code());
+  const auto third = header();
+  EXPECT_GT(third.first, second.first);
+  EXPECT_EQ(third.second, first.second);
+
+  // As many entries as before, but others.
+  permit(3, "nqn.2014-08.org:x");
+  permit(9, ours);
+  EXPECT_GT(header().first, third.first);
+  EXPECT_THAT(subsystems(), ElementsAre(kDiscoveryNqn, t7, "nqn.2026-12.io.cairn:t9"));
 }
 
 TEST(DiscoveryPage, NamesAddressesAsHostsDo) {

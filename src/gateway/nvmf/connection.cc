@@ -42,7 +42,10 @@ void Connection::end(CloseReason reason) {
   listening_.cancel();
 }
 
-void Connection::on_connect_time(void* self) { static_cast<Connection*>(self)->end(CloseReason::refused); }
+void Connection::on_connect_time(void* self) {
+  auto& connection = *static_cast<Connection*>(self);
+  connection.end(connection.draining_ ? CloseReason::host_closed : CloseReason::refused);
+}
 
 void Connection::cut(void* self) {
   auto& connection = *static_cast<Connection*>(self);
@@ -92,6 +95,7 @@ void Connection::prove(std::string host, std::string subsystem) {
 // --- Commands ---
 
 void Connection::start(Request&& request) {
+  if (draining_) return;
   ++running_;
   request.cancel = listening_;
   if (queue_ != nullptr && authenticator_ != nullptr &&
@@ -108,7 +112,18 @@ void Connection::on_answer(Answer&& answer, void* self) {
   auto& connection = *static_cast<Connection*>(self);
   --connection.running_;
   connection.answer(std::move(answer));
-  if (connection.running_ == 0) connection.idle_.set();
+  if (connection.running_ == 0 || connection.draining_) connection.idle_.set();
+}
+
+Task<bool> Connection::drain() {
+  draining_ = true;
+  while (running_ > 1 || holds_answers_back()) {
+    idle_.reset();
+    if (!co_await idle_.wait(listening_)) co_return false;
+  }
+  // Closing is left to the host, lest it take that for a failure; but no controller will end this connection any more.
+  if (is_open()) loop_.arm_in(connect_timer_, options_.connect_time);
+  co_return is_open();
 }
 
 void Connection::answer(Answer answer) {

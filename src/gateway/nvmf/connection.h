@@ -61,6 +61,8 @@ class Connection : public HostMemory {
   // It uses memory of commands that have ended, or has something to send. Whenever that may have changed: idle_.set().
   virtual bool busy() const = 0;
   virtual void send(Answer answer, const CompletionEntry& completion) = 0;
+  // An answer that was given to send() could still be overtaken by the next. When that has changed: idle_.set().
+  virtual bool holds_answers_back() const { return false; }
   // Gets `length` bytes from where the command says that they are, into the request's payload or bytes, which have the
   // room. `unanswered`: the connection ends.
   virtual Task<Status> ask_host(Request& request, uint32_t length) = 0;
@@ -98,6 +100,7 @@ class Connection : public HostMemory {
   // HostMemory
   Task<Status> fetch(Request& request, uint32_t length, Landing landing) override;
   void answer(Answer answer) override;
+  Task<bool> drain() override;
   Task<Result<void>> take_room(uint32_t bytes, CancelToken cancel) override;
   bool try_take_room(uint32_t bytes) override { return outgoing_room_.try_take(bytes); }
   void give_room(uint32_t bytes) override { outgoing_room_.give(bytes); }
@@ -131,10 +134,11 @@ class Connection : public HostMemory {
   std::optional<Announced> announced_;
   std::string proven_host_;  // empty: it hasn't come by TLS
   std::string proven_subsystem_;
-  Timer connect_timer_;
+  Timer connect_timer_;   // runs while it is no queue: before Connect, and after Disconnect
   uint32_t entries_ = 1;  // of the queue
   uint32_t answered_ = 0;
   bool flow_control_ = true;
+  bool draining_ = false;
   size_t running_ = 0;
   Abortables abortables_;
   Semaphore outgoing_room_;

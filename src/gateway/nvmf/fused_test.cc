@@ -40,8 +40,11 @@ TEST_F(Fused, TheSecondsDataMayComeBeforeTheFirsts) {
   const auto r2t = rig.run(&TestHost::next, queues.io.get());
   ASSERT_EQ(r2t->type(), PduType::r2t);
   auto other = rig.connect({.id = 2}, 1);
-  for (int i = 0; i < 100; ++i) {
-    EXPECT_EQ(rig.call(*other.io, nvm_command(Nvm::read, 1, 0, 1), {.wanted = 512}).data, zeroes);
+  for (uint32_t i = 0; i < 1000; ++i) {
+    const uint32_t nsid = 1 + i % 2;
+    const size_t bytes = rig.volume(nsid).info().block_bytes;
+    ASSERT_EQ(rig.call(*other.io, nvm_command(Nvm::read, nsid, 0, 1), {.wanted = bytes}).data, Bytes(bytes));
+    rig.loop.advance(microseconds(500));
   }
   rig.run(&TestHost::answer, queues.io.get(), *r2t, zeroes);
   EXPECT_EQ(status_of_next(*queues.io, first), 0);

@@ -52,6 +52,10 @@ const Wrong kWrong[] = {
     {"a huge length", When::after_ic_req, PduType::capsule_cmd, set(4, {0xff, 0xff, 0xff, 0xff}),
      FatalError::invalid_header, 4},
     {"data where none is", When::after_ic_req, PduType::capsule_cmd, set(4, {76}), FatalError::invalid_header, 3},
+    {"last words that are too long", When::after_ic_req, PduType::h2c_term_req, set(4, {153}),
+     FatalError::invalid_header, 4},
+    {"last words that are too short", When::after_ic_req, PduType::h2c_term_req, set(4, {23}),
+     FatalError::invalid_header, 4},
     {"data that nobody asked for", When::after_ic_req, PduType::h2c_data, nothing, FatalError::sequence, 10},
     {"the same on an I/O queue", When::on_io_queue, PduType::h2c_data, set(10, {0xfe, 0xff}), FatalError::sequence, 10},
     {"a wrong tag", When::asked_for_data, PduType::h2c_data, set(11, {0x77}), FatalError::sequence, 10},
@@ -74,6 +78,7 @@ class HostileHost : public ::testing::Test {
       append(header, IcReq{.common = {.type = type, .hlen = 128, .plen = 128}});
       return header;
     }
+    if (type == PduType::h2c_term_req) return to_bytes(TermReq{.common = {.type = type, .hlen = 24, .plen = 24}});
     if (type == PduType::capsule_cmd) {
       append(header, CapsuleCmd{.common = {.type = type}, .command = admin_command(Admin::keep_alive)});
       return host.pack(header, {});
@@ -190,6 +195,56 @@ TEST_F(HostileHost, WrongDigests) {
   (void)rig.run(&TestHost::send, queues.io.get(), flip(pdu, 20));
   EXPECT_EQ(rig.run(&TestHost::next, queues.io.get())->as<TermReq>().error,
             static_cast<uint16_t>(FatalError::header_digest));
+}
+
+// P11: whichever PDU of a transfer is damaged, nothing of it is written, and the command may be repeated.
+TEST_F(HostileHost, AWrongDigestOfDataThatWasAskedFor) {
+  queues = rig.connect({.digests = {true, true}});
+  const Bytes data = pattern(3 * 4096, 1);
+  const auto write = [&](uint32_t damaged, size_t from_end) {
+    (void)rig.run(&TestHost::post, queues.io.get(), nvm_command(Nvm::write, 2, 0, 3),
+                  TestHost::Data{.out = data, .in_capsule = false});
+    DataHeader header = rig.run(&TestHost::next, queues.io.get())->as<DataHeader>();
+    for (uint32_t part = 0; part < 3; ++part) {
+      header.common = {.type = PduType::h2c_data, .flags = part == 2 ? PduFlags::last : uint8_t{0}};
+      header.offset = part * 4096;
+      header.length = 4096;
+      Bytes pdu = queues.io->pack(to_bytes(header), std::span(data).subspan(header.offset, 4096));
+      if (part == damaged) pdu.at(pdu.size() - from_end) ^= std::byte{1};
+      (void)rig.run(&TestHost::send, queues.io.get(), pdu);
+    }
+    return rig.run(&TestHost::next, queues.io.get())->as<CapsuleResp>().completion.status.get();
+  };
+  const auto stored = std::span(rig.volume(2).bytes()).first(data.size());
+  for (const uint32_t damaged : {0U, 1U, 2U}) {
+    EXPECT_EQ(write(damaged, 1), status::transport_error.wire());    // the digest
+    EXPECT_EQ(write(damaged, 100), status::transport_error.wire());  // the data
+  }
+  EXPECT_TRUE(std::ranges::equal(stored, Bytes(data.size())));
+  EXPECT_EQ(write(3, 0), 0);
+  EXPECT_TRUE(std::ranges::equal(stored, data));
+}
+
+// An H2CTermReq has no digests whatever was agreed, may bring a header of ours along, and isn't answered.
+TEST_F(HostileHost, EndsTheConnectionWithAnErrorOfItsOwn) {
+  const Counter& ended = rig.registry.counter("nvmf_connections_closed_total", "", "reason=\"host_error\"");
+  for (const bool digests : {false, true}) {
+    for (const uint32_t bytes : {24U, 48U, kMaxTermReq}) {
+      const uint64_t before = ended.value();
+      queues = rig.connect({.digests = {digests, digests}});
+      (void)rig.run(&TestHost::post, queues.io.get(), nvm_command(Nvm::write, 2, 0, 1),
+                    TestHost::Data{.out = Bytes(4096), .in_capsule = false});
+      EXPECT_EQ(rig.run(&TestHost::next, queues.io.get())->type(), PduType::r2t);
+      Bytes pdu = to_bytes(TermReq{.common = {.type = PduType::h2c_term_req, .hlen = 24, .plen = bytes},
+                                   .error = static_cast<uint16_t>(FatalError::invalid_header)});
+      pdu.resize(bytes);
+      (void)rig.run(&TestHost::send, queues.io.get(), pdu);
+      EXPECT_EQ(rig.run(&TestHost::next, queues.io.get()), std::nullopt);
+      EXPECT_EQ(rig.call(*queues.admin, admin_command(Admin::keep_alive)).status, 0);
+      EXPECT_EQ(ended.value(), before + 1);
+      EXPECT_EQ(rig.pool.free_bytes(), rig.pool.total_bytes());
+    }
+  }
 }
 
 TEST_F(HostileHost, MoreCommandsThanItsQueueHasRoomFor) {

@@ -17,6 +17,7 @@ using block::Volume;
 constexpr size_t kPageBytes = 4096;
 // What the engine changes wholly or not at all, and what it writes and gives back at least.
 constexpr uint32_t kAtomicBytes = 4096;
+// What it writes once; less goes through the journal first. Hosts take NOWS for the size to aim at, not the least.
 constexpr uint32_t kOptimalWrite = 64 * 1024;
 
 // "Blocks, less one" as many fields have it.

@@ -354,8 +354,11 @@ Task<Answer> IoQueue::disconnect(Request request) {
     co_return answer_to(command,
                         command.fabrics_type() == Fabrics::connect ? status::sequence_error : status::invalid_field);
   }
-  // The host closes the connection when it has the answer.
-  co_return answer_to(command, (command.cdw10 & 0xffff) == 0 ? status::success : status::connect_incompatible);
+  if ((command.cdw10 & 0xffff) != 0) co_return answer_to(command, status::connect_incompatible);
+  // Its answer is the last one (NVMe Base 2.0 section 6.4): the host may then repeat elsewhere what it has sent here.
+  if (!co_await host_.drain()) co_return answer_to(command, status::unanswered);
+  server_.leave(identity_.controller_id, identity_.queue_id, identity_.connection);
+  co_return answer_to(command, status::success);
 }
 
 }  // namespace cairn::nvmf

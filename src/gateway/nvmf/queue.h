@@ -73,6 +73,9 @@ class HostMemory {
   virtual Task<Status> fetch(Request& request, uint32_t length, Landing landing) = 0;
   // Answers one more command than the one that was given.
   virtual void answer(Answer answer) = 0;
+  // For the last command of a queue: no other one begins from now on, and those under way have been answered when it
+  // returns. False: the connection ends.
+  virtual Task<bool> drain() = 0;
   // Until `bytes` of what this queue has read may be on their way to the host; they count until they are sent.
   virtual Task<Result<void>> take_room(uint32_t bytes, CancelToken cancel) = 0;
   virtual bool try_take_room(uint32_t bytes) = 0;

@@ -40,6 +40,51 @@ TEST(NvmfServer, DigestsAndAlignmentAsTheHostWants) {
   }
 }
 
+// P11: headers, padding, data and digests are cut at every place, or at odd ones.
+TEST(NvmfServer, SegmentsOfAnySizeChangeNothing) {
+  Rig rig;
+  uint8_t seed = 0;
+  for (const size_t segment : {size_t{1}, size_t{1447}}) {
+    for (const Digests digests : {Digests{}, Digests{true, true}}) {
+      auto queues = rig.connect({.digests = digests, .alignment = 15, .segment_bytes = segment});
+      // The same size again is received where it is expected.
+      for (const uint32_t blocks : {1U, 8U, 8U, 8U, 31U, 257U, segment == 1 ? 3U : 2048U}) {
+        SCOPED_TRACE(::testing::Message() << segment << " bytes, digests " << digests.data << ", blocks " << blocks);
+        for (const bool in_capsule : {true, false}) {
+          if (in_capsule && blocks * 512 > Limits{}.capsule_data) continue;
+          const Bytes data = pattern(blocks * size_t{512}, ++seed);
+          const auto written =
+              rig.call(*queues.io, nvm_command(Nvm::write, 1, 5, blocks), {.out = data, .in_capsule = in_capsule});
+          ASSERT_FALSE(written.lost);
+          EXPECT_EQ(written.status, 0);
+          EXPECT_EQ(rig.call(*queues.io, nvm_command(Nvm::read, 1, 5, blocks), {.wanted = data.size()}).data, data);
+        }
+      }
+    }
+  }
+}
+
+// There is no cache to pass by: with FUA or without, the answer is the volume's, whose writes are durable.
+TEST(NvmfServer, AWriteWithFuaIsAnsweredWhenTheVolumeHasIt) {
+  Rig rig;
+  auto queues = rig.connect();
+  const auto controller = rig.call(*queues.admin, admin_command(Admin::identify, 1), {.wanted = 4096}).data;
+  EXPECT_EQ(read_at<IdentifyController>(controller, 0).volatile_cache & 1, 0);
+  const auto with_fua = [](uint8_t opcode) {
+    Command command = nvm_command(opcode, 2, 0, 2);
+    command.cdw12 = command.cdw12 | 1U << 30;
+    return command;
+  };
+  for (const bool in_capsule : {true, false}) {
+    const Bytes data = pattern(8192, in_capsule ? 1 : 2);
+    EXPECT_EQ(rig.call(*queues.io, with_fua(Nvm::write), {.out = data, .in_capsule = in_capsule}).status, 0);
+    EXPECT_TRUE(std::ranges::equal(std::span(rig.volume(2).bytes()).first(8192), data));
+    EXPECT_EQ(rig.call(*queues.io, with_fua(Nvm::read), {.wanted = 8192}).data, data);
+  }
+  rig.volume(2).fail_next(Error(Errc::no_space));
+  EXPECT_EQ(rig.call(*queues.io, with_fua(Nvm::write), {.out = Bytes(8192)}).status, status::no_space.code());
+}
+
 TEST(NvmfServer, AlignedPayloadIsNotCopied) {
   Rig rig;
   auto queues = rig.connect();
@@ -158,6 +203,24 @@ TEST(NvmfServer, RefusesWhoMayNotConnect) {
     EXPECT_EQ(reply.status, refusal.status.code());
     EXPECT_EQ(reply.result, refusal.parameter);
   }
+}
+
+TEST(NvmfServer, RefusesAConnectOfAnotherFormat) {
+  Rig rig;
+  auto host = rig.host();
+  ASSERT_TRUE(rig.run(&TestHost::start, host.get()));
+  ConnectData data{.controller_id = kAnyController};
+  set_text(data.subsystem_nqn, Rig::kNqn, '\0');
+  set_text(data.host_nqn, TestHost::Options{}.nqn, '\0');
+  const auto connect = [&](uint16_t format) {
+    return rig.call(*host, admin_command(Admin::fabrics, format, Fabrics::connect, 31), {.out = to_bytes(data)}).status;
+  };
+  EXPECT_EQ(connect(1), status::connect_incompatible.code());
+  EXPECT_EQ(connect(0x100), status::connect_incompatible.code());
+  EXPECT_EQ(rig.servers[0]->controllers(), 0U);
+  // The host may try an older one.
+  EXPECT_EQ(connect(0), 0);
+  EXPECT_EQ(rig.servers[0]->controllers(), 1U);
 }
 
 TEST(NvmfServer, ErrorsOfVolumesReachTheHost) {

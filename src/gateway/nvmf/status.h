@@ -61,6 +61,7 @@ inline constexpr Status connect_incompatible{0x180};
 inline constexpr Status connect_busy{0x181, Status::Retry::at_once};
 inline constexpr Status connect_invalid{0x182};
 inline constexpr Status connect_invalid_host{0x184};
+inline constexpr Status invalid_queue_type{0x185};
 inline constexpr Status authentication_required{0x191};
 // Of the path: hosts try another one.
 inline constexpr Status inaccessible{0x302, Status::Retry::at_once};

@@ -182,10 +182,11 @@ TEST_F(HostileRdmaHost, LeavesNothingBehindHoweverOftenItComes) {
   expect_service();
   const int idle = target_machine.objects().total();
   const size_t free = reactor_host.pool.free_bytes();
-  for (int i = 0; i < 300; ++i) {
-    RdmaHost& one = open(static_cast<uint16_t>(i % 3));
+  RdmaHost& one = host({.entries = 4});
+  for (int i = 0; i < 100'000; ++i) {
+    ASSERT_TRUE(run(&RdmaHost::open, &one, portal(), one.request(static_cast<uint16_t>(i % 3)))) << i;
     if (i % 2 == 0) call([&] { one.send(nvm_command(Nvm::write, 2, 0, 1), {}, static_cast<size_t>(i % 64) + 1); });
-    hosts.clear();
+    one.leave();
   }
   EXPECT_TRUE(until([&] { return connections() == 0; }));
   EXPECT_EQ(target_machine.objects().total(), idle);

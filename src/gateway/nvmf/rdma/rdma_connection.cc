@@ -180,7 +180,7 @@ void RdmaConnection::on_prepared(SendSide::Response response, void* self) {
   auto& connection = *static_cast<RdmaConnection*>(self);
   --connection.preparing_;
   connection.respond(std::move(response));
-  if (!connection.is_open()) connection.idle_.set();
+  connection.idle_.set();
 }
 
 void RdmaConnection::respond(SendSide::Response response) {

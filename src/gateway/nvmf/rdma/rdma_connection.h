@@ -60,6 +60,7 @@ class RdmaConnection final : public Connection, private SendSide::Owner {
   Task<void> receive() override;
   void close() override;
   bool busy() const override;
+  bool holds_answers_back() const override { return preparing_ > 0; }
   void send(Answer answer, const CompletionEntry& completion) override;
   Task<Status> ask_host(Request& request, uint32_t length) override;
 

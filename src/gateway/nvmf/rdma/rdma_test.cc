@@ -1,4 +1,5 @@
 // Hosts that keep to the specification, over RDMA.
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -13,6 +14,7 @@ namespace cairn::nvmf {
 namespace {
 
 using Bytes = std::vector<std::byte>;
+using ::testing::ElementsAre;
 
 class NvmfRdma : public RdmaRig {};
 
@@ -94,6 +96,60 @@ TEST_F(NvmfRdma, DiscoveryNamesWhatIsReachedOverRdma) {
   EXPECT_EQ(text.substr(32, 5), "4420 ");
   EXPECT_EQ(text.substr(512, 9), "10.0.0.1 ");
   EXPECT_STREQ(text.substr(256, 100).c_str(), kNqn);
+}
+
+// "TRTYPE ADRFAM TRADDR" of each entry.
+std::vector<std::string> ways_in(const Bytes& log) {
+  std::vector<std::string> ways;
+  for (size_t i = 1; i <= read_at<Le64>(log, 8); ++i) {
+    const std::string entry(reinterpret_cast<const char*>(log.data()) + 1024 * i, 1024);
+    ways.push_back(
+        fmt::format("{} {} {}", int{entry[0]}, int{entry[1]}, entry.substr(512, entry.find(' ', 512) - 512)));
+  }
+  return ways;
+}
+
+// P15: one entry that a host can't use fails all of `nvme connect-all`.
+TEST_F(NvmfRdma, DiscoveryKeepsTransportsAndFamiliesApart) {
+  block::Paths paths(block::Gateway{.number = 1});
+  paths.add({.number = 2, .nvmf = "10.0.0.9:4420"});
+  paths.add({.number = 3, .nvmf = "[fd00::9]:4420"});
+  call([&] { exports.set_paths(paths); });
+  const Command get_log = admin_command(Admin::get_log_page, 0x70 | (8192 / 4 - 1) << 16);
+  const auto over_tcp = [&](const char* reached_at) {
+    auto [ours, theirs] = make_pipe(*reactor_host.reactor);
+    call([&] { servers[0]->serve(std::move(theirs), block::Origin::trusted, *Address::parse(reached_at)); });
+    TestHost asking(std::move(ours), {});
+    EXPECT_EQ(run(&TestHost::connect_and_enable, &asking, std::string(kDiscoveryNqn)).status, 0);
+    const auto log = run(&TestHost::call, &asking, get_log, TestHost::Data{.wanted = 8192});
+    call([&] { asking.close(); });
+    return ways_in(log.data);
+  };
+  RdmaHost& one = open(0);
+  ASSERT_EQ(run(&RdmaHost::connect, &one, std::string(kDiscoveryNqn), uint16_t{0}, uint16_t{0xffff}).status, 0);
+  ASSERT_EQ(ask(one, property_set(0x14, 0x460001)).status, 0);
+  // Discovery itself, the subsystem here, and the subsystem at another gateway.
+  EXPECT_THAT(over_tcp("10.0.0.1:4420"), ElementsAre("3 1 10.0.0.1", "3 1 10.0.0.1", "3 1 10.0.0.9"));
+  EXPECT_THAT(over_tcp("[::ffff:10.0.0.1]:4420"), ElementsAre("3 1 10.0.0.1", "3 1 10.0.0.1", "3 1 10.0.0.9"));
+  EXPECT_THAT(over_tcp("[fd00::1]:4420"), ElementsAre("3 2 fd00::1", "3 2 fd00::1", "3 2 fd00::9"));
+  EXPECT_THAT(ways_in(ask(one, get_log, {.wanted = 8192}).data), ElementsAre("1 1 10.0.0.1", "1 1 10.0.0.1"));
+}
+
+TEST_F(NvmfRdma, DisconnectIsAnsweredLast) {
+  const Queues queues = connect();
+  const uint16_t last = call([&] {
+    for (uint32_t i = 0; i < 8; ++i) {
+      (void)queues.io->post(nvm_command(Nvm::write, 2, i, 1), {.out = Bytes(4096), .in_capsule = false});
+      (void)queues.io->post(nvm_command(Nvm::near_stripes, 2, 0, 1), {.wanted = Nvm::kNearStripesBytes});
+    }
+    return queues.io->post(disconnect_command());
+  });
+  for (int i = 0; i <= 16; ++i) {
+    const auto completion = run(&RdmaHost::next, queues.io);
+    ASSERT_TRUE(completion);
+    EXPECT_EQ(completion->status, 0);
+    EXPECT_EQ(completion->cid == last, i == 16);
+  }
 }
 
 TEST_F(NvmfRdma, QueuesOfAHostAreSpreadOverTheReactors) {

@@ -69,7 +69,7 @@ class Rig {
   // A connection that has said nothing yet.
   std::unique_ptr<TestHost> host(TestHost::Options options = {}, size_t server = 0,
                                  block::Origin from = block::Origin::trusted) {
-    auto [ours, theirs] = make_pipe(loop, 1 << 20);
+    auto [ours, theirs] = make_pipe(loop, options.segment_bytes);
     servers[server]->serve(std::move(theirs), from, Address::loopback(4420));
     return std::make_unique<TestHost>(std::move(ours), std::move(options));
   }

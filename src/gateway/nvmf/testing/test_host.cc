@@ -194,6 +194,8 @@ Command admin_command(uint8_t opcode, uint32_t cdw10, uint32_t nsid, uint32_t cd
   return command;
 }
 
+Command disconnect_command(uint16_t format) { return admin_command(Admin::fabrics, format, Fabrics::disconnect); }
+
 Command property_get(uint32_t offset, bool eight_bytes) {
   return admin_command(Admin::fabrics, eight_bytes ? 1 : 0, Fabrics::property_get, offset);
 }

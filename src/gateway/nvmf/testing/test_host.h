@@ -27,7 +27,8 @@ struct TestHostOptions {
   uint8_t id = 1;  // each byte of its identifier
   uint32_t keep_alive_ms = 0;
   uint32_t entries = 32;
-  std::string tls_key{};  // for Rig::connect()
+  std::string tls_key{};           // for Rig::connect()
+  size_t segment_bytes = 1 << 20;  // for Rig::host(): the most that one receive brings, on either side
 };
 // A command's data: towards the controller, or how many bytes are wanted from there.
 struct TestHostData {
@@ -97,6 +98,7 @@ class TestHost {
 // Commands as hosts build them.
 Command nvm_command(uint8_t opcode, uint32_t nsid, uint64_t first_block, uint32_t blocks);
 Command admin_command(uint8_t opcode, uint32_t cdw10 = 0, uint32_t nsid = 0, uint32_t cdw11 = 0);
+Command disconnect_command(uint16_t format = 0);
 Command property_get(uint32_t offset, bool eight_bytes = false);
 Command property_set(uint32_t offset, uint32_t value);
 

@@ -36,6 +36,16 @@ RdmaHost::~RdmaHost() {
   id_.reset();
 }
 
+void RdmaHost::leave() {
+  qp_.reset();
+  id_.reset();
+  std::array<srpc::rdma::WorkCompletion, 16> left;
+  while (*queue_->poll(left) > 0) {
+  }
+  arrived_.clear();
+  over_ = false;
+}
+
 RdmaRequest RdmaHost::request(uint16_t queue_id) const {
   return {.queue_id = queue_id,
           .receive_queue_size = static_cast<uint16_t>(options_.entries),

@@ -61,6 +61,8 @@ class RdmaHost {
   void look();
   SglDescriptor describe(uint16_t command_id, size_t bytes) const;
   void disconnect() { (void)id_->disconnect(); }
+  // As if it were destroyed, but it may be opened again: making its memory takes longer than a connection.
+  void leave();
   void stop_receiving() { receives_stay_away_ = true; }
 
  private:
