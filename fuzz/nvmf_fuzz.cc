@@ -1,13 +1,18 @@
 // A host that sends any bytes at any point, or well-formed commands of any content: the target answers or closes, and
 // nothing is left behind.
+//
+// The first byte: bits 0 and 1: how far the host has come; 2: the rest is sent as it is; 3: the host has a secret, and
+// begins with messages of authentication if it is connected; 4: so has the target.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "gateway/nvmf/dhchap.h"
 #include "gateway/nvmf/rdma/private_data.h"
 #include "gateway/nvmf/testing/rig.h"
 #include "gateway/nvmf/wire_bytes.h"
@@ -63,6 +68,73 @@ Bytes script_of(const TestHost& host, std::span<const std::byte> input) {
   return script;
 }
 
+constexpr const char* kSecret = "DHHC-1:00:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh+KfiaR:";
+
+// Each message of authentication: this, then as many bytes if it is the host's.
+struct Message {
+  enum Kind : uint8_t { send, send_with_proof, receive, end };
+  uint8_t kind;
+  uint8_t bytes;
+};
+
+// Where a reply has it. No fuzzer guesses an HMAC, and what follows a right one would never be tried.
+void put_proof(Bytes& reply, const Bytes& challenge) {
+  const auto hash = static_cast<SecretHash>(challenge[8]);
+  const std::string host = TestHost::Options{}.nqn;
+  const Bytes proof = Dhchap::respond({.hash = hash,
+                                       .key = DhchapKey::parse(kSecret)->transformed(host),
+                                       .challenge = std::span(challenge).subspan(16, digest_bytes(hash)),
+                                       .sequence = read_at<Le32>(challenge, 12),
+                                       .transaction = read_at<Le16>(challenge, 4),
+                                       .who = "HostHost",
+                                       .first_nqn = host,
+                                       .second_nqn = Rig::kNqn});
+  if (reply.size() >= 16 + proof.size()) std::ranges::copy(proof, reply.begin() + 16);
+}
+
+// Takes its messages off `input`. Who hasn't proven anything by then is still kept out.
+void authenticate(Rig& rig, TestHost& host, std::span<const std::byte>& input) {
+  const auto command = [](uint8_t type, size_t bytes) {
+    return admin_command(Admin::fabrics, 0xe9010100, type, static_cast<uint32_t>(bytes));
+  };
+  Bytes challenge;
+  bool proven = false;
+  for (int i = 0; i < 32 && input.size() >= sizeof(Message); ++i) {
+    const auto message = read_at<Message>(input, 0);
+    input = input.subspan(sizeof message);
+    const int kind = message.kind % 4;
+    if (kind == Message::end) break;
+    if (kind == Message::receive) {
+      const Bytes answer =
+          rig.call(host, command(Fabrics::authentication_receive, message.bytes), {.wanted = message.bytes}).data;
+      if (answer.size() >= 2 && answer[0] == std::byte{1} && answer[1] == std::byte{1}) challenge = answer;
+      continue;
+    }
+    const auto given = input.first(std::min<size_t>(message.bytes, input.size()));
+    input = input.subspan(given.size());
+    Bytes bytes(given.begin(), given.end());
+    if (kind == Message::send_with_proof && !challenge.empty()) {
+      put_proof(bytes, challenge);
+      proven = true;
+    }
+    const bool in_capsule = (message.kind & 4) == 0;
+    ASSERT(
+        !rig.call(host, command(Fabrics::authentication_send, bytes.size()), {.out = bytes, .in_capsule = in_capsule})
+             .lost);
+  }
+  const uint16_t answered = rig.call(host, property_get(0x1c)).status;
+  ASSERT(proven || answered == status::authentication_required.code());
+}
+
+// A queue that has been told to authenticate: the second one of a controller, or the admin queue of a new one.
+std::unique_ptr<TestHost> connect_unproven(Rig& rig, uint16_t controller_id) {
+  auto host = rig.host();
+  const uint16_t queue_id = controller_id == kAnyController ? 0 : 2;
+  const auto reply = rig.run(&TestHost::connect, host.get(), std::string(Rig::kNqn), queue_id, controller_id);
+  ASSERT(reply.status == 0 && !reply.lost);
+  return host;
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerInitialize(int* /*argc*/, char*** /*argv*/) {
@@ -72,7 +144,7 @@ extern "C" int LLVMFuzzerInitialize(int* /*argc*/, char*** /*argv*/) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
-  const auto input = std::as_bytes(std::span(data + 1, size - 1));
+  auto input = std::as_bytes(std::span(data + 1, size - 1));
   if (const auto queue = read_request(input, {}))
     ASSERT(queue->entries >= 2 && queue->entries <= Limits{}.queue_entries);
   Rig rig({}, 4 << 20, 64 << 10);
@@ -88,6 +160,16 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (stage > 1) {
       queues = rig.connect();
       host = std::move(stage == 2 ? queues.admin : queues.io);
+    }
+    if ((data[0] & 8) != 0) {
+      // Only now, so that there is a controller that is ready for I/O queues.
+      rig.target.hosts = {
+          {.name = TestHost::Options{}.nqn, .secret = kSecret, .target_secret = (data[0] & 16) != 0 ? kSecret : ""}};
+      rig.exports.set(rig.target);
+      if (stage > 1) {
+        host = connect_unproven(rig, stage == 2 ? kAnyController : queues.controller_id);
+        authenticate(rig, *host, input);
+      }
     }
     const bool raw = data[0] / 4 % 2 == 1;
     Bytes script = raw ? Bytes(input.begin(), input.end()) : script_of(*host, input);
