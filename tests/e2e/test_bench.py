@@ -79,6 +79,8 @@ class OfANode(srpc.ProgramTest):
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertRegex(done.stdout, rf"the target adds -?[\d.]+ us to reads of 4KiB over {disk}")
         self.assertEqual(disk.read_bytes(), b"\x11" * (4 * MIB))
+        done = self.bench("--against-local", str(disk), "--depth", "1", "--op", "write", "--overwrite")
+        self.assertRegex(done.stdout, rf"the target adds -?[\d.]+ us to writes of 4KiB over {disk}")
 
     def test_nothing_is_overwritten_by_accident(self):
         self.assert_fails(self.bench("--op", "write"), 2, "--overwrite")

@@ -5,6 +5,7 @@ import argparse
 import contextlib
 import os
 import pathlib
+import re
 import subprocess
 import threading
 import time
@@ -57,6 +58,33 @@ def fio(disk, options):
                             f"--iodepth=16 {options}", shell=True, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
 
+def writes():
+    """That have ended, on all paths of all disks that initiators have brought."""
+    return sum(int(stat.read_text().split()[4]) for kind in ("nvme*", "sd*") for stat in pathlib.Path("/sys/block").glob(f"{kind}/stat"))
+
+
+def writing(disk, options):
+    """A load of random writes, once it is under way."""
+    before = writes()
+    load = fio(disk, f"--rw=randwrite --bs=16k {options}")
+    until(lambda: writes() > before + 32, "the first writes")
+    return load
+
+
+def losses():
+    """How often the kernel has lost a connection."""
+    return len(re.findall(r"nvme\d+: Reconnecting in|connection\d+:\d+: detected conn error", sh("dmesg")))
+
+
+def survives(load, fault):
+    """The fault comes while the load runs; nothing fails and nothing is lost."""
+    before = losses()
+    fault()
+    until(lambda: losses() > before, "the loss of a connection")
+    assert load.poll() is None, "the load was over before the fault"
+    end_of(load)
+
+
 def end_of(load):
     said, _ = load.communicate(timeout=LONG)
     assert load.returncode == 0 and "err= 0" in said, said + sh("dmesg | tail -30")
@@ -65,6 +93,9 @@ def end_of(load):
 def verified_writes(disk, options=""):
     """Of random sizes, with discards and flushes between them; each block is read back and compared."""
     end_of(fio(disk, f"--rw=randtrimwrite --bsrange=4k-128k --size=12m --trim_verify_zero=1 --fsync=16 {options}"))
+    # There each discard is written over.
+    sh(f"dd if=/dev/urandom of={disk} bs=64k count=4 oflag=direct && blkdiscard -f -o 8192 -l 131072 {disk}")
+    sh(f"dd if={disk} bs=8k skip=1 count=16 iflag=direct status=none | cmp -n 131072 - /dev/zero")
 
 
 @contextlib.contextmanager
@@ -126,11 +157,7 @@ def snapshot_while_mounted(disk, volume, find_clone, options, cli=cairn):
 
 
 def node_is_killed(disk):
-    """While it is written to; nothing fails and nothing is lost."""
-    load = fio(disk, "--rw=randwrite --bs=16k --size=24m --rate=3m")
-    time.sleep(3)
-    ask_host("kill")
-    end_of(load)
+    survives(writing(disk, "--size=24m --rate=3m"), lambda: ask_host("kill"))
 
 
 def run(checks, wanted):

@@ -3,10 +3,9 @@
 
 import pathlib
 import re
-import time
 
-from initiator import (arguments, ask_host, cairn, end_of, files_survive, fio, node_is_killed, run, sh, size_of, snapshot_while_mounted,
-                       until, verified_writes)
+from initiator import (arguments, ask_host, cairn, files_survive, node_is_killed, run, sh, size_of, snapshot_while_mounted, survives,
+                       until, verified_writes, writing)
 
 ARGS = arguments(__doc__)
 TARGET = "iqn.2026-12.io.cairn:default"
@@ -83,10 +82,7 @@ def two_paths():
         """A for active, F for failed."""
         return sorted(re.findall(r"\d+:\d+ ([AF])", sh("dmsetup status paths")))
     assert states() == ["A", "A"], states()
-    load = fio(MULTIPATH, "--rw=randwrite --bs=16k --size=16m --rate=3m")
-    time.sleep(2)
-    ask_host("cut")
-    end_of(load)
+    survives(writing(MULTIPATH, "--size=16m --rate=3m"), lambda: ask_host("cut"))
     assert states() == ["A", "F"], states()
     sh("dmsetup remove --noudevsync paths")
 

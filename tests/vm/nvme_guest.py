@@ -5,10 +5,9 @@ in the guest."""
 import json
 import pathlib
 import re
-import time
 
 from initiator import (arguments, ask_host, cairn, end_of, files_survive, fio, node_is_killed, run, sh, size_of, snapshot_while_mounted,
-                       until, verified_writes)
+                       survives, until, verified_writes, writing)
 from over_rdma import over_rdma
 
 ARGS = arguments(__doc__)
@@ -52,8 +51,11 @@ def questions():
         assert nvme("id-ns /dev/nvme0n1")["lbafs"][0]["ds"] == 9
         assert nvme("id-ns /dev/nvme0n2")["lbafs"][0]["ds"] == 12
         assert [each["nsid"] for each in nvme("list-ns /dev/nvme0")["nsid_list"]] == [1, 2]
+        groups = nvme("ana-log /dev/nvme0")["ANA DESC LIST "]
+        assert {group["state"] for group in groups} == {"optimized"}, groups
+        assert sorted(each["nsid"] for group in groups for each in group["NSIDS"]) == [1, 2], groups
         for command in ("list", "list-subsys", "smart-log /dev/nvme0", "error-log /dev/nvme0", "fw-log /dev/nvme0",
-                        "effects-log /dev/nvme0 --csi=0", "ana-log /dev/nvme0", "ns-descs /dev/nvme0 -n 1"):
+                        "effects-log /dev/nvme0 --csi=0", "ns-descs /dev/nvme0 -n 1"):
             nvme(command)
         for command in ("changed-ns-list-log /dev/nvme0", "resv-notif-log /dev/nvme0", "get-feature /dev/nvme0 -f 7",
                         "get-feature /dev/nvme0 -f 0x0b", "get-property /dev/nvme0 --offset=0", "cmdset-ind-id-ns /dev/nvme0 -n 1",
@@ -141,11 +143,8 @@ def two_paths():
         def states():
             return sorted(path["State"] for path in nvme(f"list-subsys {FIRST}")[0]["Subsystems"][0]["Paths"])
         assert states() == ["live", "live"], states()
-        load = fio(FIRST, "--rw=randwrite --bs=16k --size=16m --rate=3m")
-        time.sleep(2)
-        ask_host("cut")
-        until(lambda: states() == ["connecting", "live"], "the end of a path")
-        end_of(load)
+        survives(writing(FIRST, "--size=16m --rate=3m"), lambda: ask_host("cut"))
+        assert states() == ["connecting", "live"], states()
 
 
 def reservations():

@@ -6,9 +6,8 @@ import json
 import pathlib
 import re
 import sys
-import time
 
-from initiator import end_of, files_survive, fio, sh, size_of, snapshot_while_mounted, until, verified_writes
+from initiator import end_of, files_survive, fio, sh, size_of, snapshot_while_mounted, survives, until, verified_writes, writing
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node  # noqa: E402
@@ -59,11 +58,7 @@ def resize(served, disk):
 
 
 def node_goes_away(served, disk):
-    load = fio(disk, "--rw=randwrite --bs=16k --size=8m --rate=2m")
-    time.sleep(2)
-    served.kill()
-    served.start()
-    end_of(load)
+    survives(writing(disk, "--size=8m --rate=2m"), lambda: (served.kill(), served.start()))
 
 
 def two_paths(disk, controllers):
