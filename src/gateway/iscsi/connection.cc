@@ -105,6 +105,8 @@ Task<void> Connection::receive() {
         if (session_ && session_->logged_out()) co_return end(CloseReason::logged_out);
         break;
       case PduReader::Step::failed:
+        // A reject is due even where nothing is recovered (RFC 7143 section 7.8).
+        if (reader_.is_data_spoiled()) session_->reject(reader_.header(), RejectReason::data_digest);
         done = Error(Errc::protocol_error, std::string(reader_.why()));
     }
     if (!done) co_return fail(done.error());
@@ -113,6 +115,7 @@ Task<void> Connection::receive() {
 
 Task<Result<void>> Connection::handle_login() {
   if (reader_.header().kind() != Opcode::login) {
+    if (auto refusal = login_->interrupt()) answer_login(*std::move(refusal));
     co_return Error(Errc::protocol_error, "something else than a login where one was due");
   }
   const auto request = as<LoginPdu>(reader_.header());

@@ -5,7 +5,9 @@
 
 #include <cstdlib>
 #include <functional>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gateway/iscsi/testing/initiator.h"
@@ -16,12 +18,14 @@ namespace {
 using testing::Initiator;
 using testing::Rig;
 
-enum class Fate : uint8_t { closed, rejected, ignored };
+enum class Fate : uint8_t { closed, goes_on };
 
 struct Attack {
   const char* name;
   std::function<void(Initiator&)> act;
   Fate fate;
+  std::optional<uint8_t> reject{};  // its reason (RFC 7143 section 11.17.1)
+  bool digests = false;
 };
 
 constexpr uint8_t kWrites = ScsiCommandPdu::kWrite;
@@ -38,6 +42,18 @@ DataOutPdu asked_write(Initiator& who) {
 
 RequestPdu request(Initiator& who, uint8_t opcode) {
   return {.opcode = opcode, .flags = kFinal, .task_tag = 77, .target_tag = kNoTag, .cmd_sn = who.cmd_sn};
+}
+
+constexpr size_t kInHeader = 37;  // a write's block address
+constexpr size_t kInData = 1000;
+
+// With 4 KiB of data, and one bit that changes on the way.
+template <typename Pdu>
+void send_spoiled(Initiator& who, Pdu pdu, size_t at) {
+  pdu.data_bytes = 4096;
+  std::string bytes = who.encode(pdu, std::string(4096, 'x'));
+  bytes[at] ^= 1;
+  who.send_bytes(std::move(bytes));
 }
 
 const std::vector<Attack>& attacks() {
@@ -59,7 +75,7 @@ const std::vector<Attack>& attacks() {
          --who.cmd_sn;
          who.send(pdu);
        },
-       Fate::ignored},
+       Fate::goes_on},
       {"a number that was used",
        [](Initiator& who) {
          auto pdu = who.command({0x00});
@@ -67,7 +83,7 @@ const std::vector<Attack>& attacks() {
          --who.cmd_sn;
          who.send(pdu, "");
        },
-       Fate::ignored},
+       Fate::goes_on},
       {"a gap in the numbers",
        [](Initiator& who) {
          auto pdu = who.command({0x00});
@@ -99,7 +115,7 @@ const std::vector<Attack>& attacks() {
        [](Initiator& who) {
          who.send(DataOutPdu{.opcode = 5, .flags = kFinal, .task_tag = 4711, .target_tag = 1}, "data");
        },
-       Fate::ignored},
+       Fate::goes_on},
       {"data for another request's tag",
        [](Initiator& who) {
          auto data = asked_write(who);
@@ -115,7 +131,7 @@ const std::vector<Attack>& attacks() {
          const auto reply = who.next();
          EXPECT_TRUE(reply && reply->pdu.specific[1] == 2);  // CHECK CONDITION
        },
-       Fate::ignored},
+       Fate::goes_on},
       {"data at another offset",
        [](Initiator& who) {
          auto data = asked_write(who);
@@ -136,17 +152,87 @@ const std::vector<Attack>& attacks() {
          for (int i = 0; i < 40; ++i) who.send(pdu, std::string(8000, 'a'));
        },
        Fate::closed},
-      {"a SNACK at recovery level 0", [](Initiator& who) { who.send(request(who, 0x50)); }, Fate::rejected},
-      {"an opcode that is none", [](Initiator& who) { who.send(request(who, 0x5c)); }, Fate::rejected},
-      {"an opcode of targets", [](Initiator& who) { who.send(request(who, 0x65)); }, Fate::rejected},
+      {"a SNACK at recovery level 0", [](Initiator& who) { who.send(request(who, 0x50)); }, Fate::goes_on, 0x03},
+      {"an opcode that is none", [](Initiator& who) { who.send(request(who, 0x5c)); }, Fate::goes_on, 0x05},
+      {"an opcode of targets", [](Initiator& who) { who.send(request(who, 0x65)); }, Fate::goes_on, 0x05},
       {"additional headers and nothing else",
        [](Initiator& who) {
          auto pdu = request(who, 0x5c);
          pdu.ahs_words = 255;
          who.send_as_is(pdu, std::string(1020, '\xff'));
        },
-       Fate::rejected},
-      {"half a header, then silence", [](Initiator& who) { who.send_bytes(std::string(20, '\x01')); }, Fate::ignored},
+       Fate::goes_on, 0x05},
+      {"a command's data with a wrong digest",
+       [](Initiator& who) { send_spoiled(who, who.command(kWrite8, kWrites, 4096), kInData); }, Fate::closed, 0x02,
+       true},
+      {"data that was asked for with a wrong digest",
+       [](Initiator& who) { send_spoiled(who, asked_write(who), kInData); }, Fate::closed, 0x02, true},
+      {"a header with a wrong digest",
+       [](Initiator& who) { send_spoiled(who, who.command(kWrite8, kWrites, 4096), kInHeader); }, Fate::closed,
+       std::nullopt, true},
+      {"half a header, then silence", [](Initiator& who) { who.send_bytes(std::string(20, '\x01')); }, Fate::goes_on},
+  };
+  return all;
+}
+
+void log_in_and_act(Initiator& who, const Attack& attack) {
+  const std::string digest = attack.digests ? "CRC32C" : "None";
+  ASSERT_TRUE(who.login({{"HeaderDigest", digest}, {"DataDigest", digest}}));
+  who.digests = attack.digests;
+  who.settle();
+  attack.act(who);
+}
+
+// All end their connection.
+struct LoginAttack {
+  const char* name;
+  std::function<void(Initiator&)> act;
+  std::optional<int> status;  // class and detail (RFC 7143 section 11.13.5); none: no answer
+};
+
+const std::vector<LoginAttack>& login_attacks() {
+  static const std::string initiator = Initiator::text({{"InitiatorName", "iqn.a"}});
+  static const std::string target = Initiator::text({{"TargetName", std::string(testing::kTarget)}});
+  static const std::string names = initiator + target;
+  const auto sends = [](LoginPdu pdu, const std::string& text) {
+    pdu.opcode = 0x43;
+    return [=](Initiator& who) { who.send(pdu, text); };
+  };
+  // In the security stage, and staying there.
+  static const auto begin = [](Initiator& who) {
+    who.send(who.login_pdu(0x00), names);
+    EXPECT_TRUE(who.next());
+  };
+  static const std::vector<LoginAttack> all = {
+      {"a command", [](Initiator& who) { who.send(who.command({0x00})); }, std::nullopt},
+      {"a command in the midst of a login",
+       [](Initiator& who) {
+         begin(who);
+         who.send(who.command({0x00}));
+       },
+       0x020b},
+      {"another stage without a transition",
+       [](Initiator& who) {
+         begin(who);
+         who.send(who.login_pdu(0x87));
+       },
+       0x0200},
+      {"a transition backwards", sends({.flags = 0x84}, names), 0x0200},
+      {"a transition to a stage that isn't", sends({.flags = 0x86}, names), 0x0200},
+      {"a stage that isn't", sends({.flags = 0x8b}, names), 0x0200},
+      {"the last stage", sends({.flags = 0x8f}, names), 0x0200},
+      {"a transition in the midst of text", sends({.flags = 0xc7}, names), 0x0200},
+      {"text without sense", sends({.flags = 0x87}, std::string("====\0==\0\0\xff", 10)), 0x0200},
+      {"a response to no challenge", sends({.flags = 0x81}, names + Initiator::text({{"CHAP_R", "0x00"}})), 0x0200},
+      {"a way to authenticate that we lack", sends({.flags = 0x81}, names + Initiator::text({{"AuthMethod", "KRB5"}})),
+       0x0201},
+      {"a target that isn't", sends({.flags = 0x87}, initiator + Initiator::text({{"TargetName", "iqn.b"}})), 0x0203},
+      {"a version that isn't", sends({.flags = 0x87, .version_max = 9, .version_min = 9}, names), 0x0205},
+      {"a second connection", sends({.flags = 0x87, .tsih = 1}, names), 0x0206},
+      {"no name of its own", sends({.flags = 0x87}, target), 0x0207},
+      {"no target's name", sends({.flags = 0x87}, initiator), 0x0207},
+      {"a type of session that isn't", sends({.flags = 0x87}, names + Initiator::text({{"SessionType", "Odd"}})),
+       0x0209},
   };
   return all;
 }
@@ -163,15 +249,15 @@ TEST(HostileInitiator, GetsWhatTheSpecificationSays) {
       SCOPED_TRACE(attack.name);
       {
         Initiator hostile(rig);
-        ASSERT_TRUE(hostile.login());
-        hostile.settle();
-        attack.act(hostile);
-        if (attack.fate == Fate::rejected) {
+        log_in_and_act(hostile, attack);
+        if (attack.reject) {
           const auto reply = hostile.next();
           ASSERT_TRUE(reply);
           EXPECT_EQ(reply->kind(), Opcode::reject);
+          EXPECT_EQ(reply->pdu.specific[0], *attack.reject);
           EXPECT_EQ(reply->data.size(), kHeaderBytes);
         }
+        if (attack.fate == Fate::goes_on) EXPECT_EQ(hostile.next(), std::nullopt);
         EXPECT_EQ(hostile.is_closed(), attack.fate == Fate::closed);
       }
       honest.send(honest.command({0x00}));
@@ -183,11 +269,12 @@ TEST(HostileInitiator, GetsWhatTheSpecificationSays) {
   for (int i = 0; i < 100; ++i) rig.pump();
   EXPECT_EQ(rig.server->connections(), 1U);
   EXPECT_EQ(rig.server->metrics().in_flight.value(), 0);
+  EXPECT_EQ(rig.volumes[0]->bytes()[0], std::byte{});  // none of its writes was made
   EXPECT_EQ(rig.pool->free_bytes(), free_before);
 }
 
 TEST(HostileInitiator, LeavesNothingBehindHoweverOftenItComes) {
-  const auto rounds = static_cast<int>(100'000 / attacks().size()) + 1;
+  const auto rounds = static_cast<int>(100'000 / (attacks().size() + login_attacks().size())) + 1;
   Rig rig;
   const size_t free_before = rig.pool->free_bytes();
   size_t before = 0;
@@ -195,9 +282,12 @@ TEST(HostileInitiator, LeavesNothingBehindHoweverOftenItComes) {
     if (round == 0) before = ::mallinfo2().uordblks;  // by now all that is kept for reuse is there
     for (const Attack& attack : attacks()) {
       Initiator hostile(rig);
-      ASSERT_TRUE(hostile.login());
-      hostile.settle();
+      log_in_and_act(hostile, attack);
+    }
+    for (const LoginAttack& attack : login_attacks()) {
+      Initiator hostile(rig);
       attack.act(hostile);
+      ASSERT_TRUE(hostile.is_closed());
     }
     for (int i = 0; i < 500; ++i) rig.pump();
     ASSERT_EQ(rig.server->connections(), 0U);
@@ -209,29 +299,18 @@ TEST(HostileInitiator, LeavesNothingBehindHoweverOftenItComes) {
 // Whatever comes where a login is due.
 TEST(HostileInitiator, DoesNotGetPastTheLogin) {
   Rig rig;
-  struct Row {
-    const char* name;
-    LoginPdu pdu;
-    std::string text;
-  };
-  const std::string names =
-      Initiator::text({{"InitiatorName", "iqn.a"}, {"TargetName", std::string(testing::kTarget)}});
-  const Row rows[] = {
-      {"a command", {.opcode = 0x01, .flags = 0x80}, ""},
-      {"a transition backwards", {.opcode = 0x43, .flags = 0x84}, names},
-      {"a transition to a stage that isn't", {.opcode = 0x43, .flags = 0x86}, names},
-      {"a stage that isn't", {.opcode = 0x43, .flags = 0x8b}, names},
-      {"the last stage", {.opcode = 0x43, .flags = 0x8f}, names},
-      {"a version that isn't", {.opcode = 0x43, .flags = 0x87, .version_max = 9, .version_min = 9}, names},
-      {"text without sense", {.opcode = 0x43, .flags = 0x87}, std::string("====\0==\0\0\xff", 10)},
-      {"a transition in the midst of text", {.opcode = 0x43, .flags = 0xc7}, names},
-  };
-  for (const Row& row : rows) {
-    SCOPED_TRACE(row.name);
+  for (const LoginAttack& attack : login_attacks()) {
+    SCOPED_TRACE(attack.name);
     Initiator hostile(rig);
-    hostile.send(row.pdu, row.text);
+    attack.act(hostile);
     const auto reply = hostile.next();
-    if (reply) EXPECT_NE(as<LoginResponsePdu>(reply->pdu).status_class, 0);
+    ASSERT_EQ(reply.has_value(), attack.status.has_value());
+    if (reply) {
+      const auto response = as<LoginResponsePdu>(reply->pdu);
+      EXPECT_EQ(reply->kind(), Opcode::login_response);
+      EXPECT_EQ(response.status_class << 8 | response.status_detail, attack.status);
+      EXPECT_EQ(response.flags & 0x80, 0);  // no transition
+    }
     EXPECT_TRUE(hostile.is_closed());
   }
   // Who says nothing is asked to go.

@@ -40,12 +40,22 @@ bool is_identity(std::string_view key) {
 }  // namespace
 
 Login::Answer Login::receive(const LoginPdu& request, std::string_view text) {
+  request_ = request;
   Answer answer;
   const Outcome failure = take(request, text, answer);
+  return complete(std::move(answer), failure);
+}
+
+std::optional<Login::Answer> Login::interrupt() const {
+  if (!request_) return std::nullopt;
+  return complete({}, Failure{LoginStatus::invalid_during_login, "another kind of request"});
+}
+
+Login::Answer Login::complete(Answer answer, const Outcome& failure) const {
   answer.pdu.opcode = static_cast<uint8_t>(Opcode::login_response);
-  answer.pdu.isid = request.isid;
-  answer.pdu.tsih = request.tsih;
-  answer.pdu.task_tag = request.task_tag;
+  answer.pdu.isid = request_->isid;
+  answer.pdu.tsih = request_->tsih;
+  answer.pdu.task_tag = request_->task_tag;
   if (failure) {
     answer.pdu.flags = static_cast<uint8_t>(stage_ << 2);
     answer.pdu.status_class = static_cast<uint8_t>(static_cast<uint16_t>(failure->status) >> 8);
@@ -64,17 +74,17 @@ Login::Outcome Login::take(const LoginPdu& request, std::string_view text, Answe
   const bool transit = (request.flags & kTransit) != 0;
   if (!identified_ && pending_.empty()) stage_ = current;
   if (current != stage_ || current > kOperational) {
-    return Failure{LoginStatus::invalid_during_login, "a login request for another stage"};
+    return Failure{LoginStatus::initiator_error, "a login request for another stage"};
   }
   if (pending_.size() + text.size() > kMaxText) return Failure{LoginStatus::initiator_error, "too much text"};
   pending_.append(text);
   answer.pdu.flags = static_cast<uint8_t>(current << 2);
   if ((request.flags & kContinue) != 0) {
-    if (transit) return Failure{LoginStatus::invalid_during_login, "a transition in the midst of a text"};
+    if (transit) return Failure{LoginStatus::initiator_error, "a transition in the midst of a text"};
     return std::nullopt;
   }
   if (transit && (next <= current || next == 2)) {
-    return Failure{LoginStatus::invalid_during_login, "a transition to where there is no way"};
+    return Failure{LoginStatus::initiator_error, "a transition to where there is no way"};
   }
   const std::string whole = std::exchange(pending_, {});
   const auto pairs = parse_text(whole);

@@ -55,6 +55,8 @@ class Login {
     std::string why{};  // for the log, when failed
   };
   Answer receive(const LoginPdu& request, std::string_view text);
+  // Another kind of PDU has come. None: the login has not begun, and no answer is due (RFC 7143 section 4.2.4).
+  std::optional<Answer> interrupt() const;
 
   const SessionParameters& parameters() const { return parameters_; }
   // After a normal session's login.
@@ -69,6 +71,7 @@ class Login {
   };
   using Outcome = std::optional<Failure>;
 
+  Answer complete(Answer answer, const Outcome& failure) const;
   Outcome take(const LoginPdu& request, std::string_view text, Answer& answer);
   Outcome identify(const std::vector<KeyValue>& pairs, const LoginPdu& request);
   Outcome take_security(const std::vector<KeyValue>& pairs, std::string& text);
@@ -82,6 +85,7 @@ class Login {
   SessionParameters parameters_;
   std::shared_ptr<const block::Target> target_;
   const block::HostEntry* host_ = nullptr;  // of target_
+  std::optional<LoginPdu> request_;         // the last one
   bool identified_ = false;
   bool told_group_ = false;
   bool told_segment_ = false;

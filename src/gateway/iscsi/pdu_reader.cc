@@ -54,7 +54,8 @@ PduReader::Step PduReader::next() {
   }
   if (phase_ == Phase::data && received_ == header_.data_bytes) phase_ = Phase::trailer;
   if (phase_ == Phase::trailer && intake_.has(trailer_bytes())) {
-    if (!is_data_right()) return fail("the data's digest is wrong");
+    data_spoiled_ = !is_data_right();
+    if (data_spoiled_) return fail("the data's digest is wrong");
     intake_.drop(trailer_bytes());
     phase_ = Phase::given;
   }

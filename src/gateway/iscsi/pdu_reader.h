@@ -50,6 +50,8 @@ class PduReader final : public ReceivePlan {
   Step next();
   const Header& header() const { return header_; }
   std::string_view why() const { return why_; }
+  // It has failed for the data's digest: header() is to be trusted.
+  bool is_data_spoiled() const { return data_spoiled_; }
 
   // Memory that stood ready for the data segment, and may have some of it already: receive_into() it. Nothing: take
   // other memory.
@@ -78,6 +80,7 @@ class PduReader final : public ReceivePlan {
 
   mem::Pool& pool_;
   uint32_t max_data_ = 8192;
+  bool data_spoiled_ = false;
   uint8_t header_digest_ = 0;
   uint8_t data_digest_ = 0;
   Phase phase_ = Phase::header;

@@ -366,6 +366,16 @@ Task<Result<void>> Session::reset(std::optional<uint32_t> lun) {
   co_return Result<void>{};
 }
 
+// An initiator may abort a command that it has numbered and never sent. The number counts as received then (RFC 7143
+// section 11.5.1), or the next command would come behind a gap.
+bool Session::pass_over_unsent(const TaskManagementPdu& pdu) {
+  if (window_.place_of(pdu.ref_cmd_sn) != CommandWindow::Place::next || !sn_less(pdu.ref_cmd_sn, pdu.cmd_sn))
+    return false;
+  window_.begin();
+  window_.end();
+  return true;
+}
+
 Task<void> Session::manage(TaskManagementPdu pdu) {
   const auto function = static_cast<Function>(pdu.flags & 0x7f);
   const auto lun = scsi::decode_lun(pdu.lun);
@@ -373,7 +383,7 @@ Task<void> Session::manage(TaskManagementPdu pdu) {
   auto response = FunctionResponse::complete;
   switch (function) {
     case Function::abort_task:
-      if (!tasks_->has(pdu.referenced_tag)) response = FunctionResponse::no_task;
+      if (!tasks_->has(pdu.referenced_tag) && !pass_over_unsent(pdu)) response = FunctionResponse::no_task;
       co_await tasks_->abort({.tag = pdu.referenced_tag});
       break;
     case Function::abort_task_set:
@@ -386,12 +396,13 @@ Task<void> Session::manage(TaskManagementPdu pdu) {
       if (volume != nullptr && !co_await reset(lun)) response = FunctionResponse::rejected;
       break;
     case Function::target_warm_reset:
-    case Function::target_cold_reset:
       if (!co_await reset(std::nullopt)) response = FunctionResponse::rejected;
       break;
     case Function::task_reassign:
       response = FunctionResponse::no_reassignment;
       break;
+    // It would have to close the connections of all hosts on all gateways, which no single host should be able to.
+    case Function::target_cold_reset:
     default:
       response = FunctionResponse::not_supported;
   }

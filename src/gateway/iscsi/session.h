@@ -53,6 +53,8 @@ class Session {
   void ping();
   // Asks the initiator to log out within this time.
   void ask_to_leave(Duration time);
+  // Tells the initiator that the PDU with this header was dropped.
+  void reject(const Header& header, RejectReason reason);
 
  private:
   // Whether a request's number is the next one; false: ignored.
@@ -69,8 +71,8 @@ class Session {
   void clear_commands(Id128 volume);
   // Of one unit or of all, on all gateways.
   Task<Result<void>> reset(std::optional<uint32_t> lun);
+  bool pass_over_unsent(const TaskManagementPdu& pdu);
   Task<void> manage(TaskManagementPdu pdu);
-  void reject(const Header& header, RejectReason reason);
 
   Context context_;
   SessionParameters agreed_;

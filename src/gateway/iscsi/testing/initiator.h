@@ -108,13 +108,17 @@ class Initiator {
   // With whatever length it claims.
   template <typename Pdu>
   void send_as_is(const Pdu& pdu, std::string_view data = {}) {
+    send_bytes(encode(pdu, data));
+  }
+  template <typename Pdu>
+  std::string encode(const Pdu& pdu, std::string_view data) const {
     std::string bytes(reinterpret_cast<const char*>(&pdu), sizeof pdu);
     if (digests) put_digest(bytes, bytes);
     std::string padded(data);
     padded.resize(data.size() + padding_of(data.size()));
     bytes += padded;
     if (digests && !data.empty()) put_digest(bytes, padded);
-    send_bytes(std::move(bytes));
+    return bytes;
   }
   void send_bytes(std::string bytes) { scope_.spawn(&Initiator::send_all, this, std::move(bytes)); }
 
