@@ -197,6 +197,22 @@ class Use(Gateways):
             for block in range(2000):
                 self.assertIn(set(disk.read(block * 4096, 4096)), ({0}, {block % 2 + 1}))
 
+    def test_a_disk_has_one_name_and_a_port_for_each_gateway(self):
+        """By the first hosts know that paths lead to the same disk, by the second that they are different paths (P17)."""
+        self.start(2)
+        for name in ("one", "other"):
+            Admin(self.node).call("POST", "volumes", name=name, bytes=VOLUME_BYTES)
+        names = [set(), set()]
+        self.assertEqual(len(self.listed()), 3)
+        for number, gateway in self.listed().items():
+            for lun, seen in enumerate(names):
+                with iscsi.Initiator(gateway["iscsi"], IQN, lun) as disk:
+                    seen.add(disk.designator(iscsi.NAA))
+                    for kind in (iscsi.RELATIVE_PORT, iscsi.PORT_GROUP):
+                        self.assertEqual(int.from_bytes(disk.designator(kind)[4:], "big"), number)
+        self.assertEqual([len(seen) for seen in names], [1, 1])
+        self.assertNotEqual(*names)
+
     def test_a_gateway_that_waits_for_its_node(self):
         """It may be started first, and says what it waits for."""
         self.start(1)

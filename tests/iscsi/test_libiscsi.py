@@ -1,18 +1,27 @@
 #!/usr/bin/env python3
-"""The whole suite of libiscsi (iscsi-test-cu) against our target, with 512 and 4,096-byte blocks, and over two paths.
+"""The whole suite of libiscsi (iscsi-test-cu) against a volume of cairnd, with 512 and 4,096-byte blocks, and over two paths.
 What isn't expected to pass, or is skipped, stands here with its reason; docs/conformance.md has more words for it."""
 
+import concurrent.futures
 import os
 import pathlib
 import re
+import socket
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 
-BIN = pathlib.Path(os.environ.get("CAIRN_BIN", pathlib.Path(__file__).resolve().parents[2] / "build/release")).resolve()
-TARGET = "iqn.2026-12.io.cairn:test"
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import node as nodes  # noqa: E402
 
+BIN = nodes.bin_folder()
+TARGET = "iqn.2026-12.io.cairn:test"
+VOLUME_BYTES = 128 << 20
+
+# By the size of blocks: passed, skipped wholly or in part, failed.
+COUNTS = {512: (193, 36, 1), 4096: (182, 41, 7)}
 FAILURES = {
     # It asks for block n + 1 and wants the answer to begin at the next physical block: wrong unless they are the same.
     512: {"GetLBAStatus.UnmapSingle"},
@@ -25,18 +34,21 @@ FAILURES = {
 }
 # What the suite says when it skips a test, and why it may.
 SKIPS = {
-    "Logical unit is not removable": "a volume isn't",
+    "(Logical unit|LUN) is not removable": "a volume isn't",
     "Media is not removable": "a volume isn't",
     "Logical unit is not write-protected": "the read-only volume has a run of its own",
     "READDEFECTDATA1[02] is not implemented": "there are no defects to tell of",
     "--allow-sanitize flag is not set": "SANITIZE isn't implemented",
     "WRITEATOMIC16 is not implemented": "atomic writes of any length: not promised",
+    "Task Management function ?for ColdReset": "it would close the connections of all hosts",
     "LBPPB < 2": "with large blocks a physical block is a logical one",
     "WRITESAME1[06] does not support 0-blocks": "WSNZ",
 }
 
 
 class Target:
+    """Without a node: its volumes are in memory, and one is read-only."""
+
     def __init__(self, *options):
         self.log = tempfile.TemporaryFile("w+")
         self.process = subprocess.Popen([BIN / "tests/iscsi_target", *options], stdout=subprocess.PIPE, stderr=self.log,
@@ -68,39 +80,85 @@ def run(*command):
     return done.returncode, done.stdout + done.stderr
 
 
-def suite(*words):
-    """The names of the tests that failed, what was skipped, and how many ran."""
-    _, said = run("iscsi-test-cu", "--dataloss", "--normal", *words)
-    failures = {f"{a}.{b}" for a, b in re.findall(r"Suite (\S+), Test (\S+) had failures", said)}
-    skips = set(re.findall(r"\[SKIPPED\] (.*)", said))
-    total = re.search(r"tests\s+(\d+)\s+(\d+)\s+(\d+)\s+(\d+)", said)
-    if total is None:
-        raise AssertionError(f"no summary:\n{said[-4000:]}")
-    return failures, skips, int(total.group(2)), said
+class Outcome:
+    """Of a run of the suite. It counts what it skips as passed, and tells of some skips only when it tells everything."""
+
+    def __init__(self, tests, *urls):
+        _, said = run("iscsi-test-cu", "--dataloss", "--verbose", "--Verbose-scsi", "--test", tests, *urls)
+        self.passed, self.skipped, self.failed = [], [], {}
+        self.reasons = set(re.findall(r"\[SKIPPED\] (.*)", said))
+        for family, text in re.findall(r"^Suite: (\S+)(.*?)(?=^Suite: |\Z)", said, re.M | re.S):
+            for name, log, verdict in re.findall(r"  Test: (\S+) \.\.\.(|.*?\n)(passed|FAILED)", text, re.S):
+                if verdict == "FAILED":
+                    self.failed[f"{family}.{name}"] = log[-1000:]
+                else:
+                    (self.skipped if re.search(r"\[SKIPPED\]|SWP is not changeable", log) else self.passed).append(f"{family}.{name}")
+        summary = re.search(r"tests\s+\d+\s+(\d+)\s+\d+\s+(\d+)", said)
+        if summary is None or (int(summary[1]), int(summary[2])) != (sum(self.counts()), len(self.failed)):
+            raise AssertionError(f"{self.counts()} is not what the summary says:\n{said[-4000:]}")
+
+    def counts(self):
+        return len(self.passed), len(self.skipped), len(self.failed)
+
+
+def against_cairn(block):
+    """By two paths: the node, and a gateway in a process of its own."""
+    with nodes.Node(settings={"reactors": 2}) as node:
+        made = node.cli("volume", "create", "disk", str(VOLUME_BYTES), "--block", str(block))
+        assert made.returncode == 0, made.stderr
+        with nodes.Node(settings={"gateway.node": node.endpoint("srpc"), "reactors": 1, "memory.arena": "64MiB"}) as gateway:
+            return Outcome("ALL", *(f"iscsi://{one.endpoint('iscsi')}/iqn.2026-12.io.cairn:default/0" for one in (node, gateway)))
+
+
+def against_tgt():
+    """A thin file, so that it has UNMAP, too."""
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        portal = f"127.0.0.1:{free.getsockname()[1]}"
+    control = str(os.getpid() % 30000 + 1)  # keeps it apart from other tgtd
+
+    def admin(mode, op, *words):
+        return run("tgtadm", "-C", control, "--lld", "iscsi", "--mode", mode, "--op", op, "--tid", 1, *words)
+
+    with tempfile.NamedTemporaryFile(dir=nodes.scratch_folder()) as disk:
+        disk.truncate(VOLUME_BYTES)
+        with subprocess.Popen(["tgtd", "-f", "-C", control, "--iscsi", f"portal={portal}"], stderr=subprocess.DEVNULL) as tgtd:
+            try:
+                while admin("target", "new", "-T", TARGET)[0] != 0:
+                    assert tgtd.poll() is None, "tgtd has ended: it needs root"
+                    time.sleep(0.1)
+                for step in (("logicalunit", "new", "--lun", 1, "-b", disk.name),
+                             ("logicalunit", "update", "--lun", 1, "--params", "thin_provisioning=1"), ("target", "bind", "-I", "ALL")):
+                    status, said = admin(*step)
+                    assert status == 0, said
+                return Outcome("ALL", *[f"iscsi://{portal}/{TARGET}/1"] * 2)
+            finally:
+                tgtd.kill()  # it ignores SIGTERM
 
 
 class LibiscsiTest(unittest.TestCase):
     maxDiff = None
 
-    def whole(self, block):
-        with Target("--block", str(block)) as target:
-            # Twice: two paths to the same volume, for the tests of multipath.
-            failures, skips, ran, said = suite("--test", "ALL", target.url(), target.url())
-        self.assertEqual(failures, FAILURES[block], said)
-        unexpected = [skip for skip in skips if not any(re.match(known, skip) for known in SKIPS)]
-        self.assertEqual(unexpected, [], said)
-        self.assertGreaterEqual(ran, 230)
+    def test_the_whole_suite(self):
+        # Both at once: the suite mostly waits.
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            outcomes = dict(zip(FAILURES, pool.map(against_cairn, FAILURES)))
+        for block, outcome in outcomes.items():
+            with self.subTest(block=block):
+                self.assertEqual(set(outcome.failed), FAILURES[block], outcome.failed)
+                self.assertEqual([said for said in outcome.reasons if not any(re.match(known, said) for known in SKIPS)], [])
+                self.assertEqual(outcome.counts(), COUNTS[block], outcome.skipped)
 
-    def test_the_whole_suite_with_small_blocks(self):
-        self.whole(512)
-
-    def test_the_whole_suite_with_large_blocks(self):
-        self.whole(4096)
+    @unittest.skipUnless("CAIRN_AGAINST_TGT" in os.environ, "tgt is installed only for benchmarks")
+    def test_more_passes_than_tgt(self):
+        ours, theirs = against_cairn(512), against_tgt()
+        print(f"passed, skipped, failed: Cairn {ours.counts()}, tgt {theirs.counts()}")
+        print("only tgt passes:", *sorted(set(theirs.passed) - set(ours.passed)))
+        self.assertGreater(len(ours.passed), len(theirs.passed))
 
     def test_a_read_only_volume(self):
         with Target() as target:
-            failures, skips, ran, said = suite("--test", "ALL.ReadOnly", target.url(2))
-        self.assertEqual((failures, skips, ran), (set(), set(), 1), said)
+            outcome = Outcome("ALL.ReadOnly", target.url(2))
+        self.assertEqual((outcome.counts(), outcome.reasons), ((1, 0, 0), set()), outcome.failed)
 
     def test_tools_see_it(self):
         with Target() as target:

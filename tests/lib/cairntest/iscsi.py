@@ -15,6 +15,7 @@ MOST_UNMAPPED = 256 << 30  # by one command: the block limits page says so
 LOGIN, COMMAND, MANAGE, DATA_OUT = 0x43, 0x01, 0x42, 0x05
 LOGIN_RESPONSE, RESPONSE, DATA_IN, NOP_IN, MANAGED, R2T = 0x23, 0x21, 0x25, 0x20, 0x22, 0x31
 UNIT_ATTENTION = 6
+NAA, RELATIVE_PORT, PORT_GROUP = 3, 4, 5  # kinds of designators
 WRITE_EXCLUSIVE_REGISTRANTS = 5
 
 
@@ -97,10 +98,10 @@ class Initiator:
         whole = struct.pack(">2xH4xI4x", len(units), len(segment)) + units + segment
         self._command(struct.pack(">B9xI", 0x83, len(whole)), 0x20, len(whole), whole)
 
-    def designator(self):
-        """The disk's NAA name, as its device identification page has it."""
+    def designator(self, kind=NAA):
+        """The first of its kind in the disk's device identification page, with its header."""
         rest = self._command(struct.pack(">BBBH", 0x12, 1, 0x83, 1024), 0x40, 1024)[4:]
-        while rest[1] & 15 != 3:
+        while rest[1] & 15 != kind:
             rest = rest[4 + rest[3]:]
         return rest[:4 + rest[3]]
 
