@@ -53,7 +53,8 @@ def questions():
         assert [each["nsid"] for each in nvme("list-ns /dev/nvme0")["nsid_list"]] == [1, 2]
         groups = nvme("ana-log /dev/nvme0")["ANA DESC LIST "]
         assert {group["state"] for group in groups} == {"optimized"}, groups
-        assert sorted(each["nsid"] for group in groups for each in group["NSIDS"]) == [1, 2], groups
+        # Not by their numbers: nvme-cli 2.3 shows 0 for one that stands at the page's very end.
+        assert sum(group["nnsids"] for group in groups) == 2, groups
         for command in ("list", "list-subsys", "smart-log /dev/nvme0", "error-log /dev/nvme0", "fw-log /dev/nvme0",
                         "effects-log /dev/nvme0 --csi=0", "ns-descs /dev/nvme0 -n 1"):
             nvme(command)
