@@ -5,6 +5,7 @@ in the guest."""
 import json
 import pathlib
 import re
+import struct
 
 from initiator import (arguments, ask_host, cairn, end_of, files_survive, fio, node_is_killed, run, sh, size_of, snapshot_while_mounted,
                        survives, until, verified_writes, writing)
@@ -44,6 +45,16 @@ def discovery():
     assert places.get(SUBSYSTEM) == (ARGS.address, ARGS.port), records
 
 
+def namespaces_in_ana_log():
+    """From the raw page: ana-log of nvme-cli 2.3 leaves no room for their numbers, and shows 0 for those of the last group."""
+    sh("nvme get-log /dev/nvme0 --log-id=0x0c --log-len=4096 --raw-binary >/tmp/ana")
+    page, at = pathlib.Path("/tmp/ana").read_bytes(), 16
+    for _ in range(*struct.unpack_from("<H", page, 8)):
+        count, = struct.unpack_from("<I", page, at + 4)
+        yield from struct.unpack_from(f"<{count}I", page, at + 32)
+        at += 32 + 4 * count
+
+
 def questions():
     """Everything that nvme-cli asks."""
     with Connected():
@@ -53,8 +64,8 @@ def questions():
         assert [each["nsid"] for each in nvme("list-ns /dev/nvme0")["nsid_list"]] == [1, 2]
         groups = nvme("ana-log /dev/nvme0")["ANA DESC LIST "]
         assert {group["state"] for group in groups} == {"optimized"}, groups
-        # Not by their numbers: nvme-cli 2.3 shows 0 for one that stands at the page's very end.
         assert sum(group["nnsids"] for group in groups) == 2, groups
+        assert sorted(namespaces_in_ana_log()) == [1, 2]
         for command in ("list", "list-subsys", "smart-log /dev/nvme0", "error-log /dev/nvme0", "fw-log /dev/nvme0",
                         "effects-log /dev/nvme0 --csi=0", "ns-descs /dev/nvme0 -n 1"):
             nvme(command)
