@@ -81,8 +81,8 @@ Task<bool> RdmaHost::open(Address to, RdmaRequest request) {
     co_return false;
   }
   accepted_ = read_at<RdmaAccept>(answer->private_data, 0);
-  ASSERT(id_->ready(*qp_, {.remote_read = true, .remote_write = true}));
-  co_return id_->establish().has_value();
+  // The target may have ended the connection since it accepted.
+  co_return id_->ready(*qp_, {.remote_read = true, .remote_write = true}) && id_->establish();
 }
 
 // --- Commands ---
