@@ -114,6 +114,26 @@ TEST_F(CheckpointerTest, AFencedShardTrustsOnlyItsJournal) {
   EXPECT_EQ(read_pages(kFlood, 1000), kFlood);
 }
 
+TEST_F(CheckpointerTest, ADeviceThatCouldntReadMayHaveForgottenItsHomes) {
+  write_pages(kFlood, 1000);
+  // With no memory to spare, pages come from the journal.
+  std::vector<mem::Buf> all;
+  while (auto more = rig.pool->try_alloc(kPageBytes, mem::Purpose::request)) all.push_back(*std::move(more));
+  all.clear();
+  uint32_t reads = 0;
+  rig.device->fault = [&](const IoRequest& request) {
+    return request.op == IoRequest::Op::read && ++reads > kFlood / 2 ? Errc::io_error : Errc::ok;
+  };
+  ASSERT_FALSE(rig.checkpoint());
+  rig.device->fault = {};
+  ASSERT_GT(rig.counter("engine_written_bytes_total", R"(kind="home")"), 0u);
+  rot(Area::data);
+  ASSERT_TRUE(rig.checkpoint());
+  rig.crash();
+  rig.open();
+  read_pages(kFlood, 1000);
+}
+
 TEST_F(CheckpointerTest, TheNextTryWritesHomeOnlyWhatIsNew) {
   write_pages(kFlood, 1000);
   fail_a_checkpoint();
