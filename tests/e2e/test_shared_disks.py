@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Hosts that share a disk, each by a gateway of its own and by either protocol, and fence each other off (P13)."""
+"""Hosts that share a disk, each by a gateway of its own and by either protocol, race for a sector (P08) and fence each other off (P13)."""
 
 import concurrent.futures
 import itertools
@@ -69,6 +69,24 @@ class Member:
             seen = {self.disk.read(0, self.PLACES * 4 * SECTOR) for _ in range(10)}
             assert len(seen) == 1, "the disk has changed after the other host was fenced off"
             self.fenced += 1
+
+
+def count_up(disk, times):
+    """The values that it has put into the first sector, and how often another host was faster."""
+    won, lost, seen = [], 0, BLANK
+    while len(won) < times:
+        value = int.from_bytes(seen, "big") + 1
+        data = value.to_bytes(SECTOR, "big")
+        try:
+            patiently(disk.compare_and_write, 0, seen, data)
+        except nvme.NvmeError as error:
+            if not error.is_miscompare:
+                raise
+            lost, seen = lost + 1, patiently(disk.read, 0, SECTOR)
+        else:
+            won.append(value)
+            seen = data
+    return won, lost
 
 
 class SharedDisks(Gateways):
@@ -167,6 +185,18 @@ class SharedDisks(Gateways):
         a.write(SECTOR, BLANK)
         self.assertIn(0x2903, a.attentions)
         self.assertEqual(b.read(0, SECTOR), BLANK)
+
+    def test_sixteen_hosts_count_to_ten_thousand(self):
+        self.hosts()
+        ways = itertools.cycle((self.node, *self.gateways))
+        disks = [self.connect("nvmf", next(ways), key) for key in range(1, 17)]
+        with concurrent.futures.ThreadPoolExecutor(len(disks)) as threads:
+            won, lost = zip(*threads.map(count_up, disks, itertools.repeat(625)))
+        self.assertEqual({int.from_bytes(disk.read(0, SECTOR), "big") for disk in disks}, {10_000})
+        self.assertEqual(sorted(itertools.chain(*won)), list(range(1, 10_001)))
+        # All but one lose their first try, even if they come one after the other.
+        self.assertGreater(sum(lost), len(disks), "they haven't raced")
+        print(f"{sum(lost)} miscompares")
 
     def test_two_hosts_write_count_and_fence_at_random(self):
         for protocols in itertools.combinations_with_replacement(PROTOCOLS, 2):
