@@ -1,7 +1,7 @@
 """A machine that loses power while clients write to the node on it, and its disk afterwards.
 
  host                                                  guest
- clients ── PUT, DELETE, iSCSI's WRITE ──────────────► cairnd ── ext4 with the store ── loop ┐ one emulated NVMe disk
+ clients ── S3, iSCSI, NVMe/TCP ─────────────────────► cairnd ── ext4 with the store ── loop ┐ one emulated NVMe disk
  the log of the disk's writes ◄─────────────────────────────── the device ───────────── loop ┘ with a volatile cache
 
 The loop devices are there for forced unit access: QEMU's NVMe disk says that it has it, and takes such writes for common ones, so that
@@ -10,6 +10,7 @@ has none, and the guest's kernel flushes the disk instead."""
 
 import collections
 import contextlib
+import functools
 import hashlib
 import http.client
 import itertools
@@ -22,7 +23,7 @@ import threading
 import time
 import zlib
 
-from cairntest import guest, iscsi, mounts, node, payload, s3, suite
+from cairntest import guest, iscsi, mounts, node, nvme, payload, s3, suite
 
 MIB = 1 << 20
 # Of the disk: where the file system with the data directory lies, and the device.
@@ -31,6 +32,9 @@ SETTINGS = {"reactors": 1, "memory.arena": "64MiB", "engine.checkpoint_interval"
 BUCKET, OBJECTS, CLIENTS = "power", 12, 4
 SIZES = [0, 100, 5000, 65536, 100_000, 300_000]
 TARGET, VOLUME_BYTES, PAGE = "iqn.2026-12.io.cairn:default", 2 * MIB, 4096
+SUBSYSTEM = "nqn.2026-12.io.cairn:default"
+# A sector's history is that of one writer. So each of the two hosts has its own quarters of the volume: one with data, and a hole.
+QUARTER = VOLUME_BYTES // 4
 WRITE_SIZES = [iscsi.BLOCK, iscsi.BLOCK, PAGE, 65536]
 # The guest is some thirty times slower than its host.
 START_SECONDS = 240
@@ -159,33 +163,48 @@ class Writer(threading.Thread):
 
 
 class VolumeWriter(threading.Thread):
-    """Writes sectors within pages (P14), pages and more until the node is gone. It never flushes: an answer says that it is durable."""
+    """Writes sectors within pages (P14), pages and more until the node is gone, in each of its `ways`: functions by name, after which it is durable."""
 
-    def __init__(self, history, volume, rng):
+    def __init__(self, number, history, volume, ways, rng):
         super().__init__()
-        self.history, self.volume, self.random = history, volume, rng
-        self.problem, self.acknowledged_sizes = None, set()
+        self.starts = [number * QUARTER, (number + 2) * QUARTER]
+        self.history, self.volume, self.ways, self.random = history, volume, ways, rng
+        self.problem, self.never_acknowledged = None, set(itertools.product(ways, WRITE_SIZES))
 
     def run(self):
-        sizes = itertools.cycle(WRITE_SIZES)
-        with self.volume, contextlib.suppress(OSError):
+        kinds = itertools.cycle(itertools.product(self.ways, WRITE_SIZES))
+        with self.volume, contextlib.suppress(OSError, struct.error):  # the second: the stream ends within a PDU
             while self.problem is None:
-                self.write(next(sizes))
+                self.write(*next(kinds))
 
-    def write(self, size):
-        offset = self.random.randrange(0, VOLUME_BYTES - size + 1, min(size, PAGE))
+    def write(self, way, size):
+        offset = self.random.choice(self.starts) + self.random.randrange(0, QUARTER - size + 1, min(size, PAGE))
         data = self.random.randbytes(size)
         begun, acknowledged = self.history.now(), None
         try:
-            self.volume.write(offset, data)
+            self.ways[way](offset, data)
             acknowledged = self.history.now()
-            self.acknowledged_sizes.add(size)
-        except iscsi.ScsiError as error:
+            self.never_acknowledged.discard((way, size))
+        except (iscsi.ScsiError, nvme.NvmeError) as error:
             if not error.is_passing:
-                self.problem = f"{size} bytes at {offset}: {error}"
+                self.problem = f"{way}, {size} bytes at {offset}: {error}"
         finally:
             for sector, state in sectors_of(data, offset).items():
                 self.history.events[sector].append(History.Event(state, begun, acknowledged))
+
+
+def volume_writers(sectors, iscsi_port, nvme_port, rng):
+    """Neither protocol announces a volatile cache, so a plain write must be as safe as those of hosts that make sure."""
+    by_iscsi = iscsi.Initiator(f"127.0.0.1:{iscsi_port}", TARGET, 0, timeout=START_SECONDS)
+    by_nvme = nvme.Host(f"127.0.0.1:{nvme_port}", SUBSYSTEM, 1, 1, timeout=START_SECONDS)
+
+    def write_and_flush(offset, data):
+        by_nvme.write(offset, data)
+        by_nvme.flush()
+
+    ways = {"NVMe": by_nvme.write, "NVMe with FUA": functools.partial(by_nvme.write, fua=True), "NVMe with Flush": write_and_flush}
+    return [VolumeWriter(0, sectors, by_iscsi, {"iSCSI": by_iscsi.write}, random.Random(rng.random())),
+            VolumeWriter(1, sectors, by_nvme, ways, random.Random(rng.random()))]
 
 
 def answers(client):
@@ -198,12 +217,12 @@ def answers(client):
 
 @contextlib.contextmanager
 def machine_with(image, log):
-    """A guest that serves from the image, and the host's ports for its S3 and iSCSI. Its end is a power cut."""
-    with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as other:
-        s3_port, iscsi_port = one.getsockname()[1], other.getsockname()[1]
+    """A guest that serves from the image, and the host's ports for its S3, iSCSI and NVMe/TCP. Its end is a power cut."""
+    with contextlib.ExitStack() as taken:
+        ports = [taken.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
     drive = (f"driver=blklogwrites,node-name=disk,log-sector-size=512,file.driver=file,file.filename={image},"
              f"log.driver=file,log.filename={log}")
-    machine = guest.Guest(modules=["ext4", "nvme", "loop"], forwards=[(s3_port, 9000), (iscsi_port, 3260)],
+    machine = guest.Guest(modules=["ext4", "nvme", "loop"], forwards=list(zip(ports, (9000, 3260, 4420))),
                           qemu=["-blockdev", drive, "-device", "nvme,drive=disk,serial=cairn,write-cache=on"])
     settings = {**SETTINGS, "device.path": "/dev/loop2", "listen.default": "0.0.0.0", "s3.public_hosts": "127.0.0.1",
                 "volumes.open_networks": "10.0.2.2/32"}
@@ -212,7 +231,7 @@ def machine_with(image, log):
     try:
         said = [machine.output.readline() for _ in range(3)]
         assert said == [b"write back\n", b"write back\n", b"0\n"], f"not a disk with a volatile cache: {said}"
-        yield machine, s3_port, iscsi_port
+        yield machine, *ports
     finally:
         machine.close()  # SIGKILL
 
@@ -220,7 +239,7 @@ def machine_with(image, log):
 def write_until_killed(image, log, keys, before, seconds, rng):
     """The histories of that machine, whose disk's writes are in the log. They and `before` are pairs: of objects, of sectors."""
     objects, sectors = (History(log, states) for states in before)
-    with machine_with(image, log) as (machine, s3_port, iscsi_port):
+    with machine_with(image, log) as (machine, s3_port, iscsi_port, nvme_port):
         deadline = time.monotonic() + START_SECONDS
         client = s3.Client(f"127.0.0.1:{s3_port}", *keys, timeout=START_SECONDS)
         while not answers(client):
@@ -228,16 +247,17 @@ def write_until_killed(image, log, keys, before, seconds, rng):
             assert machine.process.poll() is None, "the guest ended"
             time.sleep(0.2)
         client.drop()
-        volume = iscsi.Initiator(f"127.0.0.1:{iscsi_port}", TARGET, 0, timeout=START_SECONDS)
-        host = VolumeWriter(sectors, volume, random.Random(rng.random()))
-        writers = [host, *(Writer(n, objects, client, random.Random(rng.random())) for n in range(CLIENTS))]
+        hosts = volume_writers(sectors, iscsi_port, nvme_port, rng)
+        writers = [*hosts, *(Writer(n, objects, client, random.Random(rng.random())) for n in range(CLIENTS))]
         for writer in writers:
             writer.start()
-        while host.is_alive() and host.acknowledged_sizes != set(WRITE_SIZES):
-            assert time.monotonic() < deadline, f"of the volume's writes only {host.acknowledged_sizes} were acknowledged"
-            time.sleep(0.1)
+        for host in hosts:
+            while host.is_alive() and host.never_acknowledged:
+                assert time.monotonic() < deadline, f"never acknowledged: {host.never_acknowledged}"
+                time.sleep(0.1)
         time.sleep(seconds)
-        assert host.is_alive(), host.problem or "the iSCSI connection ended before the power did"
+        for host in hosts:
+            assert host.is_alive(), host.problem or f"the connection for {list(host.ways)} ended before the power did"
     for writer in writers:
         writer.join()
         assert writer.problem is None, writer.problem

@@ -4,15 +4,20 @@
         disk.write(4096, bytes(512))
 """
 
+import collections
+import contextlib
 import socket
 import struct
 
-BLOCK = 512
+BLOCK, IN_CAPSULE = 512, 16384
 CAPSULE, RESPONSE, H2C_DATA, C2H_DATA, R2T = 4, 5, 6, 7, 9
-WRITE, READ, COMPARE, REGISTER, REPORT, ACQUIRE, FABRICS = 0x01, 0x02, 0x05, 0x0D, 0x0E, 0x11, 0x7F
+FLUSH, WRITE, READ, COMPARE, REGISTER, REPORT, ACQUIRE, FABRICS = 0x00, 0x01, 0x02, 0x05, 0x0D, 0x0E, 0x11, 0x7F
 GET_LOG, IDENTIFY, SET_FEATURES, EVENT_REQUEST = 0x02, 0x06, 0x09, 0x0C
 WRITE_EXCLUSIVE_REGISTRANTS = 3
 ANA_LOG, OPTIMIZED, NON_OPTIMIZED, INACCESSIBLE = 0x0C, 1, 2, 3
+DISCOVERY, DISCOVERY_LOG = "nqn.2014-08.org.nvmexpress.discovery", 0x70
+
+DiscoveryEntry = collections.namedtuple("DiscoveryEntry", "transport family subtype port_id controller flags service nqn address")
 
 
 class NvmeError(Exception):
@@ -24,9 +29,9 @@ class NvmeError(Exception):
 
 
 class Queue:
-    def __init__(self, endpoint):
+    def __init__(self, endpoint, timeout=60):
         host, _, port = endpoint.rpartition(":")
-        self.socket = socket.create_connection((host.strip("[]"), int(port)), 60)
+        self.socket = socket.create_connection((host.strip("[]"), int(port)), timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input, self.command_id = self.socket.makefile("rb"), 0
         self.send(0, bytes(120))
@@ -66,22 +71,52 @@ class Queue:
         self.post(*command, **more)
         return self.answer()
 
+    def connect(self, subsystem, number, queue_id=0, controller=0xFFFF):
+        """The controller's number. An admin queue also enables it."""
+        names = struct.pack("<16sH238x256s512s", bytes([number]), controller, subsystem.encode(), host_nqn(number).encode())
+        controller = self.call(FABRICS, 1, struct.pack("<2xHH", queue_id, 31), names) & 0xFFFF
+        if queue_id == 0:
+            self.call(FABRICS, 0, struct.pack("<4xIQ", 0x14, 0x460001))  # Property Set
+        return controller
 
-def blocks(offset, length):
-    return struct.pack("<QH", offset // BLOCK, length // BLOCK - 1)
+
+def host_nqn(number):
+    return f"nqn.2026-12.io.cairn.tests:{number}"
+
+
+def discover(endpoint, number):
+    """The log's generation and entries, read one by one, and anew if it has changed meanwhile."""
+    def read(index):
+        return admin.call(GET_LOG, 0, struct.pack("<BxH4xQ", DISCOVERY_LOG, 255, 1024 * index), later=1024)
+
+    def entry(data):
+        *numbers, service, nqn, address = struct.unpack_from("<3BxHH2xH20x32s192x256s256s", data)
+        return DiscoveryEntry(*numbers, service.decode().rstrip(" "), nqn.decode().rstrip("\0"), address.decode().rstrip(" "))
+
+    with contextlib.closing(Queue(endpoint)) as admin:
+        admin.connect(DISCOVERY, number)
+        while True:
+            header = read(0)
+            generation, count = struct.unpack_from("<QQ", header)
+            try:
+                entries = [entry(read(1 + index)) for index in range(count)]
+            except NvmeError:
+                if read(0) == header:
+                    raise
+                continue  # it has become shorter
+            if read(0) == header:
+                return generation, entries
+
+
+def blocks(offset, length, fua=False):
+    return struct.pack("<QHH", offset // BLOCK, length // BLOCK - 1, fua << 14)
 
 
 class Host:
-    def __init__(self, endpoint, subsystem, namespace, number):
+    def __init__(self, endpoint, subsystem, namespace, number, timeout=60):
         """`number`: those with the same one are the same host."""
-        def connect(queue, queue_id, controller):
-            names = struct.pack("<16sH238x256s512s", bytes([number]), controller, subsystem.encode(), b"nqn.2026-12.io.cairn.tests:%d" % number)
-            return queue.call(FABRICS, 1, struct.pack("<2xHH", queue_id, 31), names) & 0xFFFF
-
-        self.namespace, self.admin, self.io = namespace, Queue(endpoint), Queue(endpoint)
-        controller = connect(self.admin, 0, 0xFFFF)
-        self.admin.call(FABRICS, 0, struct.pack("<4xIQ", 0x14, 0x460001))  # Property Set: enable
-        connect(self.io, 1, controller)
+        self.namespace, self.admin, self.io = namespace, Queue(endpoint, timeout), Queue(endpoint, timeout)
+        self.io.connect(subsystem, number, 1, self.admin.connect(subsystem, number))
 
     def __enter__(self):
         return self
@@ -96,11 +131,18 @@ class Host:
     def read(self, offset, length):
         return self.io.call(READ, self.namespace, blocks(offset, length), later=length)
 
-    def write(self, offset, data):
-        self.io.call(WRITE, self.namespace, blocks(offset, len(data)), data)
+    def write(self, offset, data, fua=False):
+        if len(data) <= IN_CAPSULE:
+            self.io.post(WRITE, self.namespace, blocks(offset, len(data), fua), data)
+        else:
+            self.begin_write(offset, data, fua)()
+        self.answer()
 
-    def begin_write(self, offset, data):
-        self.io.post(WRITE, self.namespace, blocks(offset, len(data)), later=len(data))
+    def flush(self):
+        self.io.call(FLUSH, self.namespace, b"")
+
+    def begin_write(self, offset, data, fua=False):
+        self.io.post(WRITE, self.namespace, blocks(offset, len(data), fua), later=len(data))
         kind, asked, _ = self.io.receive()
         assert kind == R2T, kind
         return lambda: self.io.send(H2C_DATA, asked, data, flags=4)
