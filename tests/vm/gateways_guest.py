@@ -9,6 +9,7 @@ from initiator import arguments, ask_host, cairn, end_of, fio, run, sh, until
 
 ARGS = arguments(__doc__)
 SUBSYSTEM = "nqn.2026-12.io.cairn:default"
+DISCOVERY = "nqn.2014-08.org.nvmexpress.discovery"
 NAMESPACES = 8
 PATHS = 4
 
@@ -39,10 +40,15 @@ def one_is_best(live=PATHS):
 
 
 def connect():
-    """One command finds all gateways."""
+    """One command finds all gateways, and asks only one of them, though it is told of discovery at each (P15)."""
     records = json.loads(sh(f"nvme discover -t tcp -a {ARGS.address} -s {ARGS.port} -o json 2>/dev/null"))["records"]
     assert len([record for record in records if record["subnqn"] == SUBSYSTEM]) == PATHS, records
-    sh(f"nvme connect-all -t tcp -a {ARGS.address} -s {ARGS.port} --reconnect-delay=1 --keep-alive-tmo=5 --ctrl-loss-tmo=600 -i 1")
+    services = {record["trsvcid"] for record in records if record["subtype"] == "current discovery subsystem"}
+    assert len(services) == PATHS and services == {record["trsvcid"] for record in records}, records
+    sh("dmesg --clear")
+    said = sh(f"nvme connect-all -t tcp -a {ARGS.address} -s {ARGS.port} --reconnect-delay=1 --keep-alive-tmo=5 --ctrl-loss-tmo=600 -i 1")
+    assert "fail" not in said.lower() and "already" not in said, said
+    assert sh("dmesg").count(f'new ctrl: NQN "{DISCOVERY}"') == 1, sh("dmesg")
     until(one_is_best, "all paths")
 
 

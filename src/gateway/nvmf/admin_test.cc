@@ -253,8 +253,16 @@ TEST_F(Discovery, ShowsTheWaysByOtherGateways) {
   paths.add({.number = 6, .nvmf = "[::1]:4420"});  // the host came by IPv4
   rig.exports.set_paths(paths);
   EXPECT_EQ(next_event(*host), 0x70f002U);
-  EXPECT_THAT(subsystems(), ElementsAre(kDiscoveryNqn, Rig::kNqn, Rig::kNqn));
-  EXPECT_EQ(read_at<Le16>(log_page(*host, 0x70, 1024, 3 * 1024).data, 4), 4U);  // the port's number
+  EXPECT_THAT(subsystems(), ElementsAre(kDiscoveryNqn, Rig::kNqn, kDiscoveryNqn, Rig::kNqn));
+  // SUBTYPE, PORTID and EFLAGS.
+  const auto entry = [this](uint32_t number) {
+    const Bytes bytes = log_page(*host, 0x70, 1024, 1024 * number).data;
+    return std::vector<int>{std::to_integer<int>(bytes[2]), read_at<Le16>(bytes, 4), read_at<Le16>(bytes, 10)};
+  };
+  EXPECT_THAT(entry(1), ElementsAre(3, 1, 3));
+  EXPECT_THAT(entry(2), ElementsAre(2, 1, 0));
+  EXPECT_THAT(entry(3), ElementsAre(3, 4, 3));
+  EXPECT_THAT(entry(4), ElementsAre(2, 4, 0));
 }
 
 // P15. Hosts read the header, the entries, and the header again, and begin anew if its generation is another.
@@ -284,7 +292,7 @@ TEST_F(Discovery, AHostNoticesWhatChangesBetweenItsReads) {
   for (uint32_t i = 1; i <= first.second; ++i) EXPECT_EQ(log_page(*host, 0x70, 1024, 1024 * i).status, 0);
   const auto second = header();
   EXPECT_GT(second.first, first.first);
-  EXPECT_THAT(subsystems(), ElementsAre(kDiscoveryNqn, t3, t7, t3, t7));
+  EXPECT_THAT(subsystems(), ElementsAre(kDiscoveryNqn, t3, t7, kDiscoveryNqn, t3, t7));
 
   // It goes: the page ends where its first entry was, and offsets beyond the end are errors (section 5.16).
   paths.remove(2);

@@ -58,7 +58,7 @@ std::vector<Port> Controller::ports() const {
     // One entry of a family that the host hasn't fails all of `nvme connect-all`.
     const auto is_alike = [&](const Address& ours) { return ours.is_ipv4() == address->is_ipv4(); };
     if (identity_.addresses.empty() || std::ranges::any_of(identity_.addresses, is_alike))
-      ports.push_back({.id = number, .address = *address, .own = false});
+      ports.push_back({.id = number, .address = *address});
   }
   return ports;
 }

@@ -71,6 +71,14 @@ struct DiscoveryEntry {
 };
 static_assert(sizeof(DiscoveryEntry) == 1024);
 
+// SUBTYPE. A referral (01h) is to another discovery subsystem, which hosts must ask as well. All gateways are ports of
+// one, so they are named as such: with referrals hosts would go from each to all others, for the same page.
+enum class Subtype : uint8_t { nvm = 2, current_discovery = 3 };
+
+// EFLAGS
+constexpr uint16_t kSameInformation = 0x01;  // DUPRETINFO: asking at one of these ports is enough
+constexpr uint16_t kHostMayStay = 0x02;      // EPCSD: and hear of changes
+
 uint8_t ana_state(block::PathState state) {
   switch (state) {
     case block::PathState::optimized:
@@ -107,7 +115,7 @@ Place place_of(const Address& address) {
 }
 
 DiscoveryEntry entry_of(Transport transport, const Address& address, uint16_t port_id, std::string_view nqn,
-                        uint8_t type, bool by_tls) {
+                        Subtype type, bool by_tls) {
   DiscoveryEntry entry{};
   entry.transport = static_cast<uint8_t>(transport);
   if (transport == Transport::rdma) {
@@ -117,11 +125,11 @@ DiscoveryEntry entry_of(Transport transport, const Address& address, uint16_t po
   }
   const Place place = place_of(address);
   entry.address_family = place.family;
-  entry.subsystem_type = type;
+  entry.subsystem_type = static_cast<uint8_t>(type);
   // Flow control may be off. "TLS isn't required" is never said: hosts take it as an offer to agree on a key.
   entry.requirements = by_tls ? 0x05 : 0x04;
   if (by_tls) entry.transport_specific[0] = 2;  // TLS 1.3
-  entry.flags = type == 3 ? 0x02 : 0;           // the host may stay and hear of changes
+  if (type == Subtype::current_discovery) entry.flags = kSameInformation | kHostMayStay;
   entry.port_id = port_id;
   entry.controller_id = kAnyController;
   entry.admin_queue_entries = 32;
@@ -231,16 +239,15 @@ Page discovery_page(const block::Exports::Targets& targets, const DiscoveryReque
   Page entries;
   uint64_t records = 0;
   for (const Port& port : ports) {
-    const auto add = [&](std::string_view nqn, uint8_t type, bool by_tls) {
+    const auto add = [&](std::string_view nqn, Subtype type, bool by_tls) {
       append(entries, entry_of(request.transport, port.address, port.id, nqn, type, by_tls));
       ++records;
     };
-    // Those of others would tell the same.
-    if (port.own) add(kDiscoveryNqn, 3, false);
+    add(kDiscoveryNqn, Subtype::current_discovery, false);
     for (const auto& [name, target] : targets) {
       const bool by_tls = request.transport == Transport::tcp && target->needs_tls(request.host_nqn);
       if (by_tls || (!request.tls_required && target->admits(request.host_nqn, request.from))) {
-        add(target->nqn(), 2, by_tls);
+        add(target->nqn(), Subtype::nvm, by_tls);
       }
     }
   }

@@ -50,7 +50,6 @@ struct DiscoveryRequest {
 struct Port {
   uint16_t id = 0;
   Address address{};
-  bool own = true;  // of the gateway that is asked
 };
 Page discovery_page(const block::Exports::Targets& targets, const DiscoveryRequest& request,
                     const std::vector<Port>& ports, uint64_t generation);

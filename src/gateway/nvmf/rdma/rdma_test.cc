@@ -128,10 +128,11 @@ TEST_F(NvmfRdma, DiscoveryKeepsTransportsAndFamiliesApart) {
   RdmaHost& one = open(0);
   ASSERT_EQ(run(&RdmaHost::connect, &one, std::string(kDiscoveryNqn), uint16_t{0}, uint16_t{0xffff}).status, 0);
   ASSERT_EQ(ask(one, property_set(0x14, 0x460001)).status, 0);
-  // Discovery itself, the subsystem here, and the subsystem at another gateway.
-  EXPECT_THAT(over_tcp("10.0.0.1:4420"), ElementsAre("3 1 10.0.0.1", "3 1 10.0.0.1", "3 1 10.0.0.9"));
-  EXPECT_THAT(over_tcp("[::ffff:10.0.0.1]:4420"), ElementsAre("3 1 10.0.0.1", "3 1 10.0.0.1", "3 1 10.0.0.9"));
-  EXPECT_THAT(over_tcp("[fd00::1]:4420"), ElementsAre("3 2 fd00::1", "3 2 fd00::1", "3 2 fd00::9"));
+  // Discovery and the subsystem, here and at another gateway.
+  EXPECT_THAT(over_tcp("10.0.0.1:4420"), ElementsAre("3 1 10.0.0.1", "3 1 10.0.0.1", "3 1 10.0.0.9", "3 1 10.0.0.9"));
+  EXPECT_THAT(over_tcp("[::ffff:10.0.0.1]:4420"),
+              ElementsAre("3 1 10.0.0.1", "3 1 10.0.0.1", "3 1 10.0.0.9", "3 1 10.0.0.9"));
+  EXPECT_THAT(over_tcp("[fd00::1]:4420"), ElementsAre("3 2 fd00::1", "3 2 fd00::1", "3 2 fd00::9", "3 2 fd00::9"));
   EXPECT_THAT(ways_in(ask(one, get_log, {.wanted = 8192}).data), ElementsAre("1 1 10.0.0.1", "1 1 10.0.0.1"));
 }
 
