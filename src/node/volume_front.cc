@@ -38,7 +38,8 @@ block::Gateway VolumeAccess::gateway(uint16_t number, const Address& nvmf, const
   const auto reached = [&own](const Address& public_address, const Address& port) {
     if (public_address.valid()) return public_address.to_string();
     if (!stands_for_all(port)) return port.to_string();
-    if (!own.valid()) return std::string();
+    // A listener for all addresses has those of its own family only.
+    if (!own.valid() || own.is_ipv4() != port.is_ipv4()) return std::string();
     Address at = own;
     at.set_port(port.port());
     return at.to_string();

@@ -32,7 +32,7 @@ struct VolumeAccess {
   // `nvmf`, `iscsi`: where they listen. Errors: invalid_argument.
   static Result<VolumeAccess> of(const NodeSettings& settings, const Address& nvmf, const Address& iscsi);
   // What hosts of other gateways are told of this one. `own`: of this machine, for ports that stand for all of its
-  // addresses, which tell nobody anything; not valid: those aren't told.
+  // addresses, which tell nobody anything; not valid, or of another family: those aren't told.
   block::Gateway gateway(uint16_t number, const Address& nvmf, const Address& iscsi, const Address& own) const;
 };
 
