@@ -21,7 +21,7 @@ TARGET = "iqn.2026-12.io.cairn:test"
 VOLUME_BYTES = 128 << 20
 
 # By the size of blocks: passed, skipped wholly or in part, failed.
-COUNTS = {512: (193, 36, 1), 4096: (182, 41, 7)}
+COUNTS = {512: (195, 34, 1), 4096: (184, 39, 7)}
 FAILURES = {
     # It asks for block n + 1 and wants the answer to begin at the next physical block: wrong unless they are the same.
     512: {"GetLBAStatus.UnmapSingle"},
@@ -37,7 +37,6 @@ SKIPS = {
     "(Logical unit|LUN) is not removable": "a volume isn't",
     "Media is not removable": "a volume isn't",
     "Logical unit is not write-protected": "the read-only volume has a run of its own",
-    "READDEFECTDATA1[02] is not implemented": "there are no defects to tell of",
     "--allow-sanitize flag is not set": "SANITIZE isn't implemented",
     "WRITEATOMIC16 is not implemented": "atomic writes of any length: not promised",
     "Task Management function ?for ColdReset": "it would close the connections of all hosts",

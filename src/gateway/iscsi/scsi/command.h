@@ -126,11 +126,13 @@ Task<Result<void>> take_turn(Call& call, block::Volume& volume, uint64_t bytes);
 // The handlers, by what they are about.
 Task<Reply> inquiry(Call& call);
 Task<Reply> mode_sense(Call& call);
+Task<Reply> mode_select(Call& call);
 Task<Reply> request_sense(Call& call);
 Task<Reply> report_luns(Call& call);
 Task<Reply> report_target_port_groups(Call& call);
 Task<Reply> report_operation_codes(Call& call);
 Task<Reply> report_task_management(Call& call);
+Task<Reply> read_defect_data(Call& call);
 Task<Reply> nothing_to_do(Call& call);
 
 Task<Reply> read_capacity_10(Call& call);

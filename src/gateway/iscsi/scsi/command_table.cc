@@ -25,6 +25,7 @@ uint64_t compare_bytes(const Cdb& cdb, uint32_t block_bytes) { return uint64_t{2
 uint64_t same_bytes(const Cdb& cdb, uint32_t block_bytes) {
   return cdb.opcode() == 0x93 && (cdb.u8(1) & 1) != 0 ? 0 : block_bytes;
 }
+uint64_t list_at_4(const Cdb& cdb, uint32_t) { return cdb.u8(4); }
 uint64_t list_at_5(const Cdb& cdb, uint32_t) { return cdb.u32(5); }
 uint64_t list_at_7(const Cdb& cdb, uint32_t) { return cdb.u16(7); }
 uint64_t list_at_10(const Cdb& cdb, uint32_t) { return cdb.u32(10); }
@@ -39,6 +40,7 @@ constexpr Command kCommands[] = {
   {0x08, {}, A::reads, &read, {0x08, 0x1f, f, f, f}, nullptr, true},                                     // READ(6)
   {0x0a, {}, A::writes, &write, {0x0a, 0x1f, f, f, f}, &extent_bytes, true, false, true},                // WRITE(6)
   {0x12, {}, A::always, &inquiry, {0x12, 0x01, f, f, f}},                                                // INQUIRY
+  {0x15, {}, A::writes, &mode_select, {0x15, 0x11, 0, 0, f}, &list_at_4},                                // MODE SELECT(6)
   {0x16, {}, A::always, &reserve_6, {0x16}},                                                             // RESERVE(6)
   {0x17, {}, A::always, &release_6, {0x17}},                                                             // RELEASE(6)
   {0x1a, {}, A::writes, &mode_sense, {0x1a, 0x08, f, f, f}},                                             // MODE SENSE(6)
@@ -50,8 +52,10 @@ constexpr Command kCommands[] = {
   {0x2f, {}, A::reads, &verify, {0x2f, 0xf6, f, f, f, f, 0, f, f}, &verify_bytes, true, true},                 // VERIFY(10)
   {0x34, {}, A::reads, &check_range, {0x34, 0x02, f, f, f, f, 0, f, f}, nullptr, true},                  // PRE-FETCH(10)
   {0x35, {}, A::writes, &check_range, {0x35, 0x02, f, f, f, f, 0, f, f}, nullptr, true},                 // SYNCHRONIZE CACHE(10)
+  {0x37, {}, A::reads, &read_defect_data, {0x37, 0, 0x1f, 0, 0, 0, 0, f, f}},                            // READ DEFECT DATA(10)
   {0x41, {}, A::writes, &write_same, {0x41, 0xe8, f, f, f, f, 0, f, f}, &same_bytes, true, true, true},  // WRITE SAME(10)
   {0x42, {}, A::writes, &unmap, {0x42, 0, 0, 0, 0, 0, 0, f, f}, &list_at_7, false, false, true},         // UNMAP
+  {0x55, {}, A::writes, &mode_select, {0x55, 0x11, 0, 0, 0, 0, 0, f, f}, &list_at_7},                    // MODE SELECT(10)
   {0x5a, {}, A::writes, &mode_sense, {0x5a, 0x18, f, f, 0, 0, 0, f, f}},                                 // MODE SENSE(10)
   {0x5e, 0x00, A::unless_spc2, &reserve_in, {0x5e, 0x00, 0, 0, 0, 0, 0, f, f}},                          // PERSISTENT RESERVE IN
   {0x5e, 0x01, A::unless_spc2, &reserve_in, {0x5e, 0x01, 0, 0, 0, 0, 0, f, f}},
@@ -86,6 +90,7 @@ constexpr Command kCommands[] = {
   {0xaa, {}, A::writes, &write, {0xaa, 0xf8, f, f, f, f, f, f, f, f}, &extent_bytes, true, false, true}, // WRITE(12)
   {0xae, {}, A::writes, &write_and_verify, {0xae, 0xf6, f, f, f, f, f, f, f, f}, &extent_bytes, true, false, true},
   {0xaf, {}, A::reads, &verify, {0xaf, 0xf6, f, f, f, f, f, f, f, f}, &verify_bytes, true, true},              // VERIFY(12)
+  {0xb7, {}, A::reads, &read_defect_data, {0xb7, 0x1f, 0, 0, 0, 0, f, f, f, f}},                         // READ DEFECT DATA(12)
 };
 // clang-format on
 

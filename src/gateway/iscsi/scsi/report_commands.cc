@@ -98,6 +98,18 @@ Task<Reply> report_operation_codes(Call& call) {
   co_return Reply(std::move(out), allocation_length);
 }
 
+// What can't be read is repaired from elsewhere, so both lists are empty, in whichever format.
+Task<Reply> read_defect_data(Call& call) {
+  const bool is_long = call.cdb.opcode() == 0xb7;
+  const uint16_t at = is_long ? 1 : 2;
+  const unsigned lists_and_format = call.cdb.u8(at) & 0x1f;
+  constexpr unsigned kReservedFormat = 7;
+  if ((lists_and_format & 7) == kReservedFormat) co_return invalid_field(at);
+  Parameters out;
+  out.u8(0).u8(lists_and_format).zeroes(is_long ? 6 : 2);
+  co_return Reply(std::move(out), is_long ? call.cdb.u32(6) : call.cdb.u16(7));
+}
+
 Task<Reply> report_task_management(Call& call) {
   const bool extended = (call.cdb.u8(2) & 0x80) != 0;
   const uint32_t allocation_length = call.cdb.u32(6);

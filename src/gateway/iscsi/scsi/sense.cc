@@ -13,10 +13,10 @@ std::array<uint8_t, kSenseBytes> encode(const Sense& sense) {
     out[0] |= 0x80;
     for (size_t i = 0; i < 4; ++i) out[3 + i] = static_cast<uint8_t>(*sense.information >> (24 - 8 * i));
   }
-  if (sense.cdb_byte) {
-    out[15] = 0xc0;  // SKSV, C/D
-    out[16] = static_cast<uint8_t>(*sense.cdb_byte >> 8);
-    out[17] = static_cast<uint8_t>(*sense.cdb_byte);
+  if (const auto field = sense.cdb_byte ? sense.cdb_byte : sense.parameter_byte) {
+    out[15] = sense.cdb_byte ? 0xc0 : 0x80;  // SKSV, C/D
+    out[16] = static_cast<uint8_t>(*field >> 8);
+    out[17] = static_cast<uint8_t>(*field);
   }
   return out;
 }

@@ -35,7 +35,9 @@ struct Sense {
   SenseKey key = SenseKey::no_sense;
   uint16_t code = 0;  // additional sense code and its qualifier: 0x2100 is 21h/00h
   std::optional<uint32_t> information{};
-  std::optional<uint16_t> cdb_byte{};  // the field that is invalid
+  // Where the field begins that is invalid; one of them at most.
+  std::optional<uint16_t> cdb_byte{};
+  std::optional<uint16_t> parameter_byte{};
 
   bool operator==(const Sense&) const = default;
 };
@@ -77,6 +79,9 @@ inline constexpr Sense kLunsChanged{.key = SenseKey::unit_attention, .code = 0x3
 
 constexpr Sense invalid_field(uint16_t cdb_byte) {
   return {.key = SenseKey::illegal_request, .code = 0x2400, .information = {}, .cdb_byte = cdb_byte};
+}
+constexpr Sense invalid_parameter(size_t list_byte) {
+  return {.key = SenseKey::illegal_request, .code = 0x2600, .parameter_byte = static_cast<uint16_t>(list_byte)};
 }
 
 inline constexpr size_t kSenseBytes = 18;
