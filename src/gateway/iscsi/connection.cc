@@ -119,10 +119,8 @@ Task<Result<void>> Connection::handle_login() {
     co_return Error(Errc::protocol_error, "something else than a login where one was due");
   }
   const auto request = as<LoginPdu>(reader_.header());
-  if (!name_) {
-    output_->set_stat_sn(request.exp_stat_sn);
-    login_window_ = CommandWindow(request.cmd_sn, 1);
-  }
+  if (!login_->has_begun()) output_->set_stat_sn(request.exp_stat_sn);
+  if (!name_) login_window_ = CommandWindow(request.cmd_sn, 1);
   Login::Answer answer = login_->receive(request, as_text(reader_.data()));
   if (answer.failed) {
     if (auto left_out = server_.complaints_.open(server_.context_.loop.now())) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "gateway/iscsi/testing/initiator.h"
+#include "gateway/iscsi/testing/steps.h"
 
 namespace cairn::iscsi {
 namespace {
@@ -128,8 +129,7 @@ const std::vector<Attack>& attacks() {
          auto data = asked_write(who);
          data.data_sn = 27;
          who.send(data, std::string(4096, 'x'));
-         const auto reply = who.next();
-         EXPECT_TRUE(reply && reply->pdu.specific[1] == 2);  // CHECK CONDITION
+         EXPECT_EQ(testing::sense_of(who.next()), (testing::Sense{0xb, 0x4705}));
        },
        Fate::goes_on},
       {"data at another offset",
@@ -149,6 +149,7 @@ const std::vector<Attack>& attacks() {
        [](Initiator& who) {
          auto pdu = request(who, 0x44);
          pdu.flags = 0x40;
+         pdu.target_tag = 1;
          for (int i = 0; i < 40; ++i) who.send(pdu, std::string(8000, 'a'));
        },
        Fate::closed},
@@ -228,7 +229,7 @@ const std::vector<LoginAttack>& login_attacks() {
        0x0201},
       {"a target that isn't", sends({.flags = 0x87}, initiator + Initiator::text({{"TargetName", "iqn.b"}})), 0x0203},
       {"a version that isn't", sends({.flags = 0x87, .version_max = 9, .version_min = 9}, names), 0x0205},
-      {"a second connection", sends({.flags = 0x87, .tsih = 1}, names), 0x0206},
+      {"a session that isn't", sends({.flags = 0x87, .tsih = 1}, names), 0x020a},
       {"no name of its own", sends({.flags = 0x87}, target), 0x0207},
       {"no target's name", sends({.flags = 0x87}, initiator), 0x0207},
       {"a type of session that isn't", sends({.flags = 0x87}, names + Initiator::text({{"SessionType", "Odd"}})),
@@ -309,7 +310,7 @@ TEST(HostileInitiator, DoesNotGetPastTheLogin) {
       const auto response = as<LoginResponsePdu>(reply->pdu);
       EXPECT_EQ(reply->kind(), Opcode::login_response);
       EXPECT_EQ(response.status_class << 8 | response.status_detail, attack.status);
-      EXPECT_EQ(response.flags & 0x80, 0);  // no transition
+      EXPECT_EQ(response.flags, 0);  // no transition, and the stages are reserved
     }
     EXPECT_TRUE(hostile.is_closed());
   }

@@ -16,6 +16,8 @@ constexpr uint8_t kContinue = 0x40;
 constexpr uint8_t kSecurity = 0;
 constexpr uint8_t kOperational = 1;
 constexpr uint8_t kFullFeature = 3;
+// What an initiator takes during the login, whatever it declares (RFC 7143 section 6.3).
+constexpr size_t kLoginSegment = 8192;
 
 std::optional<std::string_view> find(const std::vector<KeyValue>& pairs, std::string_view key) {
   const auto at = std::ranges::find(pairs, key, &KeyValue::key);
@@ -57,7 +59,7 @@ Login::Answer Login::complete(Answer answer, const Outcome& failure) const {
   answer.pdu.tsih = request_->tsih;
   answer.pdu.task_tag = request_->task_tag;
   if (failure) {
-    answer.pdu.flags = static_cast<uint8_t>(stage_ << 2);
+    answer.pdu.flags = 0;  // the stages are reserved in a refusal (RFC 7143 section 6.3.1)
     answer.pdu.status_class = static_cast<uint8_t>(static_cast<uint16_t>(failure->status) >> 8);
     answer.pdu.status_detail = static_cast<uint8_t>(failure->status);
     answer.text.clear();
@@ -94,6 +96,7 @@ Login::Outcome Login::take(const LoginPdu& request, std::string_view text, Answe
   }
   auto failure = current == kSecurity ? take_security(*pairs, answer.text) : take_operational(*pairs, answer.text);
   if (failure) return failure;
+  if (answer.text.size() > kLoginSegment) return Failure{LoginStatus::initiator_error, "too many unknown keys"};
   const bool proven = host_ == nullptr || host_->secret.empty() || proof_ == Proof::done;
   if (!transit || (current == kSecurity && !proven)) return std::nullopt;
   if (!proven)
@@ -105,7 +108,8 @@ Login::Outcome Login::take(const LoginPdu& request, std::string_view text, Answe
 }
 
 Login::Outcome Login::identify(const std::vector<KeyValue>& pairs, const LoginPdu& request) {
-  if (request.tsih != 0) return Failure{LoginStatus::too_many_connections, "a session has one connection"};
+  // A session ends with its one connection, so none can be joined. This status makes the initiator begin a new one.
+  if (request.tsih != 0) return Failure{LoginStatus::no_session, "it wants to go on with an earlier session"};
   const auto initiator = find(pairs, "InitiatorName");
   if (!initiator || initiator->empty() || initiator->size() > 223) {
     return Failure{LoginStatus::missing_parameter, "it doesn't tell its name (InitiatorName)"};
@@ -113,6 +117,7 @@ Login::Outcome Login::identify(const std::vector<KeyValue>& pairs, const LoginPd
   parameters_.initiator = *initiator;
   parameters_.alias = find(pairs, "InitiatorAlias").value_or("");
   parameters_.isid = request.isid;
+  parameters_.cid = request.cid;
   const std::string_view type = find(pairs, "SessionType").value_or("Normal");
   if (type != "Normal" && type != "Discovery") return Failure{LoginStatus::session_type, "an unknown type of session"};
   parameters_.discovery = type == "Discovery";
@@ -134,6 +139,9 @@ Login::Outcome Login::identify(const std::vector<KeyValue>& pairs, const LoginPd
 }
 
 Login::Outcome Login::take_security(const std::vector<KeyValue>& pairs, std::string& text) {
+  for (const KeyValue& pair : pairs) {
+    if (!is_known_key(pair.key)) append_text(text, pair.key, "NotUnderstood");
+  }
   const bool wants_proof = host_ != nullptr && !host_->secret.empty();
   if (proof_ == Proof::not_asked && wants_proof) proof_ = Proof::wants_method;
   if (const auto methods = find(pairs, "AuthMethod"); methods && proof_ <= Proof::wants_method) {
@@ -162,6 +170,9 @@ Login::Outcome Login::take_security(const std::vector<KeyValue>& pairs, std::str
     return std::nullopt;
   }
   if (find(pairs, "CHAP_R")) return check_response(pairs, text);
+  if (proof_ == Proof::wants_response && (find(pairs, "CHAP_N") || find(pairs, "CHAP_C"))) {
+    return Failure{LoginStatus::missing_parameter, "it doesn't respond to our challenge (CHAP_R)"};
+  }
   return std::nullopt;
 }
 
@@ -176,6 +187,10 @@ Login::Outcome Login::check_response(const std::vector<KeyValue>& pairs, std::st
   if (!response || !equal_secrets(*response, chap_response(digest_, chap_id_, host_->secret, challenge_))) {
     return Failure{LoginStatus::authentication_failed, "its CHAP secret is wrong"};
   }
+  // What we prove to one connection would let another in (RFC 7143 section 9.2.1).
+  if (host_->secret == host_->target_secret) {
+    return Failure{LoginStatus::authentication_failed, "its entry has the same secret for both directions"};
+  }
   proof_ = Proof::done;
   const auto their_challenge = find(pairs, "CHAP_C");
   if (!their_challenge) {
@@ -187,7 +202,7 @@ Login::Outcome Login::check_response(const std::vector<KeyValue>& pairs, std::st
   if (!id || *id > 255 || !challenge || challenge->empty() || challenge->size() > 1024) {
     return Failure{LoginStatus::initiator_error, "a malformed CHAP challenge"};
   }
-  // Who sends our own challenge back wants us to answer it for him (RFC 7143 section 12.1.3).
+  // Who sends our own challenge back wants us to answer it for him (RFC 7143 section 9.2.1).
   if (*challenge == challenge_) return Failure{LoginStatus::authentication_failed, "it returns our own challenge"};
   if (host_->target_secret.empty()) {
     return Failure{LoginStatus::authentication_failed, "it wants proof of us, and its entry has no target's secret"};
@@ -199,21 +214,31 @@ Login::Outcome Login::check_response(const std::vector<KeyValue>& pairs, std::st
 }
 
 Login::Outcome Login::take_operational(const std::vector<KeyValue>& pairs, std::string& text) {
+  bool owes_first_burst = false;
   for (const KeyValue& pair : pairs) {
+    // Names may be told again, although they shouldn't: libiscsi does in each stage. The first ones count.
     if (is_identity(pair.key) || pair.key == "AuthMethod") continue;
     std::string ours;
-    switch (negotiate(pair.key, pair.value, parameters_, ours)) {
-      case Negotiated::answered:
-        if (!ours.empty()) append_text(text, pair.key, ours);
-        break;
-      case Negotiated::unknown:
-        append_text(text, pair.key, "NotUnderstood");
-        break;
-      case Negotiated::invalid:
-        append_text(text, pair.key, "Reject");
+    const Negotiated outcome = negotiate(pair.key, pair.value, parameters_, ours);
+    if (outcome == Negotiated::unknown) {
+      append_text(text, pair.key, is_known_key(pair.key) ? "Reject" : "NotUnderstood");
+      continue;
+    }
+    if (std::ranges::find(negotiated_, pair.key) != negotiated_.end()) {
+      return Failure{LoginStatus::initiator_error, fmt::format("it negotiates {} twice", pair.key)};
+    }
+    negotiated_.emplace_back(pair.key);
+    if (outcome == Negotiated::invalid) {
+      append_text(text, pair.key, "Reject");
+    } else if (pair.key == "FirstBurstLength") {
+      owes_first_burst = true;
+    } else if (!ours.empty()) {
+      append_text(text, pair.key, ours);
     }
   }
+  // Last, since it is bounded by a key that may come behind it (RFC 7143 section 13.14).
   parameters_.first_burst = std::min(parameters_.first_burst, parameters_.max_burst);
+  if (owes_first_burst) append_text(text, "FirstBurstLength", std::to_string(parameters_.first_burst));
   if (!std::exchange(told_segment_, true)) {
     append_text(text, "MaxRecvDataSegmentLength", std::to_string(kOurSegment));
   }

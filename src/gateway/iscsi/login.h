@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/rng.h"
 #include "block/exports.h"
@@ -30,9 +31,9 @@ enum class LoginStatus : uint16_t {
   not_allowed = 0x0202,
   not_found = 0x0203,
   unsupported_version = 0x0205,
-  too_many_connections = 0x0206,
   missing_parameter = 0x0207,
   session_type = 0x0209,
+  no_session = 0x020a,
   invalid_during_login = 0x020b,
   target_error = 0x0300,
   unavailable = 0x0301,
@@ -57,6 +58,8 @@ class Login {
   Answer receive(const LoginPdu& request, std::string_view text);
   // Another kind of PDU has come. None: the login has not begun, and no answer is due (RFC 7143 section 4.2.4).
   std::optional<Answer> interrupt() const;
+
+  bool has_begun() const { return request_.has_value(); }
 
   const SessionParameters& parameters() const { return parameters_; }
   // After a normal session's login.
@@ -90,7 +93,8 @@ class Login {
   bool told_group_ = false;
   bool told_segment_ = false;
   uint8_t stage_ = 0;
-  std::string pending_;  // text that goes on in the next request
+  std::string pending_;                  // text that goes on in the next request
+  std::vector<std::string> negotiated_;  // operational keys that we know
   Proof proof_ = Proof::not_asked;
   ChapDigest digest_ = ChapDigest::md5;
   uint8_t chap_id_ = 0;

@@ -90,8 +90,22 @@ Negotiated choose_checksum(const Key& key, std::string_view list, SessionParamet
 
 std::string SessionParameters::initiator_port() const { return fmt::format("{},i,{:#014x}", initiator, isid); }
 
+bool is_known_key(std::string_view key) {
+  constexpr std::array kOthers = {"AuthMethod",     "CHAP_A",
+                                  "CHAP_C",         "CHAP_I",
+                                  "CHAP_N",         "CHAP_R",
+                                  "InitiatorAlias", "InitiatorName",
+                                  "SendTargets",    "SessionType",
+                                  "TargetAddress",  "TargetAlias",
+                                  "TargetName",     "TargetPortalGroupTag",
+                                  "TaskReporting",  "X#NodeArchitecture"};
+  return std::ranges::find(kKeys, key, &Key::name) != kKeys.end() || std::ranges::find(kOthers, key) != kOthers.end();
+}
+
 Negotiated negotiate(std::string_view name, std::string_view value, SessionParameters& parameters,
                      std::string& answer) {
+  // Nothing may depend on it (RFC 7143 section 13.26.2).
+  if (name == "X#NodeArchitecture") return Negotiated::answered;
   // A list, of which RFC 7143 has the one that we follow.
   if (name == "TaskReporting") {
     answer = value.find("RFC3720") == std::string_view::npos ? "Reject" : "RFC3720";

@@ -18,6 +18,7 @@ struct SessionParameters {
   std::string target{};     // the target's IQN; none in a discovery session
   bool discovery = false;
   uint64_t isid = 0;
+  uint16_t cid = 0;  // of its one connection
   block::Origin from = block::Origin::foreign;
 
   uint32_t max_segment = 8192;  // what the initiator takes
@@ -40,5 +41,7 @@ enum class Negotiated : uint8_t {
 };
 // One key that the initiator offers. `answer` stays empty for declarations.
 Negotiated negotiate(std::string_view key, std::string_view value, SessionParameters& parameters, std::string& answer);
+// In whichever phase: such a key is never "NotUnderstood" (RFC 7143 section 6.2).
+bool is_known_key(std::string_view key);
 
 }  // namespace cairn::iscsi

@@ -239,12 +239,12 @@ TEST(IscsiServer, RefusesLoginsWithTheReason) {
     EXPECT_EQ(pdu.status_class * 256U + pdu.status_detail, row.status);
     EXPECT_TRUE(initiator.is_closed());
   }
-  // A second connection of a session.
+  // A session that it had before.
   Initiator initiator(rig);
   LoginPdu pdu = initiator.login_pdu();
   pdu.tsih = 1;
   initiator.send(pdu, Initiator::text({{"InitiatorName", name}, {"TargetName", target}}));
-  EXPECT_EQ(as<LoginResponsePdu>(initiator.next()->pdu).status_detail, 6);
+  EXPECT_EQ(as<LoginResponsePdu>(initiator.next()->pdu).status_detail, 0x0a);
 }
 
 // Both sides prove that they know the other's secret.

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstring>
 #include <utility>
 
@@ -35,6 +36,28 @@ enum class FunctionResponse : uint8_t {
   not_supported = 5,
   rejected = 255,
 };
+
+AnswerPdu response_pdu(const TaskManagementPdu& request, FunctionResponse response) {
+  return {.opcode = static_cast<uint8_t>(Opcode::task_management_response),
+          .flags = kFinal,
+          .specific = {static_cast<uint8_t>(response), 0},
+          .task_tag = request.task_tag};
+}
+
+std::optional<RejectReason> reason_to_reject(Opcode kind) {
+  switch (kind) {
+    case Opcode::nop_out:
+    case Opcode::text:
+    case Opcode::logout:
+    case Opcode::task_management:
+    case Opcode::login:
+      return std::nullopt;
+    case Opcode::snack:
+      return RejectReason::snack;
+    default:
+      return RejectReason::not_supported;
+  }
+}
 
 std::vector<uint8_t> as_bytes(std::string_view text) { return {text.begin(), text.end()}; }
 
@@ -91,7 +114,7 @@ void Session::hear(Id128 volume, const block::ReservationNotice& notice) {
       clear_commands(volume);
       return nexus_->attend_volume(volume, scsi::kCommandsCleared);
     case Kind::reset:
-      // What was sent behind our own reset isn't meant (RFC 7143 section 11.5.1).
+      // What was sent behind our own reset need not end (RFC 7143 section 11.5.1).
       if (notice.host != nexus_->registrant()) clear_commands(volume);
       return nexus_->attend_volume(volume, scsi::kResetOccurred);
   }
@@ -183,6 +206,11 @@ Task<Result<void>> Session::handle(PduReader& reader, CancelToken token) {
 
 Task<Result<void>> Session::handle_request(const PduReader& reader) {
   const Header& header = reader.header();
+  // First: what is rejected takes no number (RFC 7143 section 7.3), and a SNACK has none.
+  if (const auto reason = reason_to_reject(header.kind())) {
+    reject(header, *reason);
+    co_return Result<void>{};
+  }
   const auto request = as<RequestPdu>(header);
   CO_TRY(const bool accepted, accept(request));
   if (!accepted) co_return Result<void>{};
@@ -199,20 +227,10 @@ Task<Result<void>> Session::handle_request(const PduReader& reader) {
       break;
     case Opcode::task_management:
       if (!tasks_) co_return broken("task management in a discovery session");
-      if (managing_ >= kMaxManaging) {
-        reject(header, RejectReason::immediate_command);
-        break;
-      }
-      ++managing_;
-      context_.scope.spawn(&Session::manage, this, as<TaskManagementPdu>(header));
+      begin_managing(as<TaskManagementPdu>(header));
       break;
-    case Opcode::snack:
-      reject(header, RejectReason::snack);
-      break;
-    case Opcode::login:
-      co_return broken("a login in the full feature phase");
     default:
-      reject(header, RejectReason::not_supported);
+      co_return broken("a login in the full feature phase");
   }
   co_return Result<void>{};
 }
@@ -257,9 +275,13 @@ void Session::reject(const Header& header, RejectReason reason) {
 }
 
 Result<void> Session::text(const RequestPdu& pdu, std::string_view request) {
+  // A new exchange: nobody wants the rest of the last one (RFC 7143 section 11.10.4).
+  if (pdu.target_tag == kNoTag) {
+    long_text_.clear();
+    long_answer_.clear();
+  }
   if (long_text_.size() + request.size() > kMaxText) return broken("too much text");
   long_text_.append(request);
-  if (pdu.target_tag == kNoTag) long_answer_.clear();  // nobody wants the rest of the last one
   const bool continues = (pdu.flags & kTextContinues) != 0;
   if (!continues) {
     const std::string whole = std::exchange(long_text_, {});
@@ -271,12 +293,14 @@ Result<void> Session::text(const RequestPdu& pdu, std::string_view request) {
   const std::string part = long_answer_.substr(0, agreed_.max_segment);
   long_answer_.erase(0, part.size());
   const bool more = !long_answer_.empty();
-  const uint8_t last = more ? kTextContinues : kFinal;
+  // Only the initiator ends an exchange (RFC 7143 section 11.11.1).
+  const bool ends = !continues && !more && (pdu.flags & kFinal) != 0;
+  const uint8_t flags = ends ? kFinal : more ? kTextContinues : 0;
   context_.output.add(AnswerPdu{.opcode = static_cast<uint8_t>(Opcode::text_response),
-                                .flags = continues ? uint8_t{0} : last,
+                                .flags = flags,
                                 .lun = pdu.lun,
                                 .task_tag = pdu.task_tag,
-                                .target_tag = continues || more ? 1 : kNoTag},
+                                .target_tag = ends ? kNoTag : 1},
                       Output::Number::own, as_bytes(part));
   return {};
 }
@@ -293,8 +317,8 @@ Result<void> Session::answer_text(const std::string& request) {
       std::string none;
       if (negotiate(pair.key, pair.value, agreed_, none) != Negotiated::answered)
         append_text(long_answer_, pair.key, "Reject");
-    } else {
-      append_text(long_answer_, pair.key, "Reject");
+    } else if (pair.key != "InitiatorAlias") {
+      append_text(long_answer_, pair.key, is_known_key(pair.key) ? "Reject" : "NotUnderstood");
     }
   }
   return {};
@@ -324,17 +348,20 @@ std::string Session::targets(std::string_view which) const {
 }
 
 Task<void> Session::log_out(const RequestPdu& pdu) {
-  constexpr uint8_t kForRecovery = 2;
-  constexpr uint8_t kNoRecovery = 2;
-  const bool recovers = (pdu.flags & 0x7f) == kForRecovery;
+  enum class Reason : uint8_t { session, connection, recovery };
+  enum class Response : uint8_t { closed, no_connection, no_recovery };
+  const auto reason = static_cast<Reason>(pdu.flags & 0x7f);
+  auto response = Response::closed;
+  if (reason == Reason::connection && pdu.target_tag >> 16 != agreed_.cid) response = Response::no_connection;
+  if (reason == Reason::recovery) response = Response::no_recovery;
   // The answer says that nothing of the session is left.
-  if (!recovers) co_await end();
+  if (response == Response::closed) co_await end();
   context_.output.add(LogoutResponsePdu{.opcode = static_cast<uint8_t>(Opcode::logout_response),
                                         .flags = kFinal,
-                                        .response = recovers ? kNoRecovery : uint8_t{0},
+                                        .response = static_cast<uint8_t>(response),
                                         .task_tag = pdu.task_tag},
                       Output::Number::own);
-  logged_out_ = !recovers;
+  logged_out_ = response == Response::closed;
 }
 
 Task<void> Session::end() {
@@ -367,13 +394,23 @@ Task<Result<void>> Session::reset(std::optional<uint32_t> lun) {
 }
 
 // An initiator may abort a command that it has numbered and never sent. The number counts as received then (RFC 7143
-// section 11.5.1), or the next command would come behind a gap.
+// section 11.6.1), or the next command would come behind a gap.
 bool Session::pass_over_unsent(const TaskManagementPdu& pdu) {
-  if (window_.place_of(pdu.ref_cmd_sn) != CommandWindow::Place::next || !sn_less(pdu.ref_cmd_sn, pdu.cmd_sn))
-    return false;
-  window_.begin();
-  window_.end();
+  if (!window_.contains(pdu.ref_cmd_sn) || !sn_less(pdu.ref_cmd_sn, pdu.cmd_sn)) return false;
+  window_.pass_over(pdu.ref_cmd_sn);
   return true;
+}
+
+void Session::begin_managing(const TaskManagementPdu& pdu) {
+  if (managing_.size() < kMaxManaging) {
+    managing_.push_back(pdu.task_tag);
+    context_.scope.spawn(&Session::manage, this, pdu);
+  } else if ((pdu.opcode & kImmediate) != 0) {
+    reject(as<Header>(pdu), RejectReason::immediate_command);
+  } else {
+    // It has taken its number, which a Reject would deny.
+    context_.output.add(response_pdu(pdu, FunctionResponse::rejected), Output::Number::own);
+  }
 }
 
 Task<void> Session::manage(TaskManagementPdu pdu) {
@@ -383,6 +420,10 @@ Task<void> Session::manage(TaskManagementPdu pdu) {
   auto response = FunctionResponse::complete;
   switch (function) {
     case Function::abort_task:
+      if (std::ranges::find(managing_, pdu.referenced_tag.get()) != managing_.end()) {
+        response = FunctionResponse::rejected;
+        break;
+      }
       if (!tasks_->has(pdu.referenced_tag) && !pass_over_unsent(pdu)) response = FunctionResponse::no_task;
       co_await tasks_->abort({.tag = pdu.referenced_tag});
       break;
@@ -396,6 +437,7 @@ Task<void> Session::manage(TaskManagementPdu pdu) {
       if (volume != nullptr && !co_await reset(lun)) response = FunctionResponse::rejected;
       break;
     case Function::target_warm_reset:
+      window_.pass_up_to(pdu.cmd_sn);  // it ends those that were never sent, too (RFC 7143 section 4.2.3.3)
       if (!co_await reset(std::nullopt)) response = FunctionResponse::rejected;
       break;
     case Function::task_reassign:
@@ -406,12 +448,8 @@ Task<void> Session::manage(TaskManagementPdu pdu) {
     default:
       response = FunctionResponse::not_supported;
   }
-  --managing_;
-  context_.output.add(AnswerPdu{.opcode = static_cast<uint8_t>(Opcode::task_management_response),
-                                .flags = kFinal,
-                                .specific = {static_cast<uint8_t>(response), 0},
-                                .task_tag = pdu.task_tag},
-                      Output::Number::own);
+  managing_.erase(std::ranges::find(managing_, pdu.task_tag.get()));
+  context_.output.add(response_pdu(pdu, response), Output::Number::own);
 }
 
 }  // namespace cairn::iscsi

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 #include "gateway/iscsi/pdu_reader.h"
@@ -72,6 +73,7 @@ class Session {
   // Of one unit or of all, on all gateways.
   Task<Result<void>> reset(std::optional<uint32_t> lun);
   bool pass_over_unsent(const TaskManagementPdu& pdu);
+  void begin_managing(const TaskManagementPdu& pdu);
   Task<void> manage(TaskManagementPdu pdu);
 
   Context context_;
@@ -84,7 +86,7 @@ class Session {
   bool ignoring_ = false;    // the command whose data comes now
   bool logged_out_ = false;
   uint32_t next_ping_ = 0;
-  size_t managing_ = 0;  // task management functions under way
+  std::vector<uint32_t> managing_;  // the tags of task management functions under way
   Semaphore resetting_;
   bool ended_ = false;
 };

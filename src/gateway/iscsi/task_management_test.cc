@@ -23,6 +23,7 @@ constexpr uint8_t kNoTask = 1;
 constexpr uint8_t kNoUnit = 2;
 constexpr uint8_t kNoReassignment = 4;
 constexpr uint8_t kNotSupported = 5;
+constexpr uint8_t kRejected = 255;
 
 // A write of one block that has been asked for its data.
 class WaitingWrite {
@@ -143,6 +144,115 @@ TEST(TaskManagement, AnAbortOfNoTaskDependsOnItsNumber) {
     host.send(host.command({0x00}));
     EXPECT_EQ(status_of(host.next()), 0U);
   }
+}
+
+TEST(TaskManagement, NumbersThatWereNeverSentAreAbortedInAnyOrder) {
+  for (const uint32_t first : {100U, UINT32_MAX - 3}) {
+    Rig rig;
+    Initiator host(rig);
+    host.cmd_sn = first;
+    ASSERT_TRUE(host.login());
+    host.settle();
+    std::array<ScsiCommandPdu, 4> held;
+    for (ScsiCommandPdu& one : held) one = host.command({0x00});
+    for (const size_t i : {3U, 1U, 3U}) {
+      EXPECT_EQ(response_to(host, kAbortTask, {.referenced_tag = held[i].task_tag, .ref_cmd_sn = held[i].cmd_sn}),
+                kComplete);
+    }
+    // One that comes after all is a duplicate, before its turn and after it.
+    for (const size_t i : {3U, 0U, 1U}) host.send(held[i]);
+    const auto reply = host.next();
+    ASSERT_TRUE(reply);
+    EXPECT_EQ(reply->pdu.task_tag, held[0].task_tag);
+    EXPECT_EQ(reply->pdu.exp_cmd_sn, held[2].cmd_sn);
+    EXPECT_EQ(response_to(host, kAbortTask, {.referenced_tag = held[2].task_tag, .ref_cmd_sn = held[2].cmd_sn}),
+              kComplete);
+    host.send(host.command({0x00}));
+    EXPECT_EQ(status_of(host.next()), 0U);
+  }
+}
+
+TEST(TaskManagement, ATargetResetCoversNumbersThatWereNeverSent) {
+  Rig rig;
+  Initiator host(rig);
+  ASSERT_TRUE(host.login());
+  // Not those that can't have been given out.
+  host.cmd_sn += 100'000;
+  EXPECT_EQ(response_to(host, 6, {}), kComplete);
+  host.cmd_sn -= 100'000 - 3;
+  EXPECT_EQ(response_to(host, 6, {}), kComplete);
+  host.send(host.command({0x12}));
+  EXPECT_EQ(status_of(host.next()), 0U);
+}
+
+TEST(TaskManagement, AFunctionCannotBeAborted) {
+  Rig rig;
+  testing::make_slow(rig);
+  Initiator host(rig);
+  ASSERT_TRUE(host.login());
+  host.settle();
+  host.send(host.command(write_10(0, 1), ScsiCommandPdu::kWrite, 512), std::string(512, 'x'));
+  host.send(TaskManagementPdu{.opcode = 0x42, .flags = kFinal | 2, .task_tag = 500, .cmd_sn = host.cmd_sn});
+  ASSERT_EQ(host.next(), std::nullopt);  // it waits for the write
+  EXPECT_EQ(response_to(host, kAbortTask, {.referenced_tag = 500, .ref_cmd_sn = host.cmd_sn}), kRejected);
+  testing::let_slow_calls_end(rig);
+  EXPECT_EQ(host.next().value().pdu.task_tag, 500U);
+  EXPECT_EQ(response_to(host, kAbortTask, {.referenced_tag = 500, .ref_cmd_sn = host.cmd_sn}), kNoTask);
+}
+
+// As section 11.5.1 recommends to initiators.
+TEST(TaskManagement, DataOfAnAbortedWriteMayEndEarly) {
+  Rig rig;
+  Initiator host(rig);
+  ASSERT_TRUE(host.login());
+  host.settle();
+  // Headers that follow each other are read together, and so before the write has ended.
+  for (int i = 0; i < 4; ++i) host.settle();
+  const ScsiCommandPdu write = host.command(write_10(0, 8), ScsiCommandPdu::kWrite, 4096);
+  host.send(write);
+  const uint32_t target_tag = host.next().value().pdu.target_tag;
+  const TaskManagementPdu abort{.opcode = 0x42, .flags = kFinal | 2, .task_tag = 500, .cmd_sn = host.cmd_sn};
+  const DataOutPdu end{.opcode = 5, .flags = kFinal, .task_tag = write.task_tag, .target_tag = target_tag};
+  host.send_bytes(host.encode(abort, {}) + host.encode(end, {}));
+  EXPECT_EQ(host.next().value().pdu.task_tag, 500U);
+  EXPECT_FALSE(host.is_closed());
+}
+
+// RFC 7143 section 7.3. A SNACK has no number at all.
+TEST(Reject, TakesNoCommandNumber) {
+  Rig rig;
+  Initiator host(rig);
+  ASSERT_TRUE(host.login());
+  const RequestPdu requests[] = {{.opcode = 0x10, .flags = kFinal, .task_tag = kNoTag},
+                                 {.opcode = 0x1c, .flags = kFinal, .task_tag = 7, .cmd_sn = host.cmd_sn}};
+  for (const RequestPdu& request : requests) {
+    host.send(request);
+    const auto reply = host.next();
+    ASSERT_TRUE(reply);
+    EXPECT_EQ(reply->kind(), Opcode::reject);
+    EXPECT_EQ(reply->pdu.exp_cmd_sn, host.cmd_sn);
+  }
+}
+
+TEST(Reject, OfTooManyFunctionsIsForImmediateOnesOnly) {
+  Rig rig;
+  testing::make_slow(rig);
+  Initiator host(rig);
+  ASSERT_TRUE(host.login());
+  host.settle();
+  host.send(host.command(write_10(0, 1), ScsiCommandPdu::kWrite, 512), std::string(512, 'x'));
+  TaskManagementPdu abort{.opcode = 0x42, .flags = kFinal | 2, .cmd_sn = host.cmd_sn};
+  for (uint32_t i = 0; i < 65; ++i) {
+    abort.task_tag = 500 + i;
+    host.send(abort);
+  }
+  EXPECT_EQ(host.next().value().kind(), Opcode::reject);
+  abort.opcode = 0x02;
+  host.send(abort);
+  const Initiator::Reply reply = host.next().value();
+  EXPECT_EQ(reply.kind(), Opcode::task_management_response);
+  EXPECT_EQ(reply.pdu.specific[0], kRejected);
+  testing::let_slow_calls_end(rig);
 }
 
 }  // namespace

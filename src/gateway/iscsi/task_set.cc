@@ -165,8 +165,8 @@ void TaskSet::start(const ScsiCommandPdu& pdu) {
 
 Result<TaskSet::Place> TaskSet::begin(const DataOutPdu& pdu) {
   const auto at = tasks_.find(pdu.task_tag);
-  // Of a task that was aborted: what is on its way still comes.
-  if (at == tasks_.end()) {
+  // Of a task that was aborted: what is on its way still comes, and may end early (RFC 7143 section 11.5.1).
+  if (at == tasks_.end() || at->second->aborted) {
     context_.metrics.ignored.add();
     return Place{};
   }
@@ -178,10 +178,10 @@ Result<TaskSet::Place> TaskSet::begin(const DataOutPdu& pdu) {
 
 void TaskSet::finish(const DataOutPdu& pdu) {
   const auto at = tasks_.find(pdu.task_tag);
-  if (at == tasks_.end()) return;
+  if (at == tasks_.end() || at->second->aborted) return;
   Entry& task = *at->second;
   task.transfer.take(pdu);
-  if (!task.aborted && (!task.data.empty() || task.transfer.needed() == 0)) ask_for_data(task);
+  if (!task.data.empty() || task.transfer.needed() == 0) ask_for_data(task);
   if (task.transfer.complete()) task.data_there.set();
 }
 
@@ -219,7 +219,7 @@ Task<scsi::Reply> TaskSet::perform(Entry& task) {
   }
   if (!task.transfer.complete()) CO_TRY(co_await gather(task));
   if (task.aborted) co_return scsi::Status::task_aborted;
-  if (task.transfer.broken()) co_return scsi::kDataPhaseError;
+  if (task.transfer.broken()) co_return scsi::kProtocolCrcError;
   if (task.admission.command == nullptr) co_return std::move(task.admission.refusal);
   mem::BufChain data =
       task.data.size() > task.transfer.needed() ? task.data.slice(0, task.transfer.needed()) : std::move(task.data);

@@ -60,7 +60,7 @@ inline constexpr Sense kNoSpace{.key = SenseKey::data_protect, .code = 0x2707};
 inline constexpr Sense kUnrecoveredRead{.key = SenseKey::medium_error, .code = 0x1100};
 inline constexpr Sense kTargetFailure{.key = SenseKey::hardware_error, .code = 0x4400};
 inline constexpr Sense kTimedOut{.key = SenseKey::aborted_command, .code = 0x0801};
-inline constexpr Sense kDataPhaseError{.key = SenseKey::aborted_command, .code = 0x4b00};
+inline constexpr Sense kProtocolCrcError{.key = SenseKey::aborted_command, .code = 0x4705};
 inline constexpr Sense kMiscompare{.key = SenseKey::miscompare, .code = 0x1d00};
 inline constexpr Sense kCopyTargetUnreachable{.key = SenseKey::copy_aborted, .code = 0x0d02};
 inline constexpr Sense kCopyFailed{.key = SenseKey::copy_aborted};
