@@ -73,22 +73,39 @@ constexpr const char* kSecret = "DHHC-1:00:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaG
 // Each message of authentication: this, then as many bytes if it is the host's.
 struct Message {
   enum Kind : uint8_t { send, send_with_proof, receive, end };
+  enum Flag : uint8_t {
+    outside = 4,     // of the capsule
+    with_value = 8,  // of Diffie-Hellman: room for ours, or the host's after its bytes
+    odd_value = 16,  // the host's is its last byte over and over
+    impatient = 32,  // the last message, and the helper isn't done with it until the host has left
+  };
   uint8_t kind;
   uint8_t bytes;
 };
+
+// The host's exponent is 1: its value is 2, and the shared one is ours.
+void put_value(Bytes& reply, const Bytes& challenge, bool odd) {
+  const size_t bytes = read_at<Le16>(challenge, 10);
+  if (reply.empty() || bytes == 0) return;
+  const std::byte fill = odd ? reply.back() : std::byte{0};
+  reply.resize(reply.size() + bytes, fill);
+  if (!odd) reply.back() = std::byte{2};
+}
 
 // Where a reply has it. No fuzzer guesses an HMAC, and what follows a right one would never be tried.
 void put_proof(Bytes& reply, const Bytes& challenge) {
   const auto hash = static_cast<SecretHash>(challenge[8]);
   const std::string host = TestHost::Options{}.nqn;
-  const Bytes proof = Dhchap::respond({.hash = hash,
-                                       .key = DhchapKey::parse(kSecret)->transformed(host),
-                                       .challenge = std::span(challenge).subspan(16, digest_bytes(hash)),
-                                       .sequence = read_at<Le32>(challenge, 12),
-                                       .transaction = read_at<Le16>(challenge, 4),
-                                       .who = "HostHost",
-                                       .first_nqn = host,
-                                       .second_nqn = Rig::kNqn});
+  const Bytes proof =
+      Dhchap::respond({.hash = hash,
+                       .key = DhchapKey::parse(kSecret)->transformed(host),
+                       .challenge = std::span(challenge).subspan(16, digest_bytes(hash)),
+                       .shared = std::span(challenge).subspan(16 + digest_bytes(hash), read_at<Le16>(challenge, 10)),
+                       .sequence = read_at<Le32>(challenge, 12),
+                       .transaction = read_at<Le16>(challenge, 4),
+                       .who = "HostHost",
+                       .first_nqn = host,
+                       .second_nqn = Rig::kNqn});
   if (reply.size() >= 16 + proof.size()) std::ranges::copy(proof, reply.begin() + 16);
 }
 
@@ -105,8 +122,8 @@ void authenticate(Rig& rig, TestHost& host, std::span<const std::byte>& input) {
     const int kind = message.kind % 4;
     if (kind == Message::end) break;
     if (kind == Message::receive) {
-      const Bytes answer =
-          rig.call(host, command(Fabrics::authentication_receive, message.bytes), {.wanted = message.bytes}).data;
+      const size_t room = size_t{message.bytes} + ((message.kind & Message::with_value) != 0 ? 1024 : 0);
+      const Bytes answer = rig.call(host, command(Fabrics::authentication_receive, room), {.wanted = room}).data;
       if (answer.size() >= 2 && answer[0] == std::byte{1} && answer[1] == std::byte{1}) challenge = answer;
       continue;
     }
@@ -117,7 +134,16 @@ void authenticate(Rig& rig, TestHost& host, std::span<const std::byte>& input) {
       put_proof(bytes, challenge);
       proven = true;
     }
-    const bool in_capsule = (message.kind & 4) == 0;
+    if ((message.kind & Message::with_value) != 0 && !challenge.empty()) {
+      put_value(bytes, challenge, (message.kind & Message::odd_value) != 0);
+    }
+    if ((message.kind & Message::impatient) != 0) {
+      rig.dh_helper.hold();
+      (void)rig.run(&TestHost::post, &host, command(Fabrics::authentication_send, bytes.size()),
+                    TestHost::Data{.out = bytes});
+      return;
+    }
+    const bool in_capsule = (message.kind & Message::outside) == 0;
     ASSERT(
         !rig.call(host, command(Fabrics::authentication_send, bytes.size()), {.out = bytes, .in_capsule = in_capsule})
              .lost);
@@ -178,6 +204,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     host->close();
     if (queues.admin) queues.admin->close();
   }
+  rig.loop.advance(milliseconds(1));
+  rig.dh_helper.release();
   for (int i = 0; i < 10'000 && rig.servers[0]->connections() > 0; ++i) rig.loop.advance(milliseconds(1));
   ASSERT(rig.servers[0]->connections() == 0 && rig.servers[0]->controllers() == 0);
   return 0;

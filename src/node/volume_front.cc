@@ -49,7 +49,9 @@ block::Gateway VolumeAccess::gateway(uint16_t number, const Address& nvmf, const
 
 VolumeFront::VolumeFront(Shared& shared, uint32_t index, Reactor& reactor, mem::Pool& pool, Registry& registry,
                          block::Exports& exports, Rng& secrets)
-    : nvmf_(reactor, nvmf::Server::Context{reactor, pool, registry, exports}, nvmf_options(shared), shared.nvmf, index),
+    : dh_helper_(*shared.dh_thread, reactor),
+      nvmf_(reactor, nvmf::Server::Context{reactor, pool, registry, exports, &dh_helper_}, nvmf_options(shared),
+            shared.nvmf, index),
       iscsi_peers_(reactor),
       iscsi_(reactor, iscsi::Server::Context{reactor, pool, registry, exports, secrets}, iscsi_options(shared)) {
   if (shared.nvmf_rdma != nullptr) {

@@ -11,6 +11,7 @@
 #include "block/exports.h"
 #include "gateway/iscsi/peers.h"
 #include "gateway/iscsi/server.h"
+#include "gateway/nvmf/dh_queue.h"
 #include "gateway/nvmf/server.h"
 #include "gateway/nvmf/server_group.h"
 #include "mem/pool.h"
@@ -19,6 +20,7 @@
 #include "node/ports.h"
 #include "node/settings.h"
 #include "reactor/network.h"
+#include "reactor/offload.h"
 #include "reactor/worker.h"
 
 namespace cairn::node {
@@ -45,6 +47,8 @@ class VolumeFront {
     uint16_t gateway = 1;                   // block::Gateway
     nvmf::ServerGroup nvmf;                 // knows all reactors before they run
     std::unique_ptr<NvmfRdma> nvmf_rdma{};  // null: no hosts over RDMA
+    // Only one, and none of the node's helpers: strangers can keep it busy, and metadata must not wait for them.
+    std::unique_ptr<OffloadPool> dh_thread = std::make_unique<OffloadPool>("cairn-dh", 1);
   };
 
   // Before the reactor runs. All outlive the front; `secrets`: fit for them.
@@ -61,6 +65,7 @@ class VolumeFront {
   Task<void> close(Duration grace);
 
  private:
+  nvmf::DhThreads dh_helper_;
   Front<nvmf::Server> nvmf_;
   std::optional<NvmfRdmaPart> nvmf_rdma_;
   iscsi::ReactorPeers iscsi_peers_;

@@ -27,6 +27,16 @@ std::optional<std::string> read_nqn(const char (&field)[256]) {
   return std::string(text.substr(0, end));
 }
 
+Result<Dhchap::Parties> parties_of(const block::Target& target, const block::HostEntry& entry,
+                                   const std::string& host) {
+  Dhchap::Parties parties{.host = host, .subsystem = target.nqn()};
+  TRY(parties.host_key, DhchapKey::parse(entry.secret));
+  if (!entry.target_secret.empty()) {
+    TRY(parties.our_key, DhchapKey::parse(entry.target_secret));
+  }
+  return parties;
+}
+
 }  // namespace
 
 Task<Answer> Connection::connect(Request request) {
@@ -152,42 +162,87 @@ Result<void> Connection::admit(const block::Target& target, const Host& host) {
   if (!target.admits(host.nqn, way_.from)) return Error(Errc::permission_denied, target.refusal(host.nqn, way_.from));
   const block::HostEntry* entry = target.find_host(host.nqn);
   if (entry == nullptr || entry->secret.empty()) return {};
-  Dhchap::Parties parties{.host = host.nqn, .subsystem = target.nqn()};
-  TRY(parties.host_key, DhchapKey::parse(entry->secret));
-  if (!entry->target_secret.empty()) {
-    TRY(parties.our_key, DhchapKey::parse(entry->target_secret));
-  }
-  authenticator_ = std::make_unique<Dhchap>(loop_.rng(), std::move(parties));
+  TRY(auto parties, parties_of(target, *entry, host.nqn));
+  authenticator_ = std::make_unique<Dhchap>(loop_.rng(), std::move(parties), server_.dh_queue_.has_value());
   return {};
 }
 
 Task<Answer> Connection::authenticate(Request request) {
   const Command command = request.command;
-  Answer answer = answer_to(command, status::success);
   const uint8_t type = command.opcode == Admin::fabrics ? command.fabrics_type() : 0;
   const uint32_t length = command.data.bytes();
   if (type != Fabrics::authentication_send && type != Fabrics::authentication_receive) {
-    answer.status = status::authentication_required;
-  } else if (command.cdw10 != kDhchapProtocol || length == 0 || length > kMaxAuthenticationData ||
-             length != command.cdw11) {
-    answer.status = status::invalid_field;
-  } else if (type == Fabrics::authentication_send) {
-    answer.status = co_await fetch(request, length, Landing::heap);
-    if (answer.status.ok()) authenticator_->take(request.bytes);
-  } else if (!reaches(command.data)) {
-    answer.status = status::invalid_sgl_type;
-  } else {
-    answer.bytes = authenticator_->answer();
-    if (answer.bytes.size() > length) co_return answer_to(command, status::invalid_sgl_length);
-    answer.bytes.resize(length);
+    co_return answer_to(command, status::authentication_required);
   }
-  if (authenticator_->passed()) loop_.disarm(connect_timer_);
-  if (authenticator_->failed() && type == Fabrics::authentication_receive) {
-    if (auto left_out = server_.complaints_.open(loop_.now())) {
-      LOG(warn, "nvmf: {} doesn't know the secret of the host that it says it is{}", way_.peer, *left_out);
-    }
+  if (command.cdw10 != kDhchapProtocol || length == 0 || length > kMaxAuthenticationData || length != command.cdw11) {
+    co_return answer_to(command, status::invalid_field);
+  }
+  if (!co_await authenticating_.take(1, request.cancel)) co_return answer_to(command, status::unanswered);
+  const Room turn(authenticating_, 1);
+  // The one before may have left its message half taken when the connection ended.
+  if (!is_open()) co_return answer_to(command, status::unanswered);
+  Answer answer = answer_to(command, status::success);
+  if (type == Fabrics::authentication_send) {
+    answer.status = co_await take_authentication(request);
+  } else {
+    answer.status = give_authentication(answer);
   }
   co_return answer;
+}
+
+Task<Status> Connection::take_authentication(Request& request) {
+  const Status fetched = co_await fetch(request, request.command.data.bytes(), Landing::heap);
+  if (!fetched.ok() || authenticator_->failed()) co_return fetched;
+  if (authenticator_->passed()) renew_secrets();
+  const bool was_proven = authenticator_->proven();
+  authenticator_->take(request.bytes);
+  if (auto power = authenticator_->wanted()) {
+    auto result = co_await server_.dh_queue_->compute(*std::move(power), request.cancel);
+    if (!result && is_open()) {
+      // Not by a message of failure: Linux takes that for a wrong secret and never comes back.
+      complain("is sent away: too many hosts are authenticating at once");
+      end(CloseReason::too_many);
+    }
+    if (!is_open()) co_return status::unanswered;
+    authenticator_->computed(*std::move(result));
+  }
+  note_outcome(was_proven);
+  co_return status::success;
+}
+
+Status Connection::give_authentication(Answer& answer) {
+  if (!reaches(answer.data)) return status::invalid_sgl_type;
+  const bool was_proven = authenticator_->proven();
+  const bool had_failed = authenticator_->failed();
+  Dhchap::Bytes message = authenticator_->answer();
+  if (!had_failed) note_outcome(was_proven);
+  if (message.size() > answer.data.bytes()) return status::invalid_sgl_length;
+  message.resize(answer.data.bytes());
+  answer.bytes = std::move(message);
+  return status::success;
+}
+
+// A host proves itself anew when it was given another secret, which the target has by then.
+void Connection::renew_secrets() {
+  const Dhchap::Parties& old = authenticator_->parties();
+  for (const auto& [id, target] : exports().targets()) {
+    const block::HostEntry* entry = target->nqn() == old.subsystem ? target->find_host(old.host) : nullptr;
+    if (entry == nullptr) continue;
+    if (auto parties = parties_of(*target, *entry, old.host)) authenticator_->renew(*std::move(parties));
+    return;
+  }
+}
+
+void Connection::note_outcome(bool was_proven) {
+  if (authenticator_->passed()) {
+    server_.metrics_->authenticated(authenticator_->group());
+    if (!was_proven) loop_.disarm(connect_timer_);
+  } else if (authenticator_->failed()) {
+    server_.metrics_->authentication_failures.add();
+    complain("has failed to authenticate: its secret, or the one that it expects of the target, is another");
+    // It has the time to ask why.
+    if (was_proven && is_open()) loop_.arm_in(connect_timer_, options_.connect_time);
+  }
 }
 
 }  // namespace cairn::nvmf

@@ -27,6 +27,7 @@ Connection::Connection(Server& server, Way way)
       server_(server),
       way_(std::move(way)),
       number_(server.next_connection_++),
+      authenticating_(loop_, 1),
       connect_timer_(&on_connect_time, this),
       entries_(kCommandsBeforeConnect),
       outgoing_room_(loop_, options_.limits.bytes_under_way),
@@ -99,7 +100,7 @@ void Connection::start(Request&& request) {
   ++running_;
   request.cancel = listening_;
   if (queue_ != nullptr && authenticator_ != nullptr &&
-      (!authenticator_->passed() || is_authentication(request.command))) {
+      (!authenticator_->proven() || is_authentication(request.command))) {
     authenticate(std::move(request)).start<&Connection::on_answer>(this);
   } else if (queue_ != nullptr) {
     queue_->execute(std::move(request)).start<&Connection::on_answer>(this);

@@ -115,6 +115,12 @@ class Connection : public HostMemory {
   // Whether the host may use the target; sets authenticator_ if it has a secret. The error is for the log.
   Result<void> admit(const block::Target& target, const Host& host);
   Task<Answer> authenticate(Request request);
+  // Its two commands.
+  Task<Status> take_authentication(Request& request);
+  Status give_authentication(Answer& answer);
+  void renew_secrets();
+  // After each message, but for those that follow a failure.
+  void note_outcome(bool was_proven);
   // For the data of a command that hasn't come with it, or found no memory when it came.
   Task<Status> take_memory(Request& request, uint32_t length);
 
@@ -131,10 +137,11 @@ class Connection : public HostMemory {
 
   std::unique_ptr<Queue> queue_;           // null before Connect
   std::unique_ptr<Dhchap> authenticator_;  // null: this host has no secret
+  Semaphore authenticating_;               // one message at a time: the last one may still be computed
   std::optional<Announced> announced_;
   std::string proven_host_;  // empty: it hasn't come by TLS
   std::string proven_subsystem_;
-  Timer connect_timer_;   // runs while it is no queue: before Connect, and after Disconnect
+  Timer connect_timer_;   // runs while it is no queue: until Connect and a proof, after Disconnect or a wrong one
   uint32_t entries_ = 1;  // of the queue
   uint32_t answered_ = 0;
   bool flow_control_ = true;

@@ -1,5 +1,7 @@
 #include "gateway/nvmf/dhchap.h"
 
+#include <openssl/crypto.h>
+
 #include <algorithm>
 #include <array>
 
@@ -49,7 +51,7 @@ struct Challenge {
   uint8_t hash_bytes;
   uint8_t reserved7;
   uint8_t hash;
-  uint8_t group;  // 0: none
+  uint8_t group;
   Le16 group_bytes;
   Le32 sequence;
 };
@@ -104,7 +106,11 @@ DhchapKey::Bytes DhchapKey::transformed(std::string_view nqn) const {
 
 Dhchap::Bytes Dhchap::respond(const Proof& proof) {
   Bytes text;
-  append_bytes(text, proof.challenge);
+  if (proof.shared.empty()) {
+    append_bytes(text, proof.challenge);
+  } else {
+    text = hmac(proof.hash, digest(proof.hash, proof.shared), proof.challenge);  // the augmented challenge
+  }
   append(text, Le32(proof.sequence));
   append(text, Le16(proof.transaction));
   text.push_back(std::byte{0});  // no secure channel
@@ -116,6 +122,7 @@ Dhchap::Bytes Dhchap::respond(const Proof& proof) {
 }
 
 void Dhchap::take(std::span<const std::byte> message) {
+  ASSERT(state_ != State::our_power && state_ != State::shared_power);
   // One try for each connection; a host that has passed may prove it anew.
   if (state_ == State::failed) return;
   failure_ = kWrongPayload;
@@ -124,20 +131,55 @@ void Dhchap::take(std::span<const std::byte> message) {
     const bool begins = header.type == kCommon && header.id == kNegotiate;
     if (begins && (state_ == State::start || state_ == State::passed)) {
       failure_ = negotiate(message);
-      state_ = State::challenge;
+      state_ = group_ == DhGroup::null ? State::challenge : State::our_power;
     } else if (header.type != kDhchap || header.transaction != transaction_) {
       failure_ = kWrongMessage;
     } else if (state_ == State::response && header.id == kReply) {
-      failure_ = check_response(message);
-      state_ = State::success;
+      failure_ = read_reply(message);
+      if (failure_ == 0 && group_ == DhGroup::null) failure_ = check_response();
+      state_ = group_ == DhGroup::null ? State::success : State::shared_power;
     } else if (state_ == State::confirmation && header.id == kSuccess2) {
       failure_ = 0;
-      state_ = State::passed;
+      pass();
     } else {
       failure_ = kWrongMessage;
     }
   }
   if (failure_ != 0) state_ = State::failed;
+}
+
+std::optional<Power> Dhchap::wanted() const {
+  if (state_ == State::our_power) return Power{.group = group_, .exponent = exponent_};
+  if (state_ == State::shared_power) return Power{.group = group_, .base = host_value_, .exponent = exponent_};
+  return std::nullopt;
+}
+
+void Dhchap::computed(std::optional<Bytes> result) {
+  if (state_ == State::our_power) {
+    ASSERT(result.has_value());
+    our_value_ = *std::move(result);
+    state_ = State::challenge;
+    return;
+  }
+  ASSERT(state_ == State::shared_power);
+  if (result) shared_ = *std::move(result);
+  failure_ = result ? check_response() : kWrongPayload;
+  state_ = failure_ == 0 ? State::success : State::failed;
+}
+
+void Dhchap::renew(Parties parties) {
+  ASSERT(passed());
+  parties_ = std::move(parties);
+}
+
+void Dhchap::pass() {
+  state_ = State::passed;
+  has_passed_ = true;
+  // The next transaction may have the null group, and a queue lives long.
+  for (Bytes* used : {&exponent_, &our_value_, &host_value_, &shared_}) {
+    OPENSSL_cleanse(used->data(), used->size());
+    *used = Bytes();
+  }
 }
 
 uint8_t Dhchap::negotiate(std::span<const std::byte> message) {
@@ -150,40 +192,58 @@ uint8_t Dhchap::negotiate(std::span<const std::byte> message) {
   const auto groups = std::span(request.group_list).first(std::min<size_t>(request.groups, 30));
   const auto hash = std::ranges::find_if(hashes, [](uint8_t id) { return id >= 1 && id <= 3; });
   if (hash == hashes.end()) return kNoHash;
-  if (std::ranges::find(groups, uint8_t{0}) == groups.end()) return kNoGroup;
+  std::optional<DhGroup> group;
+  if (with_groups_) {
+    group = choose_dh_group(groups);
+  } else if (std::ranges::find(groups, uint8_t{0}) != groups.end()) {
+    group = DhGroup::null;
+  }
+  if (!group) return kNoGroup;
   hash_ = static_cast<SecretHash>(*hash);
+  group_ = *group;
+  if (group_ != DhGroup::null) exponent_ = Power::random_exponent(group_, rng_);
   return 0;
 }
 
-uint8_t Dhchap::check_response(std::span<const std::byte> message) {
+// After the header: the response, room for the host's challenge whether it has one or not, and g^y.
+uint8_t Dhchap::read_reply(std::span<const std::byte> message) {
   if (message.size() < sizeof(Reply)) return kWrongPayload;
   const auto reply = read_at<Reply>(message, 0);
   const size_t size = digest_bytes(hash_);
-  if (reply.hash_bytes != size || reply.group_bytes != 0 || message.size() < sizeof reply + 2 * size) {
-    return kWrongPayload;
-  }
+  const size_t value_bytes = dh_value_bytes(group_);
+  if (reply.hash_bytes != size || reply.group_bytes != value_bytes) return kWrongPayload;
+  if (message.size() < sizeof reply + 2 * size + value_bytes) return kWrongPayload;
+  const auto part = [&message](size_t offset, size_t bytes) {
+    const auto found = message.subspan(sizeof(Reply) + offset, bytes);
+    return Bytes(found.begin(), found.end());
+  };
+  response_ = part(0, size);
+  host_challenge_ = part(size, (reply.has_challenge & 1) != 0 ? size : 0);
+  host_value_ = part(2 * size, value_bytes);
+  host_sequence_ = reply.sequence;
+  return 0;
+}
+
+uint8_t Dhchap::check_response() {
+  ASSERT(shared_.size() == dh_value_bytes(group_));
   const Bytes expected = respond({.hash = hash_,
                                   .key = parties_.host_key.transformed(parties_.host),
                                   .challenge = challenge_,
+                                  .shared = shared_,
                                   .sequence = sequence_,
                                   .transaction = transaction_,
                                   .who = "HostHost",
                                   .first_nqn = parties_.host,
                                   .second_nqn = parties_.subsystem});
-  if (!equal_secret(expected, message.subspan(sizeof reply, size))) return kWrongProof;
-  host_challenge_.clear();
-  if ((reply.has_challenge & 1) != 0) {
-    if (!parties_.our_key) return kWrongProof;  // we can't prove what nobody has told us
-    const auto challenge = message.subspan(sizeof reply + size, size);
-    // What it had from us isn't answered: a mirror would pass.
-    if (std::ranges::equal(challenge, challenge_)) return kWrongProof;
-    host_challenge_.assign(challenge.begin(), challenge.end());
-    host_sequence_ = reply.sequence;
-  }
+  if (!equal_secret(expected, response_)) return kWrongProof;
+  if (!host_challenge_.empty() && !parties_.our_key) return kWrongProof;  // we can't prove what nobody has told us
+  // What it had from us isn't answered: a mirror would pass.
+  if (host_challenge_ == challenge_) return kWrongProof;
   return 0;
 }
 
 Dhchap::Bytes Dhchap::answer() {
+  ASSERT(state_ != State::our_power && state_ != State::shared_power);
   Bytes out;
   const auto header = [this](uint8_t type, uint8_t id) {
     return MessageHeader{.type = type, .id = id, .reserved = {}, .transaction = transaction_};
@@ -198,10 +258,11 @@ Dhchap::Bytes Dhchap::answer() {
                             .hash_bytes = size,
                             .reserved7 = 0,
                             .hash = static_cast<uint8_t>(hash_),
-                            .group = 0,
-                            .group_bytes = 0,
+                            .group = static_cast<uint8_t>(group_),
+                            .group_bytes = static_cast<uint16_t>(our_value_.size()),
                             .sequence = sequence_});
       append_bytes(out, challenge_);
+      append_bytes(out, our_value_);
       state_ = State::response;
       return out;
     case State::success: {
@@ -215,13 +276,16 @@ Dhchap::Bytes Dhchap::answer() {
         append_bytes(out, respond({.hash = hash_,
                                    .key = parties_.our_key->transformed(parties_.subsystem),
                                    .challenge = host_challenge_,
+                                   .shared = shared_,
                                    .sequence = host_sequence_,
                                    .transaction = transaction_,
                                    .who = "Controller",
                                    .first_nqn = parties_.subsystem,
                                    .second_nqn = parties_.host}));
+        state_ = State::confirmation;
+      } else {
+        pass();
       }
-      state_ = mutual ? State::confirmation : State::passed;
       return out;
     }
     default:

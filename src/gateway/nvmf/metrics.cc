@@ -22,7 +22,14 @@ ServerMetrics::ServerMetrics(Registry& registry)
       controllers(registry.gauge("nvmf_controllers", "Controllers that hosts are connected to")),
       accepted(registry.counter("nvmf_connections_accepted_total", "Connections taken")),
       bytes_read(registry.counter("nvmf_bytes_read_total", "Bytes that hosts have read from volumes")),
-      bytes_written(registry.counter("nvmf_bytes_written_total", "Bytes that hosts have written to volumes")) {
+      bytes_written(registry.counter("nvmf_bytes_written_total", "Bytes that hosts have written to volumes")),
+      authentication_failures(
+          registry.counter("nvmf_authentication_failures_total", "Queues that failed DH-HMAC-CHAP")) {
+  for (size_t i = 0; i < authenticated_.size(); ++i) {
+    authenticated_[i] =
+        &registry.counter("nvmf_authentications_total", "Times that a queue passed DH-HMAC-CHAP, by group",
+                          fmt::format("group=\"{}\"", dh_group_name(static_cast<DhGroup>(i))));
+  }
   for (size_t i = 0; i < closed_.size(); ++i) {
     closed_[i] = &registry.counter("nvmf_connections_closed_total", "Connections ended, by reason",
                                    fmt::format("reason=\"{}\"", kReasonNames[i]));

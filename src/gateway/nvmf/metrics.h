@@ -7,6 +7,7 @@
 
 #include "base/metrics.h"
 #include "base/time.h"
+#include "gateway/nvmf/dh_group.h"
 
 namespace cairn::nvmf {
 
@@ -38,6 +39,8 @@ class ServerMetrics {
   Counter& accepted;
   Counter& bytes_read;
   Counter& bytes_written;
+  Counter& authentication_failures;
+  void authenticated(DhGroup group) { authenticated_[static_cast<size_t>(group)]->add(); }
   void closed(CloseReason reason) { closed_[static_cast<size_t>(reason)]->add(); }
   void answered(CommandKind kind, bool ok, Duration took);
   uint64_t closed_count(CloseReason reason) const { return closed_[static_cast<size_t>(reason)]->value(); }
@@ -45,6 +48,7 @@ class ServerMetrics {
  private:
   static constexpr size_t kKinds = static_cast<size_t>(CommandKind::count_);
   std::array<Counter*, static_cast<size_t>(CloseReason::count_)> closed_{};
+  std::array<Counter*, static_cast<size_t>(DhGroup::count_)> authenticated_{};
   std::array<Counter*, kKinds> commands_{};
   std::array<Counter*, kKinds> failures_{};
   std::array<Histogram*, kKinds> seconds_{};

@@ -47,6 +47,13 @@ Result<Secret> Secret::parse(std::string_view text, std::string_view form) {
 
 size_t digest_bytes(SecretHash hash) { return static_cast<size_t>(EVP_MD_get_size(algorithm(hash))); }
 
+Secret::Bytes digest(SecretHash hash, std::span<const std::byte> text) {
+  Secret::Bytes out(digest_bytes(hash));
+  ASSERT(EVP_Digest(text.data(), text.size(), reinterpret_cast<unsigned char*>(out.data()), nullptr, algorithm(hash),
+                    nullptr) == 1);
+  return out;
+}
+
 Secret::Bytes hmac(SecretHash hash, std::span<const std::byte> key, std::span<const std::byte> text) {
   Secret::Bytes out(digest_bytes(hash));
   ASSERT(HMAC(algorithm(hash), key.data(), static_cast<int>(key.size()),

@@ -27,6 +27,7 @@ struct Secret {
 
 // Not of `none`.
 size_t digest_bytes(SecretHash hash);
+Secret::Bytes digest(SecretHash hash, std::span<const std::byte> text);
 Secret::Bytes hmac(SecretHash hash, std::span<const std::byte> key, std::span<const std::byte> text);
 
 void append_text(Secret::Bytes& out, std::string_view text);

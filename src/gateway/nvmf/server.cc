@@ -42,6 +42,9 @@ Server::Server(const Context& context, Options options, ServerGroup& group, size
   ASSERT(options_.limits.bytes_under_way >= block::Volume::kMaxTransfer);
   ASSERT(options_.limits.queue_entries <= Transfers::kMost);
   ASSERT(options_.gateway >= 1 && options_.gateway <= block::Paths::kMostGateways);
+  if (context.dh_helper != nullptr) {
+    dh_queue_.emplace(context.loop, context.registry, *context.dh_helper, options_.max_exponentiations);
+  }
   group_.open(index_, *this);
   context_.exports.add(*this);
 }

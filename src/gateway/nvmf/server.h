@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
@@ -26,6 +27,7 @@
 #include "base/metrics.h"
 #include "block/exports.h"
 #include "gateway/nvmf/controller.h"
+#include "gateway/nvmf/dh_queue.h"
 #include "gateway/nvmf/server_group.h"
 #include "gateway/nvmf/subsystem.h"
 #include "mem/pool.h"
@@ -49,6 +51,8 @@ class ServerMetrics;
 struct Options {
   Limits limits{};
   size_t max_connections = 4096;
+  // Connections that wait for a step of Diffie-Hellman; one more is closed. Linux connects queue after queue.
+  size_t max_exponentiations = 256;
   Duration connect_time = seconds(15);  // from the accept until it is known which queue it is
   Duration host_time = seconds(60);     // to take what was sent at once, and to send what it was asked for
   // For discovery over RDMA, where nobody hears of a host that is gone, and Linux promises no keep-alives.
@@ -70,6 +74,7 @@ class Server final : private block::Exports::Listener {
     mem::Pool& pool;
     Registry& registry;
     block::Exports& exports;
+    DhHelper* dh_helper = nullptr;  // null: authentication has the null group only
   };
 
   Server(const Context& context, Options options, ServerGroup& group, size_t index);
@@ -136,6 +141,7 @@ class Server final : private block::Exports::Listener {
   std::unique_ptr<ServerMetrics> metrics_;
   RdmaGroup* rdma_ = nullptr;
   srpc::tls::TlsContext tls_;
+  std::optional<DhQueue> dh_queue_;  // if there is a helper
   std::unordered_map<uint64_t, Connection*> connections_;
   uint64_t next_connection_ = 1;
   std::map<uint16_t, Controller*> controllers_;

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "block/testing/memory_volume.h"
 #include "gateway/nvmf/server.h"
+#include "gateway/nvmf/testing/held_helper.h"
 #include "gateway/nvmf/testing/test_host.h"
 #include "mem/arena.h"
 #include "mem/pool.h"
@@ -49,10 +50,13 @@ class Rig {
     exports.set(target);
     for (size_t i = 0; i < 2; ++i) {
       servers[i] = std::make_unique<Server>(
-          Server::Context{.loop = loop, .pool = pool, .registry = registry, .exports = exports}, options, group, i);
+          Server::Context{
+              .loop = loop, .pool = pool, .registry = registry, .exports = exports, .dh_helper = &dh_helper},
+          options, group, i);
     }
   }
   ~Rig() {
+    dh_helper.release();
     for (auto& server : servers) run(&Server::stop, server.get(), Duration{});
     ASSERT(pool.free_bytes() == pool.total_bytes());
   }
@@ -103,6 +107,7 @@ class Rig {
   }
 
   TestLoop loop;
+  HeldHelper dh_helper{loop};
   Registry registry;
   mem::Arena arena;
   mem::Pool pool;
