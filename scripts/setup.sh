@@ -6,7 +6,7 @@
 #   scripts/setup.sh --build    only what building and running need
 #   scripts/setup.sh --bench    also what the benchmarks compare with
 #
-# Tests in a virtual machine run under Debian's own kernel: it is unpacked into /var/cache/cairn-vm, not installed.
+# Tests in a virtual machine run under Debian's own kernels: two are unpacked into /var/cache/cairn-vm, not installed.
 set -eu
 
 BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build ccache pkg-config
@@ -16,7 +16,7 @@ BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build cca
 TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 git
   awscli s3cmd rclone python3-boto3 curl openssl fio groff-base strace
   rocksdb-tools qemu-system-x86 qemu-utils qemu-block-extra busybox-static kmod iproute2 ibverbs-providers tcpdump xfsprogs dmsetup nvme-cli
-  libiscsi-bin libiscsi-dev open-iscsi e2fsprogs"
+  libiscsi-bin libiscsi-dev open-iscsi e2fsprogs zstd"
 NODE_PACKAGES="nodejs npm"
 # nginx starts a server on port 80, and all of them are large: only for those who ask for them.
 BENCH_PACKAGES="nginx-light ucx-utils libgrpc++-dev libcapnp-dev capnproto ceph-mon ceph-osd ceph-common tgt"
@@ -40,7 +40,9 @@ for package in $wanted; do
   [ "$state" = "install ok installed" ] || missing="$missing $package"
 done
 guest_kernel=""
-[ "${1:-}" = --build ] || [ -f "${CAIRN_VM_CACHE:-/var/cache/cairn-vm}/kernel/vmlinux" ] || guest_kernel=wanted
+for kernel in kernel newer-kernel; do
+  [ "${1:-}" = --build ] || [ -f "${CAIRN_VM_CACHE:-/var/cache/cairn-vm}/$kernel/vmlinux" ] || guest_kernel=wanted
+done
 [ -n "$missing$guest_kernel" ] || exit 0
 
 if [ "$(id -u)" = 0 ]; then
@@ -71,7 +73,7 @@ if [ -n "$missing" ]; then
   fi
 fi
 if [ -n "$guest_kernel" ]; then
-  echo "setup: getting the kernel of the tests' virtual machine"
+  echo "setup: getting the kernels of the tests' virtual machine"
   vmrun="$(dirname "$0")/../tests/vm/vmrun"
   if ! $as_root "$vmrun" --setup >"$log" 2>&1; then
     refresh

@@ -115,9 +115,9 @@ class VolumeNode:
         time.sleep(1)
         self.node.start()
 
-    def run_guest(self, script, words, modules):
+    def run_guest(self, script, words, modules, kernel=guest.KERNEL):
         """The script's status and output. It prints as it comes."""
-        machine = guest.Guest(modules=modules)
+        machine = guest.Guest(modules=modules, kernel=kernel)
         late = threading.Timer(SECONDS, lambda: machine.process.kill())
         environment = [f"CAIRN_ENDPOINT=http://{GATEWAY}:{self.node.settings['ports.admin']}",
                        f"CAIRN_TOKEN={self.node.ready['admin_token']}", f"CAIRN_BIN={node.bin_folder()}"]

@@ -16,8 +16,9 @@ kernel's NVMe-oF, iSCSI, NFS and SMB clients.
 So programs that were built on the host run in it, as root. There is no hardware acceleration: it boots in 5 to 20 s and
 computes about thirty times slower than the host. Whoever uses it measures nothing and allows time generously.
 
-The kernel comes from Debian's archive (`tests/vm/vmrun --setup`, as root, which scripts/setup.sh calls) and is unpacked
-beside the host's own files, not installed.
+The kernels come from Debian's archive (`tests/vm/vmrun --setup`, as root, which scripts/setup.sh calls) and are unpacked
+beside the host's own files, not installed. There are two: the release's own, which most hosts run, and a newer one for what
+that was built without, such as NVMe's authentication.
 """
 
 import lzma
@@ -32,6 +33,9 @@ import tempfile
 
 CACHE = pathlib.Path(os.environ.get("CAIRN_VM_CACHE", "/var/cache/cairn-vm"))
 KERNEL = CACHE / "kernel"
+NEWER_KERNEL = CACHE / "newer-kernel"
+# For each, the package that depends on its current one. Debian 12 has the newer one among its security updates.
+PACKAGES = {KERNEL: "linux-image-amd64", NEWER_KERNEL: "linux-image-6.12-amd64"}
 SCRIPTS = pathlib.Path(__file__).resolve().parent.parent.parent / "vm"
 # What the first stage needs to reach the host's files, and the ports; the guest's modprobe loads the rest.
 BOOT_MODULES = ["virtio_pci", "virtio_console", "9p", "9pnet_virtio", "overlay", "virtio_net", "configfs"]
@@ -44,6 +48,7 @@ BOOT_OPTIONS = (
 )
 # The oldest that runs our programs. A newer one promises fast string instructions, which are emulated byte by byte, and AVX.
 PROCESSOR = "Westmere,+rdrand"
+ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"
 
 
 class GuestError(Exception):
@@ -52,12 +57,14 @@ class GuestError(Exception):
 
 class Guest:
     def __init__(self, *, cpus=2, memory_mib=2048, modules=(), shares=(), forwards=(), nvme=(), iommu=False, append="",
-                 qemu=(), console=None):
+                 qemu=(), console=None, kernel=KERNEL):
         """modules: loaded before the command, each may hold options ("mod opt=1"). shares: folders of the host that the
         guest may write to. forwards: (port on the host's loopback, port in the guest). nvme: sizes of emulated disks
-        ("1G"). append: for the kernel's command line. qemu: arguments of its own. console: file that keeps its log."""
-        if not (KERNEL / "vmlinux").exists():
-            raise GuestError(f"no kernel in {KERNEL}: as root, run {SCRIPTS}/vmrun --setup")
+        ("1G"). append: for the kernel's command line. qemu: arguments of its own. console: file that keeps its log.
+        kernel: KERNEL or NEWER_KERNEL."""
+        if not (kernel / "vmlinux").exists():
+            raise GuestError(f"no kernel in {kernel}: as root, run {SCRIPTS}/vmrun --setup")
+        self.kernel = kernel
         self.cpus, self.memory_mib, self.iommu, self.append = cpus, memory_mib, iommu, append
         self.modules = [*modules, *(["nvme"] if nvme else [])]
         self.shares = [str(pathlib.Path(share).resolve(strict=True)) for share in shares]
@@ -118,9 +125,9 @@ class Guest:
         self.process = None
 
     def initramfs(self, command, cwd):
-        archive = first_stage(SCRIPTS / "guest_init.sh", BOOT_MODULES)
+        archive = first_stage(SCRIPTS / "guest_init.sh", BOOT_MODULES, self.kernel)
         archive.file("boot/main", (SCRIPTS / "guest_main.sh").read_bytes())
-        lists = {"modules": self.modules, "shares": self.shares, "kernel": [str(KERNEL / "lib/modules")],
+        lists = {"modules": self.modules, "shares": self.shares, "kernel": [str(self.kernel / "lib/modules")],
                  "command": [f"cd {shlex.quote(str(cwd))}", f"exec {shlex.join(map(str, command))}"]}
         for name, lines in lists.items():
             archive.file(f"boot/{name}", text_of(lines))
@@ -132,7 +139,7 @@ class Guest:
                 "-machine", "q35,hpet=off,smm=off,usb=off,graphics=off" + (",kernel-irqchip=split" if self.iommu else ""),
                 "-accel", "tcg,thread=multi,tb-size=512", "-cpu", PROCESSOR,
                 "-smp", str(self.cpus), "-m", str(self.memory_mib), "-bios", "/usr/share/qemu/qboot.rom",
-                "-kernel", KERNEL / "vmlinux", "-initrd", self.folder / "initramfs",
+                "-kernel", self.kernel / "vmlinux", "-initrd", self.folder / "initramfs",
                 "-append", f"{BOOT_OPTIONS} {'intel_iommu=on ' if self.iommu else ''}{self.append}",
                 "-serial", f"file:{self.folder}/console",
                 "-netdev", f"user,id=net0,ipv6=off{forwards}", "-device", "virtio-net-pci,netdev=net0,romfile=",
@@ -190,10 +197,10 @@ def text_of(lines):
     return "".join(f"{line}\n" for line in lines).encode()
 
 
-def first_stage(init, modules):
+def first_stage(init, modules, kernel=KERNEL):
     """An archive with that script as process 1, busybox, and the modules that it loads, in the order of /boot/load."""
-    listing = subprocess.run(["modprobe", "-d", KERNEL, "-S", kernel_version(), "-aD", *modules], check=True, text=True,
-                             capture_output=True).stdout
+    listing = subprocess.run(["modprobe", "-d", kernel, "-S", kernel_version(kernel), "-aD", *modules], check=True,
+                             text=True, capture_output=True).stdout
     # "insmod /path/x.ko ", in the order in which they are needed; what is needed twice comes twice.
     objects = list(dict.fromkeys(line.split()[1] for line in listing.splitlines() if line.startswith("insmod ")))
     archive = Cpio()
@@ -207,30 +214,42 @@ def first_stage(init, modules):
     return archive
 
 
-def kernel_version():
-    return next((KERNEL / "lib/modules").iterdir()).name
+def kernel_version(kernel=KERNEL):
+    return next((kernel / "lib/modules").iterdir()).name
 
 
-def fetch_kernel():
-    """Puts the current kernel of Debian's archive into the cache (about 70 MB). As root, since apt is asked."""
-    depends = subprocess.run(["apt-cache", "depends", "linux-image-amd64"], check=True, text=True, capture_output=True)
+def current_package(name):
+    depends = subprocess.run(["apt-cache", "depends", name], check=False, text=True, capture_output=True)
     package = next((line.split()[1] for line in depends.stdout.splitlines() if "Depends: linux-image-" in line), None)
     if package is None:
-        raise GuestError("apt knows no linux-image-amd64: apt-get update first")
-    if (KERNEL / "package").exists() and (KERNEL / "package").read_text() == package:
-        return
+        raise GuestError(f"apt knows no {name}: apt-get update first, with the security updates among its sources")
+    return package
+
+
+def fetch_kernels():
+    """Puts the current kernels of Debian's archive into the cache (about 180 MB to load). As root, since apt is asked."""
+    for kernel, name in PACKAGES.items():
+        package = current_package(name)
+        if not (kernel / "package").exists() or (kernel / "package").read_text() != package:
+            fetch_kernel(package, kernel)
+
+
+def fetch_kernel(package, kernel):
     CACHE.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=CACHE) as folder:
         subprocess.run(["apt-get", "-qq", "-o", "APT::Sandbox::User=root", "download", package], check=True, cwd=folder)
         new = pathlib.Path(folder) / "kernel"
         subprocess.run(["dpkg", "-x", *pathlib.Path(folder).glob("*.deb"), new], check=True)
-        version = next((new / "lib/modules").iterdir()).name
-        subprocess.run(["depmod", "-b", new, version], check=True)
+        # Here once, not by the emulated processor at each boot.
+        for packed in list(new.rglob("*.ko.xz")):
+            packed.with_suffix("").write_bytes(lzma.decompress(packed.read_bytes()))
+            packed.unlink()
+        subprocess.run(["depmod", "-b", new, kernel_version(new)], check=True)
         (new / "vmlinux").write_bytes(unpack_kernel(next((new / "boot").glob("vmlinuz-*")).read_bytes()))
         shutil.rmtree(new / "usr", ignore_errors=True)
         (new / "package").write_text(package)
-        shutil.rmtree(KERNEL, ignore_errors=True)
-        new.rename(KERNEL)
+        shutil.rmtree(kernel, ignore_errors=True)
+        new.rename(kernel)
 
 
 def unpack_kernel(image):
@@ -240,7 +259,11 @@ def unpack_kernel(image):
     offset, length = struct.unpack_from("<II", image, 0x248)
     start = (setup_sectors + 1) * 512 + offset
     # The size that follows the compressed data isn't part of it.
-    kernel = lzma.LZMADecompressor(format=lzma.FORMAT_XZ).decompress(image[start:start + length])
+    packed = image[start:start + length - 4]
+    if packed.startswith(ZSTD_MAGIC):
+        kernel = subprocess.run(["zstd", "-dc"], input=packed, check=True, stdout=subprocess.PIPE).stdout
+    else:
+        kernel = lzma.decompress(packed, format=lzma.FORMAT_XZ)
     if kernel[:4] != b"\x7fELF":
         raise GuestError("the kernel's image holds no ELF file")
     return kernel
