@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "admin/api_routes.h"
+#include "gateway/nvmf/dhchap.h"
 #include "gateway/nvmf/tls_key.h"
 
 namespace cairn::admin {
@@ -53,6 +54,23 @@ Response respond_with_target(const Result<void>& changed, const block::Catalog& 
     return error_response(Error(Errc::not_found, fmt::format("target '{}' has been removed meanwhile", name)));
   }
   return json_response(target_json(target->second, catalog), status);
+}
+
+// What no login could pass with is refused now, and not days later at the host. Empty: none.
+Result<void> check_secrets(std::string_view host, std::string_view secret, std::string_view target_secret) {
+  if (secret.empty() && target_secret.empty()) return {};
+  if (secret.empty()) {
+    return Error(Errc::invalid_argument, "the target proves itself only to a host that does: give that a secret, too");
+  }
+  if (secret == target_secret) {
+    return Error(Errc::invalid_argument, "give host and target different secrets, or one's proof does for the other");
+  }
+  if (!host.starts_with("nqn.")) return {};
+  TRY(nvmf::DhchapKey::parse(secret));
+  if (!target_secret.empty()) {
+    TRY(nvmf::DhchapKey::parse(target_secret));
+  }
+  return {};
 }
 
 // Empty: none.
@@ -122,6 +140,7 @@ Task<Response> Api::admit_host(const Call& call) {
   if (!secret) co_return error_response(secret.error());
   auto target_secret = text_member(*body, "target_secret", kMaxSecretBytes);
   if (!target_secret) co_return error_response(target_secret.error());
+  if (auto checked = check_secrets(*host, *secret, *target_secret); !checked) co_return error_response(checked.error());
   auto tls_key = text_member(*body, "tls_key", kMaxSecretBytes);
   if (!tls_key) co_return error_response(tls_key.error());
   if (auto checked = check_tls_key(*host, *tls_key); !checked) co_return error_response(checked.error());

@@ -149,6 +149,22 @@ TEST_F(VolumeApiTest, TargetsNeverTellSecrets) {
   EXPECT_EQ(outcome(call("DELETE", "/v1/targets/db")), "404 not_found");
 }
 
+TEST_F(VolumeApiTest, SecretsThatCantWorkAreRefused) {
+  ASSERT_TRUE(world_.create("vm", 1 << 20));
+  const std::string key = "DHHC-1:01:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh+KfiaR:";
+  const auto admit = [&](const char* host, const std::string& secret, const std::string& target_secret) {
+    const json body{{"host", host}, {"secret", secret}, {"target_secret", target_secret}};
+    return call("POST", "/v1/targets/default/admit", body.dump());
+  };
+  EXPECT_THAT(admit("iqn.host", "open sesame!", "open sesame!").body, HasSubstr("different secrets"));
+  EXPECT_THAT(admit("iqn.host", "", "open sesame!").body, HasSubstr("give that a secret, too"));
+  EXPECT_THAT(admit("nqn.host", "open sesame!", "").body, HasSubstr("looks like DHHC-1:01:BASE64:"));
+  EXPECT_THAT(admit("nqn.host", key, "open sesame!").body, HasSubstr("looks like DHHC-1:01:BASE64:"));
+  EXPECT_EQ(get("/v1/targets")["targets"][0]["hosts"], json::array());
+  EXPECT_EQ(outcome(admit("iqn.host", "open sesame!", "close sesame")), "200 ");
+  EXPECT_EQ(outcome(admit("nqn.host", key, "")), "200 ");
+}
+
 TEST_F(VolumeApiTest, TlsKeysAreCheckedAndKept) {
   ASSERT_TRUE(world_.create("vm", 1 << 20));
   const std::string key = "NVMeTLSkey-1:01:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh+KfiaR:";

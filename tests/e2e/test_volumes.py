@@ -179,7 +179,7 @@ class Restart(VolumeTest):
         self.cairn("snapshot", "create", "vm@one")
         self.cairn("volume", "create", "clone", "--from", "vm@one", "--target", "other")
         self.cairn("volume", "rename", "vm", "renamed")
-        self.cairn("target", "admit", "other", "nqn.2014-08.org.nvmexpress:uuid:1", "--secret", "x" * 16)
+        self.cairn("target", "admit", "other", "nqn.2014-08.org.nvmexpress:uuid:1", "--new-secret")
 
         def everything():
             return [self.json(kind, "list") for kind in ("volume", "snapshot", "target")]
