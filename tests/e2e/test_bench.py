@@ -86,12 +86,26 @@ class OfANode(srpc.ProgramTest):
         self.assert_fails(self.bench("--op", "write"), 2, "--overwrite")
 
     def test_errors_say_what_to_do(self):
-        self.assert_fails(self.bench("--nqn", "nqn.none"), 3, "--nqn")
+        self.assert_fails(self.bench("--nqn", "nqn.none"), 3, "no such subsystem", "--nqn")
+        self.assert_fails(self.bench("--host-nqn", ""), 3, "a host's name", "--host-nqn")
         self.assert_fails(self.bench("--namespace", "7"), 3, "--namespace")
         self.assert_fails(self.bench("--size", "700"), 1, "whole blocks of 512")
         address, holder = srpc.unused_address()
         with holder:
             self.assert_fails(self.run_program("nvme", address), 3, "refused")
+
+    def test_the_limits_of_the_target_are_named_before_anything_is_measured(self):
+        for arguments, said in ((("--depth", "1,128"), ("at most 127", "--queues 2")),
+                                (("--depth", "255", "--queues", "2"), ("at most 127", "--queues 3")),
+                                (("--depth", "128", "--queues", "2", "--near"), ("at most 127", "without --near")),
+                                (("--size", "8MiB"), ("at most 4MiB", "--size 4MiB"))):
+            with self.subTest(arguments=arguments):
+                done = self.bench(*arguments)
+                self.assert_fails(done, 1, *said)
+                self.assertEqual(done.stdout, "")
+        for arguments in (("--depth", "127"), ("--depth", "254", "--queues", "2")):
+            done = self.bench(*arguments)
+            self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_help_and_manual(self):
         self.assert_help_teaches("nvme")

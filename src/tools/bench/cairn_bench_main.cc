@@ -124,6 +124,10 @@ int run_nvme(const Words& words) {
   const NvmeTarget::Name name{*address, words.nqn, words.host_nqn, words.namespace_id};
   const auto target = NvmeTarget::open(name);
   if (!target) return fail(Exit::unreachable, target.error());
+  // Now, not after the loads before it have taken their time.
+  for (const Workload& workload : *plan) {
+    if (const auto fits = target->check(workload); !fits) return fail(Exit::failed, fits.error());
+  }
 
   auto runs = nlohmann::ordered_json::array();
   if (!words.json) fmt::print("{}\n", table_header(!words.local.empty()));

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <climits>
+#include <cstddef>
 #include <cstring>
 #include <utility>
 
@@ -37,11 +38,27 @@ Error no_answer(int error) {
 
 Error closed() { return {Errc::closed, "the target closed the connection"}; }
 
+// Connect has one status for all its parameters. The result tells which is meant, by its offset.
+std::string_view hint_for_connect(uint64_t result) {
+  constexpr uint32_t kInData = 1U << 16;  // else in the command
+  constexpr uint32_t kQueueId = 42;
+  switch (result & 0x1ffff) {
+    case kInData | offsetof(ConnectData, subsystem_nqn):
+      return ": it knows no such subsystem; name one with --nqn";
+    case kInData | offsetof(ConnectData, host_nqn):
+      return ": it doesn't take this for a host's name; name another with --host-nqn";
+    case kQueueId:
+      return ": it doesn't have so many queues; name fewer with --queues";
+    default:
+      return ": it refuses a parameter of Connect; look at --nqn, --host-nqn and --queues";
+  }
+}
+
 }  // namespace
 
-Error status_error(std::string_view what, uint16_t status) {
+Error status_error(std::string_view what, uint16_t status, uint64_t result) {
   std::string_view hint;
-  if (status == status::connect_invalid.code()) hint = ": it knows no such subsystem; name one with --nqn";
+  if (status == status::connect_invalid.code()) hint = hint_for_connect(result);
   if (status == status::connect_invalid_host.code())
     hint = ": it doesn't admit this host; name another with --host-nqn";
   if (status == status::invalid_namespace.code()) hint = ": there is no such namespace; name one with --namespace";
@@ -171,7 +188,7 @@ Result<NvmeConnection::Reply> NvmeConnection::call(Command command, const Bytes&
     if (header.type == PduType::capsule_resp) {
       const auto completion = read_at<CapsuleResp>(pdu, 0).completion;
       const auto status = static_cast<uint16_t>(completion.status >> 1 & 0x7ff);
-      if (status != 0) return status_error(fmt::format("command {:02x}h", command.opcode), status);
+      if (status != 0) return status_error(fmt::format("command {:02x}h", command.opcode), status, completion.result);
       reply.result = completion.result;
       break;
     }

@@ -79,7 +79,7 @@ class NvmeConnection {
   nvmf::DataHeader header_;
 };
 
-// "command 7fh failed with status 182h: ...", and what to do about it.
-Error status_error(std::string_view what, uint16_t status);
+// "command 7fh failed with status 182h: ...", and what to do about it. `result` is the completion's.
+Error status_error(std::string_view what, uint16_t status, uint64_t result = 0);
 
 }  // namespace cairn::bench

@@ -6,6 +6,7 @@
 
 #include "base/rng.h"
 #include "base/time.h"
+#include "base/units.h"
 #include "gateway/nvmf/identify_pages.h"
 #include "tools/srpc/cpu_time.h"
 
@@ -21,6 +22,7 @@ constexpr Duration kPatience = seconds(30);
 constexpr uint32_t kAuthenticate = 0x60000;  // in the result of Connect: in band, or for a secure channel
 
 struct Property {
+  static constexpr uint32_t capabilities = 0;
   static constexpr uint32_t configuration = 0x14;
   static constexpr uint32_t status = 0x1c;
 };
@@ -52,6 +54,11 @@ Command property(uint8_t type, uint32_t offset, uint32_t value) {
   command.cdw11 = offset;
   command.cdw12 = value;
   return command;
+}
+
+// The most commands that one queue gets at a time. Those that go by their data may all go the same way.
+uint32_t queue_depth(const Workload& workload) {
+  return workload.near ? workload.depth : (workload.depth + workload.queues - 1) / workload.queues;
 }
 
 constexpr uint8_t kAnyQueue = UINT8_MAX;
@@ -175,9 +182,20 @@ Result<NvmeTarget> NvmeTarget::open(Name name) {
   TRY(NvmeConnection admin, NvmeConnection::open(name.address));
   NvmeTarget target(std::move(name), std::move(admin));
   TRY(target.controller_, join(target.admin_, target.name_, 0, kAnyController, 32));
+  TRY(target.read_capabilities());
   TRY(target.enable());
   TRY(target.identify());
   return target;
+}
+
+Result<void> NvmeTarget::read_capabilities() {
+  Command command = property(Fabrics::property_get, Property::capabilities, 0);
+  command.cdw10 = 1;  // of eight bytes
+  TRY(const auto reply, admin_.call(command, {}, 0));
+  queue_depth_max_ = static_cast<uint16_t>(reply.result);
+  page_shift_ = 12 + static_cast<uint32_t>(reply.result >> 48 & 15);
+  if (queue_depth_max_ == 0) return Error(Errc::protocol_error, "the target's queues have no room for a command");
+  return {};
 }
 
 Result<void> NvmeTarget::enable() {
@@ -210,6 +228,7 @@ Result<void> NvmeTarget::identify() {
   block_ = 1U << shift;
   bytes_ = disk.size << shift;
   const auto maker = read_at<IdentifyController>(controller.data, 0);
+  if (maker.mdts != 0 && page_shift_ + maker.mdts < 64) transfer_bytes_max_ = uint64_t{1} << (page_shift_ + maker.mdts);
   if (std::string_view(maker.model_number, sizeof maker.model_number).starts_with("Cairn")) {
     stripe_bytes_ = uint64_t{disk.optimal_boundary} << shift;
   }
@@ -238,17 +257,35 @@ Result<std::vector<uint8_t>> NvmeTarget::find_near(std::span<NvmeConnection> que
   return near;
 }
 
-Result<Measured> NvmeTarget::run(const Workload& workload) {
+Result<void> NvmeTarget::check(const Workload& workload) const {
   const uint64_t span = std::min(workload.span, bytes_);
   if (workload.size == 0 || workload.size % block_ != 0 || workload.size / block_ > 65536 || workload.size > span) {
     return Error(Errc::invalid_argument,
                  fmt::format("{} bytes: a command takes whole blocks of {}, and at most what is measured",
                              workload.size, block_));
   }
+  if (workload.size > transfer_bytes_max_) {
+    return Error(Errc::invalid_argument,
+                 fmt::format("--size {0}: the target takes at most {1} in a command (MDTS); say --size {1} or less",
+                             format_size_exact(workload.size), format_size_exact(transfer_bytes_max_)));
+  }
+  if (queue_depth(workload) > queue_depth_max_) {
+    const uint32_t enough = (workload.depth + queue_depth_max_ - 1) / queue_depth_max_;
+    return Error(Errc::invalid_argument,
+                 fmt::format("--depth {}: the target takes at most {} commands in a queue (CAP.MQES); name a lower "
+                             "depth, or spread them with --queues {}{}",
+                             workload.depth, queue_depth_max_, enough, workload.near ? " and without --near" : ""));
+  }
+  return {};
+}
+
+Result<Measured> NvmeTarget::run(const Workload& workload) {
+  TRY(check(workload));
+  const uint64_t span = std::min(workload.span, bytes_);
   std::vector<NvmeConnection> queues;
   for (uint32_t id = 1; id <= workload.queues; ++id) {
     TRY(NvmeConnection queue, NvmeConnection::open(name_.address));
-    TRY(join(queue, name_, static_cast<uint16_t>(id), controller_, std::max(workload.depth + 1, 2U)));
+    TRY(join(queue, name_, static_cast<uint16_t>(id), controller_, queue_depth(workload) + 1));
     queues.push_back(std::move(queue));
   }
   Runner::Disk disk{name_.namespace_id, block_, capsule_data_, span / workload.size, stripe_bytes_};
