@@ -206,6 +206,7 @@ TEST_F(VolumeApiTest, BadBodiesAreRefused) {
                                    {"/v1/snapshots", R"({"name": "s", "volumes": "vm"})"},
                                    {"/v1/snapshots", R"({"name": "s", "volumes": [["vm"]]})"},
                                    {"/v1/snapshots", R"({"name": "s", "volumes": {"a": "vm"}})"},
+                                   {"/v1/snapshots", R"({"name": "s", "volumes": ["vm", "vm"]})"},
                                    {"/v1/targets/default/admit", R"({"host": "me"})"}}) {
     EXPECT_EQ(outcome(call("POST", path, body)), "400 invalid_argument") << path << body;
   }

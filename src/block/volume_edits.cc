@@ -45,10 +45,13 @@ Result<void> check_size(uint64_t bytes, uint32_t block_bytes) {
   if (block_bytes != 512 && block_bytes != 4096) {
     return Error(Errc::invalid_argument, "a block has 512 or 4096 bytes");
   }
-  if (bytes == 0 || bytes % block_bytes != 0) {
-    return Error(Errc::invalid_argument, fmt::format("the size must be a multiple of {} bytes, not 0", block_bytes));
-  }
+  if (bytes == 0) return Error(Errc::invalid_argument, "a volume's size can't be 0");
   if (bytes > kMaxVolumeBytes) return Error(Errc::invalid_argument, "a volume has at most 1 PiB");
+  if (bytes % block_bytes != 0) {
+    return Error(Errc::invalid_argument,
+                 fmt::format("the size must be a multiple of {} bytes, and {} isn't: the next is {}", block_bytes,
+                             bytes, (bytes / block_bytes + 1) * block_bytes));
+  }
   return {};
 }
 
@@ -290,6 +293,9 @@ Task<Result<void>> VolumeManager::snapshot(std::vector<std::string> volumes, std
         if (volumes.empty()) return Error(Errc::invalid_argument, "of which volumes?");
         for (const std::string& name : volumes) {
           TRY(VolumeRecord volume, find_volume(edit.next(), name));
+          if (std::ranges::count(volumes, name) > 1) {
+            return Error(Errc::invalid_argument, fmt::format("volume '{}' is named twice", name));
+          }
           if (edit.next().snapshots.contains({volume.id, snapshot})) {
             return Error(Errc::already_exists, fmt::format("volume '{}' has a snapshot '{}' already", name, snapshot));
           }
