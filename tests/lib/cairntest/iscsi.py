@@ -81,6 +81,12 @@ class Initiator:
                           struct.pack(">HH4x", 6 + len(ranges), len(ranges)) + ranges)
             offset, length = offset + part, length - part
 
+    def first_extent(self, offset):
+        """GET LBA STATUS: how many bytes from there on are alike, and whether they hold data."""
+        got = self._command(struct.pack(">BBQIxx", 0x9E, 0x12, offset // BLOCK, 24), 0x40, 24)
+        blocks, status = struct.unpack_from(">IB", got, 16)
+        return blocks * BLOCK, status == 0
+
     def begin_write(self, offset, data):
         """Returns when the target has asked for the data: a function that sends it. Then see answer()."""
         self._post(struct.pack(">BxQIxx", 0x8A, offset // BLOCK, len(data) // BLOCK), 0x20, len(data))

@@ -15,6 +15,9 @@ constexpr size_t kUnmapHeader = 8;
 constexpr size_t kUnmapDescriptor = 16;
 // As much as one GET LBA STATUS looks at: who wants to know more goes on behind it.
 constexpr uint64_t kMaxLookedAt = 16 * 1024 * 1024;
+// The same where that much is empty. Not at once: so far a look asks every group, which is too dear where data lies
+// close. And no farther: QEMU takes 2 GiB of an answer at most.
+constexpr uint64_t kMaxLookedAtInHole = uint64_t{4} << 30;
 constexpr uint32_t kPatternPiece = 1024 * 1024;
 
 }  // namespace
@@ -85,9 +88,18 @@ Task<Reply> get_lba_status(Call& call) {
   const uint32_t allocation_length = call.cdb.u32(10);
   if (lba >= info.blocks()) co_return kOutOfRange;
   if (allocation_length < 24) co_return invalid_field(10);
-  const block::Range range{.offset = lba * block, .length = std::min(info.bytes - lba * block, kMaxLookedAt)};
-  const auto mapped = co_await call.volume->mapped(range, call.context);
+  const uint64_t rest = info.bytes - lba * block;
+  block::Range range{.offset = lba * block, .length = std::min(rest, kMaxLookedAt)};
+  auto mapped = co_await call.volume->mapped(range, call.context);
   if (!mapped) co_return mapped.error();
+  if (mapped->empty() && range.length < rest) {
+    const block::Range wider{.offset = range.offset, .length = std::min(rest, kMaxLookedAtInHole)};
+    // If a group is away, the short answer is still true.
+    if (auto more = co_await call.volume->mapped(wider, call.context)) {
+      range = wider;
+      mapped = std::move(more);
+    }
+  }
 
   Parameters out;
   out.u32(0).u32(0);
