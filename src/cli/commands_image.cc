@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <filesystem>
 #include <memory>
 
 #include "base/time.h"
@@ -21,6 +22,7 @@ struct ImageOptions {
   std::string volume;
   std::string file;
   std::string format;
+  bool overwrite = false;
 };
 
 // On a terminal a bar, which goes to standard error, like everything that isn't the answer.
@@ -59,25 +61,72 @@ std::expected<std::string, Failure> find_url(const Session& session, const std::
   return find_iscsi_url(volume, *targets, iscsi);
 }
 
+std::expected<void, Failure> fill_new_volume(const Session& session, const std::string& volume, const DiskImage& image,
+                                             const HostAndPort& iscsi) {
+  auto url = find_url(session, volume, iscsi);
+  if (url) return copy_with_progress(import_arguments(image, *url, true));
+  // The usual cure is to attach the volume, which is about to be removed.
+  if (url.error().code == "permission_denied") {
+    url.error().message = fmt::format(
+        "target default has a list of hosts, so qemu-img can't reach new volumes. Make this one on another target: "
+        "cairn volume create {} {} --target copying, and import with --overwrite",
+        volume, format_size_exact(image.bytes));
+  }
+  return std::unexpected(url.error());
+}
+
+// Both return the volume.
+AdminClient::Answer import_to_new(const Session& session, const std::string& name, const DiskImage& image,
+                                  const HostAndPort& iscsi) {
+  auto volume = session.client.post("/v1/volumes", {{"name", name}, {"bytes", image.bytes}});
+  if (!volume) return volume;
+  auto filled = fill_new_volume(session, name, image, iscsi);
+  if (filled) return volume;
+  if (!session.client.remove(volume_path(name))) {
+    filled.error().message += fmt::format("; an incomplete volume is left: cairn volume remove {}", name);
+  }
+  return std::unexpected(filled.error());
+}
+
+AdminClient::Answer import_over(const Session& session, const json& volume, const DiskImage& image,
+                                const HostAndPort& iscsi) {
+  const std::string name = text_of(volume, "name");
+  if (number_of(volume, "bytes") < image.bytes) {
+    return std::unexpected(Failure{Exit::error, "no_space",
+                                   fmt::format("the disk in {} is larger than the volume: cairn volume resize {} {}",
+                                               image.path, name, format_size_exact(image.bytes))});
+  }
+  const auto url = find_url(session, name, iscsi);
+  if (!url) return std::unexpected(url.error());
+  auto copied = copy_with_progress(import_arguments(image, *url, false));
+  if (copied) return volume;
+  copied.error().message += fmt::format("; {} may be partly overwritten", name);
+  return std::unexpected(copied.error());
+}
+
+Failure exists_already(const std::string& what) {
+  return {
+      Exit::conflict, "already_exists",
+      fmt::format("there is {} already: take another name, or say that what it has may be lost (--overwrite)", what)};
+}
+
 Outcome import_image(const Session& session, const ImageOptions& options) {
   const auto image = inspect_image(options.file, options.format);
   if (!image) return std::unexpected(image.error());
   const auto iscsi = find_iscsi(session);
   if (!iscsi) return std::unexpected(iscsi.error());
-  auto volume = session.client.get(volume_path(options.volume));
-  const bool is_new = !volume && volume.error().exit == Exit::not_found;
-  if (is_new) volume = session.client.post("/v1/volumes", {{"name", options.volume}, {"bytes", image->bytes}});
+  const auto old = session.client.get(volume_path(options.volume));
+  if (!old && old.error().exit != Exit::not_found) return std::unexpected(old.error());
+  if (old && !options.overwrite) return std::unexpected(exists_already(fmt::format("a volume '{}'", options.volume)));
+  if (const auto sound = check_image(*image); !sound) return std::unexpected(sound.error());
+  const auto volume =
+      old ? import_over(session, *old, *image, *iscsi) : import_to_new(session, options.volume, *image, *iscsi);
   if (!volume) return std::unexpected(volume.error());
-  if (number_of(*volume, "bytes") < image->bytes) {
-    return std::unexpected(Failure{Exit::error, "no_space",
-                                   fmt::format("the disk in {} is larger than the volume: cairn volume resize {} {}",
-                                               options.file, options.volume, format_size_exact(image->bytes))});
-  }
-  const auto url = find_url(session, options.volume, *iscsi);
-  if (!url) return std::unexpected(url.error());
-  const auto copied = copy_with_progress(import_arguments(*image, *url, is_new));
-  if (!copied) return std::unexpected(copied.error());
   if (session.json) return volume->dump(2) + "\n";
+  if (const uint64_t rest = number_of(*volume, "bytes") - image->bytes; rest > 0) {
+    return fmt::format("{} begins with the {} of {}; the {} beyond are as they were before\n", options.volume,
+                       format_size(image->bytes), options.file, format_size(rest));
+  }
   return fmt::format("{} has what {} had: cairn volume show {} tells how to connect\n", options.volume, options.file,
                      options.volume);
 }
@@ -87,10 +136,15 @@ Outcome export_image(const Session& session, const ImageOptions& options) {
   if (!iscsi) return std::unexpected(iscsi.error());
   const auto volume = session.client.get(volume_path(options.volume));
   if (!volume) return std::unexpected(volume.error());
+  std::error_code ignored;  // what can't be looked at can't be written either, and qemu-img says why
+  const bool existed = std::filesystem::exists(std::filesystem::symlink_status(options.file, ignored));
+  if (existed && !options.overwrite) return std::unexpected(exists_already(fmt::format("a file {}", options.file)));
   const auto url = find_url(session, options.volume, *iscsi);
   if (!url) return std::unexpected(url.error());
   const std::string format = options.format.empty() ? format_of(options.file) : options.format;
   const auto copied = copy_with_progress(export_arguments(*url, options.file, format));
+  // Half an image looks like a whole one.
+  if (!copied && !existed) std::filesystem::remove(options.file, ignored);
   if (!copied) return std::unexpected(copied.error());
   if (session.json) return volume->dump(2) + "\n";
   return fmt::format("{} has what {} had ({})\n", options.file, options.volume, format);
@@ -107,8 +161,10 @@ void add_image_commands(CLI::App& volume, Action& chosen) {
     sub->add_option("--format", options->format, format_help)->type_name("FORMAT");
     return sub;
   };
-  auto* in = add("import", "fill a volume from a disk image; made with the image's size if it doesn't exist",
+  auto* in = add("import", "make a volume of a disk image, or fill one that exists",
                  "raw, qcow2, vmdk, ...; else what the file looks like. Name it for files that you don't trust");
+  in->add_flag("--overwrite", options->overwrite,
+               "also if the volume exists: what it has is lost, up to the image's size");
   in->footer(
       "Examples:\n  cairn volume import vm1 debian-12-genericcloud-amd64.qcow2\n"
       "  cairn volume import vm1 disk.img --format raw\n\n"
@@ -118,6 +174,7 @@ void add_image_commands(CLI::App& volume, Action& chosen) {
 
   auto* out =
       add("export", "write a volume to a disk image", "raw, qcow2, vmdk, ...; else by the file's ending, or raw");
+  out->add_flag("--overwrite", options->overwrite, "also if the file exists: what it has is lost");
   out->footer(
       "Examples:\n  cairn volume export vm1 vm1.qcow2\n\n"
       "A volume that is in use: take a snapshot, and export a clone of it:\n  cairn snapshot create vm1@now\n"

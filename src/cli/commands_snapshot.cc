@@ -1,9 +1,11 @@
 // snapshot create, list, remove, rollback.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "base/units.h"
 #include "cli/commands.h"
@@ -15,40 +17,102 @@ using nlohmann::json;
 using Align = Table::Align;
 using Outcome = std::expected<std::string, Failure>;
 
-// "vol1@monday": what stands before and behind the "@".
-std::expected<std::pair<std::string, std::string>, Failure> split(const std::string& text) {
-  const size_t at = text.find('@');
-  if (at != std::string::npos) return std::pair(text.substr(0, at), text.substr(at + 1));
-  return std::unexpected(Failure{Exit::usage, "invalid_argument",
-                                 fmt::format("'{0}' names no snapshot: write for example {0}@monday", text)});
-}
+// "data,log@monday".
+struct Snapshots {
+  std::vector<std::string> volumes;  // at least one, and none twice
+  std::string name;
+};
 
-json split_list(const std::string& text) {
-  json names = json::array();
-  for (size_t begin = 0; begin <= text.size();) {
-    const size_t end = std::min(text.find(',', begin), text.size());
-    if (end > begin) names.push_back(text.substr(begin, end - begin));
+std::expected<Snapshots, Failure> parse_snapshots(const std::string& text) {
+  const auto wrong = [](std::string why) {
+    return std::unexpected(Failure{Exit::usage, "invalid_argument", std::move(why)});
+  };
+  const size_t at = text.find('@');
+  if (at == std::string::npos) return wrong(fmt::format("'{0}' names no snapshot: write for example {0}@monday", text));
+  Snapshots named{.volumes = {}, .name = text.substr(at + 1)};
+  for (size_t begin = 0; begin < at;) {
+    const size_t end = std::min(text.find(',', begin), at);
+    std::string volume = text.substr(begin, end - begin);
+    if (std::ranges::count(named.volumes, volume) > 0) return wrong(fmt::format("volume '{}' is named twice", volume));
+    if (!volume.empty()) named.volumes.push_back(std::move(volume));
     begin = end + 1;
   }
-  return names;
+  if (named.volumes.empty()) return wrong(fmt::format("'{}' names no volume: write VOLUME@SNAPSHOT", text));
+  return named;
 }
 
-Outcome create(const Session& session, const std::string& name) {
-  const auto parts = split(name);
-  if (!parts) return std::unexpected(parts.error());
-  const json body = {{"volumes", split_list(parts->first)}, {"name", parts->second}};
+std::expected<void, Failure> check_all_exist(const Session& session, const Snapshots& named) {
+  const auto is_it = [&named](const json& snapshot) { return text_of(snapshot, "name") == named.name; };
+  for (const std::string& volume : named.volumes) {
+    const auto answer = session.client.get("/v1/snapshots?volume=" + percent_encode(volume));
+    if (!answer) return std::unexpected(answer.error());
+    if (std::ranges::any_of(list_of(*answer, "snapshots"), is_it)) continue;
+    return std::unexpected(
+        Failure{Exit::not_found, "not_found", fmt::format("volume '{}' has no snapshot '{}'", volume, named.name)});
+  }
+  return {};
+}
+
+// The answers of `call(volume)`. The API takes one volume at a time, so this isn't atomic: a wrong name is found before
+// anything is changed, and any other failure says how far it has come.
+template <typename Call>
+AdminClient::Answer for_each_volume(const Session& session, const Snapshots& named, Call call) {
+  if (const auto exist = check_all_exist(session, named); !exist) return std::unexpected(exist.error());
+  json answers = json::array();
+  for (auto at = named.volumes.begin(); at != named.volumes.end(); ++at) {
+    auto answer = call(*at);
+    if (!answer && at != named.volumes.begin()) {
+      answer.error().message +=
+          fmt::format(" (done for {}; repeat it with {}@{})", fmt::join(named.volumes.begin(), at, ","),
+                      fmt::join(at, named.volumes.end(), ","), named.name);
+    }
+    if (!answer) return answer;
+    answers.push_back(*std::move(answer));
+  }
+  return answers;
+}
+
+Outcome create(const Session& session, const std::string& text) {
+  const auto named = parse_snapshots(text);
+  if (!named) return std::unexpected(named.error());
+  const json body = {{"volumes", named->volumes}, {"name", named->name}};
   return show(session, session.client.post("/v1/snapshots", body), &render_snapshots);
 }
 
-Outcome roll_back(const Session& session, const std::string& name) {
-  const auto parts = split(name);
-  if (!parts) return std::unexpected(parts.error());
-  const auto answer = session.client.post(volume_path(parts->first) + "/rollback", {{"snapshot", parts->second}});
-  if (!answer || session.json) return show(session, answer, &render_volume);
-  return fmt::format("{} is what it was at {}\n{}\n", parts->first, name,
-                     session.style(Tone::warning,
-                                   "A host that had it mounted all the time has old data in its memory: unmount there "
-                                   "before anything is written, and mount again"));
+// For one volume the API's answer as it is, for several a list of them.
+std::string as_json(const json& answers) { return (answers.size() == 1 ? answers.front() : answers).dump(2) + "\n"; }
+
+Outcome remove_snapshots(const Session& session, const std::string& text) {
+  const auto named = parse_snapshots(text);
+  if (!named) return std::unexpected(named.error());
+  const auto answers = for_each_volume(session, *named, [&](const std::string& volume) {
+    return session.client.remove("/v1/snapshots/" + percent_encode(volume + "@" + named->name));
+  });
+  if (!answers) return std::unexpected(answers.error());
+  if (session.json) return as_json(*answers);
+  std::string out;
+  for (const json& answer : *answers) out += fmt::format("removed snapshot {}\n", text_of(answer, "deleted"));
+  return out;
+}
+
+Outcome roll_back(const Session& session, const std::string& text) {
+  const auto named = parse_snapshots(text);
+  if (!named) return std::unexpected(named.error());
+  const auto answers = for_each_volume(session, *named, [&](const std::string& volume) {
+    return session.client.post(volume_path(volume) + "/rollback", {{"snapshot", named->name}});
+  });
+  if (!answers) return std::unexpected(answers.error());
+  if (session.json) return as_json(*answers);
+  std::string out;
+  for (const json& volume : *answers) {
+    out += fmt::format("{0} is what it was at {0}@{1}, with {2}\n", text_of(volume, "name"), named->name,
+                       format_size(number_of(volume, "bytes")));
+  }
+  return out +
+         session.style(Tone::warning,
+                       "A host that had it mounted all the time has old data in its memory: unmount there before "
+                       "anything is written, and mount again") +
+         "\n";
 }
 
 }  // namespace
@@ -98,18 +162,16 @@ void add_snapshot_commands(CLI::App& app, Action& chosen) {
     };
   });
 
-  add_named("remove", "remove a snapshot; clones of it stay")->callback([&chosen, name] {
-    chosen = [name](Session& s) {
-      return show(s, s.client.remove("/v1/snapshots/" + percent_encode(*name)), [](const json& answer, const Style&) {
-        return fmt::format("removed snapshot {}\n", text_of(answer, "deleted"));
-      });
-    };
+  add_named("remove", "remove a snapshot, or several: vol1,vol2@monday; clones stay")->callback([&chosen, name] {
+    chosen = [name](Session& s) { return remove_snapshots(s, *name); };
   });
 
   auto* rollback = add_named("rollback", "make the volume what it was then; what was written since is lost");
   rollback->footer(
       "No host may have the volume mounted meanwhile: its memory would have newer data than the disk, and damage\n"
-      "the file system. To keep what is there now, take another snapshot first.");
+      "the file system. To keep what is there now, take another snapshot first.\n\n"
+      "The volume gets the size that it had then. Several (data,log@monday) go back one after the other, not at\n"
+      "one moment: use none of them until the command has succeeded.");
   rollback->callback([&chosen, name] { chosen = [name](Session& s) { return roll_back(s, *name); }; });
 }
 

@@ -1,6 +1,7 @@
 // volume create, list, show, resize, rename, remove.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
 
 #include "base/units.h"
@@ -60,6 +61,24 @@ struct NewVolume {
   bool no_target = false;
 };
 
+// What to tell if a volume is made on this target; "" if it exists. Its name may be a slip of the finger, and the one
+// that was meant closed to most hosts.
+Outcome warning_of_new_target(const Session& session, const std::string& name) {
+  if (name.empty() || session.json) return "";
+  const auto targets = session.client.get("/v1/targets");
+  if (!targets) return std::unexpected(targets.error());
+  const auto is_it = [&name](const json& target) { return text_of(target, "name") == name; };
+  if (std::ranges::any_of(list_of(*targets, "targets"), is_it)) return "";
+  return fmt::format(
+      "\n{0}\n  to close it:          cairn target admit {1} HOST --new-secret\n"
+      "  if you meant another: cairn target remove {1}, then cairn target attach TARGET VOLUME\n",
+      session.style(Tone::warning,
+                    fmt::format("Target {} is new, and open to all hosts on the node's own machine and in "
+                                "volumes.open_networks.",
+                                name)),
+      name);
+}
+
 Outcome make_volume(const Session& session, const NewVolume& wanted) {
   if (wanted.size.empty() && wanted.source.empty()) {
     return std::unexpected(
@@ -76,7 +95,11 @@ Outcome make_volume(const Session& session, const NewVolume& wanted) {
   if (!wanted.source.empty()) body["source"] = wanted.source;
   if (!wanted.target.empty()) body["target"] = wanted.target;
   if (wanted.no_target) body["target"] = nullptr;
-  return show_with_connection(session, session.client.post("/v1/volumes", body));
+  const auto warning = warning_of_new_target(session, wanted.target);
+  if (!warning) return std::unexpected(warning.error());
+  auto shown = show_with_connection(session, session.client.post("/v1/volumes", body));
+  if (shown) *shown += *warning;
+  return shown;
 }
 
 Outcome resize(const Session& session, const std::string& name, const std::string& size, bool shrink) {

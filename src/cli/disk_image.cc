@@ -51,6 +51,21 @@ std::expected<DiskImage, Failure> inspect_image(const std::string& path, const s
   return DiskImage{.path = path, .format = text_of(info, "format"), .bytes = number_of(info, "virtual-size")};
 }
 
+std::expected<void, Failure> check_image(const DiskImage& image) {
+  constexpr int kOnlyLeaks = 3;  // space is wasted, no data harmed
+  constexpr int kFormatHasNoCheck = 63;
+  const auto end =
+      run_program({"qemu-img", "check", "-f", image.format, plain_file(image.path)}, [](std::string_view) {});
+  if (!end) return std::unexpected(end.error());
+  if (end->exit_code == 0 || end->exit_code == kOnlyLeaks || end->exit_code == kFormatHasNoCheck) return {};
+  // There may be a line for each cluster.
+  const std::string first = end->errors.substr(0, end->errors.find('\n'));
+  return std::unexpected(Failure{Exit::error, "corrupt",
+                                 fmt::format("{} is damaged or incomplete, by qemu-img check{}: get it anew, or try "
+                                             "qemu-img check -r all on a copy",
+                                             image.path, first.empty() ? "" : " (" + first + ")")});
+}
+
 std::string format_of(std::string_view path) {
   for (const char* format : {"qcow2", "vmdk", "vhdx", "vdi"}) {
     if (path.ends_with(std::string(".") + format)) return format;

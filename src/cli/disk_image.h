@@ -22,6 +22,9 @@ struct DiskImage {
 
 // An empty format: what the file looks like. Failures name the packages when something isn't installed.
 std::expected<DiskImage, Failure> inspect_image(const std::string& path, const std::string& format);
+// Fails if the image's own tables show damage. A copy wouldn't: what is missing of a file that was cut reads as zeroes.
+// Formats that can't be checked pass.
+std::expected<void, Failure> check_image(const DiskImage& image);
 // By the name's ending; what isn't known is raw.
 std::string format_of(std::string_view path);
 

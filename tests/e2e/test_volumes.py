@@ -10,7 +10,7 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
-from cairntest import payload, suite  # noqa: E402
+from cairntest import iscsi, payload, suite  # noqa: E402
 
 MIB, GIB = 1 << 20, 1 << 30
 
@@ -66,6 +66,27 @@ class Volumes(VolumeTest):
         self.cairn("volume", "remove", "data")
         self.assertEqual(self.json("volume", "show", "test")["source"], "data@monday", "a clone outlives what it was made of")
 
+    def test_snapshots_of_several_volumes_go_as_they_came(self):
+        def sizes():
+            return [volume["bytes"] for volume in self.json("volume", "list")["volumes"]]
+
+        for name in "abc":
+            self.cairn("volume", "create", name, "1GiB")
+        self.cairn("snapshot", "create", "a,b@2")
+        for name in "abc":
+            self.cairn("volume", "resize", name, "2GiB")
+        for command in ("rollback", "remove"):
+            self.assertIn("'c' has no snapshot '2'", self.cairn("snapshot", command, "a,c@2", code=4))
+        self.assertEqual(sizes(), [2 * GIB] * 3)
+        self.assertEqual([volume["name"] for volume in self.json("snapshot", "rollback", "a,b@2")], ["a", "b"])
+        self.assertEqual(sizes(), [GIB, GIB, 2 * GIB])
+        self.assertEqual(self.cairn("snapshot", "remove", "a,b@2"), "removed snapshot a@2\nremoved snapshot b@2\n")
+        self.assertEqual(self.json("snapshot", "list")["snapshots"], [])
+
+    def test_a_target_that_is_made_on_the_way_is_told_of(self):
+        self.assertIn("Target typo is new, and open to all hosts", self.cairn("volume", "create", "a", "1GiB", "--target", "typo"))
+        self.assertNotIn("is new", self.cairn("volume", "create", "b", "1GiB", "--target", "typo"))
+
     def test_sizes_change(self):
         self.cairn("volume", "create", "vm", "1GiB")
         self.cairn("volume", "resize", "vm", "1PiB")
@@ -94,7 +115,7 @@ class Volumes(VolumeTest):
         self.assertIn("no volume has been used", self.cairn("volume", "stats", "--interval", "0.1"))
         raw = self.tmp / "disk.raw"
         raw.write_bytes(payload.make(1, 8 * MIB))
-        self.cairn("volume", "import", "vm", str(raw))
+        self.cairn("volume", "import", "vm", str(raw), "--overwrite")
         written = self.json("volume", "show", "vm")["activity"]["write"]
         self.assertGreaterEqual(written["bytes"], 8 * MIB)
         self.assertEqual(self.node.metric("volume_bytes_total", volume="vm", operation="write"), written["bytes"])
@@ -114,7 +135,12 @@ class Volumes(VolumeTest):
         for code, what, arguments in (
                 (2, "of which size", ("volume", "create", "x")),
                 (2, "is not a size", ("volume", "create", "x", "10GiBs")),
-                (1, "multiple of 512", ("volume", "create", "x", "1000")),
+                (1, "multiple of 512 bytes, and 1000 isn't: the next is 1024", ("volume", "create", "x", "1000")),
+                (1, "can't be 0", ("volume", "resize", "vm", "0")),
+                (1, "at most 1 PiB", ("volume", "create", "x", "2PiB")),
+                (2, "named twice", ("snapshot", "create", "vm,vm@t")),
+                (2, "named twice", ("snapshot", "remove", "vm,vm@s")),
+                (2, "names no volume", ("snapshot", "rollback", "@s")),
                 (1, "can't be the name", ("volume", "create", "a b", "1GiB")),
                 (5, "already", ("volume", "create", "vm", "1GiB")),
                 (4, "no snapshot", ("volume", "create", "x", "--from", "vm@t")),
@@ -145,14 +171,14 @@ class Volumes(VolumeTest):
             suite.run(["qemu-img", "convert", "-O", "qcow2", raw, self.tmp / f"{name}.qcow2"])
 
         def holds(name, image):
-            self.cairn("volume", "export", name, str(self.tmp / "out.raw"))
+            self.cairn("volume", "export", name, str(self.tmp / "out.raw"), "--overwrite")
             return filecmp.cmp(self.tmp / "out.raw", images[image], shallow=False)
 
         self.cairn("volume", "import", "vm", str(self.tmp / "first.qcow2"))
         self.assertEqual(self.json("volume", "show", "vm")["bytes"], 32 * MIB)
         self.assertTrue(holds("vm", "first"))
         self.cairn("snapshot", "create", "vm@first")
-        self.cairn("volume", "import", "vm", str(self.tmp / "second.qcow2"))
+        self.cairn("volume", "import", "vm", str(self.tmp / "second.qcow2"), "--overwrite")
         self.assertTrue(holds("vm", "second"))
         self.cairn("volume", "export", "vm", str(self.tmp / "out.qcow2"))
         suite.run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", self.tmp / "out.qcow2", images["second"]])
@@ -163,7 +189,52 @@ class Volumes(VolumeTest):
         self.cairn("snapshot", "rollback", "vm@first")
         self.assertTrue(holds("vm", "first"))
         self.cairn("target", "admit", "default", "iqn.1993-08.org.debian:01:a")
-        self.assertIn("cairn target attach copying vm", self.cairn("volume", "export", "vm", "/dev/null", code=1))
+        self.assertIn("cairn target attach copying vm", self.cairn("volume", "export", "vm", "/dev/null", "--overwrite", code=1))
+
+    def image(self, name, content):
+        (self.tmp / name).write_bytes(content)
+        return str(self.tmp / name)
+
+    def test_images_overwrite_only_when_told(self):
+        old, new = payload.make(1, 2 * MIB), payload.make(2, MIB)
+        small, out = self.image("small.raw", new), self.image("kept.raw", b"precious")
+        self.assertIn("has what", self.cairn("volume", "import", "vm", self.image("large.raw", old)))
+        self.assertIn("--overwrite", self.cairn("volume", "import", "vm", small, code=5))
+        self.assertIn("--overwrite", self.cairn("volume", "export", "vm", out, code=5))
+        self.assertEqual(pathlib.Path(out).read_bytes(), b"precious")
+        self.cairn("volume", "export", "vm", out, "--overwrite")
+        self.assertTrue(pathlib.Path(out).read_bytes() == old)
+        self.assertIn("the 1.00 MiB beyond are as they were", self.cairn("volume", "import", "vm", small, "--overwrite"))
+        self.cairn("volume", "export", "vm", out, "--overwrite")
+        self.assertTrue(pathlib.Path(out).read_bytes() == new + old[MIB:])
+
+    def test_a_failed_import_leaves_no_volume(self):
+        raw = self.image("whole.raw", payload.make(1, MIB))
+        suite.run(["qemu-img", "convert", "-O", "qcow2", raw, self.tmp / "whole.qcow2"])
+        cut = self.image("cut.qcow2", (self.tmp / "whole.qcow2").read_bytes()[:300000])
+        self.assertIn("damaged", self.cairn("volume", "import", "vm", cut, code=1))
+        self.cairn("target", "create", "default")
+        self.cairn("target", "admit", "default", "iqn.1993-08.org.debian:01:a")
+        self.assertIn("cairn volume create vm 1MiB --target copying", self.cairn("volume", "import", "vm", raw, code=1))
+        self.assertEqual(self.json("volume", "list")["volumes"], [])
+        self.cairn("volume", "create", "vm", "1MiB", "--target", "copying")
+        self.cairn("volume", "import", "vm", raw, "--overwrite")
+
+    def test_a_failed_export_leaves_no_file(self):
+        """qemu-img makes the file before it finds that the format can't hold so much."""
+        self.cairn("volume", "create", "vm", "3TiB")
+        self.assertIn("too large", self.cairn("volume", "export", "vm", str(self.tmp / "huge.vhd"), "--format", "vpc", code=1))
+        self.assertFalse((self.tmp / "huge.vhd").exists())
+
+    def test_holes_are_told_in_long_extents(self):
+        """An export asks once for each."""
+        target, = self.json("volume", "create", "vm", "1TiB")["targets"]
+        with iscsi.Initiator(self.node.endpoint("iscsi"), target["iqn"], target["lun"]) as disk:
+            disk.write(GIB, b"x" * 4096)
+            self.assertEqual(disk.first_extent(0), (GIB, False))
+            self.assertTrue(disk.first_extent(GIB)[1])
+            self.assertEqual(disk.first_extent(2 * GIB), (4 * GIB, False))
+            self.assertEqual(disk.first_extent(1023 * GIB), (GIB, False))
 
     def test_copying_images_needs_a_program(self):
         env = dict(os.environ, PATH="/nowhere", CAIRN_ENDPOINT=self.node.endpoint("admin"), CAIRN_TOKEN=self.node.ready["admin_token"])
