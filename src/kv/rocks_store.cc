@@ -139,3 +139,9 @@ size_t RocksStore::disk_bytes() const {
 }
 
 }  // namespace cairn::kv
+
+#if __has_feature(thread_sanitizer)
+// The system's RocksDB is built without the sanitizer, which so sees it free memory but not its reference counts.
+// NOLINTNEXTLINE(bugprone-reserved-identifier,readability-identifier-naming): the sanitizer's name
+extern "C" const char* __tsan_default_suppressions() { return "race:librocksdb.so"; }
+#endif
