@@ -20,6 +20,7 @@ json numbers_of(uint32_t number) { return {{"number", number}, {"namespace", num
 
 namespace {
 
+constexpr size_t kMinChapBytes = 12;
 constexpr size_t kMaxSecretBytes = 255;
 
 json target_json(const block::TargetRecord& target, const block::Catalog& catalog) {
@@ -65,7 +66,12 @@ Result<void> check_secrets(std::string_view host, std::string_view secret, std::
   if (secret == target_secret) {
     return Error(Errc::invalid_argument, "give host and target different secrets, or one's proof does for the other");
   }
-  if (!host.starts_with("nqn.")) return {};
+  if (!host.starts_with("nqn.")) {
+    // RFC 7143 section 9.2.1: a shorter one can be guessed from a login that was overheard.
+    const auto is_short = [](std::string_view text) { return !text.empty() && text.size() < kMinChapBytes; };
+    if (!is_short(secret) && !is_short(target_secret)) return {};
+    return Error(Errc::invalid_argument, fmt::format("a secret for iSCSI has at least {} characters", kMinChapBytes));
+  }
   TRY(nvmf::DhchapKey::parse(secret));
   if (!target_secret.empty()) {
     TRY(nvmf::DhchapKey::parse(target_secret));

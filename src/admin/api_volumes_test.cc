@@ -158,6 +158,8 @@ TEST_F(VolumeApiTest, SecretsThatCantWorkAreRefused) {
   };
   EXPECT_THAT(admit("iqn.host", "open sesame!", "open sesame!").body, HasSubstr("different secrets"));
   EXPECT_THAT(admit("iqn.host", "", "open sesame!").body, HasSubstr("give that a secret, too"));
+  EXPECT_THAT(admit("iqn.host", "open sesame", "").body, HasSubstr("at least 12 characters"));
+  EXPECT_THAT(admit("iqn.host", "open sesame!", "close").body, HasSubstr("at least 12 characters"));
   EXPECT_THAT(admit("nqn.host", "open sesame!", "").body, HasSubstr("looks like DHHC-1:01:BASE64:"));
   EXPECT_THAT(admit("nqn.host", key, "open sesame!").body, HasSubstr("looks like DHHC-1:01:BASE64:"));
   EXPECT_EQ(get("/v1/targets")["targets"][0]["hosts"], json::array());

@@ -24,6 +24,14 @@ bool Target::admits(std::string_view host, Origin from) const {
   return hosts.empty() || entry != nullptr;
 }
 
+bool Target::keeps(std::string_view host, Origin from, const Target& before) const {
+  const auto has_secret = [host](const Target& target) {
+    const HostEntry* entry = target.find_host(host);
+    return entry != nullptr && !entry->secret.empty();
+  };
+  return admits(host, from) && (!has_secret(*this) || has_secret(before));
+}
+
 std::string Target::refusal(std::string_view host, Origin from) const {
   if (needs_tls(host)) return fmt::format("target {} has a TLS key for it, and it comes without TLS", name);
   if (from != Origin::foreign) return fmt::format("target {0} isn't for it: cairn target admit {0} HOST", name);

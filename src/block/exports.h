@@ -38,6 +38,9 @@ struct Target {
 
   // `host` as it calls itself. Foreign ones must have a secret, whatever the list says.
   bool admits(std::string_view host, Origin from) const;
+  // Whether a host stays connected for which the target was as `before`. Not one that is asked for a secret from now
+  // on: it has only said its name. One whose secret is changed does, so that this needs no pause.
+  bool keeps(std::string_view host, Origin from, const Target& before) const;
   // Then it is admitted from Origin::keyed, and from nowhere else.
   bool needs_tls(std::string_view host) const;
   // Why not, and what to do, for logs. Without the host's name: it may say anything, and this is to be copied.

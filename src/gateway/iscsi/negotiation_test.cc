@@ -55,6 +55,29 @@ class Negotiation : public ::testing::Test {
   testing::Initiator host_{rig_};
 };
 
+TEST_F(Negotiation, WhoHasOnlySaidItsNameGoesWhenASecretIsWanted) {
+  ASSERT_EQ(status(begin(0x87)), 0);
+  rig_.export_volumes({{.name = std::string(testing::kIqn)}});
+  EXPECT_FALSE(host_.is_closed());
+  rig_.export_volumes({{.name = std::string(testing::kIqn), .secret = "of the host 12"}});
+  EXPECT_TRUE(host_.is_closed());
+}
+
+TEST_F(Negotiation, ASecretThatIsWantedDuringTheLoginCounts) {
+  ASSERT_EQ(status(begin(0x81, {{"AuthMethod", "None"}})), 0);
+  rig_.export_volumes({{.name = std::string(testing::kIqn), .secret = "of the host 12"}});
+  host_.send(host_.login_pdu(0x87));
+  (void)host_.next();
+  EXPECT_TRUE(host_.is_closed());
+}
+
+TEST_F(Negotiation, ASessionOutlastsAChangeOfItsSecret) {
+  ASSERT_EQ(status(step(0x81, {{"CHAP_N", "me"}, {"CHAP_R", begin_chap("of the host 12", "")}})), 0);
+  ASSERT_EQ(status(step(0x87, {})), 0);
+  rig_.export_volumes({{.name = std::string(testing::kIqn), .secret = "another one 12"}});
+  EXPECT_FALSE(host_.is_closed());
+}
+
 TEST_F(Negotiation, TheFirstBurstIsNoLongerThanAnyOther) {
   const Reply reply = begin(0x87, {{"FirstBurstLength", "65536"}, {"MaxBurstLength", "4096"}});
   EXPECT_EQ(value(reply, "FirstBurstLength"), "4096");

@@ -89,7 +89,7 @@ Session::Session(const Context& context, const SessionParameters& agreed, std::s
 
 bool Session::update(std::shared_ptr<const block::Target> target) {
   if (!nexus_) return true;
-  if (target == nullptr || !target->admits(agreed_.initiator, agreed_.from)) return false;
+  if (target == nullptr || !target->keeps(agreed_.initiator, agreed_.from, nexus_->target())) return false;
   nexus_->update(std::move(target));
   return true;
 }

@@ -197,7 +197,8 @@ Task<Status> Connection::take_authentication(Request& request) {
   const bool was_proven = authenticator_->proven();
   authenticator_->take(request.bytes);
   if (auto power = authenticator_->wanted()) {
-    auto result = co_await server_.dh_queue_->compute(*std::move(power), request.cancel);
+    const auto asker = was_proven ? DhQueue::Asker::proven : DhQueue::Asker::stranger;
+    auto result = co_await server_.dh_queue_->compute(*std::move(power), asker, request.cancel);
     if (!result && is_open()) {
       // Not by a message of failure: Linux takes that for a wrong secret and never comes back.
       complain("is sent away: too many hosts are authenticating at once");

@@ -46,6 +46,7 @@ Controller::Controller(Server& server, Identity identity)
       seen_(namespaces()),
       path_states_(path_states()),
       silence_([](void* self) { static_cast<Controller*>(self)->on_silence(); }, this) {
+  if (!is_discovery()) looked_at_ = server_.context_.exports.targets().at(identity_.target);
   server_.controllers_.emplace(identity_.id, this);
   server_.metrics_->controllers.add(1);
   arm_keep_alive();
@@ -204,7 +205,7 @@ bool Controller::look_at_exports() {
   }
   const auto& targets = server_.context_.exports.targets();
   const auto at = targets.find(identity_.target);
-  if (at == targets.end() || !at->second->admits(identity_.host.nqn, identity_.from)) return false;
+  if (at == targets.end() || !at->second->keeps(identity_.host.nqn, identity_.from, *looked_at_)) return false;
   // Mostly it was another one's.
   if (at->second == looked_at_) return true;
   looked_at_ = at->second;

@@ -140,7 +140,7 @@ class Controller {
   std::map<uint32_t, uint32_t> masked_notices_;  // of reservations, by namespace
   bool retry_delays_ = false;                    // the host wants them
   AsyncEvents events_;
-  std::shared_ptr<const block::Target> looked_at_;
+  std::shared_ptr<const block::Target> looked_at_;  // null only for discovery
   std::map<uint32_t, Seen> seen_;
   std::set<uint32_t> changed_;
   std::array<block::PathState, block::Paths::kGroups> path_states_;

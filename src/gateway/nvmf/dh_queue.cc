@@ -16,8 +16,8 @@ DhQueue::DhQueue(Loop& loop, Registry& registry, DhHelper& helper, size_t most)
       shown_(registry.gauge("nvmf_exponentiations", "Steps of Diffie-Hellman exchanges that wait or are computed")),
       turn_(loop, 1) {}
 
-Task<Result<std::optional<Power::Bytes>>> DhQueue::compute(Power power, CancelToken cancel) {
-  if (queued_ >= most_) co_return Error(Errc::busy);
+Task<Result<std::optional<Power::Bytes>>> DhQueue::compute(Power power, Asker asker, CancelToken cancel) {
+  if (asker == Asker::stranger && queued_ >= most_) co_return Error(Errc::busy);
   ++queued_;
   shown_.add(1);
   Result<void> turn = co_await turn_.take(1, cancel);

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 
 #include "base/metrics.h"
@@ -48,13 +49,16 @@ class DhQueue {
   // `most`: with the one that is being computed.
   DhQueue(Loop& loop, Registry& registry, DhHelper& helper, size_t most);
 
+  // One that has proven itself before always finds room, or strangers could end its connection. It has one step at a
+  // time, so connections bound those.
+  enum class Asker : uint8_t { stranger, proven };
   // What Power::compute() returns. Errors: busy: the queue is full; the token's reason.
-  Task<Result<std::optional<Power::Bytes>>> compute(Power power, CancelToken cancel);
+  Task<Result<std::optional<Power::Bytes>>> compute(Power power, Asker asker, CancelToken cancel);
 
  private:
   DhHelper& helper_;
   const size_t most_;
-  size_t queued_ = 0;  // Invariant: queued_ <= most_
+  size_t queued_ = 0;
   Gauge& shown_;
   Semaphore turn_;
 };

@@ -362,6 +362,30 @@ TEST_F(CrowdedAuthentication, StrangersQueueNoMoreThanThereIsRoomFor) {
   EXPECT_EQ(respond(*unproven(), kSecret, false)[1], std::byte{3});
 }
 
+TEST_F(CrowdedAuthentication, StrangersDontEndAHostThatProvesItselfAnew) {
+  auto known = unproven();
+  ASSERT_EQ(respond(*known, kSecret, false)[1], std::byte{3});
+  rig.dh_helper.hold();
+  std::vector<std::unique_ptr<TestHost>> strangers;
+  for (int i = 0; i < 3; ++i) post(*strangers.emplace_back(unproven()), negotiate());
+  post(*known, negotiate());
+  EXPECT_TRUE(is_served(*known));
+  rig.dh_helper.release();
+  ASSERT_TRUE(rig.run(&TestHost::next, known.get()));
+  EXPECT_EQ(receive(*known)[1], std::byte{1});
+}
+
+TEST_F(Authentication, WhoHasOnlySaidItsNameGoesWhenASecretIsWanted) {
+  const auto entries = std::exchange(rig.target.hosts, {});
+  rig.exports.set(rig.target);
+  auto admin = unproven();
+  ASSERT_TRUE(is_served(*admin));
+  rig.target.hosts = entries;
+  rig.exports.set(rig.target);
+  settle();
+  EXPECT_EQ(rig.servers[0]->connections(), 0U);
+}
+
 TEST(Dhchap, WithoutAHelperOnlyTheNullGroupWillDo) {
   SeededRng rng(1);
   for (const uint8_t offered : {uint8_t{1}, uint8_t{2}}) {
