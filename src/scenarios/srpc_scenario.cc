@@ -1,5 +1,7 @@
 #include "scenarios/srpc_scenario.h"
 
+#include <sanitizer/lsan_interface.h>
+
 #include <algorithm>
 #include <deque>
 #include <memory>
@@ -442,13 +444,20 @@ RunOutcome World::run() {
   return outcome_of(check_, plan_, sim_, coverage_);
 }
 
+// On purpose, so it isn't a leak to report.
+void abandon([[maybe_unused]] const World* world) {
+#if __has_feature(address_sanitizer)
+  __lsan_ignore_object(world);
+#endif
+}
+
 }  // namespace
 
 RunOutcome run_srpc_scenario(const RunInput& input) {
   auto world = std::make_unique<World>(input);
   RunOutcome outcome = world->run();
   // A world that broke its promises can't be taken down in order.
-  if (outcome.failure) (void)world.release();
+  if (outcome.failure) abandon(world.release());
   return outcome;
 }
 
