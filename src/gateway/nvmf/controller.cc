@@ -225,7 +225,7 @@ bool Controller::look_at_exports() {
 
 std::array<block::PathState, block::Paths::kGroups> Controller::path_states() const {
   std::array<block::PathState, block::Paths::kGroups> states{};
-  for (uint16_t group = 1; group <= states.size(); ++group) {
+  for (uint16_t group = 1; group <= block::Paths::kGroups; ++group) {
     states.at(group - 1U) = server_.context_.exports.paths().state(group, server_.options_.gateway);
   }
   return states;

@@ -48,6 +48,7 @@ Answer Controller::get_log_page(const Command& command) {
 std::vector<Port> Controller::ports() const {
   const uint16_t own = server_.options_.gateway;
   std::vector<Port> ports;
+  ports.reserve(identity_.addresses.size());
   for (const Address& address : identity_.addresses) ports.push_back({.id = own, .address = address});
   if (identity_.transport != Transport::tcp) return ports;
   for (const auto& [number, gateway] : server_.context_.exports.paths().gateways()) {

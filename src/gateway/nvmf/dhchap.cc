@@ -162,8 +162,11 @@ void Dhchap::computed(std::optional<Bytes> result) {
     return;
   }
   ASSERT(state_ == State::shared_power);
-  if (result) shared_ = *std::move(result);
-  failure_ = result ? check_response() : kWrongPayload;
+  failure_ = kWrongPayload;
+  if (result) {
+    shared_ = *std::move(result);
+    failure_ = check_response();
+  }
   state_ = failure_ == 0 ? State::success : State::failed;
 }
 
