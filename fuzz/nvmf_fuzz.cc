@@ -109,11 +109,12 @@ void put_proof(Bytes& reply, const Bytes& challenge) {
   if (reply.size() >= 16 + proof.size()) std::ranges::copy(proof, reply.begin() + 16);
 }
 
+Command authentication(uint8_t type, size_t bytes) {
+  return admin_command(Admin::fabrics, 0xe9010100, type, static_cast<uint32_t>(bytes));
+}
+
 // Takes its messages off `input`. Who hasn't proven anything by then is still kept out.
 void authenticate(Rig& rig, TestHost& host, std::span<const std::byte>& input) {
-  const auto command = [](uint8_t type, size_t bytes) {
-    return admin_command(Admin::fabrics, 0xe9010100, type, static_cast<uint32_t>(bytes));
-  };
   Bytes challenge;
   bool proven = false;
   for (int i = 0; i < 32 && input.size() >= sizeof(Message); ++i) {
@@ -123,7 +124,7 @@ void authenticate(Rig& rig, TestHost& host, std::span<const std::byte>& input) {
     if (kind == Message::end) break;
     if (kind == Message::receive) {
       const size_t room = size_t{message.bytes} + ((message.kind & Message::with_value) != 0 ? 1024 : 0);
-      const Bytes answer = rig.call(host, command(Fabrics::authentication_receive, room), {.wanted = room}).data;
+      const Bytes answer = rig.call(host, authentication(Fabrics::authentication_receive, room), {.wanted = room}).data;
       if (answer.size() >= 2 && answer[0] == std::byte{1} && answer[1] == std::byte{1}) challenge = answer;
       continue;
     }
@@ -139,26 +140,51 @@ void authenticate(Rig& rig, TestHost& host, std::span<const std::byte>& input) {
     }
     if ((message.kind & Message::impatient) != 0) {
       rig.dh_helper.hold();
-      (void)rig.run(&TestHost::post, &host, command(Fabrics::authentication_send, bytes.size()),
+      (void)rig.run(&TestHost::post, &host, authentication(Fabrics::authentication_send, bytes.size()),
                     TestHost::Data{.out = bytes});
       return;
     }
     const bool in_capsule = (message.kind & Message::outside) == 0;
-    ASSERT(
-        !rig.call(host, command(Fabrics::authentication_send, bytes.size()), {.out = bytes, .in_capsule = in_capsule})
-             .lost);
+    ASSERT(!rig.call(host, authentication(Fabrics::authentication_send, bytes.size()),
+                     {.out = bytes, .in_capsule = in_capsule})
+                .lost);
   }
   const uint16_t answered = rig.call(host, property_get(0x1c)).status;
   ASSERT(proven || answered == status::authentication_required.code());
 }
 
-// A queue that has been told to authenticate: the second one of a controller, or the admin queue of a new one.
-std::unique_ptr<TestHost> connect_unproven(Rig& rig, uint16_t controller_id) {
-  auto host = rig.host();
-  const uint16_t queue_id = controller_id == kAnyController ? 0 : 2;
-  const auto reply = rig.run(&TestHost::connect, host.get(), std::string(Rig::kNqn), queue_id, controller_id);
-  ASSERT(reply.status == 0 && !reply.lost);
-  return host;
+// As an honest host does, with SHA-256 and no group.
+void prove(Rig& rig, TestHost& host) {
+  const auto exchange = [&](const Bytes& message) {
+    (void)rig.call(host, authentication(Fabrics::authentication_send, message.size()), {.out = message});
+    return rig.call(host, authentication(Fabrics::authentication_receive, 128), {.wanted = 128}).data;
+  };
+  Bytes negotiate(72);
+  negotiate[7] = negotiate[8] = negotiate[10] = negotiate[11] = negotiate[12] = std::byte{1};
+  Bytes reply(16 + 2 * 32);
+  reply[0] = std::byte{1};
+  reply[1] = std::byte{2};
+  reply[6] = std::byte{32};
+  put_proof(reply, exchange(negotiate));
+  (void)exchange(reply);
+}
+
+// The last of them has been told to authenticate, and hasn't begun.
+Rig::Queues connect_unproven(Rig& rig, bool with_io) {
+  const auto connect = [&rig](TestHost& host, uint16_t queue_id, uint16_t controller_id) {
+    const auto reply = rig.run(&TestHost::connect, &host, std::string(Rig::kNqn), queue_id, controller_id);
+    ASSERT(reply.status == 0 && !reply.lost);
+    return static_cast<uint16_t>(reply.result);
+  };
+  Rig::Queues queues;
+  queues.admin = rig.host();
+  queues.controller_id = connect(*queues.admin, 0, kAnyController);
+  if (!with_io) return queues;
+  prove(rig, *queues.admin);
+  ASSERT(rig.call(*queues.admin, property_set(0x14, 0x460001)).status == 0);
+  queues.io = rig.host();
+  connect(*queues.io, 1, queues.controller_id);
+  return queues;
 }
 
 }  // namespace
@@ -183,19 +209,16 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       host = rig.host();
       ASSERT(rig.run(&TestHost::start, host.get()));
     }
-    if (stage > 1) {
-      queues = rig.connect();
-      host = std::move(stage == 2 ? queues.admin : queues.io);
-    }
-    if ((data[0] & 8) != 0) {
-      // Only now, so that there is a controller that is ready for I/O queues.
+    const bool has_secret = (data[0] & 8) != 0;
+    if (has_secret) {
       rig.target.hosts = {
           {.name = TestHost::Options{}.nqn, .secret = kSecret, .target_secret = (data[0] & 16) != 0 ? kSecret : ""}};
       rig.exports.set(rig.target);
-      if (stage > 1) {
-        host = connect_unproven(rig, stage == 2 ? kAnyController : queues.controller_id);
-        authenticate(rig, *host, input);
-      }
+    }
+    if (stage > 1) {
+      queues = has_secret ? connect_unproven(rig, stage == 3) : rig.connect();
+      host = std::move(stage == 2 ? queues.admin : queues.io);
+      if (has_secret) authenticate(rig, *host, input);
     }
     const bool raw = data[0] / 4 % 2 == 1;
     Bytes script = raw ? Bytes(input.begin(), input.end()) : script_of(*host, input);
