@@ -51,7 +51,7 @@ Task<Result<void>> ClientConnection::hello(CancelToken token) {
   hello_.client_id = options.client_id.bytes;
   hello_.max_data = options.max_data;
   hello_.max_metadata = static_cast<uint16_t>(kMaxMetadata);
-  if (options.keys != nullptr) {
+  if (KeyRing::in_use(options.keys)) {
     hello_.auth = static_cast<uint8_t>(Auth::hmac_sha256);
     loop_.rng().fill(std::as_writable_bytes(std::span(hello_.nonce)));
   }
@@ -70,7 +70,7 @@ Task<Result<void>> ClientConnection::hello(CancelToken token) {
 
 std::span<const std::byte> ClientConnection::hello_bytes() const {
   const auto bytes = std::as_bytes(std::span(&hello_, 1));
-  return channel_.options_.keys == nullptr ? bytes.first(kOpenHelloBytes) : bytes;
+  return hello_.auth == 0 ? bytes.first(kOpenHelloBytes) : bytes;
 }
 
 bool ClientConnection::can_send(PendingCall& call) const {
@@ -217,7 +217,7 @@ void ClientConnection::on_message(Incoming& message) {
 
 void ClientConnection::on_challenge(const Incoming& message) {
   const KeyRing* keys = channel_.options_.keys;
-  if (keys == nullptr) return distrust("the server asks for the cluster key, and this side has none");
+  if (hello_.auth == 0) return distrust("the server asks for the cluster key, and this side has none");
   if (session_) return broken(CloseReason::bad_sequence, "the server asked for the key twice");
   if (message.metadata.size() < sizeof(ChallengeBody)) {
     return broken(CloseReason::bad_sequence, "the server's challenge is too short");
@@ -231,7 +231,7 @@ void ClientConnection::on_challenge(const Incoming& message) {
 }
 
 bool ClientConnection::is_trusted(const Incoming& hello_reply) {
-  if (channel_.options_.keys == nullptr) return true;
+  if (hello_.auth == 0) return true;
   const std::span<const std::byte> bytes = hello_reply.metadata;
   if (!session_) {
     distrust("the server doesn't ask for the cluster key: it has none, or is an impostor");

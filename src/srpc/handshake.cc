@@ -34,7 +34,7 @@ Sha256 handshake_transcript(std::span<const std::byte> hello, std::span<const st
   return sha256(text);
 }
 
-SessionKey::SessionKey(const SharedKey& key, const Sha256& transcript) : secret_({}) {
+SessionKey::SessionKey(const SharedKey& key, const Sha256& transcript, bool guest) : secret_({}), guest_(guest) {
   Sha256 secret = hmac_sha256(key.bytes(), std::string(kSessionLabel).append(text_of(transcript)));
   secret_ = SharedKey(secret);
   wipe(secret);
@@ -53,6 +53,10 @@ Sha256 SessionKey::server_proof(std::span<const std::byte> hello_reply) const {
 std::optional<SessionKey> recognise(const KeyRing& ring, const Sha256& transcript,
                                     std::span<const std::byte> client_proof) {
   std::optional<SessionKey> found;
+  if (const auto& key = ring.guest()) {
+    const SessionKey session(*key, transcript, true);
+    if (equal_secret(session.client_proof(), client_proof)) found = session;
+  }
   for (const SharedKey& key : ring.accepted()) {
     const SessionKey session(key, transcript);
     if (equal_secret(session.client_proof(), client_proof)) found = session;

@@ -33,7 +33,10 @@ Sha256 handshake_transcript(std::span<const std::byte> hello, std::span<const st
 // it may travel to the poll group that answers the hello.
 class SessionKey {
  public:
-  SessionKey(const SharedKey& key, const Sha256& transcript);
+  SessionKey(const SharedKey& key, const Sha256& transcript, bool guest = false);
+
+  // Made of the ring's guest key.
+  bool guest() const { return guest_; }
 
   Sha256 client_proof() const;
   // `hello_reply`: at least a HelloReplyBody; its field `proof` counts as zero.
@@ -41,6 +44,7 @@ class SessionKey {
 
  private:
   SharedKey secret_;
+  bool guest_;
 };
 
 // For the server: the key of the ring with which the client has made its proof. Takes the same time whichever it is.

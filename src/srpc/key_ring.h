@@ -61,8 +61,19 @@ class KeyRing {
   const SharedKey& proving() const { return keys_.front(); }
   std::span<const SharedKey> accepted() const { return keys_; }
 
+  // A client that authenticates with this key may call only methods that allow guests (MethodOptions::guests).
+  void set_guest(std::optional<SharedKey> key) { guest_ = std::move(key); }
+  const std::optional<SharedKey>& guest() const { return guest_; }
+
+  // A disabled ring counts as no ring. Enabling it turns authentication on while the process runs, from the next
+  // connection on; see Server::close_unauthenticated().
+  void set_enabled(bool enabled) { enabled_ = enabled; }
+  static bool in_use(const KeyRing* ring) { return ring != nullptr && ring->enabled_; }
+
  private:
   std::vector<SharedKey> keys_;  // Invariant: 1 <= size <= kMaxKeys
+  std::optional<SharedKey> guest_;
+  bool enabled_ = true;
 };
 
 }  // namespace cairn::srpc

@@ -29,6 +29,8 @@ struct MethodOptions {
   Duration slow_call{};
   // Bytes behind the fixed struct of a request; more is answered with Errc::invalid_argument.
   size_t max_tail = 0;
+  // Clients with the ring's guest key may call it, too (KeyRing::set_guest).
+  bool guests = false;
 };
 
 namespace detail {

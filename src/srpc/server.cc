@@ -122,6 +122,14 @@ void Server::close_connections(const Close& why) {
   }
 }
 
+void Server::close_unauthenticated() {
+  for (auto& [number, connection] : connections_) {
+    if (!connection->is_unauthenticated()) continue;
+    connection->lose_calls();
+    connection->close({CloseReason::not_authenticated, "this server requires the cluster key from now on"});
+  }
+}
+
 Id128 limited_client(Rng& rng) {
   Id128 client = Id128::random(rng);
   std::ranges::copy(kLimited, client.bytes.begin());  // cairn-allow(memcpy): an identifier

@@ -119,7 +119,7 @@ void ServerConnection::on_request(Incoming& message) {
   ++owed_credits_;  // the slot is free: what the message said is with its handler now
   const auto extensions = extensions_of(message);
   if (!extensions) return;
-  MethodEntry* method = server_.methods_.find(header.method);
+  MethodEntry* method = find_method(header.method);
   if (method == nullptr) {
     server_.metrics_->unknown_method.add();
     reject(header, Error(Errc::unsupported, fmt::format("this server has no method {:#06x}", header.method.value)), {});
@@ -240,7 +240,7 @@ void ServerConnection::on_notice(Incoming& message) {
   --client_credits_;
   const auto extensions = extensions_of(message);
   if (!extensions) return;
-  MethodEntry* method = server_.methods_.find(header.method);
+  MethodEntry* method = find_method(header.method);
   ++notices_running_;
   if (method != nullptr && !server_.draining_ && !server_.is_busy() &&
       method->running < method->options.max_concurrent) {
@@ -252,6 +252,11 @@ void ServerConnection::on_notice(Incoming& message) {
     method->busy.add();
   }
   on_notice_done();
+}
+
+MethodEntry* ServerConnection::find_method(MethodId id) {
+  MethodEntry* method = server_.methods_.find(id);
+  return method != nullptr && guest_ && !method->options.guests ? nullptr : method;
 }
 
 void ServerConnection::on_notice_done() {

@@ -46,6 +46,8 @@ class ServerConnection final : private EndpointEvents {
   // As he calls himself; zero until he is served.
   const Id128& client_id() const { return client_id_; }
   void serve_until(Time until) { served_until_ = until; }
+  // Served, from outside this process, and without a key.
+  bool is_unauthenticated() const { return served_ && !authenticated_ && !endpoint_->caps().by_reference; }
 
  private:
   friend class ServerCall;
@@ -64,6 +66,8 @@ class ServerConnection final : private EndpointEvents {
   void serve_or_refuse(const Introduction& introduction);
   void welcome(const Introduction& introduction);
   void on_request(Incoming& message);
+  // Null: there is none that this client may call.
+  MethodEntry* find_method(MethodId id);
   void on_cancel(uint64_t request_id);
   // Checks what the client was told it may send.
   bool within_credit(const Header& header);
@@ -99,6 +103,8 @@ class ServerConnection final : private EndpointEvents {
   State state_ = State::hello;
   Close close_;
   bool served_ = false;
+  bool authenticated_ = false;
+  bool guest_ = false;
   bool paused_ = false;
   uint8_t version_ = kVersionMin;
   uint64_t features_ = 0;

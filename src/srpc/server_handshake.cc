@@ -29,13 +29,14 @@ void ServerConnection::on_hello(const Incoming& message) {
     return close({CloseReason::bad_sequence, fmt::format("a hello of {} bytes", bytes.size())});
   }
   const auto hello = body_of<HelloBody>(bytes);
-  const auto wanted = static_cast<uint8_t>(server_.options_.keys == nullptr ? Auth::none : Auth::hmac_sha256);
+  const bool open = !KeyRing::in_use(server_.options_.keys);
+  const auto wanted = static_cast<uint8_t>(open ? Auth::none : Auth::hmac_sha256);
   if (hello.auth != wanted) {
     return turn_away(wanted == 0       ? "the client has a key, this server has none"
                      : hello.auth == 0 ? "the client has no key"
                                        : fmt::format("the client wants proofs of kind {}", hello.auth));
   }
-  if (server_.options_.keys == nullptr) return take({hello, std::nullopt});
+  if (open) return take({hello, std::nullopt});
   if (bytes.size() < sizeof hello) return turn_away(fmt::format("a hello with a key, of {} bytes", bytes.size()));
   challenge(hello, bytes);
 }
@@ -104,6 +105,10 @@ void ServerConnection::welcome(const Introduction& introduction) {
     return close({CloseReason::refused, "this client counts as gone: it has to come back under another name"});
   }
   const ServerOptions& options = server_.options_;
+  // The ring was enabled while the connection was on its way from another poll group.
+  if (!introduction.session && KeyRing::in_use(options.keys)) return turn_away("the client has no key");
+  authenticated_ = introduction.session.has_value();
+  guest_ = authenticated_ && introduction.session->guest();
   state_ = State::open;
   served_ = true;
   server_.count_served(1);

@@ -21,7 +21,7 @@ TcpListener::TcpListener(TcpPollGroup& group, Server& server, Listener listener,
 
 Result<std::unique_ptr<TcpListener>> TcpListener::open(TcpPollGroup& group, Server& server, const Address& at,
                                                        Tls tls) {
-  if (tls != Tls::off && server.options().keys == nullptr) {
+  if (tls != Tls::off && !KeyRing::in_use(server.options().keys)) {
     return Error(Errc::invalid_argument, "TLS needs the cluster's key, and this server has none");
   }
   ASSERT(tls == Tls::off || group.tls() != nullptr);

@@ -41,6 +41,7 @@ std::optional<PreSharedKey> ClusterKeys::find(std::string_view identity) const {
   for (const SharedKey& key : ring_.accepted()) {
     if (identity == tls_identity(key)) return pre_shared(key);
   }
+  if (const auto& key = ring_.guest(); key && identity == tls_identity(*key)) return pre_shared(*key);
   return std::nullopt;
 }
 
