@@ -13,8 +13,8 @@ namespace {
 
 constexpr uint8_t kSealType = 1;
 // Version 1 knows one device for each node, whose shards are numbered from 0. What needs no more is still written so,
-// and a node of an older release reads it. Version 2 knows one replica for each group.
-constexpr uint8_t kMapVersion = 3;
+// and a node of an older release reads it. Version 2 knows one replica for each group, version 3 no cluster.
+constexpr uint8_t kMapVersion = 4;
 // Far above what is planned for; keeps a damaged or hostile map from being worked with.
 constexpr uint32_t kMaxNodes = 4096;
 constexpr uint32_t kMaxDevices = 65'536;
@@ -31,6 +31,7 @@ bool shard_numbers_differ(std::vector<DeviceEntry> devices) {
 
 // What the first release with this format could read.
 uint8_t version_for(const ClusterMap& map) {
+  if (map.is_cluster()) return 4;
   if (std::ranges::any_of(map.groups, &GroupEntry::replicated)) return 3;
   std::set<Id128> nodes;
   for (const DeviceEntry& device : map.devices) {
@@ -40,14 +41,18 @@ uint8_t version_for(const ClusterMap& map) {
 }
 
 bool are_members(const GroupEntry& group) {
-  if (!group.replicated()) return group.replicas.size() == 1 && group.founders == 0;
+  if (!group.replicated()) return group.replicas.size() == 1 && group.founders == 0 && group.leaving.empty();
   const std::set<uint32_t> numbers(group.members.begin(), group.members.end());
+  const auto is_member = [&](uint32_t member) { return numbers.contains(member); };
+  if (!std::ranges::all_of(group.leaving, is_member) || group.leaving.size() >= group.members.size()) return false;
   return numbers.size() == group.replicas.size() && numbers.size() == group.members.size() && !numbers.contains(0);
 }
 
 Error wrong(std::string what) { return {Errc::invalid_argument, "cluster map: " + std::move(what)}; }
 
 }  // namespace
+
+bool GroupEntry::is_leaving(uint32_t member) const { return std::ranges::find(leaving, member) != leaving.end(); }
 
 const NodeEntry* ClusterMap::find_node(const Id128& id) const {
   const auto found = std::ranges::find(nodes, id, &NodeEntry::id);
@@ -124,12 +129,21 @@ std::string ClusterMap::encode() const {
   proto::Map message;
   message.set_cluster(id_bytes(cluster));
   message.set_epoch(epoch);
+  message.set_replicas(replicas);
+  for (const Id128& node : removed_nodes) message.add_removed_nodes(id_bytes(node));
+  message.set_rebuild_rate(rebuild_rate);
+  message.set_etcd_generation(etcd_generation);
   for (const NodeEntry& node : nodes) {
     proto::Node& out = *message.add_nodes();
     out.set_id(id_bytes(node.id));
     out.set_name(node.name);
     out.set_address(node.address);
     out.set_poll_groups(node.poll_groups);
+    out.set_draining(node.draining);
+    out.set_removing(node.removing);
+    out.set_etcd_client(node.etcd_client);
+    out.set_etcd_peer(node.etcd_peer);
+    out.set_runs_etcd(node.runs_etcd);
   }
   for (const DeviceEntry& device : devices) {
     proto::Device& out = *message.add_devices();
@@ -145,6 +159,8 @@ std::string ClusterMap::encode() const {
     out.set_lost_chunks(group.lost_chunks);
     out.mutable_members()->Assign(group.members.begin(), group.members.end());
     out.set_founders(group.founders);
+    out.mutable_leaving()->Assign(group.leaving.begin(), group.leaving.end());
+    out.set_last_member(group.last_member);
     for (const ReplicaEntry& replica : group.replicas) {
       proto::Replica& added = *out.add_replicas();
       added.set_device(id_bytes(replica.device));
@@ -160,13 +176,25 @@ Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
   ClusterMap map;
   TRY(map.cluster, parse_id(message.cluster(), kWhat));
   map.epoch = message.epoch();
+  map.replicas = message.replicas();
+  for (const std::string& node : message.removed_nodes()) {
+    TRY(const Id128 id, parse_id(node, kWhat));
+    map.removed_nodes.push_back(id);
+  }
+  map.rebuild_rate = message.rebuild_rate();
+  map.etcd_generation = message.etcd_generation();
   for (const proto::Node& node : message.nodes()) {
     if (node.poll_groups() > UINT16_MAX) return Error(Errc::corrupt, "cluster map: too many poll groups");
     TRY(const Id128 id, parse_id(node.id(), kWhat));
     map.nodes.push_back({.id = id,
                          .name = node.name(),
                          .address = node.address(),
-                         .poll_groups = static_cast<uint16_t>(node.poll_groups())});
+                         .poll_groups = static_cast<uint16_t>(node.poll_groups()),
+                         .draining = node.draining(),
+                         .removing = node.removing(),
+                         .etcd_client = node.etcd_client(),
+                         .etcd_peer = node.etcd_peer(),
+                         .runs_etcd = node.runs_etcd()});
   }
   for (const proto::Device& device : message.devices()) {
     TRY(const Id128 id, parse_id(device.id(), kWhat));
@@ -182,7 +210,9 @@ Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
                      .replicas = {},
                      .lost_chunks = group.lost_chunks(),
                      .members = {group.members().begin(), group.members().end()},
-                     .founders = group.founders()};
+                     .founders = group.founders(),
+                     .leaving = {group.leaving().begin(), group.leaving().end()},
+                     .last_member = group.last_member()};
     for (const proto::Replica& replica : group.replicas()) {
       TRY(const Id128 device, parse_id(replica.device(), kWhat));
       entry.replicas.push_back({.device = device, .shard = replica.shard()});

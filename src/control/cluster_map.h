@@ -26,6 +26,12 @@ struct NodeEntry {
   std::string name;
   std::string address;  // of its SRPC port: "10.0.0.7:7400"
   uint16_t poll_groups = 1;
+  bool draining = false;  // its replicas move to other nodes, and none to it
+  bool removing = false;  // the same, and groups with no other place for a replica do without; then it leaves the map
+  // Where its etcd member listens, or would if it ran one.
+  std::string etcd_client = {};
+  std::string etcd_peer = {};
+  bool runs_etcd = false;
 
   bool operator==(const NodeEntry&) const = default;
 };
@@ -48,17 +54,21 @@ struct ReplicaEntry {
 };
 
 struct GroupEntry {
-  uint64_t epoch = 0;  // of the map that last changed it: a request made with an older map is refused
-  std::vector<ReplicaEntry> replicas;
-  uint64_t lost_chunks = 0;  // the epoch with which it began anew without its chunks; 0: never
+  uint64_t epoch = 0;                  // of the map that last changed it: a request made with an older map is refused
+  std::vector<ReplicaEntry> replicas;  // the first one is the preferred leader
+  uint64_t lost_chunks = 0;            // the epoch with which it began anew without its chunks; 0: never
   // The numbers of the replicas within their group (raft::MemberId), in the same order; never used again when one has
   // left. Empty: there is one replica, which has nobody to agree with. A replica that isn't listed any more is emptied
-  // at once: so list new ones first, and take out others when the group has made those its members (raft::Members),
-  // never half of them or more in one step.
+  // at once: so it is marked as `leaving` first, and taken out when the group has committed a membership without it.
   std::vector<uint32_t> members = {};
   // Those numbered up to this were there when the group began to have several; the others joined later.
   uint32_t founders = 0;
+  // Members that the group is to do without. They stay reachable until it has committed that.
+  std::vector<uint32_t> leaving = {};
+  // The highest member number ever given out; 0: the highest of `members`.
+  uint32_t last_member = 0;
 
+  bool is_leaving(uint32_t member) const;
   bool replicated() const { return !members.empty(); }
 
   bool operator==(const GroupEntry&) const = default;
@@ -70,7 +80,16 @@ struct ClusterMap {
   std::vector<NodeEntry> nodes;
   std::vector<DeviceEntry> devices;
   std::vector<GroupEntry> groups;  // by number
+  // How many replicas each group is to have, on as many nodes. 0: a single node that has formed no cluster.
+  uint32_t replicas = 0;
+  // Nodes that were members once. They never come back under these ids.
+  std::vector<Id128> removed_nodes = {};
+  // What each node may copy to rebuild or rebalance replicas, in bytes per second. 0: it yields to clients by itself.
+  uint64_t rebuild_rate = 0;
+  // Grows each time etcd is founded anew; data of an earlier generation is worthless.
+  uint32_t etcd_generation = 0;
 
+  bool is_cluster() const { return replicas != 0; }
   bool operator==(const ClusterMap&) const = default;
 
   uint32_t group_count() const { return static_cast<uint32_t>(groups.size()); }

@@ -131,7 +131,9 @@ void GroupHost::reconcile(RaftLog* log, const control::GroupEntry& entry) {
   const raft::Members& now = log->raft().log().members();
   if (now.is_joint() || log->raft().log().members_since() > log->raft().commit()) return;
   std::vector<raft::MemberId> wanted;
-  for (const uint32_t member : entry.members) wanted.emplace_back(member);
+  for (const uint32_t member : entry.members) {
+    if (!entry.is_leaving(member)) wanted.emplace_back(member);
+  }
   std::ranges::sort(wanted);
   if (wanted == now.voters) return;
   // Who is new learns first, and votes when it has nearly everything: so a majority never waits for a copy.
