@@ -47,10 +47,18 @@ std::unique_ptr<srpc::Connector> StorageNode::Routes::make(const control::NodeEn
 StorageNode::StorageNode(const Context& context, Options options)
     : context_(context),
       options_(std::move(options)),
-      host_(context.loop, context.registry),
-      service_(host_),
-      server_(context.loop, context.registry, context.pool, server_options(options_)),
       routes_(*this, context.connectors),
+      host_(replica::Peers::Context{.loop = context.loop,
+                                    .registry = context.registry,
+                                    .pool = context.pool,
+                                    .connectors = routes_,
+                                    .client_id = options_.life,
+                                    .keys = options_.keys,
+                                    .clock = context.clock}),
+      service_(host_),
+      raft_service_(host_),
+      repair_(host_),
+      server_(context.loop, context.registry, context.pool, server_options(options_)),
       client_({context.loop, context.registry, context.pool, routes_, options_.life, &host_}, options_.map,
               {.keys = options_.keys}),
       objects_({context.loop, client_, context.pool, context.registry, context.wall_clock}, identity_of(options_)),
@@ -58,6 +66,9 @@ StorageNode::StorageNode(const Context& context, Options options)
   host_.set_map(options_.map);
   server_.set_map_epoch(options_.map.epoch);
   service_.register_with(server_);
+  raft_service_.register_with(server_);
+  repair_.register_with(server_);
+  options_.shard.repair = &repair_;
 }
 
 StorageNode::~StorageNode() { ASSERT(shards_.empty()); }

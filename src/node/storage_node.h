@@ -31,6 +31,8 @@
 #include "reactor/loop.h"
 #include "reactor/task.h"
 #include "replica/group_host.h"
+#include "replica/peer_repair.h"
+#include "replica/raft_service.h"
 #include "replica/service.h"
 #include "srpc/server.h"
 
@@ -45,6 +47,7 @@ class StorageNode {
     mem::Pool& pool;
     const WallClock& wall_clock;
     client::SrpcClient::Connectors& connectors;  // to every poll group but this one
+    const Clock* clock = nullptr;                // for leader leases: see replica::Peers::Context
   };
   struct Options {
     Id128 node;  // in the map
@@ -91,6 +94,9 @@ class StorageNode {
   void stop_moves() { stopping_.cancel(Errc::closed); }
   CancelToken stopping() { return stopping_; }
 
+  // Before a stop: other replicas take over the groups that this reactor leads. From `until` on, no call here waits for
+  // a quorum any more.
+  Task<void> hand_over(Time until) { return host_.hand_over(until); }
   // Ends the object store's background work and the client.
   Task<void> close_clients();
   // Answers what is under way until `deadline`, closes the groups, and makes a last checkpoint of each shard.
@@ -126,10 +132,12 @@ class StorageNode {
   Options options_;
   CancelSource stopping_;
   std::vector<OwnShard> shards_;
+  Routes routes_;
   replica::GroupHost host_;
   replica::Service service_;
+  replica::RaftService raft_service_;
+  replica::PeerRepair repair_;
   srpc::Server server_;
-  Routes routes_;
   client::SrpcClient client_;
   object::Store objects_;
   object::Janitor janitor_;
