@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "kv/prefix_store.h"
+#include "kv/rocks_scan.h"
 
 namespace cairn::kv {
 namespace {
@@ -22,6 +23,10 @@ rocksdb::ReadOptions read_options(bool may_block) {
   rocksdb::ReadOptions options;
   options.read_tier = may_block ? rocksdb::kReadAllTier : rocksdb::kBlockCacheTier;
   options.background_purge_on_iterator_cleanup = true;
+  // Nothing here writes range deletions. To honour them, RocksDB 7.8 ends each file of a level with a sentinel key, and
+  // MergingIterator::SkipNextDeleted() ignores the status when it steps past one. If the next file's first block is not
+  // cached, or is corrupt, the rest of the level is dropped and the scan succeeds. This option turns the sentinels off.
+  options.ignore_range_deletions = true;
   if (!may_block) options.max_skippable_internal_keys = kSkippedOnReactor;
   return options;
 }
@@ -29,25 +34,13 @@ rocksdb::ReadOptions read_options(bool may_block) {
 // `options` has the prefix in its bounds; items come back without it.
 rocksdb::Status scan_range(rocksdb::DB& db, const ScanOptions& options, size_t prefix_size, bool may_block,
                            ScanResult& result) {
-  result = {};
   rocksdb::ReadOptions read = read_options(may_block);
+  const rocksdb::Slice begin = slice(options.begin);
   const rocksdb::Slice end = slice(options.end);
+  read.iterate_lower_bound = &begin;
   if (!options.end.empty()) read.iterate_upper_bound = &end;
   const std::unique_ptr<rocksdb::Iterator> it(db.NewIterator(read));
-  size_t bytes = 0;
-  for (it->Seek(slice(options.begin)); it->Valid(); it->Next()) {
-    const size_t key_size = it->key().size() - prefix_size;
-    const size_t size = key_size + (options.keys_only ? 0 : it->value().size());
-    const bool full = result.items.size() >= options.max_items || bytes + size > options.max_bytes;
-    if (full && !result.items.empty()) {
-      result.more = true;
-      return rocksdb::Status::OK();
-    }
-    bytes += size;
-    result.items.push_back({std::string(it->key().data() + prefix_size, key_size),
-                            options.keys_only ? std::string() : it->value().ToString()});
-  }
-  return it->status();
+  return read_confirmed_page(*it, options, prefix_size, result);
 }
 
 // After a scan that passed over many deleted keys: without this every page of a listing would pass over them again.
@@ -74,7 +67,7 @@ rocksdb::Status scan_and_trim(RocksDatabase& database, const ScanOptions& option
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kEnableCount);
   rocksdb::get_perf_context()->Reset();
   auto status = scan_range(*database.db, options, prefix_size, true, result);
-  const uint64_t deleted = rocksdb::get_perf_context()->internal_delete_skipped_count;
+  const uint64_t deleted = rocksdb::get_perf_context()->internal_delete_skipped_count / 2;  // once in each direction
   if (status.ok() && deleted >= kDeletedKeysWorthTrimming) trim_deleted_keys(database, options);
   return status;
 }

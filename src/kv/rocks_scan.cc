@@ -1,0 +1,61 @@
+#include "kv/rocks_scan.h"
+
+#include <ranges>
+#include <string>
+#include <string_view>
+
+namespace cairn::kv {
+namespace {
+
+// If there is more, the iterator stays at the first key behind the page.
+rocksdb::Status read_forward(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size,
+                             ScanResult& result) {
+  size_t bytes = 0;
+  for (it.Seek(options.begin); it.Valid(); it.Next()) {
+    const std::string_view key = it.key().ToStringView().substr(prefix_size);
+    const size_t size = key.size() + (options.keys_only ? 0 : it.value().size());
+    const bool full = result.items.size() >= options.max_items || bytes + size > options.max_bytes;
+    if (full && !result.items.empty()) {
+      result.more = true;
+      return rocksdb::Status::OK();
+    }
+    bytes += size;
+    result.items.push_back({std::string(key), options.keys_only ? std::string() : it.value().ToString()});
+  }
+  return it.status();
+}
+
+rocksdb::Status disagreement(const rocksdb::Iterator& it) {
+  if (!it.status().ok()) return it.status();
+  return rocksdb::Status::Corruption("a forward and a backward scan of one snapshot disagree");
+}
+
+rocksdb::Status confirm_backward(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size,
+                                 const ScanResult& result) {
+  if (result.more) {
+    // A seek positions all levels again, including one that the forward pass has dropped.
+    const std::string next = it.key().ToString();
+    it.SeekForPrev(next);
+    if (!it.Valid() || it.key() != next) return disagreement(it);
+    it.Prev();
+  } else {
+    it.SeekToLast();
+  }
+  for (const KeyValue& item : std::views::reverse(result.items)) {
+    if (!it.Valid() || it.key().ToStringView().substr(prefix_size) != item.key) return disagreement(it);
+    if (!options.keys_only && it.value() != item.value) return disagreement(it);
+    it.Prev();
+  }
+  return it.Valid() ? disagreement(it) : it.status();
+}
+
+}  // namespace
+
+rocksdb::Status read_confirmed_page(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size,
+                                    ScanResult& result) {
+  result = {};
+  const rocksdb::Status status = read_forward(it, options, prefix_size, result);
+  return status.ok() ? confirm_backward(it, options, prefix_size, result) : status;
+}
+
+}  // namespace cairn::kv
