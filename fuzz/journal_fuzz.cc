@@ -93,6 +93,7 @@ void fuzz_value(std::string value, bool seal_it) {
   }
   (void)decode_mark(value);
   (void)decode_identity(value);
+  (void)decode_chunk_count(value);
   const auto chunk = decode_chunk(value, 1000);
   if (!chunk) return;
   ASSERT(chunk->slots.size() <= kUnitsPerChunk && chunk->size <= kChunkBytes);

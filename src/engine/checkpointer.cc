@@ -17,6 +17,10 @@ constexpr size_t kStoreWriteBytes = 32 * 1024;
 constexpr int kStoreTries = 8;
 constexpr int kUnreadableTries = 32;  // half a second apart, when they come by themselves
 
+kv::Mutation count_record(uint64_t checkpoint, uint64_t chunks) {
+  return {key_prefix(KeySpace::chunk_count), encode_chunk_count({.checkpoint = checkpoint, .chunks = chunks})};
+}
+
 }  // namespace
 
 bool Checkpointer::covers_all_applied() const {
@@ -228,11 +232,14 @@ Task<Result<void>> Checkpointer::write_maps(const Cut& cut) {
   for (;;) {
     auto part = state_.image.next(kStoreWriteBytes);
     if (part.empty()) break;
-    CO_TRY(co_await store_write(std::move(part)));
+    const size_t records = part.size();
+    part.push_back(count_record(state_.superblock.checkpoint, state_.image.stored_chunks_after(part)));
+    CO_TRY(co_await store_write(part));
+    state_.image.stored(std::span(part).first(records));
     co_await state_.context.loop.yield();
   }
   std::vector<kv::Mutation> last;
-  last.reserve(cut.applied.size() + cut.states.size() + 2);
+  last.reserve(cut.applied.size() + cut.states.size() + 3);
   for (const auto& [group, mark] : cut.applied) {
     last.push_back({mark_key(KeySpace::group_mark, group), encode_mark(mark)});
   }
@@ -246,7 +253,8 @@ Task<Result<void>> Checkpointer::write_maps(const Cut& cut) {
                                .checkpoint = cut.checkpoint,
                                .shares_units = cut.shares_units};
   last.push_back({key_prefix(KeySpace::identity), encode_identity(identity)});
-  CO_TRY(co_await store_write(std::move(last)));
+  last.push_back(count_record(cut.checkpoint, state_.image.stored_chunks_after({})));
+  CO_TRY(co_await store_write(last));
   co_return co_await state_.context.store.flush();
 }
 
@@ -260,11 +268,11 @@ Task<Result<void>> Checkpointer::note_effective(const Cut& cut) {
     marks.push_back({mark_key(KeySpace::effective_mark, group), encode_mark({.index = mark->second.index})});
   }
   if (marks.empty()) co_return Result<void>{};
-  CO_TRY(co_await store_write(std::move(marks)));
+  CO_TRY(co_await store_write(marks));
   co_return co_await state_.context.store.flush();
 }
 
-Task<Result<void>> Checkpointer::store_write(std::vector<kv::Mutation> mutations) {
+Task<Result<void>> Checkpointer::store_write(std::span<const kv::Mutation> mutations) {
   for (int tries = 0; tries < kStoreTries; ++tries) {
     auto written = state_.context.store.write(mutations);
     if (written.code() != Errc::busy) co_return written;

@@ -27,6 +27,7 @@
 #pragma once
 
 #include <boost/container/small_vector.hpp>
+#include <span>
 #include <vector>
 
 #include "base/status.h"
@@ -97,7 +98,7 @@ class Checkpointer {
   void settle(DirtyLayer::Arrival& arrival);
   Task<Result<void>> write_maps(const Cut& cut);
   Task<Result<void>> note_effective(const Cut& cut);
-  Task<Result<void>> store_write(std::vector<kv::Mutation> mutations);
+  Task<Result<void>> store_write(std::span<const kv::Mutation> mutations);
   void finish(const Cut& cut);
 
   ShardState& state_;

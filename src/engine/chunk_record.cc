@@ -1,5 +1,7 @@
 #include "engine/chunk_record.h"
 
+#include <fmt/format.h>
+
 #include <bit>
 #include <cstring>
 #include <span>
@@ -21,7 +23,8 @@ std::span<const std::byte> bytes_of(std::string_view text) { return std::as_byte
 // All values have `version` first and `crc` at offset 4.
 constexpr size_t kCrcOffset = 4;
 static_assert(offsetof(ChunkRecordOnDisk, crc) == kCrcOffset && offsetof(MarkOnDisk, crc) == kCrcOffset &&
-              offsetof(IdentityOnDisk, crc) == kCrcOffset && offsetof(GroupStateOnDisk, crc) == kCrcOffset);
+              offsetof(IdentityOnDisk, crc) == kCrcOffset && offsetof(GroupStateOnDisk, crc) == kCrcOffset &&
+              offsetof(ChunkCountOnDisk, crc) == kCrcOffset);
 
 void seal(std::string& value) {
   const Le32 crc(crc_without_field(bytes_of(value), kCrcOffset));
@@ -224,6 +227,34 @@ Result<StoreIdentity> decode_identity(std::string_view value) {
   TRY(const auto disk, open<IdentityOnDisk>(value));
   return StoreIdentity{
       .device = disk.device, .shard = disk.shard, .checkpoint = disk.checkpoint, .shares_units = disk.version > 1};
+}
+
+std::string encode_chunk_count(ChunkCount count) {
+  std::string value;
+  ChunkCountOnDisk disk{};
+  disk.version = ChunkCountOnDisk::kVersion;
+  disk.checkpoint = count.checkpoint;
+  disk.chunks = count.chunks;
+  append(value, disk);
+  seal(value);
+  return value;
+}
+
+Result<ChunkCount> decode_chunk_count(std::string_view value) {
+  TRY(const auto disk, open<ChunkCountOnDisk>(value));
+  return ChunkCount{.checkpoint = disk.checkpoint, .chunks = disk.chunks};
+}
+
+Result<bool> check_chunk_count(const std::optional<std::string>& stored, uint64_t checkpoint, uint64_t found) {
+  if (!stored) return false;
+  TRY(const ChunkCount count, decode_chunk_count(*stored));
+  if (count.checkpoint != checkpoint) return false;
+  if (count.chunks == found) return true;
+  return Error(Errc::corrupt,
+               fmt::format("the metadata store returned {} chunk maps, but its checkpoint counts {}. Nothing was "
+                           "changed, because new writes could overwrite the missing chunks. Check the disk of the data "
+                           "directory and restart; if the error stays, replace the device",
+                           found, count.chunks));
 }
 
 }  // namespace cairn::engine

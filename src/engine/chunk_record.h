@@ -5,6 +5,7 @@
 //   00 'e' group(4, BE)   of a group with a state: an index that was applied when pages were last written home
 //   00 'g' group(4, BE)   the group's last index whose effects on chunks are in the map records
 //   00 'k' group(4, BE)   the group's last index whose effects on keys are in the store
+//   00 'n'                how many chunks' maps the store holds
 //   00 'p'                how far the scrub is (scrub_mark.h)
 //   00 'r' group(4, BE)   what the group remembers besides its log (EntryKind::group_state)
 //   00 's'                whose store this is, and the last checkpoint it has
@@ -78,11 +79,22 @@ struct IdentityOnDisk {
 };
 static_assert(sizeof(IdentityOnDisk) == 40);
 
+struct ChunkCountOnDisk {
+  static constexpr uint16_t kVersion = 1;
+  Le16 version;
+  Le16 reserved;
+  Le32 crc;
+  Le64 checkpoint;
+  Le64 chunks;
+};
+static_assert(sizeof(ChunkCountOnDisk) == 24);
+
 enum class KeySpace : char {
   chunk = 'c',
   effective_mark = 'e',
   group_mark = 'g',
   kv_mark = 'k',
+  chunk_count = 'n',
   scrub = 'p',
   group_state = 'r',
   identity = 's'
@@ -117,5 +129,17 @@ struct StoreIdentity {
 };
 std::string encode_identity(const StoreIdentity& identity);
 Result<StoreIdentity> decode_identity(std::string_view value);
+
+// Part of every write of chunk records, so it is also right after a checkpoint that was cut off.
+struct ChunkCount {
+  // The store's last complete checkpoint. A release that keeps no count moves the identity's on, and not this one.
+  uint64_t checkpoint = 0;
+  uint64_t chunks = 0;
+};
+std::string encode_chunk_count(ChunkCount count);
+Result<ChunkCount> decode_chunk_count(std::string_view value);
+// Compares the chunk records that a scan has found with `stored`, the value of KeySpace::chunk_count. False: the store
+// has no count for its `checkpoint`. Errors: corrupt (they differ), the decoder's.
+Result<bool> check_chunk_count(const std::optional<std::string>& stored, uint64_t checkpoint, uint64_t found);
 
 }  // namespace cairn::engine

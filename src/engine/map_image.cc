@@ -18,6 +18,8 @@ kv::Mutation MapImage::encode(ChunkId chunk) const {
 
 void MapImage::before_change(ChunkId chunk) {
   if (active_ && waiting_.contains(chunk)) take(chunk, preserved_.emplace_back());
+  if (changed_.contains(chunk)) return;
+  if (!holds(chunk) && !chunks_.contains(chunk)) without_record_.insert(chunk);
   changed_.insert(chunk);
 }
 
@@ -65,9 +67,33 @@ std::vector<kv::Mutation> MapImage::next(size_t bytes) {
   return part;
 }
 
+uint64_t MapImage::stored_chunks_after(std::span<const kv::Mutation> part) const {
+  uint64_t count = stored_chunks_;
+  for (const kv::Mutation& mutation : part) {
+    if (mutation.value) ++count;
+    if (without_record_.contains(*parse_chunk_key(mutation.key))) continue;
+    ASSERT(count > 0);
+    --count;
+  }
+  return count;
+}
+
+void MapImage::stored(std::span<const kv::Mutation> part) {
+  stored_chunks_ = stored_chunks_after(part);
+  for (const kv::Mutation& mutation : part) {
+    const ChunkId chunk = *parse_chunk_key(mutation.key);
+    if (mutation.value) {
+      without_record_.erase(chunk);
+    } else {
+      without_record_.insert(chunk);
+    }
+  }
+}
+
 void MapImage::end() {
   ASSERT(active_ && waiting_.empty() && preserved_.empty());
   active_ = false;
+  std::erase_if(without_record_, [this](ChunkId chunk) { return !changed_.contains(chunk); });
   done_.clear();
   image_clones_.clear();
 }

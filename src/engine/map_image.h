@@ -11,6 +11,7 @@
 #include <deque>
 #include <map>
 #include <set>
+#include <span>
 #include <vector>
 
 #include "engine/chunk_map.h"
@@ -42,6 +43,13 @@ class MapImage {
   // Not everything reached the store: its chunks count as changed again.
   void abort();
 
+  // After recovery has loaded the map: the store has a record of each chunk in it.
+  void loaded() { stored_chunks_ = chunks_.size(); }
+  // How many chunk records the store has once it has taken `part`, a result of next().
+  uint64_t stored_chunks_after(std::span<const kv::Mutation> part) const;
+  // The store has taken `part`.
+  void stored(std::span<const kv::Mutation> part);
+
  private:
   using Clones = std::map<ChunkId, std::vector<ChunkId>>;  // by source
 
@@ -57,6 +65,10 @@ class MapImage {
   std::deque<std::vector<kv::Mutation>> preserved_;
   std::set<ChunkId> done_;  // handed out
   Clones image_clones_;
+  // Invariant: of the chunks that holds() is true for, those without a record in the store. Any other chunk has a
+  // record exactly if it is in the map.
+  std::set<ChunkId> without_record_;
+  uint64_t stored_chunks_ = 0;
 };
 
 }  // namespace cairn::engine

@@ -35,6 +35,8 @@ class Recovery final : private ReplayFilter {
   Task<Result<void>> load_marks(KeySpace space, Marks& marks);
   Task<Result<void>> load_states();
   Task<Result<void>> load_chunks();
+  Task<Result<void>> verify_chunk_count();
+  Task<Result<void>> recount_chunks();
   Task<Result<void>> load_maps();
   Task<Result<void>> load(const Superblock& superblock);
   Result<void> add_chunk(ChunkId id, std::string_view value);
@@ -182,6 +184,36 @@ Task<Result<void>> Recovery::load_chunks() {
     co_await scope.join();
     co_return added;
   }
+}
+
+// Every unit that no loaded map names is free from now on, so a scan alone isn't trusted: a point read confirms it.
+Task<Result<void>> Recovery::verify_chunk_count() {
+  CO_TRY(const auto stored, co_await state_.context.store.get(key_prefix(KeySpace::chunk_count)));
+  CO_TRY(const bool counted, check_chunk_count(stored, checkpoint_, state_.chunks.size()));
+  if (!counted) CO_TRY(co_await recount_chunks());
+  state_.image.loaded();
+  co_return Result<void>{};
+}
+
+// For a checkpoint without a count. The pages begin at other keys than those of load_chunks(), and only an empty one
+// ends the pass.
+Task<Result<void>> Recovery::recount_chunks() {
+  kv::ScanOptions options{.begin = key_prefix(KeySpace::chunk),
+                          .end = key_prefix(static_cast<KeySpace>('c' + 1)),
+                          .max_items = 617,
+                          .keys_only = true};
+  uint64_t found = 0;
+  for (;;) {
+    CO_TRY(const auto page, co_await state_.context.store.scan(options));
+    if (page.items.empty()) break;
+    found += page.items.size();
+    options.begin = page.items.back().key + '\0';
+  }
+  if (found == state_.chunks.size()) co_return Result<void>{};
+  co_return Error(Errc::corrupt,
+                  fmt::format("the metadata store returned {} chunk maps, and {} when it was read again. Nothing was "
+                              "changed. Check the disk of the data directory and restart",
+                              state_.chunks.size(), found));
 }
 
 // A checkpoint that was cut off leaves some chunks ahead of their group's mark.
@@ -336,7 +368,8 @@ Task<Result<void>> Recovery::load_maps() {
   CO_TRY(co_await load_marks(KeySpace::kv_mark, kv_marks_));
   CO_TRY(co_await load_marks(KeySpace::effective_mark, effective_marks_));
   CO_TRY(co_await load_states());
-  co_return co_await load_chunks();
+  CO_TRY(co_await load_chunks());
+  co_return co_await verify_chunk_count();
 }
 
 Task<Result<void>> Recovery::load(const Superblock& superblock) {

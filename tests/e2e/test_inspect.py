@@ -287,6 +287,7 @@ class AnotherReader(OnADevice):
         for number in range(device.shard_count):
             shard, part = device.shard(number), store_format.ShardPart(pairs, first + number)
             self.assertEqual((part.device, part.shard, part.checkpoint), (device.id, number, shard.superblock.checkpoint))
+            self.assertEqual(part.chunk_count, len(part.chunks))
             for name, chunk in part.chunks.items():
                 shown = self.ask("--store", self.store, "chunk", name.hex())
                 self.assertEqual((chunk.size, chunk.group, chunk.last_change), (shown["bytes"], shown["group"], shown["last_change"]))

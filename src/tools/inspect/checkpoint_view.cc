@@ -62,7 +62,9 @@ Task<Result<CheckpointView>> view_checkpoint(kv::OrderedStore& store, uint32_t u
       }
     }));
   }
+  uint64_t records = 0;
   CO_TRY(co_await for_each(store, KeySpace::chunk, [&](const std::string& key, const std::string& value) {
+    ++records;
     const auto id = engine::parse_chunk_key(key);
     auto chunk = engine::decode_chunk(value, unit_count);
     if (id && chunk) {
@@ -72,6 +74,9 @@ Task<Result<CheckpointView>> view_checkpoint(kv::OrderedStore& store, uint32_t u
                                           chunk ? "no such key" : chunk.error().to_string()));
     }
   }));
+  CO_TRY(const auto count, co_await store.get(engine::key_prefix(KeySpace::chunk_count)));
+  const auto counted = engine::check_chunk_count(count, view.identity ? view.identity->checkpoint : 0, records);
+  if (!counted) view.problems.push_back(counted.error().message());
   co_return view;
 }
 

@@ -45,6 +45,11 @@ class ShardPart:
         self.marks = {key[2:]: struct.unpack_from("<Q", checked(value), 8)[0] for key, value in own.items() if key[:2] == b"\0g"}
         self.key_marks = {key[2:]: struct.unpack_from("<Q", checked(value), 8)[0] for key, value in own.items() if key[:2] == b"\0k"}
         self.device, self.shard, _, self.checkpoint = struct.unpack_from("<16sIIQ", checked(own[b"\0s"]), 8)
+        if b"\0n" in own:
+            checkpoint, count = struct.unpack_from("<QQ", checked(own[b"\0n"]), 8)
+            self.chunk_count = count if checkpoint == self.checkpoint else None
+        else:
+            self.chunk_count = None
         self.keys = {key[6:]: value for key, value in own.items() if key[:1] == b"g" and key[5:6] == b"d"}
 
     def small_objects(self):
