@@ -1,5 +1,7 @@
 #include "object/references.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string_view>
 
@@ -44,6 +46,9 @@ constexpr ReferringSpace kSpaces[] = {{keys::kParts, &see_part},
                                       {keys::kObjects, &see_object},
                                       {keys::kGarbage, &see_garbage}};
 
+// A prime, so that the pages of the two passes begin at different keys.
+constexpr size_t kConfirmingPageItems = 617;
+
 }  // namespace
 
 References::References(std::vector<DataId> ids) : ids_(std::move(ids)) {
@@ -66,21 +71,42 @@ void References::see(const DataId& id, State state) {
 }
 
 Task<Result<void>> References::mark(const Base& base, client::CallContext context) {
-  for (const engine::GroupId group : base.client.all_groups()) CO_TRY(co_await mark_group(base, group, context));
+  for (const engine::GroupId group : base.client.all_groups()) {
+    CO_TRY(co_await mark_group(base, group, Pass::first, context));
+  }
   co_return Result<void>{};
 }
 
-Task<Result<void>> References::mark_group(const Base& base, engine::GroupId group, client::CallContext context) {
+Task<Result<void>> References::confirm_unreferenced(const Base& base, client::CallContext context) const {
+  std::vector<DataId> unreferenced;
+  for (size_t i = 0; i < ids_.size(); ++i) {
+    if (states_[i] == State::none) unreferenced.push_back(ids_[i]);
+  }
+  if (unreferenced.empty()) co_return Result<void>{};
+  References again(std::move(unreferenced));
+  for (const engine::GroupId group : base.client.all_groups()) {
+    CO_TRY(co_await again.mark_group(base, group, Pass::confirming, context));
+    if (std::ranges::all_of(again.states_, [](State state) { return state == State::none; })) continue;
+    co_return Error(Errc::corrupt, fmt::format("two scans of group {} disagree about which data is in use, so nothing "
+                                               "is deleted. Check the disk of its metadata store",
+                                               group.value));
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> References::mark_group(const Base& base, engine::GroupId group, Pass pass,
+                                          client::CallContext context) {
   for (const ReferringSpace& space : kSpaces) {
     std::string begin(space.prefix);
     const std::string end = kv::prefix_end(space.prefix);
     for (bool more = true; more;) {
       kv::ScanOptions options{.begin = begin, .end = end};
+      if (pass == Pass::confirming) options.max_items = kConfirmingPageItems;
       CO_TRY(const auto page, co_await base.client.kv_scan(group, std::move(options), context));
       for (const kv::KeyValue& item : page.items) {
         if (Result<void> seen = space.see(*this, item.value); !seen) co_return std::move(seen).error();
       }
-      more = page.more;
+      more = pass == Pass::confirming ? !page.items.empty() : page.more;
       if (more) begin = page.items.back().key + '\0';
       co_await base.loop.yield();
     }

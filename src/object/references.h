@@ -29,9 +29,13 @@ class References {
 
   // Looks at everything. Errors: the client's, corrupt (a record that can't be read: then nothing is known).
   Task<Result<void>> mark(const Base& base, client::CallContext context);
+  // Reads all records again before the data that mark() found no reference to is deleted. It uses another page size,
+  // and takes only an empty page for the end of a range. Errors: as mark(); corrupt when it finds a reference.
+  Task<Result<void>> confirm_unreferenced(const Base& base, client::CallContext context) const;
 
  private:
-  Task<Result<void>> mark_group(const Base& base, engine::GroupId group, client::CallContext context);
+  enum class Pass : uint8_t { first, confirming };
+  Task<Result<void>> mark_group(const Base& base, engine::GroupId group, Pass pass, client::CallContext context);
 
   std::vector<DataId> ids_;  // sorted, each once
   std::vector<State> states_;

@@ -245,6 +245,31 @@ TEST_F(SpaceTest, ASweepFindsWhatADeadWriterLeft) {
   EXPECT_NE(world.registry.expose({{&world.registry, ""}}).find("object_sweeps_total 1\n"), std::string::npos);
 }
 
+TEST_F(SpaceTest, ASweepDeletesNothingOnTheWordOfAScanThatEndsEarly) {
+  for (int i = 0; i < 10; ++i) ASSERT_TRUE(must_put("key" + std::to_string(i), pattern(kChunkedBytes, i)));
+  auto writer = *run(&Store::put, store.get(), std::string("b"), std::string("unfinished"), CallContext{});
+  ASSERT_TRUE(run(&write_all, &world.pool, writer.get(), pattern(2 << 20, 4), size_t{1} << 20));
+  loop.run_for(seconds(1));
+  world.client.power_off();
+  writer.reset();
+  die();
+  world.client.set_scan_hook([](const kv::ScanOptions& options, kv::ScanResult& result) {
+    if (!options.begin.starts_with(keys::kObjects) || result.items.size() <= 3) return;
+    result.items.resize(3);
+    result.more = false;
+  });
+  start_janitor(true);
+  loop.run_for(seconds(30));
+  EXPECT_FALSE(janitor->swept());
+  EXPECT_EQ(world.client.chunks().size(), 11u);
+
+  world.client.set_scan_hook({});
+  loop.run_for(seconds(70));
+  EXPECT_TRUE(janitor->swept());
+  EXPECT_EQ(world.client.chunks().size(), 10u);
+  for (int i = 0; i < 10; ++i) EXPECT_TRUE(*body_of("key" + std::to_string(i)) == pattern(kChunkedBytes, i));
+}
+
 TEST_F(SpaceTest, ACleanEndLeavesNothingToSweep) {
   ASSERT_TRUE(must_put("key", "body"));
   loop.run(&Store::close, store.get());

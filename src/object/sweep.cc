@@ -64,6 +64,7 @@ Task<Result<void>> Sweep::sweep_session(uint32_t session, client::CallContext co
     if (!range.chunks.empty()) {
       References references = references_of(range.chunks);
       CO_TRY(co_await references.mark(base_, context));
+      CO_TRY(co_await references.confirm_unreferenced(base_, context));
       for (const engine::ChunkId& chunk : range.chunks) {
         if (references.state(DataId::of_chunk(chunk)) != References::State::none) continue;
         CO_TRY(co_await base_.client.chunk_delete(chunk, context));

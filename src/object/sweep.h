@@ -1,8 +1,9 @@
 // Sweep: gives back what writers left behind that died before they committed, and counts what nobody refers to.
 //
 // For each dead session (session.h): fence it, so that no commit of it can succeed any more; list its chunks; mark what
-// records refer to; delete the rest; forget the session. A crash in between repeats it from the start. Memory is
-// bounded: chunks are looked at in ranges of ids, each with a walk over the records of its own.
+// records refer to; confirm that by a second walk; delete the rest; forget the session. A crash in between repeats it
+// from the start. Memory is bounded: chunks are looked at in ranges of ids, each with a walk over the records of its
+// own.
 #pragma once
 
 #include <string>

@@ -40,6 +40,11 @@ Task<Result<void>> MemoryClient::before(Operation operation, engine::GroupId gro
   if (fault_hook_) passage.fault = fault_hook_(operation);
   if (context.cancel.cancelled()) co_return Error(context.cancel.reason());
   co_await take_time();
+  for (const Time limit = std::min(context.deadline, loop_.now() + kCallTimeout); leaderless_.contains(group);) {
+    constexpr Duration kRetryPause = milliseconds(50);
+    if (loop_.now() + kRetryPause >= limit) co_return Error(Errc::unavailable, "the group has no leader");
+    CO_TRY(co_await loop_.sleep(kRetryPause, context.cancel));
+  }
   if (!powered_ || power_losses_ != passage.power_losses) co_return Error(Errc::closed, "the cluster is down");
   if (context.deadline <= loop_.now()) co_return Error(Errc::timed_out);
   if (missing_.contains(group)) co_return Error(Errc::device_fenced, "its device is missing");
@@ -259,6 +264,7 @@ Task<Result<kv::ScanResult>> MemoryClient::kv_scan(engine::GroupId group, kv::Sc
     bytes += size;
     result.items.push_back({at->first, options.keys_only ? std::string() : at->second});
   }
+  if (scan_hook_) scan_hook_(options, result);
   CO_TRY(co_await after(passage));
   co_return result;
 }

@@ -5,7 +5,7 @@
 // take effect long after its answer; the space may run out; a bit may rot; at power_off() calls under way end with
 // Errc::closed, with or without their effect, and later ones without. What was acknowledged is never lost: that is the
 // business of the layers this stands for. Leases are forgotten at power_on(). Groups may be missing for a while, or
-// lose their chunks.
+// lose their chunks, or be without a leader. A scan may return less than there is.
 //
 // Deterministic: time and chance come from the loop.
 #pragma once
@@ -58,7 +58,7 @@ class MemoryClient final : public Client {
   engine::GroupId group_of_key(Id128 salt) const override;
   engine::GroupId system_group() const override { return engine::GroupId(0); }
   std::vector<engine::GroupId> all_groups() const override;
-  bool is_near(engine::GroupId) const override { return true; }
+  bool is_near(engine::GroupId group) const override { return !remote_.contains(group); }
   uint64_t epoch() const override { return epoch_; }
   uint64_t lost_chunks(engine::GroupId group) const override { return groups_[group.value].lost_chunks; }
 
@@ -95,6 +95,15 @@ class MemoryClient final : public Client {
   void set_keys_full(bool full) { keys_full_ = full; }
   // The device that holds these groups is away: every call to them is refused with Errc::device_fenced.
   void set_missing(std::set<engine::GroupId> groups) { missing_ = std::move(groups); }
+  // These groups are led elsewhere: is_near() is false.
+  void set_remote(std::set<engine::GroupId> groups) { remote_ = std::move(groups); }
+  // These groups have no leader. A call waits for one until its deadline, kCallTimeout at most, and then ends with
+  // Errc::unavailable.
+  static constexpr Duration kCallTimeout = seconds(30);
+  void set_leaderless(std::set<engine::GroupId> groups) { leaderless_ = std::move(groups); }
+  // May change the result of each scan, as a faulty metadata store would.
+  using ScanHook = std::function<void(const kv::ScanOptions&, kv::ScanResult&)>;
+  void set_scan_hook(ScanHook hook) { scan_hook_ = std::move(hook); }
   // It won't come back: the groups begin anew with their keys and without their chunks.
   void lose_chunks(const std::set<engine::GroupId>& groups);
   // Reads of the chunk answer Errc::corrupt from now on.
@@ -143,7 +152,10 @@ class MemoryClient final : public Client {
   uint64_t power_losses_ = 0;
   Time powered_since_;
   std::function<Fault(Operation)> fault_hook_;
+  ScanHook scan_hook_;
   std::set<engine::GroupId> missing_;
+  std::set<engine::GroupId> remote_;
+  std::set<engine::GroupId> leaderless_;
   bool keys_full_ = false;
   std::array<uint64_t, 9> calls_{};
 };
