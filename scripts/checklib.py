@@ -19,6 +19,7 @@ import tempfile
 import time
 
 CPP_SUFFIXES = (".h", ".cc")
+EXEMPT_LIST = "scripts/lint-exempt.txt"
 
 
 @dataclasses.dataclass(order=True)
@@ -35,9 +36,12 @@ class Finding:
 class Tree:
     """The files of a checkout: what git tracks and what it would track, so that new files are checked before `git add`."""
 
-    def __init__(self, root, only=None):
+    def __init__(self, root, only=None, new_only=False):
         self.root = pathlib.Path(root).resolve()
         self.only = set(only or [])
+        self.new_only = new_only
+        lines = self.read(EXEMPT_LIST).splitlines() if (self.root / EXEMPT_LIST).exists() else []
+        self.exempt = {line for line in lines if not line.startswith("#")}
 
     def files(self, *suffixes, under=("",)):
         listing = subprocess.run(["git", "ls-files", "-co", "--exclude-standard", "-z"], cwd=self.root,
@@ -49,7 +53,7 @@ class Tree:
                 continue
             if not name.startswith(tuple(under)):
                 continue
-            if self.only and name not in self.only:
+            if (self.only and name not in self.only) or (self.new_only and name in self.exempt):
                 continue
             yield name
 
@@ -92,7 +96,7 @@ class Expect:
         self._check = check
         self.count = 0
 
-    def _run(self, files):
+    def _run(self, files, new_only):
         with tempfile.TemporaryDirectory(prefix="cairn-check-") as folder:
             root = pathlib.Path(folder)
             subprocess.run(["git", "init", "-q", folder], check=True)
@@ -100,17 +104,17 @@ class Expect:
                 path = root / name
                 path.parent.mkdir(parents=True, exist_ok=True)
                 path.write_text(text, encoding="utf-8")
-            return self._check(Tree(root))
+            return self._check(Tree(root, new_only=new_only))
 
-    def clean(self, files):
+    def clean(self, files, new_only=False):
         self.count += 1
-        findings = self._run(files)
+        findings = self._run(files, new_only)
         if findings:
             raise SystemExit("self-test: a clean tree has findings:\n  " + "\n  ".join(map(str, findings)))
 
-    def finds(self, pattern, files):
+    def finds(self, pattern, files, new_only=False):
         self.count += 1
-        findings = self._run(files)
+        findings = self._run(files, new_only)
         if not any(re.search(pattern, str(f)) for f in findings):
             raise SystemExit(f"self-test: a planted violation was not found: {pattern}\n  found: "
                              + "\n  ".join(map(str, findings)) + f"\n  in: {files}")
@@ -122,6 +126,7 @@ def main(check, self_test, advice=""):
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--self-test", action="store_true", help="plant violations and see them found")
     parser.add_argument("--root", default=pathlib.Path(__file__).resolve().parent.parent)
+    parser.add_argument("--new", action="store_true", help=f"only the files that {EXEMPT_LIST} doesn't list")
     parser.add_argument("files", nargs="*", help="only these files, relative to the root")
     args = parser.parse_args()
     if args.self_test:
@@ -129,7 +134,7 @@ def main(check, self_test, advice=""):
         self_test(expect)
         print(f"{name}: self-test of {expect.count} trees passed")
         return 0
-    findings = sorted(check(Tree(args.root, args.files)))
+    findings = sorted(check(Tree(args.root, args.files, args.new)))
     for finding in findings:
         print(finding)
     if findings:
