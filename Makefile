@@ -14,7 +14,9 @@ TUNED ?=
 TUNE := $(if $(filter 1,$(TUNED)),tuned)
 PROGRAMS := $(if $(TUNE),build/tuned,$(BUILD))
 
-.PHONY: help setup setup-build setup-bench configure build tuned run test unit asan tsan check format bench sim crash fuzz soak install install-srpc clean
+# Packages are installed before CMake looks for them. Ninja and ctest use all cores by themselves.
+.NOTPARALLEL:
+.PHONY: help setup setup-build setup-test setup-bench configure build tuned run test test-full unit asan tsan check format bench sim crash fuzz soak install install-srpc clean
 
 help:
 	@echo "Targets:"
@@ -24,51 +26,60 @@ setup:
 	@scripts/setup.sh
 setup-build:
 	@scripts/setup.sh --build
+setup-test:
+	@scripts/setup.sh --test
 setup-bench:
 	@scripts/setup.sh --bench
 
+# Again after any package was installed: tests and benchmark programs exist only where CMake has found their libraries.
 configure:
-	@[ -f $(BUILD)/build.ninja ] || { echo "configure: $(BUILD)"; cmake --preset release >/dev/null; }
+	@[ -f $(BUILD)/build.ninja ] && [ $(BUILD)/configured -nt /var/lib/dpkg/status ] || \
+	  { echo "configure: $(BUILD)"; cmake --preset release >/dev/null && touch $(BUILD)/configured; }
 
 ## make run                 install what is missing, build, and start one node in ./run (Ctrl-C stops it)
-run: setup-build configure $(TUNE)
+run: setup-build $(TUNE) configure
 	@cmake --build $(BUILD) --target cairnd cairn
 	@exec scripts/run --bin $(PROGRAMS)/cairnd
 
 ## make build               install what is missing and build everything into build/release
-build: setup configure
+build: setup-test configure
 	@cmake --build $(BUILD)
 
 ## make tuned               a faster cairnd, compiled by a profile of its work; run, install and bench take it with TUNED=1
-tuned: setup
-	@cmake --preset release >/dev/null
+tuned: setup configure
 	@cmake --build $(BUILD) --target cairnd cairn cairn-bench bench_http_load bench_iscsi_bare_host peer_iscsi_load
 	@scripts/tune
 
-## make test                install what is missing, build, and run all tests: unit, real clients, crashes, fuzzers
+## make test                install what is missing, build, and run the short suite: unit tests, real clients, samples, linters
 test: build
 	@scripts/npm-install
+	@ctest --test-dir $(BUILD) --output-on-failure -j3 -LE full
+
+## make test-full           all tests: also virtual machines, all seeds, soak, fuzzers, benchmarks' smoke test, sanitizers
+test-full: setup build
+	@scripts/npm-install
 	@scripts/fuzz --build-only
-	@ctest --test-dir $(BUILD) --output-on-failure -j3
+	@CAIRN_TEST_FULL=1 ctest --test-dir $(BUILD) --output-on-failure -j3
+	@$(MAKE) asan tsan
 
 ## make unit                only the unit tests
 unit: build
 	@ctest --test-dir $(BUILD) --output-on-failure -j2 -L unit
 
 ## make asan, make tsan     the unit tests under AddressSanitizer and UBSan, under ThreadSanitizer
-asan tsan: setup
+asan tsan: setup-test
 	@[ -f build/$@/build.ninja ] || cmake --preset $@ >/dev/null
 	@cmake --build build/$@
 	@ctest --test-dir build/$@ --output-on-failure -j2 -L unit
 
-## make check               format, layers, names, bans, hygiene, docs, sizes, headers, clang-tidy; minutes the first time
-check: setup configure
+## make check               format, layers, names, bans, hygiene, docs, sizes, Python, headers, clang-tidy on all files; minutes the first time
+check: setup-test configure
 	@cmake --build $(BUILD) --target generated
 	@scripts/check --self-test
 	@scripts/check
 
 ## make format              format every C++ file
-format: setup
+format: setup-test
 	@scripts/format
 
 ## make bench [ONLY=name]   measure against the peers: build/bench/NAME.json and a table
@@ -82,23 +93,23 @@ sim: setup-build configure
 	@$(BUILD)/cairn-sim --seeds $(SEEDS) --from $(FROM)
 
 ## make crash ROUNDS=n      kill a node n times under load and check what it acknowledged
-crash: setup configure
+crash: setup-test configure
 	@cmake --build $(BUILD) --target cairnd cairn
 	@tests/crash/looper.py --bin $(BUILD) --rounds $(ROUNDS)
 	@tests/crash/volume_looper.py --bin $(BUILD) --rounds $(ROUNDS)
 
 ## make fuzz SECONDS=n      run every fuzz target for n seconds
-fuzz: setup
+fuzz: setup-test
 	@scripts/fuzz --seconds $(SECONDS)
 
 ## make soak SECONDS=n      64 clients that come, call and are killed, for n seconds (3600); then the server must hold no more
 soak: SECONDS := 3600
-soak: setup configure
+soak: setup-test configure
 	@cmake --build $(BUILD) --target srpc_soak
 	@CAIRN_BIN=$(BUILD) tests/soak/soak.py --seconds $(SECONDS)
 
 ## make install DESTDIR=d   install the programs below d/usr/local (PREFIX= for elsewhere)
-install: setup-build configure $(TUNE)
+install: setup-build $(TUNE) configure
 	@cmake --build $(BUILD) --target cairnd cairn cairn-inspect cairn-bench
 	@install -D -m 755 -t "$(DESTDIR)$(PREFIX)/bin" $(PROGRAMS)/cairnd $(BUILD)/cairn $(BUILD)/cairn-inspect $(BUILD)/cairn-bench
 	@echo "installed cairnd, cairn, cairn-inspect and cairn-bench into $(DESTDIR)$(PREFIX)/bin"

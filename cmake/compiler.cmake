@@ -41,7 +41,7 @@ set(CMAKE_CXX_FLAGS_DEBUG "-O0 -g")
 set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers for -fsanitize=, e.g. address,undefined or thread")
 option(CAIRN_FUZZ "Build the fuzz targets" OFF)
 if(CAIRN_SANITIZE)
-  # Fuzzers are built with every `make test`; a finding needs lines, and is repeated in another build.
+  # Fuzzers are built with every `make test-full`; a finding needs lines, and is repeated in another build.
   if(CAIRN_FUZZ)
     set(CMAKE_CXX_FLAGS_DEBUG "-O1 -gline-tables-only")
   else()

@@ -2,21 +2,22 @@
 # Installs what Cairn needs from Debian's packages. Idempotent and quiet: it asks dpkg first and calls apt only for
 # what is missing, so a second run costs milliseconds. Works as root and with sudo.
 #
-#   scripts/setup.sh            what building and testing need
-#   scripts/setup.sh --build    only what building and running need
+#   scripts/setup.sh --build    what building and running need
+#   scripts/setup.sh --test     also what `make test` needs
+#   scripts/setup.sh            also what `make test-full` needs
 #   scripts/setup.sh --bench    also what the benchmarks compare with
 #
-# Tests in a virtual machine run under Debian's own kernels: two are unpacked into /var/cache/cairn-vm, not installed.
+# The last two unpack two of Debian's kernels into /var/cache/cairn-vm, for the tests in a virtual machine.
 set -eu
 
 BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build ccache pkg-config
   liburing-dev libisal-dev librocksdb-dev libssl-dev libfmt-dev libspdlog-dev nlohmann-json3-dev libpugixml-dev
   libcli11-dev libtomlplusplus-dev libboost-dev libcurl4-openssl-dev libprotobuf-dev protobuf-compiler libibverbs-dev librdmacm-dev
-  libjemalloc-dev robin-map-dev python3"
-TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 git
-  awscli s3cmd rclone python3-boto3 curl openssl fio groff-base strace
-  rocksdb-tools qemu-system-x86 qemu-utils qemu-block-extra busybox-static kmod iproute2 ibverbs-providers tcpdump xfsprogs dmsetup nvme-cli
-  libiscsi-bin libiscsi-dev open-iscsi e2fsprogs zstd"
+  libjemalloc-dev robin-map-dev python3 etcd-server"
+TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 mypy git
+  awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin"
+FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
+  libiscsi-dev open-iscsi e2fsprogs zstd nftables"
 NODE_PACKAGES="nodejs npm"
 # nginx starts a server on port 80, and all of them are large: only for those who ask for them.
 BENCH_PACKAGES="nginx-light ucx-utils libgrpc++-dev libcapnp-dev capnproto ceph-mon ceph-osd ceph-common tgt"
@@ -26,10 +27,12 @@ if command -v node >/dev/null && command -v npm >/dev/null; then
   NODE_PACKAGES=""
 fi
 
+kernels="kernel newer-kernel"
 case "${1:-}" in
-  --build) wanted="$BUILD_PACKAGES" ;;
-  --bench) wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES $BENCH_PACKAGES" ;;
-  "") wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES" ;;
+  --build) wanted="$BUILD_PACKAGES" kernels="" ;;
+  --test) wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES" kernels="" ;;
+  "") wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES $FULL_PACKAGES" ;;
+  --bench) wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES $FULL_PACKAGES $BENCH_PACKAGES" ;;
   *) sed -n '2,10s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac
 
@@ -40,8 +43,8 @@ for package in $wanted; do
   [ "$state" = "install ok installed" ] || missing="$missing $package"
 done
 guest_kernel=""
-for kernel in kernel newer-kernel; do
-  [ "${1:-}" = --build ] || [ -f "${CAIRN_VM_CACHE:-/var/cache/cairn-vm}/$kernel/vmlinux" ] || guest_kernel=wanted
+for kernel in $kernels; do
+  [ -f "${CAIRN_VM_CACHE:-/var/cache/cairn-vm}/$kernel/vmlinux" ] || guest_kernel=wanted
 done
 [ -n "$missing$guest_kernel" ] || exit 0
 
@@ -55,8 +58,24 @@ else
   exit 1
 fi
 
+# Debian's etcd-server enables and starts a system service. cairnd runs an etcd of its own and needs only the program,
+# so that service is stopped and disabled again, unless the machine had one by that name before.
+has_etcd_service() {
+  [ -e /etc/init.d/etcd ] || [ -e /etc/systemd/system/etcd.service ] || [ -e /lib/systemd/system/etcd.service ] ||
+    [ -e /usr/local/lib/systemd/system/etcd.service ]
+}
+had_etcd_service=""
+if has_etcd_service; then had_etcd_service=yes; fi
+finish() {
+  if [ -z "$had_etcd_service" ] && has_etcd_service; then
+    $as_root /usr/sbin/invoke-rc.d etcd stop >"$log" 2>&1 || echo "setup: could not stop the etcd service: systemctl stop etcd" >&2
+    $as_root /usr/sbin/update-rc.d etcd disable >"$log" 2>&1 || echo "setup: could not disable the etcd service: systemctl disable etcd" >&2
+  fi
+  rm -f "$log"
+}
 log=$(mktemp)
-trap 'rm -f "$log"' EXIT
+trap finish EXIT
+trap 'exit 1' INT TERM HUP
 install_missing() {
   # shellcheck disable=SC2086  # a list of words on purpose
   $as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing >"$log" 2>&1

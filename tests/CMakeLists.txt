@@ -2,6 +2,18 @@
 #
 # `make test` runs three at a time on two cores, since most wait for disks, timers and restarts.
 # COST: the longest begin first, also where nobody has measured them yet.
+
+# What only `make test-full` runs; every other test is also part of `make test`. To move a test, add or remove its name.
+# Each word is a regular expression for a whole name. Packages that only these tests need are FULL_PACKAGES in scripts/setup.sh.
+set(full_only
+  e2e_bench e2e_dead_device e2e_devices e2e_full_device e2e_gateways e2e_hostile e2e_load e2e_node e2e_sizes e2e_small_objects
+  e2e_volume_devices e2e_volume_scrub e2e_volume_space
+  crash crash_volumes
+  srpc_package srpc_perf srpc_syscalls srpc_soak srpc_soak_selftest
+  bench_smoke bench_training
+  check_headers check_tidy
+  cluster_.* vm_.* fuzz)
+
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 file(GLOB suites CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/e2e/test_*.py")
 set(environment "CAIRN_BIN=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
@@ -12,6 +24,10 @@ if(TARGET cairnd)
     string(REGEX REPLACE "^test_" "e2e_" name "${name}")
     add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${suite})
     set_tests_properties(${name} PROPERTIES LABELS e2e TIMEOUT 900 ENVIRONMENT "${environment}")
+    # Several nodes at once. CAIRN_TEST_FULL=1, which `make test-full` sets, makes them longer.
+    if(name MATCHES "^e2e_cluster")
+      set_tests_properties(${name} PROPERTIES PROCESSORS 2 TIMEOUT 3600 COST 120)
+    endif()
   endforeach()
   # These measure memory or descriptors, or load both cores themselves.
   set_tests_properties(e2e_sizes e2e_load e2e_hostile e2e_node PROPERTIES RUN_SERIAL ON)
@@ -21,6 +37,19 @@ if(TARGET cairnd)
 
   add_test(NAME crash_volumes COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/crash/volume_looper.py --bin ${PROJECT_BINARY_DIR} --rounds 20 --seconds 1)
   set_tests_properties(crash_volumes PROPERTIES LABELS crash TIMEOUT 900 ENVIRONMENT "${environment}")
+
+  add_test(NAME crash_sample COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/crash/looper.py --bin ${PROJECT_BINARY_DIR} --rounds 10 --seconds 1)
+  add_test(NAME crash_volumes_sample COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/crash/volume_looper.py --bin ${PROJECT_BINARY_DIR} --rounds 4 --seconds 1)
+  set_tests_properties(crash_sample crash_volumes_sample PROPERTIES LABELS crash TIMEOUT 600 ENVIRONMENT "${environment}")
+
+  # Clusters in network namespaces, under load and faults.
+  file(GLOB cluster_suites CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/cluster/test_*.py")
+  foreach(suite ${cluster_suites})
+    get_filename_component(name "${suite}" NAME_WE)
+    string(REGEX REPLACE "^test_" "cluster_" name "${name}")
+    add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${suite})
+    set_tests_properties(${name} PROPERTIES LABELS cluster TIMEOUT 3600 RUN_SERIAL ON ENVIRONMENT "${environment}")
+  endforeach()
 
   add_test(NAME bench_smoke COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/bench/run.py --quick --build ${PROJECT_BINARY_DIR}
            --out ${PROJECT_BINARY_DIR}/bench-smoke)
@@ -78,19 +107,29 @@ if(fuzzers)
 endif()
 
 # The checks' own tests: each plants violations and sees them found.
-foreach(check format layers names bans hygiene docs sizes headers tidy)
+foreach(check format layers names bans hygiene docs sizes python headers tidy)
   add_test(NAME check_${check}_selftest COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-${check} --self-test)
   set_tests_properties(check_${check}_selftest PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
-# The checks that take seconds, over the tree. Headers and clang-tidy take minutes: `make check`.
-foreach(check format layers names bans hygiene docs sizes)
+# The checks, over the tree. clang-tidy on every file takes a quarter of an hour, so `make test` looks at the new files.
+set(check_environment "CAIRN_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+foreach(check format layers names bans hygiene docs sizes python headers tidy)
   add_test(NAME check_${check} COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-${check})
-  set_tests_properties(check_${check} PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
+  set_tests_properties(check_${check} PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "${check_environment}")
 endforeach()
+add_test(NAME check_tidy_new COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-tidy --new)
+set_tests_properties(check_tidy_new PROPERTIES LABELS checks COST 300 ENVIRONMENT "${check_environment}")
+set_tests_properties(check_headers check_tidy check_tidy_new PROPERTIES PROCESSORS 2 TIMEOUT 3600)
+set_tests_properties(check_tidy PROPERTIES DEPENDS check_tidy_new)  # It finds the new files in the cache.
 
 # The looper must be able to fail: against a server that loses, resurrects, tears or misplaces, it does.
 foreach(part model looper volume_model)
   add_test(NAME crash_${part}_selftest COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/crash/${part}_test.py)
   set_tests_properties(crash_${part}_selftest PROPERTIES LABELS checks TIMEOUT 120 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()
+
+list(JOIN full_only "|" full_pattern)
+get_property(all_tests DIRECTORY PROPERTY TESTS)
+list(FILTER all_tests INCLUDE REGEX "^(${full_pattern})$")
+set_property(TEST ${all_tests} APPEND PROPERTY LABELS full)
