@@ -7,7 +7,7 @@
 namespace cairn::control {
 
 EmbeddedMapStore::EmbeddedMapStore(Loop& loop, kv::OrderedStore& store, std::string key)
-    : store_(store), key_(std::move(key)), replacing_(loop, 1), changed_(loop) {}
+    : store_(store), key_(std::move(key)), replacing_(loop, 1) {}
 
 Task<Result<std::optional<ClusterMap>>> EmbeddedMapStore::load() {
   CO_TRY(const auto bytes, co_await store_.get(key_));
@@ -24,7 +24,7 @@ Task<Result<void>> EmbeddedMapStore::replace(ClusterMap map) {
   const uint64_t epoch = stored && *stored ? (*stored)->epoch : 0;
   if (!stored) {
     result = stored.error();
-  } else if (map.epoch != epoch + 1) {
+  } else if (map.is_cluster() ? map.epoch < epoch : map.epoch != epoch + 1) {
     result = Error(Errc::condition_failed, fmt::format("the cluster map has epoch {}", epoch));
   } else if (*stored && (*stored)->cluster != map.cluster) {
     result = Error(Errc::invalid_argument, "the map of another cluster");
@@ -32,21 +32,9 @@ Task<Result<void>> EmbeddedMapStore::replace(ClusterMap map) {
     const std::vector<kv::Mutation> mutations{{key_, map.encode()}};
     result = store_.write(mutations);
     if (result) result = co_await store_.flush();
-    if (result) {
-      changed_.set();
-      changed_.reset();
-    }
   }
   replacing_.give();
   co_return result;
-}
-
-Task<Result<ClusterMap>> EmbeddedMapStore::wait_newer(uint64_t epoch, CancelToken cancel) {
-  for (;;) {
-    CO_TRY(auto map, co_await load());
-    if (map && map->epoch > epoch) co_return *std::move(map);
-    CO_TRY(co_await changed_.wait(cancel));
-  }
 }
 
 }  // namespace cairn::control

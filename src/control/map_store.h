@@ -1,5 +1,5 @@
-// MapStore: where the cluster map lives. On one node that is EmbeddedMapStore; a cluster of several will keep it in
-// etcd behind the same interface: one key, changed by compare-and-swap, watched for changes.
+// MapStore: a node's own durable cluster map. On a single node it is the original; in a cluster, a copy of the one in
+// etcd (cluster/etcd/control_plane.h).
 #pragma once
 
 #include <optional>
@@ -7,7 +7,6 @@
 
 #include "control/cluster_map.h"
 #include "kv/ordered_store.h"
-#include "reactor/cancel.h"
 #include "reactor/loop.h"
 #include "reactor/sync.h"
 #include "reactor/task.h"
@@ -20,11 +19,10 @@ class MapStore {
 
   // None: no cluster has been formed yet. Errors: corrupt, unsupported, the store's.
   virtual Task<Result<std::optional<ClusterMap>>> load() = 0;
-  // Durable when it returns ok. `map` is checked, and its epoch follows the stored one's (1 when there is none).
+  // Durable when it returns ok. `map` is checked, and its epoch follows the stored one's (1 when there is none);
+  // the copy of a cluster's map may skip epochs, or be stored again.
   // Errors: condition_failed when it doesn't (somebody else was faster: load again), invalid_argument, the store's.
   virtual Task<Result<void>> replace(ClusterMap map) = 0;
-  // The map as soon as its epoch is greater than `epoch`. Errors: the token's reason, the store's.
-  virtual Task<Result<ClusterMap>> wait_newer(uint64_t epoch, CancelToken cancel) = 0;
 };
 
 // Keeps the map under one key of an ordered store on this node. The only user of that key.
@@ -37,13 +35,11 @@ class EmbeddedMapStore final : public MapStore {
 
   Task<Result<std::optional<ClusterMap>>> load() override;
   Task<Result<void>> replace(ClusterMap map) override;
-  Task<Result<ClusterMap>> wait_newer(uint64_t epoch, CancelToken cancel) override;
 
  private:
   kv::OrderedStore& store_;
   std::string key_;
   Semaphore replacing_;  // one at a time
-  Event changed_;        // set and reset at each change
 };
 
 }  // namespace cairn::control

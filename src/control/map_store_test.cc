@@ -63,21 +63,15 @@ TEST_F(MapStoreTest, OnlyOneOfTwoWins) {
   EXPECT_EQ(codes, (std::vector{Errc::ok, Errc::condition_failed}));
 }
 
-TEST_F(MapStoreTest, WakesWatchers) {
-  uint64_t seen = 0;
-  Scope scope(loop);
-  struct Watcher {
-    static Task<void> run(MapStore* maps, uint64_t* seen) {
-      const auto map = co_await maps->wait_newer(1, {});
-      *seen = map ? map->epoch : 99;
-    }
+TEST_F(MapStoreTest, TheCopyOfAClustersMapSkipsEpochsAndNeverGoesBack) {
+  const auto of_cluster = [this](uint64_t epoch) {
+    ClusterMap map = map_of(epoch);
+    map.replicas = 3;
+    return replace(map).code();
   };
-  ASSERT_TRUE(replace(map_of(1)));
-  scope.spawn(&Watcher::run, &maps, &seen);
-  loop.run_until_idle();
-  EXPECT_EQ(seen, 0u);
-  ASSERT_TRUE(replace(map_of(2)));
-  EXPECT_EQ(seen, 2u);
+  EXPECT_EQ(of_cluster(5), Errc::ok);
+  EXPECT_EQ(of_cluster(9), Errc::ok);
+  EXPECT_EQ(of_cluster(8), Errc::condition_failed);
 }
 
 TEST_F(MapStoreTest, SaysThatTheMapIsDamaged) {

@@ -1,0 +1,189 @@
+#include "cluster/controller.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "cluster/planner/planner.h"
+#include "reactor/deadline.h"
+#include "reactor/turn.h"
+
+namespace cairn::cluster {
+namespace {
+
+constexpr Duration kIdleRound = seconds(1);
+constexpr Duration kBusyRound = milliseconds(200);
+
+void log_plan(const control::ClusterMap& before, const control::ClusterMap& after) {
+  size_t added = 0;
+  size_t removed = 0;
+  for (size_t group = 0; group < after.groups.size(); ++group) {
+    const size_t had = before.groups[group].replicas.size();
+    const size_t has = after.groups[group].replicas.size();
+    (has > had ? added : removed) += std::max(had, has) - std::min(had, has);
+  }
+  if (added + removed > 0) LOG(info, "cluster map {}: {} replicas added, {} removed", after.epoch, added, removed);
+  for (const control::NodeEntry& node : before.nodes) {
+    const control::NodeEntry* now = after.find_node(node.id);
+    if (now == nullptr) {
+      LOG(info, "cluster map {}: node {} is removed", after.epoch, node.name);
+    } else if (now->runs_etcd != node.runs_etcd) {
+      LOG(info, "cluster map {}: node {} {} etcd", after.epoch, node.name, now->runs_etcd ? "joins" : "leaves");
+    }
+  }
+}
+
+}  // namespace
+
+Controller::Controller(const Context& context)
+    : context_(context),
+      epoch_gauge_(context.registry.gauge("cluster_map_epoch", "Epoch of this node's cluster map; 0 on a single node")),
+      unreachable_gauge_(context.registry.gauge("cluster_nodes_unreachable", "Nodes that do not answer this one")),
+      etcd_gauge_(context.registry.gauge("cluster_etcd_up", "1 while this node reaches an etcd with a quorum")),
+      controller_gauge_(context.registry.gauge("cluster_controller", "1 on the node that is the controller")),
+      degraded_gauge_(context.registry.gauge("cluster_groups_degraded",
+                                             "Groups with fewer replicas in sync than wanted; on the controller")),
+      unavailable_gauge_(
+          context.registry.gauge("cluster_groups_unavailable", "Groups without a leader; on the controller")),
+      founding_(context.reactor, 1),
+      wanted_(context.reactor),
+      scope_(context.reactor) {}
+
+void Controller::start(ControlPlane& plane) {
+  ASSERT(plane_ == nullptr);
+  plane_ = &plane;
+  scope_.spawn(&Controller::run, this);
+}
+
+Task<void> Controller::close() {
+  scope_.cancel();
+  if (plane_ != nullptr) plane_->interrupt();
+  co_await scope_.join();
+}
+
+Task<void> Controller::run() {
+  Reactor& reactor = context_.reactor;
+  while (!scope_.token().cancelled()) {
+    wanted_.reset();
+    context_.peers.follow_map();
+    const Result<void> polled = co_await poll();
+    if (scope_.token().cancelled()) break;
+    if (polled.has_value() != etcd_.problem.empty()) {
+      if (polled) LOG(info, "etcd is available again");
+      if (!polled) LOG(warn, "etcd is unavailable, so the cluster map can't change: {}", polled.error().message());
+    }
+    etcd_.problem = polled ? "" : polled.error().message();
+    etcd_failing_since_ = polled ? Time::never() : std::min(etcd_failing_since_, reactor.now());
+    if (!polled) live_nodes_.clear();
+    etcd_.controller = live_nodes_.empty() ? Id128{} : live_nodes_.front();
+
+    const bool controls = etcd_.controller == context_.node;
+    const control::ClusterMap& map = context_.local.map();
+    epoch_gauge_.set(static_cast<int64_t>(map.epoch));
+    unreachable_gauge_.set(std::ranges::count_if(map.nodes, [&](auto& n) { return !context_.peers.answers(n.id); }));
+    etcd_gauge_.set(polled ? 1 : 0);
+    controller_gauge_.set(controls ? 1 : 0);
+    if (!controls) {
+      degraded_gauge_.set(0);
+      unavailable_gauge_.set(0);
+    }
+    bool busy = polled && !etcd_matches(map, etcd_.members);
+    if (controls) busy = co_await steer() || busy;
+    Deadline next(reactor, reactor.now() + (busy ? kBusyRound : kIdleRound), scope_.token());
+    (void)co_await wanted_.wait(next.token());
+  }
+}
+
+Task<Result<void>> Controller::poll() {
+  CO_TRY(co_await founding_.take(1, scope_.token()));
+  const Turn turn(founding_);
+  const control::ClusterMap map = context_.local.map();
+  std::vector<EtcdMember> members = etcd_.members;
+  const bool controls = etcd_.controller == context_.node;
+  CO_TRY(ControlPlane::Round round,
+         co_await offload(context_.control_thread, context_.reactor, [&]() -> Result<ControlPlane::Round> {
+           plane_->follow(map);
+           TRY(ControlPlane::Round polled, plane_->poll());
+           if (controls || polled.map || !etcd_matches(map, members)) {
+             TRY(members, plane_->client().members());
+           }
+           return polled;
+         }));
+  etcd_.members = std::move(members);
+  live_nodes_ = std::move(round.live_nodes);
+  if (round.map) not_adopted_ = std::move(round.map);
+  if (not_adopted_) {
+    CO_TRY(co_await context_.local.adopt(*not_adopted_));
+    not_adopted_.reset();
+  }
+  co_return Result<void>();
+}
+
+Task<Survey> Controller::survey() {
+  Survey survey = co_await context_.peers.survey(live_nodes_);
+  survey.etcd = etcd_;
+  if (!etcd_.problem.empty()) survey.etcd.failed_for = context_.reactor.now() - etcd_failing_since_;
+  co_return survey;
+}
+
+Task<bool> Controller::steer() {
+  const Survey seen = co_await survey();
+  // Others that etcd hears from may see the cluster better.
+  const auto reached = std::ranges::count_if(live_nodes_, [&](const Id128& id) { return context_.peers.answers(id); });
+  if (2 * static_cast<size_t>(reached) < live_nodes_.size()) {
+    co_await offload(context_.control_thread, context_.reactor, [&] { plane_->resign(); });
+    co_return false;
+  }
+  std::vector<GroupCondition> groups;
+  const Plan next = co_await offload(context_.control_thread, context_.reactor, [&] {
+    groups = assess(seen);
+    Plan planned = plan(seen, groups);
+    if (planned.stray_etcd_member) (void)plane_->client().remove(*planned.stray_etcd_member);
+    return planned;
+  });
+  unavailable_gauge_.set(std::ranges::count_if(groups, [](const GroupCondition& group) { return !group.leader; }));
+  degraded_gauge_.set(std::ranges::count_if(
+      groups, [&](auto& group) { return group.leader && group.whole_replicas() < seen.wanted_replicas(); }));
+  if (next.map) {
+    const Result<void> changed = co_await change([&next](control::ClusterMap& map) -> Result<void> {
+      if (map.epoch != next.map->epoch) return Error(Errc::condition_failed, "the map has changed meanwhile");
+      map = *next.map;
+      return {};
+    });
+    if (changed) log_plan(seen.map, *next.map);
+    co_return true;
+  }
+  co_return std::ranges::any_of(groups, [](const GroupCondition& group) {
+    const auto in_flight = [](auto& replica) { return replica.leaving || (!replica.absent && !replica.votes); };
+    return group.leader && (!group.stable || std::ranges::any_of(group.replicas, in_flight));
+  });
+}
+
+Task<Result<void>> Controller::publish(control::ClusterMap map) {
+  CO_TRY(co_await context_.local.adopt(std::move(map)));
+  context_.peers.spread_map();
+  co_return Result<void>();
+}
+
+Task<Result<void>> Controller::change(MapChange change) {
+  ASSERT(plane_ != nullptr);
+  auto map = co_await offload(context_.control_thread, context_.reactor, [&] { return plane_->change(change); });
+  if (map.code() == Errc::unavailable) {
+    co_return std::move(map).error().with_context("the cluster map can't change while etcd is unavailable");
+  }
+  if (!map) co_return std::move(map).error();
+  co_return co_await publish(*std::move(map));
+}
+
+Task<Result<void>> Controller::found(ControlPlane& plane, control::ClusterMap map) {
+  CO_TRY(co_await founding_.take(1, scope_.token()));
+  const Turn turn(founding_);
+  CO_TRY(co_await offload(context_.control_thread, context_.reactor, [&] { return plane.found(map); }));
+  etcd_ = {};
+  etcd_failing_since_ = Time::never();
+  not_adopted_.reset();
+  wanted_.set();
+  co_return co_await publish(std::move(map));
+}
+
+}  // namespace cairn::cluster

@@ -1,0 +1,36 @@
+// ChildProcess: a program that this process runs and that never outlives it, not even after SIGKILL.
+//
+// The kernel ties the child to the thread that started it, so that thread must live as long as the child is to.
+#pragma once
+
+#include <sys/types.h>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+
+namespace cairn::cluster {
+
+// A path as it is, or a name looked up in PATH and in the system's folders. None: it is not there, or not executable.
+std::optional<std::string> find_program(const std::string& name);
+
+class ChildProcess {
+ public:
+  ChildProcess() = default;
+  ChildProcess(const ChildProcess&) = delete;
+  ChildProcess& operator=(const ChildProcess&) = delete;
+  ~ChildProcess() { stop(); }
+
+  // With an empty environment, in a process group of its own, and its output appended to `log_path`.
+  Result<void> start(std::vector<std::string> command, const std::string& log_path);
+  bool running();
+  // SIGTERM, and SIGKILL if that takes more than two seconds.
+  void stop();
+
+ private:
+  pid_t pid_ = 0;
+};
+
+}  // namespace cairn::cluster

@@ -1,0 +1,204 @@
+#include "cluster/etcd/client.h"
+
+#include <curl/curl.h>
+#include <fmt/format.h>
+
+#include <charconv>
+#include <nlohmann/json.hpp>
+#include <span>
+#include <utility>
+
+#include "base/base64.h"
+
+namespace cairn::cluster {
+namespace {
+
+using nlohmann::json;
+
+constexpr long kEtcdConnectMs = 1'000;
+// Longer than an election in etcd.
+constexpr long kEtcdCallMs = 3'000;
+constexpr size_t kMaxEtcdReplyBytes = size_t{16} << 20;
+constexpr std::string_view kHttps = "https://";
+
+std::string encoded(const std::string& bytes) { return to_base64(std::as_bytes(std::span(bytes))); }
+
+// The gateway leaves out what is empty, zero or false, and writes 64-bit numbers as text.
+const json& field(const json& object, const char* name) {
+  static const json kAbsent;
+  const auto found = object.find(name);
+  return found == object.end() ? kAbsent : *found;
+}
+
+std::string text_in(const json& value) { return value.is_string() ? value.get<std::string>() : ""; }
+
+uint64_t number_in(const json& value) {
+  const std::string text = text_in(value);
+  uint64_t number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+std::vector<EtcdMember> members_in(const json& reply) {
+  std::vector<EtcdMember> members;
+  for (const json& member : field(reply, "members")) {
+    const json& urls = field(member, "peerURLs");
+    std::string peer = urls.is_array() && !urls.empty() ? text_in(urls.front()) : "";
+    if (peer.starts_with(kHttps)) peer.erase(0, kHttps.size());
+    members.push_back({.id = number_in(field(member, "ID")),
+                       .name = text_in(field(member, "name")),
+                       .peer = std::move(peer),
+                       .learner = field(member, "isLearner") == true});
+  }
+  return members;
+}
+
+// Of gRPC's status codes, those that every member would give alike.
+bool is_refusal(const json& reply) {
+  const json& code = field(reply, "code");
+  const bool from_learner = text_in(field(reply, "message")).find("not supported for learner") != std::string::npos;
+  return !from_learner && (code == 3 || code == 5 || code == 6 || code == 9);
+}
+
+size_t collect_reply(char* data, size_t size, size_t count, void* reply) {
+  auto& text = *static_cast<std::string*>(reply);
+  if (text.size() + size * count > kMaxEtcdReplyBytes) return 0;
+  text.append(data, size * count);
+  return size * count;
+}
+
+curl_blob blob_of(std::string& pem) { return {.data = pem.data(), .len = pem.size(), .flags = CURL_BLOB_COPY}; }
+
+}  // namespace
+
+void EtcdClient::Cleanup::operator()(void* curl) const { curl_easy_cleanup(curl); }
+
+EtcdClient::EtcdClient(std::string authority_certificate, Certificate own) : curl_(curl_easy_init()) {
+  if (!curl_) return;
+  const auto set = [&](CURLoption option, auto value) { curl_easy_setopt(curl_.get(), option, value); };
+  curl_blob authority = blob_of(authority_certificate);
+  curl_blob certificate = blob_of(own.certificate);
+  curl_blob key = blob_of(own.key);
+  set(CURLOPT_CAINFO_BLOB, &authority);
+  // Or the system's authorities would be trusted, too.
+  set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
+  set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  set(CURLOPT_SSLCERT_BLOB, &certificate);
+  set(CURLOPT_SSLKEY_BLOB, &key);
+  set(CURLOPT_PROTOCOLS_STR, "https");
+  set(CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
+  set(CURLOPT_NOSIGNAL, 1L);
+  set(CURLOPT_NOPROXY, "*");
+  set(CURLOPT_CONNECTTIMEOUT_MS, kEtcdConnectMs);
+  set(CURLOPT_TIMEOUT_MS, kEtcdCallMs);
+  set(CURLOPT_WRITEFUNCTION, &collect_reply);
+  set(CURLOPT_NOPROGRESS, 0L);
+  set(CURLOPT_XFERINFODATA, this);
+  set(
+      CURLOPT_XFERINFOFUNCTION, +[](void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+        return static_cast<EtcdClient*>(self)->interrupted_ ? 1 : 0;
+      });
+}
+
+void EtcdClient::set_endpoints(std::vector<std::string> endpoints) {
+  if (endpoints == endpoints_) return;
+  endpoints_ = std::move(endpoints);
+  current_ = 0;
+}
+
+Result<json> EtcdClient::post(const std::string& url, const std::string& body) {
+  if (!curl_) return Error(Errc::unavailable, "libcurl can't start");
+  std::string text;
+  curl_easy_setopt(curl_.get(), CURLOPT_URL, url.c_str());
+  curl_easy_setopt(curl_.get(), CURLOPT_POSTFIELDS, body.c_str());
+  curl_easy_setopt(curl_.get(), CURLOPT_WRITEDATA, &text);
+  if (const CURLcode code = curl_easy_perform(curl_.get()); code != CURLE_OK) {
+    return Error(Errc::unavailable, curl_easy_strerror(code));
+  }
+  long status = 0;
+  curl_easy_getinfo(curl_.get(), CURLINFO_RESPONSE_CODE, &status);
+  json reply = json::parse(text, nullptr, false);
+  if (!reply.is_object()) return Error(Errc::unavailable, fmt::format("HTTP status {} without JSON", status));
+  if (status == 200 && !reply.contains("error")) return reply;
+  // Streaming calls wrap their error.
+  const json& error = field(reply, "error").is_object() ? field(reply, "error") : reply;
+  return Error(is_refusal(error) ? Errc::condition_failed : Errc::unavailable, text_in(field(error, "message")));
+}
+
+Result<json> EtcdClient::call(const char* path, const json& request) {
+  const std::string body = request.dump();
+  Error last(Errc::unavailable, "no member to ask");
+  for (size_t tries = 0; tries < endpoints_.size() && !interrupted_; ++tries) {
+    const std::string& endpoint = endpoints_[current_];
+    auto reply = post(fmt::format("{}{}/v3/{}", kHttps, endpoint, path), body);
+    if (reply.code() != Errc::unavailable) return reply;
+    last = std::move(reply).error().with_context(endpoint);
+    current_ = (current_ + 1) % endpoints_.size();
+  }
+  return last;
+}
+
+Result<std::vector<EtcdClient::Item>> EtcdClient::get(const std::string& key, bool is_prefix, uint64_t after) {
+  json request = {{"key", encoded(key)}, {"min_mod_revision", std::to_string(after + 1)}};
+  if (is_prefix) request["range_end"] = encoded(key + '\xff');
+  TRY(const json reply, call("kv/range", request));
+  std::vector<Item> items;
+  for (const json& item : field(reply, "kvs")) {
+    items.push_back({.key = from_base64(text_in(field(item, "key"))).value_or(""),
+                     .value = from_base64(text_in(field(item, "value"))).value_or(""),
+                     .created = number_in(field(item, "create_revision")),
+                     .modified = number_in(field(item, "mod_revision"))});
+  }
+  return items;
+}
+
+Result<bool> EtcdClient::put_if(const std::string& key, const std::string& value, uint64_t modified) {
+  const json compare = {
+      {"key", encoded(key)}, {"target", "MOD"}, {"result", "EQUAL"}, {"mod_revision", std::to_string(modified)}};
+  const json write = {{"request_put", {{"key", encoded(key)}, {"value", encoded(value)}}}};
+  TRY(const json reply, call("kv/txn", {{"compare", json::array({compare})}, {"success", json::array({write})}}));
+  return field(reply, "succeeded") == true;
+}
+
+Result<void> EtcdClient::put(const std::string& key, uint64_t lease) {
+  TRY(call("kv/put", {{"key", encoded(key)}, {"lease", std::to_string(lease)}}));
+  return {};
+}
+
+Result<void> EtcdClient::erase(const std::string& key) {
+  TRY(call("kv/deleterange", {{"key", encoded(key)}}));
+  return {};
+}
+
+Result<uint64_t> EtcdClient::grant_lease(Duration ttl) {
+  TRY(const json reply, call("lease/grant", {{"TTL", std::to_string(ttl.ms() / 1000)}}));
+  return number_in(field(reply, "ID"));
+}
+
+Result<bool> EtcdClient::renew_lease(uint64_t lease) {
+  TRY(const json reply, call("lease/keepalive", {{"ID", std::to_string(lease)}}));
+  return number_in(field(field(reply, "result"), "TTL")) > 0;
+}
+
+Result<std::vector<EtcdMember>> EtcdClient::members() {
+  TRY(const json reply, call("cluster/member/list", json::object()));
+  return members_in(reply);
+}
+
+Result<std::vector<EtcdMember>> EtcdClient::add_learner(const std::string& peer) {
+  TRY(const json reply,
+      call("cluster/member/add", {{"peerURLs", json::array({std::string(kHttps) + peer})}, {"isLearner", true}}));
+  return members_in(reply);
+}
+
+Result<void> EtcdClient::promote(uint64_t member) {
+  TRY(call("cluster/member/promote", {{"ID", std::to_string(member)}}));
+  return {};
+}
+
+Result<void> EtcdClient::remove(uint64_t member) {
+  TRY(call("cluster/member/remove", {{"ID", std::to_string(member)}}));
+  return {};
+}
+
+}  // namespace cairn::cluster

@@ -1,0 +1,71 @@
+// EtcdClient: the calls of etcd's v3 API that Cairn uses, by its JSON gateway over TLS. Blocks; one thread at a time.
+//
+// A call that an endpoint fails to answer goes to the next one, so it may be executed twice. Errors: unavailable (no
+// endpoint gave an answer; the outcome is unknown), condition_failed (etcd refused it).
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <nlohmann/json_fwd.hpp>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+#include "base/time.h"
+#include "cluster/etcd/certificates.h"
+#include "cluster/survey.h"
+
+namespace cairn::cluster {
+
+class EtcdClient {
+ public:
+  struct Item {
+    std::string key;
+    std::string value;
+    uint64_t created = 0;  // revisions
+    uint64_t modified = 0;
+  };
+
+  EtcdClient(std::string authority_certificate, Certificate own);
+
+  // host:port each, the preferred one first.
+  void set_endpoints(std::vector<std::string> endpoints);
+  // From any thread: the call in flight and all later ones fail soon.
+  void interrupt() { interrupted_ = true; }
+
+  // Linearizable. Only items modified after the revision `after`.
+  Result<std::vector<Item>> get(const std::string& key, bool is_prefix, uint64_t after = 0);
+  // False: the key's revision is not `modified` (0: absent).
+  Result<bool> put_if(const std::string& key, const std::string& value, uint64_t modified);
+  Result<void> put(const std::string& key, uint64_t lease);
+  Result<void> erase(const std::string& key);
+
+  Result<uint64_t> grant_lease(Duration ttl);
+  // False: it has expired.
+  Result<bool> renew_lease(uint64_t lease);
+
+  // As the answering member knows them.
+  Result<std::vector<EtcdMember>> members();
+  // All members, with the new one.
+  Result<std::vector<EtcdMember>> add_learner(const std::string& peer);
+  Result<void> promote(uint64_t member);
+  Result<void> remove(uint64_t member);
+
+ private:
+  struct Cleanup {
+    void operator()(void* curl) const;
+  };
+
+  Result<nlohmann::json> call(const char* path, const nlohmann::json& request);
+  Result<nlohmann::json> post(const std::string& url, const std::string& body);
+
+  std::vector<std::string> endpoints_;
+  size_t current_ = 0;
+  std::unique_ptr<void, Cleanup> curl_;  // keeps the connections
+  // cairn-allow(lock): set by the thread that stops the node while the control thread blocks
+  std::atomic<bool> interrupted_{false};
+};
+
+}  // namespace cairn::cluster

@@ -1,0 +1,177 @@
+#include "cluster/etcd/supervisor.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+
+#include "base/log.h"
+
+namespace cairn::cluster {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr Duration kEtcdRestartPause = seconds(2);
+constexpr uintmax_t kMaxEtcdLogBytes = uintmax_t{8} << 20;
+constexpr std::string_view kGenerationPrefix = "generation-";
+
+// Written anew at each start, so they need not be durable.
+Result<void> write_private(const std::string& path, const std::string& text) {
+  std::ofstream file(path, std::ios::trunc);
+  std::error_code failed;
+  fs::permissions(path, fs::perms::owner_read | fs::perms::owner_write, failed);
+  file << text << std::flush;
+  if (!file || failed) return Error(Errc::io_error, fmt::format("can't write {}", path));
+  return {};
+}
+
+const EtcdMember* member_at(const std::vector<EtcdMember>& members, const std::string& peer) {
+  const auto found = std::ranges::find(members, peer, &EtcdMember::peer);
+  return found == members.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+Result<std::string> find_etcd(const std::string& program) {
+  if (auto path = find_program(program)) return *std::move(path);
+  return Error(Errc::not_found,
+               fmt::format("a cluster needs etcd, and '{}' is not installed: apt-get install etcd-server, or set "
+                           "cluster.etcd to its path",
+                           program));
+}
+
+std::string EtcdSupervisor::data_path() const {
+  return fmt::format("{}/{}{}", options_.directory, kGenerationPrefix, generation_);
+}
+
+// etcd itself tells a restart from a first start by its write-ahead log.
+bool EtcdSupervisor::has_data() const {
+  std::error_code ignored;
+  return fs::exists(data_path() + "/member/wal", ignored);
+}
+
+void EtcdSupervisor::discard_data() {
+  process_.stop();
+  std::error_code ignored;
+  fs::remove_all(data_path(), ignored);
+}
+
+void EtcdSupervisor::switch_generation(uint32_t generation) {
+  process_.stop();
+  generation_ = generation;
+  next_start_ = {};
+  std::error_code ignored;
+  for (uint32_t old = 1; old < generation; ++old) {
+    fs::remove_all(fmt::format("{}/{}{}", options_.directory, kGenerationPrefix, old), ignored);
+  }
+}
+
+Result<void> EtcdSupervisor::found(const control::ClusterMap& map) {
+  // The earlier generation's data stays until the map has moved on: this attempt may fail.
+  process_.stop();
+  generation_ = map.etcd_generation;
+  discard_data();
+  return start(map, {}, true);
+}
+
+Result<void> EtcdSupervisor::restart(const control::ClusterMap& map) {
+  if (generation_ != map.etcd_generation) switch_generation(map.etcd_generation);
+  if (process_.running() || !has_data() || clock_.now() < next_start_) return {};
+  if (next_start_ != Time{} && map.find_node(options_.node)->runs_etcd) {
+    LOG(warn, "etcd has ended and is started again; see {}", log_path());
+  }
+  return start(map, {}, false);
+}
+
+Result<void> EtcdSupervisor::step(const control::ClusterMap& map) {
+  const control::NodeEntry* self = map.find_node(options_.node);
+  if (self == nullptr) return {};
+  // Before anything is asked: the quorum may depend on it.
+  TRY(restart(map));
+  const bool runs = process_.running();
+  std::error_code failed;
+  if (runs && fs::file_size(log_path(), failed) > kMaxEtcdLogBytes && !failed) fs::resize_file(log_path(), 0, failed);
+  if (runs && votes_ && self->runs_etcd) return {};
+  if (!runs && !has_data()) return self->runs_etcd ? join(map) : Result<void>();
+  // A member without a quorum answers from what it last knew; a linearizable read first rules that out.
+  TRY(client_.get("/", false));
+  TRY(const std::vector<EtcdMember> members, client_.members());
+  const EtcdMember* own = member_at(members, self->etcd_peer);
+  if (own == nullptr) {
+    LOG(info, "this node is no longer a member of etcd");
+    discard_data();
+    return {};
+  }
+  votes_ = !own->learner;
+  // Refused until it has caught up.
+  if (own->learner && self->runs_etcd) (void)client_.promote(own->id);
+  return {};
+}
+
+Result<void> EtcdSupervisor::join(const control::ClusterMap& map) {
+  if (clock_.now() < next_start_) return {};
+  const std::string& peer = map.find_node(options_.node)->etcd_peer;
+  TRY(std::vector<EtcdMember> members, client_.members());
+  const EtcdMember* own = member_at(members, peer);
+  if (own != nullptr && (!own->learner || !own->name.empty())) {
+    LOG(warn, "this node's etcd member has lost its data and joins anew");
+    TRY(client_.remove(own->id));
+    own = nullptr;
+  }
+  if (own == nullptr) {
+    TRY(members, client_.add_learner(peer));
+  }
+  std::erase_if(members, [&](const EtcdMember& member) { return member.peer == peer; });
+  discard_data();
+  return start(map, members, false);
+}
+
+Result<void> EtcdSupervisor::start(const control::ClusterMap& map, const std::vector<EtcdMember>& others, bool founds) {
+  next_start_ = clock_.now() + kEtcdRestartPause;
+  votes_ = founds;
+  TRY(const std::string program, find_etcd(options_.program));
+  const std::string& folder = options_.directory;
+  std::error_code failed;
+  fs::create_directories(folder, failed);
+  if (failed) return Error(Errc::io_error, fmt::format("can't make {}: {}", folder, failed.message()));
+  TRY(write_private(folder + "/authority.crt", options_.authority_certificate));
+  TRY(write_private(folder + "/node.crt", options_.own.certificate));
+  TRY(write_private(folder + "/node.key", options_.own.key));
+
+  const control::NodeEntry& self = *map.find_node(options_.node);
+  std::string members = fmt::format("{}=https://{}", self.id.to_string(), self.etcd_peer);
+  for (const EtcdMember& other : others) members += fmt::format(",{:x}=https://{}", other.id, other.peer);
+  std::vector<std::string> command = {
+      program,
+      "--name=" + self.id.to_string(),
+      "--data-dir=" + data_path(),
+      "--listen-client-urls=https://" + self.etcd_client,
+      "--advertise-client-urls=https://" + self.etcd_client,
+      "--listen-peer-urls=https://" + self.etcd_peer,
+      "--initial-advertise-peer-urls=https://" + self.etcd_peer,
+      "--initial-cluster=" + members,
+      founds ? "--initial-cluster-state=new" : "--initial-cluster-state=existing",
+      fmt::format("--initial-cluster-token={}-{}", map.cluster.to_string(), generation_),
+      // A machine with several addresses may call from another than the one in its certificate.
+      "--experimental-peer-skip-client-san-verification",
+      // That check wants five quiet seconds between changes. Members join as learners, and the planner checks removals.
+      "--strict-reconfig-check=false",
+      "--pre-vote",
+      "--auto-compaction-mode=revision",
+      "--auto-compaction-retention=100",
+      "--snapshot-count=1000",
+      "--logger=zap",
+      "--log-level=warn",
+  };
+  for (const char* side : {"", "peer-"}) {
+    command.push_back(fmt::format("--{}client-cert-auth", side));
+    command.push_back(fmt::format("--{}trusted-ca-file={}/authority.crt", side, folder));
+    command.push_back(fmt::format("--{}cert-file={}/node.crt", side, folder));
+    command.push_back(fmt::format("--{}key-file={}/node.key", side, folder));
+  }
+  return process_.start(std::move(command), log_path());
+}
+
+}  // namespace cairn::cluster

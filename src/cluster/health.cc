@@ -1,0 +1,244 @@
+#include "cluster/health.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "base/units.h"
+#include "cluster/planner/planner.h"
+
+namespace cairn::cluster {
+namespace {
+
+// Far below the 15 minutes at which S3 signatures fail, far above a ping's error.
+constexpr Duration kClockTolerance = seconds(5);
+
+std::string count_of(size_t count, std::string_view noun) {
+  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+}
+
+Capacity capacity_of(const Survey& survey, const std::vector<GroupCondition>& groups) {
+  std::map<std::pair<Id128, uint32_t>, uint64_t> replicas;
+  for (const GroupCondition& group : groups) {
+    for (const ReplicaCondition& replica : group.replicas) {
+      if (!replica.leaving) ++replicas[{replica.place.device, replica.place.shard}];
+    }
+  }
+  Capacity capacity;
+  std::optional<uint64_t> per_group;
+  for (const auto& [id, node] : survey.nodes) {
+    if (!node.report) continue;
+    for (const ShardReport& shard : node.report->shards) {
+      capacity.total_bytes += shard.total_bytes;
+      capacity.used_bytes += shard.used_bytes;
+      capacity.reserve_bytes += shard.reserve_bytes;
+      const uint64_t sharing = replicas[{shard.place.device, shard.place.shard}];
+      if (sharing == 0 || !shard.problem.empty()) continue;
+      per_group = std::min(per_group.value_or(UINT64_MAX), shard.free_bytes() / sharing);
+    }
+  }
+  const auto serving = std::ranges::count_if(groups, [](const GroupCondition& group) { return !!group.leader; });
+  capacity.available_bytes = per_group.value_or(0) * static_cast<uint64_t>(serving);
+  return capacity;
+}
+
+std::vector<NodeSummary> summarise_nodes(const Survey& survey, const std::vector<GroupCondition>& groups) {
+  std::vector<NodeSummary> nodes;
+  std::map<Id128, size_t> position;
+  for (const control::NodeEntry& entry : survey.map.nodes) {
+    const NodeObservation& seen = survey.nodes.at(entry.id);
+    position[entry.id] = nodes.size();
+    NodeSummary& node = nodes.emplace_back(entry, seen.state, seen.silent_for, entry.id == survey.etcd.controller);
+    if (!seen.report) continue;
+    for (const ShardReport& shard : seen.report->shards) {
+      node.total_bytes += shard.total_bytes;
+      node.used_bytes += shard.used_bytes;
+    }
+  }
+  for (const GroupCondition& group : groups) {
+    if (group.leader) ++nodes[position[*group.leader]].leaders;
+    for (const ReplicaCondition& replica : group.replicas) {
+      ++nodes[position[replica.node]].replicas;
+      nodes[position[replica.node]].replica_bytes += group.bytes;
+    }
+  }
+  return nodes;
+}
+
+void count_groups(const Survey& survey, const std::vector<GroupCondition>& groups, Health& health) {
+  for (const GroupCondition& group : groups) {
+    if (!group.leader) {
+      ++health.unavailable_groups;
+      continue;
+    }
+    if (group.whole_replicas() < health.replicas) ++health.degraded_groups;
+    size_t copies = 0;
+    size_t moves = 0;
+    for (const ReplicaCondition& replica : group.replicas) {
+      const control::NodeEntry& node = *survey.map.find_node(replica.node);
+      if (!replica.absent && !replica.is_whole() && !replica.leaving) ++copies;
+      if (node.draining || node.removing || survey.map.find_device(replica.place.device)->draining) ++moves;
+    }
+    if (copies + moves > 0) ++health.copying_groups;
+    health.bytes_to_copy += std::max(copies, moves) * group.bytes;
+  }
+  double speed = 0;
+  for (const auto& [id, node] : survey.nodes) {
+    if (!node.report || node.report->copying_for <= Duration{}) continue;
+    speed += static_cast<double>(node.report->copied_bytes) / node.report->copying_for.seconds();
+  }
+  if (speed >= 1 && health.bytes_to_copy > 0) {
+    health.eta = seconds(static_cast<int64_t>(std::min(static_cast<double>(health.bytes_to_copy) / speed, 1e9)) + 1);
+  }
+}
+
+void explain_groups(const Survey& survey, const std::vector<GroupCondition>& groups, Health& health) {
+  std::set<std::string> needed;
+  Duration unavailable_for{};
+  Duration degraded_for{};
+  size_t fewest = health.replicas;
+  bool absences = false;
+  for (const GroupCondition& group : groups) {
+    if (group.leader) fewest = std::min(fewest, group.whole_replicas());
+    for (const ReplicaCondition& replica : group.replicas) {
+      if (!replica.absent) continue;
+      absences = true;
+      Duration& longest = group.leader ? degraded_for : unavailable_for;
+      longest = std::max(longest, replica.absent_for);
+      if (!group.leader) needed.insert(survey.map.find_node(replica.node)->name);
+    }
+  }
+  if (health.unavailable_groups > 0) {
+    health.problems.emplace_back(
+        "groups_unavailable", fmt::format("{} of {} groups have no quorum", health.unavailable_groups, health.groups),
+        unavailable_for, "reads and writes of their data fail",
+        needed.empty() ? "wait for the election; if it lasts, check the network between the nodes"
+                       : fmt::format("bring back these nodes or their devices: {}", fmt::join(needed, ", ")));
+  }
+  if (is_outage(survey, groups)) {
+    health.problems.emplace_back("rebuild_paused", "so many nodes are away that nothing is rebuilt", Duration{},
+                                 "the remaining replicas stay the only ones",
+                                 "bring the nodes back; for one that is lost: cairn node remove NODE --dead");
+  }
+  const auto staying = static_cast<size_t>(std::ranges::count(survey.map.nodes, false, &control::NodeEntry::removing));
+  if (health.degraded_groups > 0) {
+    const std::string cure =
+        staying < health.replicas
+            ? fmt::format("add {}: cairn cluster token", count_of(health.replicas - staying, "node"))
+        : absences                        ? "see to the nodes and devices named here"
+        : health.groups_without_place > 0 ? "make room for the missing replicas"
+                                          : "wait while the replicas catch up: cairn health --wait 1h";
+    health.problems.emplace_back(
+        "groups_degraded",
+        fmt::format("{} of {} groups have fewer than {} replicas in sync", health.degraded_groups, health.groups,
+                    health.replicas),
+        degraded_for,
+        fewest <= 1 ? "some data has a single copy: one more failure loses it" : "one more failure can stop their I/O",
+        cure);
+  }
+  if (health.groups_without_place > 0 && staying >= health.replicas) {
+    health.problems.emplace_back(
+        "no_place", fmt::format("no node has room for a replica of {}", count_of(health.groups_without_place, "group")),
+        Duration{}, "rebuilding and draining wait", "add a node or a device, or delete data");
+  }
+}
+
+void explain_devices(const Survey& survey, const control::NodeEntry& node, Health& health) {
+  std::set<Id128> failed;
+  uint64_t damaged = 0;
+  bool full = false;
+  for (const ShardReport& shard : survey.nodes.at(node.id).report->shards) {
+    damaged += shard.damaged_pages;
+    full = full || (shard.problem.empty() && shard.free_bytes() < shard.total_bytes / 20);
+    if (shard.problem.empty() || !failed.insert(shard.place.device).second) continue;
+    const std::string device = shard.place.device.to_string().substr(0, 8);
+    health.problems.emplace_back(
+        "device_failed", fmt::format("device {} of node {} has failed: {}", device, node.name, shard.problem),
+        shard.failed_for, "its replicas take no part",
+        fmt::format("on that node, bring it back, or run cairn device add PATH and cairn device remove {}", device));
+  }
+  for (const ReplicaReport& replica : survey.nodes.at(node.id).report->replicas) {
+    if (replica.problem.empty() || !failed.empty()) continue;
+    health.problems.emplace_back(
+        "replica_failed", fmt::format("group {} has failed on node {}: {}", replica.group, node.name, replica.problem),
+        replica.failed_for, "that replica takes no part", "see the node's log");
+    break;
+  }
+  if (damaged > 0) {
+    health.problems.emplace_back(
+        "corruption", fmt::format("node {} has {}", node.name, count_of(damaged, "corrupt page")), Duration{},
+        "that data has a copy less until it is repaired", "on that node: cairn check scrub");
+  }
+  if (full) {
+    health.problems.emplace_back("nearly_full", fmt::format("a device of node {} is nearly full", node.name),
+                                 Duration{}, "writes will be refused", "delete data, or add a device or a node");
+  }
+}
+
+void explain_nodes(const Survey& survey, Health& health) {
+  for (const NodeSummary& node : health.nodes) {
+    const std::string& name = node.entry.name;
+    if (node.state != NodeState::up) {
+      health.problems.emplace_back(
+          "node_down", fmt::format("node {} at {} does not answer", name, node.entry.address), node.silent_for,
+          node.replicas == 0 ? "nothing: it holds no replicas"
+                             : fmt::format("{} lack its replica; after {} they are rebuilt where there is a place",
+                                           count_of(node.replicas, "group"), format_duration(survey.rebuild_after)),
+          fmt::format("start it or repair its network; if it is lost: cairn node remove {} --dead", name));
+      continue;
+    }
+    explain_devices(survey, node.entry, health);
+    const Duration offset = survey.nodes.at(node.entry.id).clock_offset;
+    if (std::abs(offset.ns) <= kClockTolerance.ns) continue;
+    health.problems.emplace_back(
+        "clock_skew",
+        fmt::format("the clock of node {} is {} {} this node's", name,
+                    format_duration(nanoseconds(std::abs(offset.ns))), offset.ns > 0 ? "ahead of" : "behind"),
+        Duration{}, "timestamps differ, and beyond 15 minutes S3 refuses signatures; data is safe",
+        "run NTP on all nodes");
+  }
+}
+
+}  // namespace
+
+Health health_of(const Survey& survey) {
+  const std::vector<GroupCondition> groups = assess(survey);
+  const Plan next = plan(survey, groups);
+  Health health{.is_cluster = survey.map.is_cluster(),
+                .epoch = survey.map.epoch,
+                .replicas = survey.wanted_replicas(),
+                .rebuild_rate = survey.map.rebuild_rate,
+                .groups = survey.map.group_count(),
+                .groups_without_place = next.without_place,
+                .capacity = capacity_of(survey, groups),
+                .nodes = summarise_nodes(survey, groups)};
+  count_groups(survey, groups, health);
+  explain_groups(survey, groups, health);
+  explain_nodes(survey, health);
+  const bool etcd_down = !survey.etcd.problem.empty();
+  if (etcd_down) {
+    health.problems.emplace_back(
+        "etcd_unavailable", "etcd is unavailable: " + survey.etcd.problem, survey.etcd.failed_for,
+        "I/O goes on, but no node can join or leave, and nothing is rebuilt",
+        "start the nodes that run it (cairn node list); if its data is lost: cairn cluster restore");
+  }
+  health.healthy = std::ranges::all_of(groups, [&](const GroupCondition& group) {
+    return group.whole_replicas() >= health.replicas &&
+           std::ranges::all_of(group.replicas, [](auto& replica) { return replica.leaving || replica.is_whole(); });
+  });
+  const bool at_rest = std::ranges::all_of(groups, [&](const GroupCondition& group) {
+    return group.stable && std::ranges::none_of(group.replicas, &ReplicaCondition::leaving);
+  });
+  // Without etcd the controller does nothing, so there is nothing to wait for.
+  const bool idle =
+      !survey.map.is_cluster() || etcd_down || (at_rest && !next.map && etcd_matches(survey.map, survey.etcd.members));
+  health.settled = health.healthy && idle;
+  return health;
+}
+
+}  // namespace cairn::cluster

@@ -1,0 +1,62 @@
+// Health: what a survey means to an operator: what is wrong, since when, what it endangers and what to do.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "cluster/survey.h"
+
+namespace cairn::cluster {
+
+struct Problem {
+  std::string code;  // for scripts
+  std::string what;
+  Duration since{};  // as far as the reporting node knows; zero: unknown
+  std::string danger;
+  std::string cure;
+};
+
+struct NodeSummary {
+  control::NodeEntry entry{};
+  NodeState state = NodeState::up;
+  Duration silent_for{};
+  bool controller = false;
+  uint32_t replicas = 0;
+  uint32_t leaders = 0;
+  uint64_t replica_bytes = 0;  // also known while it is down, from the other replicas
+  uint64_t total_bytes = 0;
+  uint64_t used_bytes = 0;
+};
+
+// The first three are raw bytes of the shards that answer.
+struct Capacity {
+  uint64_t total_bytes = 0;
+  uint64_t used_bytes = 0;
+  uint64_t reserve_bytes = 0;
+  // What clients can write, spread over all groups, until the first shard is full.
+  uint64_t available_bytes = 0;
+};
+
+struct Health {
+  bool is_cluster = false;
+  bool healthy = false;  // every group has all its replicas, in sync, on nodes that are up
+  bool settled = false;  // and the controller has nothing left to do
+  uint64_t epoch = 0;
+  uint32_t replicas = 1;
+  uint64_t rebuild_rate = 0;
+  uint32_t groups = 0;
+  uint32_t degraded_groups = 0;     // serve, with fewer replicas than wanted
+  uint32_t unavailable_groups = 0;  // have no leader
+  uint32_t copying_groups = 0;      // a replica is catching up, or is to move
+  uint32_t groups_without_place = 0;
+  uint64_t bytes_to_copy = 0;
+  Duration eta{};  // zero: unknown
+  Capacity capacity{};
+  std::vector<Problem> problems{};
+  std::vector<NodeSummary> nodes{};
+};
+
+Health health_of(const Survey& survey);
+
+}  // namespace cairn::cluster

@@ -1,0 +1,57 @@
+#include "cluster/join/joiner.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "reactor/deadline.h"
+#include "replica/small_or_data.h"
+#include "srpc/reactor_host.h"
+
+namespace cairn::cluster {
+namespace {
+
+constexpr Duration kJoinConnectTimeout = seconds(5);
+constexpr Duration kJoinCallTimeout = seconds(20);
+
+Task<Result<Invitation>> call_join(srpc::ReactorHost* host, srpc::Channel* channel, const JoinToken* token) {
+  Reactor& reactor = host->reactor();
+  Deadline connecting(reactor, reactor.now() + kJoinConnectTimeout);
+  CO_TRY(co_await channel->wait_attempt(connecting.token()));
+  const methods::JoinRequest request = token->request(reactor.rng());
+  CO_TRY(const auto reply,
+         co_await channel->call<methods::Join>({.meta = request}, {.deadline = reactor.now() + kJoinCallTimeout}));
+  co_return open_invitation(replica::metadata_bytes(reply.data), token->secret, request.nonce);
+}
+
+Task<Result<Invitation>> ask_node(srpc::ReactorHost* host, const JoinToken* token, Address node, bool tls) {
+  const srpc::KeyRing keys({token->guest_key});
+  srpc::Channel channel(host->reactor(), host->metrics(), host->connector(node, srpc::Way::tcp, tls ? &keys : nullptr),
+                        {.poll_group = 0, .client_id = Id128::random(host->reactor().rng()), .keys = &keys});
+  auto invitation = co_await call_join(host, &channel, token);
+  co_await channel.close();
+  co_return invitation;
+}
+
+}  // namespace
+
+Result<Invitation> fetch_invitation(const JoinToken& token, bool tls) {
+  TRY(const auto host,
+      srpc::ReactorHost::create({.mode = Mode::economy, .wake_cost = microseconds(50), .memory = size_t{16} << 20}));
+  std::vector<std::string> failures;
+  for (const std::string& address : token.addresses) {
+    TRY(const Address node, Address::parse(address));
+    auto invitation = host->run(&ask_node, host.get(), &token, node, tls);
+    if (invitation || invitation.code() == Errc::permission_denied) return invitation;
+    const Error& error = invitation.error();
+    failures.push_back(fmt::format("{}: {}", address,
+                                   error.code() == Errc::unauthenticated ? "not a node of the token's cluster"
+                                   : error.code() == Errc::timed_out     ? "no answer"
+                                                                         : error.message()));
+  }
+  return Error(Errc::unavailable,
+               fmt::format("can't join through any address in the token ({}); check that the cluster runs and is "
+                           "reachable, or get a new token with: cairn cluster token",
+                           fmt::join(failures, "; ")));
+}
+
+}  // namespace cairn::cluster

@@ -1,0 +1,21 @@
+// What all nodes of a cluster share, and a joining node must be given.
+#pragma once
+
+#include <string>
+
+#include "cluster/etcd/certificates.h"
+
+namespace cairn::cluster {
+
+struct Secrets {
+  std::string cluster_keys{};  // as the key file has them
+  std::string admin_token{};
+  // The access key that the first node made at its first start.
+  std::string access_key{};
+  std::string secret_key{};
+  Certificate authority{};
+
+  bool operator==(const Secrets&) const = default;
+};
+
+}  // namespace cairn::cluster

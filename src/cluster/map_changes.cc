@@ -1,0 +1,162 @@
+#include "cluster/map_changes.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/units.h"
+#include "reactor/address.h"
+
+namespace cairn::cluster {
+namespace {
+
+// A node that is away may know later maps of the lost etcd. Their epochs and member numbers must not recur.
+constexpr uint64_t kEpochGap = uint64_t{1} << 20;
+constexpr uint32_t kMemberGap = 1000;
+
+bool on_loopback(const control::NodeEntry& node) {
+  const auto address = Address::parse(node.address);
+  return address && address->is_loopback();
+}
+
+void take_addresses(control::NodeEntry& entry, const control::NodeEntry& self) {
+  entry.address = self.address;
+  entry.poll_groups = self.poll_groups;
+  entry.etcd_client = self.etcd_client;
+  entry.etcd_peer = self.etcd_peer;
+}
+
+Result<void> check_room(const Survey& survey, const control::NodeEntry& node) {
+  uint64_t needed = 0;
+  for (const GroupCondition& group : assess(survey)) {
+    if (std::ranges::find(group.replicas, node.id, &ReplicaCondition::node) != group.replicas.end()) {
+      needed += group.bytes;
+    }
+  }
+  uint32_t others = 0;
+  uint64_t room = 0;
+  for (const control::NodeEntry& other : survey.map.nodes) {
+    if (other.id == node.id || other.draining || other.removing || !survey.is_up(other.id)) continue;
+    ++others;
+    for (const ShardReport& shard : survey.nodes.at(other.id).report->shards) room += shard.free_bytes();
+  }
+  if (others < survey.wanted_replicas()) {
+    return Error(Errc::condition_failed,
+                 fmt::format("{} replicas need as many nodes, and without {} there are {} that can take data; add a "
+                             "node first: cairn cluster token",
+                             survey.wanted_replicas(), node.name, others));
+  }
+  if (needed <= room) return {};
+  return Error(Errc::no_space, fmt::format("node {} holds {}, and the others have room for {}; add a node or a device",
+                                           node.name, format_size(needed), format_size(room)));
+}
+
+}  // namespace
+
+Result<control::NodeEntry> find_node(const control::ClusterMap& map, std::string_view name) {
+  const control::NodeEntry* found = nullptr;
+  for (const control::NodeEntry& node : map.nodes) {
+    if (node.name != name && node.address != name && (name.size() < 4 || !node.id.to_string().starts_with(name))) {
+      continue;
+    }
+    if (found != nullptr) return Error(Errc::invalid_argument, "several nodes match; give more of the id");
+    found = &node;
+  }
+  if (found == nullptr) return Error(Errc::not_found, "no such node: cairn node list shows them");
+  return *found;
+}
+
+Result<void> check_address(const control::ClusterMap& map, const control::NodeEntry& self) {
+  for (const control::NodeEntry& other : map.nodes) {
+    if (other.id == self.id) continue;
+    if (on_loopback(self) && !on_loopback(other)) {
+      return Error(Errc::invalid_argument,
+                   fmt::format("the other nodes can't reach this one at {}; set cluster.address to an IP address of "
+                               "this machine that they can",
+                               self.address));
+    }
+    if (!on_loopback(self) && on_loopback(other)) {
+      return Error(Errc::invalid_argument,
+                   fmt::format("node {} listens on loopback ({}) and this one on {}; set cluster.address on all nodes "
+                               "or on none",
+                               other.name, other.address, self.address));
+    }
+    for (const std::string* mine : {&self.address, &self.etcd_client, &self.etcd_peer}) {
+      if (*mine != other.address && *mine != other.etcd_client && *mine != other.etcd_peer) continue;
+      return Error(Errc::already_exists,
+                   fmt::format("{0} belongs to node {1}; set another ports.base, or if this node replaces it, first "
+                               "run: cairn node remove {1} --dead",
+                               *mine, other.name));
+    }
+  }
+  return {};
+}
+
+Result<void> register_node(control::ClusterMap& map, const control::NodeEntry& self,
+                           const std::vector<control::DeviceEntry>& devices) {
+  if (std::ranges::find(map.removed_nodes, self.id) != map.removed_nodes.end()) {
+    return Error(Errc::permission_denied, "this node was removed from the cluster; join with an empty data directory");
+  }
+  TRY(check_address(map, self));
+  const auto known = std::ranges::find(map.nodes, self.id, &control::NodeEntry::id);
+  if (known != map.nodes.end()) {
+    // Its member is known to etcd by the old address. The planner replaces it.
+    if (known->etcd_peer != self.etcd_peer || known->etcd_client != self.etcd_client) known->runs_etcd = false;
+    take_addresses(*known, self);
+    return {};
+  }
+  map.nodes.push_back(self);
+  for (control::DeviceEntry device : devices) {
+    device.first_shard = map.next_shard(self.id);
+    map.devices.push_back(device);
+  }
+  return {};
+}
+
+control::ClusterMap with_new_etcd(control::ClusterMap map, const control::NodeEntry& self) {
+  const bool replaces_one = map.etcd_generation++ > 0;
+  map.epoch += replaces_one ? kEpochGap : 1;
+  for (control::NodeEntry& node : map.nodes) {
+    node.runs_etcd = node.id == self.id;
+    if (node.runs_etcd) take_addresses(node, self);
+  }
+  for (control::GroupEntry& group : map.groups) {
+    if (!replaces_one || !group.replicated()) continue;
+    group.last_member = std::max(group.last_member, std::ranges::max(group.members)) + kMemberGap;
+    group.epoch = map.epoch;
+  }
+  return map;
+}
+
+Result<void> check_departure(const Survey& survey, const Id128& id, Departure how) {
+  const control::NodeEntry* node = survey.map.find_node(id);
+  if (node == nullptr || how == Departure::stay) return {};
+  const bool up = survey.is_up(id);
+  if (how == Departure::remove && !up) {
+    return Error(
+        Errc::condition_failed,
+        fmt::format("node {0} does not answer; start it, or if it is lost: cairn node remove {0} --dead", node->name));
+  }
+  if (how != Departure::remove_dead) return check_room(survey, *node);
+  if (up) {
+    return Error(Errc::condition_failed,
+                 fmt::format("node {} is up; remove it without --dead, so that its data moves first", node->name));
+  }
+  const auto stuck = std::ranges::count_if(assess(survey), [&](const GroupCondition& group) {
+    return !group.leader && std::ranges::find(group.replicas, id, &ReplicaCondition::node) != group.replicas.end();
+  });
+  if (stuck == 0) return {};
+  return Error(Errc::condition_failed,
+               fmt::format("{} groups have no quorum without node {}; cairn health names the nodes to bring back",
+                           stuck, node->name));
+}
+
+Result<void> set_departure(control::ClusterMap& map, const Id128& id, Departure how) {
+  const auto node = std::ranges::find(map.nodes, id, &control::NodeEntry::id);
+  if (node == map.nodes.end()) return {};
+  node->draining = how != Departure::stay;
+  if (how != Departure::drain) node->removing = node->draining;
+  return {};
+}
+
+}  // namespace cairn::cluster

@@ -1,0 +1,33 @@
+// The changes of the cluster map that operators and joining nodes ask for. Each checks first and changes nothing when
+// it refuses, and each may be applied twice (MapChange). `map` has the next epoch already.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "cluster/survey.h"
+#include "control/cluster_map.h"
+
+namespace cairn::cluster {
+
+inline constexpr uint32_t kMaxReplicas = 7;
+
+// By its name, its address, or the first four or more digits of its id. Errors: not_found, invalid_argument.
+Result<control::NodeEntry> find_node(const control::ClusterMap& map, std::string_view name);
+
+// Whether the others can tell this node from all of them, and reach it. Errors: invalid_argument, already_exists.
+Result<void> check_address(const control::ClusterMap& map, const control::NodeEntry& self);
+// Enters a new node with its devices, or the new addresses and poll groups of a known one.
+Result<void> register_node(control::ClusterMap& map, const control::NodeEntry& self,
+                           const std::vector<control::DeviceEntry>& devices);
+
+// The map for a new etcd whose only member is `self`, made from the newest map that is known.
+control::ClusterMap with_new_etcd(control::ClusterMap map, const control::NodeEntry& self);
+
+enum class Departure : uint8_t { stay, drain, remove, remove_dead };
+// Whether the data is safe without the node, and has room elsewhere. Errors: condition_failed, no_space.
+Result<void> check_departure(const Survey& survey, const Id128& node, Departure how);
+Result<void> set_departure(control::ClusterMap& map, const Id128& node, Departure how);
+
+}  // namespace cairn::cluster

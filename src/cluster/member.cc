@@ -1,0 +1,158 @@
+#include "cluster/member.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "cluster/join/token.h"
+#include "reactor/address.h"
+#include "reactor/turn.h"
+#include "replica/small_or_data.h"
+
+namespace cairn::cluster {
+namespace {
+
+// Longer than a ping takes to bring the newest map, and than etcd needs for an election.
+constexpr Duration kRestoreWait = seconds(3);
+
+Result<void> no_change(control::ClusterMap&) { return {}; }
+
+}  // namespace
+
+Member::Member(const Context& context)
+    : context_(context),
+      local_(context.watch.local),
+      peers_(context.watch),
+      controller_({.reactor = context.reactor,
+                   .registry = context.watch.registry,
+                   .control_thread = context.control_thread,
+                   .local = local_,
+                   .peers = peers_,
+                   .node = context.watch.node}),
+      founding_(context.reactor, 1) {}
+
+void Member::register_with(srpc::Server& server) {
+  peers_.register_with(server);
+  server.register_method<methods::Join>(*this, &Member::on_join, {.max_concurrent = 16, .max_data = 0, .guests = true});
+}
+
+void Member::start(ControlPlane* plane) {
+  peers_.open();
+  plane_ = plane;
+  if (plane != nullptr) controller_.start(*plane);
+}
+
+Task<void> Member::close() {
+  plane_ = nullptr;
+  co_await controller_.close();
+  co_await peers_.close();
+}
+
+Result<void> Member::require_cluster() const {
+  if (plane_ != nullptr) return {};
+  return Error(Errc::condition_failed, "this node is not part of a cluster; form one with: cairn cluster init");
+}
+
+uint64_t Member::now_unix_s() const { return static_cast<uint64_t>(context_.watch.wall.unix_ns() / seconds(1).ns); }
+
+Task<Health> Member::health() { co_return health_of(co_await controller_.survey()); }
+
+Task<Result<void>> Member::init(uint32_t replicas) {
+  ASSERT(replicas >= 1 && replicas <= kMaxReplicas);
+  CO_TRY(co_await founding_.take());
+  const Turn turn(founding_);
+  if (local_.map().is_cluster()) {
+    co_return Error(Errc::already_exists,
+                    "this node is part of a cluster already; to add a node, get a token with: cairn cluster token");
+  }
+  const NodeReport report = co_await local_.report();
+  for (const ShardReport& shard : report.shards) {
+    if (shard.problem.empty()) continue;
+    co_return Error(Errc::condition_failed,
+                    fmt::format("a device has failed ({}); repair or remove it first: cairn status", shard.problem));
+  }
+  CO_TRY(const Founder::Prepared prepared, co_await context_.founder.prepare());
+  control::ClusterMap map = with_new_etcd(local_.map(), prepared.self);
+  map.replicas = replicas;
+  const Result<void> founded = co_await controller_.found(*prepared.plane, std::move(map));
+  co_await context_.founder.conclude();
+  CO_TRY(founded);
+  if (!local_.map().is_cluster()) co_return Error(Errc::busy, "a device came or went meanwhile; try again");
+  LOG(info, "this node has formed a cluster with {} replicas", replicas);
+  start(prepared.plane);
+  co_return Result<void>();
+}
+
+Result<IssuedToken> Member::token(Duration valid_for) {
+  TRY(require_cluster());
+  const control::ClusterMap& map = local_.map();
+  std::vector<std::string> addresses;
+  for (const control::NodeEntry& node : map.nodes) {
+    if (!peers_.answers(node.id)) continue;
+    addresses.insert(node.id == context_.watch.node ? addresses.begin() : addresses.end(), node.address);
+  }
+  const bool loopback = Address::parse(addresses.front()).value_or(Address()).is_loopback();
+  const uint64_t expires = now_unix_s() + static_cast<uint64_t>((valid_for.ms() + 999) / 1000);
+  const JoinToken token = JoinToken::issue(context_.watch.keys.proving(), map.cluster, std::move(addresses), expires);
+  return IssuedToken{.text = token.to_string(), .expires_unix_s = expires, .loopback = loopback};
+}
+
+Task<Result<srpc::Message<srpc::None>>> Member::on_join(srpc::CallContext& context,
+                                                        srpc::Message<methods::JoinRequest> request) {
+  if (plane_ == nullptr) co_return Error(Errc::unavailable, "the node is starting or stopping");
+  CO_TRY(const srpc::SharedKey secret, check_request(request.meta, context_.watch.keys.accepted(), now_unix_s()));
+  // Said now, the joiner has changed nothing yet.
+  if (!controller_.etcd_problem().empty()) {
+    co_return Error(Errc::unavailable, "no node can join while etcd is unavailable; see cairn health");
+  }
+  LOG(info, "a node at {} has presented a join token", context.peer);
+  CO_TRY(const std::string sealed,
+         seal_invitation({local_.secrets(), local_.map()}, secret, request.meta.nonce, context_.reactor.rng()));
+  srpc::Message<srpc::None> reply;
+  CO_TRY(reply.data, co_await replica::metadata_chain(&context.pool, sealed, mem::Purpose::internal, context.cancel));
+  co_return reply;
+}
+
+Task<Result<Id128>> Member::depart(std::string node, Departure how) {
+  CO_TRY(require_cluster());
+  const Survey survey = co_await controller_.survey();
+  CO_TRY(const control::NodeEntry entry, find_node(survey.map, node));
+  CO_TRY(check_departure(survey, entry.id, how));
+  CO_TRY(co_await change([&entry, how](control::ClusterMap& map) { return set_departure(map, entry.id, how); }));
+  co_return entry.id;
+}
+
+Task<Result<void>> Member::set_rebuild_rate(uint64_t bytes_per_second) {
+  CO_TRY(require_cluster());
+  co_return co_await change([bytes_per_second](control::ClusterMap& map) {
+    map.rebuild_rate = bytes_per_second;
+    return Result<void>();
+  });
+}
+
+Task<Result<void>> Member::restore() {
+  CO_TRY(require_cluster());
+  ControlPlane& plane = *plane_;
+  CO_TRY(co_await founding_.take());
+  const Turn turn(founding_);
+  CO_TRY(co_await context_.reactor.sleep(kRestoreWait));
+  if (co_await change(&no_change)) co_return Error(Errc::condition_failed, "etcd works; there is nothing to restore");
+  const Survey survey = co_await controller_.survey();
+  const auto up =
+      static_cast<size_t>(std::ranges::count_if(survey.map.nodes, [&](auto& n) { return survey.is_up(n.id); }));
+  // The others could have a working etcd, or found one as well.
+  if (2 * up <= survey.map.nodes.size()) {
+    co_return Error(Errc::condition_failed,
+                    fmt::format("only {} of {} nodes answer; start more than half of them, and run this again", up,
+                                survey.map.nodes.size()));
+  }
+  const bool is_newest = std::ranges::all_of(
+      survey.nodes, [&](auto& item) { return !item.second.report || item.second.report->epoch <= survey.map.epoch; });
+  if (!is_newest) co_return Error(Errc::busy, "another node has a newer cluster map; run this again in a moment");
+  LOG(warn, "founding etcd anew from epoch {} of the cluster map", survey.map.epoch);
+  co_return co_await controller_.found(plane, with_new_etcd(survey.map, *survey.map.find_node(context_.watch.node)));
+}
+
+}  // namespace cairn::cluster

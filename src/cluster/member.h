@@ -1,0 +1,73 @@
+// Member: a node's part in its cluster, put together: the watch over the others, the control loop, the answer to nodes
+// that join, and what operators ask for. On the node's first reactor. On a single node it is idle until init().
+//
+//   Member member(context);  member.register_with(server);   // before the reactor runs
+//   member.start(plane);                                     // null on a single node
+//   co_await member.close();
+#pragma once
+
+#include <string>
+
+#include "cluster/controller.h"
+#include "cluster/operations.h"
+#include "cluster/peer_watch.h"
+
+namespace cairn::cluster {
+
+// What turning a single node into a cluster takes of the node.
+class Founder {
+ public:
+  struct Prepared {
+    ControlPlane* plane = nullptr;  // outlives the member
+    control::NodeEntry self;
+  };
+  // The node stops changing its map by itself, and stores the cluster's new secrets.
+  virtual Task<Result<Prepared>> prepare() = 0;
+  // After prepare(), always: takes it back unless the node's map is a cluster's by now.
+  virtual Task<void> conclude() = 0;
+
+ protected:
+  ~Founder() = default;
+};
+
+class Member final : public Operations {
+ public:
+  // All outlive the member.
+  struct Context {
+    Reactor& reactor;
+    OffloadPool& control_thread;
+    Founder& founder;
+    PeerWatch::Context watch;
+  };
+  explicit Member(const Context& context);
+  Member(const Member&) = delete;
+  Member& operator=(const Member&) = delete;
+
+  void register_with(srpc::Server& server);
+  void start(ControlPlane* plane);
+  Task<void> close();
+
+  Task<Result<void>> change(MapChange change) { return controller_.change(std::move(change)); }
+
+  Task<Health> health() override;
+  Task<Result<void>> init(uint32_t replicas) override;
+  Result<IssuedToken> token(Duration valid_for) override;
+  Task<Result<Id128>> depart(std::string node, Departure how) override;
+  Task<Result<void>> set_rebuild_rate(uint64_t bytes_per_second) override;
+  Task<Result<void>> restore() override;
+
+ private:
+  Result<void> require_cluster() const;
+  uint64_t now_unix_s() const;
+  Task<Result<srpc::Message<srpc::None>>> on_join(srpc::CallContext& context,
+                                                  srpc::Message<methods::JoinRequest> request);
+
+  const Context context_;
+  LocalNode& local_;
+  PeerWatch peers_;
+  Controller controller_;
+  ControlPlane* plane_ = nullptr;  // null: a single node, or closed
+  Semaphore founding_;
+};
+
+}  // namespace cairn::cluster

@@ -1,0 +1,55 @@
+// The SRPC methods by which nodes form and watch a cluster. All are served by poll group 0.
+//
+//   method           request: struct | data                        reply: struct | data
+//   cluster_ping     epoch | the map, if the callee's is older     node, epoch, time | the map, if the caller's is
+//   older cluster_report   None                                          None | a NodeReport cluster_join     expiry,
+//   nonce, proof                          None | the cluster's secrets, encrypted
+#pragma once
+
+#include <string_view>
+
+#include "base/endian.h"
+#include "base/id.h"
+#include "base/sha256.h"
+#include "srpc/message.h"
+
+namespace cairn::cluster::methods {
+
+struct PingRequest {
+  Le64 epoch;
+};
+struct PingReply {
+  Id128 node;
+  Le64 epoch;
+  Le64 unix_ns;
+};
+static_assert(sizeof(PingRequest) == 8 && sizeof(PingReply) == 32);
+struct Ping {
+  static constexpr srpc::MethodId kId{0x0701};
+  static constexpr std::string_view kName = "cluster_ping";
+  using Request = PingRequest;
+  using Reply = PingReply;
+};
+
+struct Report {
+  static constexpr srpc::MethodId kId{0x0702};
+  static constexpr std::string_view kName = "cluster_report";
+  using Request = srpc::None;
+  using Reply = srpc::None;
+};
+
+struct JoinRequest {
+  Le64 expires_unix_s;
+  Id128 nonce;
+  Sha256 proof{};
+};
+static_assert(sizeof(JoinRequest) == 56);
+// The only method that the guest key opens.
+struct Join {
+  static constexpr srpc::MethodId kId{0x0703};
+  static constexpr std::string_view kName = "cluster_join";
+  using Request = JoinRequest;
+  using Reply = srpc::None;
+};
+
+}  // namespace cairn::cluster::methods

@@ -1,0 +1,38 @@
+// What an operator can do with a cluster, as the admin API calls it. Any node answers for all.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "cluster/health.h"
+#include "cluster/map_changes.h"
+#include "reactor/task.h"
+
+namespace cairn::cluster {
+
+struct IssuedToken {
+  std::string text;
+  uint64_t expires_unix_s = 0;
+  bool loopback = false;  // only nodes on this machine can join
+};
+
+class Operations {
+ public:
+  // Also of a single node.
+  virtual Task<Health> health() = 0;
+  // Turns this single node into a cluster of one. Errors: already_exists.
+  virtual Task<Result<void>> init(uint32_t replicas) = 0;
+
+  // These fail with condition_failed on a single node.
+  virtual Result<IssuedToken> token(Duration valid_for) = 0;
+  // Returns the node's id when the map says so; the controller does the work.
+  virtual Task<Result<Id128>> depart(std::string node, Departure how) = 0;
+  virtual Task<Result<void>> set_rebuild_rate(uint64_t bytes_per_second) = 0;
+  // Replaces a lost etcd by a new one, from the newest map that the nodes have.
+  virtual Task<Result<void>> restore() = 0;
+
+ protected:
+  ~Operations() = default;
+};
+
+}  // namespace cairn::cluster

@@ -1,0 +1,196 @@
+#include "cluster/peer_watch.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "reactor/deadline.h"
+#include "replica/small_or_data.h"
+
+namespace cairn::cluster {
+namespace {
+
+constexpr Duration kPingInterval = seconds(1);
+constexpr Duration kPingTimeout = seconds(2);
+constexpr Duration kDownAfter = seconds(3);
+
+Error not_open() { return {Errc::unavailable, "the node is starting or stopping"}; }
+
+}  // namespace
+
+PeerWatch::PeerWatch(const Context& context)
+    : context_(context),
+      metrics_(context.registry),
+      answered_(context.loop),
+      news_(context.loop),
+      scope_(context.loop) {}
+
+void PeerWatch::register_with(srpc::Server& server) {
+  server.register_method<methods::Ping>(*this, &PeerWatch::on_ping, {.max_data = 8 << 20});
+  server.register_method<methods::Report>(*this, &PeerWatch::on_report, {.max_concurrent = 64, .max_data = 0});
+}
+
+Task<void> PeerWatch::close() {
+  open_ = false;
+  co_await scope_.close();
+  while (answering_ > 0) {
+    answered_.reset();
+    (void)co_await answered_.wait();
+  }
+  peers_.clear();
+}
+
+void PeerWatch::follow_map() {
+  if (!open_) return;
+  const control::ClusterMap& map = context_.local.map();
+  std::erase_if(peers_, [&](const auto& item) {
+    const control::NodeEntry* entry = map.find_node(item.first);
+    item.second->retired = entry == nullptr || entry->address != item.second->entry.address;
+    return item.second->retired;
+  });
+  for (const control::NodeEntry& node : map.nodes) {
+    if (node.id == context_.node || peers_.contains(node.id)) continue;
+    const srpc::ChannelOptions options{.poll_group = 0,
+                                       .client_id = Id128::random(context_.loop.rng()),
+                                       .connect_timeout = kPingTimeout,
+                                       .backoff_max = milliseconds(500),
+                                       .keepalive = seconds(2),
+                                       .silence_timeout = seconds(5),
+                                       .keys = &context_.keys};
+    auto peer = std::make_shared<Peer>(
+        node, std::make_unique<srpc::Channel>(context_.loop, metrics_, context_.connectors.make(node, 0), options));
+    peers_.emplace(node.id, peer);
+    scope_.spawn(&PeerWatch::watch, this, std::move(peer));
+  }
+}
+
+void PeerWatch::spread_map() {
+  follow_map();
+  news_.set();
+  news_.reset();
+}
+
+bool PeerWatch::answers(const Id128& node) const {
+  const auto found = peers_.find(node);
+  return node == context_.node || (found != peers_.end() && found->second->failing_since == Time::never());
+}
+
+Task<void> PeerWatch::watch(std::shared_ptr<Peer> peer) {
+  Loop& loop = context_.loop;
+  while (!peer->retired && !scope_.token().cancelled()) {
+    const uint64_t told = context_.local.map().epoch;
+    const bool knew_epoch = peer->epoch != 0;
+    const Result<void> pinged = co_await ping(peer.get());
+    if (scope_.token().cancelled()) break;
+    const bool was_failing = peer->failing_since != Time::never();
+    if (pinged) {
+      if (was_failing) LOG(info, "node {} answers again", peer->entry.name);
+      peer->failing_since = Time::never();
+      // It has just turned out to need the map, or the map has changed meanwhile.
+      const uint64_t epoch = context_.local.map().epoch;
+      if (peer->epoch < epoch && (!knew_epoch || told < epoch)) continue;
+    } else if (!was_failing) {
+      LOG(warn, "node {} at {} does not answer: {}", peer->entry.name, peer->entry.address, pinged.error().to_string());
+      peer->failing_since = loop.now();
+      peer->epoch = 0;
+    }
+    Deadline next(loop, loop.now() + kPingInterval, scope_.token());
+    (void)co_await news_.wait(next.token());
+  }
+  co_await peer->channel->close();
+}
+
+Task<Result<void>> PeerWatch::ping(Peer* peer) {
+  Loop& loop = context_.loop;
+  srpc::Message<methods::PingRequest> request{.meta = {.epoch = context_.local.map().epoch}};
+  if (peer->epoch != 0 && peer->epoch < context_.local.map().epoch) {
+    CO_TRY(request.data, co_await encoded_map(scope_.token()));
+  }
+  const Time sent = loop.now();
+  CO_TRY(auto reply, co_await peer->channel->call<methods::Ping>(
+                         std::move(request), {.deadline = sent + kPingTimeout, .cancel = scope_.token()}));
+  if (reply.meta.node != peer->entry.id) co_return Error(Errc::unavailable, "another node has its address");
+  peer->epoch = reply.meta.epoch;
+  // The error is at most half the round trip, so a slow one says little.
+  if (const Duration took = loop.now() - sent; took < kPingTimeout) {
+    peer->clock_offset = nanoseconds(static_cast<int64_t>(reply.meta.unix_ns - context_.wall.unix_ns())) + took / 2;
+  }
+  (void)co_await take_map(std::move(reply.data));
+  co_return Result<void>();
+}
+
+Task<Result<mem::BufChain>> PeerWatch::encoded_map(CancelToken cancel) {
+  const std::string bytes = context_.local.map().encode();
+  co_return co_await replica::metadata_chain(&context_.pool, bytes, mem::Purpose::internal, cancel);
+}
+
+Task<Result<void>> PeerWatch::take_map(mem::BufChain bytes) {
+  if (bytes.empty()) co_return Result<void>();
+  CO_TRY(control::ClusterMap map, control::ClusterMap::decode(replica::metadata_bytes(bytes)));
+  bytes.clear();
+  CO_TRY(co_await context_.local.adopt(std::move(map)));
+  follow_map();
+  co_return Result<void>();
+}
+
+Task<Result<srpc::Message<methods::PingReply>>> PeerWatch::on_ping(srpc::CallContext& context,
+                                                                   srpc::Message<methods::PingRequest> request) {
+  if (!open_) co_return not_open();
+  ++answering_;
+  (void)co_await take_map(std::move(request.data));
+  const uint64_t epoch = context_.local.map().epoch;
+  Result<mem::BufChain> map = mem::BufChain();
+  if (request.meta.epoch < epoch) map = co_await encoded_map(context.cancel);
+  if (--answering_ == 0) answered_.set();
+  if (!map) co_return std::move(map).error();
+  co_return srpc::Message<methods::PingReply>{
+      .meta = {.node = context_.node, .epoch = epoch, .unix_ns = static_cast<uint64_t>(context_.wall.unix_ns())},
+      .data = *std::move(map)};
+}
+
+Task<Result<srpc::Message<srpc::None>>> PeerWatch::on_report(srpc::CallContext& context, srpc::Message<srpc::None>) {
+  if (!open_) co_return not_open();
+  ++answering_;
+  const std::string bytes = (co_await context_.local.report()).encode();
+  if (--answering_ == 0) answered_.set();
+  srpc::Message<srpc::None> reply;
+  CO_TRY(reply.data, co_await replica::metadata_chain(&context_.pool, bytes, mem::Purpose::internal, context.cancel));
+  co_return reply;
+}
+
+Task<void> PeerWatch::fetch_report(std::shared_ptr<Peer> peer, NodeObservation* seen) {
+  const auto reply = co_await peer->channel->call<methods::Report>(
+      {}, {.deadline = context_.loop.now() + kPingTimeout, .cancel = scope_.token()});
+  if (!reply) co_return;
+  auto report = NodeReport::decode(replica::metadata_bytes(reply->data));
+  if (!report) co_return;
+  seen->state = NodeState::up;
+  seen->report = *std::move(report);
+}
+
+Task<Survey> PeerWatch::survey(std::vector<Id128> live_nodes) {
+  follow_map();
+  Survey survey{.map = context_.local.map(), .rebuild_after = context_.rebuild_after};
+  Scope asking(context_.loop);
+  for (const control::NodeEntry& node : survey.map.nodes) {
+    NodeObservation& seen = survey.nodes[node.id];
+    const auto found = peers_.find(node.id);
+    if (found == peers_.end()) continue;
+    const std::shared_ptr<Peer> peer = found->second;
+    seen.clock_offset = peer->clock_offset;
+    if (peer->failing_since == Time::never()) {
+      asking.spawn(&PeerWatch::fetch_report, this, peer, &seen);
+      continue;
+    }
+    seen.silent_for = context_.loop.now() - peer->failing_since;
+    const bool heard_by_etcd = std::ranges::find(live_nodes, node.id) != live_nodes.end();
+    if (seen.silent_for >= kDownAfter && !heard_by_etcd) seen.state = NodeState::down;
+    if (seen.silent_for >= context_.rebuild_after) seen.state = NodeState::out;
+  }
+  NodeReport own = co_await context_.local.report();
+  co_await asking.join();
+  survey.nodes[context_.node] = {.state = NodeState::up, .report = std::move(own)};
+  co_return survey;
+}
+
+}  // namespace cairn::cluster

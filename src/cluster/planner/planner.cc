@@ -1,0 +1,137 @@
+#include "cluster/planner/planner.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "cluster/planner/replica_planner.h"
+
+namespace cairn::cluster {
+namespace {
+
+using control::ClusterMap;
+using control::NodeEntry;
+
+const NodeEntry* node_of(const ClusterMap& map, const EtcdMember& member) {
+  const auto found = std::ranges::find(map.nodes, member.peer, &NodeEntry::etcd_peer);
+  return found == map.nodes.end() ? nullptr : &*found;
+}
+
+bool is_stray(const ClusterMap& map, const EtcdMember& member) {
+  const NodeEntry* node = node_of(map, member);
+  return node == nullptr || !node->runs_etcd;
+}
+
+bool votes_in_etcd(const NodeEntry& node, const std::vector<EtcdMember>& members) {
+  return std::ranges::any_of(members, [&](auto& member) { return member.peer == node.etcd_peer && !member.learner; });
+}
+
+// Only if the others keep a quorum.
+std::optional<uint64_t> removable_stray(const Survey& survey) {
+  for (const EtcdMember& stray : survey.etcd.members) {
+    if (!is_stray(survey.map, stray)) continue;
+    size_t voters = 0;
+    size_t up = 0;
+    for (const EtcdMember& other : survey.etcd.members) {
+      if (other.learner || other.id == stray.id) continue;
+      const NodeEntry* node = node_of(survey.map, other);
+      ++voters;
+      if (node != nullptr && survey.is_up(node->id)) ++up;
+    }
+    if (2 * up > voters) return stray.id;
+  }
+  return std::nullopt;
+}
+
+// One, three or five members, one change at a time. The node itself joins etcd when the map names it.
+void plan_etcd(const Survey& survey, ClusterMap& map) {
+  const auto state_of = [&](const NodeEntry& node) { return survey.nodes.at(node.id).state; };
+  if (!etcd_matches(map, survey.etcd.members)) {
+    // etcd takes one learner at a time, so one that is down would block all changes.
+    for (NodeEntry& node : map.nodes) {
+      if (state_of(node) >= NodeState::down && !votes_in_etcd(node, survey.etcd.members)) node.runs_etcd = false;
+    }
+    return;
+  }
+  const auto staying = std::ranges::count(map.nodes, false, &NodeEntry::removing);
+  const ptrdiff_t wanted = staying >= 5 ? 5 : staying >= 3 ? 3 : 1;
+  const auto is_fit = [&](const NodeEntry& node) { return !node.removing && state_of(node) != NodeState::out; };
+  const auto fit = std::ranges::count_if(map.nodes, [&](auto& node) { return node.runs_etcd && is_fit(node); });
+  if (fit < wanted) {
+    const auto spare = std::ranges::find_if(
+        map.nodes, [&](auto& node) { return !node.runs_etcd && !node.removing && survey.is_up(node.id); });
+    if (spare != map.nodes.end()) {
+      spare->runs_etcd = true;
+      return;
+    }
+  }
+  NodeEntry& worst = *std::ranges::max_element(
+      map.nodes, {}, [&](const NodeEntry& node) { return std::tuple(node.runs_etcd, node.removing, state_of(node)); });
+  if (fit > wanted || (fit > 0 && worst.removing) || (fit == wanted && !is_fit(worst))) worst.runs_etcd = false;
+}
+
+// Leaders do the reads and most of the work of a write. Not while replicas come and go: it would be done twice.
+void plan_leaders(const Survey& survey, const std::vector<GroupCondition>& groups, ClusterMap& map) {
+  const auto at_rest = [&](const GroupCondition& group) {
+    return group.stable && group.whole_replicas() == group.replicas.size();
+  };
+  if (map.groups != survey.map.groups || !std::ranges::all_of(groups, at_rest)) return;
+  std::map<Id128, uint32_t> led;
+  for (const GroupCondition& group : groups) ++led[group.replicas.front().node];
+  for (size_t number = 0; number < groups.size(); ++number) {
+    const auto& replicas = groups[number].replicas;
+    const auto idlest = std::ranges::min_element(replicas, {}, [&](auto& replica) { return led[replica.node]; });
+    if (led[idlest->node] + 1 >= led[replicas.front().node]) continue;
+    --led[replicas.front().node];
+    ++led[idlest->node];
+    control::GroupEntry& entry = map.groups[number];
+    const auto at = static_cast<size_t>(idlest - replicas.begin());
+    std::swap(entry.replicas.front(), entry.replicas[at]);
+    std::swap(entry.members.front(), entry.members[at]);
+    entry.epoch = survey.map.epoch + 1;
+  }
+}
+
+// A node stops when it finds itself removed, so its etcd member must have left before.
+void plan_removals(const Survey& survey, ClusterMap& map) {
+  if (!etcd_matches(survey.map, survey.etcd.members)) return;
+  for (const NodeEntry& node : survey.map.nodes) {
+    const auto is_there = [&](const control::ReplicaEntry& place) {
+      return map.find_device(place.device)->node == node.id;
+    };
+    const auto uses_it = [&](const control::GroupEntry& group) {
+      return std::ranges::any_of(group.replicas, is_there);
+    };
+    if (!node.removing || node.runs_etcd || std::ranges::any_of(map.groups, uses_it)) continue;
+    std::erase_if(map.devices, [&](const control::DeviceEntry& device) { return device.node == node.id; });
+    std::erase_if(map.nodes, [&](const NodeEntry& other) { return other.id == node.id; });
+    map.removed_nodes.push_back(node.id);
+  }
+}
+
+}  // namespace
+
+bool etcd_matches(const ClusterMap& map, const std::vector<EtcdMember>& members) {
+  return std::ranges::none_of(members, [&](const EtcdMember& member) { return is_stray(map, member); }) &&
+         std::ranges::all_of(map.nodes, [&](auto& node) { return !node.runs_etcd || votes_in_etcd(node, members); });
+}
+
+Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups) {
+  if (!survey.map.is_cluster()) return {};
+  ReplicaPlan replicas = plan_replicas(survey, groups);
+  ClusterMap map = survey.map;
+  map.groups = std::move(replicas.groups);
+  plan_leaders(survey, groups, map);
+  Plan next{.without_place = replicas.without_place};
+  if (!survey.etcd.members.empty()) {
+    next.stray_etcd_member = removable_stray(survey);
+    plan_etcd(survey, map);
+    plan_removals(survey, map);
+  }
+  if (map == survey.map) return next;
+  ++map.epoch;
+  next.map = std::move(map);
+  return next;
+}
+
+}  // namespace cairn::cluster

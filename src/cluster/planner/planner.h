@@ -1,0 +1,23 @@
+// The controller's decisions: from a survey to the next cluster map. Deterministic, and without state of its own.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "cluster/survey.h"
+
+namespace cairn::cluster {
+
+struct Plan {
+  std::optional<control::ClusterMap> map{};     // with the next epoch; none: nothing to change now
+  std::optional<uint64_t> stray_etcd_member{};  // to be removed from etcd
+  uint32_t without_place = 0;                   // groups that need a replica which fits nowhere
+};
+
+Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups);
+
+// The members of etcd are exactly the nodes that the map names, and all of them vote.
+bool etcd_matches(const control::ClusterMap& map, const std::vector<EtcdMember>& members);
+
+}  // namespace cairn::cluster

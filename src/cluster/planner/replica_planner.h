@@ -1,0 +1,27 @@
+// The next step toward a cluster in which every group has its replicas on as many nodes, spread by capacity.
+//
+//   add a replica ──▶ it votes and is in sync ──▶ mark the surplus one as leaving ──▶ the group has committed that
+//                                                                                      ──▶ take it out of the map
+//
+// All progress is in the map and in the groups, so any node can take over as controller at any step.
+//
+// Invariants: no node has two replicas of a group. A member number is never used twice. A replica leaves the map only
+// after its group has committed a membership without it. A working replica is given up before its replacement exists
+// only to move it between the devices of one node, while all others are in sync.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "cluster/survey.h"
+
+namespace cairn::cluster {
+
+struct ReplicaPlan {
+  std::vector<control::GroupEntry> groups;  // those that changed have the epoch after the survey's
+  uint32_t without_place = 0;               // groups that need a replica which fits nowhere
+};
+
+ReplicaPlan plan_replicas(const Survey& survey, const std::vector<GroupCondition>& groups);
+
+}  // namespace cairn::cluster

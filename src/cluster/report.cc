@@ -1,0 +1,111 @@
+#include "cluster/report.h"
+
+#include "cluster/messages.pb.h"
+#include "control/sealed_message.h"
+#include "replica/group.h"
+
+namespace cairn::cluster {
+namespace {
+
+constexpr uint8_t kReportSeal = 0x70;
+constexpr uint8_t kReportVersion = 1;
+// A follower under load is always some entries behind.
+constexpr uint64_t kInSyncLag = 1000;
+
+Duration duration_of(uint64_t ms) { return milliseconds(static_cast<int64_t>(std::min(ms, uint64_t{1} << 40))); }
+
+}  // namespace
+
+ReplicaReport report_of(const replica::Group& group) {
+  const replica::GroupStatus status = group.status();
+  ReplicaReport report{.group = group.id().value, .bytes = group.stored_bytes()};
+  if (!status.health) report.problem = status.health.error().to_string();
+  const replica::RaftLog* log = group.raft();
+  if (log == nullptr) {
+    report.leads = status.leads;
+    report.membership_committed = true;
+    report.voters = report.in_sync = {0};
+    return report;
+  }
+  const raft::Raft& raft = log->raft();
+  report.member = raft.self().value;
+  // Also while it transfers leadership and takes no proposals: the group has its quorum.
+  report.leads = log->health().has_value() && raft.has_applied_all();
+  if (!report.leads) return report;
+  const raft::Members& members = raft.log().members();
+  report.term = raft.term().value;
+  report.membership_committed = !members.is_joint() && raft.log().members_since() <= raft.commit();
+  for (const raft::MemberId member : members.all()) {
+    if (members.votes(member)) report.voters.push_back(member.value);
+    const raft::Progress* progress = raft.progress(member);
+    const bool follows = progress != nullptr && !progress->silent && progress->state == raft::Progress::State::stream &&
+                         progress->match + kInSyncLag >= raft.commit();
+    if (member == raft.self() || follows) report.in_sync.push_back(member.value);
+  }
+  return report;
+}
+
+std::string NodeReport::encode() const {
+  proto::Report message;
+  message.set_epoch(epoch);
+  message.set_copied_bytes(copied_bytes);
+  message.set_copying_ms(copying_for.ms());
+  for (const ShardReport& shard : shards) {
+    proto::Shard& out = *message.add_shards();
+    out.set_device(control::id_bytes(shard.place.device));
+    out.set_shard(shard.place.shard);
+    out.set_total_bytes(shard.total_bytes);
+    out.set_used_bytes(shard.used_bytes);
+    out.set_reserve_bytes(shard.reserve_bytes);
+    out.set_damaged_pages(shard.damaged_pages);
+    out.set_problem(shard.problem);
+    out.set_failed_ms(shard.failed_for.ms());
+  }
+  for (const ReplicaReport& replica : replicas) {
+    proto::Replica& out = *message.add_replicas();
+    out.set_group(replica.group);
+    out.set_member(replica.member);
+    out.set_bytes(replica.bytes);
+    out.set_problem(replica.problem);
+    out.set_failed_ms(replica.failed_for.ms());
+    out.set_leads(replica.leads);
+    out.set_term(replica.term);
+    out.set_membership_committed(replica.membership_committed);
+    out.mutable_voters()->Assign(replica.voters.begin(), replica.voters.end());
+    out.mutable_in_sync()->Assign(replica.in_sync.begin(), replica.in_sync.end());
+  }
+  return control::seal_message(kReportSeal, kReportVersion, message);
+}
+
+Result<NodeReport> NodeReport::decode(std::string_view bytes) {
+  constexpr std::string_view kWhat = "node report";
+  TRY(const auto message, control::unseal_message<proto::Report>(kReportSeal, kReportVersion, kWhat, bytes));
+  NodeReport report{.epoch = message.epoch(),
+                    .copied_bytes = message.copied_bytes(),
+                    .copying_for = duration_of(message.copying_ms())};
+  for (const proto::Shard& shard : message.shards()) {
+    TRY(const Id128 device, control::parse_id(shard.device(), kWhat));
+    report.shards.push_back({.place = {.device = device, .shard = shard.shard()},
+                             .total_bytes = shard.total_bytes(),
+                             .used_bytes = shard.used_bytes(),
+                             .reserve_bytes = shard.reserve_bytes(),
+                             .damaged_pages = shard.damaged_pages(),
+                             .problem = shard.problem(),
+                             .failed_for = duration_of(shard.failed_ms())});
+  }
+  for (const proto::Replica& replica : message.replicas()) {
+    report.replicas.push_back({.group = replica.group(),
+                               .member = replica.member(),
+                               .bytes = replica.bytes(),
+                               .problem = replica.problem(),
+                               .failed_for = duration_of(replica.failed_ms()),
+                               .leads = replica.leads(),
+                               .term = replica.term(),
+                               .membership_committed = replica.membership_committed(),
+                               .voters = {replica.voters().begin(), replica.voters().end()},
+                               .in_sync = {replica.in_sync().begin(), replica.in_sync().end()}});
+  }
+  return report;
+}
+
+}  // namespace cairn::cluster

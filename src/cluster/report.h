@@ -1,0 +1,66 @@
+// NodeReport: the state of a node's shards and replicas, as the controller and `cairn health` get it.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "base/time.h"
+#include "control/cluster_map.h"
+
+namespace cairn::replica {
+class Group;
+}
+
+namespace cairn::cluster {
+
+struct ShardReport {
+  control::ReplicaEntry place{};
+  uint64_t total_bytes = 0;
+  uint64_t used_bytes = 0;
+  uint64_t reserve_bytes = 0;
+  uint64_t damaged_pages = 0;
+  std::string problem{};  // why it takes no writes, or ""
+  Duration failed_for{};
+
+  uint64_t free_bytes() const { return total_bytes - std::min(total_bytes, used_bytes + reserve_bytes); }
+  bool operator==(const ShardReport&) const = default;
+};
+
+struct ReplicaReport {
+  uint32_t group = 0;
+  uint32_t member = 0;  // 0: the group is not replicated
+  uint64_t bytes = 0;
+  std::string problem{};  // why it takes no part, or ""
+  Duration failed_for{};
+  bool leads = false;
+  // The rest is known by leaders only.
+  uint64_t term = 0;
+  bool membership_committed = false;
+  std::vector<uint32_t> voters{};
+  std::vector<uint32_t> in_sync{};  // members that answer and have nearly all of the log
+
+  bool operator==(const ReplicaReport&) const = default;
+};
+
+ReplicaReport report_of(const replica::Group& group);
+
+struct NodeReport {
+  uint64_t epoch = 0;  // of the map that all its reactors had when the report was begun
+  std::vector<ShardReport> shards{};
+  std::vector<ReplicaReport> replicas{};
+  // Of the copies to this node since it last had none to make.
+  uint64_t copied_bytes = 0;
+  Duration copying_for{};
+
+  bool operator==(const NodeReport&) const = default;
+
+  std::string encode() const;
+  // Errors: corrupt, unsupported.
+  static Result<NodeReport> decode(std::string_view bytes);
+};
+
+}  // namespace cairn::cluster

@@ -1,0 +1,85 @@
+// Survey: the cluster as one node sees it at one moment, and what follows from that for each group. A plain value: the
+// planner and the health report are functions of it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cluster/report.h"
+#include "control/cluster_map.h"
+
+namespace cairn::cluster {
+
+enum class NodeState : uint8_t {
+  up,
+  suspect,  // does not answer, but only briefly, or etcd still hears from it
+  down,
+  out,  // down for so long that its replicas are rebuilt elsewhere
+};
+std::string_view name_of(NodeState state);
+
+struct NodeObservation {
+  NodeState state = NodeState::suspect;
+  Duration silent_for{};
+  Duration clock_offset{};             // its wall clock minus ours
+  std::optional<NodeReport> report{};  // Invariant: present if and only if it is up
+};
+
+struct EtcdMember {
+  uint64_t id = 0;
+  std::string name{};  // empty until it has started once
+  std::string peer{};  // host:port
+  bool learner = false;
+};
+
+struct EtcdObservation {
+  std::string problem{};  // why it can't be used, or ""
+  Duration failed_for{};
+  std::vector<EtcdMember> members{};
+  Id128 controller{};
+};
+
+struct Survey {
+  control::ClusterMap map{};
+  std::map<Id128, NodeObservation> nodes{};  // Invariant: has every node of the map
+  EtcdObservation etcd{};
+  Duration rebuild_after = seconds(600);
+
+  uint32_t wanted_replicas() const { return std::max(map.replicas, 1U); }
+  bool is_up(const Id128& node) const { return nodes.at(node).state == NodeState::up; }
+};
+
+struct ReplicaCondition {
+  control::ReplicaEntry place{};
+  Id128 node{};
+  uint32_t member = 0;
+  bool leaving = false;
+  bool votes = false;    // says the leader
+  bool in_sync = false;  // says the leader; never while it is absent
+  bool absent = false;   // its node does not answer, or it has failed
+  Duration absent_for{};
+
+  bool is_whole() const { return votes && in_sync; }
+};
+
+struct GroupCondition {
+  std::vector<ReplicaCondition> replicas{};  // in the map's order
+  std::optional<Id128> leader{};             // the node
+  // The leader knows this entry of the map, and has no change of membership in flight.
+  bool stable = false;
+  uint64_t bytes = 0;
+
+  size_t whole_replicas() const;
+};
+
+// By group number.
+std::vector<GroupCondition> assess(const Survey& survey);
+
+// So many nodes are away that they are more likely to come back than to be lost, and rebuilding would only add load.
+bool is_outage(const Survey& survey, const std::vector<GroupCondition>& groups);
+
+}  // namespace cairn::cluster
