@@ -56,6 +56,14 @@ class Api {
   Task<Response> drain_device(const Call& call);
   Task<Response> check_device(const Call& call);
   Task<Response> remove_device(const Call& call);
+  Task<Response> health(const Call& call);
+  Task<Response> init_cluster(const Call& call);
+  Task<Response> issue_token(const Call& call);
+  Task<Response> restore_cluster(const Call& call);
+  Task<Response> limit_rebuild(const Call& call);
+  Task<Response> list_nodes(const Call& call);
+  Task<Response> drain_node(const Call& call);
+  Task<Response> remove_node(const Call& call);
   Task<Response> list_buckets(const Call& call);
   Task<Response> create_bucket(const Call& call);
   Task<Response> show_bucket(const Call& call);

@@ -32,31 +32,27 @@ json to_json(const ReactorStatus& reactor) {
           {"arena_free_bytes", reactor.arena_free_bytes}};
 }
 
-// What a pool of all devices offers: one copy of each byte per replica.
 json pool_of(const NodeStatus& status) {
-  uint64_t total = 0;
-  uint64_t used = 0;
-  uint64_t reserve = 0;
-  for (const auto& device : status.devices) {
-    for (const auto& shard : device.shards) {
-      total += shard.total_bytes;
-      used += shard.used_bytes + shard.freeing_bytes;
-      reserve += shard.reserve_bytes;
-    }
-  }
-  const uint64_t taken = std::min(total, used + reserve);
-  return {{"name", "default"},        {"replicas", status.replicas},
-          {"total_bytes", total},     {"used_bytes", used},
-          {"reserve_bytes", reserve}, {"available_bytes", (total - taken) / std::max(status.replicas, 1u)}};
+  const cluster::Capacity& capacity = status.cluster.capacity;
+  return {{"name", "default"},
+          {"replicas", status.cluster.replicas},
+          {"total_bytes", capacity.total_bytes},
+          {"used_bytes", capacity.used_bytes},
+          {"reserve_bytes", capacity.reserve_bytes},
+          {"available_bytes", capacity.available_bytes}};
 }
 
 json problems_of(const NodeStatus& status) {
   json problems = json::array();
+  if (status.cluster.is_cluster) {
+    for (const auto& problem : status.cluster.problems) problems.push_back(problem.what + "; see cairn health");
+  }
   const auto is_missing = [&](const Id128& id) {
     const auto device = std::ranges::find(status.devices, id, &DeviceStatus::id);
     return device != status.devices.end() && !device->missing.empty();
   };
   for (const auto& device : status.devices) {
+    if (!device.missing.empty() && status.cluster.is_cluster) continue;
     if (!device.missing.empty()) {
       // Once, and not for each of its shards and groups.
       problems.push_back(

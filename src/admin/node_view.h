@@ -9,6 +9,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "block/volume_manager.h"
+#include "cluster/operations.h"
 #include "object/lost_objects.h"
 #include "object/sweep.h"
 #include "reactor/task.h"
@@ -82,7 +83,7 @@ struct GroupStatus {
   uint32_t shard = 0;
   uint64_t last_index = 0;
   uint64_t applied_index = 0;
-  std::string role;    // "leader", "stopped"
+  std::string role;    // "leader", "follower", "stopped"
   std::string health;  // "ok", or why not
 };
 
@@ -101,7 +102,7 @@ struct NodeStatus {
   Id128 cluster_id;
   Id128 node_id;
   uint64_t uptime_seconds = 0;
-  uint32_t replicas = 1;
+  cluster::Health cluster;
   StoreStatus store;
   std::vector<ReactorStatus> reactors;
   std::vector<DeviceStatus> devices;
@@ -159,6 +160,7 @@ class NodeView {
   virtual Task<Result<DeviceCheck>> check_device(Id128 device) = 0;
 
   // On the reactor of the admin API.
+  virtual cluster::Operations& cluster() = 0;
   virtual block::VolumeManager& volumes() = 0;
 };
 

@@ -16,6 +16,8 @@ namespace {
 constexpr const char* kFooter = R"text(
 Examples:
   cairn status                        is all well, how full is it, where does it listen
+  cairn cluster init                  make this node the first of a cluster
+  cairn health                        what is wrong in the cluster, and what to do
   cairn bucket create photos
   cairn key create --note laptop      a new access key for S3 clients
   cairn device list                   the disks, how full and how quick they are
@@ -65,6 +67,8 @@ int run(int argc, char** argv) {
   Action chosen;
   bool completion = false;
   add_node_commands(app, chosen);
+  add_cluster_commands(app, chosen);
+  add_membership_commands(app, chosen);
   add_bucket_commands(app, chosen);
   add_key_commands(app, chosen);
   add_device_commands(app, chosen);
@@ -99,7 +103,7 @@ int run(int argc, char** argv) {
   }
   fmt::print("{}", *text);
   // Whoever pipes us into something must learn when the output got lost.
-  return std::fflush(stdout) == 0 ? 0 : static_cast<int>(Exit::error);
+  return static_cast<int>(std::fflush(stdout) == 0 ? session.exit : Exit::error);
 }
 
 }  // namespace

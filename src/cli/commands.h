@@ -17,6 +17,7 @@ struct Session {
   AdminClient client;
   bool json = false;
   Style style;
+  Exit exit = Exit::ok;  // of a command that prints its answer, and the answer is "no"
 };
 
 // Does the command and returns what to print.
@@ -24,6 +25,8 @@ using Action = std::function<std::expected<std::string, Failure>(Session& sessio
 
 // Adds commands to `app`. When one is parsed, it puts what to do into `chosen`.
 void add_node_commands(CLI::App& app, Action& chosen);
+void add_cluster_commands(CLI::App& app, Action& chosen);
+void add_membership_commands(CLI::App& app, Action& chosen);
 void add_bucket_commands(CLI::App& app, Action& chosen);
 void add_key_commands(CLI::App& app, Action& chosen);
 void add_device_commands(CLI::App& app, Action& chosen);
@@ -61,6 +64,8 @@ std::expected<uint64_t, Failure> size_of(std::string_view text);
 std::string render_status(const nlohmann::json& answer, const Style& style);
 std::string render_devices(const nlohmann::json& answer, const Style& style);
 std::string render_device_check(const nlohmann::json& answer, const Style& style);
+std::string render_health(const nlohmann::json& answer, const Style& style);
+std::string render_nodes(const nlohmann::json& answer, const Style& style);
 std::string render_config(const nlohmann::json& answer, const Style& style);
 std::string render_orphans(const nlohmann::json& answer, const Style& style);
 std::string render_lost(const nlohmann::json& answer, const Style& style);

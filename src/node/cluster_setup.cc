@@ -3,6 +3,50 @@
 #include <algorithm>
 
 namespace cairn::node {
+namespace {
+
+// A group lives on one shard, so there must be at least as many. More leave room for devices and nodes to come.
+constexpr uint64_t kGroupsPerShard = 4;
+constexpr uint64_t kMostAutoGroups = 4096;
+
+uint32_t groups_for(const OwnDevices& devices) {
+  uint64_t shards = 0;
+  for (const auto& device : devices) shards += device->info.geometry.shard_count;
+  const uint64_t each = std::max(kGroupsPerShard, (control::kDefaultGroups + shards - 1) / shards);
+  return static_cast<uint32_t>(shards * std::clamp<uint64_t>(kMostAutoGroups / shards, 1, each));
+}
+
+// So that shards of different sizes fill up together.
+void spread_by_capacity(control::ClusterMap& map, const OwnDevices& devices) {
+  struct Bin {
+    control::ReplicaEntry place;
+    double bytes = 0;
+    uint32_t groups = 0;
+  };
+  std::vector<Bin> bins;
+  for (const auto& device : devices) {
+    const engine::DeviceGeometry& geometry = device->info.geometry;
+    for (uint32_t shard = 0; shard < geometry.shard_count; ++shard) {
+      bins.push_back(
+          {{device->info.device, shard}, static_cast<double>(geometry.shard_bytes - geometry.journal_bytes)});
+    }
+  }
+  for (control::GroupEntry& group : map.groups) {
+    Bin& emptiest = *std::ranges::min_element(bins, {}, [](const Bin& bin) { return (bin.groups + 1) / bin.bytes; });
+    ++emptiest.groups;
+    group.replicas = {emptiest.place};
+  }
+}
+
+}  // namespace
+
+std::vector<control::DeviceEntry> entries_of(const OwnDevices& devices, Id128 node) {
+  std::vector<control::DeviceEntry> entries;
+  for (const auto& device : devices) {
+    entries.push_back({.id = device->info.device, .node = node, .shards = device->info.geometry.shard_count});
+  }
+  return entries;
+}
 
 Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& maps, const Identity& identity,
                                                           bool may_form) {
@@ -11,6 +55,11 @@ Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& map
     co_return Error(Errc::corrupt,
                     "the cluster map is missing from the store though this node has been used: restore the data "
                     "directory from a backup");
+  }
+  if (map && std::ranges::find(map->removed_nodes, identity.node_id) != map->removed_nodes.end()) {
+    co_return Error(Errc::condition_failed,
+                    "this node was removed from its cluster, and its data is out of date; to add it again, delete its "
+                    "data directory, clear the first MiB of its other devices, and start it with --join");
   }
   if (map && (map->cluster != identity.cluster_id || map->find_node(identity.node_id) == nullptr)) {
     co_return Error(
@@ -22,13 +71,12 @@ Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& map
 }
 
 Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optional<control::ClusterMap> stored,
-                                           Id128 cluster, control::NodeEntry self, const OwnDevices& devices) {
+                                           Id128 cluster, control::NodeEntry self, const OwnDevices& devices,
+                                           std::optional<uint64_t> groups) {
   if (!stored) {
-    std::vector<control::DeviceEntry> entries;
-    for (const auto& device : devices) {
-      entries.push_back({.id = device->info.device, .node = self.id, .shards = device->info.geometry.shard_count});
-    }
-    CO_TRY(auto formed, control::make_single_node_map(cluster, self, std::move(entries)));
+    CO_TRY(auto formed, control::make_single_node_map(cluster, self, entries_of(devices, self.id),
+                                                      static_cast<uint32_t>(groups.value_or(groups_for(devices)))));
+    spread_by_capacity(formed, devices);
     CO_TRY(co_await maps.replace(formed));
     co_return formed;
   }

@@ -15,10 +15,13 @@ namespace cairn::node {
 // cluster and node, or is missing though the node has been used.
 Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& maps, const Identity& identity,
                                                           bool may_form);
-// Forms the cluster when there is none. Where this start differs from what the map says about this node (its address,
-// its number of poll groups), a newer map is kept first.
+// Of a single node. Forms its map when there is none, with `groups` or enough for its devices. Where this start differs
+// from what the map says about this node (its address, its number of poll groups), a newer map is kept first.
 Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optional<control::ClusterMap> stored,
-                                           Id128 cluster, control::NodeEntry self, const OwnDevices& devices);
+                                           Id128 cluster, control::NodeEntry self, const OwnDevices& devices,
+                                           std::optional<uint64_t> groups);
+// As a map is to have them, not yet numbered.
+std::vector<control::DeviceEntry> entries_of(const OwnDevices& devices, Id128 node);
 // What the map says about a node's devices.
 std::vector<control::DeviceEntry> devices_of(const control::ClusterMap& map, Id128 node);
 

@@ -18,6 +18,7 @@ Examples:
   cairnd --data /var/lib/cairn
   cairnd --data ./run --set reactors=2 --set device.size=20GiB
   cairnd --data ./n1 --set ports.base=9100          S3 at 9100, admin at 9101, SRPC at 9102
+  cairnd --data /var/lib/cairn --set cluster.address=192.0.2.2 --join TOKEN
   cairnd --print-config > cairn.toml                every setting with its default and what it means
 
 Signals: TERM and INT stop gracefully (a second one at once); HUP does nothing.
@@ -71,6 +72,10 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   app.add_option("--config", config_file, "config file (TOML)")->type_name("FILE");
   app.add_option("--ready-file", line.ready_file, "write endpoints and credentials here (JSON) when everything is up")
       ->type_name("FILE");
+  std::string token;
+  const auto* join =
+      app.add_option("--join", token, "join a cluster at the first start, with a token of cairn cluster token")
+          ->type_name("TOKEN|@FILE");
   app.add_option("--set", assignments, "set one setting; stronger than the config file, may be repeated")
       ->type_name("KEY=VALUE")
       ->expected(1)
@@ -110,6 +115,10 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
     return line;
   }
   if (line.data_directory.empty()) return usage("--data DIR is missing; try cairnd --help");
+  if (join->count() > 0) line.join = token;
+  if (line.join && !line.settings.values().gateway_node.empty()) {
+    return usage("--join makes a storage node and gateway.node a gateway without storage; choose one");
+  }
   line.action = CommandLine::Action::run;
   line.exit_code = 0;
   return line;

@@ -1,6 +1,7 @@
 // What cairnd was asked to do.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "base/status.h"
@@ -14,6 +15,7 @@ struct CommandLine {
   Action action = Action::run;
   std::string data_directory;
   std::string ready_file;
+  std::optional<std::string> join;  // a token, or @FILE
   Settings settings;
   int exit_code = 0;  // for Action::done: help and version were printed, or what was wrong
 };

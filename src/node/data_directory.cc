@@ -62,18 +62,38 @@ Result<void> close_to_others(const std::string& path) {
   return {};
 }
 
+Result<void> make_private_directory(const std::string& path) {
+  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return file_error(errno, "create the data directory", path);
+  return close_to_others(path);
+}
+
+Result<void> save_credentials(const std::string& directory, const Credentials& credentials) {
+  const json document = {{"access_key", credentials.access_key}, {"secret_key", credentials.secret_key}};
+  return write_file_durably(directory + "/credentials.json", document.dump(2) + "\n", 0600);
+}
+
 }  // namespace
+
+bool DataDirectory::is_used(const std::string& path) {
+  return exists(path + "/node.json") || exists(path + "/store") || exists(path + "/device0");
+}
+
+Result<void> DataDirectory::provide(const std::string& path, const std::string& cluster_keys,
+                                    const std::string& admin_token, const Credentials& credentials) {
+  TRY(make_private_directory(path));
+  TRY(write_file_durably(path + "/cluster_key", cluster_keys, 0600));
+  TRY(write_file_durably(admin_token_path(path), admin_token + "\n", 0600));
+  return save_credentials(path, credentials);
+}
 
 std::string admin_token_path(const std::string& data_directory) { return data_directory + "/admin_token"; }
 
-Result<DataDirectory> DataDirectory::open(const std::string& path, Rng& rng, const WallClock& clock) {
+Result<DataDirectory> DataDirectory::open(const std::string& path, Rng& rng, const WallClock& clock, Id128 cluster) {
   DataDirectory directory;
+  directory.identity_.cluster_id = cluster;
   directory.path_ = path;
   while (directory.path_.size() > 1 && directory.path_.ends_with('/')) directory.path_.pop_back();
-  if (::mkdir(directory.path_.c_str(), 0700) != 0 && errno != EEXIST) {
-    return file_error(errno, "create the data directory", directory.path_);
-  }
-  TRY(close_to_others(directory.path_));
+  TRY(make_private_directory(directory.path_));
   TRY(directory.lock());
   TRY(directory.load_or_create_identity(rng, clock));
   TRY(directory.load_or_create_secrets(rng));
@@ -105,7 +125,8 @@ Result<void> DataDirectory::load_or_create_identity(Rng& rng, const WallClock& c
     for (const auto& leftover : {default_device_path(), store_path()}) {
       if (exists(leftover)) return damaged(path, fmt::format("is missing although {} exists", leftover));
     }
-    identity_ = {.cluster_id = Id128::random(rng), .node_id = Id128::random(rng), .created_unix_ns = clock.unix_ns()};
+    const Id128 cluster = identity_.cluster_id.is_zero() ? Id128::random(rng) : identity_.cluster_id;
+    identity_ = {.cluster_id = cluster, .node_id = Id128::random(rng), .created_unix_ns = clock.unix_ns()};
     return save_identity();
   }
   TRY(const json document, read_json(path));
@@ -149,8 +170,7 @@ Result<void> DataDirectory::load_or_create_secrets(Rng& rng) {
   const std::string path = path_ + "/credentials.json";
   if (!exists(path)) {
     credentials_ = {admin::random_access_key(rng), admin::random_secret_key(rng)};
-    const json document = {{"access_key", credentials_.access_key}, {"secret_key", credentials_.secret_key}};
-    return write_file_durably(path, document.dump(2) + "\n", 0600);
+    return save_credentials(path_, credentials_);
   }
   TRY(const json document, read_json(path));
   credentials_ = {text_member(document, "access_key"), text_member(document, "secret_key")};

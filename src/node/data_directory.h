@@ -6,6 +6,8 @@
 //   ├── credentials.json  0600  the access key made at first start
 //   ├── admin_token       0600  the bearer token of the admin API
 //   ├── cluster_key       0600  keys that prove to other nodes that this one belongs to the cluster (srpc/key_file.h)
+//   ├── cluster.json      0600  in a cluster: see cluster/cluster_file.h
+//   ├── etcd/             in a cluster: data, certificates and log of this node's etcd member
 //   ├── device0           the default device file
 //   └── store/            the ordered store (RocksDB)
 #pragma once
@@ -49,7 +51,13 @@ class DataDirectory {
   // Creates what is missing, locks it, and reads or makes the identity and the secrets. Errors: busy (with the pid of
   // the holder), unsupported (a newer format), corrupt (a file that isn't ours or is damaged), permission_denied,
   // no_space, not_found (the parent).
-  static Result<DataDirectory> open(const std::string& path, Rng& rng, const WallClock& clock);
+  // A new identity is one of `cluster`, or without it of a new cluster.
+  static Result<DataDirectory> open(const std::string& path, Rng& rng, const WallClock& clock, Id128 cluster = {});
+  // Whether a node has been started there.
+  static bool is_used(const std::string& path);
+  // Before the first open(): the secrets that it is to find instead of making its own. `cluster_keys`: a key file.
+  static Result<void> provide(const std::string& path, const std::string& cluster_keys, const std::string& admin_token,
+                              const Credentials& credentials);
 
   const std::string& path() const { return path_; }
   const Identity& identity() const { return identity_; }

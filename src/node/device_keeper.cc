@@ -33,8 +33,13 @@ DeviceKeeper::DeviceKeeper(const Context& context, std::unique_ptr<kv::OrderedSt
 DeviceKeeper::~DeviceKeeper() = default;
 
 Task<Result<void>> DeviceKeeper::start() {
-  rebalancer_.start();
+  if (!map().is_cluster()) rebalancer_.start();
   for (const auto& gone : missing_) {
+    if (map().is_cluster()) {
+      LOG(error, "device {} ({}) is missing: {}; other nodes serve its groups. See cairn health", gone->device.path,
+          gone->device.id.to_string(), gone->device.why.message());
+      continue;
+    }
     LOG(error,
         "device {} ({}) is missing: {}; its {} groups aren't served until it is back. To give up what is on it: cairn "
         "device remove {} --lost",
@@ -76,6 +81,21 @@ Result<OwnDevice*> DeviceKeeper::find(Id128 device) const {
     if (gone->device.id == device) return gone->device.answer();
   }
   return Error(Errc::not_found, fmt::format("this node has no device {}", device.to_string()));
+}
+
+Task<Result<void>> DeviceKeeper::change_map(std::function<void(control::ClusterMap&)> change) {
+  if (!map().is_cluster()) co_return co_await mover_.change_map(std::move(change), scope_.token());
+  co_return co_await shared_change_([&change](control::ClusterMap& next) {
+    change(next);
+    return Result<void>();
+  });
+}
+
+Task<Result<void>> DeviceKeeper::set_draining(Id128 device, bool on) {
+  return change_map([device, on](control::ClusterMap& next) {
+    const auto entry = std::ranges::find(next.devices, device, &control::DeviceEntry::id);
+    if (entry != next.devices.end()) entry->draining = on;
+  });
 }
 
 // Opened, and formatted when nobody needs what is on it.
@@ -156,17 +176,16 @@ Task<Result<admin::DeviceAdded>> DeviceKeeper::add(std::string path) {
   // Its shards are there before any map sends somebody to them.
   Result<void> joined = co_await open_on_parts(device);
   if (joined) {
-    joined = co_await mover_.change_map(
-        [&](control::ClusterMap& map) {
-          map.devices.push_back({.id = id,
-                                 .node = context_.directory.identity().node_id,
-                                 .shards = shards,
-                                 .first_shard = device->first_shard});
-        },
-        scope_.token());
+    joined = co_await change_map([&](control::ClusterMap& map) {
+      if (map.find_device(id) != nullptr) return;
+      map.devices.push_back({.id = id,
+                             .node = context_.directory.identity().node_id,
+                             .shards = shards,
+                             .first_shard = device->first_shard});
+    });
   }
   if (!joined) {
-    if (joined.code() != Errc::closed) co_await give_up(device);
+    if (joined.code() != Errc::closed && joined.code() != Errc::timed_out) co_await give_up(device);
     co_return std::move(joined).error().with_context(fmt::format("device {}", path));
   }
   const auto warning = warning_of(measured);
@@ -184,14 +203,15 @@ Task<Result<void>> DeviceKeeper::drain(Id128 device, bool on) {
     const control::DeviceEntry* entry = mover_.map().find_device(own->info.device);
     return entry != nullptr && entry->id != device && !entry->draining;
   });
-  if (on && others == 0) {
+  // A node never has two replicas of a group, so one that moves within its node needs a copy on another meanwhile.
+  if (on && map().is_cluster() && map().nodes.size() == 1) {
+    co_return Error(Errc::invalid_argument, "in a cluster, data moves by way of other nodes: add one first");
+  }
+  const bool spare_node = map().is_cluster() && map().nodes.size() > map().replicas;
+  if (on && others == 0 && !spare_node) {
     co_return Error(Errc::invalid_argument, "there is no other device that its data could move to: add one first");
   }
-  CO_TRY(co_await mover_.change_map(
-      [&](control::ClusterMap& map) {
-        std::ranges::find(map.devices, device, &control::DeviceEntry::id)->draining = on;
-      },
-      scope_.token()));
+  CO_TRY(co_await set_draining(device, on));
   rebalancer_.wake();
   co_return Result<void>{};
 }
@@ -205,17 +225,16 @@ Task<Result<admin::DeviceRemoved>> DeviceKeeper::remove(Id128 device, bool lost)
   if (found == nullptr || (gone == nullptr && own == nullptr)) co_return find(device).error();
   const control::DeviceEntry entry = *found;
   const std::string path = gone == nullptr ? own->disk.path() : gone->device.path;
+  if (map().is_cluster()) CO_TRY(co_await give_up_replicas(device, path));
   const uint32_t groups = groups_on(device);
-  if (groups > 0 || (own != nullptr && !entry.draining)) {
+  if (!map().is_cluster() && (groups > 0 || (own != nullptr && !entry.draining))) {
     CO_TRY(co_await check_loss(device, path, lost));
     CO_TRY(co_await give_up_groups(device));
     LOG(error, "device {} is given up, and with it all data in {} groups", path, groups);
   } else {
-    CO_TRY(co_await mover_.change_map(
-        [&](control::ClusterMap& map) {
-          std::erase_if(map.devices, [&](const control::DeviceEntry& other) { return other.id == device; });
-        },
-        scope_.token()));
+    CO_TRY(co_await change_map([&](control::ClusterMap& map) {
+      std::erase_if(map.devices, [&](const control::DeviceEntry& other) { return other.id == device; });
+    }));
   }
   // From here on it is gone, whatever else fails.
   co_await close_on_parts(device);

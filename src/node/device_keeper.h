@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "admin/node_view.h"
+#include "cluster/etcd/control_plane.h"
 #include "control/map_store.h"
 #include "node/data_directory.h"
 #include "node/device_latency.h"
@@ -56,6 +57,15 @@ class DeviceKeeper final : private Reactors {
   Task<Result<void>> stop();
   // When the parts are closed: no key will change any more.
   Task<Result<void>> seal();
+
+  // The node's map. In a cluster, changes go through `change`, and come back by adopt().
+  const control::ClusterMap& map() const { return mover_.map(); }
+  void share_map(std::function<Task<Result<void>>(cluster::MapChange)> change) { shared_change_ = std::move(change); }
+  Task<Result<void>> adopt(control::ClusterMap map) { return mover_.adopt(std::move(map)); }
+  Task<Result<void>> store_only(control::ClusterMap map) { return maps_.replace(std::move(map)); }
+  // Moves between this node's devices, which a cluster's controller makes instead.
+  Task<void> pause_moves() { return rebalancer_.rest(); }
+  void resume_moves() { rebalancer_.go_on(); }
 
   // Without their shards, which the parts know.
   std::vector<admin::DeviceStatus> status() const;
@@ -108,6 +118,9 @@ class DeviceKeeper final : private Reactors {
   Reactor& reactor() const { return context_.parts.front()->worker().reactor(); }
   DeviceSetup setup() const;
   Result<OwnDevice*> find(Id128 device) const;
+  // `change` may run twice.
+  Task<Result<void>> change_map(std::function<void(control::ClusterMap&)> change);
+  Task<Result<void>> set_draining(Id128 device, bool on);
   Task<Result<std::unique_ptr<OwnDevice>>> prepare(std::string path);
   Task<Result<void>> clear_store(uint32_t first_shard, uint32_t shards);
   std::unique_ptr<kv::OrderedStore> store_of(uint32_t shard, Registry& registry) const;
@@ -131,6 +144,8 @@ class DeviceKeeper final : private Reactors {
   Task<void> note_used_bytes();
   Task<Result<void>> check_loss(Id128 device, std::string path, bool lost);
   Task<Result<void>> give_up_groups(Id128 device);
+  // In a cluster: until the groups do without the replicas on a device that has failed.
+  Task<Result<void>> give_up_replicas(Id128 device, std::string path);
 
   uint32_t groups_on(Id128 device) const;
   admin::DrainStatus drain_status(Id128 device) const;
@@ -140,6 +155,7 @@ class DeviceKeeper final : private Reactors {
   control::EmbeddedMapStore maps_;
   GroupMover mover_;
   Rebalancer rebalancer_;
+  std::function<Task<Result<void>>(cluster::MapChange)> shared_change_;
   OwnDevices devices_;
   std::vector<std::unique_ptr<Missing>> missing_;
   Figures figures_;

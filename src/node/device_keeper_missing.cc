@@ -17,6 +17,7 @@ namespace {
 constexpr Duration kFirstPause = seconds(1);
 constexpr Duration kLongestPause = seconds(60);
 constexpr Duration kNoteInterval = seconds(10);
+constexpr Duration kGiveUpReplicasTime = seconds(40);
 
 std::string used_key(Id128 device) { return "used/" + device.to_string(); }
 
@@ -192,6 +193,27 @@ Task<Result<void>> DeviceKeeper::check_loss(Id128 device, std::string path, bool
       fmt::format("device {} holds {} groups with {} of data, of which there is no other copy: {}. To give them up "
                   "for ever: cairn device remove {} --lost",
                   path, groups, bytes, cure, path));
+}
+
+Task<Result<void>> DeviceKeeper::give_up_replicas(Id128 device, std::string path) {
+  if (devices_.size() + missing_.size() == 1) {
+    co_return Error(Errc::condition_failed,
+                    fmt::format("{} is this node's only device: add another first, or use cairn node remove", path));
+  }
+  if (groups_on(device) == 0 && map().find_device(device)->draining) co_return Result<void>{};
+  // A device that works is refused as on a single node.
+  if (!(co_await condition_of(device)).trouble) co_return co_await check_loss(device, path, false);
+  CO_TRY(co_await set_draining(device, true));
+  for (const Time until = reactor().now() + kGiveUpReplicasTime; groups_on(device) > 0;) {
+    if (reactor().now() >= until) {
+      co_return Error(Errc::unavailable,
+                      fmt::format("{} groups still have a replica on {}; it is being drained. See cairn health, and "
+                                  "run this again",
+                                  groups_on(device), path));
+    }
+    CO_TRY(co_await reactor().sleep(milliseconds(100), scope_.token()));
+  }
+  co_return Result<void>{};
 }
 
 Task<Result<void>> DeviceKeeper::give_up_groups(Id128 device) {

@@ -86,7 +86,7 @@ void DeviceKeeper::add_metrics(std::vector<Registry::Source>& sources) const {
 // One that is on its way to the device counts, too: it will have to leave again.
 uint32_t DeviceKeeper::groups_on(Id128 device) const {
   const auto here = std::ranges::count_if(mover_.map().groups, [device](const control::GroupEntry& group) {
-    return group.replicas.front().device == device;
+    return std::ranges::find(group.replicas, device, &control::ReplicaEntry::device) != group.replicas.end();
   });
   const auto& current = rebalancer_.current();
   return static_cast<uint32_t>(here) + (current && current->move.to.device == device ? 1 : 0);

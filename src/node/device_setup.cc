@@ -100,6 +100,12 @@ Task<Result<OwnDevices>> make_devices(const DeviceSetup& setup) {
     }
     CO_TRY(auto disk, find_or_create_device(path, setup.settings));
     CO_TRY(auto info, co_await recognise_device(setup, disk));
+    if (info && setup.blank_only) {
+      co_return Error(Errc::condition_failed,
+                      fmt::format("device {} holds data of another node of this cluster; clear its first MiB to give "
+                                  "that up, or use another device",
+                                  path));
+    }
     if (!info) {
       CO_TRY(info, co_await format_device(setup, disk, false));
       CO_TRY(const DeviceProbe measured, co_await probe_device(setup, disk));

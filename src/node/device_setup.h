@@ -42,6 +42,7 @@ struct DeviceSetup {
   const NodeSettings& settings;
   const Machine& machine;
   const DataDirectory& directory;
+  bool blank_only = false;  // a node that joins must not take over what another node of the cluster has left
 
   // Those of device.path, or DATA/device0.
   std::vector<std::string> paths() const;

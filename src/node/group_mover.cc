@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "reactor/turn.h"
 
 namespace cairn::node {
 namespace {
@@ -125,7 +126,8 @@ Task<Result<void>> GroupMover::change_map(std::function<void(control::ClusterMap
   control::ClusterMap next = map_;
   ++next.epoch;
   change(next);
-  Result<void> result = next.check();
+  Result<void> result =
+      map_.is_cluster() ? Error(Errc::busy, "the node has just formed a cluster; try again") : next.check();
   while (result) {
     Result<void> replaced = co_await maps_.replace(next);
     if (replaced) break;
@@ -156,6 +158,17 @@ Task<Result<void>> GroupMover::change_map(std::function<void(control::ClusterMap
   }
   changing_.give();
   co_return result;
+}
+
+Task<Result<void>> GroupMover::adopt(control::ClusterMap map) {
+  CO_TRY(co_await changing_.take());
+  const Turn turn(changing_);
+  if (map.epoch <= map_.epoch) co_return Result<void>{};
+  // Durable first: a restart with an older map would erase the replicas that this one has put here.
+  CO_TRY(co_await maps_.replace(map));
+  for (uint16_t poll_group = 0; poll_group < reactors_.count(); ++poll_group) (void)co_await tell(poll_group, map);
+  map_ = std::move(map);
+  co_return Result<void>{};
 }
 
 Task<Result<void>> GroupMover::move(control::Move move, Progress* progress, CancelToken cancel) {

@@ -1,5 +1,5 @@
 // GroupMover: moves groups between the shards of this node while clients go on, and is the only one that changes the
-// cluster map while the node runs. One per node.
+// node's cluster map while it runs. One per node. In a cluster, replicas move by Raft instead.
 //
 //   target            source                                     clients
 //   empty copy
@@ -59,6 +59,9 @@ class GroupMover {
   // Makes the change with the next epoch durable, and tells all reactors. Errors: the store's (nothing has changed),
   // closed (the node stops: nobody knows).
   Task<Result<void>> change_map(std::function<void(control::ClusterMap&)> change, CancelToken cancel);
+
+  // In a cluster the map is changed elsewhere: makes a newer one durable, and tells all reactors.
+  Task<Result<void>> adopt(control::ClusterMap map);
 
   struct Progress {
     // On the devices (Group::stored_bytes).

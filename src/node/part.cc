@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "cluster/join/token.h"
 #include "node/listen_error.h"
 #include "node/reactor_settings.h"
 
@@ -13,6 +14,8 @@ namespace {
 
 // Reading all indexes of a full node takes its time.
 constexpr Duration kOrphanTime = seconds(3600);
+constexpr Duration kClusterKeyCheckTime = seconds(1);
+constexpr Duration kLeaderTransferTime = seconds(2);
 constexpr Duration kHealthInterval = milliseconds(500);
 
 std::string_view mode_name(Mode mode) {
@@ -27,9 +30,11 @@ std::string_view mode_name(Mode mode) {
   return "";
 }
 
-std::optional<srpc::KeyRing> keys_of(const Part::Shared& shared) {
-  if (shared.settings.srpc_keys != "required") return std::nullopt;
-  return srpc::KeyRing(shared.directory.cluster_keys());
+srpc::KeyRing keys_of(const Part::Shared& shared) {
+  srpc::KeyRing keys(shared.directory.cluster_keys());
+  keys.set_enabled(shared.settings.srpc_keys == "required");
+  if (shared.map.is_cluster()) keys.set_guest(cluster::guest_key_of(keys.proving()));
+  return keys;
 }
 
 StorageNode::Options storage_options(const Part::Shared& shared, uint32_t index, const srpc::KeyRing* keys) {
@@ -106,13 +111,13 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
                    .arena = shared.arena,
                    .memory = memory,
                    .settings = shared.settings,
-                   .keys = keys_ ? &*keys_ : nullptr,
+                   .keys = &keys_,
                    .verbs = &shared.verbs,
                    .connection_manager = &shared.connection_manager,
                    .node = shared.directory.identity().node_id,
                    .poll_group = static_cast<uint16_t>(index)}),
       storage_({worker_.reactor(), registry_, pool_, shared.wall_clock, transports_},
-               storage_options(shared, index, keys_ ? &*keys_ : nullptr)),
+               storage_options(shared, index, &keys_)),
       volumes_({worker_.reactor(), storage_.client(), pool_, *this}),
       background_(worker_.reactor()),
       s3_handler_({worker_.reactor(), shared.wall_clock, storage_.objects(), registry_}, s3_settings(shared.settings)),
@@ -224,8 +229,12 @@ void Part::set_peers(const std::vector<std::unique_ptr<Part>>& parts) {
 
 Task<Result<bool>> Part::ensure_access_key() {
   const Credentials& credentials = shared_.directory.credentials();
-  const object::CallContext context{.deadline = reactor().now() + seconds(30), .cancel = {}};
+  const bool clustered = shared_.map.is_cluster();
+  const object::CallContext context{.deadline = reactor().now() + (clustered ? kClusterKeyCheckTime : seconds(30)),
+                                    .cancel = {}};
   auto keys = co_await storage_.objects().list_access_keys(context);
+  // The node must start without a quorum: it may be the one that is missing.
+  if (clustered && !keys) co_return true;
   // They lie on a missing device. What works must not wait for it.
   if (keys.code() == Errc::device_fenced) {
     LOG(error, "S3 can't serve: bucket names and access keys can't be read: {}", keys.error().message());
@@ -233,7 +242,7 @@ Task<Result<bool>> Part::ensure_access_key() {
   }
   if (!keys) co_return std::move(keys.error()).with_context("reading the access keys");
   // No key at all: the first start, or one that ended before this. Otherwise whoever deleted the first one meant it.
-  if (!keys->empty()) {
+  if (clustered || !keys->empty()) {
     co_return std::ranges::any_of(*keys, [&](const auto& key) { return key.access_key == credentials.access_key; });
   }
   auto put = co_await storage_.objects().put_access_key({.access_key = credentials.access_key,
@@ -270,6 +279,18 @@ Task<Result<void>> Part::serve_until(Id128 client, Time until) {
 
 Task<Result<void>> Part::expel(Id128 client) {
   co_await storage_.server().expel(client);
+  co_return Result<void>();
+}
+
+Task<Result<void>> Part::require_keys() {
+  keys_.set_enabled(true);
+  keys_.set_guest(cluster::guest_key_of(keys_.proving()));
+  storage_.server().close_unauthenticated();
+  co_return Result<void>();
+}
+
+Task<Result<void>> Part::hand_over() {
+  co_await storage_.hand_over(reactor().now() + kLeaderTransferTime);
   co_return Result<void>();
 }
 
@@ -364,13 +385,20 @@ Task<Part::Status> Part::status() {
   }
   for (const replica::Group* group : storage_.groups().groups()) {
     const auto of_group = group->status();
-    const auto location = storage_.groups().map().locate(of_group.group);
+    const control::ClusterMap& map = storage_.groups().map();
+    std::optional<control::ClusterMap::Location> location;
+    for (const control::ReplicaEntry& replica : map.find_group(of_group.group)->replicas) {
+      if (const auto at = map.locate(replica); at->node == shared_.directory.identity().node_id) location = at;
+    }
+    const bool follows = group->raft() != nullptr && of_group.health;
     status.groups.push_back({.id = of_group.group.value,
                              .device = location ? location->device : Id128{},
                              .shard = location ? location->shard : 0,
                              .last_index = of_group.last_index.value,
                              .applied_index = of_group.applied_index.value,
-                             .role = of_group.leads ? "leader" : "stopped",
+                             .role = of_group.leads ? "leader"
+                                     : follows      ? "follower"
+                                                    : "stopped",
                              .health = of_group.health ? "ok" : of_group.health.error().to_string()});
   }
   co_return status;

@@ -76,7 +76,10 @@ class Part final : private block::CatalogKeeper {
 
   Worker& worker() { return worker_; }
   mem::Pool& pool() { return pool_; }
-  const Registry& registry() const { return registry_; }
+  Registry& registry() { return registry_; }
+  srpc::Server& server() { return storage_.server(); }
+  replica::Connectors& connectors() { return transports_; }
+  const srpc::KeyRing& keys() const { return keys_; }
   uint32_t index() const { return index_; }
 
   // The other parts' servers. Before any of them runs.
@@ -100,6 +103,10 @@ class Part final : private block::CatalogKeeper {
   Task<Result<void>> start_background();
   // Adds the first access key unless there is one. False when it has been deleted meanwhile.
   Task<Result<bool>> ensure_access_key();
+  // The node has become part of a cluster: SRPC authenticates from now on, and lets nodes ask to join.
+  Task<Result<void>> require_keys();
+  // Before a stop: other nodes take over the groups that this part leads.
+  Task<Result<void>> hand_over();
   // Ends the copies of groups that this part makes or is the source of.
   Task<Result<void>> stop_moves();
   // In three steps, each on all parts before the next: what one part still does may need another.
@@ -166,7 +173,7 @@ class Part final : private block::CatalogKeeper {
   std::set<Id128> failed_devices_;  // whose other shards know
   Semaphore shards_in_use_;         // none goes while somebody waits for it
   // Of this reactor, so that it could be changed here.
-  std::optional<srpc::KeyRing> keys_;
+  srpc::KeyRing keys_;
   SrpcTransports transports_;
   StorageNode storage_;
   block::VolumeHost volumes_;

@@ -27,6 +27,8 @@ constexpr std::array<Row, kServices> kRows = {{
     {"iscsi", 3260, &NodeSettings::ports_iscsi, &NodeSettings::listen_iscsi},
     {"nfs", 2049, nullptr, nullptr},
     {"smb", 445, nullptr, nullptr},
+    {"etcd", 7401, &NodeSettings::ports_etcd, &NodeSettings::cluster_address},
+    {"etcd_peer", 7402, &NodeSettings::ports_etcd_peer, &NodeSettings::cluster_address},
 }};
 
 }  // namespace
@@ -48,6 +50,9 @@ Result<Address> listen_at(const NodeSettings& settings, Service service) {
   if (row.port != nullptr && (settings.*row.port).has_value()) {
     at.set_port(static_cast<uint16_t>(*(settings.*row.port)));
   } else if (settings.ports_base) {
+    if (*settings.ports_base + index > UINT16_MAX) {
+      return Error(Errc::invalid_argument, fmt::format("ports.base leaves no port for {}: set a lower one", row.name));
+    }
     at.set_port(*settings.ports_base == 0 ? uint16_t{0} : static_cast<uint16_t>(*settings.ports_base + index));
   } else {
     at.set_port(row.well_known);

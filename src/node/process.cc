@@ -31,10 +31,17 @@ Result<void> first_error(std::vector<Result<void>> results) {
   return {};
 }
 
+Task<Result<control::ClusterMap>> enter_cluster(Enrolment* enrolment, Reactor* reactor,
+                                                std::optional<control::ClusterMap> stored, control::NodeEntry self,
+                                                std::vector<control::DeviceEntry> devices) {
+  co_return co_await offload(enrolment->thread(), *reactor,
+                             [&] { return enrolment->enter(std::move(stored), std::move(self), devices); });
+}
+
 }  // namespace
 
-Process::Process(const CommandLine& line, StopSignals& signals)
-    : line_(line), signals_(signals), machine_(Machine::probe()), started_(clock_.now()) {}
+Process::Process(CommandLine line, StopSignals& signals)
+    : line_(std::move(line)), signals_(signals), machine_(Machine::probe()), started_(clock_.now()) {}
 
 Process::~Process() { ASSERT(parts_.empty()); }
 
@@ -54,12 +61,18 @@ std::vector<std::future<Result<void>>> Process::call_all(Task<Result<void>> (Par
 
 Result<void> Process::start() {
   raise_file_limit();
-  TRY(directory_, DataDirectory::open(line_.data_directory, rng_, wall_clock_));
-  TRY(take_ports());
+  TRY(enrolment_.load());
+  if (enrolment_.has_token()) {
+    TRY(take_ports());
+    TRY(enrolment_.redeem(srpc_port_.address()));
+  }
+  TRY(directory_, DataDirectory::open(line_.data_directory, rng_, wall_clock_, enrolment_.cluster()));
+  if (!enrolment_.has_token()) TRY(take_ports());
   TRY(set_up());
   TRY(make_parts());
   TRY(open_parts());
   Part& first = *parts_.front();
+  TRY(wait_for(first.worker().call(&ClusterAgent::start, &*agent_, &*keeper_)));
   TRY(const bool access_key_valid, wait_for(first.worker().call(&Part::ensure_access_key, &first)));
   TRY(wait_for(first.worker().call(&VolumeKeeper::start, &volumes_,
                                    volume_access_.gateway(1, nvmf_port_.address(), iscsi_port_.address(), {}))));
@@ -90,7 +103,11 @@ Result<void> Process::set_up() {
                                     .write_buffer_bytes = line_.settings.values().store_write_buffer}));
   const auto view = store_->view(kControlPrefix, *helpers_, setup->worker().reactor(), setup->registry(), "");
   control::EmbeddedMapStore maps(setup->worker().reactor(), *view);
-  TRY(set_up_devices(*setup, maps));
+  if (Result<void> ready = set_up_devices(*setup, maps); !ready) {
+    // The cluster has not been told of this node yet.
+    if (enrolment_.has_token() && enrolment_.plane() == nullptr) enrolment_.abandon();
+    return ready;
+  }
   // Last, when all that a later start insists on is durable.
   for (const auto& device : devices_) {
     TRY(directory_->remember_device({device->info.device, device->disk.path()}));
@@ -110,7 +127,8 @@ Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& map
                             .rng = rng_,
                             .settings = line_.settings.values(),
                             .machine = machine_,
-                            .directory = *directory_};
+                            .directory = *directory_,
+                            .blank_only = enrolment_.has_token()};
   const bool first_start = directory_->devices().empty();
   TRY(auto stored, wait_for(worker.call(&load_map, std::ref(maps), std::cref(identity), first_start)));
   if (first_start) {
@@ -121,14 +139,36 @@ Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& map
     missing_devices_ = std::move(found.missing);
   }
   TRY(resources_, resolve_resources(line_.settings.values(), machine_, shard_count()));
-  TRY(map_, wait_for(worker.call(&join_map, std::ref(maps), std::move(stored), identity.cluster_id,
-                                 control::NodeEntry{.id = identity.node_id,
-                                                    .name = identity.node_id.to_string().substr(0, 8),
-                                                    .address = srpc_port_.address().to_string(),
-                                                    .poll_groups = static_cast<uint16_t>(resources_.reactors)},
-                                 std::cref(devices_))));
-  for (const auto& device : devices_) device->first_shard = map_.find_device(device->info.device)->first_shard;
+  TRY(set_up_map(worker, maps, std::move(stored)));
+  for (const auto& device : devices_) {
+    const control::DeviceEntry* entry = map_.find_device(device->info.device);
+    if (entry == nullptr) {
+      return Error(Errc::condition_failed, fmt::format("the cluster does not know device {}; start with the devices "
+                                                       "that this node began to join with",
+                                                       device->disk.path()));
+    }
+    device->first_shard = entry->first_shard;
+  }
   return {};
+}
+
+Result<void> Process::set_up_map(Worker& worker, control::MapStore& maps, std::optional<control::ClusterMap> stored) {
+  const Identity& identity = directory_->identity();
+  const control::NodeEntry self{.id = identity.node_id,
+                                .name = identity.node_id.to_string().substr(0, 8),
+                                .address = enrolment_.advertised(srpc_port_.address()),
+                                .poll_groups = static_cast<uint16_t>(resources_.reactors)};
+  TRY(const bool clustered, enrolment_.is_clustered(stored));
+  if (!clustered) {
+    TRY(map_, wait_for(worker.call(&join_map, std::ref(maps), std::move(stored), identity.cluster_id, self,
+                                   std::cref(devices_), line_.settings.values().cluster_groups)));
+    return {};
+  }
+  const uint64_t stored_epoch = stored ? stored->epoch : 0;
+  TRY(map_, wait_for(worker.call(&enter_cluster, &enrolment_, &worker.reactor(), std::move(stored), self,
+                                 entries_of(devices_, self.id))));
+  if (map_.epoch > stored_epoch) TRY(wait_for(worker.call(&control::MapStore::replace, &maps, map_)));
+  return enrolment_.confirm();
 }
 
 uint32_t Process::shard_count() const {
@@ -175,6 +215,11 @@ Result<void> Process::make_parts() {
     volume_front_->nvmf.set_reactor(part->index(), part->worker().reactor());
     part->set_peers(parts_);
   }
+  agent_.emplace(ClusterAgent::Context{.parts = parts_,
+                                       .directory = *directory_,
+                                       .settings = line_.settings.values(),
+                                       .wall_clock = wall_clock_,
+                                       .enrolment = enrolment_});
   for (const auto& part : parts_) part->worker().start(fmt::format("cairn-{}", part->index()));
   LOG(info, "{} reactors, {} of memory{}", count, format_size(resources_.arena_bytes),
       arena_->huge() ? " in huge pages" : "");
@@ -315,6 +360,7 @@ void Process::stop() {
   };
   finish_volumes(&VolumeKeeper::cancel);
   finish(call_all(&Part::stop_serving, line_.settings.values().stop_timeout));
+  if (agent_) (void)parts_.front()->worker().call(&ClusterAgent::stop, &*agent_).get();
   finish(call_all(&Part::stop_moves));
   if (keeper_) {
     if (auto stopped = parts_.front()->worker().call(&DeviceKeeper::stop, &*keeper_).get(); !stopped) {
@@ -322,6 +368,7 @@ void Process::stop() {
     }
   }
   finish_volumes(&VolumeKeeper::stop);
+  finish(call_all(&Part::hand_over));
   finish(call_all(&Part::close_clients));
   finish(call_all(&Part::close));
   if (keeper_) {
@@ -330,6 +377,7 @@ void Process::stop() {
     }
   }
   for (const auto& part : parts_) part->worker().stop();
+  agent_.reset();
   keeper_.reset();
   parts_.clear();
 }

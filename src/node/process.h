@@ -22,6 +22,8 @@
 #include "control/map_store.h"
 #include "kv/rocks_store.h"
 #include "mem/arena.h"
+#include "node/cluster/agent.h"
+#include "node/cluster/enrolment.h"
 #include "node/command_line.h"
 #include "node/data_directory.h"
 #include "node/device_keeper.h"
@@ -40,8 +42,8 @@ namespace cairn::node {
 
 class Process final : private admin::NodeView {
  public:
-  // Both outlive the process.
-  Process(const CommandLine& line, StopSignals& signals);
+  // `signals` outlives the process.
+  Process(CommandLine line, StopSignals& signals);
   Process(const Process&) = delete;
   Process& operator=(const Process&) = delete;
   // Stopped, or never started.
@@ -56,6 +58,7 @@ class Process final : private admin::NodeView {
   // Store, devices and cluster map, on a reactor of their own.
   Result<void> set_up();
   Result<void> set_up_devices(SetupReactor& setup, control::MapStore& maps);
+  Result<void> set_up_map(Worker& worker, control::MapStore& maps, std::optional<control::ClusterMap> stored);
   // Of all devices, missing ones included.
   uint32_t shard_count() const;
   Result<void> make_parts();
@@ -88,9 +91,10 @@ class Process final : private admin::NodeView {
   Task<Result<void>> drain_device(Id128 device, bool on) override;
   Task<Result<admin::DeviceRemoved>> remove_device(Id128 device, bool lost) override;
   Task<Result<admin::DeviceCheck>> check_device(Id128 device) override;
+  cluster::Operations& cluster() override { return agent_->operations(); }
   block::VolumeManager& volumes() override { return volumes_.manager(); }
 
-  const CommandLine& line_;
+  CommandLine line_;  // with the settings that follow from the cluster
   StopSignals& signals_;
   Machine machine_;
   SystemRng rng_;
@@ -100,6 +104,7 @@ class Process final : private admin::NodeView {
 
   // In the order in which they come up; destroyed in the opposite one.
   std::optional<DataDirectory> directory_;
+  Enrolment enrolment_{line_};
   HeldPort s3_port_;
   HeldPort admin_port_;
   HeldPort srpc_port_;
@@ -122,6 +127,7 @@ class Process final : private admin::NodeView {
   VolumeKeeper volumes_{parts_, wall_clock_};
   std::optional<Registry> keeper_registry_;
   std::optional<DeviceKeeper> keeper_;
+  std::optional<ClusterAgent> agent_;
   std::optional<srpc::inproc::Hub> hub_;
   std::optional<srpc::ReactorPlacement> placement_;
   std::optional<ProcessMetrics> metrics_;

@@ -10,7 +10,7 @@ Task<Result<admin::NodeStatus>> Process::status() {
   status.cluster_id = directory_->identity().cluster_id;
   status.node_id = directory_->identity().node_id;
   status.uptime_seconds = uptime_seconds();
-  status.replicas = 1;
+  status.cluster = co_await agent_->operations().health();
   status.store = {.disk_bytes = store_->disk_bytes(), .nearly_full = store_->nearly_full()};
   status.devices = keeper_->status();
   Reactor& home = parts_.front()->worker().reactor();
@@ -23,7 +23,14 @@ Task<Result<admin::NodeStatus>> Process::status() {
     }
     for (auto& group : of_part.groups) status.groups.push_back(std::move(group));
   }
-  for (auto& device : status.devices) std::ranges::sort(device.shards, {}, &admin::ShardStatus::id);
+  for (auto& device : status.devices) {
+    std::ranges::sort(device.shards, {}, &admin::ShardStatus::id);
+    if (!status.cluster.is_cluster || device.state != "draining" || device.groups == 0) continue;
+    device.drain = {.left_bytes = 0,
+                    .eta_seconds = static_cast<uint64_t>(status.cluster.eta.seconds()),
+                    .problem = status.cluster.groups_without_place > 0 ? "no node has room for its replicas" : ""};
+    for (const auto& shard : device.shards) device.drain.left_bytes += shard.used_bytes;
+  }
   std::ranges::sort(status.groups, {}, &admin::GroupStatus::id);
   for (const auto& [service, address] : endpoints_) status.gateways.push_back({service, address});
   co_return status;

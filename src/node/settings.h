@@ -53,6 +53,12 @@ struct NodeSettings {
   std::optional<uint64_t> ports_srpc;
   std::optional<uint64_t> ports_nvmf;
   std::optional<uint64_t> ports_iscsi;
+  std::optional<uint64_t> ports_etcd;
+  std::optional<uint64_t> ports_etcd_peer;
+  std::string cluster_address;  // empty: loopback
+  std::optional<uint64_t> cluster_groups;
+  Duration cluster_rebuild_after;
+  std::string cluster_etcd;
   std::string volumes_public_address;
   std::string volumes_nvme_tls;
 

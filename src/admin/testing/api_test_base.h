@@ -124,7 +124,7 @@ class FakeNode final : public NodeView {
   Task<Result<NodeStatus>> status() override {
     NodeStatus s;
     s.uptime_seconds = 5;
-    s.replicas = 1;
+    s.cluster.capacity = {.total_bytes = 80, .used_bytes = used + 7, .reserve_bytes = 10, .available_bytes = 53};
     s.store = store;
     ShardStatus first;
     first.total_bytes = 40;
@@ -196,6 +196,8 @@ class FakeNode final : public NodeView {
   static constexpr Id128 kDevice{{7}};
   bool draining = false;
 
+  // The cluster's routes are tested on real nodes: tests/e2e/test_cluster.py.
+  cluster::Operations& cluster() override { std::abort(); }
   block::VolumeManager& volumes() override { return *world_.manager; }
 
  private:

@@ -1,0 +1,148 @@
+// The cluster: forming it, its nodes, its health.
+#include <fmt/format.h>
+
+#include "admin/api_routes.h"
+#include "base/units.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+
+constexpr uint64_t kDefaultReplicas = 3;
+constexpr uint64_t kDefaultTokenSeconds = 24 * 3600;
+constexpr uint64_t kMaxTokenSeconds = 30 * kDefaultTokenSeconds;
+constexpr uint64_t kMinRebuildRate = 64 * kKiB;
+
+int64_t whole_seconds(Duration duration) { return duration.ms() / 1000; }
+
+json nodes_of(const cluster::Health& health) {
+  json nodes = json::array();
+  for (const cluster::NodeSummary& node : health.nodes) {
+    nodes.push_back({{"id", node.entry.id.to_string()},
+                     {"name", node.entry.name},
+                     {"state", cluster::name_of(node.state)},
+                     {"address", node.entry.address},
+                     {"silent_seconds", whole_seconds(node.silent_for)},
+                     {"draining", node.entry.draining},
+                     {"removing", node.entry.removing},
+                     {"etcd", node.entry.runs_etcd},
+                     {"controller", node.controller},
+                     {"replicas", node.replicas},
+                     {"leaders", node.leaders},
+                     {"replica_bytes", node.replica_bytes},
+                     {"total_bytes", node.total_bytes},
+                     {"used_bytes", node.used_bytes}});
+  }
+  return nodes;
+}
+
+json health_json(const cluster::Health& health) {
+  json problems = json::array();
+  for (const cluster::Problem& problem : health.problems) {
+    problems.push_back({{"code", problem.code},
+                        {"what", problem.what},
+                        {"since_seconds", whole_seconds(problem.since)},
+                        {"danger", problem.danger},
+                        {"cure", problem.cure}});
+  }
+  return {{"healthy", health.healthy},
+          {"settled", health.settled},
+          {"cluster", health.is_cluster},
+          {"epoch", health.epoch},
+          {"replicas", health.replicas},
+          {"groups",
+           {{"total", health.groups},
+            {"degraded", health.degraded_groups},
+            {"unavailable", health.unavailable_groups},
+            {"copying", health.copying_groups},
+            {"without_place", health.groups_without_place}}},
+          {"rebuild",
+           {{"left_bytes", health.bytes_to_copy},
+            {"eta_seconds", whole_seconds(health.eta)},
+            {"bytes_per_second_limit", health.rebuild_rate}}},
+          {"problems", std::move(problems)},
+          {"nodes", nodes_of(health)}};
+}
+
+// The body's one member, a number from `least` to `most`.
+Result<uint64_t> sole_number(const Request& request, const char* name, uint64_t missing, uint64_t least,
+                             uint64_t most) {
+  TRY(const json body, parse_body(request, {name}));
+  TRY(const uint64_t number, number_member(body, name, missing));
+  if (number >= least && number <= most) return number;
+  return Error(Errc::invalid_argument, fmt::format("'{}' must be from {} to {}", name, least, most));
+}
+
+Response token_response(const Result<cluster::IssuedToken>& token, int status) {
+  if (!token) return error_response(token.error());
+  return json_response(
+      {{"join_token", token->text}, {"expires_unix_s", token->expires_unix_s}, {"loopback", token->loopback}}, status);
+}
+
+}  // namespace
+
+Task<Response> Api::health(const Call&) {
+  co_return json_response(health_json(co_await context_.node.cluster().health()));
+}
+
+Task<Response> Api::list_nodes(const Call&) {
+  const cluster::Health health = co_await context_.node.cluster().health();
+  co_return json_response({{"nodes", nodes_of(health)}});
+}
+
+Task<Response> Api::init_cluster(const Call& call) {
+  const auto replicas = sole_number(call.request, "replicas", kDefaultReplicas, 1, cluster::kMaxReplicas);
+  if (!replicas) co_return error_response(replicas.error());
+  const auto formed = co_await context_.node.cluster().init(static_cast<uint32_t>(*replicas));
+  if (!formed) co_return error_response(formed.error());
+  co_return token_response(context_.node.cluster().token(seconds(kDefaultTokenSeconds)), 201);
+}
+
+Task<Response> Api::issue_token(const Call& call) {
+  const auto valid = sole_number(call.request, "valid_seconds", kDefaultTokenSeconds, 1, kMaxTokenSeconds);
+  if (!valid) co_return error_response(valid.error());
+  co_return token_response(context_.node.cluster().token(seconds(static_cast<int64_t>(*valid))), 200);
+}
+
+Task<Response> Api::restore_cluster(const Call& call) {
+  if (const auto body = parse_body(call.request, {}); !body) co_return error_response(body.error());
+  const auto restored = co_await context_.node.cluster().restore();
+  if (!restored) co_return error_response(restored.error());
+  co_return json_response(health_json(co_await context_.node.cluster().health()));
+}
+
+Task<Response> Api::limit_rebuild(const Call& call) {
+  const auto rate = sole_number(call.request, "bytes_per_second", 0, 0, kTiB);
+  if (!rate) co_return error_response(rate.error());
+  if (*rate != 0 && *rate < kMinRebuildRate) {
+    co_return error_response(Error(Errc::invalid_argument, fmt::format("the rate must be at least {} a second, or 0 "
+                                                                       "for automatic",
+                                                                       format_size_exact(kMinRebuildRate))));
+  }
+  const auto set = co_await context_.node.cluster().set_rebuild_rate(*rate);
+  if (!set) co_return error_response(set.error());
+  co_return json_response({{"bytes_per_second", *rate}});
+}
+
+Task<Response> Api::drain_node(const Call& call) {
+  const auto body = parse_body(call.request, {"stop"});
+  if (!body) co_return error_response(body.error());
+  const auto stop = flag_member(*body, "stop");
+  if (!stop) co_return error_response(stop.error());
+  const auto node = co_await context_.node.cluster().depart(
+      std::string(call.argument), *stop ? cluster::Departure::stay : cluster::Departure::drain);
+  if (!node) co_return error_response(node.error());
+  co_return json_response({{"id", node->to_string()}, {"draining", !*stop}});
+}
+
+Task<Response> Api::remove_node(const Call& call) {
+  const auto dead = flag_parameter(call.request, "dead");
+  if (!dead) co_return error_response(dead.error());
+  const auto node = co_await context_.node.cluster().depart(
+      std::string(call.argument), *dead ? cluster::Departure::remove_dead : cluster::Departure::remove);
+  if (!node) co_return error_response(node.error());
+  co_return json_response({{"id", node->to_string()}, {"removing", true}}, 202);
+}
+
+}  // namespace cairn::admin

@@ -1,0 +1,174 @@
+// cluster init, token, restore, rebuild-rate; health.
+#include <fmt/format.h>
+
+#include <chrono>
+#include <memory>
+#include <thread>
+
+#include "base/units.h"
+#include "cli/commands.h"
+#include "cli/progress_line.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+using Outcome = std::expected<std::string, Failure>;
+
+constexpr auto kHealthPause = std::chrono::milliseconds(250);
+
+std::string seconds_text(uint64_t count) { return format_duration(seconds(static_cast<int64_t>(count))); }
+
+// A bare number means seconds.
+std::expected<Duration, Failure> time_of(const std::string& option, std::string text) {
+  if (!text.empty() && text.find_first_not_of("0123456789.") == std::string::npos) text += 's';
+  const auto time = parse_duration(text);
+  if (time) return *time;
+  return std::unexpected(Failure{Exit::usage, "invalid_argument", option + ": " + time.error().message()});
+}
+
+std::string render_token(const json& answer, const Style& style) {
+  const std::string token = text_of(answer, "join_token");
+  const std::string until = local_time(seconds(static_cast<int64_t>(number_of(answer, "expires_unix_s"))).ns);
+  if (!is_set(answer, "loopback")) {
+    return fmt::format(
+        "To add a node, run on its machine, with that machine's address:\n\n"
+        "  cairnd --data DIR --set cluster.address=IP --join {}\n\n"
+        "The token serves any number of nodes until {}. Keep it secret: it gives access to all data.\n",
+        token, until);
+  }
+  return fmt::format(
+      "To add a node on this machine, run:\n\n"
+      "  cairnd --data DIR --set ports.base=PORT --join {}\n\n"
+      "The token serves any number of nodes until {}. Keep it secret: it gives access to all data.\n{}\n",
+      token, until,
+      style(Tone::warning,
+            "This cluster listens on loopback. For nodes on other machines, restart cairnd with\n"
+            "--set cluster.address=IP before any node joins, and run: cairn cluster token"));
+}
+
+std::string copying_text(const json& health) {
+  const json& rebuild = part_of(health, "rebuild");
+  std::string text = fmt::format("{} groups copying, {} to go", number_of(part_of(health, "groups"), "copying"),
+                                 format_size(number_of(rebuild, "left_bytes")));
+  if (const uint64_t eta = number_of(rebuild, "eta_seconds"); eta > 0) text += ", about " + seconds_text(eta);
+  return text;
+}
+
+std::string waiting_text(const json& health) {
+  const json& groups = part_of(health, "groups");
+  const uint64_t total = number_of(groups, "total");
+  const uint64_t lacking =
+      number_of(groups, "unavailable") + std::max(number_of(groups, "degraded"), number_of(groups, "copying"));
+  return fmt::format("{}  {}", bar(total - std::min(total, lacking), total, 30), copying_text(health));
+}
+
+Outcome check_health(Session& session, const std::string& wait_text) {
+  const auto wait = time_of("--wait", wait_text);
+  if (!wait) return std::unexpected(wait.error());
+  const SystemClock clock;
+  const Time until = clock.now() + *wait;
+  const ProgressLine progress(!session.json);
+  for (;;) {
+    const auto answer = session.client.get("/v1/health");
+    // The node may be starting.
+    const bool again = answer ? !is_set(*answer, "settled") : answer.error().exit == Exit::unreachable;
+    if (!again || clock.now() >= until) {
+      if (answer && !is_set(*answer, "healthy")) session.exit = Exit::error;
+      return show(session, answer, &render_health);
+    }
+    if (answer) progress.show(waiting_text(*answer));
+    std::this_thread::sleep_for(kHealthPause);
+  }
+}
+
+Outcome new_token(const Session& session, const std::string& valid_text) {
+  const auto valid = time_of("--valid", valid_text);
+  if (!valid) return std::unexpected(valid.error());
+  const json body = {{"valid_seconds", (valid->ms() + 999) / 1000}};
+  return show(session, session.client.post("/v1/cluster/token", body), &render_token);
+}
+
+Outcome set_rebuild_rate(const Session& session, std::string text) {
+  if (text.ends_with("/s")) text.resize(text.size() - 2);
+  const auto rate = size_of(text == "auto" ? "0" : text);
+  if (!rate) return std::unexpected(rate.error());
+  return show(session, session.client.post("/v1/cluster/rebuild-rate", {{"bytes_per_second", *rate}}),
+              [](const json& answer, const Style&) -> std::string {
+                const uint64_t limit = number_of(answer, "bytes_per_second");
+                if (limit == 0) return "rebuilds use what clients leave free\n";
+                return fmt::format("each node copies at most {}/s\n", format_size(limit));
+              });
+}
+
+std::string render_restored(const json& answer, const Style& style) {
+  return "etcd runs again, with the newest cluster map that the nodes had. Other nodes join it by themselves.\n\n" +
+         render_health(answer, style);
+}
+
+}  // namespace
+
+std::string render_health(const json& answer, const Style& style) {
+  const json& groups = part_of(answer, "groups");
+  const auto& nodes = list_of(answer, "nodes");
+  const auto up = std::ranges::count_if(nodes, [](const json& node) { return text_of(node, "state") == "up"; });
+  const std::string verdict = is_set(answer, "healthy")              ? style(Tone::good, "healthy")
+                              : number_of(groups, "unavailable") > 0 ? style(Tone::bad, "unavailable")
+                              : number_of(groups, "degraded") > 0    ? style(Tone::warning, "degraded")
+                                                                     : style(Tone::warning, "rebalancing");
+  const uint64_t replicas = number_of(answer, "replicas");
+  std::string out = fmt::format("{}: {} of {} nodes up, {} groups with {} {} each\n", verdict, up, nodes.size(),
+                                number_of(groups, "total"), replicas, replicas == 1 ? "replica" : "replicas");
+  if (number_of(groups, "copying") > 0) out += copying_text(answer) + "\n";
+  for (const auto& problem : list_of(answer, "problems")) {
+    out += "\n" + style(Tone::strong, text_of(problem, "what")) + "\n";
+    if (const uint64_t since = number_of(problem, "since_seconds"); since > 0) {
+      out += fmt::format("  since  {} ago\n", seconds_text(since));
+    }
+    out += fmt::format("  risk   {}\n  do     {}\n", text_of(problem, "danger"), text_of(problem, "cure"));
+  }
+  return out;
+}
+
+void add_cluster_commands(CLI::App& app, Action& chosen) {
+  struct Arguments {
+    uint64_t replicas = 3;
+    std::string valid = "24h";
+    std::string rate;
+    std::string wait = "0";
+  };
+  const auto given = std::make_shared<Arguments>();
+
+  auto* health = app.add_subcommand("health", "say what is wrong in the cluster, what it endangers, and what to do");
+  health->add_option("--wait", given->wait, "wait up to this long until all is healthy and nothing moves")
+      ->type_name("TIME");
+  health->footer("The exit code is 0 when every group has all its replicas, in sync, on nodes that are up; else 1.");
+  health->callback([&chosen, given] { chosen = [given](Session& s) { return check_health(s, given->wait); }; });
+
+  auto* cluster = app.add_subcommand("cluster", "form a cluster and look after it");
+  cluster->require_subcommand(1);
+  auto* init = cluster->add_subcommand("init", "make this node the first of a cluster, and print a join token");
+  init->add_option("--replicas", given->replicas, "copies of all data, each on another node (3)")->type_name("N");
+  init->footer("The node goes on serving. Its data gets more replicas as other nodes join.");
+  init->callback([&chosen, given] {
+    chosen = [given](Session& s) {
+      return show(s, s.client.post("/v1/cluster/init", {{"replicas", given->replicas}}), &render_token);
+    };
+  });
+
+  auto* token = cluster->add_subcommand("token", "print a token with which nodes can join");
+  token->add_option("--valid", given->valid, "how long it can be used (24h, at most 30d)")->type_name("TIME");
+  token->callback([&chosen, given] { chosen = [given](Session& s) { return new_token(s, given->valid); }; });
+
+  auto* rate = cluster->add_subcommand("rebuild-rate", "limit what each node copies to rebuild or move replicas");
+  rate->add_option("rate", given->rate, "such as 200MiB/s; auto: what clients leave free")->required();
+  rate->callback([&chosen, given] { chosen = [given](Session& s) { return set_rebuild_rate(s, given->rate); }; });
+
+  auto* restore = cluster->add_subcommand("restore", "start a new etcd from the nodes' maps, when etcd's data is lost");
+  restore->footer("Run it once, on any node, while more than half of the nodes are up. Stored data is not touched.");
+  restore->callback([&chosen] {
+    chosen = [](Session& s) { return show(s, s.client.post("/v1/cluster/restore", json::object()), &render_restored); };
+  });
+}
+
+}  // namespace cairn::cli

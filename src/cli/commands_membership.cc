@@ -1,0 +1,147 @@
+// node list, drain, remove.
+#include <fmt/format.h>
+
+#include <chrono>
+#include <memory>
+#include <thread>
+
+#include "base/units.h"
+#include "cli/commands.h"
+#include "cli/progress_line.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+using Outcome = std::expected<std::string, Failure>;
+
+constexpr auto kDeparturePause = std::chrono::milliseconds(250);
+// An election, or a restart of the controller's node, takes less.
+constexpr Duration kBlockedTime = seconds(30);
+
+struct NodeArguments {
+  std::string node;
+  bool stop = false;
+  bool dead = false;
+  bool no_wait = false;
+};
+
+// Why replicas can't move now, or "".
+std::string obstacle_of(const json& health) {
+  for (const auto& problem : list_of(health, "problems")) {
+    const std::string code = text_of(problem, "code");
+    if (code == "no_place" || code == "groups_unavailable" || code == "etcd_unavailable") {
+      return text_of(problem, "what") + "; " + text_of(problem, "cure");
+    }
+  }
+  return "";
+}
+
+// Until the node has no replicas, or with `removed`, is out of the cluster.
+std::expected<void, Failure> follow_departure(const Session& session, const std::string& id, bool removed) {
+  const ProgressLine progress(!session.json);
+  const SystemClock clock;
+  const Time began = clock.now();
+  const bool is_own = text_of(session.client.get("/v1/status").value_or(json::object()), "node_id") == id;
+  Time blocked_since = Time::never();
+  uint64_t first = 0;
+  for (;; std::this_thread::sleep_for(kDeparturePause)) {
+    const auto health = session.client.get("/v1/health");
+    // A node stops when it is removed.
+    if (!health && removed && is_own && health.error().exit == Exit::unreachable) return {};
+    if (!health) return std::unexpected(health.error());
+    const auto& nodes = list_of(*health, "nodes");
+    const auto node = std::find_if(nodes.begin(), nodes.end(), [&](auto& one) { return text_of(one, "id") == id; });
+    if (node == nodes.end()) return {};
+    const uint64_t left = number_of(*node, "replicas");
+    if (left == 0 && !removed) return {};
+    if (!is_set(*node, "draining")) return std::unexpected(Failure{Exit::error, "cancelled", "the drain was stopped"});
+    const std::string obstacle = obstacle_of(*health);
+    blocked_since = obstacle.empty() ? Time::never() : std::min(blocked_since, clock.now());
+    if (clock.now() >= blocked_since + kBlockedTime) {
+      return std::unexpected(
+          Failure{Exit::error, "unavailable", fmt::format("{} replicas are left, and wait: {}", left, obstacle)});
+    }
+    first = std::max(first, left);
+    std::string line = fmt::format("{}  {} replicas, {} left", bar(first - left, first, 30), left,
+                                   format_size(number_of(*node, "replica_bytes")));
+    if (left > 0 && left < first) {
+      const Duration eta = (clock.now() - began) / static_cast<int64_t>(first - left) * static_cast<int64_t>(left);
+      line += ", about " + format_duration(eta);
+    }
+    progress.show(line);
+  }
+}
+
+Outcome depart(const Session& session, const NodeArguments& given, bool removes) {
+  const std::string path = "/v1/nodes/" + percent_encode(given.node);
+  auto answer = removes ? session.client.remove(path + (given.dead ? "?dead=true" : ""))
+                        : session.client.post(path + "/drain", {{"stop", given.stop}});
+  if (!answer) return std::unexpected(answer.error());
+  const std::string id = text_of(*answer, "id");
+  const std::string name = id.substr(0, 8);
+  std::string text = given.stop ? fmt::format("node {} takes replicas again\n", name)
+                                : fmt::format("node {} is being emptied: cairn node list shows how far it is\n", name);
+  if (!given.stop && !given.no_wait) {
+    if (const auto done = follow_departure(session, id, removes); !done) return std::unexpected(done.error());
+    (*answer)[removes ? "removed" : "drained"] = true;
+    text = !removes     ? fmt::format("node {0} is empty: cairn node remove {0}\n", name)
+           : given.dead ? fmt::format("node {} is removed; cairn health --wait 1h follows the rebuild\n", name)
+                        : fmt::format("node {} is removed, and stops by itself\n", name);
+  }
+  return session.json ? answer->dump(2) + "\n" : text;
+}
+
+}  // namespace
+
+std::string render_nodes(const json& answer, const Style& style) {
+  constexpr auto kRight = Table::Align::right;
+  Table table({{"NAME"},
+               {"STATE"},
+               {"ADDRESS"},
+               {"REPLICAS", kRight},
+               {"LEADERS", kRight},
+               {"USED", kRight},
+               {"SIZE", kRight},
+               {"NOTES"}});
+  for (const auto& node : list_of(answer, "nodes")) {
+    const bool up = text_of(node, "state") == "up";
+    std::string notes;
+    for (const char* flag : {"controller", "etcd", is_set(node, "removing") ? "removing" : "draining"}) {
+      if (is_set(node, flag)) notes.append(notes.empty() ? "" : ", ").append(flag);
+    }
+    table.add({text_of(node, "name"),
+               {text_of(node, "state"), up ? Tone::good : Tone::bad},
+               text_of(node, "address"),
+               std::to_string(number_of(node, "replicas")),
+               std::to_string(number_of(node, "leaders")),
+               up ? format_size(number_of(node, "used_bytes")) : "-",
+               up ? format_size(number_of(node, "total_bytes")) : "-",
+               notes});
+  }
+  return table.render(style);
+}
+
+void add_membership_commands(CLI::App& app, Action& chosen) {
+  const auto given = std::make_shared<NodeArguments>();
+  auto* node = app.add_subcommand("node", "list, drain and remove the nodes of the cluster");
+  node->require_subcommand(1);
+  node->add_subcommand("list", "show the nodes, their state and their share")->callback([&chosen] {
+    chosen = [](Session& s) { return show(s, s.client.get("/v1/nodes"), &render_nodes); };
+  });
+
+  auto* drain = node->add_subcommand("drain", "move all replicas off a node, which stays a gateway");
+  auto* remove =
+      node->add_subcommand("remove", "move all replicas off a node, and take it out of the cluster for good");
+  for (auto* command : {drain, remove}) {
+    command->add_option("node", given->node, "its name, id or address")->required();
+    command->add_flag("--no-wait", given->no_wait, "return at once; the work goes on");
+    command->callback([&chosen, given, removes = command == remove] {
+      chosen = [given, removes](Session& s) { return depart(s, *given, removes); };
+    });
+  }
+  drain->add_flag("--stop", given->stop, "let the node take replicas again");
+  remove->add_flag("--dead", given->dead, "the node is lost: rebuild its replicas from the others");
+}
+
+}  // namespace cairn::cli

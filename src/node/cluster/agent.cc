@@ -1,0 +1,152 @@
+#include "node/cluster/agent.h"
+
+#include <unistd.h>
+
+#include <csignal>
+
+#include "base/hex.h"
+#include "base/log.h"
+#include "node/device_keeper.h"
+#include "node/part.h"
+#include "replica/catch_ups.h"
+
+namespace cairn::node {
+namespace {
+
+Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report) {
+  for (const auto& own : node->shards()) {
+    const engine::SpaceUsage usage = own.shard->usage();
+    const Result<void> health = own.shard->health();
+    report->shards.push_back(
+        {.place = {.device = own.device, .shard = own.number},
+         .total_bytes = usage.total_bytes,
+         .used_bytes = usage.used_bytes + usage.shared_bytes + usage.pending_bytes + usage.freeing_bytes,
+         .reserve_bytes = usage.reserve_bytes,
+         .damaged_pages = own.shard->scrub_status().damaged_pages,
+         .problem = health ? "" : health.error().to_string()});
+  }
+  for (const replica::Group* group : node->groups().groups()) report->replicas.push_back(cluster::report_of(*group));
+  if (const replica::CopyStatus copies = node->groups().copies(); copies.groups > 0 && copies.began != Time{}) {
+    report->copied_bytes += copies.done_bytes;
+    report->copying_for = std::max(report->copying_for, node->loop().now() - copies.began);
+  }
+  co_return Result<void>();
+}
+
+}  // namespace
+
+ClusterAgent::ClusterAgent(const Context& context)
+    : context_(context),
+      member_({.reactor = reactor(),
+               .control_thread = context.enrolment.thread(),
+               .founder = *this,
+               .watch = {.loop = reactor(),
+                         .registry = context.parts.front()->registry(),
+                         .pool = context.parts.front()->pool(),
+                         .wall = context.wall_clock,
+                         .connectors = context.parts.front()->connectors(),
+                         .keys = context.parts.front()->keys(),
+                         .local = *this,
+                         .node = context.directory.identity().node_id,
+                         .rebuild_after = context.settings.cluster_rebuild_after}}) {
+  member_.register_with(context.parts.front()->server());
+}
+
+Reactor& ClusterAgent::reactor() const { return context_.parts.front()->worker().reactor(); }
+
+Task<Result<void>> ClusterAgent::start(DeviceKeeper* devices) {
+  devices_ = devices;
+  devices_->share_map([this](cluster::MapChange change) { return member_.change(std::move(change)); });
+  member_.start(context_.enrolment.plane());
+  co_return Result<void>();
+}
+
+Task<Result<void>> ClusterAgent::stop() {
+  co_await member_.close();
+  co_return Result<void>();
+}
+
+const control::ClusterMap& ClusterAgent::map() const { return devices_->map(); }
+
+Task<Result<void>> ClusterAgent::adopt(control::ClusterMap next) {
+  const control::ClusterMap& now = map();
+  if (removed_ || next.epoch <= now.epoch || next.etcd_generation < now.etcd_generation) co_return Result<void>();
+  if (next.cluster != now.cluster || !next.is_cluster() || next.group_count() != now.group_count() ||
+      context_.enrolment.plane() == nullptr) {
+    co_return Error(Errc::invalid_argument, "the map of another cluster");
+  }
+  const Id128 self = context_.directory.identity().node_id;
+  if (next.find_node(self) != nullptr) co_return co_await devices_->adopt(std::move(next));
+  // The reactors never see this map, so what is on the devices stays. The next start finds it, and refuses.
+  removed_ = true;
+  LOG(warn, "this node was removed from the cluster, and stops");
+  const Result<void> stored = co_await devices_->store_only(std::move(next));
+  ::kill(::getpid(), SIGTERM);
+  co_return stored;
+}
+
+Task<cluster::NodeReport> ClusterAgent::report() {
+  cluster::NodeReport report{.epoch = map().epoch};
+  const Reactors::Step step = [&report](StorageNode& node) { return add_to_report(&node, &report); };
+  for (const auto& part : context_.parts) {
+    if (part->index() == 0) {
+      (void)co_await part->run(step);
+    } else {
+      (void)co_await part->worker().ask(reactor(), &Part::run, part.get(), step);
+    }
+  }
+  add_failure_times(report);
+  co_return report;
+}
+
+void ClusterAgent::add_failure_times(cluster::NodeReport& report) {
+  const Time now = reactor().now();
+  const auto before = std::exchange(failed_since_, {});
+  const auto failed_for = [&](std::pair<Id128, uint32_t> what) {
+    const auto known = before.find(what);
+    return now - (failed_since_[what] = known == before.end() ? now : known->second);
+  };
+  for (cluster::ShardReport& shard : report.shards) {
+    if (!shard.problem.empty()) shard.failed_for = failed_for({shard.place.device, shard.place.shard});
+  }
+  for (cluster::ReplicaReport& replica : report.replicas) {
+    if (!replica.problem.empty()) replica.failed_for = failed_for({Id128{}, replica.group});
+  }
+}
+
+cluster::Secrets ClusterAgent::secrets() const {
+  const DataDirectory& directory = context_.directory;
+  cluster::Secrets secrets{.admin_token = directory.admin_token(),
+                           .access_key = directory.credentials().access_key,
+                           .secret_key = directory.credentials().secret_key,
+                           .authority = context_.enrolment.authority()};
+  for (const srpc::SharedKey& key : directory.cluster_keys()) secrets.cluster_keys += to_hex(key.bytes()) + "\n";
+  return secrets;
+}
+
+Task<Result<cluster::Founder::Prepared>> ClusterAgent::prepare() {
+  co_await devices_->pause_moves();
+  Enrolment& enrolment = context_.enrolment;
+  const Identity& identity = context_.directory.identity();
+  const control::NodeEntry own = *map().find_node(identity.node_id);
+  auto self = co_await offload(enrolment.thread(), reactor(),
+                               [&] { return enrolment.prepare_founding(identity.cluster_id, own); });
+  if (self) co_return Prepared{.plane = enrolment.plane(), .self = *std::move(self)};
+  co_await conclude();
+  co_return std::move(self).error();
+}
+
+Task<void> ClusterAgent::conclude() {
+  Enrolment& enrolment = context_.enrolment;
+  if (!map().is_cluster()) {
+    co_await offload(enrolment.thread(), reactor(), [&] { enrolment.forget_founding(); });
+    devices_->resume_moves();
+    co_return;
+  }
+  for (const auto& part : context_.parts) (void)co_await part->worker().ask(reactor(), &Part::require_keys, part.get());
+  // The next start makes up for it.
+  const Result<void> saved = co_await offload(enrolment.thread(), reactor(), [&] { return enrolment.confirm(); });
+  if (!saved) LOG(warn, "{}", saved.error().message());
+}
+
+}  // namespace cairn::node

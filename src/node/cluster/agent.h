@@ -1,0 +1,56 @@
+// ClusterAgent: connects the cluster's control work (cluster::Member) to this process: its reactors, devices and files.
+// On reactor 0.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "cluster/member.h"
+#include "node/cluster/enrolment.h"
+#include "node/data_directory.h"
+
+namespace cairn::node {
+
+class DeviceKeeper;
+class Part;
+
+class ClusterAgent final : private cluster::LocalNode, private cluster::Founder {
+ public:
+  // All outlive the agent. Made before the reactors run.
+  struct Context {
+    const std::vector<std::unique_ptr<Part>>& parts;
+    const DataDirectory& directory;
+    const NodeSettings& settings;
+    const WallClock& wall_clock;
+    Enrolment& enrolment;
+  };
+  explicit ClusterAgent(const Context& context);
+
+  // `devices` outlives stop().
+  Task<Result<void>> start(DeviceKeeper* devices);
+  Task<Result<void>> stop();
+  cluster::Operations& operations() { return member_; }
+
+ private:
+  const control::ClusterMap& map() const override;
+  Task<Result<void>> adopt(control::ClusterMap map) override;
+  Task<cluster::NodeReport> report() override;
+  cluster::Secrets secrets() const override;
+  Task<Result<Prepared>> prepare() override;
+  Task<void> conclude() override;
+
+  Reactor& reactor() const;
+  // Reactors know what has failed; since when is remembered here.
+  void add_failure_times(cluster::NodeReport& report);
+
+  const Context context_;
+  cluster::Member member_;
+  DeviceKeeper* devices_ = nullptr;
+  // By device and shard; for a replica, by zero and group.
+  std::map<std::pair<Id128, uint32_t>, Time> failed_since_;
+  bool removed_ = false;
+};
+
+}  // namespace cairn::node

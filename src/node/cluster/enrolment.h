@@ -1,0 +1,79 @@
+// Enrolment: how a node comes to be part of a cluster and finds its way back at each start. Owns cluster.json and the
+// control plane. Everything here blocks.
+//
+//   join     token ─▶ secrets ─▶ data directory ─▶ devices ─▶ entered in etcd's map ─▶ own map ─▶ stage "member"
+//   found    new authority ─▶ cluster.json ─▶ etcd with the map ─▶ own map ─▶ stage "member"
+//
+// All that can refuse a join comes before the data directory is touched. A join that is cut off later goes on at the
+// next start; a founding that is cut off before the node's own map has changed is forgotten.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cluster/etcd/control_plane.h"
+#include "cluster/join/token.h"
+#include "node/cluster/cluster_file.h"
+#include "node/command_line.h"
+#include "node/ports.h"
+#include "reactor/address.h"
+#include "reactor/offload.h"
+
+namespace cairn::node {
+
+class Enrolment {
+ public:
+  // `line` outlives it.
+  explicit Enrolment(CommandLine& line) : line_(line), thread_("cairn-control", 1) {}
+
+  // First of all: reads cluster.json and --join, and sets the settings that follow from them.
+  Result<void> load();
+  // The data directory is new, and redeem() comes before it is opened.
+  bool has_token() const { return token_.has_value(); }
+  // `srpc`: where this node listens.
+  Result<void> redeem(const Address& srpc);
+  // Takes back redeem(), when the devices turn out to be unusable.
+  void abandon();
+  // Zero: a single node.
+  Id128 cluster() const { return file_ ? file_->cluster : Id128{}; }
+
+  // Whether the node starts as part of a cluster, with this map in its store. Errors: corrupt.
+  Result<bool> is_clustered(const std::optional<control::ClusterMap>& stored);
+  // On thread(). The cluster's map with this node as it is now. The caller stores it, and then calls confirm().
+  Result<control::ClusterMap> enter(std::optional<control::ClusterMap> stored, control::NodeEntry self,
+                                    const std::vector<control::DeviceEntry>& devices);
+  Result<void> confirm();
+
+  // On thread(), for `cairn cluster init`: this node as the cluster is to know it.
+  Result<control::NodeEntry> prepare_founding(Id128 cluster, control::NodeEntry self);
+  void forget_founding();
+
+  // Where others reach a node that listens at `srpc`.
+  std::string advertised(const Address& srpc) const;
+  const cluster::Certificate& authority() const { return file_->authority; }
+  // Null: a single node.
+  cluster::ControlPlane* plane() { return plane_.get(); }
+  OffloadPool& thread() { return thread_; }
+
+ private:
+  Result<void> read_token();
+  Result<void> derive_settings();
+  // Gives `self` its three addresses. With `probe`, the ports of etcd must be free.
+  Result<void> choose_addresses(control::NodeEntry& self, bool probe) const;
+  Result<std::string> etcd_address(Service service, const Address& host, const std::string& known, bool probe) const;
+  void remember(const control::NodeEntry& self);
+  Result<void> make_plane(const control::NodeEntry& self);
+  Result<control::ClusterMap> register_with_etcd(const std::optional<control::ClusterMap>& stored,
+                                                 const control::NodeEntry& self,
+                                                 const std::vector<control::DeviceEntry>& devices);
+
+  CommandLine& line_;
+  std::optional<ClusterFile> file_;
+  std::optional<cluster::JoinToken> token_;
+  OffloadPool thread_;  // outlives the plane: etcd is its child
+  std::unique_ptr<cluster::ControlPlane> plane_;
+};
+
+}  // namespace cairn::node

@@ -1,0 +1,170 @@
+"""A cluster of one's own: nodes on loopback, formed with `cairn cluster init` and `cairnd --join`.
+
+    with Cluster(3) as cluster:
+        cluster.nodes[0].s3().create_bucket("b")
+        cluster.nodes[0].kill()
+        cluster.nodes[1].s3().put("b", "k", b"still there")
+        cluster.nodes[0].start()
+        cluster.wait_healthy()
+"""
+
+import json
+import os
+import pathlib
+import random
+import signal
+import socket
+import subprocess
+import time
+
+from cairntest import node as nodes
+
+FULL = os.environ.get("CAIRN_TEST_FULL") == "1"
+PORTS_PER_NODE = 10
+# Small, so that several fit a small machine. Without shared memory, since real nodes talk over the network.
+SETTINGS = {"reactors": 1, "memory.arena": "96MiB", "store.cache": "16MiB", "mode": "economy",
+            "srpc.shared_memory": "off"}
+_taken = set()
+
+
+def free_ports():
+    """The first of a node's ports. Below the kernel's own range, so that no client takes one during a restart."""
+    while True:
+        base = random.SystemRandom().randrange(10000, 32000, PORTS_PER_NODE)
+        if base in _taken:
+            continue
+        try:
+            for port in range(base, base + PORTS_PER_NODE):
+                with socket.socket() as probe:
+                    probe.bind(("127.0.0.1", port))
+        except OSError:
+            continue
+        _taken.add(base)
+        return base
+
+
+def eventually(check, what, seconds=120):
+    """The first true value of check()."""
+    until = time.monotonic() + seconds
+    while not (value := check()):
+        if time.monotonic() > until:
+            raise AssertionError(f"not within {seconds} s: {what}")
+        time.sleep(0.2)
+    return value
+
+
+class Member(nodes.Node):
+    """A node with fixed ports that may join a cluster."""
+
+    def __init__(self, device_size="1GiB", settings=None, token=None, **more):
+        super().__init__(device_size, {**SETTINGS, "ports.base": free_ports(), **(settings or {})}, **more)
+        self.token = token
+        self.paused = False
+
+    def arguments(self):
+        return super().arguments() + (["--join", self.token] if self.token is not None else [])
+
+    @property
+    def id(self):
+        return json.loads((self.data / "node.json").read_text())["node_id"]
+
+    def answer(self, *arguments, timeout=180):
+        """The JSON of a command that must succeed."""
+        done = self.cli("--json", *arguments, timeout=timeout)
+        if done.returncode != 0:
+            raise AssertionError(f"cairn {' '.join(arguments)} ended with {done.returncode}:\n"
+                                 f"{done.stdout}{done.stderr}")
+        return json.loads(done.stdout)
+
+    def health(self):
+        return json.loads(self.cli("--json", "health").stdout)
+
+    def etcd_pids(self):
+        tasks = pathlib.Path(f"/proc/{self.process.pid}/task")
+        return [int(pid) for task in tasks.iterdir() for pid in (task / "children").read_text().split()]
+
+    def _signal_all(self, number):
+        for pid in [self.process.pid, *self.etcd_pids()]:
+            os.kill(pid, number)
+
+    def pause(self):
+        """As a machine that freezes, with its etcd."""
+        self._signal_all(signal.SIGSTOP)
+        self.paused = True
+
+    def resume(self):
+        self._signal_all(signal.SIGCONT)
+        self.paused = False
+
+    def serving(self):
+        return self.alive() and not self.paused
+
+    def close(self):
+        if self.paused and self.alive():
+            self.resume()
+        super().close()
+
+
+class Cluster:
+    def __init__(self, count=3, device_size="1GiB", settings=None, replicas=3, first=None):
+        """`first`: a running Member that becomes the first node."""
+        self.nodes = [first] if first else []
+        self.token = None
+        self._count = count
+        self._replicas = replicas
+        self._device_size = device_size
+        self._settings = settings or {}
+
+    def make_node(self, settings=None):
+        return Member(self._device_size, {**self._settings, **(settings or {})}, self.token)
+
+    def add(self, settings=None):
+        self.nodes.append(self.make_node(settings))
+        return self.nodes[-1].start()
+
+    def start(self):
+        first = self.nodes[0] if self.nodes else self.add()
+        self.token = first.answer("cluster", "init", "--replicas", str(self._replicas))["join_token"]
+        while len(self.nodes) < self._count:
+            self.add()
+        if self._count >= self._replicas:
+            self.wait_healthy()
+        return self
+
+    def any(self):
+        return next(node for node in self.nodes if node.serving())
+
+    def listed(self):
+        """`cairn node list`, by id."""
+        return {node["id"]: node for node in self.any().answer("node", "list")["nodes"]}
+
+    def wait_healthy(self, seconds=150):
+        health = self.any().answer("health", "--wait", f"{seconds}s", timeout=seconds + 60)
+        if not health["settled"]:
+            raise AssertionError(f"the cluster does not come to rest: {json.dumps(health, indent=1)}")
+        return health
+
+    def __enter__(self):
+        try:
+            return self.start()
+        except BaseException as error:
+            self.__exit__(type(error))
+            raise
+
+    def __exit__(self, kind, *_):
+        for node in self.nodes:
+            if node.serving() and kind is None:
+                node.process.terminate()
+        errors = []
+        for node in self.nodes:
+            try:
+                # A second SIGTERM would end it at once, and count as a crash.
+                if node.serving() and kind is None:
+                    node.process.wait(nodes.STOP_SECONDS)
+                node.__exit__(kind, None, None)
+            except (nodes.NodeError, subprocess.TimeoutExpired) as error:
+                errors.append(error)
+                if node.alive():
+                    node.kill()
+        if errors:
+            raise errors[0]
