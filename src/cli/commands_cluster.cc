@@ -20,7 +20,7 @@ constexpr auto kHealthPause = std::chrono::milliseconds(250);
 std::string seconds_text(uint64_t count) { return format_duration(seconds(static_cast<int64_t>(count))); }
 
 // A bare number means seconds.
-std::expected<Duration, Failure> time_of(const std::string& option, std::string text) {
+std::expected<Duration, Failure> duration_option(const std::string& option, std::string text) {
   if (!text.empty() && text.find_first_not_of("0123456789.") == std::string::npos) text += 's';
   const auto time = parse_duration(text);
   if (time) return *time;
@@ -64,7 +64,7 @@ std::string waiting_text(const json& health) {
 }
 
 Outcome check_health(Session& session, const std::string& wait_text) {
-  const auto wait = time_of("--wait", wait_text);
+  const auto wait = duration_option("--wait", wait_text);
   if (!wait) return std::unexpected(wait.error());
   const SystemClock clock;
   const Time until = clock.now() + *wait;
@@ -83,7 +83,7 @@ Outcome check_health(Session& session, const std::string& wait_text) {
 }
 
 Outcome new_token(const Session& session, const std::string& valid_text) {
-  const auto valid = time_of("--valid", valid_text);
+  const auto valid = duration_option("--valid", valid_text);
   if (!valid) return std::unexpected(valid.error());
   const json body = {{"valid_seconds", (valid->ms() + 999) / 1000}};
   return show(session, session.client.post("/v1/cluster/token", body), &render_token);

@@ -98,15 +98,12 @@ Task<Result<void>> Controller::poll() {
   CO_TRY(co_await founding_.take(1, scope_.token()));
   const Turn turn(founding_);
   const control::ClusterMap map = context_.local.map();
-  std::vector<EtcdMember> members = etcd_.members;
-  const bool controls = etcd_.controller == context_.node;
+  std::vector<EtcdMember> members;
   CO_TRY(ControlPlane::Round round,
          co_await offload(context_.control_thread, context_.reactor, [&]() -> Result<ControlPlane::Round> {
            plane_->follow(map);
            TRY(ControlPlane::Round polled, plane_->poll());
-           if (controls || polled.map || !etcd_matches(map, members)) {
-             TRY(members, plane_->client().members());
-           }
+           TRY(members, plane_->client().members());
            return polled;
          }));
   etcd_.members = std::move(members);

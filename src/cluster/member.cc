@@ -14,8 +14,9 @@
 namespace cairn::cluster {
 namespace {
 
-// Longer than a ping takes to bring the newest map, and than etcd needs for an election.
-constexpr Duration kRestoreWait = seconds(3);
+// Longer than etcd needs to start and elect a leader, and than a ping takes to bring the newest map.
+constexpr Duration kEtcdGraceTime = seconds(8);
+constexpr Duration kEtcdRetryPause = milliseconds(250);
 
 Result<void> no_change(control::ClusterMap&) { return {}; }
 
@@ -56,6 +57,14 @@ Result<void> Member::require_cluster() const {
 }
 
 uint64_t Member::now_unix_s() const { return static_cast<uint64_t>(context_.watch.wall.unix_ns() / seconds(1).ns); }
+
+Task<Result<void>> Member::change(MapChange change) {
+  for (const Time until = context_.reactor.now() + kEtcdGraceTime;;) {
+    Result<void> changed = co_await controller_.change(change);
+    if (changed.code() != Errc::unavailable || context_.reactor.now() >= until || plane_ == nullptr) co_return changed;
+    CO_TRY(co_await context_.reactor.sleep(kEtcdRetryPause));
+  }
+}
 
 Task<Health> Member::health() { co_return health_of(co_await controller_.survey()); }
 
@@ -104,8 +113,11 @@ Task<Result<srpc::Message<srpc::None>>> Member::on_join(srpc::CallContext& conte
   if (plane_ == nullptr) co_return Error(Errc::unavailable, "the node is starting or stopping");
   CO_TRY(const srpc::SharedKey secret, check_request(request.meta, context_.watch.keys.accepted(), now_unix_s()));
   // Said now, the joiner has changed nothing yet.
-  if (!controller_.etcd_problem().empty()) {
-    co_return Error(Errc::unavailable, "no node can join while etcd is unavailable; see cairn health");
+  for (const Time until = context_.reactor.now() + kEtcdGraceTime; !controller_.etcd_problem().empty();) {
+    if (context_.reactor.now() >= until || plane_ == nullptr) {
+      co_return Error(Errc::unavailable, "no node can join while etcd is unavailable; see cairn health");
+    }
+    CO_TRY(co_await context_.reactor.sleep(kEtcdRetryPause, context.cancel));
   }
   LOG(info, "a node at {} has presented a join token", context.peer);
   CO_TRY(const std::string sealed,
@@ -137,7 +149,6 @@ Task<Result<void>> Member::restore() {
   ControlPlane& plane = *plane_;
   CO_TRY(co_await founding_.take());
   const Turn turn(founding_);
-  CO_TRY(co_await context_.reactor.sleep(kRestoreWait));
   if (co_await change(&no_change)) co_return Error(Errc::condition_failed, "etcd works; there is nothing to restore");
   const Survey survey = co_await controller_.survey();
   const auto up =

@@ -47,7 +47,8 @@ class Member final : public Operations {
   void start(ControlPlane* plane);
   Task<void> close();
 
-  Task<Result<void>> change(MapChange change) { return controller_.change(std::move(change)); }
+  // Controller::change, which waits out an election in etcd.
+  Task<Result<void>> change(MapChange change);
 
   Task<Health> health() override;
   Task<Result<void>> init(uint32_t replicas) override;

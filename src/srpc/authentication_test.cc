@@ -52,6 +52,42 @@ TEST(Authentication, ThoseWhoHaveTheKeyTalkAndNobodyElse) {
   }
 }
 
+struct Knock {
+  static constexpr MethodId kId{0x7f01};
+  static constexpr std::string_view kName = "knock";
+  using Request = None;
+  using Reply = None;
+};
+
+TEST(Authentication, AGuestMayCallOnlyMethodsForGuests) {
+  KeyRing ring(keys_of({1}));
+  ring.set_guest(key_of(2));
+  Bench bench({.keys = &ring});
+  bench.server.register_method<Knock>(
+      +[](CallContext&, Message<None>) -> Task<Result<Message<None>>> { co_return Message<None>{}; }, {.guests = true});
+  const KeyRing guest(keys_of({2}));
+  Channel& channel = bench.make_channel({.keys = &guest});
+  EXPECT_TRUE(bench.loop.run(
+      +[](Channel* c) -> Task<Result<Message<None>>> { co_return co_await c->call<Knock>({}); }, &channel));
+  EXPECT_EQ(bench.echo(channel).code(), Errc::unsupported);
+  EXPECT_EQ(bench.methods.echoes, 0U);
+  EXPECT_TRUE(bench.connects({.keys = &ring}));
+}
+
+TEST(Authentication, EnablingTheRingEndsConnectionsWithoutAKey) {
+  KeyRing ring(keys_of({1}));
+  ring.set_enabled(false);
+  Bench bench({.keys = &ring});
+  Channel& open = bench.make_channel();
+  EXPECT_TRUE(bench.echo(open));
+  ring.set_enabled(true);
+  Channel& authenticated = bench.make_channel({.keys = &ring});
+  EXPECT_TRUE(bench.echo(authenticated));
+  bench.server.close_unauthenticated();
+  EXPECT_FALSE(bench.echo(open));
+  EXPECT_TRUE(bench.echo(authenticated));
+}
+
 // What passes in a good handshake, and in its order.
 std::vector<Passing> good_handshake(const KeyRing& ring, uint64_t seed = 7) {
   std::vector<Passing> seen;

@@ -62,7 +62,7 @@ Result<Certificate> make_certificate(const char* name, const CertificateExtensio
                     // RFC 5280, section 4.1.2.5: no expiry.
                     ASN1_TIME_set_string_X509(X509_getm_notAfter(made), "99991231235959Z") == 1 &&
                     // No common name: etcd would take it for a user's, and warn of it at every request.
-      X509_NAME_add_entry_by_txt(X509_get_subject_name(made), "O", MBSTRING_ASC,
+                    X509_NAME_add_entry_by_txt(X509_get_subject_name(made), "O", MBSTRING_ASC,
                                                reinterpret_cast<const unsigned char*>(name), -1, -1, 0) == 1 &&
                     X509_set_issuer_name(made, X509_get_subject_name(signer)) == 1 &&
                     X509_set_pubkey(made, key.get()) == 1 && add_extensions(made, signer, extensions) &&

@@ -1,6 +1,7 @@
 #include "cluster/planner/replica_planner.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <numeric>
 #include <tuple>
@@ -149,14 +150,26 @@ class ReplicaPlanner {
     ++plan_.without_place;
   }
 
-  void balance() {
+  // From the most loaded shard first, or shards would give replicas away that they must get back. False: no more now.
+  bool move_one() {
+    std::vector<std::pair<ShardLoads::Load, size_t>> sources;
     for (size_t number = 0; number < groups_.size(); ++number) {
-      if (!is_at_rest(number)) continue;
-      const auto place = find_place(number, true);
-      const ReplicaCondition& from = *most_dispensable(groups_[number], 0);
-      if (!place || loads_.load(*place, 1) >= loads_.load(from.place)) continue;
+      if (is_at_rest(number)) sources.emplace_back(loads_.load(most_dispensable(groups_[number], 0)->place), number);
+    }
+    std::ranges::sort(sources, std::greater());
+    for (const auto& [load, number] : sources) {
+      const auto place = find_place(number, false);
+      if (!place || loads_.load(*place, 1) >= load) continue;
+      if (copies_[survey_.map.find_device(place->device)->node] >= kCopiesPerNode) return false;
+      loads_.remove(most_dispensable(groups_[number], 0)->place);
       assign(number, *place);
-      loads_.remove(from.place);
+      return true;
+    }
+    return false;
+  }
+
+  void balance() {
+    while (move_one()) {
     }
     // Last, and only with two replicas to spare: these moves cost redundancy while they run.
     for (size_t number = 0; number < groups_.size(); ++number) {

@@ -1,0 +1,44 @@
+// What a node reads of a cluster: join tokens, reports of other nodes, and maps, on which the planner then runs.
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+#include "base/assert.h"
+#include "base/base64.h"
+#include "cluster/health.h"
+#include "cluster/join/token.h"
+#include "control/sealed.h"
+
+namespace cairn::cluster {
+namespace {
+
+void check_map(const control::ClusterMap& map) {
+  ASSERT(control::ClusterMap::decode(map.encode()).value() == map);
+  Survey survey{.map = map};
+  for (const control::NodeEntry& node : map.nodes)
+    survey.nodes[node.id] = {.state = NodeState::up, .report = NodeReport{}};
+  ASSERT(!health_of(survey).healthy);  // no group has a leader
+}
+
+void check_token(std::string_view text) {
+  if (const auto token = JoinToken::parse(text)) ASSERT(JoinToken::parse(token->to_string()).has_value());
+}
+
+// The seals' checksums would keep the fuzzer out, so it writes what is inside them.
+void run(std::string_view input) {
+  check_token(input);
+  const std::string token = control::seal(0x71, 1, input);
+  check_token("cairn1_" + to_base64(std::as_bytes(std::span(token))));
+  if (const auto report = NodeReport::decode(control::seal(0x70, 1, input))) {
+    ASSERT(NodeReport::decode(report->encode()).value() == *report);
+  }
+  if (const auto map = control::ClusterMap::decode(control::seal(1, 4, input))) check_map(*map);
+}
+
+}  // namespace
+}  // namespace cairn::cluster
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  cairn::cluster::run({reinterpret_cast<const char*>(data), size});
+  return 0;
+}

@@ -1,0 +1,174 @@
+#include "cluster/planner/planner.h"
+
+#include <gtest/gtest.h>
+
+#include "base/rng.h"
+#include "cluster/health.h"
+#include "cluster/testing/model_cluster.h"
+
+namespace cairn::cluster {
+namespace {
+
+constexpr Duration kAnHour = seconds(3600);
+
+Id128 nth(uint32_t node) { return ModelCluster::node_id(node); }
+
+void expect_even(const ModelCluster& model, double slack) {
+  const auto nodes = static_cast<double>(model.map.nodes.size());
+  const double groups = model.map.group_count();
+  for (const control::NodeEntry& node : model.map.nodes) {
+    EXPECT_NEAR(model.replicas_on(node.id), groups * model.map.replicas / nodes, slack) << node.name;
+    EXPECT_NEAR(model.led_by(node.id), groups / nodes, slack) << node.name;
+  }
+}
+
+TEST(Planner, GivesASingleNodesGroupsMoreReplicasAsNodesJoin) {
+  ModelCluster model(16, 3);
+  EXPECT_FALSE(model.step());
+  model.add_node();
+  model.settle();
+  EXPECT_EQ(model.replicas_on(nth(1)), 16U);
+  EXPECT_EQ(model.etcd_members(), 1U);
+  model.add_node();
+  model.settle();
+  EXPECT_EQ(model.copies, 32U);
+  EXPECT_EQ(model.etcd_members(), 3U);
+  expect_even(model, 1);
+}
+
+TEST(Planner, ANewNodeTakesItsShareAndNothingElseMoves) {
+  for (uint32_t nodes = 3; nodes < 9; ++nodes) {
+    ModelCluster model = cluster_of(nodes, 96);
+    model.add_node();
+    model.settle();
+    expect_even(model, 2);
+    EXPECT_LE(model.copies, model.replicas_on(nth(nodes)) * 11 / 10) << nodes;
+    EXPECT_GE(model.fewest_working, 3U);
+    EXPECT_EQ(model.etcd_members(), nodes >= 4 ? 5U : 3U);
+  }
+}
+
+TEST(Planner, ALargerNodeTakesMore) {
+  ModelCluster model = cluster_of(6, 64);
+  model.add_node(2, 2 * kGiB);
+  model.settle();
+  EXPECT_NEAR(model.replicas_on(nth(6)), 2 * model.replicas_on(nth(0)), 3);
+}
+
+TEST(Planner, RebuildsOnlyWhatStaysAway) {
+  ModelCluster model = cluster_of(5);
+  const uint32_t held = model.replicas_on(nth(2));
+  model.down[nth(2)] = seconds(599);
+  model.settle();
+  EXPECT_EQ(model.copies, 0U);
+  model.down[nth(2)] = seconds(600);
+  model.settle();
+  EXPECT_EQ(model.copies, held);
+  EXPECT_EQ(model.replicas_on(nth(2)), 0U);
+  EXPECT_TRUE(health_of(model.survey()).healthy);
+  model.down.clear();
+  model.settle();
+  expect_even(model, 2);
+}
+
+TEST(Planner, KeepsTheReplicasOfAnAbsentNodeWhenThereIsNoOtherPlace) {
+  ModelCluster model = cluster_of(3);
+  model.down[nth(0)] = kAnHour;
+  EXPECT_FALSE(model.step());
+}
+
+TEST(Planner, RebuildsNothingDuringAnOutage) {
+  ModelCluster model = cluster_of(7);
+  for (const uint32_t node : {1, 2, 3}) model.down[nth(node)] = kAnHour;
+  model.settle();
+  EXPECT_EQ(model.copies, 0U);
+}
+
+TEST(Planner, RebuildsGroupsWithTheFewestCopiesFirst) {
+  ModelCluster model = cluster_of(7, 256, 5);
+  model.copies_finish = false;
+  model.down[nth(0)] = model.down[nth(1)] = kAnHour;
+  const auto before = assess(model.survey());
+  model.step();
+  EXPECT_GT(model.copies, 0U);
+  for (size_t group = 0; group < before.size(); ++group) {
+    const bool waits = before[group].whole_replicas() == 3 && model.map.groups[group].replicas.size() == 5;
+    if (!waits) continue;
+    // Then no group with more copies took a place that this one could have had.
+    for (size_t other = 0; other < before.size(); ++other) {
+      if (before[other].whole_replicas() != 4 || model.map.groups[other].replicas.size() == 5) continue;
+      const Id128 node = model.map.find_device(model.map.groups[other].replicas.back().device)->node;
+      EXPECT_EQ(std::ranges::count(before[group].replicas, node, &ReplicaCondition::node), 1);
+    }
+  }
+  EXPECT_LT(model.copies, 100U);
+}
+
+TEST(Planner, StopsRebuildingBeforeShardsAreFull) {
+  ModelCluster model = cluster_of(4, 16);
+  model.group_bytes = 150 * kMiB;  // six on each shard, and no room for a seventh
+  model.down[nth(3)] = kAnHour;
+  model.settle();
+  EXPECT_EQ(model.copies, 0U);
+  EXPECT_EQ(health_of(model.survey()).groups_without_place, model.replicas_on(nth(3)));
+}
+
+TEST(Planner, DrainsAndRemovesANodeWithoutLosingRedundancy) {
+  ModelCluster model = cluster_of(4);
+  EXPECT_TRUE(set_departure(model.map, nth(0), Departure::remove));
+  model.settle();
+  EXPECT_EQ(model.map.find_node(nth(0)), nullptr);
+  EXPECT_EQ(model.map.removed_nodes, std::vector{nth(0)});
+  EXPECT_GE(model.fewest_working, 3U);
+  EXPECT_EQ(model.etcd_members(), 3U);
+  expect_even(model, 1);
+}
+
+TEST(Planner, ADeadNodeOfThreeIsRemovedAndReplaced) {
+  ModelCluster model = cluster_of(3);
+  model.down[nth(1)] = seconds(5);
+  EXPECT_TRUE(set_departure(model.map, nth(1), Departure::remove_dead));
+  model.settle();
+  EXPECT_EQ(model.map.nodes.size(), 2U);
+  model.add_node();
+  model.settle();
+  EXPECT_TRUE(health_of(model.survey()).settled);
+}
+
+TEST(Planner, AFailedDeviceIsRebuiltOnAnotherOfItsNode) {
+  ModelCluster model = cluster_of(3);
+  const Id128 first = model.map.devices.front().id;
+  const Id128 second = model.add_device(0);
+  model.settle();
+  EXPECT_EQ(model.replicas_on(second), 16U);
+  EXPECT_GE(model.fewest_working, 2U);
+  model.failed[first] = kAnHour;
+  model.settle();
+  EXPECT_EQ(model.replicas_on(second), 32U);
+}
+
+TEST(Planner, AlwaysComesToRestAndKeepsItsInvariants) {
+  for (uint64_t seed = 1; seed <= 40; ++seed) {
+    SCOPED_TRACE(seed);
+    SeededRng rng(seed);
+    const auto replicas = static_cast<uint32_t>(1 + rng.below(3));
+    ModelCluster model = cluster_of(replicas + 1, static_cast<uint32_t>(4 + rng.below(20)), replicas);
+    for (int event = 0; event < 8; ++event) {
+      const Id128 node = model.map.nodes[rng.below(model.map.nodes.size())].id;
+      const uint64_t kind = rng.below(5);
+      model.down.clear();
+      if (kind == 0) model.add_node(static_cast<uint32_t>(1 + rng.below(3)), (1 + rng.below(3)) * kGiB);
+      if (kind == 1) model.add_device(node.bytes[0] - 1U, 1);
+      if (kind == 2) model.down[node] = rng.chance(1, 2) ? kAnHour : seconds(1);
+      const Departure how = kind == 3 ? Departure::drain : Departure::remove;
+      if (kind >= 3 && check_departure(model.survey(), node, how)) EXPECT_TRUE(set_departure(model.map, node, how));
+      for (uint64_t steps = rng.below(6); steps > 0; --steps) model.step();
+    }
+    model.down.clear();
+    model.settle();
+    EXPECT_TRUE(health_of(model.survey()).settled);
+  }
+}
+
+}  // namespace
+}  // namespace cairn::cluster

@@ -1,0 +1,230 @@
+// ModelCluster: a cluster without I/O for tests of the planner. Its groups and its etcd obey the map a step at a time,
+// as the real ones do, and it checks the planner's invariants at each change of the map.
+//
+// Faults: nodes that are down, devices that have failed. Leaders always know the newest map; stale ones are the
+// simulator's subject.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "base/units.h"
+#include "cluster/map_changes.h"
+#include "cluster/planner/planner.h"
+
+namespace cairn::cluster {
+
+class ModelCluster {
+ public:
+  static Id128 node_id(uint32_t node) { return Id128{{static_cast<uint8_t>(node + 1)}}; }
+
+  ModelCluster(uint32_t groups, uint32_t replicas, uint32_t shards = 2) : voters_(groups, {0}) {
+    map = *control::make_single_node_map(Id128{{0xcc}}, entry_of(0), {new_device(0, shards, kGiB)}, groups);
+    map = with_new_etcd(map, entry_of(0));
+    map.replicas = replicas;
+    etcd_ = {{.id = 1, .name = "0", .peer = entry_of(0).etcd_peer}};
+  }
+
+  void add_node(uint32_t shards = 2, uint64_t shard_bytes = kGiB) {
+    const uint32_t node = nodes_++;
+    EXPECT_TRUE(register_node(map, entry_of(node), {new_device(node, shards, shard_bytes)}));
+  }
+  Id128 add_device(uint32_t node, uint32_t shards = 2) {
+    control::DeviceEntry device = new_device(node, shards, kGiB);
+    device.first_shard = map.next_shard(device.node);
+    map.devices.push_back(device);
+    return device.id;
+  }
+
+  Survey survey() const {
+    Survey seen{.map = map, .etcd = {.members = etcd_}};
+    for (const control::NodeEntry& node : map.nodes) {
+      if (const auto away = down.find(node.id); away != down.end()) {
+        const NodeState state = away->second >= seen.rebuild_after ? NodeState::out : NodeState::down;
+        seen.nodes[node.id] = {.state = state, .silent_for = away->second};
+      } else {
+        seen.nodes[node.id] = {.state = NodeState::up, .report = NodeReport{.epoch = map.epoch}};
+      }
+    }
+    for (const control::DeviceEntry& device : map.devices) add_shards(device, seen.nodes[device.node].report);
+    for (uint32_t group = 0; group < map.group_count(); ++group) add_leader(group, seen);
+    return seen;
+  }
+
+  // One round of the controller, and then of the groups. False: nothing changed.
+  bool step() {
+    const Survey seen = survey();
+    const Plan next = plan(seen, assess(seen));
+    if (next.map) take(*next.map);
+    const size_t removed = std::erase_if(etcd_, [&](auto& member) { return next.stray_etcd_member == member.id; });
+    const bool obeyed = obey();
+    return next.map || removed > 0 || obeyed;
+  }
+  void settle() {
+    for (int round = 0; round < 2000; ++round) {
+      if (!step()) return;
+    }
+    ADD_FAILURE() << "the planner never comes to rest";
+  }
+
+  uint32_t replicas_on(const Id128& node_or_device) const {
+    uint32_t count = 0;
+    for (const control::GroupEntry& group : map.groups) {
+      for (const auto& place : group.replicas)
+        count += place.device == node_or_device || node_of(place) == node_or_device;
+    }
+    return count;
+  }
+  uint32_t led_by(const Id128& node) const {
+    return static_cast<uint32_t>(
+        std::ranges::count_if(map.groups, [&](auto& group) { return node_of(group.replicas.front()) == node; }));
+  }
+  size_t etcd_members() const { return etcd_.size(); }
+
+  control::ClusterMap map;
+  std::map<Id128, Duration> down;    // nodes, and for how long
+  std::map<Id128, Duration> failed;  // devices
+  uint64_t group_bytes = kMiB;
+  bool copies_finish = true;
+  uint32_t copies = 0;          // replicas that were added
+  size_t fewest_working = 100;  // voters of any group, after a change of membership
+
+ private:
+  static control::NodeEntry entry_of(uint32_t node) {
+    const std::string host = "127.0.0." + std::to_string(node + 1);
+    return {.id = node_id(node),
+            .name = "n" + std::to_string(node),
+            .address = host + ":7400",
+            .etcd_client = host + ":7401",
+            .etcd_peer = host + ":7402"};
+  }
+  control::DeviceEntry new_device(uint32_t node, uint32_t shards, uint64_t shard_bytes) {
+    const Id128 id{{0xdd, static_cast<uint8_t>(shard_bytes_.size())}};
+    shard_bytes_[id] = shard_bytes;
+    return {.id = id, .node = node_id(node), .shards = shards};
+  }
+  Id128 node_of(const control::ReplicaEntry& place) const { return map.find_device(place.device)->node; }
+  static uint32_t member_at(const control::GroupEntry& entry, size_t i) {
+    return entry.replicated() ? entry.members[i] : 0;
+  }
+
+  std::set<uint32_t> working(uint32_t group) const {
+    const control::GroupEntry& entry = map.groups[group];
+    std::set<uint32_t> members;
+    for (size_t i = 0; i < entry.replicas.size(); ++i) {
+      if (down.contains(node_of(entry.replicas[i])) || failed.contains(entry.replicas[i].device)) continue;
+      members.insert(member_at(entry, i));
+    }
+    return members;
+  }
+  size_t working_of(uint32_t group, const std::set<uint32_t>& voters) const {
+    return static_cast<size_t>(std::ranges::count_if(working(group), [&](uint32_t m) { return voters.contains(m); }));
+  }
+  bool has_quorum(uint32_t group, const std::set<uint32_t>& voters) const {
+    return 2 * working_of(group, voters) > voters.size();
+  }
+
+  void add_shards(const control::DeviceEntry& device, std::optional<NodeReport>& report) const {
+    for (uint32_t number = 0; report && number < device.shards; ++number) {
+      ShardReport shard{.place = {device.id, number}, .total_bytes = shard_bytes_.at(device.id)};
+      for (const auto& group : map.groups)
+        shard.used_bytes += std::ranges::count(group.replicas, shard.place) * group_bytes;
+      if (failed.contains(device.id)) {
+        shard.problem = "io_error";
+        shard.failed_for = failed.at(device.id);
+      }
+      report->shards.push_back(shard);
+    }
+  }
+  void add_leader(uint32_t group, Survey& seen) const {
+    if (!has_quorum(group, voters_[group])) return;
+    const control::GroupEntry& entry = map.groups[group];
+    const std::set<uint32_t> alive = working(group);
+    const std::vector<uint32_t> voters(voters_[group].begin(), voters_[group].end());
+    for (size_t i = 0; i < entry.replicas.size(); ++i) {
+      const uint32_t member = member_at(entry, i);
+      if (!alive.contains(member) || !voters_[group].contains(member)) continue;
+      seen.nodes[node_of(entry.replicas[i])].report->replicas.push_back({.group = group,
+                                                                         .member = member,
+                                                                         .bytes = group_bytes,
+                                                                         .leads = true,
+                                                                         .membership_committed = true,
+                                                                         .voters = voters,
+                                                                         .in_sync = voters});
+      return;
+    }
+  }
+
+  void take(const control::ClusterMap& next) {
+    ASSERT_TRUE(next.check()) << next.check().error().message();
+    EXPECT_EQ(next.epoch, map.epoch + 1);
+    for (uint32_t group = 0; group < next.group_count(); ++group) {
+      const control::GroupEntry& entry = next.groups[group];
+      if (entry != map.groups[group]) EXPECT_EQ(entry.epoch, next.epoch);
+      if (!entry.replicated()) continue;
+      if (!map.groups[group].replicated()) {
+        EXPECT_EQ(entry.founders, 1U);
+        voters_[group] = used_[group] = {1};
+      }
+      std::set<Id128> nodes;
+      for (size_t i = 0; i < entry.replicas.size(); ++i) {
+        EXPECT_TRUE(nodes.insert(next.find_device(entry.replicas[i].device)->node).second) << "twice on a node";
+        const uint32_t member = entry.members[i];
+        if (member == 1 || std::ranges::count(map.groups[group].members, member) > 0) continue;
+        EXPECT_TRUE(used_[group].insert(member).second) << "a member number is used again";
+        ++copies;
+      }
+      for (const uint32_t voter : voters_[group])
+        EXPECT_EQ(std::ranges::count(entry.members, voter), 1) << "a voter is erased";
+    }
+    map = next;
+  }
+
+  bool obey() {
+    bool changed = false;
+    for (uint32_t group = 0; group < map.group_count(); ++group) {
+      const control::GroupEntry& entry = map.groups[group];
+      std::set<uint32_t> wanted(entry.members.begin(), entry.members.end());
+      for (const uint32_t member : entry.leaving) wanted.erase(member);
+      if (!entry.replicated() || wanted == voters_[group] || !has_quorum(group, voters_[group])) continue;
+      const auto is_ready = [&](uint32_t member) {
+        return voters_[group].contains(member) || (copies_finish && working(group).contains(member));
+      };
+      if (!std::ranges::all_of(wanted, is_ready)) continue;
+      EXPECT_TRUE(has_quorum(group, wanted)) << "the change costs group " << group << " its quorum";
+      fewest_working = std::min(fewest_working, working_of(group, wanted));
+      voters_[group] = wanted;
+      changed = true;
+    }
+    for (const control::NodeEntry& node : map.nodes) {
+      if (!node.runs_etcd || down.contains(node.id) || std::ranges::count(etcd_, node.etcd_peer, &EtcdMember::peer) > 0)
+        continue;
+      etcd_.push_back({.id = ++last_etcd_id_, .name = node.name, .peer = node.etcd_peer});
+      changed = true;
+    }
+    return changed;
+  }
+
+  std::map<Id128, uint64_t> shard_bytes_;  // by device
+  uint32_t nodes_ = 1;
+  std::vector<std::set<uint32_t>> voters_;  // by group, as committed
+  std::map<uint32_t, std::set<uint32_t>> used_;
+  std::vector<EtcdMember> etcd_;
+  uint64_t last_etcd_id_ = 1;
+};
+
+// At rest, with so many nodes of one size.
+inline ModelCluster cluster_of(uint32_t nodes, uint32_t groups = 32, uint32_t replicas = 3) {
+  ModelCluster model(groups, replicas);
+  for (uint32_t node = 1; node < nodes; ++node) model.add_node();
+  model.settle();
+  model.copies = 0;
+  model.fewest_working = 100;
+  return model;
+}
+
+}  // namespace cairn::cluster
