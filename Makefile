@@ -4,6 +4,7 @@ SHELL := /bin/sh
 MAKEFLAGS += --no-print-directory
 
 ONLY ?=
+NODES ?= 3
 SEEDS ?= 2000
 FROM ?= 1
 ROUNDS ?= 50
@@ -16,7 +17,7 @@ PROGRAMS := $(if $(TUNE),build/tuned,$(BUILD))
 
 # Packages are installed before CMake looks for them. Ninja and ctest use all cores by themselves.
 .NOTPARALLEL:
-.PHONY: help setup setup-build setup-test setup-bench configure build tuned run test test-full unit asan tsan check format bench sim crash fuzz soak install install-srpc clean
+.PHONY: help setup setup-build setup-test setup-bench configure build tuned run cluster test test-full unit asan tsan check format bench sim crash fuzz soak install install-srpc clean
 
 help:
 	@echo "Targets:"
@@ -40,6 +41,11 @@ configure:
 run: setup-build $(TUNE) configure
 	@cmake --build $(BUILD) --target cairnd cairn
 	@exec scripts/run --bin $(PROGRAMS)/cairnd
+
+## make cluster [NODES=3]   the same for a cluster on this machine, in ./run/cluster
+cluster: setup-build $(TUNE) configure
+	@cmake --build $(BUILD) --target cairnd cairn
+	@exec scripts/cluster --bin $(PROGRAMS) --nodes $(NODES)
 
 ## make build               install what is missing and build everything into build/release
 build: setup-test configure
