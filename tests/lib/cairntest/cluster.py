@@ -27,14 +27,14 @@ SETTINGS = {"reactors": 1, "memory.arena": "96MiB", "store.cache": "16MiB", "mod
 _taken = set()
 
 
-def free_ports():
+def free_ports(count=PORTS_PER_NODE):
     """The first of a node's ports. Below the kernel's own range, so that no client takes one during a restart."""
     while True:
         base = random.SystemRandom().randrange(10000, 32000, PORTS_PER_NODE)
         if base in _taken:
             continue
         try:
-            for port in range(base, base + PORTS_PER_NODE):
+            for port in range(base, base + count):
                 with socket.socket() as probe:
                     probe.bind(("127.0.0.1", port))
         except OSError:
@@ -60,6 +60,7 @@ class Member(nodes.Node):
         super().__init__(device_size, {**SETTINGS, "ports.base": free_ports(), **(settings or {})}, **more)
         self.token = token
         self.paused = False
+        self.cut_off = False  # from other nodes, by a test
 
     def arguments(self):
         return super().arguments() + (["--join", self.token] if self.token is not None else [])
@@ -97,7 +98,7 @@ class Member(nodes.Node):
         self.paused = False
 
     def serving(self):
-        return self.alive() and not self.paused
+        return self.alive() and not self.paused and not self.cut_off
 
     def close(self):
         if self.paused and self.alive():
@@ -152,14 +153,14 @@ class Cluster:
             raise
 
     def __exit__(self, kind, *_):
-        for node in self.nodes:
-            if node.serving() and kind is None:
-                node.process.terminate()
+        stopping = [node for node in self.nodes if node.serving() and kind is None]
+        for node in stopping:
+            node.process.terminate()
         errors = []
         for node in self.nodes:
             try:
                 # A second SIGTERM would end it at once, and count as a crash.
-                if node.serving() and kind is None:
+                if node in stopping:
                     node.process.wait(nodes.STOP_SECONDS)
                 node.__exit__(kind, None, None)
             except (nodes.NodeError, subprocess.TimeoutExpired) as error:
