@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "reactor/deadline.h"
+#include "srpc/leased_client.h"
 #include "srpc/server_connection.h"
 #include "srpc/server_metrics.h"
 
@@ -20,6 +21,7 @@ namespace {
 constexpr size_t kMaxRefusing = 64;
 // How the names of limited clients begin; others are random, or small numbers.
 constexpr std::array<uint8_t, 6> kLimited = {'l', 'i', 'm', 'i', 't', 0xed};
+constexpr std::array<uint8_t, 6> kLeased = {'l', 'e', 'a', 's', 'e', 0xed};
 
 }  // namespace
 
@@ -137,7 +139,17 @@ Id128 limited_client(Rng& rng) {
 }
 
 bool is_limited(const Id128& client) {
-  return std::ranges::equal(kLimited, std::span(client.bytes).first(kLimited.size()));
+  return std::ranges::equal(kLimited, std::span(client.bytes).first(kLimited.size())) || is_leased(client);
+}
+
+Id128 leased_client(Rng& rng) {
+  Id128 client = Id128::random(rng);
+  std::ranges::copy(kLeased, client.bytes.begin());  // cairn-allow(memcpy): an identifier
+  return client;
+}
+
+bool is_leased(const Id128& client) {
+  return std::ranges::equal(kLeased, std::span(client.bytes).first(kLeased.size()));
 }
 
 Time Server::served_until(const Id128& client) const {
@@ -148,6 +160,8 @@ Time Server::served_until(const Id128& client) const {
 
 void Server::serve_until(Id128 client, Time until) {
   ASSERT(is_limited(client));
+  // Nobody expels a leased client.
+  std::erase_if(limits_, [this](const auto& limit) { return is_leased(limit.first) && limit.second <= loop_.now(); });
   limits_[client] = until;
   for (auto& [number, connection] : connections_) {
     if (connection->client_id() == client) connection->serve_until(until);

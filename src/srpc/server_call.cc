@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "srpc/leased_client.h"
 #include "srpc/server_connection.h"
 
 namespace cairn::srpc {
@@ -67,7 +68,8 @@ void ServerCall::lose_connection() {
   ServerCall& running = *record_->running;
   const auto lost = [](const ServerCall* call) { return call->connection_lost_; };
   if (!running.connection_lost_ || !std::ranges::all_of(record_->waiting, lost)) return;
-  const Time until = context_.loop.now() + connection_.server_.sequences_.limits().keep;
+  Time until = context_.loop.now() + connection_.server_.sequences_.limits().keep;
+  if (is_leased(context_.client_id)) until = std::min(until, connection_.served_until_);
   context_.loop.arm(running.deadline_, std::min(running.context_.deadline, until));
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "srpc/leased_client.h"
 #include "srpc/server_metrics.h"
 
 namespace cairn::srpc {
@@ -93,7 +94,7 @@ void ServerConnection::on_message(Incoming& message) {
 
 bool ServerConnection::within_credit(const Header& header) {
   const ServerOptions& options = server_.options_;
-  if (loop_.now() >= served_until_) {
+  if (loop_.now() >= served_until_ && (header.kind != Kind::request || !is_leased(client_id_))) {
     close({CloseReason::connection_lost, "this client counts as gone"});
   } else if (client_credits_ == 0) {
     close({CloseReason::over_credit, "a request without a credit for it"});
@@ -125,6 +126,8 @@ void ServerConnection::on_request(Incoming& message) {
     reject(header, Error(Errc::unsupported, fmt::format("this server has no method {:#06x}", header.method.value)), {});
   } else if (extensions->sequence && executed_before(header, *extensions->sequence, *method)) {
     if (state_ != State::open) return;
+  } else if (loop_.now() >= served_until_) {
+    reject(header, Error(Errc::unavailable, "the client's lease has expired here, or hasn't arrived yet"), {});
   } else if (message.damaged) {
     reject(header, Error(Errc::corrupt, "the request's payload was damaged on its way"), {});
   } else if (server_.draining_) {
@@ -224,6 +227,7 @@ void ServerConnection::add_call(ServerCall& call, const Header& header) {
 }
 
 void ServerConnection::start_call(Incoming& message, MethodEntry& method, const Extensions& extensions) {
+  if (served_until_ < timer_.at() && is_leased(client_id_)) arm_timer();
   auto* call = new ServerCall(*this, method, message.header, extensions.trace);
   add_call(*call, message.header);
   if (extensions.sequence) {
@@ -395,7 +399,8 @@ void ServerConnection::arm_timer() {
   const Duration wait = state_ == State::hello || state_ == State::challenged
                             ? options.hello_timeout
                             : std::min(options.idle_timeout, options.slow_reader_timeout) / 4;
-  loop_.arm_in(timer_, wait);
+  const bool lease_runs = is_leased(client_id_) && served_until_ > loop_.now();
+  loop_.arm(timer_, std::min(loop_.now() + wait, lease_runs ? served_until_ : Time::never()));
 }
 
 void ServerConnection::on_timer(void* self) { static_cast<ServerConnection*>(self)->check_timeouts(); }
@@ -410,6 +415,7 @@ void ServerConnection::check_timeouts() {
         {CloseReason::hello_timeout, fmt::format("no {} within {} s", state_ == State::hello ? "hello" : "proof",
                                                  options.hello_timeout.seconds())});
   }
+  if (now >= served_until_ && is_leased(client_id_)) cancel_calls(Errc::timed_out);
   if (status.send_blocked_since != Time::never() && now - status.send_blocked_since >= options.slow_reader_timeout) {
     return close(
         {CloseReason::slow_reader, fmt::format("the client took none of {} waiting bytes for {} s",
