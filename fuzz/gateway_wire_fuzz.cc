@@ -4,13 +4,20 @@
 #include <cstdint>
 #include <string_view>
 
+#include "admin/packed_fields.h"
 #include "base/assert.h"
+#include "block/cluster_records.h"
 #include "block/gateway_wire.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cairn::block;
   if (size == 0) return 0;
   const std::string_view bytes(reinterpret_cast<const char*>(data) + 1, size - 1);
+  if (const auto manager = ManagerRecord::decode(bytes)) ASSERT(*ManagerRecord::decode(manager->encode()) == *manager);
+  if (const auto session = SessionRecord::decode(bytes)) ASSERT(*SessionRecord::decode(session->encode()) == *session);
+  if (const auto fields = cairn::admin::unpack_fields(bytes, 2)) {
+    ASSERT(bytes.starts_with(cairn::admin::pack_fields({fields->front(), fields->back()})));
+  }
   switch (data[0] % 5) {
     case 0: {
       HostUpdate update;

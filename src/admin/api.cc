@@ -111,6 +111,8 @@ Task<Response> Api::handle(Request request) {
                                      "token stands in the file admin_token of the data directory"));
     }
     if (route.access == Access::volumes) {
+      const bool forwards = context_.forwarder != nullptr && context_.forwarder->forwards();
+      if (forwards && !request.forwarded) co_return co_await forward(&request);
       if (const auto& known = context_.node.volumes().known(); !known) co_return error_response(known.error());
     }
     // "vol@snap" may come as "vol%40snap".

@@ -7,6 +7,7 @@
 
 #include "admin/message.h"
 #include "admin/node_view.h"
+#include "admin/volume_forwarder.h"
 #include "base/rng.h"
 #include "base/time.h"
 #include "object/object_store.h"
@@ -25,12 +26,15 @@ class Api {
     Clock& clock;
     const WallClock& wall_clock;
     Rng& rng;
+    VolumeForwarder* forwarder = nullptr;  // null: a single node
   };
 
   // Every path under /v1 asks for `token` as bearer.
   Api(Context context, std::string token) : context_(context), token_(std::move(token)) {}
 
   Task<Response> handle(Request request);
+  // The other end of VolumeForwarder::forward().
+  Task<std::string> answer_forwarded(std::string bytes);
 
  private:
   struct Call;
@@ -40,6 +44,7 @@ class Api {
   bool authorized(const Request& request) const;
   object::CallContext call_context() const;
   client::CallContext volume_context() const;
+  Task<Response> forward(const Request* request);
 
   Task<Response> healthz(const Call& call);
   Task<Response> readyz(const Call& call);

@@ -1,4 +1,6 @@
 // Gateways: the processes by which hosts reach volumes, the node itself included.
+#include <fmt/format.h>
+
 #include <charconv>
 
 #include "admin/api_routes.h"
@@ -12,6 +14,8 @@ Task<Response> Api::list_gateways(const Call&) {
   const auto known = co_await volumes.known_gateways(volume_context());
   if (!known) co_return error_response(known.error());
   const block::Paths& paths = volumes.paths();
+  const VolumeForwarder* cluster = context_.forwarder;
+  const auto node_name = [cluster](Id128 id) { return cluster == nullptr ? std::string() : cluster->node_name(id); };
   json list = json::array();
   for (const auto& [number, gateway] : paths.gateways()) {
     const auto id = known->find(number);
@@ -19,17 +23,22 @@ Task<Response> Api::list_gateways(const Call&) {
     for (uint16_t group = 1; group <= block::Paths::kGroups; ++group) {
       if (paths.best().at(group - 1U) == number) groups.push_back(group);
     }
-    list.push_back({{"number", number},
-                    {"id", id == known->end() ? "" : id->second.to_string()},
-                    {"state", "serving"},
-                    {"nvmf", gateway.nvmf},
-                    {"iscsi", gateway.iscsi},
-                    {"path_groups", std::move(groups)}});
+    list.push_back(
+        {{"number", number},
+         {"id", id == known->end() ? "" : id->second.to_string()},
+         {"node", id == known->end() ? "" : node_name(id->second)},
+         {"manager", id == known->end() ? number == 1 : cluster != nullptr && id->second == cluster->own_node()},
+         {"state", "serving"},
+         {"nvmf", gateway.nvmf},
+         {"iscsi", gateway.iscsi},
+         {"path_groups", std::move(groups)}});
   }
   for (const auto& [number, id] : *known) {
     if (paths.serves(number)) continue;
     list.push_back({{"number", number},
                     {"id", id.to_string()},
+                    {"node", node_name(id)},
+                    {"manager", false},
                     {"state", "away"},
                     {"nvmf", ""},
                     {"iscsi", ""},
@@ -44,6 +53,16 @@ Task<Response> Api::delete_gateway(const Call& call) {
   const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (problem != std::errc() || end != text.data() + text.size()) {
     co_return error_response(Error(Errc::invalid_argument, "a gateway is named by its number"));
+  }
+  const auto known = co_await context_.node.volumes().known_gateways(volume_context());
+  if (!known) co_return error_response(known.error());
+  if (known->contains(number) && context_.forwarder != nullptr) {
+    if (const std::string node = context_.forwarder->node_name(known->at(number)); !node.empty()) {
+      co_return error_response(
+          Error(Errc::condition_failed,
+                fmt::format("gateway {} is node {}; its number is freed when the node is removed (cairn node remove)",
+                            number, node)));
+    }
   }
   const auto removed = co_await context_.node.volumes().forget_gateway(number, volume_context());
   if (!removed) co_return error_response(removed.error());

@@ -15,6 +15,7 @@ struct Request {
   std::string authorization;  // the header's value
   std::string body = "";
   bool from_loopback = false;
+  bool forwarded = false;  // by another node, to the one that manages volumes
 };
 
 struct Response {

@@ -40,6 +40,8 @@ class CatalogEdit {
   // The change is made only if this has no data once they have paused.
   std::optional<LayerRecord> if_empty{};
   ReservationNews news{};
+  // Stored in the same batch, if anything changes.
+  std::optional<kv::Mutation> receipt{};
 
   const CatalogChange& change() const { return change_; }
   CatalogChange take_back();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "block/gateway_steps.h"
 #include "block/gateway_wire.h"
 #include "reactor/deadline.h"
 #include "replica/small_or_data.h"
@@ -80,6 +81,8 @@ Task<void> GatewayLink::run(Id128 gateway, Gateway own) {
       // So that hosts are told at once.
       if (leaves)
         (void)co_await channel->call<methods::GatewayLeave>({}, {.deadline = context_.loop.now() + kLeaveTime});
+    } else if (joined.code() == Errc::unsupported && context_.on_cluster) {
+      context_.on_cluster();
     } else if (std::exchange(said, joined.code()) != joined.code() && !scope_.token().cancelled()) {
       LOG(warn, "can't join the node at {}, and go on trying: {}", context_.node.address, joined.error().to_string());
     }
@@ -165,39 +168,13 @@ Task<void> GatewayLink::run_step(std::shared_ptr<Step> step, StepKind kind, std:
 }
 
 Task<Result<std::string>> GatewayLink::do_step(StepKind kind, std::string about, Time until) {
-  GatewayReactors& all = context_.reactors;
-  switch (kind) {
-    case StepKind::none:
-      break;
-    case StepKind::pause: {
-      CO_TRY(const std::set<Id128> volumes, decode_volumes(about));
-      CO_TRY(co_await all.on_all([&](HostControl& host) { return host.pause(volumes, until); }));
-      break;
-    }
-    case StepKind::resume: {
-      CO_TRY(const std::set<Id128> frozen, decode_volumes(about));
-      CO_TRY(co_await all.on_all([&](HostControl& host) { return host.resume(frozen); }));
-      break;
-    }
-    case StepKind::apply: {
-      CO_TRY(const bool more, decode_update(about, update_));
-      if (more) break;
-      const HostUpdate update = std::exchange(update_, {});
-      CO_TRY(co_await all.on_all([&](HostControl& host) { return host.apply(&update); }));
-      knows_all_ = true;
-      contact_ = answered_;
-      served_.set();
-      break;
-    }
-    case StepKind::activity: {
-      Activities sum;
-      CO_TRY(co_await all.on_all([&](HostControl& host) { return host.add_activity(&sum); }));
-      co_return encode_activities(sum);
-    }
-    default:
-      co_return Error(Errc::unsupported, "the node asks for something that this release doesn't know");
+  CO_TRY(StepResult result, co_await perform_step(&context_.reactors, kind, std::move(about), until, &update_));
+  if (result.applied) {
+    knows_all_ = true;
+    contact_ = answered_;
+    served_.set();
   }
-  co_return std::string();
+  co_return std::move(result.answer);
 }
 
 Task<Result<void>> GatewayLink::reserve(Id128 volume, ReservationCommand command, Time deadline) {

@@ -7,6 +7,7 @@
 // told to take another path. The next time it joins it begins anew, under another name.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -51,6 +52,8 @@ class GatewayLink final {
     control::NodeEntry node;  // its address counts
     const srpc::KeyRing* keys = nullptr;
     GatewayReactors& reactors;
+    // The node has become part of a cluster, where a ClusterGateway must take over. Called until the link is closed.
+    std::function<void()> on_cluster{};
   };
   explicit GatewayLink(Context context)
       : context_(std::move(context)), served_(context_.loop), scope_(context_.loop), steps_(context_.loop) {}
@@ -68,6 +71,7 @@ class GatewayLink final {
   // Until all volumes are known.
   Task<Result<void>> wait_served(CancelToken token) { co_return co_await served_.wait(token); }
   Task<void> close();
+  CancelToken closed() { return scope_.token(); }
   bool joined() const { return channel_ != nullptr; }
   // There are Doubts: joins anew, which settles them.
   void join_again();

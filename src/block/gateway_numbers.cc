@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -13,25 +14,26 @@ namespace {
 
 constexpr std::string_view kPrefix = "gw/";
 
-std::string key_of(uint16_t number) { return fmt::format("{}{:05}", kPrefix, number); }
-
 }  // namespace
+
+std::string gateway_number_key(uint16_t number) { return fmt::format("{}{:05}", kPrefix, number); }
 
 Task<Result<std::map<uint16_t, Id128>>> gateway_numbers(client::Client& client, client::CallContext context) {
   std::map<uint16_t, Id128> numbers;
-  for (uint16_t number = 2; number <= Paths::kMostGateways; ++number) {
-    CO_TRY(const auto value, co_await client.kv_get(client.system_group(), key_of(number), context));
+  for (uint16_t number = 1; number <= Paths::kMostGateways; ++number) {
+    CO_TRY(const auto value, co_await client.kv_get(client.system_group(), gateway_number_key(number), context));
     if (!value) continue;
     CO_TRY(numbers[number], control::parse_id(*value, "a gateway's number"));
   }
   co_return numbers;
 }
 
-Task<Result<uint16_t>> number_of_gateway(client::Client& client, Id128 gateway, client::CallContext context) {
+Task<Result<uint16_t>> number_of_gateway(client::Client& client, Id128 gateway, client::CallContext context,
+                                         uint16_t lowest) {
   for (;;) {
     CO_TRY(const auto numbers, co_await gateway_numbers(client, context));
     uint16_t free = 0;
-    for (uint16_t number = Paths::kMostGateways; number >= 2; --number) {
+    for (uint16_t number = Paths::kMostGateways; number >= lowest; --number) {
       const auto at = numbers.find(number);
       if (at == numbers.end()) {
         free = number;
@@ -44,8 +46,8 @@ Task<Result<uint16_t>> number_of_gateway(client::Client& client, Id128 gateway, 
                                                   "(cairn gateway list, cairn gateway remove)",
                                                   Paths::kMostGateways));
     }
-    kv::Batch batch{.conditions = {{.key = key_of(free), .kind = kv::Condition::Kind::absent}},
-                    .mutations = {{key_of(free), control::id_bytes(gateway)}}};
+    kv::Batch batch{.conditions = {{.key = gateway_number_key(free), .kind = kv::Condition::Kind::absent}},
+                    .mutations = {{gateway_number_key(free), control::id_bytes(gateway)}}};
     auto stored = co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
     if (stored) co_return free;
     // Another one was faster.
@@ -54,12 +56,27 @@ Task<Result<uint16_t>> number_of_gateway(client::Client& client, Id128 gateway, 
 }
 
 Task<Result<void>> forget_gateway(client::Client& client, uint16_t number, client::CallContext context) {
-  kv::Batch batch{.conditions = {{.key = key_of(number), .kind = kv::Condition::Kind::present}},
-                  .mutations = {{key_of(number), std::nullopt}}};
+  kv::Batch batch{.conditions = {{.key = gateway_number_key(number), .kind = kv::Condition::Kind::present}},
+                  .mutations = {{gateway_number_key(number), std::nullopt}}};
   auto done = co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
   if (done.code() == Errc::condition_failed) {
     co_return Error(Errc::not_found, fmt::format("no gateway has the number {}", number));
   }
+  co_return done;
+}
+
+Task<Result<void>> forget_gateways(client::Client& client, std::vector<Id128> gateways, client::CallContext context) {
+  CO_TRY(const auto numbers, co_await gateway_numbers(client, context));
+  kv::Batch batch;
+  for (const auto& [number, gateway] : numbers) {
+    if (std::ranges::find(gateways, gateway) == gateways.end()) continue;
+    batch.conditions.push_back(
+        {.key = gateway_number_key(number), .kind = kv::Condition::Kind::equals, .value = control::id_bytes(gateway)});
+    batch.mutations.push_back({gateway_number_key(number), std::nullopt});
+  }
+  if (batch.mutations.empty()) co_return Result<void>{};
+  auto done = co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
+  if (done.code() == Errc::condition_failed) co_return Error(Errc::busy, "the gateway numbers have changed meanwhile");
   co_return done;
 }
 

@@ -61,6 +61,9 @@ GatewayService::Reply<methods::GatewayNumber> GatewayService::number(srpc::CallC
 
 GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallContext& context,
                                                                  Request<methods::GatewayJoin> request) {
+  if (retired_) {
+    co_return Error(Errc::unsupported, "the node is part of a cluster: upgrade this gateway to the node's release");
+  }
   CO_TRY(Gateway gateway, decode_gateway(replica::metadata_bytes(request.data)));
   CO_TRY(const uint16_t number, co_await number_of_gateway(context_.client, request.meta.id,
                                                            {.deadline = context.deadline, .cancel = context.cancel}));

@@ -48,6 +48,12 @@ class GatewayService {
   void register_with(srpc::Server& server);
   void open(VolumeManager& manager) { manager_ = &manager; }
   Task<void> close();
+  // The same when the node is part of a cluster, which has its own methods (cluster_methods.h): joins are
+  // `unsupported`.
+  Task<void> retire() {
+    retired_ = true;
+    return close();
+  }
 
  private:
   template <typename M>
@@ -83,6 +89,7 @@ class GatewayService {
   std::map<Id128, std::shared_ptr<Session>> sessions_;  // by the client that calls; calls under way keep theirs
   Event gone_;                                          // set and reset
   size_t changing_ = 0;
+  bool retired_ = false;
   Scope scope_;
 };
 

@@ -82,10 +82,12 @@ Task<Result<std::string>> RemoteGateway::ask(StepKind kind, std::string about, T
 }
 
 Task<void> RemoteGateway::command(StepKind kind, std::string about) {
-  const auto done = co_await ask(kind, std::move(about), loop_.now() + kCommandTime);
+  const bool waits = commands_ == Commands::wait_for_fence;
+  const auto done = co_await ask(kind, std::move(about), waits ? Time::never() : loop_.now() + kCommandTime);
   if (done || done.code() == Errc::closed) co_return;
   LOG(warn, "gateway {} doesn't follow and has to join again: {}", gateway_.number, done.error().to_string());
   failed_ = true;
+  while (waits && !ended_) (void)co_await asked_.wait();
 }
 
 Task<Result<void>> RemoteGateway::pause(std::set<Id128> volumes, Time until) {

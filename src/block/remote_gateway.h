@@ -20,9 +20,13 @@ namespace cairn::block {
 
 class RemoteGateway final : public HostControl {
  public:
-  RemoteGateway(Loop& loop, Gateway gateway)
+  // What resume() and apply() do about a gateway that doesn't follow: mark it failed() after some seconds, or return
+  // only when it has followed or end() has been called.
+  enum class Commands : bool { time_out, wait_for_fence };
+  RemoteGateway(Loop& loop, Gateway gateway, Commands commands = Commands::time_out)
       : loop_(loop),
         gateway_(std::move(gateway)),
+        commands_(commands),
         due_(loop.now() + kSilence),
         turn_(loop, 1),
         answered_(loop),
@@ -77,6 +81,7 @@ class RemoteGateway final : public HostControl {
 
   Loop& loop_;
   const Gateway gateway_;
+  const Commands commands_;
   Time due_;
   std::array<Time, 2> answered_at_{};  // the last one, and the one before
   Activities activities_;              // as it said last

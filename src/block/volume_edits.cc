@@ -163,7 +163,7 @@ Task<Result<void>> VolumeManager::resize(std::string name, uint64_t bytes, bool 
 
 Task<Result<void>> VolumeManager::resize_alone(std::string name, uint64_t bytes, bool may_shrink, CallContext context) {
   // What is beyond the size in an old catalog may be in use.
-  if (!settled_) CO_TRY(co_await change([](CatalogEdit&) -> Result<void> { return {}; }, context));
+  if (!settled_ || clustered_) CO_TRY(co_await change([](CatalogEdit&) -> Result<void> { return {}; }, context));
   CO_TRY(const VolumeRecord before, find_volume(catalog_, name));
   const std::vector<LayerRecord> layers = catalog_.chain(before.layer);
   CO_TRY(check_size(bytes, before.block_bytes));

@@ -52,6 +52,13 @@ void VolumeHost::bar() {
   if (context_.doubts != nullptr) context_.doubts->settled();
 }
 
+Task<void> VolumeHost::drain(Time until) {
+  Deadline deadline(context_.loop, until);
+  // A copy: the map may change meanwhile.
+  const auto volumes = volumes_;
+  for (const auto& [id, volume] : volumes) (void)co_await volume->pause(deadline.token());
+}
+
 std::shared_ptr<Volume> VolumeHost::find(Id128 volume) const {
   const auto found = volumes_.find(volume);
   return found == volumes_.end() ? nullptr : found->second;

@@ -28,6 +28,8 @@ class VolumeHost final : public Exports, public HostControl {
   // answer unavailable. Until a complete update is applied.
   void suspend();
   void bar();
+  // After suspend(): until no call is in flight on any volume, or the time has come.
+  Task<void> drain(Time until);
 
   // Gives back what the volumes hold, on their thread. Nobody uses them any more.
   void close();

@@ -48,19 +48,22 @@ VolumeManager::VolumeManager(const Context& context)
       paths_(context.own),
       changing_(context.loop, 1),
       resizing_(context.loop, 1),
-      scope_(context.loop),
-      cleaner_(context.loop, context.client, *this) {}
+      open_(context.loop),
+      scope_(std::make_unique<Scope>(context.loop)),
+      cleaner_(context.loop, context.client, *this) {
+  open_.set();
+}
 
 Task<Result<void>> VolumeManager::start(CallContext context) {
   co_await tell_paths();
   auto started = co_await try_to_start(context);
-  if (client::out_of_service(started.code())) scope_.spawn(&VolumeManager::start_later, this);
+  if (client::out_of_service(started.code())) scope_->spawn(&VolumeManager::start_later, this);
   co_return started;
 }
 
 Task<void> VolumeManager::start_later() {
-  while (co_await context_.loop.sleep(kRetryPause, scope_.token())) {
-    if (co_await try_to_start({.deadline = context_.loop.now() + seconds(30), .cancel = scope_.token()})) {
+  while (co_await context_.loop.sleep(kRetryPause, scope_->token())) {
+    if (co_await try_to_start({.deadline = context_.loop.now() + seconds(30), .cancel = scope_->token()})) {
       LOG(info, "volumes are served again");
       co_return;
     }
@@ -77,21 +80,21 @@ Task<Result<void>> VolumeManager::try_to_start(CallContext context) {
     CO_TRY(co_await adopt(*std::move(loaded)));
     known_ = {};
   }
-  CO_TRY(co_await change(
-      [](CatalogEdit& edit) -> Result<void> {
-        const auto reservations = edit.next().reservations;
-        for (const auto& [volume, record] : reservations) {
-          if (!record.state.keep_through_power_loss) edit.erase(record);
-        }
-        return {};
-      },
-      context));
-  scope_.spawn(&LayerCleaner::run, &cleaner_, scope_.token());
+  CO_TRY(co_await change(&forget_reservations, context));
+  scope_->spawn(&LayerCleaner::run, &cleaner_, scope_->token());
   cleaner_.look();
   co_return Result<void>{};
 }
 
-Task<void> VolumeManager::stop() { return scope_.close(); }
+Result<void> VolumeManager::forget_reservations(CatalogEdit& edit) {
+  const auto reservations = edit.next().reservations;
+  for (const auto& [volume, record] : reservations) {
+    if (!record.state.keep_through_power_loss) edit.erase(record);
+  }
+  return {};
+}
+
+Task<void> VolumeManager::stop() { return scope_->close(); }
 
 Task<Result<void>> VolumeManager::wait_for_turn(Loop& loop, Semaphore* turns, CallContext context) {
   Deadline until(loop, context.deadline, context.cancel);
@@ -101,8 +104,7 @@ Task<Result<void>> VolumeManager::wait_for_turn(Loop& loop, Semaphore* turns, Ca
 }
 
 Task<Result<void>> VolumeManager::change(Editor editor, CallContext context) {
-  if (!known_) co_return known_;
-  CO_TRY(co_await wait_for_turn(context_.loop, &changing_, context));
+  CO_TRY(co_await wait_to_change(context));
   auto done = co_await change_alone(std::move(editor), context);
   changing_.give();
   cleaner_.look();
@@ -110,6 +112,8 @@ Task<Result<void>> VolumeManager::change(Editor editor, CallContext context) {
 }
 
 Task<Result<void>> VolumeManager::change_alone(Editor editor, CallContext context) {
+  // An editor's refusal is an answer, too, and must not come from an old catalog.
+  CO_TRY(co_await confirm(context));
   if (!settled_) {
     auto settled = co_await settle();
     if (!settled) co_return std::move(settled).error().with_context("it isn't known what became of an earlier change");
@@ -126,7 +130,8 @@ Result<VolumeManager::Plan> VolumeManager::make_plan(const Editor& editor) {
     plan = {.pauses = edit.pauses,
             .frozen_in_doubt = would_lose_writes(edit),
             .if_empty = edit.if_empty,
-            .news = edit.news};
+            .news = edit.news,
+            .receipt = edit.receipt};
   }
   plan.change = edit.take_back();
   if (!edited) return edited.error();
@@ -150,22 +155,24 @@ Task<Result<void>> VolumeManager::commit(Plan plan, CallContext context) {
       co_return empty;
     }
   }
+  // Gateways may have been let go without having paused.
+  if (!known_) co_return known_;
   if (changes) {
     kv::Batch batch = batch_of(plan.change);
     batch.conditions.push_back({.key = kTurnstile, .kind = kv::Condition::Kind::absent});
-    auto stored = co_await context_.client.kv_batch(context_.client.system_group(), std::move(batch),
-                                                    mem::Purpose::internal, context);
+    if (plan.receipt) batch.mutations.push_back(*std::move(plan.receipt));
+    auto stored = co_await store(std::move(batch), context);
     if (!stored) {
       const bool in_doubt = client::outcome_unknown(stored.code()) || stored.code() == Errc::condition_failed;
       if (in_doubt) news_in_doubt_ = std::move(plan.news);
       if (!in_doubt) {
         co_await resume();
-      } else if (auto settled = co_await settle(std::move(plan.frozen_in_doubt)); !settled) {
-        if (!scope_.token().cancelled()) {
+      } else if (auto settled = co_await settle(std::move(plan.frozen_in_doubt)); !settled && !clustered_) {
+        if (!scope_->token().cancelled()) {
           LOG(warn, "it isn't known what became of a change of volumes, and there can't be another one until it is: {}",
               settled.error().to_string());
         }
-        if (std::exchange(settled_, false)) scope_.spawn(&VolumeManager::settle_later, this);
+        if (std::exchange(settled_, false)) scope_->spawn(&VolumeManager::settle_later, this);
       }
       if (stored.code() == Errc::condition_failed) {
         co_return Error(Errc::busy, "somebody else has changed the volumes at the same time: try again");
@@ -185,7 +192,8 @@ Task<void> VolumeManager::run_step(const VolumeHosts::Step* step, HostControl* h
 
 Task<Result<void>> VolumeManager::on_all(VolumeHosts::Step step) {
   // One after the other: the step may collect something, and these run on other threads.
-  Result<void> result = co_await context_.hosts.on_all(step);
+  Result<void> result;
+  if (!clustered_) result = co_await context_.hosts.on_all(step);
   Scope others(context_.loop);
   for (const auto& [number, host] : gateways_) others.spawn(&VolumeManager::run_step, &step, host, &result);
   co_await others.join();
@@ -206,18 +214,21 @@ Task<Result<void>> VolumeManager::barrier(CallContext context) {
   // and only if the log goes on. That the catalog can be read proves neither.
   kv::Batch nothing{.conditions = {}, .mutations = {{kTurnstile, std::nullopt}}};
   context.deadline = std::min(context.deadline, context_.loop.now() + kMostStore);
-  co_return co_await context_.client.kv_batch(context_.client.system_group(), std::move(nothing),
-                                              mem::Purpose::internal, context);
+  auto stored = co_await store(std::move(nothing), context);
+  if (stored.code() != Errc::condition_failed) co_return stored;
+  resign();
+  co_return known_;
 }
 
 Task<Result<void>> VolumeManager::settle(std::set<Id128> frozen) {
   auto found = co_await find_out();
-  if (!found) co_await resume(std::move(frozen));
+  if (!found && clustered_) resign();
+  if (!found && !clustered_) co_await resume(std::move(frozen));
   co_return found;
 }
 
 Task<Result<void>> VolumeManager::find_out() {
-  const CallContext context{.deadline = context_.loop.now() + kMostStore, .cancel = scope_.token()};
+  const CallContext context{.deadline = context_.loop.now() + kMostStore, .cancel = scope_->token()};
   CO_TRY(co_await barrier(context));
   CO_TRY(Catalog stored, co_await Catalog::load(context_.client, context));
   CO_TRY(co_await adopt(std::move(stored)));
@@ -238,8 +249,8 @@ Task<Result<void>> VolumeManager::adopt(Catalog stored) {
 }
 
 Task<void> VolumeManager::settle_later() {
-  while (!settled_ && co_await context_.loop.sleep(kRetryPause, scope_.token())) {
-    if (!co_await changing_.take(1, scope_.token())) co_return;
+  while (!settled_ && co_await context_.loop.sleep(kRetryPause, scope_->token())) {
+    if (!co_await changing_.take(1, scope_->token())) co_return;
     if (!settled_ && co_await settle()) LOG(info, "volumes can be changed again");
     changing_.give();
   }
@@ -261,6 +272,7 @@ Task<Result<void>> VolumeManager::add_gateway(Gateway gateway, HostControl* host
   if (!known_) co_return known_;
   CO_TRY(co_await wait_for_turn(context_.loop, &changing_, context));
   const Turn turn(changing_);
+  if (!known_) co_return known_;
   Result<void> settled = settled_ ? Result<void>() : co_await settle();
   if (!settled) co_return std::move(settled).error().with_context("it isn't known what became of an earlier change");
   HostUpdate all = update_of(difference({}, catalog_));
@@ -288,10 +300,13 @@ Task<void> VolumeManager::remove_gateway(uint16_t number, const HostControl* hos
   (void)co_await changing_.take();
   const Turn turn(changing_);
   const auto found = gateways_.find(number);
-  if (found == gateways_.end() || found->second != host) co_return;
-  // What it has counted stays.
-  (void)co_await found->second->add_activity(&past_activities_);
-  gateways_.erase(found);
+  // In a cluster, a gateway of the last term has a path without having been added.
+  if (found == gateways_.end() ? !clustered_ : found->second != host) co_return;
+  if (found != gateways_.end()) {
+    // What it has counted stays.
+    (void)co_await found->second->add_activity(&past_activities_);
+    gateways_.erase(found);
+  }
   paths_.remove(number);
   co_await tell_paths();
 }
@@ -366,18 +381,20 @@ Task<std::string> VolumeManager::metrics() {
   co_return co_await expose(context_.loop, catalog_, std::move(activities));
 }
 
+Result<void> VolumeManager::edit_reservations(CatalogEdit& edit, Id128 volume, const ReservationCommand& command) {
+  if (edit.next().find(volume) == nullptr) return Error(Errc::not_found, "the volume has been deleted");
+  const auto at = edit.next().reservations.find(volume);
+  const ReservationState before = at == edit.next().reservations.end() ? ReservationState{} : at->second.state;
+  TRY(ReservationChange done, apply(before, command));
+  if (done.fences) edit.pauses.insert(volume);
+  if (done.state != before) edit.put(ReservationRecord{.volume = volume, .state = std::move(done.state)});
+  edit.news = {.volume = volume, .notices = std::move(done.notices)};
+  return {};
+}
+
 Task<Result<void>> VolumeManager::reserve(Id128 volume, ReservationCommand command, CallContext context) {
   return change(
-      [volume, command = std::move(command)](CatalogEdit& edit) -> Result<void> {
-        if (edit.next().find(volume) == nullptr) return Error(Errc::not_found, "the volume has been deleted");
-        const auto at = edit.next().reservations.find(volume);
-        const ReservationState before = at == edit.next().reservations.end() ? ReservationState{} : at->second.state;
-        TRY(ReservationChange done, apply(before, command));
-        if (done.fences) edit.pauses.insert(volume);
-        if (done.state != before) edit.put(ReservationRecord{.volume = volume, .state = std::move(done.state)});
-        edit.news = {.volume = volume, .notices = std::move(done.notices)};
-        return {};
-      },
+      [volume, command = std::move(command)](CatalogEdit& edit) { return edit_reservations(edit, volume, command); },
       context);
 }
 

@@ -17,6 +17,10 @@
 //   changes answer unavailable.
 //
 // No other change is made until it is known.
+//
+// In a cluster every node has a manager, of which one at a time has a term (ClusterManager). All gateways are remote to
+// it, its own node's too. It leaves the volumes paused and resigns where a single node's would let hosts go on in
+// doubt.
 #pragma once
 
 #include <functional>
@@ -71,8 +75,21 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   // If it lies on a missing or broken device, which is an error of client::out_of_service, it goes on trying by itself.
   Task<Result<void>> start(CallContext context);
   // First: changes whose outcome is being found out end, so that those who wait for them do, too.
-  void cancel() { scope_.cancel(Errc::closed); }
+  void cancel() { scope_->cancel(Errc::closed); }
   Task<void> stop();
+
+  // In place of start(), in a cluster. Loads the catalog. `epoch` is a condition of every batch from now on. Gateways
+  // may be added, and changes wait for open_term().
+  Task<Result<void>> begin_term(kv::Condition epoch, Paths paths, CallContext context);
+  // Every gateway that can reach data has been added. After a power loss, non-persistent reservations are erased.
+  enum class PowerLoss : bool { no, yes };
+  Task<Result<void>> open_term(PowerLoss power_loss, CallContext context);
+  // No change is stored from now on, and known() says so. What is paused stays paused.
+  void resign();
+  // Resigns, waits for the work in flight, and forgets all. Also ends the time as a single node's manager.
+  Task<void> end_term();
+  // Errors: another manager may have been elected.
+  Task<Result<void>> confirm(CallContext context);
 
   const Catalog& catalog() const override { return catalog_; }
   // The error: why the catalog isn't known. Then it is empty, and changes answer the same.
@@ -125,6 +142,8 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   Task<Result<void>> expel_host(std::string target, std::string host, CallContext context);
 
   Task<Result<void>> reserve(Id128 volume, ReservationCommand command, CallContext context) override;
+  // Does nothing if `receipt` is stored already; else stores it with the change.
+  Task<Result<void>> reserve_once(Id128 volume, ReservationCommand command, kv::Mutation receipt, CallContext context);
   Task<Result<void>> join_family(Id128 volume, Id128 relative, CallContext context) override;
 
   // Another process that serves the volumes: `host` is told all that there is, and from then on takes part in each
@@ -145,6 +164,12 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   static Task<Result<void>> wait_for_turn(Loop& loop, Semaphore* turns, CallContext context);
   Task<Result<void>> resize_alone(std::string name, uint64_t bytes, bool may_shrink, CallContext context);
   Task<Result<void>> change(Editor editor, CallContext context) override;
+  // The caller has changing_ then, and the catalog is known.
+  Task<Result<void>> wait_to_change(CallContext context);
+  // Adds the term's epoch to the conditions.
+  Task<Result<void>> store(kv::Batch batch, CallContext context);
+  static Result<void> forget_reservations(CatalogEdit& edit);
+  static Result<void> edit_reservations(CatalogEdit& edit, Id128 volume, const ReservationCommand& command);
   Task<Result<void>> change_alone(Editor editor, CallContext context);
   // What an editor has made, not stored yet.
   struct Plan {
@@ -153,6 +178,7 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
     std::set<Id128> frozen_in_doubt{};
     std::optional<LayerRecord> if_empty{};
     ReservationNews news{};
+    std::optional<kv::Mutation> receipt{};
   };
   Result<Plan> make_plan(const Editor& editor);
   Task<Result<void>> commit(Plan plan, CallContext context);
@@ -188,7 +214,10 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   ReservationNews news_in_doubt_;  // to be told if their change turns out to be made
   Semaphore changing_;
   Semaphore resizing_;  // while one clears what is beyond the old or new size, no other may put that into use
-  Scope scope_;
+  bool clustered_ = false;
+  std::optional<kv::Condition> epoch_;  // of the term
+  Event open_;                          // for changes
+  std::unique_ptr<Scope> scope_;        // a new one for each term
   LayerCleaner cleaner_;
 };
 

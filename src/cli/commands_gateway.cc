@@ -10,15 +10,17 @@ namespace cairn::cli {
 using nlohmann::json;
 
 std::string render_gateway_list(const json& answer, const Style& style) {
-  Table table({{"GATEWAY", Table::Align::right}, {"STATE"}, {"NVME"}, {"ISCSI"}, {"BEST FOR"}});
+  Table table({{"GATEWAY", Table::Align::right}, {"STATE"}, {"NVME"}, {"ISCSI"}, {"BEST FOR"}, {"NODE"}});
   for (const auto& gateway : list_of(answer, "gateways")) {
     const std::string state = text_of(gateway, "state");
+    const std::string node = text_of(gateway, "node");
     const auto or_dash = [](std::string text) { return text.empty() ? std::string("-") : text; };
     table.add({{std::to_string(number_of(gateway, "number")), Tone::strong},
                {state, state == "serving" ? Tone::good : Tone::warning},
                or_dash(text_of(gateway, "nvmf")),
                or_dash(text_of(gateway, "iscsi")),
-               fmt::format("{} of 16 path groups", list_of(gateway, "path_groups").size())});
+               fmt::format("{} of 16 path groups", list_of(gateway, "path_groups").size()),
+               node.empty() ? "-" : node + (gateway.value("manager", json()) == true ? " (manager)" : "")});
   }
   return table.render(style);
 }
@@ -27,7 +29,8 @@ void add_gateway_commands(CLI::App& app, Action& chosen) {
   auto* gateway = app.add_subcommand("gateway", "processes by which hosts reach volumes");
   gateway->require_subcommand(1);
   gateway->footer(
-      "The node is gateway 1. Another one is cairnd with its own --data and --set gateway.node=NODE:7400, on the same "
+      "The first node is gateway 1, and every node of a cluster is one. Another one is cairnd with its own --data and "
+      "--set gateway.node=NODE:7400, on the same "
       "machine or another.\nHosts that know several use the best one for each volume, and another one when that goes.");
 
   gateway->add_subcommand("list", "list all gateways, also those that are away")->callback([&chosen] {

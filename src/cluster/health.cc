@@ -193,6 +193,12 @@ void explain_nodes(const Survey& survey, Health& health) {
       continue;
     }
     explain_devices(survey, node.entry, health);
+    if (const NodeReport& report = *survey.nodes.at(node.entry.id).report; !report.volume_problem.empty()) {
+      health.problems.emplace_back(
+          "volumes_not_served", fmt::format("node {} serves no volumes: {}", name, report.volume_problem), Duration{},
+          "NVMe and iSCSI hosts must use other nodes",
+          report.volumes_pending ? "wait; if it lasts, see the node's log" : "see cairn gateway list");
+    }
     const Duration offset = survey.nodes.at(node.entry.id).clock_offset;
     if (std::abs(offset.ns) <= kClockTolerance.ns) continue;
     health.problems.emplace_back(
@@ -237,7 +243,10 @@ Health health_of(const Survey& survey) {
   // Without etcd the controller does nothing, so there is nothing to wait for.
   const bool idle =
       !survey.map.is_cluster() || etcd_down || (at_rest && !next.map && etcd_matches(survey.map, survey.etcd.members));
-  health.settled = health.healthy && idle;
+  const bool volumes_pending = std::ranges::any_of(survey.nodes, [](const auto& node) {
+    return node.second.state == NodeState::up && node.second.report->volumes_pending;
+  });
+  health.settled = health.healthy && idle && !volumes_pending;
   return health;
 }
 

@@ -50,6 +50,8 @@ std::string NodeReport::encode() const {
   message.set_epoch(epoch);
   message.set_copied_bytes(copied_bytes);
   message.set_copying_ms(copying_for.ms());
+  message.set_volume_problem(volume_problem);
+  message.set_volumes_pending(volumes_pending);
   for (const ShardReport& shard : shards) {
     proto::Shard& out = *message.add_shards();
     out.set_device(control::id_bytes(shard.place.device));
@@ -82,7 +84,9 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
   TRY(const auto message, control::unseal_message<proto::Report>(kReportSeal, kReportVersion, kWhat, bytes));
   NodeReport report{.epoch = message.epoch(),
                     .copied_bytes = message.copied_bytes(),
-                    .copying_for = duration_of(message.copying_ms())};
+                    .copying_for = duration_of(message.copying_ms()),
+                    .volume_problem = message.volume_problem(),
+                    .volumes_pending = message.volumes_pending()};
   for (const proto::Shard& shard : message.shards()) {
     TRY(const Id128 device, control::parse_id(shard.device(), kWhat));
     report.shards.push_back({.place = {.device = device, .shard = shard.shard()},

@@ -45,13 +45,15 @@ GatewayPart::GatewayPart(Shared& shared, uint32_t index, std::span<std::byte> me
                    .node = shared.gateway,
                    .poll_group = static_cast<uint16_t>(index)}),
       client_({worker_.reactor(), registry_, pool_, to_node_, shared.gateway}, shared.map, {.keys = keys()}),
+      volume_client_(client_, {worker_.reactor(), registry_, pool_, to_node_, shared.gateway}, shared.map, keys(),
+                     shared.retire_name),
       doubts_(worker_.reactor(), shared.join_again),
-      volumes_({worker_.reactor(), client_, pool_, *this, &doubts_}),
+      volumes_({worker_.reactor(), volume_client_, pool_, *this, &doubts_}),
       volume_front_(shared.volume_front, index, worker_.reactor(), pool_, registry_, volumes_, *rng_) {}
 
 std::unique_ptr<srpc::Connector> GatewayPart::ToNode::make(const control::NodeEntry& node, uint16_t poll_group) {
   control::NodeEntry reached = node;
-  reached.address = part_.shared_.node;
+  if (!part_.in_cluster_) reached.address = part_.shared_.node;
   return part_.transports_.make(reached, poll_group);
 }
 
@@ -86,6 +88,20 @@ Task<Result<void>> GatewayPart::bar() {
   co_return Result<void>();
 }
 
+Task<Result<void>> GatewayPart::enter_cluster(control::ClusterMap map) {
+  co_await client_.close();
+  in_cluster_ = true;
+  // It only reads the roster from now on, for which it needs no lease.
+  client_.open_again(Id128::random(*rng_));
+  co_return co_await set_map(std::move(map));
+}
+
+Task<Result<void>> GatewayPart::set_map(control::ClusterMap map) {
+  volume_client_.set_map(map);
+  client_.set_map(std::move(map));
+  co_return Result<void>();
+}
+
 Task<Result<void>> GatewayPart::reserve(Id128 volume, block::ReservationCommand command, client::CallContext context) {
   return shared_.reserve(worker_.reactor(), volume, std::move(command), context.deadline);
 }
@@ -101,6 +117,7 @@ Task<Result<void>> GatewayPart::stop_serving(Duration grace) {
 
 Task<Result<void>> GatewayPart::close() {
   volumes_.close();
+  co_await volume_client_.close();
   co_await client_.close();
   co_await transports_.close();
   co_return Result<void>();

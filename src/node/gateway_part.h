@@ -16,6 +16,8 @@
 #include "base/metrics.h"
 #include "base/rng.h"
 #include "base/status.h"
+#include "block/cluster_gateway.h"
+#include "block/leased_client.h"
 #include "block/volume_host.h"
 #include "block/volume_manager.h"
 #include "client/srpc_client.h"
@@ -48,7 +50,8 @@ class GatewayPart final : private block::CatalogKeeper {
     std::function<Task<Result<void>>(Reactor& home, Id128 volume, block::ReservationCommand command, Time deadline)>
         reserve;
     std::function<Task<Result<void>>(Reactor& home, Id128 volume, Id128 relative, Time deadline)> join_family;
-    std::function<void()> join_again;  // GatewayLink::join_again, from any thread
+    std::function<void()> join_again;        // GatewayLink::join_again, from any thread
+    std::function<void(Id128)> retire_name;  // ClusterGateway::retire_name, from any thread
   };
   static Result<std::unique_ptr<GatewayPart>> create(Shared& shared, uint32_t index, std::span<std::byte> memory);
 
@@ -69,6 +72,13 @@ class GatewayPart final : private block::CatalogKeeper {
   Task<Result<void>> begin(Id128 client);
   Task<Result<void>> lose();
   Task<Result<void>> bar();
+  // For a ClusterGateway, when no GatewayLink is left. Nodes are reached where the map says from then on.
+  Task<Result<void>> enter_cluster(control::ClusterMap map);
+  Task<Result<void>> set_map(control::ClusterMap map);
+  Task<Result<void>> run_leased(block::LeasedReactors::ReactorStep step) {
+    co_return co_await step(volumes_, volume_client_);
+  }
+  client::SrpcClient& client() { return client_; }
   Task<Result<void>> stop_serving(Duration grace);
   Task<Result<void>> close();
 
@@ -98,7 +108,9 @@ class GatewayPart final : private block::CatalogKeeper {
   std::optional<srpc::KeyRing> keys_;
   SrpcTransports transports_;
   ToNode to_node_{*this};
+  bool in_cluster_ = false;
   client::SrpcClient client_;
+  block::LeasedClient volume_client_;
   block::Doubts doubts_;
   block::VolumeHost volumes_;
   VolumeFront volume_front_;

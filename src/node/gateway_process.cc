@@ -130,7 +130,8 @@ Result<void> GatewayProcess::find_place() {
     }
     // It may be starting, too.
     const bool later = client::out_of_service(place.code()) || place.code() == Errc::closed ||
-                       place.code() == Errc::timed_out || place.code() == Errc::busy;
+                       place.code() == Errc::timed_out || place.code() == Errc::busy ||
+                       place.code() == Errc::unavailable;
     if (!later) return std::move(place).error().with_context(fmt::format("the node at {}", node_.to_string()));
     if (!std::exchange(said, true)) {
       LOG(warn, "waiting for the node at {}: {}", node_.to_string(), place.error().to_string());
@@ -167,16 +168,19 @@ Result<void> GatewayProcess::make_parts() {
       .volume_front = *volume_front_,
       .reserve =
           [this](Reactor& home, Id128 volume, block::ReservationCommand command, Time deadline) {
-            return parts_.front()->worker().ask(home, &block::GatewayLink::reserve, &*link_, volume, std::move(command),
+            return parts_.front()->worker().ask(home, &GatewayProcess::reserve, this, volume, std::move(command),
                                                 deadline);
           },
       .join_family =
           [this](Reactor& home, Id128 volume, Id128 relative, Time deadline) {
-            return parts_.front()->worker().ask(home, &block::GatewayLink::join_family, &*link_, volume, relative,
-                                                deadline);
+            return parts_.front()->worker().ask(home, &GatewayProcess::join_family, this, volume, relative, deadline);
           },
       .join_again =
-          [this] { parts_.front()->worker().reactor().post_from_any_thread([this] { link_->join_again(); }); }});
+          [this] { parts_.front()->worker().reactor().post_from_any_thread([this] { link_->join_again(); }); },
+      .retire_name =
+          [this](Id128 name) {
+            parts_.front()->worker().reactor().post_from_any_thread([this, name] { cluster_->retire_name(name); });
+          }});
   for (uint32_t i = 0; i < count; ++i) {
     TRY(auto part, GatewayPart::create(*shared_, i, arena_->part(i, count)));
     volume_front_->nvmf.set_reactor(i, part->worker().reactor());
@@ -188,15 +192,8 @@ Result<void> GatewayProcess::make_parts() {
     }
   }
   GatewayPart& first = *parts_.front();
-  channel_metrics_.emplace(first.registry());
-  link_.emplace(block::GatewayLink::Context{.loop = first.worker().reactor(),
-                                            .metrics = *channel_metrics_,
-                                            .pool = first.pool(),
-                                            .connectors = first.transports(),
-                                            .node = entry_of(node_),
-                                            .keys = first.keys(),
-                                            .reactors = *this});
-  monitor_.emplace(Monitor::Context{.ready = [this] { return serving_.load() && link_->joined(); },
+  make_links();
+  monitor_.emplace(Monitor::Context{.ready = [this] { return serving_.load() && joined(); },
                                     .metrics = [this] { return metrics(); }});
   http::Options options;
   options.metrics_label = "listener=\"admin\"";
@@ -209,10 +206,94 @@ Result<void> GatewayProcess::make_parts() {
   return {};
 }
 
+void GatewayProcess::make_links() {
+  GatewayPart& first = *parts_.front();
+  Reactor& reactor = first.worker().reactor();
+  channel_metrics_.emplace(first.registry());
+  served_.emplace(reactor);
+  converting_.emplace(reactor);
+  const auto on_cluster = [this] {
+    if (converting_->running() == 0) converting_->spawn(&GatewayProcess::follow_into_cluster, this);
+  };
+  link_.emplace(block::GatewayLink::Context{.loop = reactor,
+                                            .metrics = *channel_metrics_,
+                                            .pool = first.pool(),
+                                            .connectors = first.transports(),
+                                            .node = entry_of(node_),
+                                            .keys = first.keys(),
+                                            .reactors = *this,
+                                            .on_cluster = on_cluster});
+  cluster_.emplace(
+      block::ClusterGateway::Context{.loop = reactor,
+                                     .metrics = *channel_metrics_,
+                                     .pool = first.pool(),
+                                     .connectors = first.transports(),
+                                     .keys = first.keys(),
+                                     .client = first.client(),
+                                     .reactors = *this,
+                                     .identity = directory_->identity().node_id,
+                                     .map = [&first]() -> const control::ClusterMap& { return first.client().map(); },
+                                     .take_map = [this](control::ClusterMap map) { return set_map(std::move(map)); },
+                                     .on_first_served = [this](uint16_t) { return note_served(); }});
+}
+
+block::Gateway GatewayProcess::own() const {
+  return volume_access_.gateway(place_.number, nvmf_port_.address(), iscsi_port_.address(), address_towards(node_));
+}
+
 Task<Result<void>> GatewayProcess::join() {
-  link_->start(directory_->identity().node_id, volume_access_.gateway(place_.number, nvmf_port_.address(),
-                                                                      iscsi_port_.address(), address_towards(node_)));
-  co_return co_await link_->wait_served({});
+  if (place_.map.is_cluster()) {
+    co_await enter_cluster(place_.map);
+  } else {
+    link_->start(directory_->identity().node_id, own());
+    if (co_await link_->wait_served(link_->closed())) co_return Result<void>();
+  }
+  co_return co_await served_->wait();
+}
+
+Task<void> GatewayProcess::follow_into_cluster() {
+  const Time deadline = parts_.front()->worker().reactor().now() + kAskTime;
+  auto place = co_await link_->find_place(directory_->identity().node_id, deadline);
+  // The link asks again.
+  if (!place || !place->map.is_cluster()) co_return;
+  LOG(info, "the node at {} has formed a cluster", node_.to_string());
+  co_await link_->close();
+  co_await enter_cluster(std::move(place->map));
+}
+
+Task<void> GatewayProcess::enter_cluster(control::ClusterMap map) {
+  (void)co_await ask_all(&GatewayPart::enter_cluster, std::move(map));
+  in_cluster_ = true;
+  co_await cluster_->start(own(), block::ClusterGateway::Hosts::none);
+}
+
+Task<void> GatewayProcess::set_map(control::ClusterMap map) {
+  if (map.cluster != place_.map.cluster || map.group_count() != place_.map.group_count()) co_return;
+  (void)co_await ask_all(&GatewayPart::set_map, std::move(map));
+}
+
+Task<void> GatewayProcess::note_served() {
+  served_->set();
+  co_return;
+}
+
+Task<Result<void>> GatewayProcess::on_each(ReactorStep step) {
+  return ask_all(&GatewayPart::run_leased, std::move(step));
+}
+
+Task<Result<void>> GatewayProcess::reserve(Id128 volume, block::ReservationCommand command, Time deadline) {
+  if (in_cluster_) return cluster_->reserve(volume, std::move(command), deadline);
+  return link_->reserve(volume, std::move(command), deadline);
+}
+
+Task<Result<void>> GatewayProcess::join_family(Id128 volume, Id128 relative, Time deadline) {
+  if (in_cluster_) return cluster_->join_family(volume, relative, deadline);
+  return link_->join_family(volume, relative, deadline);
+}
+
+Task<Result<void>> GatewayProcess::hurry() {
+  cluster_->hurry();
+  co_return Result<void>();
 }
 
 Task<Result<void>> GatewayProcess::open_monitor() { co_return monitor_front_->open(admin_port_.address()); }
@@ -248,7 +329,7 @@ Result<void> GatewayProcess::announce() {
 std::string GatewayProcess::metrics() {
   std::vector<Registry::Source> sources = {
       {&metrics_->update({.uptime_seconds = static_cast<uint64_t>((clock_.now() - started_).seconds()),
-                          .ready = serving_.load() && link_->joined()}),
+                          .ready = serving_.load() && joined()}),
        ""}};
   for (size_t i = 0; i < parts_.size(); ++i) {
     sources.push_back({&parts_[i]->registry(), fmt::format("reactor=\"{}\"", i)});
@@ -285,7 +366,9 @@ Task<void> GatewayProcess::bar() { (void)co_await ask_all(&GatewayPart::bar); }
 
 Task<Result<void>> GatewayProcess::leave() {
   co_await monitor_front_->close(seconds(1));
+  co_await converting_->close();
   co_await link_->close();
+  if (in_cluster_) co_await cluster_->close();
   co_return Result<void>();
 }
 
@@ -300,6 +383,7 @@ void GatewayProcess::stop() {
     for (auto& one : running) (void)one.get();
   };
   if (link_) {
+    (void)parts_.front()->worker().call(&GatewayProcess::hurry, this).get();
     all(&GatewayPart::stop_serving, settings().stop_timeout);
     (void)parts_.front()->worker().call(&GatewayProcess::leave, this).get();
     all(&GatewayPart::close);
@@ -307,6 +391,7 @@ void GatewayProcess::stop() {
   for (const auto& part : parts_) part->worker().stop();
   monitor_front_.reset();
   link_.reset();
+  cluster_.reset();
   parts_.clear();
 }
 

@@ -3,7 +3,8 @@
 //   start   lock the data directory ─► take the ports ─► ask the node for a number ─► a GatewayPart for each reactor
 //           ─► join the node ─► hosts, monitoring ─► ready file
 //
-// It keeps nothing but its identity.
+// It keeps nothing but its identity. In a cluster, gateway.node is only asked at the start, and a ClusterGateway takes
+// the place of the link to it; also when the node forms a cluster later.
 #pragma once
 
 #include <atomic>
@@ -14,6 +15,7 @@
 #include "base/rng.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "block/cluster_gateway.h"
 #include "block/gateway_link.h"
 #include "gateway/http/server.h"
 #include "mem/arena.h"
@@ -30,7 +32,7 @@
 
 namespace cairn::node {
 
-class GatewayProcess final : private block::GatewayReactors {
+class GatewayProcess final : private block::GatewayReactors, private block::LeasedReactors {
  public:
   // Both outlive the process.
   GatewayProcess(const CommandLine& line, StopSignals& signals);
@@ -65,6 +67,19 @@ class GatewayProcess final : private block::GatewayReactors {
   Task<void> lose_on(GatewayPart* part);
   Task<void> bar() override;
 
+  Task<Result<void>> on_each(ReactorStep step) override;
+  Task<void> set_map(control::ClusterMap map);
+  Task<void> note_served();
+
+  void make_links();
+  block::Gateway own() const;
+  bool joined() const { return in_cluster_ ? cluster_->health().has_value() : link_->joined(); }
+  Task<Result<void>> reserve(Id128 volume, block::ReservationCommand command, Time deadline);
+  Task<Result<void>> join_family(Id128 volume, Id128 relative, Time deadline);
+  // When the node has formed a cluster.
+  Task<void> follow_into_cluster();
+  Task<void> enter_cluster(control::ClusterMap map);
+  Task<Result<void>> hurry();
   Task<Result<void>> join();
   Task<Result<void>> open_monitor();
   Task<Result<void>> leave();
@@ -93,6 +108,10 @@ class GatewayProcess final : private block::GatewayReactors {
   std::vector<std::unique_ptr<GatewayPart>> parts_;
   std::optional<srpc::ChannelMetrics> channel_metrics_;
   std::optional<block::GatewayLink> link_;
+  std::optional<block::ClusterGateway> cluster_;
+  bool in_cluster_ = false;
+  std::optional<Event> served_;  // by the cluster
+  std::optional<Scope> converting_;
   std::optional<Monitor> monitor_;
   std::optional<Front<http::Server>> monitor_front_;
   std::optional<ProcessMetrics> metrics_;

@@ -79,7 +79,7 @@ http::Options admin_http_options() {
 }  // namespace
 
 Part::Admin::Admin(Part& part, const Shared& shared)
-    : api({shared.node, part.storage_.objects(), part.reactor(), shared.wall_clock, *part.rng_},
+    : api({shared.node, part.storage_.objects(), part.reactor(), shared.wall_clock, *part.rng_, &shared.volumes},
           shared.directory.admin_token()),
       handler(api),
       front(part.reactor(), http::Server::Context{part.reactor(), part.pool_, part.registry_, shared.wall_clock},
@@ -118,12 +118,19 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
                    .poll_group = static_cast<uint16_t>(index)}),
       storage_({worker_.reactor(), registry_, pool_, shared.wall_clock, transports_},
                storage_options(shared, index, &keys_)),
-      volumes_({worker_.reactor(), storage_.client(), pool_, *this}),
+      volume_client_(storage_.client(),
+                     {worker_.reactor(), registry_, pool_, storage_.connectors(), shared.life, &storage_.groups()},
+                     shared.map, &keys_, [&shared](Id128 name) { shared.volumes.retire_name(name); }),
+      volumes_({worker_.reactor(), volume_client_, pool_, *this}),
       background_(worker_.reactor()),
       s3_handler_({worker_.reactor(), shared.wall_clock, storage_.objects(), registry_}, s3_settings(shared.settings)),
       s3_front_(worker_.reactor(), http::Server::Context{worker_.reactor(), pool_, registry_, shared.wall_clock},
                 s3_http_options(shared.settings), s3_handler_),
       volume_front_(shared.volume_front, index, worker_.reactor(), pool_, registry_, volumes_, *rng_) {
+  storage_.on_map([this](const control::ClusterMap& map) {
+    volume_client_.set_map(map);
+    if (index_ == 0) shared_.volumes.on_map();
+  });
   if (index_ != 0) return;
   admin_ = std::make_unique<Admin>(*this, shared);
   gateways_ = std::make_unique<block::GatewayService>(block::GatewayService::Context{
@@ -134,6 +141,12 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
       .serve_until = [&shared](Id128 client, Time until) { return shared.volumes.serve_until(client, until); },
       .expel = [&shared](Id128 client) { return shared.volumes.expel(client); }});
   gateways_->register_with(storage_.server());
+  shared.volumes.attach(
+      {.storage = storage_,
+       .registry = registry_,
+       .keys = &keys_,
+       .node = shared.directory.identity().node_id,
+       .admin = [this](std::string bytes) { return admin_->api.answer_forwarded(std::move(bytes)); }});
 }
 
 Part::~Part() = default;
@@ -308,6 +321,7 @@ Task<Result<void>> Part::stop_serving(Duration grace) {
 
 Task<Result<void>> Part::close_clients() {
   volumes_.close();
+  co_await volume_client_.close();
   co_await background_.close();
   co_await storage_.close_clients();
   co_return Result<void>();

@@ -122,7 +122,11 @@ class Part final : private block::CatalogKeeper {
   // Of a device that goes, or was missing and is back. Its figures are read by nobody.
   Task<Result<void>> leave_device(Id128 device);
   Task<Result<void>> run(Reactors::Step step) { co_return co_await step(storage_); }
-  Task<Result<void>> run_volumes(block::VolumeHosts::Step step) { co_return co_await step(volumes_); }
+  Task<Result<void>> run_volumes(block::LeasedReactors::ReactorStep step) {
+    co_return co_await step(volumes_, volume_client_);
+  }
+  client::Client& volume_client() { return volume_client_; }
+  VolumeFront& volume_front() { return volume_front_; }
   client::Client& client() { return storage_.client(); }
   // Of the first part; null: another one.
   block::GatewayService* gateways() { return gateways_.get(); }
@@ -176,6 +180,7 @@ class Part final : private block::CatalogKeeper {
   srpc::KeyRing keys_;
   SrpcTransports transports_;
   StorageNode storage_;
+  block::LeasedClient volume_client_;
   block::VolumeHost volumes_;
   std::unique_ptr<block::GatewayService> gateways_;
   Scope background_;

@@ -75,7 +75,7 @@ Result<void> Process::start() {
   TRY(wait_for(first.worker().call(&ClusterAgent::start, &*agent_, &*keeper_)));
   TRY(const bool access_key_valid, wait_for(first.worker().call(&Part::ensure_access_key, &first)));
   TRY(wait_for(first.worker().call(&VolumeKeeper::start, &volumes_,
-                                   volume_access_.gateway(1, nvmf_port_.address(), iscsi_port_.address(), {}))));
+                                   VolumeKeeper::Ports{volume_access_, nvmf_port_.address(), iscsi_port_.address()})));
   TRY(open_gateways());
   return announce(access_key_valid);
 }
@@ -219,7 +219,8 @@ Result<void> Process::make_parts() {
                                        .directory = *directory_,
                                        .settings = line_.settings.values(),
                                        .wall_clock = wall_clock_,
-                                       .enrolment = enrolment_});
+                                       .enrolment = enrolment_,
+                                       .volumes = volumes_});
   for (const auto& part : parts_) part->worker().start(fmt::format("cairn-{}", part->index()));
   LOG(info, "{} reactors, {} of memory{}", count, format_size(resources_.arena_bytes),
       arena_->huge() ? " in huge pages" : "");

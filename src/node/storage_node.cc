@@ -107,6 +107,7 @@ void StorageNode::set_map(control::ClusterMap map) {
   host_.set_map(map);
   server_.set_map_epoch(map.epoch);
   client_.set_map(std::move(map));
+  if (on_map_) on_map_(host_.map());
 }
 
 Task<void> StorageNode::leave(Id128 device) {

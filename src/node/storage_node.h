@@ -13,6 +13,7 @@
 //   co_await node.close(deadline);
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -88,6 +89,8 @@ class StorageNode {
   void start_background() { janitor_.start(); }
   // A newer cluster map: says which of the groups here are served from now on, and where others are.
   void set_map(control::ClusterMap map);
+  // Called at the end of each set_map().
+  void on_map(std::function<void(const control::ClusterMap&)> listener) { on_map_ = std::move(listener); }
   // Closes its shards, and the groups that the map still has there.
   Task<void> leave(Id128 device);
   // Copies of groups that are under way end with an error, and no new ones begin.
@@ -105,6 +108,8 @@ class StorageNode {
   Loop& loop() { return context_.loop; }
   mem::Pool& pool() { return context_.pool; }
   client::Client& client() { return client_; }
+  // To every poll group, this one included.
+  replica::Connectors& connectors() { return routes_; }
   object::ObjectStore& objects() { return objects_; }
   object::Janitor& janitor() { return janitor_; }
   srpc::Server& server() { return server_; }
@@ -141,6 +146,7 @@ class StorageNode {
   client::SrpcClient client_;
   object::Store objects_;
   object::Janitor janitor_;
+  std::function<void(const control::ClusterMap&)> on_map_;
 };
 
 }  // namespace cairn::node

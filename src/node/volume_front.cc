@@ -61,6 +61,10 @@ VolumeFront::VolumeFront(Shared& shared, uint32_t index, Reactor& reactor, mem::
 }
 
 Result<void> VolumeFront::open(Service service, const Address& at) {
+  if (held_) {
+    held_ports_.emplace_back(service, at);
+    return {};
+  }
   if (service == Service::iscsi) return iscsi_.open(at);
   ASSERT(service == Service::nvmf);
   TRY(nvmf_.open(at));
@@ -69,10 +73,22 @@ Result<void> VolumeFront::open(Service service, const Address& at) {
 }
 
 void VolumeFront::listen_rdma(const Address& at) {
-  if (nvmf_rdma_) nvmf_rdma_->listen(at);
+  if (held_) held_rdma_ = at;
+  if (nvmf_rdma_ && !held_) nvmf_rdma_->listen(at);
+}
+
+Result<void> VolumeFront::release(uint16_t gateway) {
+  held_ = false;
+  nvmf_.server().set_gateway(gateway);
+  iscsi_.server().set_portal_group(gateway);
+  for (const auto& [service, at] : std::exchange(held_ports_, {})) TRY(open(service, at));
+  if (const auto at = std::exchange(held_rdma_, {})) listen_rdma(*at);
+  return {};
 }
 
 Task<void> VolumeFront::close(Duration grace) {
+  held_ports_.clear();
+  held_rdma_.reset();
   if (nvmf_rdma_) nvmf_rdma_->close_listener();
   co_await nvmf_.close(grace);
   if (nvmf_rdma_) nvmf_rdma_->close();

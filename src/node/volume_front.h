@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/metrics.h"
@@ -62,6 +63,10 @@ class VolumeFront {
   Result<void> open(Service service, const Address& at);
   // NVMe over RDMA for all fronts, when each is open.
   void listen_rdma(const Address& at);
+  // Before open(): ports are only noted, and opened by release(). A host that found no targets would stop trying.
+  void hold() { held_ = true; }
+  // With the gateway's number. The first front last.
+  Result<void> release(uint16_t gateway);
   Task<void> close(Duration grace);
 
  private:
@@ -70,6 +75,9 @@ class VolumeFront {
   std::optional<NvmfRdmaPart> nvmf_rdma_;
   iscsi::ReactorPeers iscsi_peers_;
   Front<iscsi::Server> iscsi_;
+  bool held_ = false;
+  std::vector<std::pair<Service, Address>> held_ports_;
+  std::optional<Address> held_rdma_;
 };
 
 }  // namespace cairn::node

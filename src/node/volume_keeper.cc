@@ -1,5 +1,6 @@
 #include "node/volume_keeper.h"
 
+#include <ranges>
 #include <utility>
 
 #include "base/log.h"
@@ -7,17 +8,70 @@
 
 namespace cairn::node {
 
-Task<Result<void>> VolumeKeeper::start(block::Gateway own) {
+namespace {
+
+Task<Result<void>> hold_front(Part* part) {
+  part->volume_front().hold();
+  co_return Result<void>();
+}
+
+Task<Result<void>> release_front(Part* part, uint16_t number) { co_return part->volume_front().release(number); }
+
+}  // namespace
+
+void VolumeKeeper::attach(Home home) {
+  storage_ = &home.storage;
+  node_ = home.node;
+  Loop& loop = storage_->loop();
+  const auto current_map = [this]() -> const control::ClusterMap& { return map(); };
+  converting_.emplace(loop);
+  channel_metrics_.emplace(home.registry);
+  leases_.emplace(
+      block::LeaseService::Context{.loop = loop, .map = current_map, .serve_until = [this](Id128 client, Time until) {
+                                     return serve_until(client, until);
+                                   }});
+  election_.emplace(block::ClusterManager::Context{
+      .loop = loop, .client = storage_->client(), .node = node_, .map = current_map, .admin = std::move(home.admin)});
+  gateway_.emplace(
+      block::ClusterGateway::Context{.loop = loop,
+                                     .metrics = *channel_metrics_,
+                                     .pool = storage_->pool(),
+                                     .connectors = storage_->connectors(),
+                                     .keys = home.keys,
+                                     .client = storage_->client(),
+                                     .reactors = *this,
+                                     .identity = node_,
+                                     .map = current_map,
+                                     .manager = &*election_,
+                                     .on_first_served = [this](uint16_t number) { return open_fronts(number); }});
+  leases_->register_with(storage_->server());
+  election_->register_with(storage_->server());
+}
+
+Task<Result<void>> VolumeKeeper::start(Ports ports) {
   Part& first = *parts_.front();
   Reactor& reactor = first.worker().reactor();
+  ports_ = std::move(ports);
   manager_.emplace(block::VolumeManager::Context{.loop = reactor,
-                                                 .client = first.client(),
+                                                 .client = first.volume_client(),
                                                  .pool = first.pool(),
                                                  .wall = wall_,
                                                  .hosts = *this,
-                                                 .own = std::move(own)});
-  first.gateways()->open(*manager_);
-  auto started = co_await manager_->start({.deadline = reactor.now() + seconds(30)});
+                                                 .own = ports_.access.gateway(1, ports_.nvmf, ports_.iscsi, {})});
+  if (map().is_cluster()) {
+    for (const auto& part : parts_) CO_TRY(co_await part->worker().ask(reactor, &hold_front, part.get()));
+    co_await enter_cluster(block::ClusterGateway::Hosts::none);
+  } else {
+    CO_TRY(co_await start_alone());
+  }
+  running_ = true;
+  on_map();
+  co_return Result<void>();
+}
+
+Task<Result<void>> VolumeKeeper::start_alone() {
+  parts_.front()->gateways()->open(*manager_);
+  auto started = co_await manager_->start({.deadline = storage_->loop().now() + seconds(30)});
   // What works must not wait for a missing device. The manager goes on trying.
   if (client::out_of_service(started.code())) {
     LOG(error, "volumes can't be served yet: their records can't be read: {}", started.error().message());
@@ -27,16 +81,60 @@ Task<Result<void>> VolumeKeeper::start(block::Gateway own) {
   co_return started;
 }
 
+void VolumeKeeper::on_map() {
+  if (!running_ || in_cluster_ || !map().is_cluster()) return;
+  converting_->spawn(&VolumeKeeper::enter_cluster, this, block::ClusterGateway::Hosts::connected);
+}
+
+Task<void> VolumeKeeper::enter_cluster(block::ClusterGateway::Hosts hosts) {
+  in_cluster_ = true;
+  // Not from inside StorageNode::set_map.
+  co_await storage_->loop().yield();
+  co_await parts_.front()->gateways()->retire();
+  co_await manager_->end_term();
+  election_->start(*manager_);
+  const control::NodeEntry* self = map().find_node(node_);
+  const Address own = self == nullptr ? Address() : Address::parse(self->address).value_or(Address());
+  const uint16_t number = hosts == block::ClusterGateway::Hosts::connected ? 1 : 0;
+  co_await gateway_->start(ports_.access.gateway(number, ports_.nvmf, ports_.iscsi, own), hosts);
+}
+
+Task<void> VolumeKeeper::open_fronts(uint16_t number) {
+  Reactor& home = parts_.front()->worker().reactor();
+  for (const auto& part : std::views::reverse(parts_)) {
+    const auto opened = co_await part->worker().ask(home, &release_front, part.get(), number);
+    if (!opened) LOG(error, "hosts can't connect to reactor {}: {}", part->index(), opened.error().to_string());
+  }
+  LOG(info, "volumes are served, as gateway {}", number);
+}
+
 Task<Result<void>> VolumeKeeper::cancel() {
-  if (manager_) manager_->cancel();
+  running_ = false;
+  if (gateway_) gateway_->hurry();
+  if (manager_ && !in_cluster_) manager_->cancel();
   co_return Result<void>();
 }
 
 Task<Result<void>> VolumeKeeper::stop() {
-  if (!parts_.empty()) co_await parts_.front()->gateways()->close();
+  if (storage_ == nullptr) co_return Result<void>();
+  co_await converting_->close();
+  co_await parts_.front()->gateways()->close();
+  if (in_cluster_) {
+    co_await gateway_->close();
+    co_await election_->close();
+  }
+  co_await leases_->close();
   if (manager_) co_await manager_->stop();
-  manager_.reset();
   co_return Result<void>();
+}
+
+std::string VolumeKeeper::node_name(Id128 gateway) const {
+  const control::NodeEntry* node = in_cluster_ ? map().find_node(gateway) : nullptr;
+  return node == nullptr ? std::string() : node->name;
+}
+
+void VolumeKeeper::retire_name(Id128 name) {
+  parts_.front()->worker().reactor().post_from_any_thread([this, name] { gateway_->retire_name(name); });
 }
 
 Task<void> VolumeKeeper::serve_until(Id128 client, Time until) {
@@ -58,6 +156,10 @@ Task<void> VolumeKeeper::expel_from(Part* part, Id128 client) {
 }
 
 Task<Result<void>> VolumeKeeper::on_all(Step step) {
+  return on_each([step = std::move(step)](block::VolumeHost& host, block::LeasedClient&) { return step(host); });
+}
+
+Task<Result<void>> VolumeKeeper::on_each(ReactorStep step) {
   Reactor& home = parts_.front()->worker().reactor();
   Result<void> first;
   for (const auto& part : parts_) {
@@ -72,14 +174,25 @@ Task<Result<void>> VolumeKeeper::on_all(Step step) {
 Task<Result<void>> VolumeKeeper::reserve(Reactor& home, Id128 volume, block::ReservationCommand command,
                                          Time deadline) {
   // A token belongs to its thread, so the deadline alone goes with the command.
-  const client::CallContext context{.deadline = deadline};
-  co_return co_await parts_.front()->worker().ask(home, &block::VolumeManager::reserve, &*manager_, volume,
-                                                  std::move(command), context);
+  return parts_.front()->worker().ask(home, &VolumeKeeper::reserve_here, this, volume, std::move(command), deadline);
+}
+
+Task<Result<void>> VolumeKeeper::reserve_here(Id128 volume, block::ReservationCommand command, Time deadline) {
+  if (!in_cluster_) {
+    auto done = co_await manager_->reserve(volume, command, {.deadline = deadline});
+    // Otherwise the cluster was formed while the command waited for its turn.
+    if (!in_cluster_ || done.code() != Errc::unavailable) co_return done;
+  }
+  co_return co_await gateway_->reserve(volume, std::move(command), deadline);
 }
 
 Task<Result<void>> VolumeKeeper::join_family(Reactor& home, Id128 volume, Id128 relative, Time deadline) {
-  return parts_.front()->worker().ask(home, &block::VolumeManager::join_family, &*manager_, volume, relative,
-                                      client::CallContext{.deadline = deadline});
+  return parts_.front()->worker().ask(home, &VolumeKeeper::join_family_here, this, volume, relative, deadline);
+}
+
+Task<Result<void>> VolumeKeeper::join_family_here(Id128 volume, Id128 relative, Time deadline) {
+  if (in_cluster_) return gateway_->join_family(volume, relative, deadline);
+  return manager_->join_family(volume, relative, {.deadline = deadline});
 }
 
 }  // namespace cairn::node

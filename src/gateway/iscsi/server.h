@@ -73,6 +73,8 @@ class Server final : private block::Exports::Listener {
 
   // The other reactors' servers. Before anything is served; outlives that.
   void set_peers(Peers* peers) { peers_ = peers; }
+  // Before the first connection.
+  void set_portal_group(uint16_t number) { options_.portal_group = number; }
 
   // Accepts until the listener is closed or the server stops. `listener` outlives it.
   Task<void> accept_from(cairn::Listener* listener);

@@ -96,6 +96,8 @@ class Server final : private block::Exports::Listener {
   Task<void> stop(Duration grace);
 
   const Options& options() const { return options_; }
+  // Before the first connection.
+  void set_gateway(uint16_t number) { options_.gateway = number; }
   // What takes connections over RDMA here; null: nothing does.
   RdmaGroup* rdma() const { return rdma_; }
   void set_rdma(RdmaGroup* group) { rdma_ = group; }

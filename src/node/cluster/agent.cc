@@ -95,6 +95,10 @@ Task<cluster::NodeReport> ClusterAgent::report() {
       (void)co_await part->worker().ask(reactor(), &Part::run, part.get(), step);
     }
   }
+  if (const Result<void> volumes = context_.volumes.health(); !volumes) {
+    report.volume_problem = volumes.error().message();
+    report.volumes_pending = volumes.code() != Errc::no_space;
+  }
   add_failure_times(report);
   co_return report;
 }

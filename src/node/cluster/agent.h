@@ -15,6 +15,7 @@ namespace cairn::node {
 
 class DeviceKeeper;
 class Part;
+class VolumeKeeper;
 
 class ClusterAgent final : private cluster::LocalNode, private cluster::Founder {
  public:
@@ -25,6 +26,7 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder 
     const NodeSettings& settings;
     const WallClock& wall_clock;
     Enrolment& enrolment;
+    const VolumeKeeper& volumes;
   };
   explicit ClusterAgent(const Context& context);
 

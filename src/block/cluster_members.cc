@@ -1,0 +1,287 @@
+// ClusterManager's dealings with gateways: how sessions enter and leave the roster, and their calls.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "block/cluster_manager.h"
+#include "block/gateway_numbers.h"
+#include "block/gateway_wire.h"
+#include "control/sealed_message.h"
+#include "reactor/deadline.h"
+#include "reactor/turn.h"
+#include "replica/small_or_data.h"
+
+namespace cairn::block {
+namespace {
+
+constexpr Duration kLongPoll = seconds(1);
+constexpr Duration kRosterWriteTimeout = seconds(2);
+constexpr Duration kRosterRetryPause = milliseconds(200);
+constexpr Duration kFlushTimeout = seconds(2);
+constexpr uint64_t kFlushesAtOnce = 32;
+constexpr Duration kIntroductionTimeout = seconds(30);
+constexpr Duration kConfirmTimeout = seconds(5);
+constexpr Duration kMaxStepTime = seconds(60);
+// No record has this key.
+constexpr const char* kFlushKey = "gw/flush";
+
+Error not_managing() { return {Errc::unavailable, "this node doesn't manage the volumes"}; }
+Error session_revoked() { return {Errc::unavailable, "the gateway's session has been revoked"}; }
+
+// The message of condition_failed is the condition's index.
+bool failed_at(const Result<void>& stored, size_t condition) {
+  return stored.code() == Errc::condition_failed && stored.error().message() == std::to_string(condition);
+}
+
+void pulse(Event& event) {
+  event.set();
+  event.reset();
+}
+
+}  // namespace
+
+void ClusterManager::register_with(srpc::Server& server) {
+  constexpr Duration kWaits = seconds(30);
+  server.register_method<methods::VolumesJoin>(*this, &ClusterManager::join,
+                                               {.max_concurrent = 64, .slow_call = kWaits});
+  server.register_method<methods::VolumesNext>(*this, &ClusterManager::next,
+                                               {.max_concurrent = 64, .slow_call = kWaits});
+  server.register_method<methods::VolumesReserve>(*this, &ClusterManager::reserve, {.max_concurrent = 64});
+  server.register_method<methods::VolumesFamily>(*this, &ClusterManager::join_family,
+                                                 {.max_concurrent = 256, .max_data = 0});
+  server.register_method<methods::VolumesLeave>(*this, &ClusterManager::leave, {.max_concurrent = 16, .max_data = 0});
+  server.register_method<methods::VolumesAdmin>(*this, &ClusterManager::admin,
+                                                {.max_concurrent = 256, .max_data = 1 << 20});
+}
+
+Result<std::shared_ptr<ClusterManager::Term>> ClusterManager::current_term() const {
+  if (term_ == nullptr || !term_->loaded || term_->scope.token().cancelled()) return not_managing();
+  return term_;
+}
+
+Result<std::shared_ptr<ClusterManager::Member>> ClusterManager::find_member(const methods::WireSession& session) const {
+  TRY(const auto term, current_term());
+  const auto found = term->members.find(session.gateway);
+  const SessionId id{.process = session.process, .sequence = session.sequence};
+  if (found == term->members.end() || found->second->record.id != id || found->second->dropped.is_set()) {
+    return session_revoked();
+  }
+  return found->second;
+}
+
+std::shared_ptr<ClusterManager::Member> ClusterManager::add_member(Term& term, const SessionRecord& record) {
+  ASSERT(!term.members.contains(record.gateway) && !term.scope.token().cancelled());
+  auto member = std::make_shared<Member>(context_.loop, record);
+  term.members[record.gateway] = member;
+  term.scope.spawn(&ClusterManager::keep_member, this, &term, member);
+  return member;
+}
+
+Task<void> ClusterManager::keep_member(Term* term, std::shared_ptr<Member> member) {
+  const CancelToken token = term->scope.token();
+  const uint16_t number = member->record.gateway;
+  (void)co_await member->dropped.wait(token);
+  member->joining.cancel();
+  const bool fenced = !token.cancelled() && co_await fence(term, member.get());
+  if (!fenced) term->scope.cancel();
+  // Otherwise hold_term() ends it, after the manager has resigned.
+  if (fenced && member->remote) member->remote->end();
+  co_await member->joining.join();
+  if (token.cancelled()) co_return;
+  co_await volumes_->remove_gateway(number, member->remote ? &*member->remote : nullptr);
+  if (member->remote) co_await member->remote->join();
+  co_await volumes_->release_hosts_of(number);
+  if (token.cancelled()) co_return;
+  term->members.erase(number);
+  pulse(term->changed);
+}
+
+Task<Result<void>> ClusterManager::fence(Term* term, const Member* member) {
+  Loop& loop = context_.loop;
+  const CancelToken token = term->scope.token();
+  // It stays in the roster meanwhile, so that a next manager waits for it, too.
+  SessionRecord revoked = member->record;
+  revoked.revoked = true;
+  CO_TRY(co_await replace_session(term, member->record, revoked));
+  Deadline expiry(loop, loop.now() + kGatewayLease + kLeaseMargin, token);
+  while (!member->lease_over && co_await term->changed.wait(expiry.token())) {
+  }
+  if (token.cancelled()) co_return Error(token.reason());
+  co_await flush_groups(token);
+  co_return co_await replace_session(term, revoked, std::nullopt);
+}
+
+Task<Result<void>> ClusterManager::replace_session(Term* term, SessionRecord from, std::optional<SessionRecord> to) {
+  client::Client& client = context_.client;
+  const CancelToken token = term->scope.token();
+  const kv::Batch batch{
+      .conditions = {term->record.condition(),
+                     {.key = from.key(), .kind = kv::Condition::Kind::equals, .value = from.encode()}},
+      .mutations = {{from.key(), to ? std::optional(to->encode()) : std::nullopt}}};
+  for (;;) {
+    const Result<void> stored = co_await client.kv_batch(client.system_group(), batch, mem::Purpose::internal,
+                                                         call_within(kRosterWriteTimeout, token));
+    if (stored || failed_at(stored, 1)) co_return Result<void>{};
+    if (failed_at(stored, 0)) co_return not_managing();
+    CO_TRY(co_await context_.loop.sleep(kRosterRetryPause, token));
+  }
+}
+
+// What the gateway had proposed in time may not be applied yet. A group that doesn't answer isn't waited for: its next
+// leader applies all that it has before it serves anybody.
+Task<void> ClusterManager::flush_groups(CancelToken token) {
+  const client::CallContext call = call_within(kFlushTimeout, token);
+  Semaphore slots(context_.loop, kFlushesAtOnce);
+  Scope flushes(context_.loop);
+  for (const engine::GroupId group : context_.client.all_groups()) {
+    (void)co_await slots.take();
+    flushes.spawn(&ClusterManager::flush_group, this, group, call, &slots);
+  }
+  co_await flushes.join();
+}
+
+Task<void> ClusterManager::flush_group(engine::GroupId group, client::CallContext context, Semaphore* slots) {
+  const Turn slot(*slots);
+  kv::Batch nothing{.conditions = {}, .mutations = {{kFlushKey, std::nullopt}}};
+  (void)co_await context_.client.kv_batch(group, std::move(nothing), mem::Purpose::internal, context);
+}
+
+Task<Result<void>> ClusterManager::list_session(Term* term, SessionRecord record, Id128 identity,
+                                                client::CallContext context) {
+  client::Client& client = context_.client;
+  kv::Batch batch{.conditions = {term->record.condition(),
+                                 {.key = gateway_number_key(record.gateway),
+                                  .kind = kv::Condition::Kind::equals,
+                                  .value = control::id_bytes(identity)},
+                                 {.key = record.key(), .kind = kv::Condition::Kind::absent}},
+                  .mutations = {{record.key(), record.encode()}}};
+  const Result<void> stored =
+      co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
+  if (failed_at(stored, 1)) {
+    co_return Error(Errc::condition_failed,
+                    fmt::format("gateway {} has been removed: start it again to get a new number", record.gateway));
+  }
+  if (stored.code() != Errc::condition_failed) co_return stored;
+  // Deposed, or a delayed batch has stored a session that this term doesn't know. The next term reads the roster anew.
+  term->scope.cancel();
+  co_return not_managing();
+}
+
+Task<void> ClusterManager::introduce(Term* term, Member* member) {
+  const auto added = co_await volumes_->add_gateway(member->remote->gateway(), &*member->remote,
+                                                    call_within(kIntroductionTimeout, member->joining.token()));
+  if (!added) member->dropped.set();
+  if (member->dropped.is_set()) co_return;
+  member->inherited = false;
+  pulse(term->changed);
+}
+
+ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallContext& call,
+                                                                 Request<methods::VolumesJoin> request) {
+  const methods::VolumesJoinRequest& who = request.meta;
+  CO_TRY(Gateway gateway, decode_gateway(replica::metadata_bytes(request.data)));
+  if (gateway.number == 0 || gateway.number != who.session.gateway) {
+    co_return Error(Errc::invalid_argument, "the gateway's number is missing or inconsistent");
+  }
+  CO_TRY(const auto term, current_term());
+  if (who.epoch != term->record.epoch) co_return not_managing();
+  term->survivor |= who.survivor != 0;
+  if (who.resumes == 0) {
+    const SessionRecord record{.gateway = gateway.number,
+                               .id = {.process = who.session.process, .sequence = who.session.sequence}};
+    while (term->members.contains(record.gateway) && !term->scope.token().cancelled()) {
+      Member& earlier = *term->members.at(record.gateway);
+      const bool same_process = earlier.record.id.process == record.id.process;
+      if (same_process && earlier.record.id.sequence >= record.id.sequence) co_return session_revoked();
+      earlier.dropped.set();
+      if (same_process && !std::exchange(earlier.lease_over, true)) pulse(term->changed);
+      CO_TRY(co_await term->changed.wait(call.cancel));
+    }
+    if (term->scope.token().cancelled()) co_return not_managing();
+    const auto member = add_member(*term, record);
+    const client::CallContext context{.deadline = call.deadline, .cancel = term->scope.token()};
+    if (auto listed = co_await list_session(term.get(), record, who.identity, context); !listed) {
+      member->lease_over = true;  // it never had one
+      member->dropped.set();
+      co_return std::move(listed).error();
+    }
+  }
+  CO_TRY(const auto member, find_member(who.session));
+  if (term != term_) co_return not_managing();
+  member->silent_ticks = 0;
+  if (!member->remote) {
+    member->remote.emplace(context_.loop, std::move(gateway), RemoteGateway::Commands::wait_for_fence);
+    member->joining.spawn(&ClusterManager::introduce, this, term.get(), member.get());
+  }
+  co_return srpc::Message<srpc::None>();
+}
+
+ClusterManager::Reply<methods::VolumesNext> ClusterManager::next(srpc::CallContext& call,
+                                                                 Request<methods::VolumesNext> request) {
+  CO_TRY(const auto member, find_member(request.meta.session));
+  if (!member->remote || request.meta.epoch != term_->record.epoch) co_return not_managing();
+  member->silent_ticks = 0;
+  const methods::GatewayNextRequest& last = request.meta.last;
+  srpc::Message<methods::GatewayNextReply> reply;
+  if (last.begun != 0) co_return reply;
+  Result<std::string> answer = replica::metadata_bytes(request.data);
+  if (const Errc status = errc_from_wire(last.status); status != Errc::ok) answer = Error(status, *std::move(answer));
+  CO_TRY(const RemoteGateway::Step step,
+         co_await member->remote->next(last.done, std::move(answer), kLongPoll, call.cancel));
+  const Time now = context_.loop.now();
+  reply.meta.step = step.number;
+  reply.meta.kind = static_cast<uint8_t>(step.kind);
+  reply.meta.milliseconds = static_cast<uint32_t>((std::clamp(step.until, now, now + kMaxStepTime) - now).ms());
+  CO_TRY(reply.data, co_await replica::metadata_chain(&call.pool, step.about, mem::Purpose::internal, call.cancel));
+  co_return reply;
+}
+
+ClusterManager::Reply<methods::VolumesReserve> ClusterManager::reserve(srpc::CallContext& call,
+                                                                       Request<methods::VolumesReserve> request) {
+  CO_TRY(VolumeReservation wanted, decode_reservation(replica::metadata_bytes(request.data)));
+  CO_TRY(const auto member, find_member(request.meta.session));
+  if (request.meta.attempt <= member->last_attempt) co_return Error(Errc::busy, "a later attempt has come first");
+  member->last_attempt = request.meta.attempt;
+  kv::Mutation receipt{receipt_key(member->record.gateway), control::id_bytes(request.meta.command)};
+  const client::CallContext context{.deadline = call.deadline, .cancel = member->joining.token()};
+  CO_TRY(co_await volumes_->reserve_once(wanted.volume, std::move(wanted.command), std::move(receipt), context));
+  co_return srpc::Message<srpc::None>();
+}
+
+ClusterManager::Reply<methods::VolumesFamily> ClusterManager::join_family(srpc::CallContext& call,
+                                                                          Request<methods::VolumesFamily> request) {
+  CO_TRY(current_term());
+  CO_TRY(co_await volumes_->join_family(request.meta.volume, request.meta.relative, {.deadline = call.deadline}));
+  co_return srpc::Message<srpc::None>();
+}
+
+ClusterManager::Reply<methods::VolumesLeave> ClusterManager::leave(srpc::CallContext& call,
+                                                                   Request<methods::VolumesLeave> request) {
+  CO_TRY(const auto member, find_member(request.meta));
+  const std::shared_ptr<Term> term = term_;
+  const uint16_t number = member->record.gateway;
+  LOG(info, "gateway {} leaves", number);
+  member->lease_over = true;
+  member->dropped.set();
+  // It may be the manager's own node, which stops next.
+  while (term->members.contains(number) && term->members.at(number) == member) {
+    CO_TRY(co_await term->changed.wait(call.cancel));
+  }
+  co_return srpc::Message<srpc::None>();
+}
+
+ClusterManager::Reply<methods::VolumesAdmin> ClusterManager::admin(srpc::CallContext& call,
+                                                                   Request<methods::VolumesAdmin> request) {
+  CO_TRY(current_term());
+  if (!context_.admin) co_return Error(Errc::unsupported, "this node has no admin API");
+  // A manager that was deposed without knowing it would answer from an old catalog.
+  if (!co_await volumes_->confirm(call_within(kConfirmTimeout, call.cancel))) co_return not_managing();
+  const std::string response = co_await context_.admin(replica::metadata_bytes(request.data));
+  srpc::Message<srpc::None> reply;
+  CO_TRY(reply.data, co_await replica::metadata_chain(&call.pool, response, mem::Purpose::request, call.cancel));
+  co_return reply;
+}
+
+}  // namespace cairn::block

@@ -1,0 +1,81 @@
+#include "block/cluster_records.h"
+
+#include <fmt/core.h>
+
+#include "block/records.pb.h"
+#include "control/sealed_message.h"
+
+namespace cairn::block {
+namespace {
+
+// They continue the types of records.cc.
+enum class RosterType : uint8_t { manager = 37, session = 38 };
+constexpr uint8_t kRosterVersion = 1;
+
+}  // namespace
+
+std::string ManagerRecord::encode() const {
+  proto::Manager out;
+  out.set_epoch(epoch);
+  out.set_node(control::id_bytes(node));
+  out.set_lease(control::id_bytes(lease));
+  return control::seal_message(RosterType::manager, kRosterVersion, out);
+}
+
+Result<ManagerRecord> ManagerRecord::decode(std::string_view bytes) {
+  constexpr std::string_view kWhat = "the volume manager's record";
+  TRY(const auto in, control::unseal_message<proto::Manager>(RosterType::manager, kRosterVersion, kWhat, bytes));
+  ManagerRecord out{.epoch = in.epoch()};
+  TRY(out.node, control::parse_id(in.node(), kWhat));
+  TRY(out.lease, control::parse_id(in.lease(), kWhat));
+  return out;
+}
+
+std::string SessionRecord::key() const { return fmt::format("{}{:05}", ManagerRecord::key(), gateway); }
+
+std::string SessionRecord::encode() const {
+  proto::Session out;
+  out.set_gateway(gateway);
+  out.set_process(control::id_bytes(id.process));
+  out.set_sequence(id.sequence);
+  out.set_revoked(revoked);
+  return control::seal_message(RosterType::session, kRosterVersion, out);
+}
+
+Result<SessionRecord> SessionRecord::decode(std::string_view bytes) {
+  constexpr std::string_view kWhat = "a gateway's session record";
+  TRY(const auto in, control::unseal_message<proto::Session>(RosterType::session, kRosterVersion, kWhat, bytes));
+  if (in.gateway() == 0 || in.gateway() > Paths::kMostGateways) {
+    return Error(Errc::corrupt, fmt::format("{}: gateway number {} is out of range", kWhat, in.gateway()));
+  }
+  SessionRecord out{
+      .gateway = static_cast<uint16_t>(in.gateway()), .id = {.sequence = in.sequence()}, .revoked = in.revoked()};
+  TRY(out.id.process, control::parse_id(in.process(), kWhat));
+  return out;
+}
+
+std::string receipt_key(uint16_t gateway) { return fmt::format("gw/receipt/{:05}", gateway); }
+
+bool Roster::grants_lease(uint16_t gateway, const SessionId& id) const {
+  const auto found = sessions.find(gateway);
+  return found != sessions.end() && found->second.id == id && !found->second.revoked;
+}
+
+Task<Result<Roster>> Roster::load(client::Client& client, client::CallContext context) {
+  const std::string prefix = ManagerRecord::key();
+  const kv::ScanOptions all{.begin = prefix, .end = prefix + '~'};
+  CO_TRY(const kv::ScanResult found, co_await client.kv_scan(client.system_group(), all, context));
+  if (found.more) co_return Error(Errc::corrupt, "the roster of gateways has too many records");
+  Roster roster;
+  for (const auto& [key, value] : found.items) {
+    if (key == prefix) {
+      CO_TRY(roster.manager, ManagerRecord::decode(value));
+    } else {
+      CO_TRY(const SessionRecord session, SessionRecord::decode(value));
+      roster.sessions[session.gateway] = session;
+    }
+  }
+  co_return roster;
+}
+
+}  // namespace cairn::block

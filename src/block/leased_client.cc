@@ -1,0 +1,222 @@
+#include "block/leased_client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "block/cluster_records.h"
+#include "reactor/deadline.h"
+
+namespace cairn::block {
+namespace {
+
+// With the wait for a fence, this stays below the 30 s after which hosts time a command out.
+constexpr Duration kLeasedCallTime = seconds(25);
+constexpr Duration kReadAgainPause = milliseconds(20);
+
+// The request may still be on its way, or wait at a server. Other unknown outcomes are a server's final answer: what it
+// has proposed is ordered before everything that comes later.
+bool may_start_later(Errc code) {
+  return code == Errc::closed || code == Errc::timed_out || code == Errc::cancelled || code == Errc::protocol_error ||
+         code == Errc::unknown;
+}
+
+Error no_lease() { return {Errc::unavailable, "this gateway has no lease: it can't reach a quorum of the cluster"}; }
+
+Error outcome_lost() { return {Errc::timed_out, "the outcome of the write is unknown; it can't take effect later"}; }
+
+}  // namespace
+
+class LeasedClient::InFlight {
+ public:
+  explicit InFlight(LeasedClient& client) : client_(client) { ++client_.in_flight_; }
+  InFlight(const InFlight&) = delete;
+  InFlight& operator=(const InFlight&) = delete;
+  ~InFlight() {
+    if (--client_.in_flight_ == 0 && client_.aborting_) client_.notify();
+  }
+
+ private:
+  LeasedClient& client_;
+};
+
+LeasedClient::LeasedClient(client::Client& direct, const client::SrpcClient::Context& context, control::ClusterMap map,
+                           const srpc::KeyRing* keys, std::function<void(Id128)> on_unknown)
+    : loop_(context.loop),
+      direct_(direct),
+      leased_(context, std::move(map), {.keys = keys}),
+      on_unknown_(std::move(on_unknown)),
+      lapse_(std::make_shared<CancelSource>()),
+      expiry_([](void* self) { static_cast<LeasedClient*>(self)->lapse_->cancel(); }, this),
+      changed_(loop_),
+      scope_(loop_) {}
+
+Task<void> LeasedClient::close() {
+  if (clustered_) set_lease({});
+  co_await abort();
+  co_await scope_.close();
+  co_await leased_.close();
+}
+
+void LeasedClient::notify() {
+  changed_.set();
+  changed_.reset();
+}
+
+void LeasedClient::set_lease(const DataLease& lease) {
+  ASSERT(!lease.name.is_zero() || lease.until == Time{});
+  const bool renamed = lease.name != lease_.name;
+  clustered_ = true;
+  lease_ = lease;
+  loop_.disarm(expiry_);
+  if (renamed || lease.until <= loop_.now()) lapse_->cancel();
+  if (lease.until > loop_.now()) {
+    if (lapse_->cancelled()) lapse_ = std::make_shared<CancelSource>();
+    loop_.arm(expiry_, lease.until);
+  }
+  if (renamed && !std::exchange(renaming_, true)) scope_.spawn(&LeasedClient::rename, this);
+  notify();
+}
+
+Task<void> LeasedClient::rename() {
+  // The changes that were just cancelled leave the client first.
+  co_await loop_.yield();
+  co_await leased_.close();
+  if (!lease_.name.is_zero()) leased_.open_again(lease_.name);
+  renaming_ = false;
+  notify();
+}
+
+Task<void> LeasedClient::abort() {
+  ASSERT(lease_.name.is_zero());
+  aborting_ = true;
+  notify();
+  while (in_flight_ > 0) (void)co_await changed_.wait();
+}
+
+Task<Result<void>> LeasedClient::wait_usable(CallContext context) {
+  Deadline until(loop_, context.deadline, context.cancel);
+  while (!usable()) {
+    if (aborting_) co_return no_lease();
+    if (!co_await changed_.wait(until.token())) {
+      co_return context.cancel.cancelled() ? Error(context.cancel.reason()) : no_lease();
+    }
+  }
+  co_return Result<void>{};
+}
+
+Task<void> LeasedClient::fence(Id128 name) {
+  if (name == lease_.name) on_unknown_(name);
+  while (name == lease_.name) (void)co_await changed_.wait();
+  (void)co_await loop_.sleep_until(lease_.earlier_until + kLeaseMargin);
+}
+
+template <typename Attempt>
+Task<Result<void>> LeasedClient::change(Attempt attempt, Repeat repeat, CallContext context) {
+  const InFlight in_flight(*this);
+  context.deadline = std::min(context.deadline, loop_.now() + kLeasedCallTime);
+  for (bool in_doubt = false;;) {
+    if (!usable()) {
+      if (auto waited = co_await wait_usable(context); !waited) co_return in_doubt ? outcome_lost() : waited.error();
+    }
+    if (context.cancel.cancelled()) co_return Error(context.cancel.reason());
+    const Id128 name = lease_.name;
+    // The caller's token stays out: giving up an attempt costs the whole gateway its name.
+    const std::shared_ptr<CancelSource> lapse = lapse_;
+    const CallContext leased{.deadline = context.deadline, .cancel = *lapse, .trace = context.trace};
+    Result<void> done = co_await attempt(leased);
+    if (done.code() == Errc::unavailable && lapse->cancelled() && loop_.now() < context.deadline) continue;
+    if (!may_start_later(done.code())) co_return done;
+    in_doubt = true;
+    co_await fence(name);
+    if (repeat == Repeat::no || loop_.now() >= context.deadline) co_return outcome_lost();
+  }
+}
+
+template <typename T, typename Attempt>
+Task<Result<T>> LeasedClient::read(Attempt attempt, CallContext context) {
+  const InFlight in_flight(*this);
+  context.deadline = std::min(context.deadline, loop_.now() + kLeasedCallTime);
+  for (;;) {
+    if (!usable()) CO_TRY(co_await wait_usable(context));
+    const Id128 name = lease_.name;
+    Result<T> found = co_await attempt(context);
+    if (found.code() != Errc::closed && (found.code() != Errc::unavailable || name == lease_.name)) {
+      // Without a lease, the layer that was read may have become a snapshot meanwhile.
+      if (!usable()) CO_TRY(co_await wait_usable(context));
+      co_return found;
+    }
+    if (loop_.now() >= context.deadline) co_return Error(Errc::unavailable, found.error().message());
+    CO_TRY(co_await loop_.sleep(kReadAgainPause, context.cancel));
+  }
+}
+
+Task<Result<void>> LeasedClient::chunk_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
+                                             CallContext context) {
+  if (!clustered_) return direct_.chunk_write(chunk, offset, std::move(data), context);
+  return change([this, chunk, offset, data = std::move(data)](
+                    CallContext call) { return leased_.chunk_write(chunk, offset, mem::BufChain(data), call); },
+                Repeat::yes, context);
+}
+
+Task<Result<mem::BufChain>> LeasedClient::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
+                                                     CallContext context) {
+  if (!clustered_) return direct_.chunk_read(chunk, offset, length, context);
+  return read<mem::BufChain>([=, this](CallContext call) { return leased_.chunk_read(chunk, offset, length, call); },
+                             context);
+}
+
+Task<Result<void>> LeasedClient::chunk_update(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
+                                              CallContext context) {
+  if (!clustered_) return direct_.chunk_update(chunk, offset, std::move(data), context);
+  return change([this, chunk, offset, data = std::move(data)](
+                    CallContext call) { return leased_.chunk_update(chunk, offset, mem::BufChain(data), call); },
+                Repeat::yes, context);
+}
+
+// A second attempt would report the first one's write as a mismatch.
+Task<Result<void>> LeasedClient::chunk_compare_and_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain expected,
+                                                         mem::BufChain data, CallContext context) {
+  if (!clustered_) return direct_.chunk_compare_and_write(chunk, offset, std::move(expected), std::move(data), context);
+  return change(
+      [this, chunk, offset, expected = std::move(expected), data = std::move(data)](CallContext call) {
+        return leased_.chunk_compare_and_write(chunk, offset, mem::BufChain(expected), mem::BufChain(data), call);
+      },
+      Repeat::no, context);
+}
+
+Task<Result<void>> LeasedClient::chunk_zero(engine::ChunkId chunk, engine::Extent range, CallContext context) {
+  if (!clustered_) return direct_.chunk_zero(chunk, range, context);
+  return change([=, this](CallContext call) { return leased_.chunk_zero(chunk, range, call); }, Repeat::yes, context);
+}
+
+Task<Result<void>> LeasedClient::chunk_discard(engine::ChunkId chunk, engine::Extent range, CallContext context) {
+  if (!clustered_) return direct_.chunk_discard(chunk, range, context);
+  return change([=, this](CallContext call) { return leased_.chunk_discard(chunk, range, call); }, Repeat::yes,
+                context);
+}
+
+Task<Result<void>> LeasedClient::chunk_clone(engine::ChunkId source, engine::ChunkId chunk, CallContext context) {
+  if (!clustered_) return direct_.chunk_clone(source, chunk, context);
+  return change([=, this](CallContext call) { return leased_.chunk_clone(source, chunk, call); }, Repeat::yes, context);
+}
+
+Task<Result<void>> LeasedClient::chunk_clone_range(engine::ChunkId source, engine::ChunkId chunk, engine::Extent range,
+                                                   CallContext context) {
+  if (!clustered_) return direct_.chunk_clone_range(source, chunk, range, context);
+  return change([=, this](CallContext call) { return leased_.chunk_clone_range(source, chunk, range, call); },
+                Repeat::yes, context);
+}
+
+Task<Result<void>> LeasedClient::chunk_delete(engine::ChunkId chunk, CallContext context) {
+  if (!clustered_) return direct_.chunk_delete(chunk, context);
+  return change([=, this](CallContext call) { return leased_.chunk_delete(chunk, call); }, Repeat::yes, context);
+}
+
+Task<Result<std::vector<engine::ChunkId>>> LeasedClient::chunk_list(engine::GroupId group, engine::ChunkId after,
+                                                                    size_t limit, CallContext context) {
+  if (!clustered_) return direct_.chunk_list(group, after, limit, context);
+  return read<std::vector<engine::ChunkId>>(
+      [=, this](CallContext call) { return leased_.chunk_list(group, after, limit, call); }, context);
+}
+
+}  // namespace cairn::block
