@@ -78,17 +78,29 @@ std::unique_ptr<srpc::Connector> Net::connector(Node from, Node to) {
   return std::make_unique<NetConnector>(*this, from, to);
 }
 
-void Net::cut(Node a, Node b) {
-  if (!cuts_.insert(std::minmax(a, b)).second) return;
+void Net::cut_changed(Node a, Node b) {
   for (auto& [number, wire] : wires_) {
     if (auto w = wire.lock(); w && w->between(a, b)) w->cut_changed();
   }
 }
 
+void Net::cut(Node a, Node b) {
+  const bool there = cuts_.emplace(a, b).second;
+  if (cuts_.emplace(b, a).second || there) cut_changed(a, b);
+}
+
+void Net::cut_one_way(Node from, Node to) {
+  if (cuts_.emplace(from, to).second) cut_changed(from, to);
+}
+
 void Net::heal(Node a, Node b) {
-  if (cuts_.erase(std::minmax(a, b)) == 0) return;
+  if (cuts_.erase({a, b}) + cuts_.erase({b, a}) > 0) cut_changed(a, b);
+}
+
+void Net::set_unplugged(Node node, bool unplugged) {
+  if (std::exchange(places_.at(node).unplugged, unplugged) == unplugged) return;
   for (auto& [number, wire] : wires_) {
-    if (auto w = wire.lock(); w && w->between(a, b)) w->cut_changed();
+    if (auto w = wire.lock(); w && w->touches(node)) w->cut_changed();
   }
 }
 

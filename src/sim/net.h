@@ -9,6 +9,8 @@
 //   full buffers   a direction holds few bytes: senders block in the middle of messages
 //   lost           a connection breaks at any byte; what was under way arrives in part
 //   cut            nothing passes between two nodes, in both directions, until healed; TCP would go on trying
+//   one-way cut    bytes pass in one direction only, and no new connection comes about
+//   unplugged      a node is cut off from all others
 //   silence        a node lost its power: its connections stay open at the other end, and nobody answers
 //   refused        nobody listens
 // Excluded: damaged bytes (TCP's and our checksums; the reader's own tests damage them), duplicated or reordered bytes
@@ -62,8 +64,14 @@ class Net {
   std::unique_ptr<srpc::Connector> connector(Node from, Node to);
 
   void cut(Node a, Node b);
+  void cut_one_way(Node from, Node to);
   void heal(Node a, Node b);
-  bool is_cut(Node a, Node b) const { return cuts_.contains(std::minmax(a, b)); }
+  void set_unplugged(Node node, bool unplugged);
+  // In either direction.
+  bool is_cut(Node a, Node b) const { return !passes(a, b) || !passes(b, a); }
+  bool passes(Node from, Node to) const {
+    return !cuts_.contains({from, to}) && !places_[from].unplugged && !places_[to].unplugged;
+  }
   // All its present connections are dead from now on, and the other ends don't know.
   void silence(Node node);
   // Breaks all its connections, as the kernel does when it kills a process.
@@ -85,12 +93,15 @@ class Net {
     mem::Pool* pool;
     Scope* scope;
     srpc::Server* server = nullptr;
+    bool unplugged = false;
   };
+
+  void cut_changed(Node a, Node b);
 
   Simulator& simulator_;
   NetFaults faults_;
   std::vector<Place> places_;
-  std::set<std::pair<Node, Node>> cuts_;
+  std::set<std::pair<Node, Node>> cuts_;              // from, to
   std::map<uint64_t, std::weak_ptr<NetWire>> wires_;  // by number: walked in that order
   uint64_t next_wire_ = 1;
   uint64_t pulls_ = 0;

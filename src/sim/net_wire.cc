@@ -28,8 +28,13 @@ Time NetWire::now() const { return net_.simulator_.now(); }
 
 bool NetWire::passes() const { return !silent_ && !net_.is_cut(nodes_[0], nodes_[1]); }
 
+bool NetWire::passes(const Direction& direction) const {
+  const size_t side = &direction == directions_.data() ? 0 : 1;
+  return !silent_ && net_.passes(nodes_[side], nodes_[1 - side]);
+}
+
 Time NetWire::arrival(Direction& direction) {
-  if (!passes()) return Time::never();
+  if (!passes(direction)) return Time::never();
   direction.last_arrival = std::max(direction.last_arrival, now() + random_delay());
   return direction.last_arrival;
 }
@@ -142,21 +147,14 @@ void NetWire::lose() {
 }
 
 void NetWire::cut_changed() {
-  if (!passes()) {
+  for (Direction& direction : directions_) {
     // What is under way is sent again until it gets through.
-    for (Direction& direction : directions_) {
-      for (Piece& piece : direction.pieces) {
-        if (piece.arrives > now()) piece.arrives = Time::never();
-      }
-      if (direction.ended && direction.end_arrives > now()) direction.end_arrives = Time::never();
-    }
-  } else {
-    for (Direction& direction : directions_) {
-      for (Piece& piece : direction.pieces) {
-        if (piece.arrives == Time::never()) piece.arrives = arrival(direction);
-      }
-      if (direction.ended && direction.end_arrives == Time::never()) direction.end_arrives = arrival(direction);
-    }
+    const bool open = passes(direction);
+    const auto update = [&](Time& arrives) {
+      if (open ? arrives == Time::never() : arrives > now()) arrives = arrival(direction);
+    };
+    for (Piece& piece : direction.pieces) update(piece.arrives);
+    if (direction.ended) update(direction.end_arrives);
   }
   for (NetStream* stream : ends_) {
     if (stream != nullptr) stream->look();

@@ -42,6 +42,7 @@ class NetWire {
   // The server moves payload.
   bool one_sided() const { return one_sided_; }
   bool broken() const { return broken_; }
+  // In both directions.
   bool passes() const;
   Duration random_delay();
   void count_move(bool pull) { ++(pull ? net_.pulls_ : net_.pushes_); }
@@ -80,6 +81,7 @@ class NetWire {
   const Direction& towards(int side) const { return directions_[static_cast<size_t>(1 - side)]; }
   Direction& towards(int side) { return directions_[static_cast<size_t>(1 - side)]; }
   NetStream* end_of(int side) { return ends_[static_cast<size_t>(side)]; }
+  bool passes(const Direction& direction) const;
   Time now() const;
   // When what is sent now arrives, behind everything before it.
   Time arrival(Direction& direction);
