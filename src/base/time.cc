@@ -2,6 +2,8 @@
 
 #include <ctime>
 
+#include "base/boot_clock.h"
+
 namespace cairn {
 namespace {
 
@@ -14,6 +16,7 @@ int64_t read_clock(clockid_t id) {
 }  // namespace
 
 Time SystemClock::now() const { return {read_clock(CLOCK_MONOTONIC)}; }
+Time BootClock::now() const { return {read_clock(CLOCK_BOOTTIME)}; }
 int64_t SystemWallClock::unix_ns() const { return read_clock(CLOCK_REALTIME); }
 
 }  // namespace cairn

@@ -2,10 +2,25 @@
 // that come and go, servers that are busy or starting, a cluster map that has changed. What gateways and services use;
 // one instance per reactor.
 //
-// What is repeated by itself: everything that a server refused (busy, unavailable, stale_epoch), and after a lost
-// connection the calls that may run twice: reads and deletes. A write or batch whose connection is lost ends with
-// Errc::closed, and one whose deadline passes with Errc::timed_out: its effect is unknown (see outcome_unknown()), and
-// only the caller knows how to find out.
+// Everything that a server refused (busy, unavailable, stale_epoch) is retried until the deadline, and so are reads
+// whose connection is lost. A write (any call that changes chunks or keys) ends in one of three ways:
+//
+//   ok                               it took effect exactly once, at some moment of the call
+//   an error, not outcome_unknown()  it took no effect, and never will
+//   an error, outcome_unknown()      it took effect once, or still may, or never will
+//
+// In a replicated group a failover is no error. When a leader dies, goes silent or is deposed with the write in flight,
+// the client asks the group what became of that attempt, and sends another one only when the first can never be
+// applied. The outcome stays unknown only if the deadline passes (timed_out), the caller cancels or closes the client,
+// or no replica remembers because all that had the entry were restarted since (closed). Without a quorum a call ends by
+// its deadline. A write of unknown outcome may arrive late, and then lands after later writes: whoever can't bear that
+// must fence its client at the servers (srpc::Server::expel).
+//
+// With a single replica, a lost connection leaves the outcome unknown (closed); deletes and whole clones are sent
+// again, compare-and-writes too if the server wasn't restarted.
+//
+// chunk_zero is up to three writes: the parts of pages at its two ends, and the whole pages between them. After an
+// error, some of them may have taken effect.
 #pragma once
 
 #include <optional>
@@ -76,7 +91,7 @@ class Client {
   // The group of cluster-wide state: bucket names, access keys.
   virtual engine::GroupId system_group() const = 0;
   virtual std::vector<engine::GroupId> all_groups() const = 0;
-  // Whether this reactor has the group now, and reaches it without a message.
+  // Whether this reactor leads the group now, and reaches it without a message.
   virtual bool is_near(engine::GroupId group) const = 0;
   // Whether a chunk that isn't there may have been lost with a device: if it can be older than `lost_chunks`, which is
   // the epoch of the map with which its group began anew (0: never).

@@ -1,25 +1,26 @@
 // SrpcClient: the Client over SRPC channels, one to each poll group that it talks to, made when first needed. A channel
-// within the own reactor passes payload by reference. Chunks of the reactor's own groups are read and written without
-// a message, unless the call is traced or has to be tried again: a message within a reactor costs as much as what it
-// asks for.
+// within the own reactor passes payload by reference. Chunks of groups that this reactor leads are read and written
+// without a message, unless the call is traced or has to be tried again: a message within a reactor costs as much as
+// what it asks for.
 //
-// What is repeated, and until when: see client.h. Pauses between tries grow from 1 ms to 200 ms, or are what the server
+// What is repeated, and until when: see client.h. Pauses between tries grow from 1 ms to 100 ms, or are what the server
 // asks for; the call's deadline ends them.
 #pragma once
 
-#include <functional>
-#include <map>
-#include <memory>
+#include <algorithm>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "client/client.h"
+#include "client/routes.h"
 #include "control/cluster_map.h"
 #include "reactor/deadline.h"
 #include "reactor/sync.h"
 #include "replica/connectors.h"
 #include "replica/group.h"
 #include "replica/group_host.h"
+#include "replica/tagged_methods.h"
 #include "srpc/channel.h"
 
 namespace cairn::client {
@@ -39,7 +40,7 @@ class SrpcClient final : public Client {
   };
   struct Options {
     Duration call_timeout = seconds(30);  // of calls that name no deadline
-    // Tries of one call when its connection is lost and it may be repeated.
+    // Tries of one call when its connection is lost and it may be repeated, if there is a single replica.
     uint32_t lost_tries = 4;
     const srpc::KeyRing* keys = nullptr;  // of the cluster; outlives the client
   };
@@ -55,7 +56,7 @@ class SrpcClient final : public Client {
   Task<void> close();
   // After close(): goes on, under another name.
   void open_again(Id128 client_id) {
-    context_.client_id = client_id;
+    routes_.open_again(client_id);
     ++life_;
     closing_ = false;
   }
@@ -106,8 +107,24 @@ class SrpcClient final : public Client {
   Task<Result<GroupReport>> group_status(engine::GroupId group, CallContext context);
 
  private:
-  enum class Repeat : uint8_t { when_refused, always };
-  struct Metrics;
+  // What is done when a call's connection is lost: nothing; send it again; send it again if the group has a single
+  // replica. All but `always` are writes.
+  enum class Repeat : uint8_t { when_refused, always, if_single };
+  using Change = replica::methods::ChunkChangeRequest;
+  template <typename M>
+  using Request = srpc::Message<typename M::Request>;
+  template <typename M>
+  using Reply = Task<Result<srpc::Message<typename M::Reply>>>;
+  struct Metrics {
+    explicit Metrics(Registry& registry);
+
+    Counter& retries;
+    Counter& map_updates;
+    Counter& own_chunks;
+    Counter& other_chunks;
+    Counter& resolved;
+    Counter& unresolved;
+  };
   class Retry;
   // A call of one of the reactor's own groups: its deadline, and close() waits for it.
   class OwnCall {
@@ -127,33 +144,46 @@ class SrpcClient final : public Client {
   // Null: to be asked by message.
   replica::Group* own_group(engine::GroupId group, const CallContext& context) const;
 
-  // The request's struct has a field `group`, which is set.
+  bool is_replicated(engine::GroupId group) const {
+    const control::GroupEntry* entry = map_.find_group(group);
+    return entry != nullptr && entry->replicated();
+  }
+  // The call's own, or the client's if that is earlier.
+  Time deadline_of(const CallContext& context) const {
+    return std::min(context.deadline, context_.loop.now() + options_.call_timeout);
+  }
+
+  // In srpc_client_call.h. The request's struct has a field `group`, which is set; and a field `tag` if there is a
+  // `write`. A write without one ends with stale_epoch, and without effect, when its group is replicated.
   template <srpc::Method M>
-  Task<Result<srpc::Message<typename M::Reply>>> call(engine::GroupId group, srpc::Message<typename M::Request> request,
-                                                      Repeat repeat, CallContext context, size_t reply_bytes = 0);
-  size_t replicas_of(engine::GroupId group) const;
-  Result<srpc::Channel*> channel_to(engine::GroupId group);
-  Task<void> look_for_leader(engine::GroupId group, CancelToken cancel);
+  Reply<M> call(engine::GroupId group, Request<M>* request, Repeat repeat, CallContext context, size_t reply_bytes = 0,
+                Routes::OpenWrite* write = nullptr);
+  // Until the target has a connection. Errors: unavailable (another replica may), the token's reason.
+  Task<Result<void>> connect(srpc::Channel* channel, Time deadline, CancelToken cancel);
+  // Learns from an error of a replicated group. True: there is news, so that a retry needn't wait.
+  bool note_failure(engine::GroupId group, const Routes::Target& target, Errc code, const srpc::ErrorDetail& detail);
+
+  // In srpc_client_writes.cc. `attempted`: how an attempt of `write` has ended that was made without a message.
+  template <srpc::Method M>
+  Task<Result<void>> write_once(engine::GroupId group, Request<M> request, CallContext context,
+                                Routes::OpenWrite* write, std::optional<Error> attempted);
+  // `request` to a group with a single replica, `change` to a replicated one.
+  template <srpc::Method M>
+  Task<Result<void>> change_chunk(Request<M> request, Change change, Repeat repeat, CallContext context);
+  Task<Result<replica::WriteOutcome>> resolve(engine::GroupId group, replica::WriteTag tag, CallContext context);
+  Task<replica::WriteOutcome> ask_each_replica(engine::GroupId group, replica::WriteTag tag, CallContext context);
   // The newer map that came with stale_epoch.
   void take_map(const mem::BufChain& bytes);
 
   Context context_;
   control::ClusterMap map_;
   Options options_;
-  std::unique_ptr<Metrics> metrics_;
-  srpc::ChannelMetrics channel_metrics_;
+  Metrics metrics_;
+  Routes routes_;
   bool closing_ = false;
   uint64_t life_ = 0;  // grows each time that it is opened again
   size_t own_calls_ = 0;
   Event idle_;  // own_calls_ == 0
-  // By node and poll group. A channel whose address the map has changed stays until close(): calls may wait in it.
-  struct Link {
-    std::string address;
-    std::unique_ptr<srpc::Channel> channel;
-  };
-  std::map<std::pair<Id128, uint16_t>, Link> links_;
-  std::vector<std::unique_ptr<srpc::Channel>> retired_;
-  std::map<engine::GroupId, size_t> leaders_;  // which of the replicas is asked: the last one that was right
 };
 
 }  // namespace cairn::client

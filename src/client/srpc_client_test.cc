@@ -216,26 +216,31 @@ TEST_F(SrpcClientTest, AnOldMapIsReplacedByTheServersNewer) {
   rig.loop.run(&SrpcClient::close, old.get());
 }
 
-TEST_F(SrpcClientTest, WaitsForAGroupThatIsStarting) {
-  control::ClusterMap older = rig.map;
+TEST_F(SrpcClientTest, ANewerMapThanTheServersDelaysNothing) {
   rig.map.epoch = 2;
-  rig.client->set_map(rig.map);  // the server doesn't know it yet: unavailable
+  rig.client->set_map(rig.map);
+  const Time start = rig.loop.now();
+  EXPECT_TRUE(set(1, "key", "value"));
+  EXPECT_LT(rig.loop.now(), start + milliseconds(10));
+}
+
+TEST_F(SrpcClientTest, WaitsForAGroupThatIsUnavailable) {
+  const Time start = rig.loop.now();
+  rig.loop.run(&replica::Group::freeze, rig.host->own(engine::GroupId(1)));
   struct Later {
     static Task<void> run(NodeRig* rig) {
       (void)co_await rig->loop.sleep(milliseconds(500));
-      rig->host->set_map(rig->map);
+      rig->host->own(engine::GroupId(1))->thaw();
     }
   };
   Scope scope(rig.loop);
   scope.spawn(&Later::run, &rig);
   EXPECT_TRUE(set(1, "key", "value"));
-  EXPECT_GE(rig.loop.now().ns, milliseconds(500).ns);
+  EXPECT_GE(rig.loop.now(), start + milliseconds(500));
 }
 
 TEST_F(SrpcClientTest, GivesUpAtTheDeadlineWithTheServersReason) {
-  control::ClusterMap future = rig.map;
-  future.epoch = 2;
-  rig.client->set_map(future);
+  rig.loop.run(&replica::GroupHost::leave, rig.host.get(), NodeRig::kDevice);
   const Time start = rig.loop.now();
   const auto result = rig.loop.run(&Client::kv_get, static_cast<Client*>(rig.client.get()), engine::GroupId(1),
                                    std::string("key"), CallContext{.deadline = start + seconds(2)});

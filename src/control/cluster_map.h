@@ -59,7 +59,8 @@ struct GroupEntry {
   uint64_t lost_chunks = 0;            // the epoch with which it began anew without its chunks; 0: never
   // The numbers of the replicas within their group (raft::MemberId), in the same order; never used again when one has
   // left. Empty: there is one replica, which has nobody to agree with. A replica that isn't listed any more is emptied
-  // at once: so it is marked as `leaving` first, and taken out when the group has committed a membership without it.
+  // at once: so it is marked as `leaving` first, and taken out when the group has committed a membership without it
+  // whose map_epoch is at least this entry's epoch (replica/steering.h).
   std::vector<uint32_t> members = {};
   // Those numbered up to this were there when the group began to have several; the others joined later.
   uint32_t founders = 0;

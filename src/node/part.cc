@@ -116,7 +116,7 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
                    .connection_manager = &shared.connection_manager,
                    .node = shared.directory.identity().node_id,
                    .poll_group = static_cast<uint16_t>(index)}),
-      storage_({worker_.reactor(), registry_, pool_, shared.wall_clock, transports_},
+      storage_({worker_.reactor(), registry_, pool_, shared.wall_clock, transports_, &lease_clock_},
                storage_options(shared, index, &keys_)),
       volume_client_(storage_.client(),
                      {worker_.reactor(), registry_, pool_, storage_.connectors(), shared.life, &storage_.groups()},

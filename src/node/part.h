@@ -17,6 +17,7 @@
 #include "admin/api.h"
 #include "admin/http_handler.h"
 #include "admin/node_view.h"
+#include "base/boot_clock.h"
 #include "base/metrics.h"
 #include "base/rng.h"
 #include "base/status.h"
@@ -179,6 +180,7 @@ class Part final : private block::CatalogKeeper {
   // Of this reactor, so that it could be changed here.
   srpc::KeyRing keys_;
   SrpcTransports transports_;
+  BootClock lease_clock_;
   StorageNode storage_;
   block::LeasedClient volume_client_;
   block::VolumeHost volumes_;

@@ -21,7 +21,8 @@ void Raft::lead(Time now) {
   leader_ = self();
   leading_since_ = now;
   heartbeat_at_ = now;
-  has_lease_ = true;
+  ordered_at_ = {};
+  elections_ = 0;
   transfer_to_ = {};
   progress_.clear();
   meet_members();
@@ -60,15 +61,17 @@ Index Raft::propose(uint32_t bytes) {
   return log_.last();
 }
 
-Result<void> Raft::change_members(std::vector<MemberId> voters, std::vector<MemberId> learners) {
+Result<void> Raft::change_members(std::vector<MemberId> voters, std::vector<MemberId> learners, uint64_t map_epoch) {
   if (!leads()) return Error(Errc::unavailable, "this replica does not lead the group");
+  if (std::max(voters.size(), learners.size()) > Members::kMost)
+    return Error(Errc::invalid_argument, "too many members");
   if (voters.empty()) return Error(Errc::invalid_argument, "a group needs a member that votes");
   const Members& now = log_.members();
   // The entry of this term says that what earlier leaders began is known here.
   if (now.is_joint() || log_.members_since() > commit_ || commit_ < term_begin_) {
     return Error(Errc::busy, "another change of members is under way");
   }
-  Members next{.voters = std::move(voters), .leaving = {}, .learners = std::move(learners)};
+  Members next{.voters = std::move(voters), .leaving = {}, .learners = std::move(learners), .map_epoch = map_epoch};
   std::ranges::sort(next.voters);
   std::ranges::sort(next.learners);
   std::erase_if(next.learners, [&](MemberId member) { return std::ranges::binary_search(next.voters, member); });
@@ -83,9 +86,9 @@ Result<void> Raft::change_members(std::vector<MemberId> voters, std::vector<Memb
 bool Raft::transfer(MemberId to, Time now) {
   const Progress* found = progress(to);
   if (!leads() || to == self() || found == nullptr || !log_.members().votes(to)) return false;
-  if (found->state != Progress::State::stream || found->silent) return false;
+  if (found->state != Progress::State::stream || found->silent || !found->may_lead) return false;
   transfer_to_ = to;
-  transfer_until_ = now + options_.election_timeout;
+  transfer_until_ = now + options_.election_timeout / 2;
   return true;
 }
 
@@ -111,8 +114,8 @@ void Raft::advance_commit() {
   if (log_.members_since() > commit_) return;
   const Members& members = log_.members();
   if (members.is_joint()) {
-    append_own(std::make_shared<const Members>(
-        Members{.voters = members.voters, .leaving = {}, .learners = members.learners}));
+    append_own(std::make_shared<const Members>(Members{
+        .voters = members.voters, .leaving = {}, .learners = members.learners, .map_epoch = members.map_epoch}));
     meet_members();
     advance_commit();
   } else if (!members.votes(self())) {
@@ -125,6 +128,9 @@ void Raft::on_reply(MemberId from, const Heartbeat& request, Time sent, const He
   const auto found = progress_.find(from);
   if (role_ != Role::leader || request.term != ballot_.term || found == progress_.end()) return;
   Progress& progress = found->second;
+  const bool was_away = progress.confirmed + options_.heartbeat * 3 < sent;
+  progress.may_lead = reply.may_lead;
+  progress.fit_since = !reply.may_lead ? Time::never() : was_away ? sent : std::min(progress.fit_since, sent);
   progress.confirmed = std::max(progress.confirmed, sent);
   progress.silent = false;
   progress.match = std::max(progress.match, std::min(reply.commit, commit_));
@@ -167,6 +173,7 @@ void Raft::on_lost(MemberId from, const Append& request) {
   const auto found = progress_.find(from);
   if (role_ != Role::leader || found == progress_.end() || request.flight != found->second.flight) return;
   found->second.silent = true;
+  found->second.fit_since = Time::never();
   // What came before it may be lost, too; then it will say so.
   if (found->second.state != Progress::State::copy) found->second.probe_from(request.prev + 1);
 }
@@ -215,9 +222,11 @@ void Raft::send_append(MemberId to, Progress& progress) {
 
 void Raft::send_heartbeats(Time now) {
   const Progress* next_leader = progress(transfer_to_);
-  if (next_leader != nullptr && next_leader->match == log_.last() && has_lease_) ask_now();
+  const bool can_take_over = next_leader != nullptr && next_leader->match == log_.last() && commit_ == log_.last();
+  if (can_take_over && ordered_at_ != log_.last()) ask_now();
   if (now < heartbeat_at_) return;
-  heartbeat_at_ = now + options_.heartbeat;
+  // On a grid, so that the heartbeats of all groups between two reactors share a message.
+  heartbeat_at_ = Time{(now.ns / options_.heartbeat.ns + 1) * options_.heartbeat.ns};
   const auto whole = static_cast<uint8_t>(std::ranges::count_if(progress_, [this](const auto& item) {
     return item.first == self() || (item.second.state == Progress::State::stream && !item.second.silent);
   }));
@@ -230,10 +239,10 @@ void Raft::send_heartbeats(Time now) {
                       .order = Heartbeat::Order::none,
                       .whole = whole};
     if (progress.state == Progress::State::copy) request.order = Heartbeat::Order::copy;
-    if (member == transfer_to_ && progress.match == log_.last()) {
+    if (member == transfer_to_ && can_take_over) {
       request.order = Heartbeat::Order::take_over;
       // Others may vote for it from now on, as soon as this arrives, whenever that is.
-      has_lease_ = false;
+      ordered_at_ = log_.last();
     }
     requests_.push_back({.to = member, .what = request});
   }

@@ -11,15 +11,14 @@ namespace {
 
 // Followed by the voters, those leaving and the learners, four bytes each.
 struct MembersOnDisk {
-  static constexpr uint8_t kVersion = 1;
+  static constexpr uint8_t kVersion = 2;
   uint8_t version;
   uint8_t voters;
   uint8_t leaving;
   uint8_t learners;
+  Le64 map_epoch;
 };
-static_assert(sizeof(MembersOnDisk) == 4);
-
-constexpr size_t kMost = 64;  // of each kind
+static_assert(sizeof(MembersOnDisk) == 12);
 
 }  // namespace
 
@@ -35,8 +34,12 @@ std::vector<MemberId> Members::all() const {
 
 std::string Members::encode() const {
   ASSERT(std::max({voters.size(), leaving.size(), learners.size()}) <= kMost);
-  std::string bytes{static_cast<char>(MembersOnDisk::kVersion), static_cast<char>(voters.size()),
-                    static_cast<char>(leaving.size()), static_cast<char>(learners.size())};
+  const MembersOnDisk head{.version = MembersOnDisk::kVersion,
+                           .voters = static_cast<uint8_t>(voters.size()),
+                           .leaving = static_cast<uint8_t>(leaving.size()),
+                           .learners = static_cast<uint8_t>(learners.size()),
+                           .map_epoch = map_epoch};
+  std::string bytes(reinterpret_cast<const char*>(&head), sizeof head);
   for (const auto* list : {&voters, &leaving, &learners}) {
     for (const MemberId member : *list) {
       const Le32 number(member.value);
@@ -57,6 +60,7 @@ Result<Members> Members::decode(std::string_view bytes) {
     return Error(Errc::corrupt, "members: not what this release writes");
   }
   Members members;
+  members.map_epoch = head.map_epoch;
   const std::array lists = {std::pair(&members.voters, head.voters), std::pair(&members.leaving, head.leaving),
                             std::pair(&members.learners, head.learners)};
   for (const auto& [list, size] : lists) {

@@ -5,7 +5,9 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,10 +18,14 @@
 namespace cairn::raft {
 
 struct Members {
+  static constexpr size_t kMost = 64;  // of each kind
+
   // All ascending.
   std::vector<MemberId> voters;
   std::vector<MemberId> leaving;   // in the joint state: those who voted before it; else empty
   std::vector<MemberId> learners;  // get the log, and don't count
+  // Of the group's entry in the cluster map that asked for these members. No leader acts on an older entry afterwards.
+  uint64_t map_epoch = 0;
 
   bool operator==(const Members&) const = default;
 
@@ -46,9 +52,11 @@ struct Members {
   template <typename T, typename ValueOf>
   static T majority(const std::vector<MemberId>& of, ValueOf value_of) {
     if (of.empty()) return T{};  // a replica that doesn't know yet to whom it belongs
-    std::vector<T> values;
-    values.reserve(of.size());
-    for (const MemberId member : of) values.push_back(value_of(member));
+    // Every read and every acknowledgement comes here, so the usual sizes allocate nothing.
+    std::array<T, 5> few{};
+    std::vector<T> many(of.size() > few.size() ? of.size() : 0);
+    const std::span<T> values = many.empty() ? std::span<T>(few).first(of.size()) : std::span<T>(many);
+    std::ranges::transform(of, values.begin(), value_of);
     const auto middle = values.begin() + static_cast<ptrdiff_t>((values.size() - 1) / 2);
     std::ranges::nth_element(values, middle);
     return *middle;

@@ -31,7 +31,7 @@ struct Heartbeat {
   enum class Order : uint8_t {
     none = 0,
     copy = 1,       // the log doesn't reach back to what you have: copy the state
-    take_over = 2,  // become the leader
+    take_over = 2,  // become the leader, if your log ends at `commit`
   };
   Term term;
   MemberId from;
@@ -42,7 +42,8 @@ struct Heartbeat {
 };
 struct HeartbeatReply {
   Term term;
-  Index commit;  // that the sender knows of, and has: up to here its log is the leader's for sure
+  Index commit;          // that the sender knows of, and has: up to here its log is the leader's for sure
+  bool may_lead = true;  // it has the whole state and isn't stopping
 };
 
 struct Append {

@@ -26,6 +26,9 @@ struct Progress {
   State state = State::probe;
   // It answered a request that was sent then: at that time it followed this leader.
   Time confirmed{INT64_MIN};
+  // Since then it has answered without a gap, and has said that it may lead. Never: it doesn't now.
+  Time fit_since = Time::never();
+  bool may_lead = true;  // as it said last
   // Requests on their way. Those of an earlier flight don't count any more.
   uint32_t flight = 0;
   uint32_t requests = 0;

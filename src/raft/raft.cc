@@ -19,12 +19,23 @@ Raft::Raft(const Options& options, Rng& rng, Ballot ballot, Outline log, Time no
       heard_(now) {
   ASSERT(options.self != MemberId());
   rest(now);
+  // A leader that was restarted lets the others go first: they remember more about the writes that were in flight.
+  if (ballot_.vote == self()) election_at_ = election_at_ + options_.election_timeout / 2;
+}
+
+Duration Raft::random_below(Duration limit) {
+  return nanoseconds(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(limit.ns))));
+}
+
+// Nobody else holds a lease then: a leader steps down when it commits its own removal.
+bool Raft::is_sole_voter() const {
+  const Members& members = log_.members();
+  return members.voters.size() == 1 && !members.is_joint() && members.votes(self()) && log_.members_since() <= commit_;
 }
 
 // Until then somebody else may become the leader.
 void Raft::rest(Time now) {
-  const auto more = static_cast<int64_t>(rng_.below(static_cast<uint64_t>(options_.election_timeout.ns)));
-  election_at_ = now + options_.election_timeout + nanoseconds(more);
+  election_at_ = now + options_.election_timeout + random_below(options_.election_timeout / 2);
 }
 
 void Raft::follow(Term term, MemberId leader) {
@@ -35,13 +46,21 @@ void Raft::follow(Term term, MemberId leader) {
   }
   role_ = Role::follower;
   leader_ = leader;
+  if (leader != MemberId()) elections_ = 0;
   transfer_to_ = {};
   progress_.clear();
 }
 
 void Raft::tick(Time now) {
   if (role_ == Role::leader) {
-    if (now >= transfer_until_) transfer_to_ = {};
+    if (transfer_to_ != MemberId() && now >= transfer_until_) {
+      transfer_to_ = {};
+      if (ordered_at_ == log_.last()) append_own(nullptr);  // voids the order
+    }
+    for (auto& [member, progress] : progress_) {
+      const bool is_away = std::max(progress.confirmed, leading_since_) + options_.election_timeout < now;
+      if (member != self() && is_away) progress.silent = true;
+    }
     // Those who don't answer may have another leader by now, and clients should look for it.
     if (std::max(confirmed(), leading_since_) + options_.election_timeout < now) {
       follow(ballot_.term, {});
@@ -50,8 +69,7 @@ void Raft::tick(Time now) {
     return;
   }
   if (!may_lead_ || !log_.may_lead(self(), commit_)) return;
-  // Also one that is alone: the group may have had another leader a moment ago, who relies on it.
-  if (now >= election_at_) campaign(true, false, now);
+  if (now >= election_at_ || is_sole_voter()) campaign(true, false, now);
 }
 
 void Raft::campaign(bool trial, bool called, Time now) {
@@ -60,7 +78,12 @@ void Raft::campaign(bool trial, bool called, Time now) {
   trial_ = trial;
   ballots_.clear();
   ballots_[self()] = true;
-  rest(now);
+  // A refused pre-vote or a split vote costs little time. After two elections, slow disks get the whole timeout.
+  if (!trial && ++elections_ > 2) {
+    rest(now);
+  } else {
+    election_at_ = now + options_.heartbeat + random_below(options_.heartbeat * 2);
+  }
   if (!trial) {
     ballot_ = {.term = ballot_.term + 1, .vote = self()};
     save_ = true;
@@ -138,10 +161,9 @@ HeartbeatReply Raft::on_request(const Heartbeat& request, Time now) {
   must_copy_ = copy && asked_to_copy_;
   asked_to_copy_ = copy;
   whole_members_ = request.whole;
-  if (request.order == Heartbeat::Order::take_over && may_lead_ && log_.may_lead(self(), commit_)) {
-    campaign(false, true, now);
-  }
-  return {.term = ballot_.term, .commit = std::min(commit_, persisted_)};
+  const bool ordered = request.order == Heartbeat::Order::take_over && log_.last() == request.commit;
+  if (ordered && may_lead_ && log_.may_lead(self(), commit_)) campaign(false, true, now);
+  return {.term = ballot_.term, .commit = std::min(commit_, persisted_), .may_lead = may_lead_};
 }
 
 // Where the logs may still be the same: before the term that differs, since one term has one leader.

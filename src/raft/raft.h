@@ -47,7 +47,7 @@ class Raft {
  public:
   struct Options {
     MemberId self;
-    // Without a leader for so long, or up to twice as long, a replica wants to become one.
+    // Without a leader for so long, or up to half as long again, a replica wants to become one.
     Duration election_timeout = seconds(1);
     Duration heartbeat = milliseconds(150);
     // Of one Append, which has at least one entry, whatever its size.
@@ -89,7 +89,7 @@ class Raft {
   Index propose(uint32_t bytes);
   // Makes these the members; the change is complete when members() isn't joint any more and is committed. Errors:
   // unavailable (doesn't lead), busy (another change isn't committed yet), invalid_argument (nobody would vote).
-  Result<void> change_members(std::vector<MemberId> voters, std::vector<MemberId> learners);
+  Result<void> change_members(std::vector<MemberId> voters, std::vector<MemberId> learners, uint64_t map_epoch = 0);
   // Leads `to` to leadership as soon as it has everything; meanwhile proposals aren't taken. False: it can't lead.
   bool transfer(MemberId to, Time now);
   // Entries up to `last`, which is of `term`, are on stable storage.
@@ -125,6 +125,7 @@ class Raft {
   // Takes proposals.
   bool leads() const { return role_ == Role::leader && transfer_to_ == MemberId(); }
   Time leading_since() const { return leading_since_; }
+  Index term_begin() const { return term_begin_; }  // of a leader: its first entry
   Index commit() const { return commit_; }
   Index settled() const { return settled_; }
   const Outline& log() const { return log_; }
@@ -136,7 +137,7 @@ class Raft {
 
   // A leader may serve reads when it has applied everything that was committed before it led, and nobody else leads.
   bool has_applied_all() const { return role_ == Role::leader && applied_ >= term_begin_; }
-  bool may_read(Time now) const { return has_applied_all() && has_lease_ && now < confirmed() + lease(); }
+  bool may_read(Time now) const { return has_applied_all() && commit_ > ordered_at_ && now < confirmed() + lease(); }
   // It led at this time for sure. So reads that began earlier may be served, lease or not.
   Time confirmed() const;
   // A read waits for that: the next take() asks everybody.
@@ -152,6 +153,8 @@ class Raft {
   bool is_current(const VoteRequest& request) const;
   void follow(Term term, MemberId leader);
   void rest(Time now);
+  Duration random_below(Duration limit);
+  bool is_sole_voter() const;
   void campaign(bool trial, bool called, Time now);
   void count_votes(bool called, Time now);
   void lead(Time now);
@@ -186,6 +189,7 @@ class Raft {
 
   // Of a candidate.
   bool trial_ = false;
+  uint32_t elections_ = 0;  // begun here since there was a leader, without pre-votes
   std::map<MemberId, bool> ballots_;
 
   // Of a leader.
@@ -193,7 +197,9 @@ class Raft {
   Index term_begin_{};  // its first entry
   std::map<MemberId, Progress> progress_;
   Time heartbeat_at_{};
-  bool has_lease_ = true;
+  // Where the log ended when a member was last told to take over. That order may arrive at any time, and others then
+  // vote in spite of the lease. It can't win once a later entry is committed.
+  Index ordered_at_{};
   MemberId transfer_to_{};
   Time transfer_until_{};
   std::vector<Index> own_;

@@ -33,6 +33,7 @@ Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask(srpc::Message<typena
   if (leader == raft::MemberId()) co_return Error(Errc::unavailable, "the group has no leader");
   CO_TRY(srpc::Channel * channel, context_.peers.channel_to(group_, leader));
   request.meta.group = group_.value;
+  request.meta.term = context_.log.term().value;
   co_return co_await channel->call<M>(std::move(request),
                                       {.deadline = context_.loop.now() + kCallTime, .cancel = context_.stopping});
 }

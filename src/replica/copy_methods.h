@@ -1,6 +1,7 @@
 // What a replica asks its group's leader for when it copies the state. docs/srpc.md has the frame around it. Chunks
 // are read by replica_read (peer_repair.h). `seen` is an entry of the group's log that some of the copy is as new as: a
-// leader that hasn't applied it yet answers busy.
+// leader that hasn't applied it yet answers busy. Each request names the term in which the caller follows this leader,
+// and is refused in any other: a deposed leader may have other entries at `seen`.
 //
 //   method        request: struct                      reply: struct | tail      | data
 //   copy_list     after, since                         CopyListReply             | a ListedFrame for each chunk
@@ -22,6 +23,7 @@ namespace cairn::replica::methods {
 
 struct CopyListRequest {
   Le32 group;
+  Le64 term;
   Id128 after;
   Le64 since;  // of the group's log
   Le64 seen;
@@ -54,6 +56,7 @@ struct CopyList {
 // From now on the leader notes for this caller which keys change. One at a time: busy.
 struct CopyWatchRequest {
   Le32 group;
+  Le64 term;
   uint8_t on = 0;
   uint8_t reserved[3] = {};
   Le64 seen;
@@ -67,6 +70,7 @@ struct CopyWatch {
 
 struct CopyChangesRequest {
   Le32 group;
+  Le64 term;
 };
 struct CopyChangesReply {
   uint8_t more = 0;
@@ -84,6 +88,7 @@ struct CopyChanges {
 // applied to a state which is newer than itself.
 struct CopyHoldRequest {
   Le32 group;
+  Le64 term;
   Le32 milliseconds;
   Le64 since;  // with 0: what the first answer said
   Le64 seen;
@@ -105,6 +110,7 @@ struct CopyHold {
 // digest (of the items as they would stand in the data) says so, and nothing has to be sent.
 struct CopyKeysRequest {
   Le32 group;
+  Le64 term;
   Le16 begin_bytes;  // of the tail; the rest is the end, exclusive
   Le16 reserved;
   std::array<std::byte, 32> digest{};  // SHA-256

@@ -33,13 +33,14 @@ void CopyService::register_with(srpc::Server& server) {
       *this, &CopyService::keys, {.max_concurrent = 64, .max_data = 0, .max_tail = 2 * (methods::kMaxKeyBytes + 1)});
 }
 
-Result<Group*> CopyService::leading(Le32 group, raft::Index seen) {
+Result<Group*> CopyService::leading(Le32 group, Le64 term, raft::Index seen) {
   Group* found = host_.own(engine::GroupId(group));
   if (found == nullptr || found->raft() == nullptr || found->raft()->raft().role() != raft::Role::leader) {
     return Error(Errc::unavailable, "this replica does not lead the group");
   }
   RaftLog& log = *found->raft();
-  const bool is_new = host_.loop().now() < log.raft().leading_since() + kCopyPatience;
+  if (log.term().value != term || !log.health()) return Error(Errc::unavailable, "the term of the copy has ended");
+  const bool is_new = log.now() < log.raft().leading_since() + kCopyPatience;
   if (applied_by(log) < seen) log.know_committed(seen);
   if (applied_by(log) < seen || (is_new && !log.raft().has_applied_all())) {
     return Error(Errc::busy, "the new leader hasn't applied everything yet");
@@ -59,17 +60,18 @@ Result<CopyService::Copier*> CopyService::copier(srpc::CallContext& context, eng
 
 CopyService::Reply<methods::CopyList> CopyService::list(srpc::CallContext& context,
                                                         Request<methods::CopyList> request) {
-  CO_TRY(Group * group, leading(request.meta.group, raft::Index(request.meta.seen)));
+  CO_TRY(Group * group, leading(request.meta.group, request.meta.term, raft::Index(request.meta.seen)));
   srpc::Message<methods::CopyListReply> reply;
   reply.meta.applied = applied_by(*group->raft()).value;
   const engine::Index since = group->raft()->state().changed_after(raft::Index(request.meta.since));
   if (request.meta.count_bytes != 0) {
     reply.meta.bytes = co_await group->bytes_to_copy(request.meta.after, since);
-    CO_TRY(group, leading(request.meta.group, {}));
+    CO_TRY(group, leading(request.meta.group, request.meta.term, {}));
     reply.meta.applied = applied_by(*group->raft()).value;
   }
   CopySource source(host_, engine::GroupId(request.meta.group), context.cancel);
   CO_TRY(const ChunkList list, co_await source.list(request.meta.after, since));
+  CO_TRY(leading(request.meta.group, request.meta.term, {}));
   std::string frames;
   for (const ListedChunk& chunk : list.chunks) {
     methods::ListedFrame frame;
@@ -88,7 +90,7 @@ CopyService::Reply<methods::CopyList> CopyService::list(srpc::CallContext& conte
 
 CopyService::Reply<methods::CopyWatch> CopyService::watch(srpc::CallContext& context,
                                                           Request<methods::CopyWatch> request) {
-  CO_TRY(Group * group, leading(request.meta.group, raft::Index(request.meta.seen)));
+  CO_TRY(Group * group, leading(request.meta.group, request.meta.term, raft::Index(request.meta.seen)));
   const Time now = context.loop.now();
   const auto found = copiers_.find(group->id());
   const bool taken = found != copiers_.end() && found->second.client != context.client_id;
@@ -107,7 +109,7 @@ CopyService::Reply<methods::CopyWatch> CopyService::watch(srpc::CallContext& con
 
 CopyService::Reply<methods::CopyChanges> CopyService::changes(srpc::CallContext& context,
                                                               Request<methods::CopyChanges> request) {
-  CO_TRY(Group * group, leading(request.meta.group, {}));
+  CO_TRY(Group * group, leading(request.meta.group, request.meta.term, {}));
   const engine::GroupId id = group->id();
   CO_TRY(Copier * copier, this->copier(context, id));
   srpc::Message<methods::CopyChangesReply> reply;
@@ -124,7 +126,7 @@ CopyService::Reply<methods::CopyChanges> CopyService::changes(srpc::CallContext&
     std::string key = copier->changed.extract(copier->changed.begin()).value();
     auto value = co_await group->copy_key(key, context.cancel);
     if (!value) co_return std::move(value).error();
-    CO_TRY(group, leading(request.meta.group, {}));
+    CO_TRY(group, leading(request.meta.group, request.meta.term, {}));
     CO_TRY(copier, this->copier(context, id));
     bytes += key.size() + (*value ? (*value)->size() : 0) + sizeof(kv::MutationHeader);
     batch.push_back({.key = std::move(key), .value = *std::move(value)});
@@ -139,7 +141,7 @@ CopyService::Reply<methods::CopyChanges> CopyService::changes(srpc::CallContext&
 CopyService::Reply<methods::CopyKeys> CopyService::keys(srpc::CallContext& context,
                                                         Request<methods::CopyKeys> request) {
   if (request.meta.begin_bytes > request.tail.size()) co_return Error(Errc::invalid_argument, "the range's begin");
-  CO_TRY(Group * group, leading(request.meta.group, {}));
+  CO_TRY(Group * group, leading(request.meta.group, request.meta.term, {}));
   CO_TRY(copier(context, group->id()));
   srpc::Message<methods::CopyKeysReply> reply;
   kv::ScanOptions range{.begin = request.tail.substr(0, request.meta.begin_bytes),
@@ -147,7 +149,7 @@ CopyService::Reply<methods::CopyKeys> CopyService::keys(srpc::CallContext& conte
                         .max_items = SIZE_MAX,
                         .max_bytes = methods::kPageOfKeyBytes};
   CO_TRY(const kv::ScanResult page, co_await group->copy_keys(std::move(range), context.cancel));
-  CO_TRY(group, leading(request.meta.group, {}));
+  CO_TRY(group, leading(request.meta.group, request.meta.term, {}));
   reply.meta.applied = applied_by(*group->raft()).value;
   const std::string items = encode_items(page);
   reply.meta.more = page.more ? 1 : 0;
@@ -163,7 +165,7 @@ CopyService::Reply<methods::CopyKeys> CopyService::keys(srpc::CallContext& conte
 CopyService::Reply<methods::CopyHold> CopyService::hold(srpc::CallContext& /*context*/,
                                                         Request<methods::CopyHold> request) {
   const raft::Index seen(request.meta.seen);
-  CO_TRY(Group * group, leading(request.meta.group, seen));
+  CO_TRY(Group * group, leading(request.meta.group, request.meta.term, seen));
   srpc::Message<methods::CopyHoldReply> reply;
   if (request.meta.milliseconds == 0) {
     // A new leader makes those of the one before it.
@@ -171,7 +173,7 @@ CopyService::Reply<methods::CopyHold> CopyService::hold(srpc::CallContext& /*con
     reply.meta.held = group->release_clones() && none ? 1 : 0;
   } else {
     co_await group->hold_clones(milliseconds(std::min<uint32_t>(request.meta.milliseconds, 30'000)));
-    CO_TRY(group, leading(request.meta.group, seen));
+    CO_TRY(group, leading(request.meta.group, request.meta.term, seen));
     reply.meta.held = 1;
   }
   RaftLog& log = *group->raft();

@@ -35,9 +35,9 @@ class CopyService {
     Time heard;
     std::set<std::string> changed;  // taken from the group, not sent yet
   };
-  // The group, if this replica leads it and has applied `seen`. Also one that can't serve clients, for want of the very
-  // replica that copies.
-  Result<Group*> leading(Le32 group, raft::Index seen);
+  // The group, if this replica leads it in `term` and has applied `seen`. Also one that can't serve clients, for want
+  // of the very replica that copies.
+  Result<Group*> leading(Le32 group, Le64 term, raft::Index seen);
   Result<Copier*> copier(srpc::CallContext& context, engine::GroupId group);
 
   GroupHost& host_;

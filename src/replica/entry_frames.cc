@@ -102,7 +102,10 @@ uint32_t EntryPacker::bytes_of(const Entry& entry) {
   return static_cast<uint32_t>(pages + entry.body.size() + sizeof(EntryFrame));
 }
 
-void EntryPacker::add(const Entry& entry, mem::BufChain pages) {
+void EntryPacker::reserve(size_t entries) { frames_.reserve(entries * sizeof(EntryFrame)); }
+
+void EntryPacker::add(const KeptEntry& kept) {
+  const Entry& entry = kept.entry;
   const std::string body = body_of(entry);
   EntryFrame frame;
   frame.kind = static_cast<uint8_t>(entry.kind);
@@ -111,10 +114,14 @@ void EntryPacker::add(const Entry& entry, mem::BufChain pages) {
   frame.chunk = entry.chunk;
   frame.offset = entry.offset;
   frame.length = entry.length;
+  frame.flags = kept.id_lost ? EntryFrame::kIdLost : uint8_t{0};
+  frame.client = kept.id.client;
+  frame.sequence = kept.id.sequence;
+  frame.done_below = kept.id.done_below;
   append(frames_, frame);
   bodies_ += body;
-  ASSERT(pages.size() == (has_payload(entry.kind) ? engine::round_up(entry.length, kPageBytes) : 0));
-  data_.append(std::move(pages));
+  ASSERT(kept.pages.size() == (has_payload(entry.kind) ? engine::round_up(entry.length, kPageBytes) : 0));
+  data_.append(mem::BufChain(kept.pages));
 }
 
 Task<Result<void>> EntryPacker::finish(std::string* tail, mem::BufChain* data, mem::Pool* pool, CancelToken cancel) {
@@ -132,6 +139,7 @@ Task<Result<void>> EntryPacker::finish(std::string* tail, mem::BufChain* data, m
 Result<std::vector<KeptEntry>> unpack_entries(uint32_t count, std::string_view tail, mem::BufChain data) {
   if (tail.size() / sizeof(EntryFrame) < count) return wrong("fewer than it says");
   std::vector<EntryFrame> frames;
+  frames.reserve(count);
   uint64_t payload = 0;
   uint64_t bodies = 0;
   for (uint32_t i = 0; i < count; ++i) {
@@ -150,12 +158,15 @@ Result<std::vector<KeptEntry>> unpack_entries(uint32_t count, std::string_view t
   if (data.size() > payload) in_data = metadata_bytes(data.slice(payload, data.size() - payload));
   std::string_view rest = tail.empty() ? std::string_view(in_data) : tail;
   std::vector<KeptEntry> entries;
+  entries.reserve(count);
   for (const EntryFrame& frame : frames) {
     TRY(Entry entry, entry_of(frame, rest.substr(0, frame.body_bytes)));
     if (const Result<void> possible = engine::check(entry); !possible)
       return wrong(possible.error().to_string().c_str());
     rest.remove_prefix(frame.body_bytes);
     KeptEntry kept{.entry = std::move(entry), .pages = {}};
+    kept.id = {.client = frame.client, .sequence = frame.sequence, .done_below = frame.done_below};
+    kept.id_lost = (frame.flags & EntryFrame::kIdLost) != 0;
     if (has_payload(kept.entry.kind)) kept.pages = data.split_front(engine::round_up(frame.length, kPageBytes));
     entries.push_back(std::move(kept));
   }

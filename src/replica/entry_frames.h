@@ -19,8 +19,8 @@ namespace cairn::replica {
 
 class EntryPacker {
  public:
-  // `pages`: the entry's payload in whole pages.
-  void add(const engine::Entry& entry, mem::BufChain pages);
+  void reserve(size_t entries);
+  void add(const KeptEntry& kept);
   // Bytes that the entry takes.
   static uint32_t bytes_of(const engine::Entry& entry);
 

@@ -53,7 +53,7 @@ struct EntryFramesTest : ::testing::Test {
   }
   void add(Entry entry, mem::BufChain payload = {}) {
     entry.term = engine::Term(7 + count);
-    packer.add(entry, std::move(payload));
+    packer.add({.entry = entry, .pages = std::move(payload)});
     ++count;
   }
   Message finish() {

@@ -12,6 +12,7 @@
 #include "engine/types.h"
 #include "mem/buf_chain.h"
 #include "raft/types.h"
+#include "replica/write_tag.h"
 
 namespace cairn::replica {
 
@@ -19,6 +20,8 @@ struct KeptEntry {
   engine::Entry entry;     // without payload
   mem::BufChain pages;     // the payload in whole pages
   bool on_device = false;  // the payload must be read from the shard, as long as the entry isn't applied
+  WriteId id = {};
+  bool id_lost = false;  // the entry came from a journal, which doesn't store ids
 
   uint64_t memory() const { return pages.size() + entry.body.size() + sizeof(KeptEntry); }
 };

@@ -54,12 +54,12 @@ Task<std::unique_ptr<Group>> Group::open(Context context, engine::GroupId id) {
 Task<Result<void>> Group::recover() {
   // Of a damaged shard nobody knows how much is missing, so it must not be built upon.
   const Result<void> health = context_.shard.health();
-  if (health || context_.keys_complete) {
+  if (health || (context_.keys_complete && !replicated())) {
     CO_TRY(kv_, co_await kv::KvMachine::open(context_.loop, context_.store, {.prefix = store_prefix(id_)}));
   }
   CO_TRY(health);
   auto& machine = static_cast<StateMachine&>(*this);
-  if (context_.peers != nullptr && !context_.is_copy) {
+  if (replicated()) {
     const RaftLog::Context to_raft{context_.loop, *context_.clock, context_.shard, *context_.peers, machine};
     auto log = std::make_unique<RaftLog>(to_raft, id_, context_.raft);
     CO_TRY(co_await log->recover());
@@ -106,15 +106,49 @@ Task<void> Group::quiet() {
 
 Result<void> Group::open_for_calls() const {
   if (closing_) return Error(Errc::unavailable, "the node is stopping");
-  if (failed_) return *failed_;
+  if (failed_) return refusal(*failed_);
   return {};
+}
+
+Error Group::refusal(Error why) const {
+  if (!replicated() || why.code() == Errc::unavailable || !context_.peers->has_several(id_)) return why;
+  if (!failed_ && log_->health() && context_.shard.health()) return why;
+  return {Errc::unavailable, "this replica has failed: " + why.to_string()};
+}
+
+Result<void> Group::begin_write(WriteContext* write) const {
+  if (write->tenure == 0) write->tenure = tenure();
+  return may_log(*write);
+}
+
+Result<void> Group::may_log(const WriteContext& write) const {
+  TRY(serving());
+  if (raft_ != nullptr) return raft_->accepts(write);
+  // Its client has the map that gives this group more replicas, and this node hasn't yet.
+  if (write.tag.is_set() && write.tag.term.value != SoloLog::kTerm.value) {
+    return Error(Errc::unavailable, "the write is meant for another term");
+  }
+  return {};
+}
+
+LeaderHint Group::leader_hint() const {
+  if (raft_ != nullptr) return raft_->leader_hint();
+  if (replicated()) return {};
+  // A single replica becomes member 1.
+  return {.leader = raft::MemberId(1), .term = raft::Term(SoloLog::kTerm.value), .floor = {}};
+}
+
+Result<WriteOutcome> Group::outcome_of(const WriteTag& tag) {
+  TRY(open_for_calls());
+  if (raft_ == nullptr) return WriteOutcome::unknown;
+  return raft_->outcome_of(tag);
 }
 
 Result<void> Group::serving() const {
   TRY(open_for_calls());
   if (frozen_) return Error(Errc::unavailable, "the group is moving to another shard; try again");
   if (!log_->leads()) {
-    if (Result<void> health = log_->health(); !health) return health.error();
+    if (Result<void> health = log_->health(); !health) return refusal(health.error());
     return Error(Errc::unavailable, "this replica does not lead the group");
   }
   return {};
@@ -143,29 +177,35 @@ GroupStatus Group::status() const {
 
 Task<Result<void>> Group::before_read(CancelToken cancel) {
   CO_TRY(open_for_calls());
-  if (!log_->may_read()) CO_TRY(co_await log_->read_barrier(cancel));
+  if (log_->may_read()) co_return Result<void>{};
+  Result<void> confirmed = co_await log_->read_barrier(cancel);
+  if (!confirmed) co_return refusal(std::move(confirmed).error());
   co_return Result<void>{};
 }
 
 Task<Result<void>> Group::before_key_read(CancelToken cancel) {
-  if (failed_ && !closing_ && context_.keys_complete && kv_ != nullptr) co_return Result<void>{};
+  if (failed_ && !closing_ && context_.keys_complete && !replicated() && kv_ != nullptr) co_return Result<void>{};
   co_return co_await before_read(cancel);
 }
 
-Task<Result<void>> Group::propose(engine::Entry&& entry, mem::Purpose purpose, CancelToken cancel) {
+Task<Result<void>> Group::propose(engine::Entry&& entry, mem::Purpose purpose, const WriteContext& write) {
   entry.group = id_;
+  const CancelToken cancel = write.cancel;
   const bool is_usual = purpose == mem::Purpose::client && !cancel.cancelled();
   engine::Permit permit = is_usual ? context_.shard.try_admit(entry) : engine::Permit();
   if (!permit) {
     auto admitted = co_await context_.shard.admit(entry, purpose, cancel);
-    if (!admitted) context_.metrics.refused.add();
-    CO_TRY(permit, std::move(admitted));
+    if (!admitted) {
+      context_.metrics.refused.add();
+      co_return refusal(std::move(admitted).error());
+    }
+    permit = *std::move(admitted);
   }
-  CO_TRY(serving());  // it may have waited long
+  CO_TRY(may_log(write));  // it may have waited long
   const Time start = context_.loop.now();
   context_.metrics.proposals.add();
   if (proposing_++ == 0) settled_.reset();
-  Result<void> done = co_await log_->propose(std::move(entry), std::move(permit));
+  Result<void> done = co_await log_->propose(std::move(entry), std::move(permit), write);
   if (--proposing_ == 0) settled_.set();
   context_.metrics.propose_us.record_us(static_cast<uint64_t>((context_.loop.now() - start).us()));
   co_return done;
@@ -176,13 +216,16 @@ Task<Result<mem::BufChain>> Group::chunk_read(engine::ChunkId chunk, uint32_t of
   const UnderWay under_way(*this);
   // As a rule there is nothing to wait for, and that needs no coroutine.
   if (!open_for_calls() || !log_->may_read()) CO_TRY(co_await before_read(cancel));
-  co_return co_await context_.shard.read(chunk, offset, length, cancel, purpose);
+  if (raft_ == nullptr) co_return co_await context_.shard.read(chunk, offset, length, cancel, purpose);
+  const uint64_t began = tenure();
+  co_return checked(co_await context_.shard.read(chunk, offset, length, cancel, purpose), began);
 }
 
 Task<Result<std::vector<engine::ChunkId>>> Group::chunk_list(engine::ChunkId after, size_t limit, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_read(cancel));
-  co_return co_await list_chunks(after, limit, cancel);
+  const uint64_t began = tenure();
+  co_return checked(co_await list_chunks(after, limit, cancel), began);
 }
 
 Task<Result<std::vector<engine::ChunkId>>> Group::list_chunks(engine::ChunkId after, size_t limit, CancelToken cancel) {
@@ -206,26 +249,30 @@ Task<Result<std::vector<engine::ChunkId>>> Group::list_chunks(engine::ChunkId af
 Task<Result<std::optional<std::string>>> Group::kv_get(std::string key, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_key_read(cancel));
-  co_return co_await kv_->get(std::move(key));
+  const uint64_t began = tenure();
+  co_return checked(co_await kv_->get(std::move(key)), began);
 }
 
 Task<Result<kv::ScanResult>> Group::kv_scan(kv::ScanOptions options, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_key_read(cancel));
-  co_return co_await kv_->scan(std::move(options));
+  const uint64_t began = tenure();
+  co_return checked(co_await kv_->scan(std::move(options)), began);
 }
 
-Task<Result<void>> Group::kv_batch(kv::Batch batch, mem::Purpose purpose, CancelToken cancel) {
+Task<Result<void>> Group::kv_batch(kv::Batch batch, mem::Purpose purpose, WriteContext write) {
   const UnderWay under_way(*this);
-  CO_TRY(co_await before_read(cancel));  // conditions are reads
+  CO_TRY(co_await before_read(write.cancel));  // conditions are reads
+  write.tenure = tenure();
   const bool changes = !batch.mutations.empty();
   if (batch.brings_data) CO_TRY(room_for_data());
-  CO_TRY(kv::KvMachine::Admission admission, co_await kv_->admit(std::move(batch), cancel));
+  CO_TRY(kv::KvMachine::Admission admission,
+         checked(co_await kv_->admit(std::move(batch), write.cancel), write.tenure));
   if (!changes) co_return Result<void>{};
   engine::Entry entry;
   entry.kind = engine::EntryKind::kv_batch;
   entry.body = std::move(admission.body);
-  co_return co_await propose(std::move(entry), purpose, cancel);
+  co_return co_await propose(std::move(entry), purpose, write);
 }
 
 Result<void> Group::room_for_data() const {
@@ -237,7 +284,8 @@ Result<void> Group::room_for_data() const {
 Result<LeaseTable*> Group::leases() {
   TRY(open_for_calls());
   if (raft_ != nullptr) {
-    if (!raft_->leads()) return Error(Errc::unavailable, "this replica does not lead the group");
+    // A deposed leader doesn't know the leases that its successor has granted.
+    if (!raft_->leads() || !raft_->may_read()) return Error(Errc::unavailable, "this replica does not lead the group");
     if (leases_term_ != raft_->term()) {
       leases_.emplace(context_.loop);
       leases_term_ = raft_->term();

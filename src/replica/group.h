@@ -69,7 +69,7 @@ class Group final : private StateMachine {
     GroupMetrics& metrics;
     engine::Shard& shard;
     kv::OrderedStore& store;  // the shard's
-    // The store has every key: they can be read even if the shard is broken.
+    // The store has every key: they can be read even if the shard is broken, unless the group is replicated.
     bool keys_complete = false;
     // Of a replicated group; null: this is its only replica.
     Peers* peers = nullptr;
@@ -92,34 +92,42 @@ class Group final : private StateMachine {
 
   engine::GroupId id() const { return id_; }
   GroupStatus status() const;
+  // It was opened as one of several replicas, successfully or not.
+  bool replicated() const { return context_.peers != nullptr && !context_.is_copy; }
+  // Clients are served here: it is the only replica, or the leader.
+  bool serves_here() const { return !replicated() || (raft_ != nullptr && raft_->leads()); }
+  LeaderHint leader_hint() const;
+  // See RaftLog::outcome_of.
+  Result<WriteOutcome> outcome_of(const WriteTag& tag);
 
   // Chunks. Errors of writes: no_space, busy, invalid_argument, device_fenced, corrupt, unavailable, the token's reason
-  // (nothing happened); after io_error or closed the outcome is unknown.
+  // (nothing happened, if it is the only replica); after io_error or closed the outcome is unknown. One of several
+  // replicas that has failed answers unavailable, so that clients go to the others.
   //
   // Whole pages: the offset is a multiple of 4 KiB, and what the last page has beyond the data becomes zeroes.
-  Task<Result<void>> chunk_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data, CancelToken cancel);
+  Task<Result<void>> chunk_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data, WriteContext write);
   // Any bytes, atomically; all others stay as they are. Reads the pages at the two ends if it has only parts of them.
-  Task<Result<void>> chunk_update(engine::ChunkId chunk, uint32_t offset, mem::BufChain data, CancelToken cancel);
+  Task<Result<void>> chunk_update(engine::ChunkId chunk, uint32_t offset, mem::BufChain data, WriteContext write);
   // The same if the chunk has `expected` there, of the data's size; what isn't there reads as zeroes. condition_failed:
   // the message is the offset in `expected` of the first byte that differs, and nothing has changed.
   Task<Result<void>> chunk_compare_and_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain expected,
-                                             mem::BufChain data, CancelToken cancel);
+                                             mem::BufChain data, WriteContext write);
   // Several ranges of whole pages, all of them or none: see engine::EntryKind::chunk_scatter.
   Task<Result<void>> chunk_scatter(engine::ChunkId chunk, std::vector<engine::Extent> extents, mem::BufChain data,
-                                   CancelToken cancel);
+                                   WriteContext write);
   // Any bytes read as zeroes, and the chunk reaches at least to their end. In one step where whole pages are concerned;
-  // a crash may come between them and parts of pages at the two ends.
-  Task<Result<void>> chunk_zero(engine::ChunkId chunk, engine::Extent range, CancelToken cancel);
+  // a crash may come between them and parts of pages at the two ends. So a tagged write must be one of these three.
+  Task<Result<void>> chunk_zero(engine::ChunkId chunk, engine::Extent range, WriteContext write);
   // The whole pages in the range need not be kept: they read as zeroes. No space is needed for that, ever.
-  Task<Result<void>> chunk_discard(engine::ChunkId chunk, engine::Extent range, CancelToken cancel);
+  Task<Result<void>> chunk_discard(engine::ChunkId chunk, engine::Extent range, WriteContext write);
   // `chunk` becomes what `source` is at this moment; they share what neither changes. Both belong to this group
   // (invalid_argument). not_found: there is no source. already_exists: `chunk` must be absent, and isn't.
   enum class CloneTo : uint8_t { any, absent };
-  Task<Result<void>> chunk_clone(engine::ChunkId source, engine::ChunkId chunk, CloneTo where, CancelToken cancel);
+  Task<Result<void>> chunk_clone(engine::ChunkId source, engine::ChunkId chunk, CloneTo where, WriteContext write);
   // A part of it: offsets and length are multiples of 64 KiB; it ends where the source does.
   Task<Result<void>> chunk_clone_range(engine::ChunkId source, engine::Extent range, engine::ChunkId chunk,
-                                       uint32_t offset, CancelToken cancel);
-  Task<Result<void>> chunk_delete(engine::ChunkId chunk, CancelToken cancel);
+                                       uint32_t offset, WriteContext write);
+  Task<Result<void>> chunk_delete(engine::ChunkId chunk, WriteContext write);
   Task<Result<mem::BufChain>> chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length, CancelToken cancel,
                                          mem::Purpose purpose);
   // Of the shard's chunks those of this group.
@@ -130,7 +138,7 @@ class Group final : private StateMachine {
   Task<Result<kv::ScanResult>> kv_scan(kv::ScanOptions options, CancelToken cancel);
   // One that brings data is refused with no_space when the shard has none left for clients, although it takes none
   // there: else a full device would fill the store's disk, too.
-  Task<Result<void>> kv_batch(kv::Batch batch, mem::Purpose purpose, CancelToken cancel);
+  Task<Result<void>> kv_batch(kv::Batch batch, mem::Purpose purpose, WriteContext write);
 
   Result<LeaseTable*> leases();
 
@@ -213,20 +221,34 @@ class Group final : private StateMachine {
   Result<void> open_for_calls() const;
   // Errc::ok while this replica takes writes.
   Result<void> serving() const;
+  // Notes the tenure in which the write begins, the first time; and whether it may be logged now.
+  Result<void> begin_write(WriteContext* write) const;
+  Result<void> may_log(const WriteContext& write) const;
+  uint64_t tenure() const { return raft_ == nullptr ? 0 : raft_->tenure(); }
+  // What was read since `began` may be answered: this replica hasn't become a follower, whose state a copy may replace.
+  template <typename T>
+  Result<T> checked(Result<T> read, uint64_t began) const {
+    if (raft_ == nullptr) return read;
+    if (tenure() != began) return Error(Errc::unavailable, "leadership has changed during the read; try again");
+    if (!read) return refusal(std::move(read).error());
+    return read;
+  }
+  // Of a call that has changed nothing: unavailable, if this replica has failed and there are others.
+  Error refusal(Error why) const;
   Result<void> room_for_data() const;
   Task<Result<void>> before_read(CancelToken cancel);
   Task<Result<void>> before_key_read(CancelToken cancel);
   Task<Result<void>> before_copy(CancelToken cancel);
   Task<Result<std::vector<engine::ChunkId>>> list_chunks(engine::ChunkId after, size_t limit, CancelToken cancel);
-  Task<Result<void>> propose(engine::Entry&& entry, mem::Purpose purpose, CancelToken cancel);
+  Task<Result<void>> propose(engine::Entry&& entry, mem::Purpose purpose, const WriteContext& write);
   // An entry that changes pages without having looked at them.
-  Task<Result<void>> change(engine::Entry entry, CancelToken cancel);
+  Task<Result<void>> change(engine::Entry entry, WriteContext write);
   // With a latch on all pages that the data touches.
-  Task<Result<void>> write_bytes(engine::ChunkId chunk, uint32_t offset, mem::BufChain data, CancelToken cancel);
+  Task<Result<void>> write_bytes(engine::ChunkId chunk, uint32_t offset, mem::BufChain data, const WriteContext& write);
   Task<Result<mem::BufChain>> whole_pages(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
                                           CancelToken cancel);
   Task<Result<mem::BufChain>> read_for_write(engine::ChunkId chunk, engine::Extent range, CancelToken cancel);
-  Task<Result<void>> zero_part(engine::ChunkId chunk, engine::Extent range, CancelToken cancel);
+  Task<Result<void>> zero_part(engine::ChunkId chunk, engine::Extent range, const WriteContext& write);
 
   Context context_;
   engine::GroupId id_;

@@ -7,13 +7,15 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "replica/catch_ups.h"
+#include "replica/steering.h"
 
 namespace cairn::replica {
 namespace {
 
-constexpr Duration kTick = milliseconds(50);
+constexpr Duration kTick = milliseconds(100);
 constexpr Duration kHandOverTime = milliseconds(500);
-constexpr uint64_t kNearlyAll = 1000;  // entries behind
+constexpr Duration kHandOverPoll = milliseconds(5);
+constexpr Duration kConvertRetry = seconds(1);
 
 }  // namespace
 
@@ -51,14 +53,23 @@ raft::MemberId GroupHost::member_at(engine::GroupId group, const control::Replic
   return raft::MemberId(entry->members[static_cast<size_t>(found - entry->replicas.begin())]);
 }
 
+raft::MemberId GroupHost::member_ahead_of_map(const engine::Shard& shard, engine::GroupId group) const {
+  const std::string& saved = shard.group_state(group);
+  if (saved.empty() || peers_ == nullptr) return {};
+  const Result<ReplicaState> state = ReplicaState::decode(saved);
+  return state && state->map_epoch > map_.find_group(group)->epoch ? state->self : raft::MemberId();
+}
+
 // The replica at `place` is one of several.
 void GroupHost::join(Group::Context* context, engine::GroupId group, const control::ReplicaEntry& place) const {
-  context->raft.self = member_at(group, place);
+  const raft::MemberId ahead = member_ahead_of_map(context->shard, group);
+  context->raft.self = ahead != raft::MemberId() ? ahead : member_at(group, place);
   if (context->raft.self == raft::MemberId()) return;
   ASSERT(peers_ != nullptr);
   context->peers = peers_.get();
   context->clock = clock_;
   const control::GroupEntry& entry = *map_.find_group(group);
+  context->raft.map_epoch = entry.epoch;
   if (context->raft.self.value > entry.founders) return;
   for (uint32_t founder = 1; founder <= entry.founders; ++founder) {
     context->raft.founders.voters.emplace_back(founder);
@@ -68,7 +79,8 @@ void GroupHost::join(Group::Context* context, engine::GroupId group, const contr
 Task<std::unique_ptr<Group>> GroupHost::open_group(ShardRef ref, engine::GroupId id, As as) {
   Group::Context context{
       .loop = loop_, .metrics = metrics_, .shard = *ref.shard, .store = *ref.store, .keys_complete = ref.keys_complete};
-  context.is_copy = as == As::copy && peers_ != nullptr && map_.find_group(id)->replicated();
+  context.is_copy =
+      as == As::copy && peers_ != nullptr && (map_.find_group(id)->replicated() || !ref.shard->group_state(id).empty());
   if (as == As::owner) join(&context, id, {.device = ref.device, .shard = ref.number});
   co_return co_await Group::open(std::move(context), id);
 }
@@ -80,11 +92,16 @@ void GroupHost::tick(void* self) {
     if (copy.group->raft() == nullptr) continue;
     copy.group->raft()->tick();
     replicated = true;
-    if (host.belongs(id, copy.place)) reconcile(copy.group->raft(), *host.map_.find_group(id));
+    const control::GroupEntry& entry = *host.map_.find_group(id);
+    if (entry.epoch >= copy.group->raft()->state().map_epoch) steer(*copy.group->raft(), entry);
     // Not before its shard's other groups are open.
-    if (host.find_shard(copy.place) != nullptr && copy.group->raft()->must_copy()) host.catch_ups_->begin(*copy.group);
+    if (copy.group->raft()->must_copy() && host.find_shard(copy.place) != nullptr) host.catch_ups_->begin(*copy.group);
   }
-  if (replicated) host.loop_.arm_in(host.ticker_, kTick);
+  if (replicated || host.settle_at_ != Time::never()) host.loop_.arm_in(host.ticker_, kTick);
+  if (host.settle_at_ <= host.loop_.now()) {
+    host.settle_at_ = Time::never();
+    host.begin_settling();
+  }
 }
 
 Task<void> GroupHost::open(std::vector<ShardRef> shards) {
@@ -92,7 +109,7 @@ Task<void> GroupHost::open(std::vector<ShardRef> shards) {
     const control::ReplicaEntry here{.device = ref.device, .shard = ref.number};
     for (uint32_t number = 0; number < map_.group_count(); ++number) {
       const engine::GroupId id(number);
-      const bool ours = belongs(id, here);
+      const bool ours = belongs(id, here) || member_ahead_of_map(*ref.shard, id) != raft::MemberId();
       if (!ours && ref.shard->last_index(id) == engine::Index(0)) continue;
       auto group = co_await open_group(ref, id, ours ? As::owner : As::copy);
       if (ours) {
@@ -117,38 +134,17 @@ void GroupHost::give_up(void* self) {
 Task<void> GroupHost::hand_over(Time until) {
   loop_.arm(give_up_, until);
   const Time patience = std::min(until, loop_.now() + kHandOverTime);
-  const auto leads = [](const auto& item) {
-    return item.second.group->raft() != nullptr && item.second.group->raft()->leads();
-  };
-  for (auto& [id, copy] : groups_) {
-    if (copy.group->raft() != nullptr) copy.group->raft()->hand_over();
-  }
-  while (loop_.now() < patience && std::ranges::any_of(groups_, leads)) (void)co_await loop_.sleep(kTick / 10);
-}
-
-void GroupHost::reconcile(RaftLog* log, const control::GroupEntry& entry) {
-  if (!log->leads()) return;
-  const raft::Members& now = log->raft().log().members();
-  if (now.is_joint() || log->raft().log().members_since() > log->raft().commit()) return;
-  std::vector<raft::MemberId> wanted;
-  for (const uint32_t member : entry.members) {
-    if (!entry.is_leaving(member)) wanted.emplace_back(member);
-  }
-  std::ranges::sort(wanted);
-  if (wanted == now.voters) return;
-  // Who is new learns first, and votes when it has nearly everything: so a majority never waits for a copy.
-  std::vector<raft::MemberId> learners;
-  std::ranges::set_difference(wanted, now.voters, std::back_inserter(learners));
-  const bool all_learn = learners == now.learners;
-  const bool ready = all_learn && std::ranges::all_of(learners, [log](raft::MemberId member) {
-                       const raft::Progress* progress = log->raft().progress(member);
-                       return progress != nullptr && progress->state == raft::Progress::State::stream &&
-                              !progress->silent && progress->match + kNearlyAll >= log->raft().commit();
-                     });
-  if (ready) {
-    (void)log->change_members(std::move(wanted), {});
-  } else if (!all_learn) {
-    (void)log->change_members(now.voters, std::move(learners));
+  for (bool waiting = true; waiting;) {
+    waiting = false;
+    for (auto& [id, copy] : groups_) {
+      RaftLog* log = copy.group->raft();
+      if (log == nullptr) continue;
+      log->decline_leadership();
+      const bool transferring = log->health() && log->raft().role() == raft::Role::leader && !log->raft().leads();
+      waiting |= transferring || log->hand_over(map_.find_group(id)->leaving) || log->hand_over();
+    }
+    if (loop_.now() >= patience) break;
+    if (waiting) (void)co_await loop_.sleep(kHandOverPoll);
   }
 }
 
@@ -175,11 +171,15 @@ Task<void> GroupHost::settle() {
       const raft::MemberId member = member_at(id, copy.place);
       const RaftLog* log = copy.group->raft();
       const bool is_another = member != raft::MemberId() && log != nullptr && log->state().self != member;
-      if (log != nullptr && (!belongs(id, copy.place) || is_another)) going.push_back(id);
-      if (log == nullptr && member != raft::MemberId()) changing.push_back(id);
+      const bool is_known = log != nullptr && map_.find_group(id)->epoch >= log->state().map_epoch;
+      if (is_known && (!belongs(id, copy.place) || is_another)) going.push_back(id);
+      if (!copy.group->replicated() && member != raft::MemberId()) changing.push_back(id);
+    }
+    for (const engine::GroupId id : changing) {
+      co_await reopen(id);
+      keep_ticking();
     }
     for (const engine::GroupId id : going) co_await retire(id);
-    for (const engine::GroupId id : changing) co_await reopen(id);
     for (size_t i = 0; i < shards_.size(); ++i) {
       for (uint32_t number = 0; number < map_.group_count(); ++number) {
         co_await open_new(shards_[i], engine::GroupId(number));
@@ -188,6 +188,10 @@ Task<void> GroupHost::settle() {
   }
   settling_ = false;
   settled_.set();
+  keep_ticking();
+}
+
+void GroupHost::keep_ticking() {
   if (!ticker_.armed() && !scope_.token().cancelled()) tick(this);
 }
 
@@ -197,6 +201,7 @@ Task<void> GroupHost::open_new(ShardRef ref, engine::GroupId id) {
   if (!is_missing() || !co_await leftovers_.wait_gone(here, id, scope_.token()) || !is_missing()) co_return;
   auto group = co_await open_group(ref, id, As::owner);
   groups_.emplace(id, Copy{here, std::move(group)});
+  keep_ticking();
 }
 
 // What the shard has of it is emptied by a group that asks nobody: the others go on with theirs.
@@ -213,27 +218,33 @@ Task<void> GroupHost::retire(engine::GroupId id) {
   leftovers_.add(copy.place, co_await open_group(*ref, id, As::copy));
 }
 
-// It had no other replica before.
+// It had no other replica before. Writes are refused from the freeze to its first entry as Raft's leader: a few journal
+// writes, which clients bridge by retrying.
 Task<void> GroupHost::reopen(engine::GroupId id) {
+  Group* single = own(id);
+  if (single == nullptr) co_return;
+  // Raft must begin with everything applied. A group with a failed device or a full store serves what it can meanwhile.
+  if (single->status().health) co_await single->freeze();
+  if (own(id) != single) co_return;
+  if (!single->status().health || scope_.token().cancelled()) {
+    single->thaw();
+    settle_at_ = loop_.now() + kConvertRetry;
+    co_return;
+  }
   auto node = groups_.extract(id);
-  if (node.empty()) co_return;
   Copy& copy = node.mapped();
   co_await copy.group->close();
   const ShardRef* ref = find_shard(copy.place);
   if (ref == nullptr) co_return;
-  if (ref->shard->last_index(id) != ref->shard->applied_index(id)) {
-    LOG(error, "group {}: it can't get other replicas before this node was restarted: entries of it wait here",
-        id.value);
-    groups_.insert(std::move(node));
-    co_return;
-  }
+  ASSERT(ref->shard->last_index(id) == ref->shard->applied_index(id));
   const bool ours = belongs(id, copy.place);
   copy.group = co_await open_group(*ref, id, ours ? As::owner : As::copy);
-  if (ours) {
-    groups_.insert(std::move(node));
-  } else {
+  if (!ours) {
     leftovers_.add(copy.place, std::move(copy.group));
+    co_return;
   }
+  if (RaftLog* log = copy.group->raft()) log->tick();
+  groups_.insert(std::move(node));
 }
 
 Task<void> GroupHost::close() {
@@ -281,6 +292,7 @@ Task<void> GroupHost::leave(Id128 device) {
 }
 
 void GroupHost::set_map(control::ClusterMap map) {
+  if (map.epoch < map_.epoch) return;
   map_ = std::move(map);
   if (peers_ != nullptr) peers_->set_map(map_);
   for (auto at = groups_.begin(); at != groups_.end();) {
@@ -330,14 +342,19 @@ void GroupHost::drop_received(engine::GroupId group) {
 }
 
 Result<Group*> GroupHost::find(engine::GroupId group, uint64_t client_epoch) {
-  if (client_epoch > map_.epoch) return Error(Errc::unavailable, "this node has an older cluster map; try again");
   const control::GroupEntry* entry = map_.find_group(group);
   if (entry != nullptr && client_epoch != 0 && client_epoch < entry->epoch) {
     return Error(Errc::stale_epoch, fmt::format("group {} has changed", group.value));
   }
-  const auto found = groups_.find(group);
-  if (found != groups_.end()) return found->second.group.get();
-  if (client_epoch != 0 && client_epoch < map_.epoch) {
+  if (Group* found = own(group)) {
+    // The newer map may have begun a group anew whose device is lost.
+    if (client_epoch <= map_.epoch || found->replicated() || found->status().health) return found;
+    if (found->status().health.code() == Errc::no_space) return found;
+    return Error(Errc::unavailable, "this node has an older cluster map; try again");
+  }
+  const auto is_here = [this](const control::ReplicaEntry& place) { return find_shard(place) != nullptr; };
+  const bool is_opening = entry != nullptr && std::ranges::any_of(entry->replicas, is_here);
+  if (client_epoch != 0 && client_epoch < map_.epoch && !is_opening) {
     return Error(Errc::stale_epoch, fmt::format("group {} is not here", group.value));
   }
   return Error(Errc::unavailable, fmt::format("group {} is not served here", group.value));

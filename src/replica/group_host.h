@@ -52,7 +52,7 @@ class GroupHost {
   Task<void> leave(Id128 device);
 
   // From now on serves what it puts here of the groups that are open or were received, and empties what it has
-  // elsewhere now.
+  // elsewhere now. A map older than the one it has is ignored.
   void set_map(control::ClusterMap map);
   const control::ClusterMap& map() const { return map_; }
   Loop& loop() { return loop_; }
@@ -70,7 +70,8 @@ class GroupHost {
   const Leftovers& leftovers() const { return leftovers_; }
 
   // `client_epoch`: of the map that the caller found us by, 0 = it doesn't say. Errors: stale_epoch (the group has
-  // moved or changed since), unavailable (it isn't here, or we have the older map).
+  // moved or changed since), unavailable (it isn't here). A client with a newer map is served: a group that has moved
+  // on from here is frozen, or has another leader.
   Result<Group*> find(engine::GroupId group, uint64_t client_epoch = 0);
   // For callers on this reactor, who have the same map. Null: it isn't here.
   Group* own(engine::GroupId group) const {
@@ -93,10 +94,11 @@ class GroupHost {
   bool belongs(engine::GroupId group, const control::ReplicaEntry& place) const;
   raft::MemberId member_at(engine::GroupId group, const control::ReplicaEntry& place) const;
   void join(Group::Context* context, engine::GroupId group, const control::ReplicaEntry& place) const;
+  // The member that the shard holds of the group, if a newer map than ours put it there; else zero.
+  raft::MemberId member_ahead_of_map(const engine::Shard& shard, engine::GroupId group) const;
   static void tick(void* self);
+  void keep_ticking();
   static void give_up(void* self);
-  // Leaders bring their groups' members to what the map says.
-  static void reconcile(RaftLog* log, const control::GroupEntry& entry);
   // Brings the replicated groups here to what the map says: some are new here, some have gone, some were alone before.
   void begin_settling();
   Task<void> settle();
@@ -119,6 +121,7 @@ class GroupHost {
   std::unique_ptr<CatchUps> catch_ups_;
   bool settling_ = false;  // or a device leaves
   bool settle_again_ = false;
+  Time settle_at_ = Time::never();  // a group couldn't be converted, and is tried again then
   Event settled_;
   Scope scope_;
 };

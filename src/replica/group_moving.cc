@@ -95,13 +95,16 @@ void Group::thaw() {
 
 Task<Result<void>> Group::note_copy(CancelToken cancel) {
   const UnderWay under_way(*this);
-  CO_TRY(serving());
-  co_return co_await propose({}, mem::Purpose::internal, cancel);
+  WriteContext write(cancel);
+  CO_TRY(begin_write(&write));
+  co_return co_await propose({}, mem::Purpose::internal, write);
 }
 
 Task<Result<void>> Group::take_over(RaftLog::CopiedState copied) {
   // Another machine has written these keys.
-  CO_TRY(kv_, co_await kv::KvMachine::open(context_.loop, context_.store, {.prefix = store_prefix(id_)}));
+  CO_TRY(auto machine, co_await kv::KvMachine::open(context_.loop, context_.store, {.prefix = store_prefix(id_)}));
+  co_await quiet();  // a batch from its time as the leader may still hold latches of the old one
+  kv_ = std::move(machine);
   kv_->wait_for_room();
   co_return co_await raft_->end_copy(std::move(copied));
 }

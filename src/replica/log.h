@@ -15,6 +15,7 @@
 #include "engine/types.h"
 #include "reactor/cancel.h"
 #include "reactor/task.h"
+#include "replica/write_tag.h"
 
 namespace cairn::replica {
 
@@ -50,9 +51,9 @@ class Log {
   virtual Result<void> health() const = 0;
 
   // Gives the entry its term and index, and returns when it is committed and applied here. Indexes follow the order of
-  // the calls. Not cancelable: what has an index runs its course. Errors: unavailable (doesn't lead: nothing has
-  // happened); any other one leaves open whether it took effect.
-  virtual Task<Result<void>> propose(engine::Entry&& entry, engine::Permit&& permit) = 0;
+  // the calls. What has an index runs its course; only the wait for a quorum can be cancelled. Errors: unavailable
+  // (doesn't lead: nothing has happened); any other one leaves open whether it took effect.
+  virtual Task<Result<void>> propose(engine::Entry&& entry, engine::Permit&& permit, const WriteContext& write) = 0;
 
   // True: a read started now sees everything that was acknowledged before. False: wait for read_barrier() first (a
   // leader that must ask the others whether it still is one).

@@ -127,6 +127,9 @@ Task<Result<srpc::Message<methods::ReplicaReadReply>>> PeerRepair::read(
   reply.data = *std::move(data);
   group = host_.own(engine::GroupId(request.meta.group));
   if (group == nullptr || group->raft() == nullptr) co_return Error(Errc::unavailable, "the replica leaves");
+  if (request.meta.term != 0 && group->raft()->term().value != request.meta.term) {
+    co_return Error(Errc::unavailable, "the term of the copy has ended");
+  }
   reply.meta.applied = applied(*group->raft()).value;
   co_return reply;
 }

@@ -21,6 +21,7 @@ struct ReplicaReadRequest {
   Le32 offset;
   Le32 length;
   Le64 seen;  // for a copy of the state: an entry that the replica must have applied. 0: whatever it has
+  Le64 term;  // for a copy of the state: see copy_methods.h
 };
 struct ReplicaReadReply {
   Le64 applied;  // the group's log

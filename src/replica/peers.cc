@@ -49,15 +49,32 @@ Peers::~Peers() { ASSERT(links_.empty() && retired_.empty()); }
 
 Task<void> Peers::close() {
   closing_ = true;
-  for (auto& [key, link] : links_) co_await link.channel->close();
-  for (auto& channel : retired_) co_await channel->close();
+  // Side by side: one that nobody answers takes its time.
+  for (auto& [key, link] : links_) {
+    scope_.spawn(&srpc::Channel::close, link.channel.get());
+    scope_.spawn(&srpc::Channel::close, link.control.get());
+  }
+  for (auto& channel : retired_) scope_.spawn(&srpc::Channel::close, channel.get());
   co_await scope_.close();
+  members_.clear();
   links_.clear();
   retired_.clear();
 }
 
+void Peers::set_map(control::ClusterMap map) {
+  map_ = std::move(map);
+  members_.clear();
+}
+
+bool Peers::has_several(engine::GroupId group) const {
+  const control::GroupEntry* entry = map_.find_group(group);
+  return entry != nullptr && entry->replicas.size() > 1;
+}
+
 Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
   if (closing_) return Error(Errc::closed, "the node is stopping");
+  const uint64_t key = uint64_t{group.value} << 32 | to.value;
+  if (const auto known = members_.find(key); known != members_.end()) return known->second;
   const control::GroupEntry* entry = map_.find_group(group);
   if (entry == nullptr) return Error(Errc::unavailable, "the map doesn't know the group");
   const auto found = std::ranges::find(entry->members, to.value);
@@ -65,13 +82,16 @@ Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
   const auto place = map_.locate(entry->replicas[static_cast<size_t>(found - entry->members.begin())]);
   const control::NodeEntry& node = *map_.find_node(place->node);
   Link& link = links_[{place->node, place->poll_group}];
-  if (link.channel != nullptr && link.address != node.address) retired_.push_back(std::move(link.channel));
-  if (link.channel == nullptr) {
+  if (link.channel == nullptr || link.address != node.address) {
     link.address = node.address;
-    link.channel =
-        std::make_unique<srpc::Channel>(context_.loop, metrics_, context_.connectors.make(node, place->poll_group),
-                                        options_for(context_, place->poll_group));
+    for (std::unique_ptr<srpc::Channel>* channel : {&link.channel, &link.control}) {
+      if (*channel != nullptr) retired_.push_back(std::move(*channel));
+      *channel =
+          std::make_unique<srpc::Channel>(context_.loop, metrics_, context_.connectors.make(node, place->poll_group),
+                                          options_for(context_, place->poll_group));
+    }
   }
+  members_.emplace(key, &link);
   return &link;
 }
 
@@ -99,7 +119,7 @@ Task<void> Peers::ask_together(Link* link) {
       request.tail.append(reinterpret_cast<const char*>(&one->question), sizeof one->question);
     }
     auto reply = closing_ ? Result<srpc::Message<srpc::None>>(Errc::closed)
-                          : co_await link->channel->call<methods::RaftAsk>(
+                          : co_await link->control->call<methods::RaftAsk>(
                                 std::move(request), {.deadline = context_.loop.now() + kQuestionTime});
     const bool whole = reply && reply->tail.size() == part.size() * sizeof(methods::RaftAnswer);
     for (size_t i = 0; i < part.size(); ++i) {
@@ -129,7 +149,8 @@ Task<Result<raft::VoteReply>> Peers::ask(engine::GroupId group, raft::MemberId t
   co_return raft::VoteReply{.term = raft::Term(answer.term), .granted = answer.granted != 0};
 }
 
-Task<Result<raft::HeartbeatReply>> Peers::ask(engine::GroupId group, raft::MemberId to, raft::Heartbeat request) {
+Task<Result<raft::HeartbeatReply>> Peers::ask(engine::GroupId group, raft::MemberId to, raft::Heartbeat request,
+                                              FollowerReport* report) {
   methods::RaftQuestion question;
   question.group = group.value;
   question.to = to.value;
@@ -141,11 +162,13 @@ Task<Result<raft::HeartbeatReply>> Peers::ask(engine::GroupId group, raft::Membe
   question.index = request.commit.value;
   question.value = request.settled.value;
   CO_TRY(const methods::RaftAnswer answer, co_await ask(question));
-  co_return raft::HeartbeatReply{.term = raft::Term(answer.term), .commit = raft::Index(answer.commit)};
+  *report = {.history_gap = raft::Index(answer.history_gap), .room = answer.room};
+  co_return raft::HeartbeatReply{
+      .term = raft::Term(answer.term), .commit = raft::Index(answer.commit), .may_lead = answer.may_lead != 0};
 }
 
 Task<Result<raft::AppendReply>> Peers::append(engine::GroupId group, raft::MemberId to, const raft::Append* request,
-                                              EntryPacker entries, CancelToken cancel) {
+                                              EntryPacker entries, FollowerReport* report, CancelToken cancel) {
   srpc::Message<methods::RaftAppendRequest> message;
   message.meta.group = group.value;
   message.meta.to = to.value;
@@ -160,6 +183,7 @@ Task<Result<raft::AppendReply>> Peers::append(engine::GroupId group, raft::Membe
   CO_TRY(srpc::Channel * channel, channel_to(group, to));
   CO_TRY(const auto reply, co_await channel->call<methods::RaftAppend>(
                                std::move(message), {.deadline = context_.loop.now() + kAppendTime, .cancel = cancel}));
+  report->room = reply.meta.room;
   co_return raft::AppendReply{
       .term = raft::Term(reply.meta.term), .taken = reply.meta.taken != 0, .last = raft::Index(reply.meta.last)};
 }

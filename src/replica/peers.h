@@ -1,12 +1,14 @@
 // Peers: how the replicas of a reactor reach the others of their groups: a channel to each poll group that has some.
 //
 // Votes and heartbeats of all groups between two reactors share a message, since hundreds of groups would otherwise
-// keep a cluster busy that has nothing to do. Entries go by themselves, payload by reference from where it lies.
+// keep a cluster busy that has nothing to do. Entries go by themselves, payload by reference from where it lies,
+// on a second channel: a follower that waits for memory for them must still hear its leader.
 #pragma once
 
 #include <coroutine>
 #include <map>
 #include <memory>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -23,6 +25,12 @@
 #include "srpc/key_ring.h"
 
 namespace cairn::replica {
+
+// What a follower tells its leader beside Raft's own responses.
+struct FollowerReport {
+  raft::Index history_gap;  // WriteHistory::gap(); only with heartbeats
+  uint64_t room = 0;        // bytes that its shard has left for clients
+};
 
 class Peers {
  public:
@@ -43,16 +51,19 @@ class Peers {
   ~Peers();
 
   // Says where the members of groups are.
-  void set_map(control::ClusterMap map) { map_ = std::move(map); }
+  void set_map(control::ClusterMap map);
+  // Whether the map gives the group more than one replica.
+  bool has_several(engine::GroupId group) const;
   // Ends what is under way.
   Task<void> close();
 
   // Errors: unavailable (the map doesn't know the member), timed_out, closed, the other side's.
   Task<Result<raft::VoteReply>> ask(engine::GroupId group, raft::MemberId to, raft::VoteRequest request);
-  Task<Result<raft::HeartbeatReply>> ask(engine::GroupId group, raft::MemberId to, raft::Heartbeat request);
+  Task<Result<raft::HeartbeatReply>> ask(engine::GroupId group, raft::MemberId to, raft::Heartbeat request,
+                                         FollowerReport* report);
   // `entries` are those of the request, packed.
   Task<Result<raft::AppendReply>> append(engine::GroupId group, raft::MemberId to, const raft::Append* request,
-                                         EntryPacker entries, CancelToken cancel);
+                                         EntryPacker entries, FollowerReport* report, CancelToken cancel);
   // For other questions.
   Result<srpc::Channel*> channel_to(engine::GroupId group, raft::MemberId to);
 
@@ -67,8 +78,9 @@ class Peers {
   };
   struct Link {
     std::string address;
-    std::unique_ptr<srpc::Channel> channel;
-    std::vector<Question*> questions;  // of this round
+    std::unique_ptr<srpc::Channel> channel;  // entries, copies and repairs
+    std::unique_ptr<srpc::Channel> control;  // votes and heartbeats
+    std::vector<Question*> questions;        // of this round
   };
   class Asking;
 
@@ -82,6 +94,7 @@ class Peers {
   // By node and poll group. A channel whose address the map has changed stays until close().
   std::map<std::pair<Id128, uint16_t>, Link> links_;
   std::vector<std::unique_ptr<srpc::Channel>> retired_;
+  std::unordered_map<uint64_t, Link*> members_;  // by group and member: saves a search of the map for each message
   bool closing_ = false;
   Scope scope_;
 };

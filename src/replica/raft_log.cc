@@ -1,4 +1,4 @@
-// Requests, votes and entries. Copies of the state are in raft_log_copy.cc.
+// Requests, votes and entries. Writes of clients are in raft_log_writes.cc, copies of the state in raft_log_copy.cc.
 #include "replica/raft_log.h"
 
 #include <fmt/format.h>
@@ -29,36 +29,6 @@ Result<raft::EntryInfo> info_of(const Entry& entry) {
 
 }  // namespace
 
-class RaftLog::Proposal {
- public:
-  Proposal(RaftLog& log, raft::Index index, raft::Term term)
-      : log_(log), term_(term), at_(log.proposals_.emplace(index, this)) {}
-  Proposal(const Proposal&) = delete;
-  Proposal& operator=(const Proposal&) = delete;
-  ~Proposal() { log_.proposals_.erase(at_); }
-
-  raft::Term term() const { return term_; }
-  bool decided() const { return decided_; }
-  void decide(Errc result) {
-    if (decided_) return;
-    decided_ = true;
-    result_ = result;
-    if (handle_) log_.loop_.post(handle_);
-  }
-
-  bool await_ready() const { return decided_; }
-  void await_suspend(std::coroutine_handle<> handle) { handle_ = handle; }
-  Errc await_resume() const { return result_; }
-
- private:
-  RaftLog& log_;
-  const raft::Term term_;
-  std::multimap<raft::Index, Proposal*>::iterator at_;
-  bool decided_ = false;
-  Errc result_ = Errc::ok;
-  std::coroutine_handle<> handle_;
-};
-
 RaftLog::RaftLog(const Context& context, engine::GroupId group, Options options)
     : loop_(context.loop),
       clock_(context.clock),
@@ -73,11 +43,9 @@ RaftLog::RaftLog(const Context& context, engine::GroupId group, Options options)
       applied_(context.loop),
       asked_(context.loop),
       unvisited_(context.loop),
-      scope_(context.loop) {
-  shard_.pool().add_reclaimer(*this);
-}
+      scope_(context.loop) {}
 
-RaftLog::~RaftLog() { shard_.pool().remove_reclaimer(*this); }
+RaftLog::~RaftLog() = default;
 
 Result<void> RaftLog::load_state() {
   if (const std::string& saved = shard_.group_state(group_); !saved.empty()) {
@@ -87,7 +55,10 @@ Result<void> RaftLog::load_state() {
   // The first time, or what is left of another replica that this place had.
   state_ = {};
   state_.self = options_.self;
+  state_.map_epoch = options_.map_epoch;
   state_.members = options_.founders;
+  // The first election gives term 2, so that entries and attempts of the single replica before it can be told apart.
+  state_.ballot.term = raft::Term(SoloLog::kTerm.value);
   if (options_.founders.voters.empty()) {
     state_.copying = true;
     state_.begin_local = shard_.effective_index(group_);
@@ -131,15 +102,17 @@ Result<void> RaftLog::load_log() {
       TRY(raft::EntryInfo info, info_of(entry));
       outline.append(std::move(info));
       const bool on_device = has_payload(entry.kind);
-      window_.push({.entry = std::move(entry), .pages = {}, .on_device = on_device});
+      window_.push({.entry = std::move(entry), .pages = {}, .on_device = on_device, .id_lost = true});
     }
   }
   persisted_.reset(outline.last().value);
   applied_.reset(base.value);
+  if (!state_.copying) history_.widen_gap(outline.last());
   raft_.emplace(
       raft::Raft::Options{
           .self = options_.self, .election_timeout = options_.election_timeout, .heartbeat = options_.heartbeat},
-      loop_.rng(), state_.ballot, std::move(outline), loop_.now());
+      loop_.rng(), state_.ballot, std::move(outline), now());
+  shard_.pool().add_reclaimer(*this);
   raft_->set_may_lead(!state_.copying);
   if (!state_.copying) raft_->know_committed(state_.of_group(shard_.effective_index(group_)));
   return {};
@@ -156,6 +129,7 @@ Task<void> RaftLog::close() {
   co_await scope_.close();
   co_await writer_.close();
   window_.reset({});
+  shard_.pool().remove_reclaimer(*this);  // not later: the shard may go before the log does
 }
 
 void RaftLog::fail(Error why) {
@@ -189,18 +163,21 @@ Result<void> RaftLog::taking_part() const {
 void RaftLog::tick() {
   // One whose state is being copied votes, and waits.
   if (!raft_ || failed_ || stopping_ || restoring_) return;
-  const Time now = loop_.now();
+  const Time now = clock_.now();
+  // Another shard may have fenced the device. The others should elect a leader before a write finds out.
+  if (Result<void> health = shard_.health(); !health && peers_.has_several(group_)) return fail(health.error());
   // Writes would wait for this disk although the others have them.
   const bool behind = raft_->role() == raft::Role::leader && persisted_.level() < raft_->commit().value;
   behind_since_ = behind ? std::min(behind_since_, now) : Time::never();
-  if (behind_since_ + options_.election_timeout < now) hand_over();
+  if (behind_since_ + options_.election_timeout < now) (void)hand_over();
   raft_->tick(now);
   if (raft_->role() != raft::Role::leader) asked_.set();  // who waits to read needn't any more
+  abandon_hopeless();
   act();
 }
 
 void RaftLog::act() {
-  raft::Raft::Output output = raft_->take(loop_.now());
+  raft::Raft::Output output = raft_->take(now());
   if (output.save) {
     state_.ballot = *output.save;
     save_state();
@@ -215,9 +192,7 @@ void RaftLog::act() {
     write(std::move(kept), {}, {});
   }
   for (raft::Request& request : output.requests) scope_.spawn(&RaftLog::send, this, std::move(request), saves_);
-  if (!applying_ && takes_part() && applied_.level() < std::min(raft_->commit().value, persisted_.level())) {
-    scope_.spawn(&RaftLog::apply, this);
-  }
+  if (!applying_) apply_chunks();
 }
 
 // What is proposed in one round goes out together.
@@ -234,54 +209,39 @@ void RaftLog::write(KeptEntry kept, mem::BufChain payload, engine::Permit permit
   writer_.append(std::move(entry), std::move(permit));
 }
 
-Task<Result<void>> RaftLog::propose(Entry&& entry, engine::Permit&& permit) {
-  if (!leads()) {
-    CO_TRY(taking_part());
-    co_return Error(Errc::unavailable, "this replica does not lead the group");
-  }
-  const raft::Index index = raft_->propose(EntryPacker::bytes_of(entry));
-  entry.group = group_;
-  entry.term = term();
-  entry.index = state_.local(index);
-  mem::BufChain payload = std::exchange(entry.payload, {});
-  mem::BufChain pages = engine::whole_pages(payload);
-  write({.entry = std::move(entry), .pages = std::move(pages)}, std::move(payload), std::move(permit));
-  if (!std::exchange(acting_, true)) scope_.spawn(&RaftLog::act_later, this);
-
-  Proposal mine(*this, index, raft_->term());
-  const Errc result = co_await mine;
-  if (result == Errc::ok) co_return Result<void>{};
-  if (failed_) co_return *failed_;
-  if (result == Errc::unavailable) {
-    co_return Error(Errc::unavailable, "a new leader had another entry there: nothing has happened");
-  }
-  co_return Error(result, "nobody knows yet whether the others have it");
-}
-
-Result<void> RaftLog::change_members(std::vector<raft::MemberId> voters, std::vector<raft::MemberId> learners) {
+Result<void> RaftLog::change_members(std::vector<raft::MemberId> voters, std::vector<raft::MemberId> learners,
+                                     uint64_t map_epoch) {
   TRY(taking_part());
-  TRY(raft_->change_members(std::move(voters), std::move(learners)));
+  TRY(raft_->change_members(std::move(voters), std::move(learners), map_epoch));
   act();
   return {};
 }
 
 bool RaftLog::transfer(raft::MemberId to) {
-  if (!leads() || !raft_->transfer(to, loop_.now())) return false;
+  if (!leads() || !raft_->transfer(to, now())) return false;
+  transferred_at_ = now();
   act();
   return true;
 }
 
-void RaftLog::hand_over() {
-  if (!leads()) return;
+bool RaftLog::hand_over(const std::vector<uint32_t>& except) {
+  if (!leads()) return false;
   raft::MemberId best;
   raft::Index match;
   for (const raft::MemberId member : raft_->log().members().voters) {
     const raft::Progress* progress = raft_->progress(member);
     if (member == options_.self || progress == nullptr || progress->silent || progress->match <= match) continue;
+    if (!progress->may_lead || progress->confirmed + options_.heartbeat * 3 < now()) continue;
+    if (std::ranges::find(except, member.value) != except.end()) continue;
     best = member;
     match = progress->match;
   }
-  if (best != raft::MemberId()) (void)transfer(best);
+  return best != raft::MemberId() && transfer(best);
+}
+
+void RaftLog::decline_leadership() {
+  declines_ = true;
+  raft_->set_may_lead(false);
 }
 
 Task<Result<void>> RaftLog::read_barrier(CancelToken cancel) {
@@ -291,7 +251,7 @@ Task<Result<void>> RaftLog::read_barrier(CancelToken cancel) {
     if (raft_->role() != raft::Role::leader || !raft_->has_applied_all()) {
       co_return Error(Errc::unavailable, "this replica does not lead the group");
     }
-    if (may_read() || raft_->confirmed() >= begin) co_return Result<void>{};
+    if (may_read() || (raft_->confirmed() >= begin && !has_abandoned())) co_return Result<void>{};
     asked_.reset();
     if (first) {
       raft_->ask_now();
@@ -316,12 +276,26 @@ void RaftLog::on_written(engine::Index index, engine::Term term) {
 void RaftLog::cut(raft::Index from) {
   writer_.cut(state_.local(from));
   window_.cut(from);
+  history_.cut(from);
+  abandoned_ = std::min(abandoned_, from - 1);
   persisted_.reset(std::min(persisted_.level(), from.value - 1), Errc::unavailable);
+}
+
+// The usual case needs no coroutine.
+void RaftLog::apply_chunks() {
+  while (can_apply()) {
+    const raft::Index next(applied_.level() + 1);
+    const Entry& entry = window_.at(next).entry;
+    if (!engine::is_of_chunk(entry.kind)) return scope_.spawn(&RaftLog::apply, this);
+    if (entry.kind == EntryKind::chunk_clone) last_clone_ = next;
+    machine_.apply_to_chunk(entry.index);
+    note_applied();
+  }
 }
 
 Task<void> RaftLog::apply() {
   applying_ = true;
-  while (takes_part() && applied_.level() < std::min(raft_->commit().value, persisted_.level())) {
+  while (can_apply()) {
     const raft::Index next(applied_.level() + 1);
     if (Result<void> applied = co_await apply_next(next); !applied) {
       if (!stopping_) fail(std::move(applied).error().with_context(fmt::format("entry {}", next.value)));
@@ -349,26 +323,12 @@ Task<Result<void>> RaftLog::apply_next(raft::Index next) {
 // Perhaps several: those whose effects the checkpoint had already.
 void RaftLog::note_applied() {
   const raft::Index applied = state_.of_group(shard_.applied_index(group_));
+  for (raft::Index at(applied_.level() + 1); at <= applied; ++at) history_.record(window_.at(at).id, at);
+  if (has_abandoned()) asked_.set();
   settle_proposals(applied);
   raft_->applied(applied);
   applied_.raise(applied.value);
   trim();
-}
-
-void RaftLog::end_proposals(Errc reason) {
-  for (const auto& [index, proposal] : proposals_) proposal->decide(reason);
-}
-
-void RaftLog::settle_proposals(raft::Index applied) {
-  const auto term = raft_->log().term_at(applied);
-  for (const auto& [index, proposal] : proposals_) {
-    if (index <= applied) {
-      proposal->decide(raft_->log().term_at(index) == proposal->term() ? Errc::ok : Errc::unavailable);
-    } else if (term && proposal->term() < *term) {
-      // Behind an entry of a later term nothing of an earlier one can come any more.
-      proposal->decide(Errc::unavailable);
-    }
-  }
 }
 
 void RaftLog::trim() {
@@ -430,6 +390,7 @@ Task<Result<raft::HeartbeatReply>> RaftLog::on_request(raft::Heartbeat request) 
 Task<Result<raft::AppendReply>> RaftLog::on_request(raft::Append request, std::vector<KeptEntry> entries) {
   const Visit visit(*this);
   CO_TRY(taking_part());
+  request.entries.reserve(entries.size());
   for (const KeptEntry& kept : entries) {
     CO_TRY(raft::EntryInfo info, info_of(kept.entry));
     request.entries.push_back(std::move(info));
@@ -445,6 +406,7 @@ Task<Result<raft::AppendReply>> RaftLog::on_request(raft::Append request, std::v
       KeptEntry& kept = entries[index - request.prev - 1];
       kept.entry.group = group_;
       kept.entry.index = state_.local(index);
+      if (kept.id_lost) history_.widen_gap(index);
       mem::BufChain payload = kept.pages.slice(0, std::min<size_t>(kept.pages.size(), kept.entry.length));
       write(std::move(kept), std::move(payload), {});
     }
@@ -462,13 +424,15 @@ Task<void> RaftLog::send(raft::Request request, uint64_t saves) {
   } else if (const auto* vote = std::get_if<raft::VoteRequest>(&request.what)) {
     const auto reply = co_await peers_.ask(group_, request.to, *vote);
     if (!reply || stopping_) co_return;
-    raft_->on_reply(request.to, *vote, *reply, loop_.now());
+    raft_->on_reply(request.to, *vote, *reply, now());
   } else {
     const auto& heartbeat = std::get<raft::Heartbeat>(request.what);
     const Time sent = clock_.now();
-    const auto reply = co_await peers_.ask(group_, request.to, heartbeat);
+    FollowerReport report;
+    const auto reply = co_await peers_.ask(group_, request.to, heartbeat, &report);
     if (!reply || stopping_) co_return;
     raft_->on_reply(request.to, heartbeat, sent, *reply);
+    note_report(request.to, report);
     asked_.set();
   }
   if (!stopping_) act();
@@ -478,11 +442,13 @@ Task<void> RaftLog::send_entries(raft::MemberId to, const raft::Append* request)
   auto entries = co_await pack(request);
   if (stopping_) co_return;
   const Time sent = clock_.now();
-  auto reply = entries ? co_await peers_.append(group_, to, request, *std::move(entries), scope_.token())
+  FollowerReport report;
+  auto reply = entries ? co_await peers_.append(group_, to, request, *std::move(entries), &report, scope_.token())
                        : Result<raft::AppendReply>(std::move(entries).error());
   if (stopping_) co_return;
   if (reply) {
     raft_->on_reply(to, *request, sent, *reply);
+    note_report(to, report);
     asked_.set();
   } else {
     LOG(debug, "group {}: member {} doesn't take entries from {} on: {}", group_.value, to.value,
@@ -505,9 +471,11 @@ Task<Result<EntryPacker>> RaftLog::pack(const raft::Append* request) {
     window_.fill(index, std::move(pages));
   }
   EntryPacker packer;
+  packer.reserve(request->entries.size());
   for (raft::Index index = request->prev + 1; index <= request->last(); ++index) {
-    if (!is_there(index)) co_return Error(Errc::not_found);
-    packer.add(window_.at(index).entry, window_.at(index).pages);
+    // Memory may have been reclaimed while another entry was read.
+    if (!is_there(index) || window_.at(index).on_device) co_return Error(Errc::not_found);
+    packer.add(window_.at(index));
   }
   co_return packer;
 }

@@ -12,6 +12,8 @@
 // the writer, in its order.
 #pragma once
 
+#include <boost/intrusive/list.hpp>
+#include <coroutine>
 #include <map>
 #include <optional>
 #include <vector>
@@ -28,6 +30,7 @@
 #include "replica/peers.h"
 #include "replica/replica_state.h"
 #include "replica/waterline.h"
+#include "replica/write_history.h"
 
 namespace cairn::replica {
 
@@ -44,8 +47,9 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   struct Options {
     raft::MemberId self;
     raft::Members founders;  // empty for a replica that joined later
+    uint64_t map_epoch = 0;  // see ReplicaState
     Duration election_timeout = seconds(1);
-    Duration heartbeat = milliseconds(150);
+    Duration heartbeat = milliseconds(200);
     uint64_t window_bytes = uint64_t{16} << 20;  // beyond it, entries that are applied here are forgotten
   };
 
@@ -67,9 +71,22 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
     if (failed_) return *failed_;
     return {};
   }
-  Task<Result<void>> propose(engine::Entry&& entry, engine::Permit&& permit) override;
-  bool may_read() const override { return takes_part() && raft_->may_read(clock_.now()); }
+  Task<Result<void>> propose(engine::Entry&& entry, engine::Permit&& permit, const WriteContext& write) override;
+  bool may_read() const override { return takes_part() && !has_abandoned() && raft_->may_read(clock_.now()); }
   Task<Result<void>> read_barrier(CancelToken cancel) override;
+
+  // Changes whenever the state may change behind the group's latches: with the term, and when a proposal is abandoned.
+  // What a write has checked holds only while this stays the same.
+  uint64_t tenure() const { return raft_->term().value + abandonments_; }
+  // Whether this leader may log the write now. Errors: unavailable.
+  Result<void> accepts(const WriteContext& write) const;
+  // What became of an attempt. The leader of its term fences it first. Errors: unavailable (another replica must say),
+  // busy (it is in the log, and not decided yet).
+  Result<WriteOutcome> outcome_of(const WriteTag& tag);
+  LeaderHint leader_hint() const;
+  FollowerReport report() const;
+  // The time by which Raft goes; not the loop's.
+  Time now() const { return clock_.now(); }
 
   // What other replicas ask. Errors: unavailable (it takes no part now), the shard's.
   Task<Result<raft::VoteReply>> on_request(raft::VoteRequest request);
@@ -94,10 +111,15 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   // Of the group. Nothing before recover().
   const raft::Raft& raft() const { return *raft_; }
   const ReplicaState& state() const { return state_; }
-  Result<void> change_members(std::vector<raft::MemberId> voters, std::vector<raft::MemberId> learners);
+  Result<void> change_members(std::vector<raft::MemberId> voters, std::vector<raft::MemberId> learners,
+                              uint64_t map_epoch);
   bool transfer(raft::MemberId to);
-  // To whoever has most of the log.
-  void hand_over();
+  // To the responsive voter that has most of the log, and isn't in `except`. False: there is none.
+  bool hand_over(const std::vector<uint32_t>& except = {});
+  // When this replica last began a transfer.
+  Time transferred_at() const { return transferred_at_; }
+  // The node is about to stop: this replica doesn't become the leader any more, and tells the others so.
+  void decline_leadership();
 
   // The state of this replica is no use: the leader's log doesn't reach back to it.
   bool must_copy() const { return !failed_ && !stopping_ && shard_.health() && (state_.copying || raft_->must_copy()); }
@@ -134,6 +156,43 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
     RaftLog& log_;
   };
 
+  // An entry that was proposed here, until the group has agreed on what stands in its place or its caller gives up.
+  // Also when this replica doesn't lead any more and has taken it out of its log: another one that has it may become
+  // the leader.
+  class Proposal : public boost::intrusive::list_base_hook<> {
+   public:
+    Proposal(RaftLog& log, raft::Index its_index, const WriteContext& its_write);
+    Proposal(const Proposal&) = delete;
+    Proposal& operator=(const Proposal&) = delete;
+
+    // Takes it out of the log's list, and resumes the caller.
+    void decide(Errc result);
+    // The caller stops waiting and gives up its latches; the entry stays in the log.
+    void abandon(Errc reason);
+
+    bool await_ready() const { return !is_linked(); }
+    void await_suspend(std::coroutine_handle<> handle) { handle_ = handle; }
+    Errc await_resume() const { return result_; }
+
+    const raft::Index index;
+    const raft::Term term;
+    const WriteContext& write;
+
+   private:
+    static void on_cancel(void* self);
+
+    RaftLog& log_;
+    Errc result_ = Errc::ok;
+    std::coroutine_handle<> handle_;
+    CancelCallback cancel_;
+  };
+  // What a leader keeps about the attempts of its term.
+  struct Fences {
+    raft::Term term;
+    raft::Index floor;                       // attempts with a lower one are refused: a follower couldn't resolve them
+    std::map<uint64_t, uint64_t> sequences;  // by client: attempts up to this one are refused
+  };
+
   // LogWriter, Pool:
   void on_written(engine::Index index, engine::Term term) override;
   void on_saved(uint64_t number) override { saved_.raise(number); }
@@ -142,6 +201,10 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
 
   bool takes_part() const { return raft_ && !failed_ && !stopping_ && !state_.copying && !restoring_; }
   Result<void> taking_part() const;
+  bool has_abandoned() const { return applied_.level() < abandoned_.value; }
+  Fences& fences();
+  void note_report(raft::MemberId from, const FollowerReport& report);
+  void abandon_hopeless();
   Result<void> load_state();
   Result<void> load_log();
   void save_state() { saves_ = writer_.save(state_.encode()); }
@@ -153,6 +216,10 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   Task<void> send(raft::Request request, uint64_t saves);
   Task<void> send_entries(raft::MemberId to, const raft::Append* request);
   Task<Result<EntryPacker>> pack(const raft::Append* request);
+  bool can_apply() const {
+    return takes_part() && applied_.level() < std::min(raft_->commit().value, persisted_.level());
+  }
+  void apply_chunks();
   Task<void> apply();
   Task<Result<void>> apply_next(raft::Index next);
   void note_applied();
@@ -173,18 +240,23 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   std::optional<raft::Raft> raft_;
   EntryWindow window_;
   LogWriter writer_;
-  uint64_t saves_ = 0;   // states given to the writer
-  Waterline saved_;      // states that are durable
-  Waterline persisted_;  // entries of the group's log that are durable here
-  Waterline applied_;    // and applied
-  // An entry that was proposed here, until the group has agreed on what stands in its place. Also when this replica
-  // doesn't lead any more and has taken it out of its log: another one that has it may become the leader.
-  class Proposal;
-  std::multimap<raft::Index, Proposal*> proposals_;
+  uint64_t saves_ = 0;                          // states given to the writer
+  Waterline saved_;                             // states that are durable
+  Waterline persisted_;                         // entries of the group's log that are durable here
+  Waterline applied_;                           // and applied
+  boost::intrusive::list<Proposal> proposals_;  // undecided, by term and index
+  // The last entry of this leader whose caller has left. Nothing is read or written until it is applied: it holds no
+  // latches, and whoever has seen its call end must not see the state change afterwards.
+  raft::Index abandoned_{};
+  uint64_t abandonments_ = 0;
+  WriteHistory history_;
+  Fences fences_;
+  Time transferred_at_{INT64_MIN};
+  bool declines_ = false;
   Event asked_;  // somebody has answered: a read may go on
   size_t visits_ = 0;
   Event unvisited_;
-  Time keep_until_{};
+  Time keep_until_{};  // of the loop
   raft::Index last_clone_{};
   bool acting_ = false;  // act() is due
   bool applying_ = false;

@@ -13,7 +13,7 @@ Task<Result<void>> RaftLog::stop_applying() {
     CO_TRY(co_await applied_.reach(std::min(raft_->commit().value, persisted_.level())));
   }
   raft_->set_may_lead(false);
-  raft_->resign(loop_.now());
+  raft_->resign(now());
   state_.copying = true;  // from here on nothing is taken or applied
   persisted_.give_up(0, Errc::unavailable);
   end_proposals(Errc::closed);
@@ -23,7 +23,7 @@ Task<Result<void>> RaftLog::stop_applying() {
   state_.begin_term = raft_->log().last_term();
   state_.members = raft_->log().members();
   state_.progress = {};
-  state_.progress.since = raft::Index(applied_.level());
+  state_.progress.seen = state_.progress.since = raft::Index(applied_.level());
   save_state();
   CO_TRY(co_await saved_.reach(saves_));
   writer_.cut(state_.begin_local + 1);
@@ -75,9 +75,11 @@ Task<Result<void>> RaftLog::end_copy(CopiedState copied) {
   state_.progress = {};
   save_state();
   CO_TRY(co_await saved_.reach(saves_));
-  raft_->resign(loop_.now());
+  raft_->resign(now());
   raft_->restore(copied.index, copied.term, std::move(copied.members));
-  raft_->set_may_lead(true);
+  raft_->set_may_lead(!declines_);
+  history_.widen_gap(copied.index);
+  abandoned_ = {};
   window_.reset(copied.index);
   persisted_.reset(copied.index.value);
   applied_.reset(copied.index.value);

@@ -37,11 +37,13 @@ static_assert(sizeof(RaftQuestion) == 40);
 struct RaftAnswer {
   Le16 error;  // Errc
   uint8_t granted = 0;
-  uint8_t reserved = 0;
+  uint8_t may_lead = 0;
   Le64 term;
   Le64 commit;
+  Le64 history_gap;  // WriteHistory::gap()
+  Le64 room;         // bytes that its shard has left for clients
 };
-static_assert(sizeof(RaftAnswer) == 20);
+static_assert(sizeof(RaftAnswer) == 36);
 
 struct RaftAsk {
   static constexpr srpc::MethodId kId{0x0501};
@@ -67,6 +69,7 @@ static_assert(sizeof(RaftAppendRequest) == 56);
 struct RaftTakenReply {
   Le64 term;
   Le64 last;
+  Le64 room;  // as in RaftAnswer
   uint8_t taken = 0;
   uint8_t reserved[7] = {};
 };
@@ -80,14 +83,19 @@ struct RaftAppend {
 
 // One entry of the log; its index follows from its place in the message.
 struct EntryFrame {
+  static constexpr uint8_t kIdLost = 1;
   uint8_t kind = 0;  // engine::EntryKind
-  uint8_t reserved[3] = {};
+  uint8_t flags = 0;
+  uint8_t reserved[2] = {};
   Le32 body_bytes;  // see entry_frames.h
   Le64 term;
   Id128 chunk;
   Le32 offset;
   Le32 length;
+  Le64 client;  // WriteId
+  Le64 sequence;
+  Le64 done_below;
 };
-static_assert(sizeof(EntryFrame) == 40);
+static_assert(sizeof(EntryFrame) == 64);
 
 }  // namespace cairn::replica::methods

@@ -90,6 +90,7 @@ Task<Result<RaftAnswer>> RaftService::answer(RaftLog* log, RaftQuestion question
   if (question.kind != RaftQuestion::kHeartbeat || order > raft::Heartbeat::Order::take_over) {
     co_return Error(Errc::unsupported, "an unknown question");
   }
+  const FollowerReport report = log->report();
   CO_TRY(const raft::HeartbeatReply reply,
          co_await log->on_request(raft::Heartbeat{.term = raft::Term(question.term),
                                                   .from = raft::MemberId(question.from),
@@ -99,6 +100,9 @@ Task<Result<RaftAnswer>> RaftService::answer(RaftLog* log, RaftQuestion question
                                                   .whole = question.whole}));
   answer.term = reply.term.value;
   answer.commit = reply.commit.value;
+  answer.may_lead = reply.may_lead ? 1 : 0;
+  answer.history_gap = report.history_gap.value;
+  answer.room = report.room;
   co_return answer;
 }
 
@@ -118,6 +122,7 @@ Task<Result<srpc::Message<methods::RaftTakenReply>>> RaftService::append(
   srpc::Message<methods::RaftTakenReply> reply;
   reply.meta.term = taken.term.value;
   reply.meta.last = taken.last.value;
+  reply.meta.room = log->report().room;
   reply.meta.taken = taken.taken ? 1 : 0;
   co_return reply;
 }

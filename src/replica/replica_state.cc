@@ -7,7 +7,7 @@ namespace {
 
 // Followed by the members (raft::Members::encode). The shard's record has the checksum.
 struct StateOnDisk {
-  static constexpr uint16_t kVersion = 1;
+  static constexpr uint16_t kVersion = 2;
   static constexpr uint16_t kCopying = 1;
   Le16 version;
   Le16 flags;
@@ -23,8 +23,9 @@ struct StateOnDisk {
   Le64 copy_round;
   Le64 copy_seen;
   Id128 copy_done;
+  Le64 map_epoch;
 };
-static_assert(sizeof(StateOnDisk) == 96);
+static_assert(sizeof(StateOnDisk) == 104);
 
 }  // namespace
 
@@ -33,6 +34,7 @@ std::string ReplicaState::encode() const {
   disk.version = StateOnDisk::kVersion;
   disk.flags = copying ? StateOnDisk::kCopying : uint16_t{0};
   disk.self = self.value;
+  disk.map_epoch = map_epoch;
   disk.term = ballot.term.value;
   disk.vote = ballot.vote.value;
   disk.begin_local = begin_local.value;
@@ -56,6 +58,7 @@ Result<ReplicaState> ReplicaState::decode(std::string_view bytes) {
   }
   ReplicaState state;
   state.self = raft::MemberId(disk.self);
+  state.map_epoch = disk.map_epoch;
   state.ballot = {.term = raft::Term(disk.term), .vote = raft::MemberId(disk.vote)};
   state.begin_local = engine::Index(disk.begin_local);
   state.begin = raft::Index(disk.begin);

@@ -29,6 +29,8 @@ struct CopyProgress {
 
 struct ReplicaState {
   raft::MemberId self;  // 0: the shard has no state of the group
+  // Of the group's entry in the map that put the replica here. An older map knows nothing of it, and can't remove it.
+  uint64_t map_epoch = 0;
   raft::Ballot ballot;
   // The group's log up to `begin` is in the state, which the engine had when it had applied `begin_local`.
   engine::Index begin_local{};

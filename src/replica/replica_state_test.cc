@@ -33,7 +33,7 @@ TEST(ReplicaState, SurvivesAndEveryCutIsRefused) {
 
 TEST(ReplicaState, OfANewerReleaseIsLeftAlone) {
   std::string bytes = sample_state().encode();
-  bytes[0] = 2;
+  ++bytes[0];
   EXPECT_EQ(ReplicaState::decode(bytes).code(), Errc::unsupported);
 }
 

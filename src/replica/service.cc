@@ -20,6 +20,44 @@ constexpr srpc::MethodOptions kNoPayload{.max_data = 0};
 
 Error reserved_not_zero() { return {Errc::invalid_argument, "a reserved field is not zero"}; }
 
+// Best effort.
+void set_error_data(srpc::CallContext& context, std::string_view bytes) {
+  if (bytes.size() > mem::kMaxBlock) return;
+  Result<mem::Buf> buf = context.pool.try_alloc(bytes.size(), mem::Purpose::internal);
+  if (!buf) return;
+  // cairn-allow(memcpy): the cluster map, or a hint
+  std::memcpy(buf->writable(), bytes.data(), bytes.size());
+  context.error_data = mem::BufChain(*std::move(buf));
+}
+
+Task<Result<void>> start_change(Group& group, const methods::ChunkChangeRequest& meta, mem::BufChain data,
+                                CancelToken cancel) {
+  using Kind = methods::ChunkChangeRequest::Kind;
+  const WriteContext write(cancel, meta.tag.get());
+  const engine::Extent range{meta.offset, meta.length};
+  switch (meta.kind) {
+    case Kind::write:
+      return group.chunk_write(meta.chunk, meta.offset, std::move(data), write);
+    case Kind::update:
+      return group.chunk_update(meta.chunk, meta.offset, std::move(data), write);
+    case Kind::compare_and_write: {
+      mem::BufChain expected = data.split_front(data.size() / 2);
+      return group.chunk_compare_and_write(meta.chunk, meta.offset, std::move(expected), std::move(data), write);
+    }
+    case Kind::zero:
+      return group.chunk_zero(meta.chunk, range, write);
+    case Kind::discard:
+      return group.chunk_discard(meta.chunk, range, write);
+    case Kind::clone:
+      return group.chunk_clone(meta.source, meta.chunk, Group::CloneTo::absent, write);
+    case Kind::clone_range:
+      return group.chunk_clone_range(meta.source, range, meta.chunk, meta.offset, write);
+    case Kind::remove:
+      break;
+  }
+  return group.chunk_delete(meta.chunk, write);
+}
+
 }  // namespace
 
 void Service::register_with(srpc::Server& server) {
@@ -42,21 +80,23 @@ void Service::register_with(srpc::Server& server) {
   server.register_method<LeaseRenew>(*this, &Service::lease_renew, kNoPayload);
   server.register_method<LeaseCheck>(*this, &Service::lease_check, {.max_data = 0, .max_tail = kMaxTail});
   server.register_method<GroupStatusMethod>(*this, &Service::group_status, kNoPayload);
+  server.register_method<ChunkChange>(*this, &Service::chunk_change, {.max_data = 2 * engine::kChunkBytes});
+  server.register_method<KvChange>(*this, &Service::kv_change, {.max_data = kMaxBatchData, .max_tail = kSmallBytes});
+  server.register_method<WriteOutcomeMethod>(*this, &Service::write_outcome, kNoPayload);
+  server.register_method<GroupLeader>(*this, &Service::group_leader, kNoPayload);
+}
+
+void Service::add_hint(srpc::CallContext& context, Le32 group) {
+  const Group* own = host_.own(engine::GroupId(group));
+  if (own == nullptr) return;
+  const auto frame = methods::LeaderFrame::of(own->leader_hint());
+  if (frame.leader != 0) set_error_data(context, {reinterpret_cast<const char*>(&frame), sizeof frame});
 }
 
 Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
   Result<Group*> found = host_.find(engine::GroupId(group), context.map_epoch);
-  if (found.code() == Errc::stale_epoch) {
-    const std::string bytes = host_.map().encode();
-    // Best effort: without it the client asks the map's store.
-    if (bytes.size() <= mem::kMaxBlock) {
-      if (Result<mem::Buf> buf = context.pool.try_alloc(bytes.size(), mem::Purpose::internal)) {
-        // cairn-allow(memcpy): the cluster map
-        std::memcpy(buf->writable(), bytes.data(), bytes.size());
-        context.error_data = mem::BufChain(*std::move(buf));
-      }
-    }
-  }
+  // Without it the client asks the map's store.
+  if (found.code() == Errc::stale_epoch) set_error_data(context, host_.map().encode());
   return found;
 }
 
@@ -72,7 +112,9 @@ Result<Group*> Service::find_for_chunk(srpc::CallContext& context, Le32 group, c
 Service::Reply<methods::ChunkWrite> Service::chunk_write(srpc::CallContext& context,
                                                          Request<methods::ChunkWrite> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
-  CO_TRY(co_await group->chunk_write(request.meta.chunk, request.meta.offset, std::move(request.data), context.cancel));
+  CO_TRY(hinted(
+      context, request.meta.group,
+      co_await group->chunk_write(request.meta.chunk, request.meta.offset, std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -84,14 +126,15 @@ Service::Reply<methods::ChunkRead> Service::chunk_read(srpc::CallContext& contex
   // By reference the caller keeps what was read for as long as its own client takes.
   const auto purpose = context.by_reference ? mem::Purpose::client : mem::Purpose::request;
   CO_TRY(reply.data,
-         co_await group->chunk_read(request.meta.chunk, request.meta.offset, length, context.cancel, purpose));
+         hinted(context, request.meta.group,
+                co_await group->chunk_read(request.meta.chunk, request.meta.offset, length, context.cancel, purpose)));
   co_return reply;
 }
 
 Service::Reply<methods::ChunkDelete> Service::chunk_delete(srpc::CallContext& context,
                                                            Request<methods::ChunkDelete> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
-  CO_TRY(co_await group->chunk_delete(request.meta.chunk, context.cancel));
+  CO_TRY(hinted(context, request.meta.group, co_await group->chunk_delete(request.meta.chunk, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -99,7 +142,8 @@ Service::Reply<methods::ChunkList> Service::chunk_list(srpc::CallContext& contex
                                                        Request<methods::ChunkList> request) {
   CO_TRY(Group * group, find(context, request.meta.group));
   const size_t limit = std::min<size_t>(request.meta.limit, kMaxListed);
-  CO_TRY(const auto ids, co_await group->chunk_list(request.meta.after, limit, context.cancel));
+  CO_TRY(const auto ids,
+         hinted(context, request.meta.group, co_await group->chunk_list(request.meta.after, limit, context.cancel)));
   srpc::Message<methods::CountReply> reply;
   reply.meta.count = static_cast<uint32_t>(ids.size());
   const std::string_view bytes(reinterpret_cast<const char*>(ids.data()), ids.size() * sizeof(Id128));
@@ -110,8 +154,9 @@ Service::Reply<methods::ChunkList> Service::chunk_list(srpc::CallContext& contex
 Service::Reply<methods::ChunkUpdate> Service::chunk_update(srpc::CallContext& context,
                                                            Request<methods::ChunkUpdate> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
-  CO_TRY(
-      co_await group->chunk_update(request.meta.chunk, request.meta.offset, std::move(request.data), context.cancel));
+  CO_TRY(hinted(
+      context, request.meta.group,
+      co_await group->chunk_update(request.meta.chunk, request.meta.offset, std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -120,22 +165,27 @@ Service::Reply<methods::ChunkCompareAndWrite> Service::chunk_compare_and_write(
   if (request.data.size() % 2 != 0) co_return Error(Errc::invalid_argument, "the two halves differ in length");
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   mem::BufChain expected = request.data.split_front(request.data.size() / 2);
-  CO_TRY(co_await group->chunk_compare_and_write(request.meta.chunk, request.meta.offset, std::move(expected),
-                                                 std::move(request.data), context.cancel));
+  CO_TRY(hinted(context, request.meta.group,
+                co_await group->chunk_compare_and_write(request.meta.chunk, request.meta.offset, std::move(expected),
+                                                        std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
 Service::Reply<methods::ChunkZero> Service::chunk_zero(srpc::CallContext& context,
                                                        Request<methods::ChunkZero> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
-  CO_TRY(co_await group->chunk_zero(request.meta.chunk, {request.meta.offset, request.meta.length}, context.cancel));
+  CO_TRY(hinted(
+      context, request.meta.group,
+      co_await group->chunk_zero(request.meta.chunk, {request.meta.offset, request.meta.length}, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
 Service::Reply<methods::ChunkDiscard> Service::chunk_discard(srpc::CallContext& context,
                                                              Request<methods::ChunkDiscard> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
-  CO_TRY(co_await group->chunk_discard(request.meta.chunk, {request.meta.offset, request.meta.length}, context.cancel));
+  CO_TRY(hinted(
+      context, request.meta.group,
+      co_await group->chunk_discard(request.meta.chunk, {request.meta.offset, request.meta.length}, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -143,7 +193,9 @@ Service::Reply<methods::ChunkClone> Service::chunk_clone(srpc::CallContext& cont
                                                          Request<methods::ChunkClone> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(find_for_chunk(context, request.meta.group, request.meta.source));
-  CO_TRY(co_await group->chunk_clone(request.meta.source, request.meta.chunk, Group::CloneTo::absent, context.cancel));
+  CO_TRY(hinted(
+      context, request.meta.group,
+      co_await group->chunk_clone(request.meta.source, request.meta.chunk, Group::CloneTo::absent, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -154,14 +206,16 @@ Service::Reply<methods::ChunkCloneRange> Service::chunk_clone_range(srpc::CallCo
   CO_TRY(find_for_chunk(context, meta.group, meta.source));
   // To the engine that would mean all of it.
   if (meta.length == 0) co_return Error(Errc::invalid_argument, "the length is zero");
-  CO_TRY(co_await group->chunk_clone_range(meta.source, {meta.offset, meta.length}, meta.chunk, meta.offset,
-                                           context.cancel));
+  CO_TRY(hinted(context, request.meta.group,
+                co_await group->chunk_clone_range(meta.source, {meta.offset, meta.length}, meta.chunk, meta.offset,
+                                                  context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
 Service::Reply<methods::KvGet> Service::kv_get(srpc::CallContext& context, Request<methods::KvGet> request) {
   CO_TRY(Group * group, find(context, request.meta.group));
-  CO_TRY(auto value, co_await group->kv_get(std::move(request.tail), context.cancel));
+  CO_TRY(auto value,
+         hinted(context, request.meta.group, co_await group->kv_get(std::move(request.tail), context.cancel)));
   srpc::Message<methods::KvValueReply> reply;
   reply.meta.found = value ? 1 : 0;
   if (value) {
@@ -182,7 +236,8 @@ Service::Reply<methods::KvScan> Service::kv_scan(srpc::CallContext& context, Req
                           .max_items = std::clamp<size_t>(request.meta.max_items, 1, kMaxScanItems),
                           .max_bytes = std::min<size_t>(request.meta.max_bytes, kMaxScanBytes),
                           .keys_only = request.meta.keys_only != 0};
-  CO_TRY(const kv::ScanResult result, co_await group->kv_scan(std::move(options), context.cancel));
+  CO_TRY(const kv::ScanResult result,
+         hinted(context, request.meta.group, co_await group->kv_scan(std::move(options), context.cancel)));
   srpc::Message<methods::KvItemsReply> reply;
   reply.meta.count = static_cast<uint32_t>(result.items.size());
   reply.meta.more = result.more ? 1 : 0;
@@ -192,24 +247,62 @@ Service::Reply<methods::KvScan> Service::kv_scan(srpc::CallContext& context, Req
   co_return reply;
 }
 
-Service::Reply<methods::KvBatch> Service::kv_batch(srpc::CallContext& context, Request<methods::KvBatch> request) {
-  if (request.meta.purpose > 1 || request.meta.brings_data > 1 ||
-      !std::ranges::all_of(request.meta.reserved, [](uint8_t b) { return b == 0; })) {
+Task<Result<void>> Service::run_batch(srpc::CallContext& context, methods::KvBatchRequest meta, std::string frames,
+                                      WriteTag tag) {
+  if (meta.purpose > 1 || meta.brings_data > 1 ||
+      !std::ranges::all_of(meta.reserved, [](uint8_t b) { return b == 0; })) {
     co_return reserved_not_zero();
   }
-  CO_TRY(Group * group, find(context, request.meta.group));
-  const auto purpose = request.meta.purpose == 0 ? mem::Purpose::client : mem::Purpose::internal;
-  const std::string bytes = take_small_or_data(request);
-  CO_TRY(kv::Batch batch, decode_batch_frames(bytes, request.meta.conditions, request.meta.mutations));
-  batch.brings_data = request.meta.brings_data == 1;
-  CO_TRY(co_await group->kv_batch(std::move(batch), purpose, context.cancel));
+  CO_TRY(Group * group, find(context, meta.group));
+  const auto purpose = meta.purpose == 0 ? mem::Purpose::client : mem::Purpose::internal;
+  CO_TRY(kv::Batch batch, decode_batch_frames(frames, meta.conditions, meta.mutations));
+  batch.brings_data = meta.brings_data == 1;
+  co_return hinted(context, meta.group, co_await group->kv_batch(std::move(batch), purpose, {context.cancel, tag}));
+}
+
+Service::Reply<methods::KvBatch> Service::kv_batch(srpc::CallContext& context, Request<methods::KvBatch> request) {
+  CO_TRY(co_await run_batch(context, request.meta, take_small_or_data(request), {}));
   co_return srpc::Message<srpc::None>{};
+}
+
+Service::Reply<methods::KvChange> Service::kv_change(srpc::CallContext& context, Request<methods::KvChange> request) {
+  const methods::KvBatchRequest& batch = request.meta;
+  CO_TRY(co_await run_batch(context, batch, take_small_or_data(request), request.meta.tag.get()));
+  co_return srpc::Message<srpc::None>{};
+}
+
+Service::Reply<methods::ChunkChange> Service::chunk_change(srpc::CallContext& context,
+                                                           Request<methods::ChunkChange> request) {
+  using Kind = methods::ChunkChangeRequest::Kind;
+  const auto& meta = request.meta;
+  if (meta.kind < Kind::write || meta.kind > Kind::remove)
+    co_return Error(Errc::unsupported, "an unknown kind of change");
+  CO_TRY(Group * group, find_for_chunk(context, meta.group, meta.chunk));
+  if (meta.kind == Kind::clone || meta.kind == Kind::clone_range)
+    CO_TRY(find_for_chunk(context, meta.group, meta.source));
+  if (meta.kind == Kind::clone_range && meta.length == 0) co_return Error(Errc::invalid_argument, "the length is zero");
+  CO_TRY(hinted(context, meta.group, co_await start_change(*group, meta, std::move(request.data), context.cancel)));
+  co_return srpc::Message<srpc::None>{};
+}
+
+Service::Reply<methods::WriteOutcomeMethod> Service::write_outcome(srpc::CallContext& context,
+                                                                   Request<methods::WriteOutcomeMethod> request) {
+  CO_TRY(Group * group, find(context, request.meta.group));
+  srpc::Message<methods::OutcomeReply> reply;
+  CO_TRY(reply.meta.outcome, hinted(context, request.meta.group, group->outcome_of(request.meta.tag.get())));
+  co_return reply;
+}
+
+Service::Reply<methods::GroupLeader> Service::group_leader(srpc::CallContext& context,
+                                                           Request<methods::GroupLeader> request) {
+  CO_TRY(const Group* group, find(context, request.meta.group));
+  co_return srpc::Message<methods::LeaderFrame>{.meta = methods::LeaderFrame::of(group->leader_hint())};
 }
 
 Service::Reply<methods::LeaseRenew> Service::lease_renew(srpc::CallContext& context,
                                                          Request<methods::LeaseRenew> request) {
   CO_TRY(Group * group, find(context, request.meta.group));
-  CO_TRY(LeaseTable * leases, group->leases());
+  CO_TRY(LeaseTable * leases, hinted(context, request.meta.group, group->leases()));
   CO_TRY(leases->renew(request.meta.what, milliseconds(request.meta.milliseconds)));
   co_return srpc::Message<srpc::None>{};
 }
@@ -217,7 +310,7 @@ Service::Reply<methods::LeaseRenew> Service::lease_renew(srpc::CallContext& cont
 Service::Reply<methods::LeaseCheck> Service::lease_check(srpc::CallContext& context,
                                                          Request<methods::LeaseCheck> request) {
   CO_TRY(Group * group, find(context, request.meta.group));
-  CO_TRY(const LeaseTable* leases, group->leases());
+  CO_TRY(const LeaseTable* leases, hinted(context, request.meta.group, group->leases()));
   if (request.tail.size() % sizeof(Id128) != 0) co_return Error(Errc::invalid_argument, "part of an id");
   srpc::Message<methods::LeaseMemoryReply> reply;
   reply.meta.milliseconds = static_cast<uint64_t>(leases->memory().ms());

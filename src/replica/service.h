@@ -3,7 +3,7 @@
 
 #include "mem/pool.h"
 #include "replica/group_host.h"
-#include "replica/methods.h"
+#include "replica/tagged_methods.h"
 #include "srpc/server.h"
 
 namespace cairn::replica {
@@ -44,6 +44,21 @@ class Service {
   Reply<methods::GroupStatusMethod> group_status(srpc::CallContext& context,
                                                  Request<methods::GroupStatusMethod> request);
 
+  Reply<methods::ChunkChange> chunk_change(srpc::CallContext& context, Request<methods::ChunkChange> request);
+  Reply<methods::KvChange> kv_change(srpc::CallContext& context, Request<methods::KvChange> request);
+  Reply<methods::WriteOutcomeMethod> write_outcome(srpc::CallContext& context,
+                                                   Request<methods::WriteOutcomeMethod> request);
+  Reply<methods::GroupLeader> group_leader(srpc::CallContext& context, Request<methods::GroupLeader> request);
+  Task<Result<void>> run_batch(srpc::CallContext& context, methods::KvBatchRequest meta, std::string frames,
+                               WriteTag tag);
+
+  // Gives a refusal the group's leader hint.
+  template <typename T>
+  Result<T> hinted(srpc::CallContext& context, Le32 group, Result<T> result) {
+    if (result.code() == Errc::unavailable) add_hint(context, group);
+    return result;
+  }
+  void add_hint(srpc::CallContext& context, Le32 group);
   // Tells a client with an old map the new one.
   Result<Group*> find(srpc::CallContext& context, Le32 group);
   Result<Group*> find_for_chunk(srpc::CallContext& context, Le32 group, const Id128& chunk);

@@ -38,7 +38,7 @@ Task<Result<void>> SoloLog::recover() {
   co_return Result<void>{};
 }
 
-Task<Result<void>> SoloLog::propose(engine::Entry&& entry, engine::Permit&& permit) {
+Task<Result<void>> SoloLog::propose(engine::Entry&& entry, engine::Permit&& permit, const WriteContext& /*write*/) {
   if (failed_) co_return Error(Errc::unavailable, failed_->to_string());
   // From here to the append nothing may wait: the order of the indexes is the order of the appends.
   entry.group = group_;

@@ -36,7 +36,7 @@ class SoloLog final : public Log {
     if (failed_) return *failed_;
     return {};
   }
-  Task<Result<void>> propose(engine::Entry&& entry, engine::Permit&& permit) override;
+  Task<Result<void>> propose(engine::Entry&& entry, engine::Permit&& permit, const WriteContext& write) override;
   bool may_read() const override { return !behind_; }
   Task<Result<void>> read_barrier(CancelToken cancel) override;
 

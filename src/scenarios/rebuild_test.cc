@@ -189,7 +189,8 @@ TEST_F(UnevenRebuildTest, GroupsWithTheFewestWholeReplicasComeFirst) {
   const auto all = world.sim.run_until(
       [&] {
         for (uint32_t group = 0; group < 4; ++group) {
-          if (is_whole(group) && std::ranges::find(order, group) == order.end()) order.push_back(group);
+          const bool copied = !world.machines[0]->group(engine::GroupId(group)).raft()->state().copying;
+          if (copied && std::ranges::find(order, group) == order.end()) order.push_back(group);
         }
         return order.size() == 4;
       },

@@ -25,7 +25,13 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
          .damaged_pages = own.shard->scrub_status().damaged_pages,
          .problem = health ? "" : health.error().to_string()});
   }
-  for (const replica::Group* group : node->groups().groups()) report->replicas.push_back(cluster::report_of(*group));
+  for (const replica::Group* group : node->groups().groups()) {
+    cluster::ReplicaReport& replica = report->replicas.emplace_back(cluster::report_of(*group));
+    // Until the log has the entry's epoch, a leader with an older map could still add a member that is to leave.
+    const uint64_t epoch = node->groups().map().find_group(group->id())->epoch;
+    if (group->raft() != nullptr)
+      replica.membership_committed &= group->raft()->raft().log().members().map_epoch >= epoch;
+  }
   if (const replica::CopyStatus copies = node->groups().copies(); copies.groups > 0 && copies.began != Time{}) {
     report->copied_bytes += copies.done_bytes;
     report->copying_for = std::max(report->copying_for, node->loop().now() - copies.began);

@@ -1,0 +1,214 @@
+#include "client/routes.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "replica/tagged_methods.h"
+#include "srpc/server.h"
+
+namespace cairn::client {
+namespace {
+
+// No election ends within a second of the leader's last word, so asking earlier would only add load to a slow group.
+constexpr Duration kStalled = milliseconds(500);
+constexpr Duration kWatchInterval = milliseconds(100);
+constexpr Duration kProbeInterval = milliseconds(200);
+constexpr Duration kProbeTimeout = milliseconds(500);
+
+}  // namespace
+
+Routes::Routes(const Context& context, Id128 client_id)
+    : context_(context),
+      client_id_(client_id),
+      channel_metrics_(context.registry),
+      routes_(context.map.group_count()),
+      watchdog_(&watch, this),
+      probes_(context.loop) {
+  map_changed();
+}
+
+Routes::~Routes() { ASSERT(links_.empty() && retired_.empty() && flights_.empty()); }
+
+Task<void> Routes::close() {
+  closing_ = true;
+  context_.loop.disarm(watchdog_);
+  // Side by side: one that nobody answers takes its time.
+  for (auto& [key, link] : links_) probes_.spawn(&srpc::Channel::close, link.channel.get());
+  for (auto& channel : retired_) probes_.spawn(&srpc::Channel::close, channel.get());
+  co_await probes_.join();
+  for (Route& route : routes_) route.target.channel = nullptr;
+  links_.clear();
+  retired_.clear();
+}
+
+void Routes::open_again(Id128 client_id) {
+  client_id_ = client_id;
+  closing_ = false;
+}
+
+void Routes::map_changed() {
+  for (size_t number = 0; number < routes_.size(); ++number) {
+    Route& route = routes_[number];
+    const control::GroupEntry& entry = context_.map.groups[number];
+    route.target.channel = nullptr;
+    if (std::exchange(route.epoch, entry.epoch) == entry.epoch && route.target.leader.leader.value != 0) continue;
+    const raft::MemberId guess = route.target.leader.leader;
+    const bool stays = std::ranges::find(entry.members, guess.value) != entry.members.end();
+    // The term is forgotten, since a group that was lost begins anew with a lower one.
+    route.target.leader = {};
+    aim(route, stays ? guess : raft::MemberId(entry.replicated() ? entry.members.front() : 0));
+  }
+}
+
+void Routes::aim(Route& route, raft::MemberId member) {
+  route.target.leader.leader = member;
+  route.target.channel = nullptr;
+  ++route.target.version;
+}
+
+Result<Routes::Target> Routes::target(engine::GroupId group) {
+  if (closing_) return Error(Errc::closed, "the client is closed");
+  const control::GroupEntry* entry = context_.map.find_group(group);
+  if (entry == nullptr) return Error(Errc::invalid_argument, fmt::format("there is no group {}", group.value));
+  Target& target = routes_[group.value].target;
+  if (target.channel != nullptr) return target;
+  if (entry->replicated()) {
+    TRY(target.channel, channel_to(group, target.leader.leader));
+  } else {
+    target.channel = channel_to(entry->replicas.front());
+  }
+  return target;
+}
+
+Result<srpc::Channel*> Routes::channel_to(engine::GroupId group, raft::MemberId member) {
+  if (closing_) return Error(Errc::closed, "the client is closed");
+  const control::GroupEntry& entry = *context_.map.find_group(group);
+  const auto found = std::ranges::find(entry.members, member.value);
+  if (found == entry.members.end()) return Error(Errc::unavailable, "the map doesn't know the member");
+  return channel_to(entry.replicas[static_cast<size_t>(found - entry.members.begin())]);
+}
+
+srpc::Channel* Routes::channel_to(const control::ReplicaEntry& replica) {
+  const auto location = context_.map.locate(replica);
+  const control::NodeEntry& node = *context_.map.find_node(location->node);
+  Link& link = links_[{location->node, location->poll_group}];
+  if (link.channel != nullptr && link.address == node.address) return link.channel.get();
+  if (link.channel != nullptr) retired_.push_back(std::move(link.channel));
+  srpc::ChannelOptions options{.poll_group = location->poll_group, .client_id = client_id_, .keys = context_.keys};
+  // Others can lead in place of a node that is silent, or hosts take another path.
+  if (context_.map.nodes.size() > 1 || srpc::is_limited(client_id_)) {
+    options.keepalive = seconds(1);
+    options.silence_timeout = seconds(3);
+  }
+  // A node that has come back must be reachable by the time that it leads again.
+  if (context_.map.nodes.size() > 1) {
+    options.connect_timeout = seconds(2);
+    options.backoff_max = milliseconds(250);
+  }
+  link.address = node.address;
+  link.channel = std::make_unique<srpc::Channel>(context_.loop, channel_metrics_,
+                                                 context_.connectors.make(node, location->poll_group), options);
+  return link.channel.get();
+}
+
+bool Routes::learn(engine::GroupId group, const replica::LeaderHint& hint) {
+  Route& route = routes_[group.value];
+  replica::LeaderHint& known = route.target.leader;
+  if (hint.term < known.term || (hint.term == known.term && hint.floor <= known.floor)) return false;
+  const auto& members = context_.map.find_group(group)->members;
+  if (std::ranges::find(members, hint.leader.value) == members.end()) return false;
+  known = hint;
+  aim(route, hint.leader);
+  for (Flight& flight : flights_) {
+    const replica::LeaderHint& sent_to = flight.sent_to_;
+    const bool deposed = flight.group_ == group && sent_to.term < hint.term && sent_to.leader != hint.leader;
+    if (deposed) flight.source_.cancel(Errc::closed);
+  }
+  return true;
+}
+
+bool Routes::failed(engine::GroupId group, const Target& target, const replica::LeaderHint& hint) {
+  Route& route = routes_[group.value];
+  const replica::LeaderHint& known = route.target.leader;
+  if (learn(group, hint) || known.term > target.leader.term || known.floor > target.leader.floor) return true;
+  if (route.target.version != target.version || closing_) return false;      // another call has moved the guess
+  if (hint.leader == known.leader && hint.term == known.term) return false;  // it leads, and will serve soon
+  // Followers name a dead leader until they elect another one.
+  if (hint.leader != raft::MemberId() && hint.term == known.term) {
+    if (const auto channel = channel_to(group, hint.leader); channel && (*channel)->connected()) {
+      aim(route, hint.leader);
+      return false;
+    }
+  }
+  const auto& members = context_.map.find_group(group)->members;
+  if (members.empty()) return false;
+  const auto at = static_cast<size_t>(std::ranges::find(members, known.leader.value) - members.begin());
+  aim(route, raft::MemberId(members[(at + 1) % members.size()]));
+  return false;
+}
+
+void Routes::watch(void* self) {
+  Routes& routes = *static_cast<Routes*>(self);
+  Loop& loop = routes.context_.loop;
+  for (Flight& flight : routes.flights_) {
+    if (loop.now() < flight.began_ + kStalled) break;
+    Route& route = routes.routes_[flight.group_.value];
+    // The same node leads again, and this call is on a connection to its last incarnation.
+    if (flight.sent_to_.term < route.target.leader.term) flight.source_.cancel(Errc::closed);
+    if (loop.now() < route.probed + kProbeInterval) continue;
+    route.probed = loop.now();
+    for (const uint32_t member : routes.context_.map.find_group(flight.group_)->members) {
+      if (member == flight.sent_to_.leader.value) continue;
+      routes.probes_.spawn(&Routes::probe, &routes, flight.group_, raft::MemberId(member));
+    }
+  }
+  if (!routes.flights_.empty()) loop.arm_in(routes.watchdog_, kWatchInterval);
+}
+
+Task<void> Routes::probe(engine::GroupId group, raft::MemberId member) {
+  const auto channel = channel_to(group, member);
+  if (!channel) co_return;
+  srpc::Message<replica::methods::GroupOnly> request;
+  request.meta.group = group.value;
+  const auto reply = co_await (*channel)->call<replica::methods::GroupLeader>(
+      std::move(request), {.deadline = context_.loop.now() + kProbeTimeout});
+  if (reply) (void)learn(group, reply->meta.get());
+}
+
+Routes::Flight::Flight(Routes& routes, engine::GroupId group, const Target& target, CancelToken caller)
+    : routes_(routes),
+      group_(group),
+      sent_to_(target.leader),
+      began_(routes.context_.loop.now()),
+      caller_(caller),
+      callback_(caller, &on_cancel, this) {
+  if (caller.cancelled()) source_.cancel(caller.reason());
+  routes_.flights_.push_back(*this);
+  if (!routes_.watchdog_.armed()) routes_.context_.loop.arm_in(routes_.watchdog_, kWatchInterval);
+}
+
+void Routes::Flight::on_cancel(void* self) {
+  auto& flight = *static_cast<Flight*>(self);
+  flight.source_.cancel(flight.caller_.reason());
+}
+
+const replica::WriteTag& Routes::OpenWrite::next_attempt(const replica::LeaderHint& leader) {
+  leave();
+  replica::WriteId& last = routes_.last_write_;
+  while (last.client == 0) last.client = routes_.context_.loop.rng().next();
+  ++last.sequence;
+  tag_ = {.id = last, .term = leader.term, .floor = leader.floor};
+  auto& writes = routes_.routes_[group_.value].writes;
+  writes.push_back(*this);
+  tag_.id.done_below = writes.front().tag_.id.sequence;
+  return tag_;
+}
+
+void Routes::OpenWrite::leave() {
+  if (!is_linked()) return;
+  auto& writes = routes_.routes_[group_.value].writes;
+  writes.erase(writes.iterator_to(*this));
+}
+
+}  // namespace cairn::client

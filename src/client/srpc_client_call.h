@@ -1,0 +1,108 @@
+// One call of SrpcClient with its retries. For the client's own sources.
+#pragma once
+
+#include <algorithm>
+#include <utility>
+
+#include "client/srpc_client.h"
+
+namespace cairn::client {
+
+// Nothing has happened, and later it may.
+constexpr bool is_refused(Errc code) {
+  return code == Errc::busy || code == Errc::unavailable || code == Errc::stale_epoch;
+}
+
+// Whether a failed call is tried again, and when.
+class SrpcClient::Retry {
+ public:
+  Retry(Loop& loop, Repeat repeat, uint32_t lost_tries) : loop_(loop), repeat_(repeat), lost_left_(lost_tries - 1) {}
+
+  bool wanted(Errc code, bool replicated) {
+    if (is_refused(code)) return true;
+    if (code != Errc::closed || repeat_ == Repeat::when_refused) return false;
+    if (replicated) return repeat_ == Repeat::always;
+    if (lost_left_ == 0) return false;
+    --lost_left_;
+    return true;
+  }
+  // Half of it is chance, so that those who were refused together don't come back together.
+  Duration pause(Duration server_asks, bool has_news) {
+    if (has_news && at_once_left_ > 0) {
+      --at_once_left_;
+      return {};
+    }
+    const Duration base = std::max(server_asks, pause_);
+    pause_ = std::min(pause_ * 2, milliseconds(100));
+    return nanoseconds(base.ns / 2 + static_cast<int64_t>(loop_.rng().below(static_cast<uint64_t>(base.ns / 2) + 1)));
+  }
+
+ private:
+  Loop& loop_;
+  Repeat repeat_;
+  uint32_t lost_left_;
+  uint32_t at_once_left_ = 4;
+  Duration pause_ = milliseconds(1);
+};
+
+template <srpc::Method M>
+SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request, Repeat repeat, CallContext context,
+                                      size_t reply_bytes, [[maybe_unused]] Routes::OpenWrite* write) {
+  constexpr bool kTagged = requires { request->meta.tag; };
+  request->meta.group = group.value;
+  const Time deadline = deadline_of(context);
+  Retry retry(context_.loop, repeat, options_.lost_tries);
+  // Whoever waits while the client is closed mustn't go on when it is open again.
+  const uint64_t life = life_;
+  const uint64_t lost = map_.find_group(group) == nullptr ? 0 : lost_chunks(group);
+  for (;;) {
+    if (life != life_) co_return Error(Errc::closed, "the client was closed meanwhile");
+    const bool replicated = is_replicated(group);
+    if (replicated && write == nullptr && repeat != Repeat::always) co_return Error(Errc::stale_epoch);
+    CO_TRY(Routes::Target target, routes_.target(group));
+    // Taken before it is asked for: the answer of a server that had to wait for our memory would hold up all answers
+    // behind it, and with them those who wait for them and hold that memory.
+    mem::BufChain memory;
+    if (reply_bytes > 0 && !target.channel->by_reference()) {
+      Deadline until(context_.loop, deadline, context.cancel);
+      CO_TRY(memory, co_await context_.pool.alloc_chain(reply_bytes, mem::Purpose::client, until.token()));
+      if (life != life_) co_return Error(Errc::closed, "the client was closed meanwhile");
+      CO_TRY(target, routes_.target(group));  // after the wait: it may be another now
+    }
+    srpc::ErrorDetail detail;
+    Result<srpc::Message<typename M::Reply>> reply;
+    if (replicated && !target.channel->connected()) {
+      Result<void> connected = co_await connect(target.channel, deadline, context.cancel);
+      if (connected) continue;
+      reply = std::move(connected).error();
+    } else {
+      std::optional<Routes::Flight> flight;
+      if (replicated) flight.emplace(routes_, group, target, context.cancel);
+      if constexpr (kTagged) {
+        if (write != nullptr) request->meta.tag = replica::methods::TagFrame::of(write->next_attempt(target.leader));
+      }
+      // A copy holds payload by reference and costs little; it is what a second try sends.
+      reply =
+          co_await target.channel->call<M>(Request<M>(*request), {.deadline = deadline,
+                                                                  .cancel = flight ? flight->token() : context.cancel,
+                                                                  .map_epoch = map_.epoch,
+                                                                  .reply_memory = std::move(memory),
+                                                                  .trace = context.trace,
+                                                                  .detail = &detail});
+      if (reply) co_return reply;
+    }
+    const bool has_news = note_failure(group, target, reply.code(), detail);
+    if (!retry.wanted(reply.code(), replicated)) co_return reply;
+    // Whoever writes must look anew at what is lost, or the rest of a chunk would read as zeroes.
+    if (lost_chunks(group) != lost && repeat == Repeat::when_refused) co_return Error(Errc::busy, "chunks were lost");
+    const Duration pause = retry.pause(detail.retry_after, has_news);
+    // What the server said is worth more than that there was no time to ask again.
+    if (context_.loop.now() + pause >= deadline || closing_) co_return reply;
+    metrics_.retries.add();
+    if (pause.ns > 0) CO_TRY(co_await context_.loop.sleep(pause, context.cancel));
+    // As it was: nothing is under way.
+    if (closing_ || life != life_) co_return reply;
+  }
+}
+
+}  // namespace cairn::client

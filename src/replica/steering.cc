@@ -1,0 +1,92 @@
+#include "replica/steering.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace cairn::replica {
+namespace {
+
+using raft::MemberId;
+
+constexpr uint64_t kCaughtUpEntries = 256;  // behind the commit index
+constexpr Duration kResponsive = milliseconds(600);
+// The preferred replica must have answered for so long, and gets the leadership at most once in the second time: one
+// that keeps losing it mustn't cost a failover every few seconds.
+constexpr Duration kSteadyTime = seconds(3);
+constexpr Duration kReturnInterval = seconds(15);
+constexpr Duration kHandOverInterval = seconds(2);
+
+bool is_caught_up(const RaftLog& log, MemberId member) {
+  if (member == log.raft().self()) return true;
+  const raft::Progress* progress = log.raft().progress(member);
+  return progress != nullptr && progress->state == raft::Progress::State::stream && !progress->silent &&
+         progress->fit_since != Time::never() && log.now() < progress->confirmed + kResponsive &&
+         progress->match + kCaughtUpEntries >= log.raft().commit();
+}
+
+bool has_members_of(const raft::Members& members, const control::GroupEntry& entry) {
+  size_t wanted = 0;
+  for (const uint32_t member : entry.members) {
+    if (entry.is_leaving(member)) continue;
+    if (!members.votes(MemberId(member))) return false;
+    ++wanted;
+  }
+  return members.map_epoch == entry.epoch && members.learners.empty() && members.voters.size() == wanted;
+}
+
+// The membership after the next step.
+raft::Members next_members(const RaftLog& log, const control::GroupEntry& entry) {
+  const raft::Members& now = log.raft().log().members();
+  raft::Members next{.voters = {}, .leaving = {}, .learners = {}, .map_epoch = entry.epoch};
+  for (const uint32_t number : entry.members) {
+    const MemberId member(number);
+    if (entry.is_leaving(number)) continue;
+    // Who is new learns first, so that a quorum never waits for a copy.
+    (now.votes(member) || is_caught_up(log, member) ? next.voters : next.learners).push_back(member);
+  }
+  const auto caught_up = [&log](MemberId member) { return is_caught_up(log, member); };
+  const bool has_quorum = 2 * static_cast<size_t>(std::ranges::count_if(next.voters, caught_up)) > next.voters.size();
+  const bool stays = std::ranges::find(next.voters, log.raft().self()) != next.voters.end();
+  // A leader that removed itself would leave the group to an election timeout.
+  if (!next.learners.empty() || !has_quorum || !stays) {
+    next.voters.insert(next.voters.end(), now.voters.begin(), now.voters.end());
+  }
+  std::ranges::sort(next.voters);
+  next.voters.erase(std::ranges::unique(next.voters).begin(), next.voters.end());
+  std::ranges::sort(next.learners);
+  return next;
+}
+
+void place_leader(RaftLog& log, const control::GroupEntry& entry) {
+  const MemberId self = log.raft().self();
+  const MemberId preferred(entry.members.front());
+  const bool available = preferred != self && !entry.is_leaving(preferred.value) &&
+                         log.raft().log().members().votes(preferred) && is_caught_up(log, preferred);
+  const bool listed = std::ranges::find(entry.members, self.value) != entry.members.end();
+  if (!listed || entry.is_leaving(self.value)) {
+    if (log.now() < log.transferred_at() + kHandOverInterval) return;
+    if (!available || !log.transfer(preferred)) (void)log.hand_over(entry.leaving);
+  } else if (available && log.raft().progress(preferred)->fit_since + kSteadyTime <= log.now() &&
+             log.transferred_at() + kReturnInterval <= log.now()) {
+    (void)log.transfer(preferred);
+  }
+}
+
+}  // namespace
+
+void steer(RaftLog& log, const control::GroupEntry& entry) {
+  if (!log.leads() || !entry.replicated()) return;
+  const raft::Members& now = log.raft().log().members();
+  if (entry.epoch < now.map_epoch || now.is_joint() || log.raft().log().members_since() > log.raft().commit()) return;
+  if (!has_members_of(now, entry)) {
+    raft::Members next = next_members(log, entry);
+    if (next != now) {
+      (void)log.change_members(std::move(next.voters), std::move(next.learners), entry.epoch);
+      return;
+    }
+  }
+  place_leader(log, entry);
+}
+
+}  // namespace cairn::replica
