@@ -1,0 +1,129 @@
+#include "scenarios/cluster_machine.h"
+
+#include <utility>
+
+#include "base/units.h"
+#include "engine/geometry.h"
+#include "scenarios/cluster_world.h"
+
+namespace cairn::scenarios {
+
+ClusterMachine::ClusterMachine(ClusterWorld& world, uint32_t number, std::span<std::byte> memory)
+    : world_(world),
+      number_(number),
+      loop_(world.sim),
+      pool_(loop_, pool_registry_, memory, memory.size() / 3, memory.size() / 6),
+      scope_(loop_),
+      address_(world.net.add_node(loop_, pool_, scope_)),
+      connectors_(world.net, address_) {
+  replace_disk(world.shape.data_bytes);
+}
+
+ClusterMachine::~ClusterMachine() { ASSERT(!running()); }
+
+engine::ShardExtent ClusterMachine::extent() const {
+  return {.device = device(), .length = disk_->size_bytes(), .journal_bytes = engine::kMinJournalBytes};
+}
+
+void ClusterMachine::replace_disk(uint64_t data_bytes) {
+  ASSERT(!running());
+  ++disks_;
+  disk_ =
+      std::make_unique<SimDisk>(loop_, SimDisk::Options{.size_bytes = engine::kMinJournalBytes + kMiB + data_bytes});
+  store_ = std::make_unique<kv::MemoryStore>(
+      loop_, kv::MemoryStore::Latency{.read_max = microseconds(60), .flush_max = milliseconds(1)});
+  registry_ = std::make_unique<Registry>();
+  const engine::Shard::Context context{loop_, *registry_, pool_, *disk_, *store_};
+  const Result<void> formatted = world_.sim.run(loop_, &engine::Shard::format, context, extent());
+  world_.check.that(formatted.has_value(), "formatting failed");
+}
+
+void ClusterMachine::give_map(const control::ClusterMap& map) {
+  map_ = map;
+  if (running()) node_->set_map(map);
+}
+
+replica::RaftLog* ClusterMachine::log(engine::GroupId group) const {
+  replica::Group* own = running() ? node_->groups().own(group) : nullptr;
+  return own == nullptr ? nullptr : own->raft();
+}
+
+void ClusterMachine::start(Disk disk) {
+  ASSERT(!running());
+  registry_ = std::make_unique<Registry>();
+  users_ = std::make_unique<Scope>(loop_);
+  node::StorageNode::Options options;
+  options.node = id();
+  options.life = Id128::random(world_.sim.rng());
+  options.map = map_;
+  options.shard.cache_bytes = options.shard.dirty_bytes = pool_.total_bytes() / 8;
+  options.shard.checkpoint_interval = world_.shape.checkpoint_interval;
+  node_ = std::make_unique<node::StorageNode>(
+      node::StorageNode::Context{loop_, *registry_, pool_, world_.wall_clock(), connectors_, &clock_},
+      std::move(options));
+  world_.net.set_unplugged(address_, false);
+  const Result<void> opened = world_.sim.run(loop_, &ClusterMachine::open, this, disk);
+  world_.check.that(opened.has_value(), "machine {} doesn't start: {}", number_,
+                    opened ? "" : opened.error().to_string());
+}
+
+Task<Result<void>> ClusterMachine::open(Disk disk) {
+  if (disk == Disk::present) {
+    std::vector<node::StorageNode::Seat> seats;
+    seats.push_back({extent(), *disk_, *store_});
+    CO_TRY(co_await node_->open(std::move(seats)));
+  } else {
+    std::vector<node::StorageNode::EmptySeat> seats{{.shard = 0, .store = store_.get()}};
+    co_await node_->stand_in(device(), std::move(seats), end_ == End::stop, Error(Errc::device_fenced, "missing"));
+  }
+  world_.net.listen(address_, &node_->server());
+  co_return Result<void>{};
+}
+
+void ClusterMachine::stop(End how) {
+  if (!running()) return;
+  begin_stop(how);
+  finish_stop();
+}
+
+void ClusterMachine::begin_stop(End how) {
+  end_ = how;
+  users_->cancel();
+  if (how == End::stop) return;
+  // The code runs on until it is torn down, and nothing of that may reach the disk or the others.
+  world_.net.listen(address_, nullptr);
+  how == End::kill ? world_.net.break_connections(address_) : world_.net.silence(address_);
+  world_.net.set_unplugged(address_, true);
+  disk_->faults().crash_style = how == End::kill ? CrashStyle::keep_completed : CrashStyle::mixed;
+  disk_->power_off();
+  store_->power_off(world_.sim.rng());
+}
+
+void ClusterMachine::finish_stop() {
+  loop_.freeze({});
+  world_.sim.run(loop_, &ClusterMachine::close, this);
+  node_.reset();
+  users_.reset();
+  if (end_ != End::stop) {
+    world_.sim.run_for(milliseconds(1));
+    disk_->power_on();
+    store_->power_on();
+  }
+  // A machine without power doesn't even refuse connections.
+  world_.net.set_unplugged(address_, end_ == End::power_loss);
+  disk_->reopen();
+  world_.check.that(pool_.free_bytes() == pool_.total_bytes(), "machine {}: {} bytes of the pool are still in use",
+                    number_, pool_.total_bytes() - pool_.free_bytes());
+}
+
+Task<void> ClusterMachine::close() {
+  const Time deadline = loop_.now() + (end_ == End::stop ? seconds(1) : Duration{});
+  co_await node_->hand_over(deadline);
+  if (end_ != End::stop) co_await static_cast<client::SrpcClient&>(node_->client()).close();
+  co_await users_->join();
+  co_await node_->close_clients();
+  world_.net.listen(address_, nullptr);
+  co_await node_->close(deadline);
+}
+
+}  // namespace cairn::scenarios

@@ -1,0 +1,94 @@
+// ClusterMachine: one machine of the cluster scenario through all its incarnations: a whole StorageNode on one reactor,
+// with a disk, a metadata store, a clock and a stored cluster map of its own.
+#pragma once
+
+#include <memory>
+#include <span>
+
+#include "kv/memory_store.h"
+#include "node/storage_node.h"
+#include "reactor/scope.h"
+#include "scenarios/replica_world.h"
+
+namespace cairn::scenarios {
+
+class ClusterWorld;
+
+class ClusterMachine {
+ public:
+  ClusterMachine(ClusterWorld& world, uint32_t number, std::span<std::byte> memory);
+  ClusterMachine(const ClusterMachine&) = delete;
+  ClusterMachine& operator=(const ClusterMachine&) = delete;
+  ~ClusterMachine();
+
+  // With the map that it has stored. Without its disk, the node stands in for it as cairnd does.
+  enum class Disk : uint8_t { present, missing };
+  void start(Disk disk = Disk::present);
+  // In order, or as the kernel ends a process, or with the power.
+  enum class End : uint8_t { stop, kill, power_loss };
+  void stop(End how);
+  // stop() in two steps, so that several machines can die at one instant.
+  void begin_stop(End how);
+  void finish_stop();
+  bool running() const { return node_ != nullptr; }
+  // Stores the map, and applies it if the node runs.
+  void give_map(const control::ClusterMap& map);
+  const control::ClusterMap& map() const { return map_; }
+  // An empty disk under a new id. Not while it runs.
+  void replace_disk(uint64_t data_bytes);
+  // Of the clock that leases go by.
+  void set_drift(int64_t ppm) { clock_.ppm = ppm; }
+
+  node::StorageNode& node() { return *node_; }
+  // Null: it doesn't run, or has no replica of the group that takes part in Raft.
+  replica::RaftLog* log(engine::GroupId group) const;
+  bool leads(engine::GroupId group) const { return log(group) != nullptr && log(group)->leads(); }
+  engine::Shard& shard() { return *node_->shards().front().shard; }
+  // For the node's own clients: cancelled and joined when it stops.
+  Scope& users() { return *users_; }
+  SimDisk& disk() { return *disk_; }
+  SimLoop& loop() { return loop_; }
+  mem::Pool& pool() { return pool_; }
+  Registry& registry() { return *registry_; }
+  Net::Node address() const { return address_; }
+  uint32_t number() const { return number_; }
+  Id128 id() const { return Id128{{1, static_cast<uint8_t>(number_)}}; }
+  Id128 device() const { return Id128{{2, static_cast<uint8_t>(number_), static_cast<uint8_t>(disks_)}}; }
+
+ private:
+  // Far from the loop's time, as CLOCK_BOOTTIME is after a suspend: code that mixes the two up fails.
+  struct DriftingClock final : Clock {
+    explicit DriftingClock(const Clock& true_clock) : truth(true_clock) {}
+    Time now() const override {
+      return truth.now() + seconds(100'000) + nanoseconds(truth.now().ns / 1000 * ppm / 1000);
+    }
+
+    const Clock& truth;
+    int64_t ppm = 0;
+  };
+
+  engine::ShardExtent extent() const;
+  Task<Result<void>> open(Disk disk);
+  Task<void> close();
+
+  ClusterWorld& world_;
+  const uint32_t number_;
+  SimLoop loop_;
+  DriftingClock clock_{loop_};
+  Registry pool_registry_;
+  mem::Pool pool_;
+  Scope scope_;
+  const Net::Node address_;
+  SimConnectors connectors_;
+  uint32_t disks_ = 0;  // it has had
+  std::unique_ptr<SimDisk> disk_;
+  std::unique_ptr<kv::MemoryStore> store_;
+  control::ClusterMap map_;
+  End end_ = End::stop;
+  // Of one incarnation.
+  std::unique_ptr<Registry> registry_;
+  std::unique_ptr<node::StorageNode> node_;
+  std::unique_ptr<Scope> users_;
+};
+
+}  // namespace cairn::scenarios
