@@ -25,14 +25,8 @@ object::Identity identity_of(const StorageNode::Options& options) {
 }
 
 object::Janitor::Options janitor_options(const StorageNode::Options& options) {
-  object::Janitor::Options janitor{.groups = {}, .sweeps = options.poll_group == 0, .identity = identity_of(options)};
-  for (uint32_t group = 0; group < options.map.group_count(); ++group) {
-    const auto location = options.map.locate(engine::GroupId(group));
-    if (location && location->node == options.node && location->poll_group == options.poll_group) {
-      janitor.groups.emplace_back(group);
-    }
-  }
-  return janitor;
+  return {
+      .sweeps = options.poll_group == 0, .identity = identity_of(options), .removed_nodes = options.map.removed_nodes};
 }
 
 }  // namespace
@@ -106,6 +100,7 @@ Task<void> StorageNode::stand_in(Id128 device, std::vector<EmptySeat> seats, boo
 void StorageNode::set_map(control::ClusterMap map) {
   host_.set_map(map);
   server_.set_map_epoch(map.epoch);
+  janitor_.set_removed_nodes(map.removed_nodes);
   client_.set_map(std::move(map));
   if (on_map_) on_map_(host_.map());
 }

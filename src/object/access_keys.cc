@@ -4,6 +4,7 @@
 #include "object/commit.h"
 #include "object/keys.h"
 #include "object/records.h"
+#include "object/retry_budget.h"
 
 namespace cairn::object {
 namespace {
@@ -22,15 +23,24 @@ Task<Result<void>> AccessKeys::put(ObjectStore::AccessKey key, CallContext conte
   Commit commit;
   commit.require_absent(Guard::record, keys::access_key(key.access_key));
   commit.put(keys::access_key(key.access_key), encode_access_key(key));
-  CO_TRY(const auto blocked,
-         co_await commit.run(core_.client, core_.client.system_group(), mem::Purpose::client, context.deadline));
-  if (blocked) co_return Error(Errc::already_exists, "access key");
-  co_return Result<void>{};
+  const engine::GroupId group = core_.client.system_group();
+  const auto blocked = co_await commit.run(core_.client, group, mem::Purpose::client, context.deadline);
+  if (blocked && *blocked) co_return Error(Errc::already_exists, "access key");
+  if (blocked) co_return Result<void>{};
+  // Not sent again: a lost attempt that applied late would bring a revoked key back.
+  if (RetryBudget budget(core_.loop, context.deadline); budget.take(blocked.code())) {
+    const auto now =
+        co_await core_.client.kv_get(group, keys::access_key(key.access_key), {.deadline = budget.deadline()});
+    if (now && *now == encode_access_key(key)) co_return Result<void>{};
+  }
+  co_return blocked.error();
 }
 
 Task<Result<ObjectStore::AccessKey>> AccessKeys::get(std::string access_key, CallContext context) {
   const auto cached = cache_.find(access_key);
   if (cached != cache_.end() && cached->second.until > core_.loop.now()) co_return cached->second.key;
+  // From before the read, so that a slow response doesn't prolong the use of a key that another node has revoked.
+  const Time until = core_.loop.now() + kKeyCacheTime;
   std::optional<std::string> bytes;
   if (access_key.size() <= kMaxAccessKey) {
     CO_TRY(bytes, co_await core_.client.kv_get(core_.client.system_group(), keys::access_key(access_key),
@@ -42,7 +52,7 @@ Task<Result<ObjectStore::AccessKey>> AccessKeys::get(std::string access_key, Cal
   }
   CO_TRY(auto key, decode_access_key(*bytes));
   if (cache_.size() >= kCachedKeys) cache_.clear();
-  cache_.insert_or_assign(access_key, Cached{.key = key, .until = core_.loop.now() + kKeyCacheTime});
+  cache_.insert_or_assign(access_key, Cached{.key = key, .until = until});
   co_return key;
 }
 
@@ -53,7 +63,7 @@ Task<Result<void>> AccessKeys::remove(std::string access_key, CallContext contex
   commit.require_present(Guard::record, keys::access_key(access_key));
   commit.erase(keys::access_key(access_key));
   CO_TRY(const auto blocked,
-         co_await commit.run(core_.client, core_.client.system_group(), mem::Purpose::internal, context.deadline));
+         co_await commit.run_repeatable(core_, core_.client.system_group(), mem::Purpose::internal, context.deadline));
   cache_.erase(access_key);
   if (blocked) co_return Error(Errc::not_found, "access key");
   co_return Result<void>{};

@@ -3,6 +3,7 @@
 #include "kv/prefix_store.h"
 #include "object/freeze.h"
 #include "object/keys.h"
+#include "object/retry_budget.h"
 
 namespace cairn::object {
 namespace {
@@ -44,7 +45,7 @@ Task<Result<void>> Buckets::drop_entry(std::string name, std::string bytes, Call
   commit.require_unchanged(Guard::record, keys::bucket_entry(name), std::move(bytes));
   commit.erase(keys::bucket_entry(name));
   // Blocked: somebody else has done it, which is as good.
-  CO_TRY(co_await commit.run(core_.client, core_.client.system_group(), mem::Purpose::internal, context.deadline));
+  CO_TRY(co_await commit.run_repeatable(core_, core_.client.system_group(), mem::Purpose::internal, context.deadline));
   co_return Result<void>{};
 }
 
@@ -76,6 +77,7 @@ Task<Result<bool>> Buckets::refresh(std::string name, Ref& ref, CallContext cont
 
 Task<Result<BucketInfo>> Buckets::create(std::string name, std::string owner, CallContext context) {
   const engine::GroupId system = core_.client.system_group();
+  RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     CO_TRY(const auto found, co_await find_whole(name, context));
     if (found) co_return Error(Errc::already_exists, "bucket");
@@ -84,24 +86,23 @@ Task<Result<BucketInfo>> Buckets::create(std::string name, std::string owner, Ca
     const Ref ref = ref_of(record);
     Commit state;
     state.put(keys::bucket_state(ref.id), record.encode());
-    CO_TRY(co_await state.run(core_.client, ref.group, mem::Purpose::client, context.deadline));
+    const auto stored = co_await state.run(core_.client, ref.group, mem::Purpose::client, budget.deadline());
+    // With another id, so that a lost attempt that applies late can't bring a removed bucket's state back.
+    if (!stored && budget.take(stored.code())) continue;
+    if (!stored) co_return stored.error();
 
     Commit entry;
     entry.require_absent(Guard::record, keys::bucket_entry(name));
     entry.put(keys::bucket_entry(name), record.encode());
-    const auto blocked = co_await entry.run(core_.client, system, mem::Purpose::client, context.deadline);
+    const auto blocked = co_await entry.run_repeatable(core_, system, mem::Purpose::client, context.deadline);
     if (blocked && !*blocked) {
       remember(name, ref);
       co_return record.info;
     }
-    if (!blocked && client::outcome_unknown(blocked.code())) {
-      CO_TRY(const auto now, co_await find(name, context));
-      if (!now || now->record.id != record.id) co_return blocked.error();
-      co_return record.info;
-    }
+    if (!blocked && client::outcome_unknown(blocked.code())) co_return blocked.error();
     Commit undo;
     undo.erase(keys::bucket_state(ref.id));
-    (void)co_await undo.run(core_.client, ref.group, mem::Purpose::internal, context.deadline);
+    (void)co_await undo.run_repeatable(core_, ref.group, mem::Purpose::internal, context.deadline);
     if (!blocked) co_return blocked.error();
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }
@@ -147,13 +148,14 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
       co_return Error(Errc::condition_failed, "bucket");
     }
     Commit decide;
-    freeze.end_with(decide);
     decide.erase(keys::bucket_state(ref.id));
+    freeze.end_with(decide);
     GarbageRecord garbage;
     garbage.bucket = ref.id;
     garbage.bucket_uploads = true;
     decide.put(keys::garbage(core_.wall.unix_ns(), ref.id), garbage.encode());
-    CO_TRY(const auto blocked, co_await decide.run(core_.client, ref.group, mem::Purpose::internal, context.deadline));
+    CO_TRY(const auto blocked,
+           co_await decide.run_repeatable(core_, ref.group, mem::Purpose::internal, context.deadline));
     if (blocked) {  // we were taken for dead
       CO_TRY(co_await core_.pause(attempt + 1, context.cancel));
       continue;

@@ -193,7 +193,7 @@ TEST_F(BucketsTest, UploadsDontKeepABucketAndAreAborted) {
   writer.reset();
   ASSERT_TRUE(remove_bucket(store.get()));
   Janitor janitor({.loop = loop, .client = world.client, .registry = world.registry, .wall = world.wall},
-                  {.groups = world.client.all_groups(), .identity = {}});
+                  {.identity = {}});
   janitor.start();
   loop.run_for(seconds(60));
   loop.run(&Janitor::close, &janitor);

@@ -2,6 +2,8 @@
 
 #include <charconv>
 
+#include "object/retry_budget.h"
+
 namespace cairn::object {
 
 Task<Result<std::optional<Guard>>> Commit::run(client::Client& client, engine::GroupId group, mem::Purpose purpose,
@@ -16,6 +18,23 @@ Task<Result<std::optional<Guard>>> Commit::run(client::Client& client, engine::G
     co_return Error(Errc::protocol_error, "a failed condition without a number: " + text);
   }
   co_return std::optional<Guard>(guards_[number]);
+}
+
+Task<Result<std::optional<Guard>>> Commit::run_repeatable(const Base& base, engine::GroupId group, mem::Purpose purpose,
+                                                          Time deadline, bool* repeated) const {
+  RetryBudget budget(base.loop, deadline);
+  for (bool again = false;; again = true) {
+    if (repeated != nullptr) *repeated = again;
+    Commit attempt = *this;
+    auto blocked = co_await attempt.run(base.client, group, purpose, budget.deadline());
+    if (!blocked && budget.take(blocked.code())) continue;
+    if (!again || (blocked && !*blocked)) co_return blocked;
+    if (!blocked) co_return Error(Errc::timed_out, "a response was lost, and then: " + blocked.error().to_string());
+    const kv::Mutation& first = batch_.mutations.front();
+    const auto now = co_await base.client.kv_get(group, first.key, {.deadline = budget.deadline()});
+    if (!now) co_return Error(Errc::timed_out, "a response was lost, and then: " + now.error().to_string());
+    co_return *now == first.value ? std::optional<Guard>() : *blocked;
+  }
 }
 
 }  // namespace cairn::object

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "client/client.h"
+#include "object/core.h"
 
 namespace cairn::object {
 
@@ -25,6 +26,14 @@ enum class Guard : uint8_t {
   session,  // this writer's session hasn't been declared dead
   upload,   // the upload exists
   record,   // what is replaced is still what was read
+};
+
+// Neither blocked nor an error: committed.
+struct CommitOutcome {
+  std::optional<Guard> blocked{};
+  std::optional<Error> error{};
+  // With an error: the commit may have taken effect, or may still.
+  bool unknown = false;
 };
 
 class Commit {
@@ -48,6 +57,11 @@ class Commit {
   // caller's cancellation is not passed on, so that a client that hangs up doesn't leave the outcome open.
   Task<Result<std::optional<Guard>>> run(client::Client& client, engine::GroupId group, mem::Purpose purpose,
                                          Time deadline);
+  // The same, but sent again after a lost response. Only for a batch that does no harm if a lost copy applies later,
+  // and whose first mutation shows that its work is done: a repeat that is blocked counts as committed if the key has
+  // that value. Sets `*repeated` if it was sent again.
+  Task<Result<std::optional<Guard>>> run_repeatable(const Base& base, engine::GroupId group, mem::Purpose purpose,
+                                                    Time deadline, bool* repeated = nullptr) const;
 
  private:
   using Kind = kv::Condition::Kind;

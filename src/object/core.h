@@ -33,6 +33,8 @@ struct Base {
   client::CallContext background_call() const {
     return {.deadline = loop.now() + seconds(60), .cancel = background.token()};
   }
+  // The next multiple of `period`. Periodic work that sleeps until then wakes an idle reactor once for all of it.
+  Time next_tick(Duration period) const { return Time{(loop.now().ns / period.ns + 1) * period.ns}; }
 };
 
 struct Core : Base {

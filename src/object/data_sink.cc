@@ -4,14 +4,9 @@
 #include <utility>
 
 #include "base/log.h"
+#include "object/retry_budget.h"
 
 namespace cairn::object {
-namespace {
-
-// A lost connection leaves open whether the write took effect. Nobody writes other bytes there, so it may be repeated.
-constexpr int kWriteTries = 4;
-
-}  // namespace
 
 DataSink::DataSink(Core& core, Session& session, DataId id, CallContext context, size_t hold_bytes)
     : state_(std::make_shared<State>(core, session, id)), context_(context), hold_bytes_(hold_bytes) {}
@@ -57,13 +52,17 @@ Task<Result<void>> DataSink::send(mem::BufChain data) {
 }
 
 Task<void> DataSink::write_piece(std::shared_ptr<State> state, Piece piece, mem::BufChain data, Time deadline) {
-  for (int attempt = 1;; ++attempt) {
+  for (RetryBudget budget(state->core.loop, deadline);;) {
     // Not the caller's token: it may be gone before this ends, and what was sent is better waited for.
     const Result<void> written =
-        co_await state->core.client.chunk_write(piece.chunk, piece.offset, data, {.deadline = deadline});
-    if (written.code() == Errc::closed && attempt < kWriteTries && !state->core.background.token().cancelled())
+        co_await state->core.client.chunk_write(piece.chunk, piece.offset, data, {.deadline = budget.deadline()});
+    // Nobody writes other bytes there, so a write whose response was lost may be repeated.
+    if (budget.take(written.code()) && !state->core.background.token().cancelled()) {
+      state->session.leaked();  // The lost write may still arrive after the chunk has been deleted.
       continue;
-    if (client::out_of_service(written.code())) {
+    }
+    if (client::out_of_service(written.code()) || written.code() == Errc::unavailable ||
+        written.code() == Errc::timed_out) {
       state->session.avoid(state->core.client.group_of_chunk(piece.chunk));  // so that the next try succeeds
     }
     if (!written && !state->error) state->error = written.error();

@@ -19,7 +19,7 @@ Task<Result<void>> wait_until_thawed(Core& core, engine::GroupId group, Id128 id
       Commit commit;
       commit.require_unchanged(Guard::frozen, keys::frozen(id), first);
       commit.erase(keys::frozen(id));
-      CO_TRY(co_await commit.run(core.client, group, mem::Purpose::internal, context.deadline));
+      CO_TRY(co_await commit.run_repeatable(core, group, mem::Purpose::internal, context.deadline));
       continue;
     }
     CO_TRY(co_await core.loop.sleep(wait, context.cancel));
@@ -33,7 +33,7 @@ Task<Result<std::optional<Guard>>> Freeze::take(Guard guard, std::string guard_k
     commit.require_present(guard, guard_key);
     require_not_frozen(commit, id_);
     commit.put(keys::frozen(id_), nonce_);
-    CO_TRY(const auto blocked, co_await commit.run(core_.client, group_, mem::Purpose::internal, context.deadline));
+    CO_TRY(const auto blocked, co_await commit.run_repeatable(core_, group_, mem::Purpose::internal, context.deadline));
     if (!blocked) co_return std::optional<Guard>();
     if (*blocked == guard) co_return blocked;
     CO_TRY(co_await wait_until_thawed(core_, group_, id_, context));
@@ -51,7 +51,7 @@ Task<void> Freeze::thaw(CallContext context) {
   Commit commit;
   end_with(commit);
   // If this fails, somebody who wants to get on will do it.
-  (void)co_await commit.run(core_.client, group_, mem::Purpose::internal, context.deadline);
+  (void)co_await commit.run_repeatable(core_, group_, mem::Purpose::internal, context.deadline);
 }
 
 }  // namespace cairn::object

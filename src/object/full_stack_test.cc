@@ -26,15 +26,25 @@ class FullStackTest : public ::testing::Test {
         Store::Context{
             .loop = rig.loop, .client = *rig.client, .pool = *rig.pool, .registry = *metrics, .wall = rig.wall},
         identity);
+    // The rig's client sends every call as a message, and so leads no group.
+    leading_client = std::make_unique<client::SrpcClient>(client::SrpcClient::Context{.loop = rig.loop,
+                                                                                      .registry = *metrics,
+                                                                                      .pool = *rig.pool,
+                                                                                      .connectors = rig.connectors,
+                                                                                      .client_id = identity.life,
+                                                                                      .own_groups = rig.host.get()},
+                                                          rig.map);
     janitor = std::make_unique<Janitor>(
-        Janitor::Context{.loop = rig.loop, .client = *rig.client, .registry = *metrics, .wall = rig.wall},
-        Janitor::Options{.groups = rig.client->all_groups(), .sweeps = true, .identity = identity});
+        Janitor::Context{.loop = rig.loop, .client = *leading_client, .registry = *metrics, .wall = rig.wall},
+        Janitor::Options{.sweeps = true, .identity = identity});
     janitor->start();
   }
   void stop() {
     rig.loop.run(&Janitor::close, janitor.get());
     rig.loop.run(&Store::close, store.get());
+    rig.loop.run(&client::SrpcClient::close, leading_client.get());
     janitor.reset();
+    leading_client.reset();
     store.reset();
     rig.stop();
   }
@@ -70,6 +80,7 @@ class FullStackTest : public ::testing::Test {
   client::NodeRig rig{{.seed = 3, .shards = 2, .groups = 4, .shard_bytes = uint64_t{96} << 20}};
   std::unique_ptr<Registry> metrics;
   std::unique_ptr<Store> store;
+  std::unique_ptr<client::SrpcClient> leading_client;
   std::unique_ptr<Janitor> janitor;
   int lives = 0;
 };

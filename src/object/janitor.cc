@@ -6,6 +6,13 @@
 #include "base/log.h"
 
 namespace cairn::object {
+namespace {
+
+constexpr Duration kLeadershipCheck = seconds(2);
+// Again and again, because a removed node that still runs may open another session.
+constexpr Duration kRemovedSweepInterval = seconds(60);
+
+}  // namespace
 
 Janitor::Janitor(Context context, Options options)
     : metrics_(context.registry),
@@ -15,11 +22,39 @@ Janitor::Janitor(Context context, Options options)
       turns_(context.loop, options_.deletes_at_a_time) {}
 
 void Janitor::start() {
-  for (const engine::GroupId group : options_.groups) {
-    reapers_.push_back(std::make_unique<Reaper>(base_, metrics_, turns_, group));
-    scope_.spawn(&Reaper::run, reapers_.back().get());
-  }
+  scope_.spawn(&Janitor::follow_leadership, this);
   if (options_.sweeps) scope_.spawn(&Janitor::sweep, this);
+}
+
+// Polls, because asking the client costs no message.
+Task<void> Janitor::follow_leadership() {
+  client::Client& client = base_.client;
+  do {
+    for (const engine::GroupId group : client.all_groups()) {
+      if (client.is_near(group) && reaping_.insert(group).second) scope_.spawn(&Janitor::reap, this, group);
+    }
+    if (!options_.removed_nodes.empty() && base_.loop.now() >= next_removed_sweep_ &&
+        client.is_near(client.system_group())) {
+      next_removed_sweep_ = Time::never();
+      scope_.spawn(&Janitor::sweep_removed_nodes, this);
+    }
+  } while (co_await base_.loop.sleep_until(base_.next_tick(kLeadershipCheck), scope_.token()));
+}
+
+Task<void> Janitor::reap(engine::GroupId group) {
+  Reaper reaper(base_, metrics_, turns_, group);
+  co_await reaper.run();
+  reaping_.erase(group);
+}
+
+Task<void> Janitor::sweep_removed_nodes() {
+  Sweep sweep(base_, metrics_);
+  const Result<void> done = co_await sweep.run_for_removed(options_.removed_nodes, {.cancel = scope_.token()});
+  if (!done && !scope_.token().cancelled()) {
+    LOG(warn, "unfinished uploads of removed nodes aren't cleaned up yet, trying again in a minute: {}",
+        done.error().to_string());
+  }
+  next_removed_sweep_ = base_.loop.now() + kRemovedSweepInterval;
 }
 
 Task<void> Janitor::sweep() {
@@ -40,7 +75,7 @@ Task<void> Janitor::close() { co_await scope_.close(); }
 
 Task<Result<OrphanReport>> Janitor::check_orphans(CallContext context) {
   Sweep sweep(base_, metrics_);
-  co_return co_await sweep.check(options_.identity, base_.call(context));
+  co_return co_await sweep.check(options_.identity, options_.removed_nodes, base_.call(context));
 }
 
 Task<Result<LostReport>> Janitor::find_lost(CallContext context) {

@@ -1,17 +1,20 @@
-// Janitor: the background work of the object layer on one reactor: a reaper for each of the groups it is given, and on
-// one reactor of the node the sweep after a start.
+// Janitor: the background work of the object layer on one reactor:
+//
+//   a reaper for each group that this reactor leads now
+//   the sweep of the node's earlier lives after a start, on one reactor of the node
+//   the sweep of nodes that have left the cluster, while this reactor leads the system group
 //
 //   object::Janitor janitor({.loop = loop, .client = client, .registry = registry, .wall = wall},
-//                           {.groups = groups that this reactor leads, .sweeps = reactor == 0,
-//                            .identity = that of the node's stores});
+//                           {.sweeps = reactor == 0, .identity = that of the node's stores});
 //   janitor.start();
 //   ...
 //   co_await janitor.close();   // before the client is closed
 //
-// A group should have one janitor. Two do no harm but work twice.
+// After a change of leader two janitors may briefly do the same work, which does no harm.
 #pragma once
 
-#include <memory>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "object/core.h"
@@ -32,9 +35,9 @@ class Janitor {
     const WallClock& wall;
   };
   struct Options {
-    std::vector<engine::GroupId> groups;
     bool sweeps = false;
     Identity identity;
+    std::vector<Id128> removed_nodes{};
     uint64_t deletes_at_a_time = 8;
   };
   Janitor(Context context, Options options);
@@ -45,6 +48,7 @@ class Janitor {
 
   void start();
   Task<void> close();
+  void set_removed_nodes(std::vector<Id128> nodes) { options_.removed_nodes = std::move(nodes); }
   // The sweep after this start has ended.
   bool swept() const { return swept_; }
 
@@ -52,14 +56,18 @@ class Janitor {
   Task<Result<LostReport>> find_lost(CallContext context);
 
  private:
+  Task<void> follow_leadership();
+  Task<void> reap(engine::GroupId group);
   Task<void> sweep();
+  Task<void> sweep_removed_nodes();
 
   JanitorMetrics metrics_;
   Options options_;
   Scope scope_;
   Base base_;
   Semaphore turns_;
-  std::vector<std::unique_ptr<Reaper>> reapers_;
+  std::set<engine::GroupId> reaping_;
+  Time next_removed_sweep_{};  // never: one is running
   bool swept_ = false;
 };
 

@@ -67,6 +67,12 @@ std::string fence(uint32_t session) {
   return out;
 }
 
+std::string commit_slot(uint32_t session, uint32_t slot) {
+  std::string out = fence(session);
+  append_big_endian(out, slot);
+  return out;
+}
+
 std::string object(Id128 bucket, std::string_view key) { return tagged(kObjects, bucket).append(key); }
 std::string small_data(Id128 bucket, DataId data) { return tagged(kSmallData, bucket).append(data.view()); }
 std::string table(Id128 bucket, DataId data) { return tagged(kTables, bucket).append(data.view()); }

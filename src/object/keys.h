@@ -14,11 +14,13 @@
 //     u/ bucket escaped-key 00 01 upload    UploadRecord
 //     p/ bucket upload number               PartRecord
 //   every group
+//     e/                                    the fence epoch (fences.h)
 //     f/ session                            the session lives (every commit's condition)
+//     f/ session slot                       the last commit in this slot
 //     q/ time unique                        GarbageRecord: the delete queue
 //
-// Identifiers have 16 bytes (bucket, upload, unique) or 12 (data), numbers are big-endian: 4 bytes (session, number) or
-// 8 (time). Keys of objects are the last component or escaped, so that byte order is key order.
+// Identifiers have 16 bytes (bucket, upload, unique) or 12 (data), numbers are big-endian: 4 bytes (session, slot,
+// number) or 8 (time). Keys of objects are the last component or escaped, so that byte order is key order.
 #pragma once
 
 #include <cstdint>
@@ -40,6 +42,7 @@ inline constexpr std::string_view kObjects = "o/";
 inline constexpr std::string_view kSmallData = "d/";
 inline constexpr std::string_view kTables = "t/";
 inline constexpr std::string_view kParts = "p/";
+inline constexpr std::string_view kFenceEpoch = "e/";
 inline constexpr std::string_view kGarbage = "q/";
 
 // The longest key of an object: with its escaped form and an upload's id it must fit client::Client::kMaxKeyBytes for
@@ -54,6 +57,7 @@ std::optional<uint32_t> session_of(std::string_view key);
 std::string bucket_state(Id128 bucket);
 std::string frozen(Id128 id);
 std::string fence(uint32_t session);
+std::string commit_slot(uint32_t session, uint32_t slot);
 // With an empty key: the prefix of all of the bucket's.
 std::string object(Id128 bucket, std::string_view key);
 std::string small_data(Id128 bucket, DataId data);

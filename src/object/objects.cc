@@ -100,8 +100,7 @@ void Objects::discard(Commit& commit, Buckets::Ref bucket, const ObjectRecord& r
   commit.put(keys::garbage(core_.wall.unix_ns(), record.data.id.lease()), garbage.encode());
 }
 
-Task<Result<std::optional<Guard>>> Objects::replace_once(Buckets::Ref bucket, const Replacement& replacement,
-                                                         const Stored& old, CallContext context) {
+Commit Objects::commit_of(Buckets::Ref bucket, const Replacement& replacement, const Stored& old) const {
   const std::string key = keys::object(bucket.id, replacement.key);
   Commit commit;
   commit.require_present(Guard::bucket, keys::bucket_state(bucket.id));
@@ -114,42 +113,26 @@ Task<Result<std::optional<Guard>>> Objects::replace_once(Buckets::Ref bucket, co
   }
   if (old.record) discard(commit, bucket, *old.record);
   if (replacement.add) replacement.add(commit);
-  co_return co_await commit.run(core_.client, bucket.group, mem::Purpose::client, context.deadline);
+  return commit;
 }
 
 Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, const Replacement& replacement, CallContext context) {
-  // Once the answer to a batch was lost, only our own record under the key, or a later batch that succeeds, tells. Any
-  // other end is an unknown one: the data must stay, because the lost batch may have made it visible for a while.
-  std::optional<Error> lost;
-  std::optional<std::string> replaced_by_lost;
-  const auto fail = [&lost](Error error) {
-    return Outcome{.error = lost ? *lost : std::move(error), .unknown = lost.has_value()};
-  };
+  const auto fail = [](Error error) { return Outcome{.error = std::move(error)}; };
+  RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    context.deadline = budget.deadline();
     const Result<Stored> old = co_await read(bucket, replacement.key, context);
     if (!old) co_return fail(old.error());
-    if (lost) {
-      if (old->record && old->record->data.id == replacement.record.data.id) co_return Outcome{};
-      if (old->bytes != replaced_by_lost) co_return fail(*lost);
-    }
     if (const Result<void> checked = check(replacement.conditions, old->record); !checked) {
       co_return fail(checked.error());
     }
     if (replacement.sink != nullptr) {
       if (const Result<void> flushed = co_await replacement.sink->flush(); !flushed) co_return fail(flushed.error());
     }
-    const Result<std::optional<Guard>> done = co_await replace_once(bucket, replacement, *old, context);
-    if (!done) {
-      if (!client::outcome_unknown(done.code())) co_return fail(done.error());
-      if (!lost) replaced_by_lost = old->bytes;
-      lost = done.error();
-    } else if (!*done) {
-      core_.metrics.commits.add();
-      co_return Outcome{};
-    } else if (**done != Guard::record) {
-      if (lost) co_return fail(*lost);
-      co_return Outcome{.blocked = *done};
-    }
+    Outcome outcome = co_await session_.commit(commit_of(bucket, replacement, *old), replacement.record.data.id,
+                                               bucket.group, budget);
+    if (!outcome.blocked && !outcome.error) core_.metrics.commits.add();
+    if (outcome.blocked != Guard::record) co_return outcome;
     core_.metrics.conflicts.add();
     if (const Result<void> paused = co_await core_.pause(attempt, context.cancel); !paused) {
       co_return fail(paused.error());
@@ -174,14 +157,12 @@ Task<Result<void>> Objects::clear_way(Guard guard, std::string bucket, Buckets::
 }
 
 Objects::Replacement Objects::replacement_of(std::string key, DataSink& sink, Writer::Commit commit) const {
-  const DataId data = sink.data().id;
   Replacement replacement{.key = std::move(key), .record = {}, .conditions = std::move(commit.conditions)};
   replacement.record.data = sink.data();
   replacement.record.etag = std::move(commit.etag);
   replacement.record.modified_unix_ns = core_.wall.unix_ns();
   replacement.record.attributes = std::move(commit.attributes);
   replacement.record.checksum = std::move(commit.checksum);
-  replacement.add = [data](Commit& batch) { Session::require_alive(batch, data); };
   if (sink.held().empty()) {
     replacement.sink = &sink;
   } else {
@@ -193,7 +174,6 @@ Objects::Replacement Objects::replacement_of(std::string key, DataSink& sink, Wr
 
 Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, std::string key, DataSink& sink, Writer::Commit commit,
                                              CallContext context) {
-  const uint32_t session = sink.data().id.session();
   Replacement replacement = replacement_of(key, sink, std::move(commit));
   CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
@@ -214,7 +194,6 @@ Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, std::string key
       sink.keep();
       co_return replacement.record.to_info(std::move(key));
     }
-    if (*outcome.blocked == Guard::session) session_.lost(session);
     CO_TRY(co_await clear_way(*outcome.blocked, bucket, ref, context));
   }
   co_return Error(Errc::busy, "bucket");
@@ -237,12 +216,15 @@ Task<Result<void>> Objects::remove(std::string bucket, std::string key, WriteCon
     commit.erase(keys::object(ref.id, key));
     discard(commit, ref, *old.record);
     // Repeating it after a lost answer is harmless: the condition names the very record.
-    const auto blocked = co_await commit.run(core_.client, ref.group, mem::Purpose::internal, context.deadline);
-    if (blocked && !*blocked) {
+    bool repeated = false;
+    CO_TRY(const auto blocked,
+           co_await commit.run_repeatable(core_, ref.group, mem::Purpose::internal, context.deadline, &repeated));
+    if (!blocked) {
       core_.metrics.commits.add();
       co_return Result<void>{};
     }
-    if (!blocked && blocked.code() != Errc::closed) co_return blocked.error();
+    // The lost attempt may have applied, and this request must not delete a later object as well.
+    if (repeated) co_return Error(Errc::closed, "a response was lost, and the object has been replaced since");
     core_.metrics.conflicts.add();
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }

@@ -45,15 +45,9 @@ class Objects {
     DataSink* sink = nullptr;                    // flushed before the batch
     std::function<void(Commit&)> add = nullptr;  // more conditions and mutations
   };
-  struct Outcome {
-    // What failed when it isn't the record: clear_way() and try again.
-    std::optional<Guard> blocked{};
-    // Or: already_exists, condition_failed, not_found "key" (the user's conditions), busy (too many at once), the
-    // client's. Neither: done.
-    std::optional<Error> error{};
-    // With an error: the replacement may have taken effect, or may still.
-    bool unknown = false;
-  };
+  // Blocked, by anything but the record: clear_way() and try again. Errors: already_exists, condition_failed, not_found
+  // "key" (the user's conditions), busy (too many at once), the client's.
+  using Outcome = CommitOutcome;
   Task<Outcome> replace(Buckets::Ref bucket, const Replacement& replacement, CallContext context);
   // Does what is needed before a commit that `guard` stopped can be tried again; an error when it can't.
   Task<Result<void>> clear_way(Guard guard, std::string bucket, Buckets::Ref& ref, CallContext context);
@@ -68,8 +62,7 @@ class Objects {
     std::optional<std::string> bytes;
     std::optional<ObjectRecord> record;
   };
-  Task<Result<std::optional<Guard>>> replace_once(Buckets::Ref bucket, const Replacement& replacement,
-                                                  const Stored& old, CallContext context);
+  Commit commit_of(Buckets::Ref bucket, const Replacement& replacement, const Stored& old) const;
   Task<Result<Stored>> read(Buckets::Ref bucket, std::string key, CallContext context);
   Replacement replacement_of(std::string key, DataSink& sink, Writer::Commit commit) const;
   // Deletes what stands beside the record, and puts its chunks into the group's delete queue.

@@ -74,7 +74,7 @@ TEST_F(RacesTest, UnconditionalPutsAllSucceed) {
     EXPECT_EQ(done, 32);
   }
   Janitor janitor({.loop = loop, .client = world.client, .registry = world.registry, .wall = world.wall},
-                  {.groups = world.client.all_groups(), .identity = {}});
+                  {.identity = {}});
   janitor.start();
   loop.run_for(seconds(60));
   EXPECT_EQ(world.client.chunks().size(), 1u);
@@ -110,8 +110,7 @@ TEST_F(RacesTest, FaultsNeverLoseOrMixAnything) {
   const auto start_janitor = [&](bool sweeps) {
     auto janitor = std::make_unique<Janitor>(
         Janitor::Context{.loop = loop, .client = world.client, .registry = world.registry, .wall = world.wall},
-        Janitor::Options{.groups = world.client.all_groups(),
-                         .sweeps = sweeps,
+        Janitor::Options{.sweeps = sweeps,
                          .identity = {.owner = kNode, .life = Id128{{2, static_cast<uint8_t>(world.lives)}}}});
     janitor->start();
     return janitor;

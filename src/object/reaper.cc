@@ -32,13 +32,13 @@ std::optional<DataId> readable(const GarbageRecord& garbage) {
 Task<void> Reaper::run() {
   Scope batches(base_.loop);
   Duration idle = kFirstIdle;
-  while (!base_.background.token().cancelled()) {
+  while (!base_.background.token().cancelled() && base_.client.is_near(group_)) {
     const Result<Look> found = co_await look(&batches);
     if (found && found->more) continue;
     if (!found) report(found.error());
     // Also after something was found: items that come one by one shall go in batches.
     idle = found && found->any ? kFirstIdle : std::min(idle * 2, kLongestIdle);
-    (void)co_await base_.loop.sleep(found ? idle : kAfterError, base_.background.token());
+    (void)co_await base_.loop.sleep_until(base_.next_tick(found ? idle : kAfterError), base_.background.token());
   }
   co_await batches.join();
 }

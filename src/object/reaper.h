@@ -29,7 +29,7 @@ class Reaper {
   Reaper(const Reaper&) = delete;
   Reaper& operator=(const Reaper&) = delete;
 
-  // Until the base's background is cancelled.
+  // Until the base's background is cancelled, or another reactor leads the group.
   Task<void> run();
 
  private:

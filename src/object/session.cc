@@ -1,16 +1,18 @@
 #include "object/session.h"
 
-#include <algorithm>
+#include <utility>
+#include <vector>
 
 #include "base/log.h"
 #include "object/keys.h"
 #include "object/records.h"
+#include "reactor/deadline.h"
 
 namespace cairn::object {
 namespace {
 
-// What is done here may be done twice.
-constexpr uint32_t kLostTries = 4;
+// How long a new session waits to learn which groups take writes. Those that haven't responded by then are avoided.
+constexpr Duration kFirstProbeTimeout = milliseconds(250);
 // Names that are looked at for one whose data avoids groups that can't take it. With half of them gone the best of
 // these has room for some 32 MiB, which is more than most objects and parts.
 constexpr int kNamesToChooseFrom = 256;
@@ -18,44 +20,38 @@ constexpr uint32_t kChunksToLookAt = 16;
 
 }  // namespace
 
-void Session::require_alive(Commit& commit, DataId data) {
-  commit.require_present(Guard::session, keys::fence(data.session()));
-}
-
-void Session::lost(uint32_t number) {
-  if (number_ == number) number_.reset();
-}
-
-void Session::avoid(engine::GroupId group) {
-  if (std::ranges::find(avoided_, group) == avoided_.end()) avoided_.push_back(group);
-}
-
 Task<Result<DataId>> Session::new_data(CallContext context) {
-  if (!number_) {
+  // Each time, so that a group that is back is used again at once.
+  probe_avoided();
+  if (!fences_) {
     CO_TRY(co_await opening_.take(1, context.cancel));
-    Result<uint32_t> opened = number_ ? Result<uint32_t>(*number_) : co_await open(context);
+    Result<void> opened;
+    if (!fences_) opened = co_await open(context);
     opening_.give();
     if (!opened) co_return std::move(opened).error().with_context("opening a write session");
   }
-  // Each time: it costs little, because whoever can't says so at once, and a group that is back can be used at once.
-  if (!avoided_.empty()) CO_TRY(co_await put_fences(avoided_, *number_, context));
-  if (!number_) co_return Error(Errc::unavailable, "this gateway was taken for dead; try again");
   co_return next_id();
 }
 
+Task<CommitOutcome> Session::commit(Commit commit, DataId data, engine::GroupId group, RetryBudget& budget) {
+  const std::shared_ptr<Fences> fences = fences_;
+  if (!fences || fences->session() != data.session()) co_return CommitOutcome{.blocked = Guard::session};
+  CommitOutcome outcome = co_await fences->commit(std::move(commit), group, budget);
+  if (outcome.blocked == Guard::session && fences_ == fences) fences_.reset();
+  co_return outcome;
+}
+
 DataId Session::next_id() {
-  const DataId next = DataId::make(*number_, counter_);
+  const DataId next = DataId::make(fences_->session(), counter_);
   if (avoided_.empty()) {
     ++counter_;
     return next;
   }
-  const auto can_take = [&](engine::ChunkId chunk) {
-    return std::ranges::find(avoided_, core_.client.group_of_chunk(chunk)) == avoided_.end();
-  };
+  const auto can_take = [&](engine::ChunkId chunk) { return !avoided_.contains(core_.client.group_of_chunk(chunk)); };
   DataId best = next;
   uint32_t best_chunks = 0;
   for (int i = 0; i < kNamesToChooseFrom && best_chunks < kChunksToLookAt; ++i) {
-    const DataId id = DataId::make(*number_, counter_++);
+    const DataId id = DataId::make(fences_->session(), counter_++);
     uint32_t chunks = 0;
     while (chunks < kChunksToLookAt && can_take(id.chunk(chunks))) ++chunks;
     if (chunks <= best_chunks) continue;
@@ -65,49 +61,41 @@ DataId Session::next_id() {
   return best;
 }
 
-Task<Result<uint32_t>> Session::open(CallContext context) {
-  CO_TRY(const uint32_t number, co_await reserve_number(context));
-  // A fence that is missing in one group would make every commit there fail.
-  if (Result<void> fenced = co_await put_fences(core_.client.all_groups(), number, context); !fenced) {
-    clean_ = false;  // the owner's next life removes what is there of it
-    co_return std::move(fenced).error();
-  }
-  number_ = number;
+Task<Result<void>> Session::open(CallContext context) {
+  CO_TRY(std::shared_ptr<Fences> fences, co_await reserve_number(context));
+  for (const engine::GroupId group : core_.client.all_groups()) avoid(group);
+  probe_avoided();
+  Deadline soon(core_.loop, core_.loop.now() + kFirstProbeTimeout, context.cancel);
+  (void)co_await probes_ended_.wait(soon.token());
+  fences_ = std::move(fences);
   counter_ = 1;
-  co_return number;
+  co_return Result<void>{};
 }
 
-Task<Result<void>> Session::put_fences(std::vector<engine::GroupId> groups, uint32_t number, CallContext context) {
-  std::vector<Result<void>> results(groups.size());
-  Scope scope(core_.loop);
-  for (size_t i = 0; i < groups.size(); ++i) {
-    scope.spawn(&Session::put_fence, this, groups[i], number, &results[i], context);
+void Session::probe_avoided() {
+  // A copy, because a probe may end at once.
+  for (const engine::GroupId group : std::vector(avoided_.begin(), avoided_.end())) {
+    if (!probing_.insert(group).second) continue;
+    probes_ended_.reset();
+    core_.background.spawn(&Session::probe, this, group);
   }
-  co_await scope.join();
-  Result<void> failed;
-  for (size_t i = 0; i < groups.size(); ++i) {
-    if (results[i]) {
-      std::erase(avoided_, groups[i]);
-    } else if (client::out_of_service(results[i].code())) {
-      avoid(groups[i]);
-    } else if (failed) {
-      failed = std::move(results[i]);
-    }
-  }
-  co_return failed;
 }
 
-Task<void> Session::put_fence(engine::GroupId group, uint32_t number, Result<void>* result, CallContext context) {
+// A write, because a group on a failed device still serves reads. No session has the number 0.
+Task<void> Session::probe(engine::GroupId group) {
   kv::Batch batch;
-  batch.mutations.push_back({keys::fence(number), std::string()});
-  *result =
-      co_await core_.client.kv_batch(group, std::move(batch), mem::Purpose::internal, {.deadline = context.deadline});
+  batch.mutations.push_back({keys::fence(0), std::nullopt});
+  if (co_await core_.client.kv_batch(group, std::move(batch), mem::Purpose::internal, core_.background_call())) {
+    avoided_.erase(group);
+  }
+  probing_.erase(group);
+  if (probing_.empty()) probes_ended_.set();
 }
 
-Task<Result<uint32_t>> Session::reserve_number(CallContext context) {
+Task<Result<std::shared_ptr<Fences>>> Session::reserve_number(CallContext context) {
   const engine::GroupId group = core_.client.system_group();
   const std::string counter_key(keys::kSessionCounter);
-  uint32_t lost = 0;
+  RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     CO_TRY(auto old, co_await core_.client.kv_get(group, counter_key, core_.call(context)));
     uint32_t last = 0;
@@ -122,23 +110,22 @@ Task<Result<uint32_t>> Session::reserve_number(CallContext context) {
     commit.require_unchanged(Guard::record, counter_key, std::move(old));
     commit.put(counter_key, encode_session_counter(number));
     commit.put(keys::session(number), record.encode());
-    const auto blocked = co_await commit.run(core_.client, group, mem::Purpose::internal, context.deadline);
-    if (blocked && !*blocked) co_return number;
+    const auto blocked = co_await commit.run(core_.client, group, mem::Purpose::internal, budget.deadline());
+    if (blocked && !*blocked) co_return std::make_shared<Fences>(core_, number, record.encode());
     // A lost answer may cost a number, and leave a session record for the owner's next life to remove.
-    if (!blocked && (blocked.code() != Errc::closed || ++lost == kLostTries)) co_return blocked.error();
+    if (!blocked && !budget.take(blocked.code())) co_return blocked.error();
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }
   co_return Error(Errc::busy, "too many writers start at the same time");
 }
 
 Task<void> Session::close() {
-  if (!number_) co_return;
-  const uint32_t number = *number_;
-  number_.reset();
-  if (!clean_) co_return;
+  const std::shared_ptr<Fences> fences = std::move(fences_);
+  if (!fences || !clean_) co_return;
+  const uint32_t number = fences->session();
   // Not core_.background_call(): its scope is being cancelled.
   const client::CallContext context{.deadline = core_.loop.now() + seconds(5), .cancel = {}};
-  Result<void> done = co_await fence_session(core_.client, number, context);
+  Result<void> done = co_await fences->remove_all(context);
   if (done) {
     kv::Batch batch;
     batch.mutations.push_back({keys::session(number), std::nullopt});
@@ -148,11 +135,13 @@ Task<void> Session::close() {
   if (!done) LOG(info, "write session {} stays for the next start to clean up: {}", number, done.error().to_string());
 }
 
-Task<Result<void>> fence_session(client::Client& client, uint32_t number, client::CallContext context) {
-  for (const engine::GroupId group : client.all_groups()) {
-    kv::Batch batch;
-    batch.mutations.push_back({keys::fence(number), std::nullopt});
-    CO_TRY(co_await client.kv_batch(group, std::move(batch), mem::Purpose::internal, context));
+Task<Result<void>> fence_session(const Base& base, uint32_t number, Id128 owner, client::CallContext context) {
+  kv::Batch mark;
+  mark.mutations.push_back(
+      {keys::session(number), SessionRecord{.owner = owner, .life = {}, .opened_unix_ns = 0}.encode()});
+  CO_TRY(co_await base.client.kv_batch(base.client.system_group(), std::move(mark), mem::Purpose::internal, context));
+  for (const engine::GroupId group : base.client.all_groups()) {
+    CO_TRY(co_await remove_fence(base, group, number, context));
   }
   co_return Result<void>{};
 }

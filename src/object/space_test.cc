@@ -20,8 +20,7 @@ class SpaceTest : public StoreTest {
   void start_janitor(bool sweeps = false) {
     janitor = std::make_unique<Janitor>(
         Janitor::Context{.loop = loop, .client = world.client, .registry = world.registry, .wall = world.wall},
-        Janitor::Options{.groups = world.client.all_groups(),
-                         .sweeps = sweeps,
+        Janitor::Options{.sweeps = sweeps,
                          .identity = {.owner = kNode, .life = Id128{{2, static_cast<uint8_t>(world.lives)}}}});
     janitor->start();
   }
@@ -296,12 +295,12 @@ TEST_F(SpaceTest, ManyRangesSweepTheSame) {
   const Base base{.loop = loop, .client = world.client, .wall = world.wall, .background = scope};
   Sweep sweep(base, metrics, 16);  // one chunk of each group at a time
   const Identity identity{.owner = kNode, .life = Id128{{2, static_cast<uint8_t>(world.lives)}}};
-  const auto before = run(&Sweep::check, &sweep, identity, client::CallContext{});
+  const auto before = run(&Sweep::check, &sweep, identity, std::vector<Id128>{}, client::CallContext{});
   EXPECT_EQ(before->orphans, 7u);
   EXPECT_EQ(before->referenced, 20u + 8u);
   ASSERT_TRUE(run(&Sweep::run, &sweep, identity, client::CallContext{}));
   EXPECT_EQ(metrics.swept_chunks.value(), 7u);
-  const auto after = run(&Sweep::check, &sweep, identity, client::CallContext{});
+  const auto after = run(&Sweep::check, &sweep, identity, std::vector<Id128>{}, client::CallContext{});
   EXPECT_EQ(after->chunks, 28u);
   EXPECT_EQ(after->orphans, 0u);
   EXPECT_TRUE(*body_of("large") == pattern(30 << 20, 1));

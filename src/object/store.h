@@ -7,7 +7,7 @@
 //
 // Making visible is always one conditional batch on the bucket's group, so any number of Stores may work side by side.
 // What they leave behind (replaced and deleted data, finished uploads) is removed by a Janitor (janitor.h), of which
-// the nodes that hold the groups run one for each group.
+// each reactor runs one, for the groups that it leads.
 #pragma once
 
 #include <memory>

@@ -15,8 +15,17 @@ namespace {
 // What isn't seen would be taken for unused.
 constexpr auto kAll = ChunkRange::Missing::is_an_error;
 
+bool is_of_earlier_life(const SessionRecord& record, Identity identity) {
+  return record.owner == identity.owner && record.life != identity.life;
+}
+
+bool is_of_any(const SessionRecord& record, const std::vector<Id128>& nodes) {
+  return std::ranges::find(nodes, record.owner) != nodes.end();
+}
+
 }  // namespace
-Task<Result<Sweep::Sessions>> Sweep::list_sessions(Identity identity, client::CallContext context) {
+
+Task<Result<Sweep::Sessions>> Sweep::list_sessions(client::CallContext context) {
   Sessions out;
   std::string begin(keys::kSessions);
   const std::string end = kv::prefix_end(begin);
@@ -26,9 +35,7 @@ Task<Result<Sweep::Sessions>> Sweep::list_sessions(Identity identity, client::Ca
     for (const kv::KeyValue& item : page.items) {
       const auto number = keys::session_of(item.key);
       if (!number) co_return Error(Errc::corrupt, "a session record with a malformed key");
-      CO_TRY(const auto record, SessionRecord::decode(item.value));
-      const bool dead = record.owner == identity.owner && record.life != identity.life;
-      (dead ? out.dead : out.alive).push_back(*number);
+      CO_TRY(out[*number], SessionRecord::decode(item.value));
     }
     more = page.more;
     if (more) begin = page.items.back().key + '\0';
@@ -37,8 +44,18 @@ Task<Result<Sweep::Sessions>> Sweep::list_sessions(Identity identity, client::Ca
 }
 
 Task<Result<void>> Sweep::run(Identity identity, client::CallContext context) {
-  CO_TRY(const Sessions sessions, co_await list_sessions(identity, context));
-  for (const uint32_t session : sessions.dead) CO_TRY(co_await sweep_session(session, context));
+  CO_TRY(const Sessions sessions, co_await list_sessions(context));
+  for (const auto& [number, record] : sessions) {
+    if (is_of_earlier_life(record, identity)) CO_TRY(co_await sweep_session(number, record.owner, context));
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Sweep::run_for_removed(std::vector<Id128> nodes, client::CallContext context) {
+  CO_TRY(const Sessions sessions, co_await list_sessions(context));
+  for (const auto& [number, record] : sessions) {
+    if (is_of_any(record, nodes)) CO_TRY(co_await sweep_session(number, record.owner, context));
+  }
   co_return Result<void>{};
 }
 
@@ -51,8 +68,8 @@ References Sweep::references_of(const std::vector<engine::ChunkId>& chunks) {
   return References(std::move(ids));
 }
 
-Task<Result<void>> Sweep::sweep_session(uint32_t session, client::CallContext context) {
-  CO_TRY(co_await fence_session(base_.client, session, context));
+Task<Result<void>> Sweep::sweep_session(uint32_t session, Id128 owner, client::CallContext context) {
+  CO_TRY(co_await fence_session(base_, session, owner, context));
   // Counters start at 1, so the first id names no chunk.
   engine::ChunkId after = DataId::make(session, 0).chunk(0);
   const engine::ChunkId end = DataId::make(session, UINT64_MAX).chunk(UINT32_MAX);
@@ -82,24 +99,28 @@ Task<Result<void>> Sweep::sweep_session(uint32_t session, client::CallContext co
       co_await base_.client.kv_batch(base_.client.system_group(), std::move(batch), mem::Purpose::internal, context));
   metrics_.sweeps.add();
   if (seen > 0) {
-    LOG(info, "write session {} of an earlier start is cleaned up: {} chunks looked at, {} unused ones deleted",
-        session, seen, deleted);
+    LOG(info, "dead write session {} is cleaned up: {} chunks looked at, {} unused ones deleted", session, seen,
+        deleted);
   }
   co_return Result<void>{};
 }
 
-Task<Result<OrphanReport>> Sweep::check(Identity identity, client::CallContext context) {
+Task<Result<OrphanReport>> Sweep::check(Identity identity, std::vector<Id128> removed, client::CallContext context) {
   OrphanReport report;
   for (engine::ChunkId after;;) {
     // Who lived at any time during the walk may have had data that was not committed yet when it was looked for.
-    CO_TRY(Sessions before, co_await list_sessions(identity, context));
+    CO_TRY(Sessions sessions, co_await list_sessions(context));
     CO_TRY(const auto range, co_await ChunkRange::list(base_, after, last_chunk(), range_chunks_, kAll, context));
     report.chunks += range.chunks.size();
     if (!range.chunks.empty()) {
       References references = references_of(range.chunks);
       CO_TRY(co_await references.mark(base_, context));
-      CO_TRY(Sessions sessions, co_await list_sessions(identity, context));
-      sessions.alive.insert(sessions.alive.end(), before.alive.begin(), before.alive.end());
+      CO_TRY(Sessions later, co_await list_sessions(context));
+      sessions.merge(later);
+      std::erase_if(sessions, [&](const auto& session) {
+        const SessionRecord& record = session.second;
+        return record.life.is_zero() || is_of_earlier_life(record, identity) || is_of_any(record, removed);
+      });
       for (const engine::ChunkId& chunk : range.chunks) {
         const DataId data = DataId::of_chunk(chunk);
         switch (references.state(data)) {
@@ -110,8 +131,13 @@ Task<Result<OrphanReport>> Sweep::check(Identity identity, client::CallContext c
             ++report.queued;
             break;
           case References::State::none:
-            if (std::ranges::find(sessions.alive, data.session()) != sessions.alive.end()) {
+            if (sessions.contains(data.session())) {
               ++report.in_flight;
+              break;
+            }
+            // A reaper may have deleted the chunk and its queue entry since the chunks were listed.
+            if ((co_await base_.client.chunk_read(chunk, 0, 1, context)).code() == Errc::not_found) {
+              ++report.queued;
               break;
             }
             ++report.orphans;

@@ -6,12 +6,14 @@
 // own.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
 #include "object/chunk_range.h"
 #include "object/core.h"
 #include "object/data_id.h"
+#include "object/records.h"
 #include "object/references.h"
 
 namespace cairn::object {
@@ -36,16 +38,15 @@ class Sweep {
   // All dead sessions of this owner: those of other lives than this one. Errors: the client's, corrupt; what was done
   // stays done.
   Task<Result<void>> run(Identity identity, client::CallContext context);
-  // Looks at all chunks and deletes nothing.
-  Task<Result<OrphanReport>> check(Identity identity, client::CallContext context);
+  // All sessions of nodes that have left the cluster. Errors: as run().
+  Task<Result<void>> run_for_removed(std::vector<Id128> nodes, client::CallContext context);
+  // Looks at all chunks and deletes nothing. The sessions of other nodes count as live, except those of `removed`.
+  Task<Result<OrphanReport>> check(Identity identity, std::vector<Id128> removed, client::CallContext context);
 
  private:
-  struct Sessions {
-    std::vector<uint32_t> alive;
-    std::vector<uint32_t> dead;
-  };
-  Task<Result<Sessions>> list_sessions(Identity identity, client::CallContext context);
-  Task<Result<void>> sweep_session(uint32_t session, client::CallContext context);
+  using Sessions = std::map<uint32_t, SessionRecord>;
+  Task<Result<Sessions>> list_sessions(client::CallContext context);
+  Task<Result<void>> sweep_session(uint32_t session, Id128 owner, client::CallContext context);
   static References references_of(const std::vector<engine::ChunkId>& chunks);
 
   const Base& base_;

@@ -47,19 +47,29 @@ Task<Result<Uploads::Found>> Uploads::find(std::string bucket, std::string key, 
 Task<Result<std::string>> Uploads::create(std::string bucket, std::string key, ObjectStore::UploadOptions options,
                                           CallContext context) {
   const UploadRecord record{.options = std::move(options), .initiated_unix_ns = core_.wall.unix_ns()};
-  const Id128 id = new_upload_id(record.initiated_unix_ns, core_.loop.rng());
   CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
+  RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    // Never the same twice: a lost attempt that applied late would bring a completed upload back, whose abort then
+    // deletes the object's data.
+    const Id128 id = new_upload_id(record.initiated_unix_ns, core_.loop.rng());
     Commit commit;
     commit.require_present(Guard::bucket, keys::bucket_state(ref.id));
-    std::string stored_key = keys::upload(ref.id, key, id);
+    const std::string stored_key = keys::upload(ref.id, key, id);
     if (key.size() > keys::kMaxObjectKey || stored_key.size() > client::Client::kMaxKeyBytes) {
       co_return Error(Errc::too_large, "key");
     }
-    commit.put(std::move(stored_key), record.encode());
-    CO_TRY(const auto blocked, co_await commit.run(core_.client, ref.group, mem::Purpose::client, context.deadline));
-    if (!blocked) co_return id.to_string();
-    CO_TRY(co_await objects_.clear_way(*blocked, bucket, ref, context));
+    commit.put(stored_key, record.encode());
+    const auto blocked = co_await commit.run(core_.client, ref.group, mem::Purpose::client, budget.deadline());
+    if (!blocked) {
+      if (!budget.take(blocked.code())) co_return blocked.error();
+      CO_TRY(const auto stored, co_await core_.client.kv_get(ref.group, stored_key, {.deadline = budget.deadline()}));
+      if (!stored) continue;
+    } else if (*blocked) {
+      CO_TRY(co_await objects_.clear_way(**blocked, bucket, ref, context));
+      continue;
+    }
+    co_return id.to_string();
   }
   co_return Error(Errc::busy, "bucket");
 }
@@ -69,14 +79,15 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
   const Buckets::Ref ref = upload.bucket;
   const std::string part_key = keys::part(ref.id, upload.id, number);
   PartRecord record{.data = sink.data(), .etag = commit.etag, .modified_unix_ns = 0, .checksum = commit.checksum};
+  RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    context.deadline = budget.deadline();
     CO_TRY(auto old_bytes, co_await core_.client.kv_get(ref.group, part_key, core_.call(context)));
     CO_TRY(co_await sink.flush());
     record.modified_unix_ns = core_.wall.unix_ns();
     Commit batch;
     batch.require_present(Guard::upload, keys::upload(ref.id, key, upload.id));
     require_not_frozen(batch, upload.id);
-    Session::require_alive(batch, record.data.id);
     if (old_bytes) {
       CO_TRY(const auto old, PartRecord::decode(*old_bytes));
       if (old.data.size > 0 && old.data.id != record.data.id) {
@@ -87,13 +98,13 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
     }
     batch.require_unchanged(Guard::record, part_key, std::move(old_bytes));
     batch.put(part_key, record.encode());
-    const auto blocked = co_await batch.run(core_.client, ref.group, mem::Purpose::client, context.deadline);
-    if (!blocked) {
+    const CommitOutcome outcome = co_await session_.commit(std::move(batch), record.data.id, ref.group, budget);
+    if (outcome.error) {
       // Nobody else can tell whether it is there: the client sends the part again, and if it is, that replaces it.
-      if (client::outcome_unknown(blocked.code())) sink.abandon();
-      co_return blocked.error();
+      if (outcome.unknown) sink.abandon();
+      co_return *outcome.error;
     }
-    if (!*blocked) {
+    if (!outcome.blocked) {
       sink.keep();
       core_.metrics.commits.add();
       co_return ObjectInfo{.key = std::move(key),
@@ -104,11 +115,10 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
                            .checksum = record.checksum,
                            .parts = {}};
     }
-    switch (**blocked) {
+    switch (*outcome.blocked) {
       case Guard::upload:
         co_return no_upload();
       case Guard::session:
-        session_.lost(record.data.id.session());
         co_return Error(Errc::unavailable, "this gateway was taken for dead; try again");
       case Guard::frozen:
         CO_TRY(co_await wait_until_thawed(core_, ref.group, upload.id, context));
@@ -252,9 +262,10 @@ Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::stri
   // After an unknown outcome the client asks again, and finds the upload or the object.
   if (outcome.error) co_return *outcome.error;
   if (outcome.blocked) {
-    // The bucket may be about to go, or has gone, or we were slow and somebody broke our freeze.
+    // The bucket may be about to go, or has gone, or we were slow and somebody broke our freeze. After a
+    // fenced session the next attempt opens a new one.
     Buckets::Ref ref = upload.bucket;
-    CO_TRY(co_await objects_.clear_way(*outcome.blocked, bucket, ref, context));
+    if (outcome.blocked != Guard::session) CO_TRY(co_await objects_.clear_way(*outcome.blocked, bucket, ref, context));
     try_again = true;
     co_return Error(Errc::busy, "upload");
   }
@@ -289,10 +300,10 @@ Task<Result<void>> Uploads::abort(std::string bucket, std::string key, std::stri
     Commit commit;
     commit.require_present(Guard::upload, keys::upload(upload.bucket.id, key, upload.id));
     require_not_frozen(commit, upload.id);
-    commit.erase(keys::upload(upload.bucket.id, key, upload.id));
     commit.put(keys::garbage(core_.wall.unix_ns(), upload.id), garbage.encode());
+    commit.erase(keys::upload(upload.bucket.id, key, upload.id));
     CO_TRY(const auto blocked,
-           co_await commit.run(core_.client, upload.bucket.group, mem::Purpose::internal, context.deadline));
+           co_await commit.run_repeatable(core_, upload.bucket.group, mem::Purpose::internal, context.deadline));
     if (!blocked) co_return Result<void>{};
     if (*blocked == Guard::frozen) CO_TRY(co_await wait_until_thawed(core_, upload.bucket.group, upload.id, context));
     CO_TRY(co_await core_.pause(attempt, context.cancel));

@@ -39,7 +39,7 @@ class UploadsTest : public StoreTest {
   // Runs a janitor until nothing is left to do.
   void clean_up() {
     Janitor janitor({.loop = loop, .client = world.client, .registry = world.registry, .wall = world.wall},
-                    {.groups = world.client.all_groups(), .identity = {}});
+                    {.identity = {}});
     janitor.start();
     loop.run_for(seconds(60));
     loop.run(&Janitor::close, &janitor);
