@@ -8,7 +8,7 @@ namespace cairn::kv {
 namespace {
 
 // If there is more, the iterator stays at the first key behind the page.
-rocksdb::Status read_forward(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size,
+rocksdb::Status read_forward(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size, size_t item_limit,
                              ScanResult& result) {
   size_t bytes = 0;
   for (it.Seek(options.begin); it.Valid(); it.Next()) {
@@ -19,6 +19,7 @@ rocksdb::Status read_forward(rocksdb::Iterator& it, const ScanOptions& options, 
       result.more = true;
       return rocksdb::Status::OK();
     }
+    if (result.items.size() == item_limit) return rocksdb::Status::Incomplete("a long page");
     bytes += size;
     result.items.push_back({std::string(key), options.keys_only ? std::string() : it.value().ToString()});
   }
@@ -52,9 +53,9 @@ rocksdb::Status confirm_backward(rocksdb::Iterator& it, const ScanOptions& optio
 }  // namespace
 
 rocksdb::Status read_confirmed_page(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size,
-                                    ScanResult& result) {
+                                    size_t item_limit, ScanResult& result) {
   result = {};
-  const rocksdb::Status status = read_forward(it, options, prefix_size, result);
+  const rocksdb::Status status = read_forward(it, options, prefix_size, item_limit, result);
   return status.ok() ? confirm_backward(it, options, prefix_size, result) : status;
 }
 

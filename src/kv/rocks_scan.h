@@ -14,8 +14,9 @@
 namespace cairn::kv {
 
 // The iterator's lower and upper bound are those of `options`, which include the view's prefix; items are returned
-// without it. Errors: the iterator's; Corruption when the two directions disagree.
+// without it. Errors: the iterator's; Corruption when the two directions disagree; Incomplete when the page
+// would have more than `item_limit` items.
 rocksdb::Status read_confirmed_page(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size,
-                                    ScanResult& result);
+                                    size_t item_limit, ScanResult& result);
 
 }  // namespace cairn::kv

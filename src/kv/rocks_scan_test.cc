@@ -232,7 +232,7 @@ TEST_F(OneLevelOfFiles, TheBackwardPassNoticesWhatAnIteratorDrops) {
   cached_only.read_tier = rocksdb::kBlockCacheTier;
   const std::unique_ptr<rocksdb::Iterator> it(rocks.db().NewIterator(cached_only));
   ScanResult result;
-  EXPECT_FALSE(read_confirmed_page(*it, {}, 3, result).ok());
+  EXPECT_FALSE(read_confirmed_page(*it, {}, 3, SIZE_MAX, result).ok());
   EXPECT_LT(result.items.size(), kKeys);
 }
 

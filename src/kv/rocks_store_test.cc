@@ -145,6 +145,18 @@ TEST(RocksStore, ReadsGoToAHelperOnlyWhenTheCacheMisses) {
   EXPECT_EQ(node.scan({.begin = "k", .end = "l", .max_items = 2000, .max_bytes = 10 << 20}).items.size(), 1000u);
 }
 
+TEST(RocksStore, LongPagesAreReadOffTheReactor) {
+  TempDir dir;
+  Node node({.path = dir.path});
+  for (int i = 0; i < 1000; ++i) node.put("k" + std::to_string(i), "value");
+  node.scan({.max_items = 100});  // Caches the block of the store's version record.
+  const uint64_t before = node.counter("kv_store_reads_offloaded_total");
+  EXPECT_EQ(node.scan({.max_items = 100}).items.size(), 100u);
+  EXPECT_EQ(node.counter("kv_store_reads_offloaded_total"), before);
+  EXPECT_EQ(node.scan({}).items.size(), 1000u);
+  EXPECT_EQ(node.counter("kv_store_reads_offloaded_total"), before + 1);
+}
+
 TEST(RocksStore, ScansRangesWithLimits) {
   TempDir dir;
   Node node({.path = dir.path});

@@ -18,6 +18,8 @@ rocksdb::Slice slice(std::string_view text) { return {text.data(), text.size()};
 
 // On the reactor a scan gives up after so many deleted or overwritten keys, and goes to a helper thread.
 constexpr uint64_t kSkippedOnReactor = 512;
+// The same after so many items: each backward step in a memory table is a search, and the reactor's other work waits.
+constexpr size_t kItemsOnReactor = 128;
 
 rocksdb::ReadOptions read_options(bool may_block) {
   rocksdb::ReadOptions options;
@@ -40,7 +42,7 @@ rocksdb::Status scan_range(rocksdb::DB& db, const ScanOptions& options, size_t p
   read.iterate_lower_bound = &begin;
   if (!options.end.empty()) read.iterate_upper_bound = &end;
   const std::unique_ptr<rocksdb::Iterator> it(db.NewIterator(read));
-  return read_confirmed_page(*it, options, prefix_size, result);
+  return read_confirmed_page(*it, options, prefix_size, may_block ? SIZE_MAX : kItemsOnReactor, result);
 }
 
 // After a scan that passed over many deleted keys: without this every page of a listing would pass over them again.
