@@ -1,5 +1,5 @@
-"""Ceph with one monitor, one OSD on BlueStore and one replica, to compare with. All of it in a folder, on loopback, in processes
-that end with it. From Debian's packages: scripts/setup.sh --bench."""
+"""Ceph with one monitor, and an OSD on BlueStore and a replica for each device, to compare with. All of it in a folder, on
+loopback, in processes that end with it. From Debian's packages: scripts/setup.sh --bench."""
 
 import os
 import socket
@@ -27,14 +27,16 @@ log file = {folder}/$name.log
 mon cluster log file = {folder}/cluster.log
 crash dir = {folder}
 mon data = {folder}/mon
-osd data = {folder}/osd
+osd data = {folder}/osd$id
 osd objectstore = bluestore
 osd crush chooseleaf type = 0
-osd pool default size = 1
-osd pool default min size = 1
+osd pool default size = {size}
+osd pool default min size = {quorum}
 mon allow pool size one = true
 mon allow pool delete = true
 osd pool default pg autoscale mode = off
+"""
+SMALL_CACHE = """
 bluestore cache size = 67108864
 bluestore cache autotune = false
 """
@@ -55,8 +57,9 @@ def free_ports(count):
 class Cluster:
     """with Cluster(folder, device) as cluster: the pool is there, and `cluster.config` names it to clients."""
 
-    def __init__(self, folder, device):
-        self.folder, self.device, self.config = folder, device, folder / "ceph.conf"
+    def __init__(self, folder, *devices, settings=SMALL_CACHE):
+        self.folder, self.devices, self.config = folder, devices, folder / "ceph.conf"
+        self.settings = settings
         self.processes = []
 
     def __enter__(self):
@@ -78,7 +81,7 @@ class Cluster:
         return done.stdout
 
     def spawn(self, program, name):
-        output = open(self.folder / f"{program}.out", "wb")
+        output = open(self.folder / f"{program}.{name}.out", "wb")
         with output:
             self.processes.append(subprocess.Popen([program, "-c", str(self.config), "-i", name, "-f"], stdout=output, stderr=output))
 
@@ -87,18 +90,21 @@ class Cluster:
         new, old = free_ports(2)
         monitor = f"[v2:127.0.0.1:{new},v1:127.0.0.1:{old}]"
         fsid = uuid.uuid4()
-        self.config.write_text(CONFIG.format(fsid=fsid, monitor=monitor, folder=self.folder))
+        size = len(self.devices)
+        self.config.write_text(CONFIG.format(fsid=fsid, monitor=monitor, folder=self.folder, size=size, quorum=size // 2 + 1)
+                               + self.settings)
         monitors = self.folder / "monmap"
         self.tool("monmaptool", "--create", "--fsid", fsid, "--addv", "a", monitor, monitors)
         self.tool("ceph-mon", "--mkfs", "-i", "a", "--monmap", monitors)
         self.spawn("ceph-mon", "a")
-        store = uuid.uuid4()
-        number = self.tool("ceph", "osd", "new", store).strip()
-        data = self.folder / "osd"
-        data.mkdir()
-        os.symlink(self.device, data / "block")
-        self.tool("ceph-osd", "-i", number, "--mkfs", "--osd-uuid", store)
-        self.spawn("ceph-osd", number)
+        for device in self.devices:
+            store = uuid.uuid4()
+            number = self.tool("ceph", "osd", "new", store).strip()
+            data = self.folder / f"osd{number}"
+            data.mkdir()
+            os.symlink(device, data / "block")
+            self.tool("ceph-osd", "-i", number, "--mkfs", "--osd-uuid", store)
+            self.spawn("ceph-osd", number)
         self.tool("ceph", "osd", "pool", "create", POOL, 32, 32)
         self.wait_until_clean()
 

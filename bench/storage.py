@@ -94,7 +94,8 @@ class Fio:
             percentiles = {part: percentiles[part] + flushed[part] for part in percentiles}
         count = max(done["total_ios"], 1)
         return {"iops": done["iops"], "p50_us": percentiles["50.000000"] / 1e3, "p99_us": percentiles["99.000000"] / 1e3,
-                "p999_us": percentiles["99.900000"] / 1e3, "cpu_us_per_op": max(cpu - self.start_cpu, 0) / count * 1e6,
+                "p999_us": percentiles["99.900000"] / 1e3, "max_us": done["lat_ns"]["max"] / 1e3,
+                "cpu_us_per_op": max(cpu - self.start_cpu, 0) / count * 1e6,
                 "written_per_byte": written / (count * size)}
 
     def on_device(self, path, span_mib, op, size, depth, seconds, polls=False):

@@ -1,0 +1,193 @@
+"""What bench/replication.py measures: a cluster of Cairn and one of Ceph, each with one written volume."""
+
+import concurrent.futures
+import contextlib
+import json
+import os
+import pathlib
+import re
+import signal
+import sys
+import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+import bluestore
+import lib
+import storage
+from storage import KIB, MIB
+
+sys.path.insert(0, str(lib.ROOT / "tests/lib"))
+from cairntest import cluster as clusters  # noqa: E402
+from cairntest import nvme  # noqa: E402
+
+Figures = dict[str, float]
+SPAN_MIB = 256
+CHUNK = 4 * MIB
+NQN = "nqn.2026-12.io.cairn:default"
+
+
+def resident_mib(pids: Sequence[int]) -> float:
+    sizes = (re.findall(r"^VmRSS:\s+(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text(), re.M) for pid in pids)
+    return sum(int(size[0]) for size in sizes) / 1024
+
+
+def with_servers(pids: Sequence[int], measure: Callable[[], tuple[Figures, float]]) -> Figures:
+    """`measure` gives its figures and how many operations it made."""
+    before = sum(map(lib.cpu_seconds, pids))
+    figures, operations = measure()
+    spent = max(sum(map(lib.cpu_seconds, pids)) - before, 0.01)
+    return figures | {"server_cpu_us": spent * 1e6 / operations, "per_cpu_second": operations / spent}
+
+
+class Cairn:
+    """One node for each device, with default settings but for shared memory. The host talks to the first."""
+
+    def __init__(self, ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack) -> None:
+        self.ctx = ctx
+        os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
+        defaults = {"reactors": 1, "memory.arena": "auto", "store.cache": "auto", "mode": "automatic"}
+        self.cluster = clusters.Cluster(1, settings=defaults, replicas=len(devices))
+        stack.callback(self.cluster.__exit__, None)
+        first = self.cluster.add({"device.path": devices[0]})
+        if len(devices) > 1:
+            self.cluster.start()
+            for device in devices[1:]:
+                self.cluster.add({"device.path": device})
+            self.wait_for_leaders()
+        image = ctx.scratch / "image"
+        storage.write_out(image, SPAN_MIB)
+        first.answer("volume", "import", "bench", str(image), "--format", "raw")
+        image.unlink()
+
+    def wait_for_leaders(self) -> None:
+        self.cluster.wait_healthy()
+
+        def even() -> bool:
+            counts = [node["leaders"] for node in self.cluster.listed().values()]
+            return bool(max(counts) - min(counts) <= 1)
+        clusters.eventually(even, "leaders spread evenly")
+
+    def pids(self) -> list[int]:
+        return [pid for node in self.cluster.nodes for pid in (node.process.pid, *node.etcd_pids())]
+
+    def run(self, op: str, size: int, depth: int, seconds: float) -> Figures:
+        def measure() -> tuple[Figures, float]:
+            command = [self.ctx.program("cairn-bench"), "nvme", self.cluster.nodes[0].endpoint("nvmf"), "--op", op,
+                       "--size", size, "--depth", depth, "--seconds", seconds, "--overwrite", "--json"]
+            run = self.ctx.json(*command, *(["--sequential"] if size >= MIB else []), timeout=120)["runs"][0]
+            return ({"iops": run["per_second"], "p50_us": run["p50_us"], "p99_us": run["p99_us"],
+                     "client_cpu_us": run["cpu_us"]}, run["operations"])
+        return with_servers(self.pids(), measure)
+
+    def idle_percent(self, seconds: float) -> list[float]:
+        """Of a core, for each cairnd."""
+        pids = [node.process.pid for node in self.cluster.nodes]
+        before = list(map(lib.cpu_seconds, pids))
+        time.sleep(seconds)
+        return [(lib.cpu_seconds(pid) - start) * 100 / seconds for pid, start in zip(pids, before)]
+
+    def chunks_by_leader(self, victim: Any, host: Any) -> dict[bool, int]:
+        """The offsets of a chunk that the victim leads, and of one that it follows."""
+        found: dict[bool, int] = {}
+        for offset in range(0, SPAN_MIB * MIB, CHUNK):
+            before = victim.answer("status")["groups"]
+            for _ in range(50):
+                host.write(offset, bytes(4 * KIB))
+            after = victim.answer("status")["groups"]
+            _, group = max(zip(before, after), key=lambda pair: pair[1]["last_index"] - pair[0]["last_index"])
+            found[group["role"] == "leader"] = offset
+            if len(found) == 2:
+                break
+        return found
+
+    def pauses(self, number: int, silently: bool) -> dict[bool, float]:
+        """The longest write in seconds while a node dies, by whether it led the data. The host is at another node."""
+        victim, gateway = self.cluster.nodes[number], self.cluster.nodes[(number + 1) % 3]
+
+        def write_on(offset: int, until: float) -> float:
+            longest = 0.0
+            with nvme.Host(gateway.endpoint("nvmf"), NQN, 1, 2 + offset // CHUNK) as host:
+                while (began := time.monotonic()) < until:
+                    host.write(offset, bytes(4 * KIB))
+                    longest = max(longest, time.monotonic() - began)
+                    time.sleep(0.002)
+            return longest
+        with nvme.Host(gateway.endpoint("nvmf"), NQN, 1, 1) as probe:
+            chunks = self.chunks_by_leader(victim, probe)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            writers = {leads: pool.submit(write_on, offset, time.monotonic() + 9) for leads, offset in chunks.items()}
+            time.sleep(1)
+            (victim.pause if silently else victim.kill)()
+            found = {leads: writer.result() for leads, writer in writers.items()}
+        if silently:
+            victim.resume()
+        else:
+            victim.start()
+        self.wait_for_leaders()
+        return found
+
+
+class Ceph:
+    """An OSD for each device and as many replicas, with Ceph's defaults. fio uses librbd, without its write cache."""
+
+    NAME = "Ceph 16.2, three OSDs"
+
+    def __init__(self, ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack) -> None:
+        self.fio = storage.Fio()
+        cluster = bluestore.Cluster(ctx.scratch / "ceph", *devices, settings="rbd cache = false\n")
+        self.ceph = stack.enter_context(cluster)
+        os.environ["CEPH_CONF"] = str(self.ceph.config)
+        self.ceph.tool("rbd", "create", f"{bluestore.POOL}/bench", "--size", SPAN_MIB, "--image-feature", "layering")
+        self.target = ["--ioengine=rbd", "--clientname=admin", f"--pool={bluestore.POOL}", "--rbdname=bench"]
+        self.fio.run("write", MIB, 8, 600, [*self.target, "--rw=write", "--time_based=0"])
+
+    def pids(self) -> list[int]:
+        return [process.pid for process in self.ceph.processes]
+
+    def run(self, op: str, size: int, depth: int, seconds: float) -> Figures:
+        def measure() -> tuple[Figures, float]:
+            run = self.fio.run(op, size, depth, seconds, self.target + ([f"--rw={op}"] if size >= MIB else []))
+            return ({"iops": run["iops"], "p50_us": run["p50_us"], "p99_us": run["p99_us"],
+                     "client_cpu_us": run["cpu_us_per_op"]}, max(run["iops"] * seconds, 1))
+        return with_servers(self.pids(), measure)
+
+    def pauses(self, number: int, silently: bool) -> dict[bool, float]:
+        image = json.loads(self.ceph.tool("rbd", "info", f"{bluestore.POOL}/bench", "--format", "json"))
+        chunks: dict[bool, int] = {}
+        for index in range(SPAN_MIB * MIB // CHUNK):
+            place = self.ceph.tool("ceph", "osd", "map", bluestore.POOL, f"{image['block_name_prefix']}.{index:016x}",
+                                   "--format", "json")
+            chunks[json.loads(place)["acting_primary"] == number] = index * CHUNK
+            if len(chunks) == 2:
+                break
+        victim = next(p for p in self.ceph.processes if p.args[0] == "ceph-osd" and p.args[-2] == str(number))
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            writers = {leads: pool.submit(self.fio.run, "write", 4 * KIB, 1, 8,
+                                          [*self.target, f"--offset={offset}", f"--size={CHUNK}"])
+                       for leads, offset in chunks.items()}
+            time.sleep(3)
+            victim.send_signal(signal.SIGSTOP if silently else signal.SIGKILL)
+            found = {leads: writer.result()["max_us"] / 1e6 for leads, writer in writers.items()}
+        victim.kill()
+        victim.wait()
+        self.ceph.processes.remove(victim)
+        self.ceph.spawn("ceph-osd", str(number))
+
+        def all_up() -> bool:
+            return bool(json.loads(self.ceph.tool("ceph", "osd", "stat", "--format", "json"))["num_up_osds"] == 3)
+        clusters.eventually(all_up, "the OSD is back")
+        time.sleep(10)  # Without a manager nothing tells when its recovery has ended.
+        return found
+
+
+@contextlib.contextmanager
+def fast_devices(count: int, mib: int) -> Iterator[list[pathlib.Path]]:
+    """Loop devices over memory, written once; none without the right to make them."""
+    with contextlib.ExitStack() as stack:
+        devices = [stack.enter_context(storage.memory_device(mib)) for _ in range(count)]
+        if None in devices:
+            devices = []
+        for device in devices:
+            storage.write_out(device, mib)
+        yield devices
