@@ -49,6 +49,10 @@ class Gateways(suite.unittest.TestCase):
     def start(self, gateways, settings=None):
         """A node, and gateways with ports that stay the same."""
         settings = settings or {}
+        if "CAIRN_TEST_NODES" in os.environ:
+            self.node = self.enterContext(nodes.make(settings={"reactors": 2, **settings}))
+            self.gateways = self.node.others.nodes[:gateways]
+            return
         self.node = nodes.Node(settings={"reactors": 2, **settings})
         self.addCleanup(self.node.close)
         self.node.start()

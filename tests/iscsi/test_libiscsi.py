@@ -102,10 +102,10 @@ class Outcome:
 
 def against_cairn(block):
     """By two paths: the node, and a gateway in a process of its own."""
-    with nodes.Node(settings={"reactors": 2}) as node:
+    with nodes.make(settings={"reactors": 2}) as node:
         made = node.cli("volume", "create", "disk", str(VOLUME_BYTES), "--block", str(block))
         assert made.returncode == 0, made.stderr
-        with nodes.Node(settings={"gateway.node": node.endpoint("srpc"), "reactors": 1, "memory.arena": "64MiB"}) as gateway:
+        with node.second_path() as gateway:
             return Outcome("ALL", *(f"iscsi://{one.endpoint('iscsi')}/iqn.2026-12.io.cairn:default/0" for one in (node, gateway)))
 
 

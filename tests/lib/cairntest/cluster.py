@@ -8,6 +8,7 @@
         cluster.wait_healthy()
 """
 
+import contextlib
 import json
 import os
 import pathlib
@@ -169,3 +170,27 @@ class Cluster:
                     node.kill()
         if errors:
             raise errors[0]
+
+
+class Facade(Member):
+    """The last node of a cluster, for suites that were written for a single one."""
+
+    def __init__(self, count, device_size="2GiB", settings=None):
+        settings = {"memory.arena": "auto", **(settings or {})}
+        super().__init__(device_size, settings)
+        self.others = Cluster(count - 1, device_size, settings)
+
+    def __enter__(self):
+        self.token = self.others.__enter__().token
+        self.start()
+        self.others.wait_healthy()
+        return self
+
+    def __exit__(self, *error):
+        try:
+            super().__exit__(*error)
+        finally:
+            self.others.__exit__(*error)
+
+    def second_path(self):
+        return contextlib.nullcontext(self.others.nodes[0])

@@ -140,6 +140,10 @@ class Node:
                 self.autopsy()
         self.close()
 
+    def second_path(self):
+        """For `with`: another way to its volumes."""
+        return Node(settings={"gateway.node": self.endpoint("srpc"), "reactors": 1, "memory.arena": "64MiB"})
+
     # -- looking at it
 
     def endpoint(self, service="s3"):
@@ -232,6 +236,10 @@ class External(Node):
 
 
 def make(**kwargs):
+    """With CAIRN_TEST_NODES=n, a node that has joined a cluster of n."""
+    if "CAIRN_TEST_NODES" in os.environ:
+        from cairntest import cluster
+        return cluster.Facade(int(os.environ["CAIRN_TEST_NODES"]), **kwargs)
     return External() if "CAIRN_TEST_ENDPOINT" in os.environ else Node(**kwargs)
 
 

@@ -1,0 +1,175 @@
+#!/usr/bin/env python3
+"""Three and five nodes in network namespaces, with one and two reactors, under checked S3 and block load with snapshots
+and reservations, while each in turn fails in every way. CAIRN_ROLLING_RESTARTS: how many restarts (15)."""
+
+import contextlib
+import os
+import pathlib
+import signal
+import sys
+import time
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import network, payload, suite  # noqa: E402
+from cairntest.checked_load import BUCKET, CheckedLoad  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
+
+MIB = 1 << 20
+PAUSE_SECONDS = 20
+CUT_SECONDS = 10
+
+
+def codes(node):
+    return {problem["code"] for problem in node.health()["problems"]}
+
+
+class ThreeNodes(unittest.TestCase):
+    count = 3
+
+    @contextlib.contextmanager
+    def loaded(self, **settings):
+        with network.NetworkCluster(self.count, settings=settings) as cluster, CheckedLoad(cluster) as load:
+            yield cluster, load
+            cluster.wait_healthy()
+            load.wait_for_progress()
+
+    def each_node(self, harm, repair, seconds=0):
+        with self.loaded() as (cluster, load):
+            for node in cluster.nodes:
+                harm(cluster, node)
+                until = time.monotonic() + seconds
+                load.wait_for_progress()
+                time.sleep(max(0, until - time.monotonic()))
+                repair(cluster, node)
+                cluster.wait_healthy()
+
+    def test_each_is_killed(self):
+        self.each_node(lambda _, node: node.kill(), lambda _, node: node.start())
+
+    def test_each_is_paused(self):
+        self.each_node(lambda _, node: node.pause(), lambda _, node: node.resume(), PAUSE_SECONDS)
+
+    def test_each_is_cut_off(self):
+        self.each_node(network.NetworkCluster.cut, network.NetworkCluster.reconnect, CUT_SECONDS)
+
+    def test_each_is_cut_one_way(self):
+        def cut(cluster, node):
+            deaf = cluster.nodes.index(node) % 2 == 0
+            cluster.cut(node, incoming=deaf, outgoing=not deaf)
+        self.each_node(cut, network.NetworkCluster.reconnect, CUT_SECONDS)
+
+    def test_each_cannot_be_called_but_can_call(self):
+        def firewall(cluster, node):
+            node.machine.drop(incoming=f"ip saddr {cluster.PEERS} tcp dport 9002")
+            node.cut_off = True
+        self.each_node(firewall, network.NetworkCluster.reconnect, CUT_SECONDS)
+
+    def test_all_are_killed_at_once(self):
+        with self.loaded() as (cluster, load):
+            for _ in range(3):
+                for node in cluster.nodes:
+                    node.process.kill()
+                for node in cluster.nodes:
+                    node.kill()
+                for node in cluster.nodes:
+                    node.start()
+                load.wait_for_progress()
+
+    def test_without_a_quorum_clients_get_errors_and_nothing_is_rebuilt(self):
+        with self.loaded(**{"cluster.rebuild_after": "5s"}) as (cluster, load):
+            survivor, *others = cluster.nodes
+            survivor.s3().put(BUCKET, "probe", b"old")
+            epoch = survivor.health()["epoch"]
+            for node in others:
+                node.kill()
+            eventually(lambda: {"groups_unavailable", "rebuild_paused"} <= codes(survivor), "the alarm")
+            for method in ("GET", "PUT"):
+                self.assertEqual(survivor.s3(120).request(method, BUCKET, "probe").status, 503)
+            self.assertEqual(survivor.health()["epoch"], epoch)
+            for node in others:
+                node.start()
+
+    def test_etcd_is_stopped_and_nodes_restart_meanwhile(self):
+        with self.loaded() as (cluster, load):
+            for node in cluster.nodes:
+                os.kill(node.etcd_pids()[0], signal.SIGSTOP)
+            eventually(lambda: "etcd_unavailable" in codes(cluster.any()), "etcd is missed")
+            for node in cluster.nodes:
+                node.kill()
+                load.wait_for_progress()
+                node.settings["cluster.etcd"] = "/bin/false"
+                node.start()
+                cluster.wait_healthy()
+            self.assertIn("etcd_unavailable", codes(cluster.any()))
+            for node in cluster.nodes:
+                del node.settings["cluster.etcd"]
+                node.restart()
+            eventually(lambda: not codes(cluster.any()), "etcd is back")
+
+    def test_rolling_restarts_with_packet_loss(self):
+        with self.loaded() as (cluster, load):
+            for node in cluster.nodes:
+                node.machine.drop(incoming=f"ip saddr {cluster.PEERS} iifname eth0 numgen random mod 100 < 5")
+            for turn in range(int(os.environ.get("CAIRN_ROLLING_RESTARTS", 15))):
+                cluster.nodes[turn % self.count].restart()
+                load.wait_for_progress(1)
+            for node in cluster.nodes:
+                cluster.reconnect(node)
+
+
+class FiveNodes(ThreeNodes):
+    count = 5
+
+
+class Disks(unittest.TestCase):
+    def test_a_disk_fails(self):
+        with network.NetworkCluster(2, settings={"cluster.rebuild_after": "20s"}) as cluster:
+            disk = cluster.nodes[0].folder / "disk"
+            disk.mkdir()
+            suite.run(["mount", "-t", "tmpfs", "-o", "size=600m", "tmpfs", disk])
+            with open(disk / "image", "wb") as image:
+                image.truncate(512 * MIB)
+            device = suite.run(["losetup", "--find", "--show", disk / "image"]).stdout.strip()
+            try:
+                victim = cluster.add({"device.path": device})
+                cluster.wait_healthy()
+                with CheckedLoad(cluster) as load:
+                    # The next write to a fresh place of the loop device fails.
+                    with contextlib.suppress(OSError), open(disk / "filler", "wb", buffering=0) as filler:
+                        while True:
+                            filler.write(bytes(MIB))
+                    eventually(lambda: "device_failed" in codes(cluster.any()), "the disk fails")
+                    load.wait_for_progress()
+                    for number in range(32):
+                        victim.s3().put(BUCKET, f"late{number}", payload.make(number, 100_000))
+                    cluster.add()
+                    cluster.wait_healthy()
+                    self.assertEqual(cluster.listed()[victim.id]["replicas"], 0)
+                    load.wait_for_progress()
+            finally:
+                suite.run(["losetup", "--detach", device])
+                suite.run(["umount", "--lazy", disk])
+
+    def test_a_follower_is_full(self):
+        with network.NetworkCluster(2) as cluster:
+            cluster.add({"device.size": "256MiB"})
+            cluster.wait_healthy()
+            with CheckedLoad(cluster) as load:
+                s3, body, stored = cluster.any().s3(), payload.make("filler", 4 * MIB), []
+                available = cluster.any().answer("status")["pools"][0]["available_bytes"]
+                while (reply := s3.request("PUT", BUCKET, f"fill{len(stored)}", body=body)).status == 200:
+                    stored.append(f"fill{len(stored)}")
+                self.assertEqual(reply.status, 507, reply)
+                self.assertAlmostEqual(len(stored) * len(body) / available, 1, delta=0.2)
+                for key in stored:
+                    self.assertEqual(s3.get(BUCKET, key).body, body)
+                    s3.delete(BUCKET, key)
+                eventually(lambda: s3.request("PUT", BUCKET, "again", body=body).status == 200, "space comes back")
+                cluster.wait_healthy()
+                load.wait_for_progress()
+
+
+if __name__ == "__main__":
+    network.enter_own_network()
+    suite.main()

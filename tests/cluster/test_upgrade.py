@@ -1,0 +1,62 @@
+#!/usr/bin/env python3
+"""What the released cairnd has stored opens, and becomes the first node of a cluster. The release is built from this
+repository's history, once, into the build folder."""
+
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import iscsi, payload, suite  # noqa: E402
+from cairntest import node as nodes  # noqa: E402
+from cairntest.cluster import Cluster, Member  # noqa: E402
+
+RELEASE = "1f4f67b"
+IQN = "iqn.2026-12.io.cairn:default"
+OBJECTS = {f"k{size}": payload.make(size, size) for size in (0, 100, 16384, 70_000, 5 << 20, 9 << 20)}
+
+
+def released_cairnd():
+    source = nodes.bin_folder() / f"release-{RELEASE}"
+    program = source / "build/release/cairnd"
+    if not program.exists():
+        source.mkdir(exist_ok=True)
+        suite.run(["git", "archive", "--output", source / "source.tar", RELEASE], cwd=nodes.ROOT)
+        suite.run(["tar", "xf", "source.tar"], cwd=source)
+        suite.run(["cmake", "--preset", "release"], cwd=source)
+        suite.run(["cmake", "--build", "build/release", "--target", "cairnd"], cwd=source, timeout=3000)
+    return str(program)
+
+
+class Upgrade(unittest.TestCase):
+    def check(self, node):
+        for key, body in OBJECTS.items():
+            self.assertEqual(node.s3().get("old", key).body, body, key)
+        self.assertEqual(sorted(node.s3().list_keys("old")), sorted(OBJECTS))
+        for lun, seed in enumerate(("after", "before")):
+            with iscsi.Initiator(node.endpoint("iscsi"), IQN, lun) as disk:
+                self.assertEqual(disk.read(5 << 20, 65536), payload.make(seed, 65536))
+
+    def test_a_released_node_with_data_becomes_a_cluster_and_is_then_lost(self):
+        node = Member(settings={"reactors": 2}, command=[released_cairnd()]).start()
+        node.s3().create_bucket("old")
+        node.answer("volume", "create", "disk", "1GiB")
+        with iscsi.Initiator(node.endpoint("iscsi"), IQN, 0) as disk:
+            disk.write(5 << 20, payload.make("before", 65536))
+            node.answer("snapshot", "create", "disk@then")
+            node.answer("volume", "create", "clone", "--from", "disk@then")
+            node.answer("checkpoint")
+            disk.write(5 << 20, payload.make("after", 65536))
+        for key, body in OBJECTS.items():
+            node.s3().put("old", key, body)
+        node.kill()  # Some of it is in a checkpoint, and some only in the journal.
+        node._command = [str(nodes.bin_folder() / "cairnd")]
+        self.check(node.start())
+        with Cluster(3, first=node) as cluster:
+            node.kill()
+            for other in cluster.nodes[1:]:
+                self.check(other)
+
+
+if __name__ == "__main__":
+    suite.main()
