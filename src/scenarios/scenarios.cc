@@ -9,6 +9,7 @@
 #include "scenarios/replica_scenario.h"
 #include "scenarios/scenario.h"
 #include "scenarios/srpc_scenario.h"
+#include "scenarios/volume_scenario.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -23,6 +24,8 @@ constexpr std::array kScenarios = {
              &run_replica_scenario},
     Scenario{"gateway", "hosts that reach a volume by two gateways, which are cut off, stand still and come back",
              &run_gateway_scenario},
+    Scenario{"volumes", "multipath hosts, snapshots and preempts on a cluster whose volume manager fails",
+             &run_volume_scenario},
     Scenario{"kv", "the key-value machine over a store that forgets what was not flushed", &run_kv_scenario},
 };
 

@@ -1,0 +1,135 @@
+// Stories of volumes on a cluster that random faults don't tell.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "block/gateway_numbers.h"
+#include "scenarios/volume_world.h"
+
+namespace cairn::scenarios {
+namespace {
+
+class VolumeFailover : public ::testing::Test {
+ protected:
+  using End = ClusterMachine::End;
+  using Action = block::ReservationCommand::Action;
+
+  VolumeFailover() {
+    EXPECT_TRUE(world.wait_until_served(seconds(30)));
+    EXPECT_TRUE(world.call(1, VolumeWorld::admin("create v")));
+  }
+  ~VolumeFailover() override { EXPECT_EQ(world.cluster.check.failure(), std::nullopt); }
+
+  void enrol(const char* host, uint64_t key, bool persistent) {
+    ASSERT_TRUE(world.call(
+        2, VolumeWorld::reserve(
+               "v",
+               {.action = Action::register_key, .host = host, .new_key = key, .keep_through_power_loss = persistent})));
+  }
+  size_t registrants(uint32_t node) { return world.node(node)->volume("v")->reservations().registrants.size(); }
+  void start_all() {
+    for (uint32_t number = 0; number < world.size(); ++number) {
+      if (world.node(number) == nullptr) world.start(number);
+    }
+    ASSERT_TRUE(world.wait_until_served(seconds(60)));
+  }
+  // As a separate gateway would, on the client of a node.
+  Result<uint16_t> take_number(uint8_t gateway) {
+    ClusterMachine& machine = *world.cluster.machines.front();
+    return world.cluster.sim.run(machine.loop(), &block::number_of_gateway, std::ref(machine.node().client()),
+                                 Id128{{8, gateway}}, client::CallContext{}, uint16_t{2});
+  }
+
+  mem::Arena arena = *mem::Arena::create(kArenaBytes);
+  RunInput input{.seed = 3, .arena = arena};
+  VolumeWorld world{input, {.machines = 3, .groups = 2}};
+};
+
+TEST_F(VolumeFailover, NodesKeepDistinctNumbersAndTheFirstHasNumberOne) {
+  const std::vector before{world.node(0)->number(), world.node(1)->number(), world.node(2)->number()};
+  EXPECT_EQ(before.front(), 1);
+  EXPECT_THAT(before, ::testing::UnorderedElementsAre(1, 2, 3));
+  world.stop_all(End::power_loss);
+  world.start(2);
+  world.start(1);
+  ASSERT_TRUE(world.wait_until_served(seconds(60)));
+  start_all();
+  EXPECT_EQ(before, (std::vector{world.node(0)->number(), world.node(1)->number(), world.node(2)->number()}));
+}
+
+TEST_F(VolumeFailover, VolatileRegistrationSurvivesRollingRestartsButNotALossOfAllNodes) {
+  enrol("host", 1, false);
+  for (const End how : {End::kill, End::stop}) {
+    for (uint32_t number = 0; number < world.size(); ++number) {
+      world.stop(number, how);
+      start_all();
+      EXPECT_EQ(registrants(number), 1U);
+    }
+  }
+  world.stop_all(End::power_loss);
+  start_all();
+  EXPECT_EQ(registrants(0), 0U);
+}
+
+TEST_F(VolumeFailover, OneSurvivingNodeKeepsVolatileRegistrations) {
+  enrol("host", 1, false);
+  world.stop(0, End::kill);
+  world.stop(1, End::kill);
+  world.cluster.sim.run_for(seconds(30));
+  EXPECT_FALSE(world.node(2)->connected()) << "hosts wait at a node without a quorum";
+  start_all();
+  EXPECT_EQ(registrants(0), 1U);
+}
+
+TEST_F(VolumeFailover, PersistentRegistrationSurvivesALossOfAllNodes) {
+  enrol("host", 1, true);
+  world.stop_all(End::power_loss);
+  start_all();
+  EXPECT_EQ(registrants(1), 1U);
+}
+
+TEST_F(VolumeFailover, HostsSeeNoChangeOfPathsButForTheDeadManagers) {
+  const uint32_t victim = *world.manager();
+  const VolumeNode& other = *world.node((victim + 1) % 3);
+  block::Paths expected = other.paths();
+  expected.remove(world.node(victim)->number());
+  world.stop(victim, End::power_loss);
+  ASSERT_TRUE(world.wait_until_served(seconds(30)));
+  EXPECT_EQ(other.paths(), expected);
+  EXPECT_EQ(other.drops(), 0U);
+}
+
+TEST_F(VolumeFailover, WritesGoOnWhileThereIsNoManager) {
+  const uint32_t victim = *world.manager();
+  const uint32_t other = (victim + 1) % 3;
+  world.cluster.machines[victim]->loop().freeze(seconds(30));
+  const Time failed = world.cluster.sim.now();
+  for (uint32_t slot = 0; slot < 4; ++slot) EXPECT_TRUE(world.call(other, VolumeWorld::write("v", slot, 1)));
+  EXPECT_LT(world.cluster.sim.now() - failed, seconds(3));
+  EXPECT_TRUE(world.call(other, VolumeWorld::admin("snapshot v s")));
+  EXPECT_LT(world.cluster.sim.now() - failed, seconds(13));
+}
+
+TEST_F(VolumeFailover, NodeWithoutANumberSaysSoAndTakesARemovedNodes) {
+  const uint16_t number = world.node(2)->number();
+  world.stop(2, End::stop);
+  ClusterMachine& first = *world.cluster.machines.front();
+  ASSERT_TRUE(world.cluster.sim.run(first.loop(), &block::forget_gateway, std::ref(first.node().client()), number,
+                                    client::CallContext{}));
+  ASSERT_EQ(*take_number(0), number);
+  for (uint8_t gateway = 1; gateway <= block::Paths::kMostGateways - 3; ++gateway) ASSERT_TRUE(take_number(gateway));
+  world.start(2);
+  world.cluster.sim.run_for(seconds(10));
+  ASSERT_EQ(world.node(2)->health().code(), Errc::no_space);
+  EXPECT_THAT(world.node(2)->health().error().message(), ::testing::HasSubstr("at most 15"));
+  EXPECT_TRUE(world.cluster.sim.run(world.cluster.machines[2]->loop(), &VolumeNode::admin, world.node(2),
+                                    std::string("snapshot v s")));
+
+  world.cluster.map.removed_nodes.push_back(Id128{{8, 0}});
+  ++world.cluster.map.epoch;
+  world.cluster.publish_map();
+  ASSERT_TRUE(world.wait_until_served(seconds(30)));
+  EXPECT_EQ(world.node(2)->number(), number);
+}
+
+}  // namespace
+}  // namespace cairn::scenarios
