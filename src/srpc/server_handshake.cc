@@ -6,6 +6,7 @@
 #include <cstring>
 #include <utility>
 
+#include "srpc/leased_client.h"
 #include "srpc/server_connection.h"
 #include "srpc/server_metrics.h"
 
@@ -101,7 +102,7 @@ void ServerConnection::serve_or_refuse(const Introduction& introduction) {
 
 void ServerConnection::welcome(const Introduction& introduction) {
   const HelloBody& hello = introduction.hello;
-  if (server_.served_until({hello.client_id}) <= loop_.now()) {
+  if (server_.served_until({hello.client_id}) <= loop_.now() && !is_leased({hello.client_id})) {
     return close({CloseReason::refused, "this client counts as gone: it has to come back under another name"});
   }
   const ServerOptions& options = server_.options_;
