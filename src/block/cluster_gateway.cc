@@ -147,6 +147,7 @@ Task<void> ClusterGateway::watch() {
     co_await check_reactors();
     const auto roster =
         co_await Roster::load(context_.client, {.deadline = loop.now() + kRosterTimeout, .cancel = scope_.token()});
+    roster_readable_ = roster.has_value();
     if (roster) observe(*roster);
     if (ending_) {
       // close() has taken over.

@@ -128,8 +128,9 @@ class ClusterGateway final : private VolumeHosts {
   bool ending_ = false;      // the session
   bool hurried_ = false;
   bool closing_ = false;
-  uint64_t drops_ = 0;  // how often hosts have been dropped
-  Paths paths_;         // as last told
+  bool roster_readable_ = false;  // at the last attempt
+  uint64_t drops_ = 0;            // how often hosts have been dropped
+  Paths paths_;                   // as last told
 
   DataLease lease_;
   bool name_in_doubt_ = false;

@@ -98,6 +98,8 @@ Task<Result<void>> ClusterGateway::find_number(CancelToken token) {
 Task<Result<void>> ClusterGateway::join(Link* link) {
   if (own_.number == 0) CO_TRY(co_await find_number(link->over));
   if (ending_) co_return Error(Errc::unavailable, "the session is ending");
+  // Hosts would be sent to a path that gets no lease.
+  if (!listed_ && !roster_readable_) co_return Error(Errc::unavailable, "the system group can't be reached");
   // An attempt that failed may have been stored all the same; its session is never used.
   if (!listed_) ++session_.sequence;
   srpc::Message<methods::VolumesJoinRequest> request;
