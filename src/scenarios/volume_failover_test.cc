@@ -109,6 +109,52 @@ TEST_F(VolumeFailover, WritesGoOnWhileThereIsNoManager) {
   EXPECT_LT(world.cluster.sim.now() - failed, seconds(13));
 }
 
+TEST_F(VolumeFailover, SnapshotWaitsForTheLeaseOfAGatewayThatOnlyTheManagerHasLost) {
+  const uint32_t manager = *world.manager();
+  ClusterMachine& lost = *world.cluster.machines[(manager + 1) % 3];
+  ClusterMachine& third = *world.cluster.machines[(manager + 2) % 3];
+  for (uint32_t group = 0; group < 2; ++group) world.cluster.prefer(engine::GroupId(group), third);
+  world.cluster.publish_map();
+  ASSERT_TRUE(world.cluster.wait_until([&] { return third.leads(control::kSystemGroup); }, seconds(30)));
+  world.cluster.sim.run_for(seconds(5));
+  ASSERT_EQ(world.manager(), manager);
+  world.cluster.net.cut(world.cluster.machines[manager]->address(), lost.address());
+  // It renews its lease once more, and doesn't hear of the revocation.
+  world.cluster.sim.run_for(milliseconds(2000));
+  lost.loop().freeze(seconds(60));
+  ASSERT_TRUE(world.call(manager, VolumeWorld::admin("snapshot v s")));
+  EXPECT_FALSE(world.node(lost.number())->serves());
+}
+
+TEST_F(VolumeFailover, NodeThatWakesBeforeItIsRevokedDropsWhatHostsHaveRepeatedElsewhere) {
+  const uint32_t victim = *world.manager();
+  const uint32_t other = (victim + 1) % 3;
+  world.cluster.machines[victim]->loop().freeze(seconds(60));
+  EXPECT_EQ(world.call(victim, VolumeWorld::write("v", 0, 1)).code(), Errc::closed);
+  ASSERT_TRUE(world.call(other, VolumeWorld::write("v", 0, 1)));
+  ASSERT_TRUE(world.call(other, VolumeWorld::write("v", 0, 2)));
+  world.cluster.machines[victim]->loop().freeze({});
+  world.cluster.sim.run_for(seconds(10));
+  ASSERT_TRUE(world.wait_until_served(seconds(30)));
+  EXPECT_EQ(world.node(victim)->drops(), 1U);
+  EXPECT_EQ(*world.call(victim, VolumeWorld::read("v", 0)), 2U);
+}
+
+TEST_F(VolumeFailover, GatewayThatCannotReadTheRosterTakesNoHosts) {
+  const uint32_t manager = *world.manager();
+  ClusterMachine& leader = *world.cluster.machines[(manager + 1) % 3];
+  const uint32_t lost = (manager + 2) % 3;
+  world.cluster.prefer(control::kSystemGroup, leader);
+  world.cluster.publish_map();
+  ASSERT_TRUE(world.cluster.wait_until([&] { return leader.leads(control::kSystemGroup); }, seconds(30)));
+  world.cluster.net.cut(leader.address(), world.cluster.machines[lost]->address());
+  world.cluster.sim.run_for(seconds(30));
+  EXPECT_FALSE(world.node(lost)->connected());
+  EXPECT_FALSE(world.node(manager)->paths().serves(world.node(lost)->number()));
+  world.heal();
+  EXPECT_TRUE(world.wait_until_served(seconds(30)));
+}
+
 TEST_F(VolumeFailover, NodeWithoutANumberSaysSoAndTakesARemovedNodes) {
   const uint16_t number = world.node(2)->number();
   world.stop(2, End::stop);

@@ -64,6 +64,11 @@ def by_iscsi(node, name, number=1, timeout=60):
     return iscsi.Initiator(node.endpoint("iscsi"), IQN + name, 0, port=number, timeout=timeout)
 
 
+def register_volatile(host, key):
+    """Without "persist through power loss"."""
+    host.io.call(nvme.REGISTER, host.namespace, struct.pack("<I", 2 << 30), struct.pack("<QQ", 0, key))
+
+
 def gateways(node):
     status, answer = request(node, "GET", "gateways")
     return answer["gateways"] if status == 200 else []
@@ -303,8 +308,7 @@ class RunningCluster(ClusterTest):
         for suffix in ("0", "1", "2", "held"):
             create(victim, f"{name}-{suffix}")
         with by_nvme(victim, f"{name}-held") as holder:
-            # Not to be kept through a loss of power.
-            holder.io.call(nvme.REGISTER, 1, struct.pack("<I", 2 << 30), struct.pack("<QQ", 0, 7))
+            register_volatile(holder, 7)
             holder.reserve(7)
         writers = [Writer(connect, f"{name}-{number}", paths) for number, (connect, paths) in enumerate(routes)]
         with Load(writers, others[0]) as load:
@@ -356,7 +360,7 @@ class RunningCluster(ClusterTest):
         for name in ("volatile", "persistent"):
             create(self.nodes[0], name)
         with by_nvme(self.nodes[1], "volatile") as host:
-            host.io.call(nvme.REGISTER, 1, struct.pack("<I", 2 << 30), struct.pack("<QQ", 0, 5))
+            register_volatile(host, 5)
             host.write(0, page(9))
         with by_nvme(self.nodes[1], "persistent") as host:
             host.register(6)
@@ -390,6 +394,9 @@ class GrowingCluster(ClusterTest):
         routes = [(by_nvme, first), (by_iscsi, first), (by_iscsi, gateway)]
         for number in range(len(routes)):
             create(first, f"old{number}")
+        create(first, "held")
+        with by_nvme(first, "held") as host:
+            register_volatile(host, 4)
         writers = [Writer(connect, f"old{number}", [path]) for number, (connect, path) in enumerate(routes)]
         with contextlib.ExitStack() as stack:
             with Load(writers, first) as load:
@@ -399,6 +406,8 @@ class GrowingCluster(ClusterTest):
                 load.wait_for_progress()
             load.verify([*cluster.nodes, gateway])
             self.assert_undisturbed(writers, [first])
+            with by_nvme(cluster.nodes[2], "held") as host:
+                self.assertEqual(host.reservations()[1], {4})
             self.assertEqual([one["id"] for one in gateways(first)][:2], [first.id, gateway.id])
 
             # The separate gateway outlives the node that it was told of, and that node's number is freed with it.
