@@ -1,4 +1,5 @@
 # Of gateway/nvmf only headers with what stands on the wire: who measures needn't link what serves.
-cairn_module(tools/bench DEPS cairn_tools_srpc cairn_reactor cairn_base dep_uring fmt::fmt
-             nlohmann_json::nlohmann_json)
+find_package(CURL REQUIRED)
+cairn_module(tools/bench DEPS cairn_tools_srpc cairn_srpc_verbs cairn_reactor cairn_base dep_uring fmt::fmt
+             nlohmann_json::nlohmann_json CURL::libcurl)
 cairn_program(cairn-bench cairn_bench_main.cc DEPS cairn_tools_bench)

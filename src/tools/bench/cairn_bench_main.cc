@@ -9,10 +9,11 @@
 #include "base/log.h"
 #include "base/units.h"
 #include "base/version.h"
-#include "reactor/resolve.h"
+#include "tools/bench/command_support.h"
 #include "tools/bench/local_load.h"
 #include "tools/bench/nvme_load.h"
 #include "tools/bench/nvme_report.h"
+#include "tools/bench/replication_command.h"
 
 namespace cairn::bench {
 namespace {
@@ -24,6 +25,9 @@ Examples:
   cairn-bench nvme --op read,write --overwrite --size 128KiB --depth 8 --json
   cairn-bench nvme --queues 8 --near                     a queue for each of 8 reactors; no command changes threads
   cairn-bench nvme 10.0.0.7 --against-local /dev/nvme0n1   what the way to the target adds to a disk here
+  cairn-bench replication                                one replica against three, on nodes that it starts here
+  cairn-bench replication --address 10.0.0.7             the same over TCP and over RDMA, by the device with this address
+  cairn-bench replication --overwrite --target tcp=10.0.0.7 --target rdma=10.0.1.7   clusters that exist
 
 It is a client of its own: no kernel initiator, one thread that polls. Any NVMe/TCP target will do that wants
 no authentication and no TLS. Writes are durable on both sides (FUA, O_DSYNC). They destroy what the volume holds, and
@@ -31,17 +35,17 @@ with --against-local what the device holds, so they need --overwrite.
 
 An unwritten volume answers reads from nothing: write it first, or measure writes before reads.
 
+replication runs one seeded workload by queue depth on each cluster, and draws rate and latency as an SVG. A curve is
+labelled RDMA only if the nodes' metrics show that RDMA carried it.
+
 Exit codes: 0 ok, 1 something failed, 2 wrong usage, 3 no target reachable.)text";
 
-enum class Exit : int { ok = 0, failed = 1, usage = 2, unreachable = 3 };
-
-constexpr uint16_t kDefaultPort = 4420;
 constexpr int kTurns = 3;  // target and device alternate, because a minute later is another machine
 
 struct Words {
   std::string target = "127.0.0.1";
-  std::string nqn = "nqn.2026-12.io.cairn:default";
-  std::string host_nqn = "nqn.2014-08.org.nvmexpress:uuid:6361697a-6e2d-4265-8e63-680000000001";
+  std::string nqn = kDefaultSubsystem;
+  std::string host_nqn = kDefaultHost;
   uint32_t namespace_id = 1;
   std::vector<std::string> operations = {"read"};
   std::string size = "4KiB";
@@ -54,26 +58,6 @@ struct Words {
   bool overwrite = false;
   bool json = false;
 };
-
-int fail(Exit exit, const Error& error) {
-  fmt::print(stderr, "cairn-bench: {}\n", error.message().empty() ? error.to_string() : error.message());
-  return static_cast<int>(exit);
-}
-
-// "HOST", "HOST:PORT", "[ADDRESS]:PORT"; names are asked of the system.
-Result<Address> find_target(const std::string& text) {
-  if (auto address = Address::parse(text)) return address;
-  if (auto address = Address::parse(text, kDefaultPort)) return address;
-  const size_t colon = text.rfind(':');
-  uint16_t port = kDefaultPort;
-  if (colon != std::string::npos) {
-    TRY(const Address numbers, Address::parse("0.0.0.0" + text.substr(colon)));
-    port = numbers.port();
-  }
-  TRY(auto found, look_up_by_system(text.substr(0, colon)));
-  found.front().set_port(port);
-  return found.front();
-}
 
 Result<std::vector<Workload>> plan_of(const Words& words) {
   Workload base{.queues = words.queues, .near = words.near, .seconds = words.seconds};
@@ -188,6 +172,53 @@ void add_nvme(CLI::App& app, Words& words) {
   nvme->add_flag("--json", words.json, "print JSON instead of a table");
 }
 
+const CLI::App* add_replication(CLI::App& app, ReplicationOptions& options) {
+  auto* command = app.add_subcommand("replication", "draw one replica against three, over TCP and RDMA, by depth");
+  const auto repeatable = [&](const char* name, std::vector<std::string>& into, const char* type, const char* help) {
+    return command->add_option(name, into, help)->type_name(type)->expected(1)->take_all();
+  };
+  command->add_option("--op", options.operations, "write, read, or both (write)")
+      ->type_name("NAME,...")
+      ->delimiter(',')
+      ->check(CLI::IsMember({"read", "write"}));
+  command->add_option("--size", options.size, "of each command (4KiB)")->type_name("SIZE");
+  command->add_option("--depth", options.depths, "commands in flight (1,2,4,8,16,32,64)")
+      ->type_name("N,...")
+      ->delimiter(',')
+      ->check(CLI::Range(1, 1024));
+  command->add_option("--queues", options.queues, "over how many queues they are spread (1)")
+      ->type_name("N")
+      ->check(CLI::Range(1, 64));
+  command->add_option("--seconds", options.seconds, "how long to measure each point (2)")
+      ->type_name("N")
+      ->check(CLI::Range(0.05, 3600.0));
+  command->add_option("--span", options.span, "how much of the volume is used (512MiB)")->type_name("SIZE");
+  command->add_option("--svg", options.svg, "where the plot goes (replication.svg)")->type_name("FILE");
+  command->add_flag("--json", options.json, "print JSON instead of a table");
+  command->add_flag("--overwrite", options.overwrite, "allow writes to devices and targets, which destroy their data");
+
+  auto* target = repeatable("--target", options.targets, "LABEL=HOST[:PORT]",
+                            "measure this cluster instead of starting nodes; may be repeated");
+  command->add_option("--nqn", options.nqn, "the targets' subsystem (nqn.2026-12.io.cairn:default)")
+      ->type_name("NQN")
+      ->needs(target);
+  command->add_option("--namespace", options.namespace_id, "which of its volumes (1)")->type_name("N")->needs(target);
+  command->add_option("--host-nqn", options.host_nqn, "this host's name, for targets with a host access list")
+      ->type_name("NQN")
+      ->needs(target);
+
+  command->add_option("--address", options.address, "by which the nodes reach each other (127.0.0.1)")
+      ->type_name("IP")
+      ->excludes(target);
+  repeatable("--device", options.devices, "PATH", "a node's device; three times (files in the scratch folder)")
+      ->excludes(target);
+  command->add_option("--scratch", options.scratch, "where the nodes' data directories go ($TMPDIR, else /var/tmp)")
+      ->type_name("DIR")
+      ->excludes(target);
+  repeatable("--set", options.settings, "KEY=VALUE", "a setting for every node; may be repeated")->excludes(target);
+  return command;
+}
+
 int run(int argc, char** argv) {
   log::setup(log::Level::warn, log::Format::text);
   CLI::App app("cairn-bench: how fast is a target", "cairn-bench");
@@ -196,12 +227,14 @@ int run(int argc, char** argv) {
   app.require_subcommand(1);
   Words words;
   add_nvme(app, words);
+  ReplicationOptions options;
+  const CLI::App* replication = add_replication(app, options);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : static_cast<int>(Exit::usage);
   }
-  return run_nvme(words);
+  return replication->parsed() ? run_replication(options) : run_nvme(words);
 }
 
 }  // namespace

@@ -16,6 +16,7 @@ struct Workload {
   double seconds = 3;
   uint64_t span = UINT64_MAX;  // of the disk's beginning, or all of it
   uint64_t seed = 1;
+  bool one_pass = false;  // over the span in order, however long it takes, instead of at random for `seconds`
 };
 
 struct Measured {

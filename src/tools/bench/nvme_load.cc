@@ -94,7 +94,7 @@ class Runner {
       NvmeConnection& queue = queues_[turn % queues_.size()];
       TRY(const bool came, queue.poll([&](const DataHeader& header) { return on_pdu(queue, header, measured); }));
       const Time now = clock_.now();
-      stopping_ = stopping_ || now >= end;
+      stopping_ = stopping_ || (now >= end && !workload_.one_pass);
       if (came) {
         heard = now;
         TRY(flush());
@@ -119,7 +119,9 @@ class Runner {
   }
 
   void submit(uint16_t id) {
-    const uint64_t first = random_.below(disk_.places) * (workload_.size / disk_.block);
+    if (workload_.one_pass && next_place_ == disk_.places) return;
+    const uint64_t place = workload_.one_pass ? next_place_++ : random_.below(disk_.places);
+    const uint64_t first = place * (workload_.size / disk_.block);
     Command command{.opcode = workload_.writes ? Nvm::write : Nvm::read, .cid = id, .nsid = disk_.namespace_id};
     command.cdw10 = static_cast<uint32_t>(first);
     command.cdw11 = static_cast<uint32_t>(first >> 32);
@@ -172,6 +174,7 @@ class Runner {
   std::vector<Time> began_;  // by command; zero: not under way
   SeededRng random_;
   const SystemClock clock_;
+  uint64_t next_place_ = 0;  // of one pass
   uint32_t running_ = 0;
   bool stopping_ = false;
 };

@@ -85,7 +85,11 @@ class Scale {
       bottom_ = std::pow(10, std::floor(std::log10(std::min(least_, largest_))));
       top_ = std::pow(10, std::ceil(std::log10(largest_)));
       if (top_ <= bottom_) top_ = 10 * bottom_;
-      for (double line = bottom_; line <= top_ * 1.001; line *= 10) lines_.push_back(line);
+      for (double line = bottom_; line <= top_ * 1.001; line *= 10) {
+        lines_.push_back(line);
+        // Two or three lines alone are too few to read a value from.
+        if (top_ < 1001 * bottom_ && 2 * line < top_) lines_.insert(lines_.end(), {2 * line, 5 * line});
+      }
       return;
     }
     step_ = step_for(largest_);
@@ -153,17 +157,58 @@ std::string draw_series(const Series& series, size_t index, const Scale& scale) 
   return out;
 }
 
-}  // namespace
-
-std::string draw_svg(const Plot& plot) {
-  const Scale scale(plot);
-  std::string out = fmt::format(
+std::string open_document(double width, double height) {
+  return fmt::format(
       "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{0:g}\" height=\"{1:g}\" viewBox=\"0 0 {0:g} {1:g}\" "
       "font-family=\"sans-serif\" font-size=\"12\">\n<rect width=\"{0:g}\" height=\"{1:g}\" fill=\"#fff\"/>\n",
-      kWidth, kHeight);
-  out += draw_axes(plot, scale);
+      width, height);
+}
+
+std::string draw_plot(const Plot& plot) {
+  const Scale scale(plot);
+  std::string out = draw_axes(plot, scale);
   for (size_t i = 0; i < plot.series.size(); ++i) out += draw_series(plot.series[i], i, scale);
-  return out + "</svg>\n";
+  return out;
+}
+
+// SVG does not wrap text. Lines break at spaces only, so no character is cut in two.
+std::vector<std::string_view> wrap(const std::vector<std::string>& paragraphs) {
+  constexpr size_t kLineCharacters = 100;
+  std::vector<std::string_view> lines;
+  for (std::string_view rest : paragraphs) {
+    while (!rest.empty()) {
+      size_t end = rest.size() <= kLineCharacters ? rest.size() : rest.rfind(' ', kLineCharacters);
+      if (end == std::string_view::npos) end = rest.find(' ');
+      lines.push_back(rest.substr(0, end));
+      rest.remove_prefix(std::min(lines.back().size() + 1, rest.size()));
+    }
+  }
+  return lines;
+}
+
+}  // namespace
+
+std::string draw_svg(const Plot& plot) { return open_document(kWidth, kHeight) + draw_plot(plot) + "</svg>\n"; }
+
+std::string draw_svg(const std::vector<std::vector<Plot>>& columns, const std::vector<std::string>& caption) {
+  constexpr double kLineHeight = 18;
+  std::string out;
+  double x = 0;
+  double bottom = 0;
+  for (const std::vector<Plot>& column : columns) {
+    double y = 0;
+    for (const Plot& plot : column) {
+      out += fmt::format("<g transform=\"translate({:g} {:g})\">\n{}</g>\n", x, y, draw_plot(plot));
+      y += kHeight;
+    }
+    x += kWidth;
+    bottom = std::max(bottom, y);
+  }
+  for (const std::string_view line : wrap(caption)) {
+    bottom += kLineHeight;
+    out += text(kLeft, bottom, "start", line);
+  }
+  return open_document(x, bottom + kLineHeight) + out + "</svg>\n";
 }
 
 }  // namespace cairn::srpc::tools

@@ -23,5 +23,7 @@ struct Plot {
 // x is logarithmic, y starts at 0 unless it is logarithmic, too. Stands alone: no script, no font, no style from
 // elsewhere.
 std::string draw_svg(const Plot& plot);
+// Several plots in one document, side by side in columns, above a caption whose paragraphs are wrapped.
+std::string draw_svg(const std::vector<std::vector<Plot>>& columns, const std::vector<std::string>& caption);
 
 }  // namespace cairn::srpc::tools

@@ -48,5 +48,15 @@ TEST(SvgPlot, ALogarithmicAxisHasAPowerOfTenALine) {
   EXPECT_NE(svg.find("cy=\"215.0\""), std::string::npos) << svg;
 }
 
+TEST(SvgPlot, StacksPlotsAboveAWrappedCaption) {
+  const Plot plot{"t", "x", "y", {{"s", {{1, 30}, {2, 90}}}}, true};
+  const std::string word(120, 'w');
+  const std::string svg = draw_svg({{plot, plot}, {plot}}, {word + " end", "short"});
+  for (const char* part : {"width=\"1520\"", "translate(0 440)", "translate(760 0)", ">50<", ">short<"}) {
+    EXPECT_THAT(svg, HasSubstr(part));
+  }
+  EXPECT_THAT(svg, HasSubstr(">end<"));
+}
+
 }  // namespace
 }  // namespace cairn::srpc::tools
