@@ -39,7 +39,7 @@ class GatewayPart final : private block::CatalogKeeper {
   struct Shared {
     const NodeSettings& settings;
     const mem::Arena& arena;
-    srpc::rdma::Verbs& verbs;
+    const srpc::rdma::Rails& rails;
     srpc::rdma::ConnectionManager& connection_manager;
     std::vector<srpc::SharedKey> cluster_keys;
     Id128 gateway;  // its identity

@@ -43,10 +43,9 @@ Task<Result<block::GatewayLink::Place>> ask_for_place(const Asking* asking) {
                              .registry = setup.registry(),
                              .pool = setup.pool(),
                              .arena = setup.arena(),
-                             .memory = setup.arena().memory(),
                              .settings = asking->settings,
                              .keys = asking->keys,
-                             .verbs = nullptr,
+                             .rails = nullptr,
                              .connection_manager = nullptr,
                              .node = asking->gateway,
                              .poll_group = 0});
@@ -150,6 +149,7 @@ Result<void> GatewayProcess::make_parts() {
   TRY(arena_, mem::Arena::create(resources.arena_bytes));
   connection_manager_ = srpc::rdma::system_connection_manager();
   verbs_ = srpc::rdma::system_verbs();
+  rails_ = open_srpc_rails(settings(), *verbs_, *arena_);
   volume_front_.emplace(
       VolumeFront::Shared{.settings = settings(),
                           .access = volume_access_,
@@ -159,7 +159,7 @@ Result<void> GatewayProcess::make_parts() {
   shared_.emplace(GatewayPart::Shared{
       .settings = settings(),
       .arena = *arena_,
-      .verbs = *verbs_,
+      .rails = rails_,
       .connection_manager = *connection_manager_,
       .cluster_keys = directory_->cluster_keys(),
       .gateway = directory_->identity().node_id,

@@ -103,6 +103,7 @@ class GatewayProcess final : private block::GatewayReactors, private block::Leas
   std::optional<mem::Arena> arena_;
   std::unique_ptr<srpc::rdma::ConnectionManager> connection_manager_;
   std::unique_ptr<srpc::rdma::Verbs> verbs_;
+  srpc::rdma::Rails rails_;
   std::optional<VolumeFront::Shared> volume_front_;
   std::optional<GatewayPart::Shared> shared_;
   std::vector<std::unique_ptr<GatewayPart>> parts_;

@@ -60,7 +60,7 @@ class Part final : private block::CatalogKeeper {
     const kv::RocksStore& store;
     OffloadPool& helpers;
     const mem::Arena& arena;
-    srpc::rdma::Verbs& verbs;
+    const srpc::rdma::Rails& rails;
     srpc::rdma::ConnectionManager& connection_manager;
     const WallClock& wall_clock;
     admin::NodeView& node;  // for the admin API, which part 0 serves

@@ -185,6 +185,7 @@ Result<void> Process::make_parts() {
   TRY(arena_, mem::Arena::create(resources_.arena_bytes));
   connection_manager_ = srpc::rdma::system_connection_manager();
   verbs_ = srpc::rdma::system_verbs();
+  rails_ = open_srpc_rails(line_.settings.values(), *verbs_, *arena_);
   volume_front_.emplace(VolumeFront::Shared{
       .settings = line_.settings.values(),
       .access = volume_access_,
@@ -199,7 +200,7 @@ Result<void> Process::make_parts() {
                    .store = *store_,
                    .helpers = *helpers_,
                    .arena = *arena_,
-                   .verbs = *verbs_,
+                   .rails = rails_,
                    .connection_manager = *connection_manager_,
                    .wall_clock = wall_clock_,
                    .node = *this,

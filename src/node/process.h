@@ -121,6 +121,7 @@ class Process final : private admin::NodeView {
   std::optional<mem::Arena> arena_;
   std::unique_ptr<srpc::rdma::ConnectionManager> connection_manager_;
   std::unique_ptr<srpc::rdma::Verbs> verbs_;
+  srpc::rdma::Rails rails_;
   std::optional<VolumeFront::Shared> volume_front_;
   std::optional<Part::Shared> shared_;
   std::vector<std::unique_ptr<Part>> parts_;

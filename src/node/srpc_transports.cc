@@ -37,33 +37,37 @@ Result<void> check_srpc_settings(const NodeSettings& settings, const Address& at
   return {};
 }
 
+srpc::rdma::Rails open_srpc_rails(const NodeSettings& settings, srpc::rdma::Verbs& verbs, const mem::Arena& arena) {
+  if (settings.srpc_rdma != "auto") return {};
+  const std::span<std::byte> memory = arena.memory();
+  return srpc::rdma::open_rails(verbs, {}, {&memory, 1}, {});
+}
+
 SrpcTransports::SrpcTransports(const Context& context)
     : context_(context),
       tls_context_(context.registry),
       tcp_(context.reactor, context.pool),
       shm_(context.reactor, context.registry, context.pool, context.arena) {
   tcp_.use_tls(tls_context_);
-  if (context.verbs != nullptr && context.settings.srpc_rdma == "auto") open_rdma();
+  if (context.rails != nullptr && context.settings.srpc_rdma == "auto") open_rdma();
 }
 
 SrpcTransports::~SrpcTransports() = default;
 
-// Only this reactor's memory is registered: what its server sends comes from its own shards.
 void SrpcTransports::open_rdma() {
-  srpc::rdma::Rails rails = srpc::rdma::open_rails(*context_.verbs, {}, {&context_.memory, 1}, {});
-  devices_ = std::move(rails.devices);
+  const srpc::rdma::Rails& rails = *context_.rails;
   upgrades_ = std::make_unique<srpc::rdma::Upgrades>(context_.reactor, context_.registry,
                                                      fmt::format("reactor {}", context_.poll_group),
-                                                     srpc::rdma::UpgradeOptions{.expected = !devices_.empty()});
+                                                     srpc::rdma::UpgradeOptions{.expected = !rails.devices.empty()});
   tcp_.allow_upgrades(*upgrades_);
   // Said once for the process: its other reactors find the same. A machine without RDMA has nothing to say.
-  if (!devices_.empty() && context_.poll_group == 0) {
+  if (!rails.devices.empty() && context_.poll_group == 0) {
     for (const std::string& problem : rails.problems) LOG(warn, "srpc: without one rail: {}", problem);
-    for (const auto& device : devices_) LOG(info, "srpc: RDMA by {}", device->name());
+    for (const auto& device : rails.devices) LOG(info, "srpc: RDMA by {}", device->name());
   }
-  if (devices_.empty()) return upgrades_->close(fmt::format("{}", fmt::join(rails.problems, "; ")));
+  if (rails.devices.empty()) return upgrades_->close(fmt::format("{}", fmt::join(rails.problems, "; ")));
   std::vector<srpc::rdma::Device*> devices;
-  for (const auto& device : devices_) devices.push_back(device.get());
+  for (const auto& device : rails.devices) devices.push_back(device.get());
   const srpc::rdma::QueueOptions queues{.shared_slots =
                                             static_cast<uint32_t>(context_.settings.srpc_rdma_shared_slots)};
   rdma_ = std::make_unique<srpc::rdma::RdmaPollGroup>(context_.reactor, context_.registry, context_.pool, devices,

@@ -13,8 +13,6 @@
 #pragma once
 
 #include <memory>
-#include <span>
-#include <vector>
 
 #include "base/metrics.h"
 #include "base/status.h"
@@ -40,6 +38,10 @@ namespace cairn::node {
 // What the settings srpc.* contradict each other in, with what to do. `at`: where SRPC is to listen.
 Result<void> check_srpc_settings(const NodeSettings& settings, const Address& at);
 
+// The RDMA devices of a process, shared by its reactors. They know the whole arena: a leader sends payload that is on
+// loan from the reactor that received it, and its followers can READ only what is registered.
+srpc::rdma::Rails open_srpc_rails(const NodeSettings& settings, srpc::rdma::Verbs& verbs, const mem::Arena& arena);
+
 class SrpcTransports final : public client::SrpcClient::Connectors {
  public:
   // All outlive the transports.
@@ -48,10 +50,9 @@ class SrpcTransports final : public client::SrpcClient::Connectors {
     Registry& registry;
     mem::Pool& pool;
     const mem::Arena& arena;
-    std::span<std::byte> memory;  // the pool's part of the arena
     const NodeSettings& settings;
-    const srpc::KeyRing* keys;  // null: none are asked for
-    srpc::rdma::Verbs* verbs;   // null: no RDMA
+    const srpc::KeyRing* keys;       // null: none are asked for
+    const srpc::rdma::Rails* rails;  // null: no RDMA
     srpc::rdma::ConnectionManager* connection_manager;
     Id128 node;  // this one
     uint16_t poll_group;
@@ -74,7 +75,6 @@ class SrpcTransports final : public client::SrpcClient::Connectors {
   srpc::tls::TlsContext tls_context_;
   srpc::tcp::TcpPollGroup tcp_;
   srpc::shm::ShmPollGroup shm_;
-  std::vector<std::unique_ptr<srpc::rdma::Device>> devices_;
   std::unique_ptr<srpc::rdma::RdmaPollGroup> rdma_;
   std::unique_ptr<srpc::rdma::Upgrades> upgrades_;
 
