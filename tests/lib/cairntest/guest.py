@@ -57,14 +57,17 @@ class GuestError(Exception):
 
 class Guest:
     def __init__(self, *, cpus=2, memory_mib=2048, modules=(), shares=(), forwards=(), nvme=(), iommu=False, append="",
-                 qemu=(), console=None, kernel=KERNEL):
+                 qemu=(), console=None, kernel=KERNEL, instruction_clock=False):
         """modules: loaded before the command, each may hold options ("mod opt=1"). shares: folders of the host that the
         guest may write to. forwards: (port on the host's loopback, port in the guest). nvme: sizes of emulated disks
         ("1G"). append: for the kernel's command line. qemu: arguments of its own. console: file that keeps its log.
-        kernel: KERNEL or NEWER_KERNEL."""
+        kernel: KERNEL or NEWER_KERNEL. instruction_clock: while the guest computes, its time advances by 1 ns for each
+        instruction, so neither emulation nor a busy host makes its timeouts expire; all its CPUs share one thread."""
         if not (kernel / "vmlinux").exists():
             raise GuestError(f"no kernel in {kernel}: as root, run {SCRIPTS}/vmrun --setup")
         self.kernel = kernel
+        self.emulation = (["-accel", "tcg,thread=single,tb-size=512", "-icount", "shift=0"] if instruction_clock
+                          else ["-accel", "tcg,thread=multi,tb-size=512"])
         self.cpus, self.memory_mib, self.iommu, self.append = cpus, memory_mib, iommu, append
         self.modules = [*modules, *(["nvme"] if nvme else [])]
         self.shares = [str(pathlib.Path(share).resolve(strict=True)) for share in shares]
@@ -137,7 +140,7 @@ class Guest:
         forwards = "".join(f",hostfwd=tcp:127.0.0.1:{host}-10.0.2.15:{guest}" for host, guest in self.forwards)
         line = ["qemu-system-x86_64", "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
                 "-machine", "q35,hpet=off,smm=off,usb=off,graphics=off" + (",kernel-irqchip=split" if self.iommu else ""),
-                "-accel", "tcg,thread=multi,tb-size=512", "-cpu", PROCESSOR,
+                *self.emulation, "-cpu", PROCESSOR,
                 "-smp", str(self.cpus), "-m", str(self.memory_mib), "-bios", "/usr/share/qemu/qboot.rom",
                 "-kernel", self.kernel / "vmlinux", "-initrd", self.folder / "initramfs",
                 "-append", f"{BOOT_OPTIONS} {'intel_iommu=on ' if self.iommu else ''}{self.append}",
