@@ -99,13 +99,16 @@ Task<Result<void>> Controller::poll() {
   const Turn turn(founding_);
   const control::ClusterMap map = context_.local.map();
   std::vector<EtcdMember> members;
-  CO_TRY(ControlPlane::Round round,
-         co_await offload(context_.control_thread, context_.reactor, [&]() -> Result<ControlPlane::Round> {
-           plane_->follow(map);
-           TRY(ControlPlane::Round polled, plane_->poll());
-           TRY(members, plane_->client().members());
-           return polled;
-         }));
+  bool member_failing = false;
+  auto polled = co_await offload(context_.control_thread, context_.reactor, [&]() -> Result<ControlPlane::Round> {
+    plane_->follow(map);
+    member_failing = plane_->member_failing();
+    TRY(ControlPlane::Round round, plane_->poll());
+    TRY(members, plane_->client().members());
+    return round;
+  });
+  member_failing_ = member_failing;
+  CO_TRY(ControlPlane::Round round, std::move(polled));
   etcd_.members = std::move(members);
   live_nodes_ = std::move(round.live_nodes);
   if (round.map) not_adopted_ = std::move(round.map);

@@ -36,6 +36,7 @@ class Controller {
   Task<Survey> survey();
   // Why etcd could not be used in the last round, or "".
   const std::string& etcd_problem() const { return etcd_.problem; }
+  bool etcd_member_failing() const { return member_failing_; }
   // Changes the map in etcd, and hands it to this node and the others. Errors: as ControlPlane::change.
   Task<Result<void>> change(MapChange change);
   // Starts a new etcd on this node with `map`, which names it as the only member.
@@ -51,6 +52,7 @@ class Controller {
   const Context context_;
   ControlPlane* plane_ = nullptr;
   EtcdObservation etcd_;
+  bool member_failing_ = false;
   Time etcd_failing_since_ = Time::never();
   std::vector<Id128> live_nodes_;
   std::optional<control::ClusterMap> not_adopted_;  // etcd tells of each map once

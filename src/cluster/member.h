@@ -50,6 +50,8 @@ class Member final : public Operations {
   // Controller::change, which waits out an election in etcd.
   Task<Result<void>> change(MapChange change);
 
+  bool etcd_member_failing() const { return controller_.etcd_member_failing(); }
+
   Task<Health> health() override;
   Task<Result<void>> init(uint32_t replicas) override;
   Result<IssuedToken> token(Duration valid_for) override;

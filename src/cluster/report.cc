@@ -50,6 +50,7 @@ std::string NodeReport::encode() const {
   message.set_epoch(epoch);
   message.set_copied_bytes(copied_bytes);
   message.set_copying_ms(copying_for.ms());
+  message.set_etcd_failing(etcd_failing);
   message.set_volume_problem(volume_problem);
   message.set_volumes_pending(volumes_pending);
   for (const ShardReport& shard : shards) {
@@ -85,6 +86,7 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
   NodeReport report{.epoch = message.epoch(),
                     .copied_bytes = message.copied_bytes(),
                     .copying_for = duration_of(message.copying_ms()),
+                    .etcd_failing = message.etcd_failing(),
                     .volume_problem = message.volume_problem(),
                     .volumes_pending = message.volumes_pending()};
   for (const proto::Shard& shard : message.shards()) {

@@ -161,6 +161,7 @@ class Joining(unittest.TestCase):
         old, = single.etcd_pids()
         os.kill(old, signal.SIGKILL)
         new, = eventually(lambda: set(single.etcd_pids()) - {old}, "a new etcd")
+        eventually(lambda: "etcd member of node" in single.cli("health").stdout, "health tells of it")
         eventually(lambda: single.cli("cluster", "rebuild-rate", "auto").returncode == 0, "etcd answers")
         single.kill()
         command = pathlib.Path(f"/proc/{new}/cmdline")

@@ -61,6 +61,7 @@ class ControlPlane {
   // The map after the change. Errors: those of `change`; unavailable (nothing has changed), timed_out (unknown).
   Result<control::ClusterMap> change(const MapChange& change);
 
+  bool member_failing() const { return supervisor_.failing(); }
   EtcdClient& client() { return client_; }
   void interrupt() { client_.interrupt(); }
 

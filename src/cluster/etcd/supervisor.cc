@@ -80,7 +80,8 @@ Result<void> EtcdSupervisor::restart(const control::ClusterMap& map) {
   if (generation_ != map.etcd_generation) switch_generation(map.etcd_generation);
   if (process_.running() || !has_data() || clock_.now() < next_start_) return {};
   if (next_start_ != Time{} && map.find_node(options_.node)->runs_etcd) {
-    LOG(warn, "etcd has ended and is started again; see {}", log_path());
+    if (!failing()) LOG(warn, "etcd has ended and is started again; see {}", log_path());
+    failing_until_ = clock_.now() + kEtcdRestartPause * 5;
   }
   return start(map, {}, false);
 }

@@ -42,6 +42,8 @@ class EtcdSupervisor {
   // The part of a step that needs no other member: starts the process if it has data and does not run.
   Result<void> restart(const control::ClusterMap& map);
   bool running() { return process_.running(); }
+  // It should run and has had to be started again a moment ago.
+  bool failing() const { return clock_.now() < failing_until_; }
   void stop() { process_.stop(); }
   std::string log_path() const { return options_.directory + "/etcd.log"; }
 
@@ -61,6 +63,7 @@ class EtcdSupervisor {
   uint32_t generation_ = 0;
   bool votes_ = false;  // known of the running process
   Time next_start_{};
+  Time failing_until_{};
 };
 
 }  // namespace cairn::cluster

@@ -105,6 +105,7 @@ Task<cluster::NodeReport> ClusterAgent::report() {
     report.volume_problem = volumes.error().message();
     report.volumes_pending = volumes.code() != Errc::no_space;
   }
+  report.etcd_failing = member_.etcd_member_failing();
   add_failure_times(report);
   co_return report;
 }
