@@ -11,6 +11,7 @@ namespace {
 
 // With the wait for a fence, this stays below the 30 s after which hosts time a command out.
 constexpr Duration kLeasedCallTime = seconds(25);
+constexpr Duration kStuckAfter = milliseconds(500);
 constexpr Duration kReadAgainPause = milliseconds(20);
 
 // The request may still be on its way, or wait at a server. Other unknown outcomes are a server's final answer: what it
@@ -23,6 +24,40 @@ bool may_start_later(Errc code) {
 Error no_lease() { return {Errc::unavailable, "this gateway has no lease: it can't reach a quorum of the cluster"}; }
 
 Error outcome_lost() { return {Errc::timed_out, "the outcome of the write is unknown; it can't take effect later"}; }
+
+// Ends one attempt at a change: when the lease lapses, or at `stuck_at` if its host has gone by then or goes later.
+// Giving up an attempt costs the whole gateway its name, so a change that is about to finish is left to.
+class AttemptLimit {
+ public:
+  AttemptLimit(Loop& loop, CancelToken lapse, CancelToken abandoned, Time stuck_at)
+      : loop_(loop),
+        stuck_at_(stuck_at),
+        timer_(&end, this),
+        on_lapse_(lapse, &end, this),
+        on_abandoned_(abandoned, &end_when_stuck, this) {
+    if (lapse.cancelled()) end(this);
+    if (abandoned.cancelled()) end_when_stuck(this);
+  }
+  AttemptLimit(const AttemptLimit&) = delete;
+  AttemptLimit& operator=(const AttemptLimit&) = delete;
+  ~AttemptLimit() { loop_.disarm(timer_); }
+
+  CancelToken token() { return source_; }
+
+ private:
+  static void end(void* self) { static_cast<AttemptLimit*>(self)->source_.cancel(); }
+  static void end_when_stuck(void* self) {
+    auto& limit = *static_cast<AttemptLimit*>(self);
+    limit.loop_.arm(limit.timer_, limit.stuck_at_);
+  }
+
+  Loop& loop_;
+  const Time stuck_at_;
+  CancelSource source_;
+  Timer timer_;
+  CancelCallback on_lapse_;
+  CancelCallback on_abandoned_;
+};
 
 }  // namespace
 
@@ -114,17 +149,21 @@ template <typename Attempt>
 Task<Result<void>> LeasedClient::change(Attempt attempt, Repeat repeat, CallContext context) {
   const InFlight in_flight(*this);
   context.deadline = std::min(context.deadline, loop_.now() + kLeasedCallTime);
+  const Time stuck_at = loop_.now() + kStuckAfter;
   for (bool in_doubt = false;;) {
     if (!usable()) {
       if (auto waited = co_await wait_usable(context); !waited) co_return in_doubt ? outcome_lost() : waited.error();
     }
     if (context.cancel.cancelled()) co_return Error(context.cancel.reason());
+    if (context.abandoned.cancelled() && loop_.now() >= stuck_at) {
+      co_return in_doubt ? outcome_lost() : Error(Errc::unavailable, "the host has given up this write");
+    }
     const Id128 name = lease_.name;
-    // The caller's token stays out: giving up an attempt costs the whole gateway its name.
     const std::shared_ptr<CancelSource> lapse = lapse_;
-    const CallContext leased{.deadline = context.deadline, .cancel = *lapse, .trace = context.trace};
+    AttemptLimit limit(loop_, *lapse, context.abandoned, stuck_at);
+    const CallContext leased{.deadline = context.deadline, .cancel = limit.token(), .trace = context.trace};
     Result<void> done = co_await attempt(leased);
-    if (done.code() == Errc::unavailable && lapse->cancelled() && loop_.now() < context.deadline) continue;
+    if (done.code() == Errc::unavailable && limit.token().cancelled() && loop_.now() < context.deadline) continue;
     if (!may_start_later(done.code())) co_return done;
     in_doubt = true;
     co_await fence(name);
@@ -197,6 +236,7 @@ Task<Result<void>> LeasedClient::chunk_discard(engine::ChunkId chunk, engine::Ex
 
 Task<Result<void>> LeasedClient::chunk_clone(engine::ChunkId source, engine::ChunkId chunk, CallContext context) {
   if (!clustered_) return direct_.chunk_clone(source, chunk, context);
+  context.abandoned = {};  // It changes no data, and other hosts' writes may wait for it.
   return change([=, this](CallContext call) { return leased_.chunk_clone(source, chunk, call); }, Repeat::yes, context);
 }
 

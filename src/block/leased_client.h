@@ -3,10 +3,12 @@
 //
 // - No call starts, and no read returns, outside the lease. Calls wait for its renewal until their deadline.
 // - When the lease lapses, changes in flight are cancelled. This covers the reactor's own groups, which no server
-// guards.
+//   guards.
 // - A change with unknown outcome returns, or is repeated, only when its first attempt can't start any more: the
-// gateway
-//   has taken another name, and the lease of the old one has expired. It ends with timed_out if it isn't repeated.
+//   gateway has taken another name, and the lease of the old one has expired. It ends with timed_out if it isn't
+//   repeated.
+// - A change that is stuck when its host has gone is given up. The host repeats it on another path, and may write
+//   there again.
 //
 // Keys and leases of groups always go to the direct client: batches carry their own conditions.
 #pragma once

@@ -45,6 +45,7 @@ Error reservations_changed() { return {Errc::busy, "the volume's reservations ha
 // The last moment at which a change can be called off (docs/decisions/0034-aborts-wait-for-writes.md).
 Result<void> commit_to(client::CallContext& context) {
   if (context.cancel.cancelled()) return Error(context.cancel.reason());
+  context.abandoned = context.cancel;
   context.cancel = {};
   return {};
 }

@@ -45,6 +45,8 @@ struct CallContext {
   Time deadline = Time::never();
   CancelToken cancel{};
   Trace trace{};  // of the request that this is done for
+  // Of a write that can't be cancelled: its host has gone or has aborted it. See block::LeasedClient.
+  CancelToken abandoned{};
 };
 
 // After this error nobody knows whether a write or batch took effect or still will; after any other one it did not.

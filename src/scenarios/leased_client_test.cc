@@ -97,5 +97,27 @@ TEST_F(LeasedCalls, WriteThatALapseCutsOffIsRepeatedUnderTheNextName) {
   EXPECT_EQ(read(1), "a");
 }
 
+TEST_F(LeasedCalls, StuckWriteOfAHostThatHasGoneIsNotRepeated) {
+  open_on(follower());
+  Pending first;
+  begin_write(&first, 'a');
+  ASSERT_EQ(finish(first), Errc::ok);
+  world.isolate(*home);
+  CancelSource host;
+  Pending stuck;
+  begin(&stuck, &client::Client::chunk_write, &*client, chunk(1), 0U, bytes(home->pool(), 4096, 'b'),
+        client::CallContext{.abandoned = host});
+  world.sim.run_for(seconds(1));
+  host.cancel();
+  EXPECT_TRUE(world.wait_until([this] { return unknown_outcomes > 0; }, milliseconds(100)));
+  rename();
+  world.sim.run_for(block::kGatewayLease - seconds(1));
+  EXPECT_TRUE(write(1, 'c'));
+  world.heal();
+  renew();
+  EXPECT_EQ(finish(stuck), Errc::timed_out);
+  EXPECT_EQ(read(1), "c");
+}
+
 }  // namespace
 }  // namespace cairn::scenarios

@@ -11,7 +11,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import network, payload, suite  # noqa: E402
+from cairntest import network, nvme, payload, suite  # noqa: E402
 from cairntest.checked_load import BUCKET, CheckedLoad  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 
@@ -120,6 +120,46 @@ class ThreeNodes(unittest.TestCase):
 
 class FiveNodes(ThreeNodes):
     count = 5
+
+
+class LateWrites(unittest.TestCase):
+    """A host leaves writes behind at one node, which can't reach their leaders, and writes anew through another."""
+
+    def check(self, leave):
+        with network.NetworkCluster(3, settings={"reactors": 1}) as cluster:
+            target = cluster.any().answer("volume", "create", "disk", "1GiB")["targets"][0]
+            eventually(lambda: min(node["leaders"] for node in cluster.listed().values()) >= 5, "even leaders")
+            # The gateway keeps its lease, which comes from the leader of group 0.
+            good, gateway, unreached = sorted(cluster.nodes,
+                                              key=lambda node: node.answer("status")["groups"][0]["role"] != "leader")
+
+            def connect(node, number):
+                return self.enterContext(nvme.Host(node.endpoint("nvmf"), target["nqn"], target["namespace"], number))
+            offsets = range(0, 96 * MIB, 4 * MIB)
+            first, second = connect(gateway, 1), connect(good, 1)
+            for offset in offsets:
+                first.write(offset, b"0" * 4096)
+            unreached.machine.drop(incoming=f"ip saddr {gateway.machine.address} tcp dport 9002")
+            for offset in offsets:
+                first.io.post(nvme.WRITE, first.namespace, nvme.blocks(offset, 4096), b"1" * 4096)
+            leave(first, gateway)
+            for offset in offsets:
+                second.write(offset, b"2" * 4096)
+            cluster.reconnect(unreached)
+            time.sleep(CUT_SECONDS)
+            self.assertEqual({offset: second.read(offset, 4096)[:1] for offset in offsets}, dict.fromkeys(offsets, b"2"))
+
+    def test_the_host_gives_the_path_up(self):
+        def give_up(host, _):
+            time.sleep(5)
+            host.close()
+        self.check(give_up)
+
+    def test_the_gateway_is_killed(self):
+        def kill(_, gateway):
+            time.sleep(0.3)
+            gateway.kill()
+        self.check(kill)
 
 
 class Disks(unittest.TestCase):

@@ -4,6 +4,7 @@
 
 #include "reactor/socket.h"
 #include "srpc/rdma/upgrades.h"
+#include "srpc/tcp/abortive_close.h"
 
 namespace cairn::srpc::tcp {
 
@@ -16,6 +17,7 @@ TcpConnector::TcpConnector(TcpPollGroup& group, Address to, Upgrade upgrade)
 
 Task<Result<std::unique_ptr<Endpoint>>> TcpConnector::connect(CancelToken token) {
   CO_TRY(Socket socket, co_await Socket::connect(group_.reactor(), to_, token));
+  discard_unsent_on_close(socket.fd());
   std::string peer = socket.peer().to_string();
   co_return group_.connected(socket.release(), std::move(peer), history_);
 }

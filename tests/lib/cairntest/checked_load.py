@@ -131,6 +131,7 @@ class BlockWorker(Worker):
     def __init__(self, cluster, name, volume, number):
         super().__init__(cluster, name)
         self.target, self.number, self.paths = volume["targets"][0], number, {}
+        self.history = collections.deque(maxlen=2000)  # for the report of a violation
 
     def connect(self, node, target):
         if self.number % 2:
@@ -142,11 +143,19 @@ class BlockWorker(Worker):
         node = node or self.pick()
         if node not in self.paths:
             self.paths[node] = self.connect(node, self.target)
+        began, outcome = time.time(), "ok"
         try:
             return getattr(self.paths[node], method)(*arguments)
-        except BaseException:
-            self.paths.pop(node).close()
+        except BaseException as error:
+            outcome = repr(error)
+            # A refusal is an answer; after anything else nobody knows what the connection still holds.
+            if not getattr(error, "is_conflict", False) and not getattr(error, "is_miscompare", False):
+                self.paths.pop(node).close()
             raise
+        finally:
+            clock = time.strftime("%H:%M:", time.gmtime(began)) + f"{began % 60:06.3f}"
+            self.history.append((arguments[0], f"{clock} {method} at {node.endpoint()} took "
+                                               f"{time.time() - began:.3f} s: {outcome}"))
 
     def insist(self, method, *arguments):
         """As a host does: the same command on other paths until it succeeds."""
@@ -177,14 +186,22 @@ class Disk(BlockWorker):
     def check(self, slot, read):
         wanted = slot_data(slot, self.acknowledged[slot])
         got = read(slot * SLOT_STRIDE, len(wanted))
-        require(got == wanted, f"{self.name}: slot {slot} has versions {set(struct.iter_unpack('<QQ', got))}, "
-                f"and {self.acknowledged[slot]} was acknowledged")
+        if got != wanted:
+            calls = [line for offset, line in self.history if offset == slot * SLOT_STRIDE]
+            raise AssertionError(f"{self.name}: slot {slot} has versions {set(struct.iter_unpack('<QQ', got))}, and "
+                                 f"{self.acknowledged[slot]} was acknowledged. Its last calls:\n" + "\n".join(calls[-10:]))
 
     def step(self):
         slot = self.rng.randrange(SLOTS)
-        self.begun[slot] += 1
-        self.insist("write", slot * SLOT_STRIDE, slot_data(slot, self.begun[slot]))
-        self.acknowledged[slot] = self.begun[slot]
+        self.check(slot, lambda *where: self.insist("read", *where))
+        # After a failure it is overwritten at once, so that an attempt which is still on its way would show.
+        for _ in range(2):
+            before = self.last_failure
+            self.begun[slot] += 1
+            self.insist("write", slot * SLOT_STRIDE, slot_data(slot, self.begun[slot]))
+            self.acknowledged[slot] = self.begun[slot]
+            if self.last_failure is before:
+                break
         self.check(self.rng.choice([slot, self.rng.randrange(SLOTS)]), lambda *where: self.call("read", *where))
 
     def verify(self):

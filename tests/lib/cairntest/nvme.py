@@ -144,6 +144,8 @@ class Host:
     def begin_write(self, offset, data, fua=False):
         self.io.post(WRITE, self.namespace, blocks(offset, len(data), fua), later=len(data))
         kind, asked, _ = self.io.receive()
+        if kind == RESPONSE:
+            raise NvmeError(struct.unpack("<14xH", asked)[0])
         assert kind == R2T, kind
         return lambda: self.io.send(H2C_DATA, asked, data, flags=4)
 
