@@ -52,6 +52,7 @@ struct Words {
   std::vector<uint32_t> depths = {1, 32};
   uint32_t queues = 1;
   bool near = false;
+  bool sequential = false;
   double seconds = 3;
   std::string span;
   std::string local;
@@ -60,7 +61,7 @@ struct Words {
 };
 
 Result<std::vector<Workload>> plan_of(const Words& words) {
-  Workload base{.queues = words.queues, .near = words.near, .seconds = words.seconds};
+  Workload base{.queues = words.queues, .near = words.near, .sequential = words.sequential, .seconds = words.seconds};
   TRY(const uint64_t size, parse_size(words.size));
   if (size < 512 || size > (uint64_t{16} << 20)) {
     return Error(Errc::invalid_argument, fmt::format("--size {}: between 512 and 16MiB", words.size));
@@ -160,6 +161,7 @@ void add_nvme(CLI::App& app, Words& words) {
   nvme->add_option("--queues", words.queues, "over how many queues they are spread (1)")
       ->type_name("N")
       ->check(CLI::Range(1, 64));
+  nvme->add_flag("--sequential", words.sequential, "in the order of the disk, not at random places");
   nvme->add_flag("--near", words.near, "send each by the queue whose reactor has its data (Cairn only)");
   nvme->add_option("--seconds", words.seconds, "how long to measure each (3)")
       ->type_name("N")

@@ -81,7 +81,7 @@ class LocalRunner {
   void submit(uint32_t slot) {
     io_uring_sqe* entry = io_uring_get_sqe(&ring_);
     std::byte* const memory = memory_.get() + size_t{slot} * workload_.size;
-    const uint64_t offset = random_.below(places_) * workload_.size;
+    const uint64_t offset = (workload_.sequential ? next_place_++ % places_ : random_.below(places_)) * workload_.size;
     if (workload_.writes) {
       io_uring_prep_write(entry, file_.get(), memory, workload_.size, offset);
       entry->rw_flags = RWF_DSYNC;
@@ -98,6 +98,7 @@ class LocalRunner {
   std::unique_ptr<std::byte, Free> memory_;
   std::vector<Time> began_;
   SeededRng random_;
+  uint64_t next_place_ = 0;
   const SystemClock clock_;
   io_uring ring_{};
   bool ready_ = false;

@@ -13,6 +13,7 @@ struct Workload {
   uint32_t depth = 1;  // of all queues together
   uint32_t queues = 1;
   bool near = false;  // each command by a queue whose reactor has its data
+  bool sequential = false;
   double seconds = 3;
   uint64_t span = UINT64_MAX;  // of the disk's beginning, or all of it
   uint64_t seed = 1;

@@ -120,7 +120,8 @@ class Runner {
 
   void submit(uint16_t id) {
     if (workload_.one_pass && next_place_ == disk_.places) return;
-    const uint64_t place = workload_.one_pass ? next_place_++ : random_.below(disk_.places);
+    const bool in_order = workload_.one_pass || workload_.sequential;
+    const uint64_t place = in_order ? next_place_++ % disk_.places : random_.below(disk_.places);
     const uint64_t first = place * (workload_.size / disk_.block);
     Command command{.opcode = workload_.writes ? Nvm::write : Nvm::read, .cid = id, .nsid = disk_.namespace_id};
     command.cdw10 = static_cast<uint32_t>(first);
