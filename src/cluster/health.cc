@@ -245,7 +245,8 @@ Health health_of(const Survey& survey) {
            std::ranges::all_of(group.replicas, [](auto& replica) { return replica.leaving || replica.is_whole(); });
   });
   const bool at_rest = std::ranges::all_of(groups, [&](const GroupCondition& group) {
-    return group.stable && std::ranges::none_of(group.replicas, &ReplicaCondition::leaving);
+    return group.stable && group.leader == group.replicas.front().node &&
+           std::ranges::none_of(group.replicas, &ReplicaCondition::leaving);
   });
   // Without etcd the controller does nothing, so there is nothing to wait for.
   const bool idle =

@@ -2,8 +2,8 @@
 //
 //   method           request: struct | data                        reply: struct | data
 //   cluster_ping     epoch | the map, if the callee's is older     node, epoch, time | the map, if the caller's is
-//   older cluster_report   None                                          None | a NodeReport cluster_join     expiry,
-//   nonce, proof                          None | the cluster's secrets, encrypted
+//   older cluster_report   None                                          None | a NodeReport; a small one is the tail
+//   cluster_join     expiry, nonce, proof                          None | the cluster's secrets, encrypted
 #pragma once
 
 #include <string_view>

@@ -151,18 +151,19 @@ Task<Result<srpc::Message<methods::PingReply>>> PeerWatch::on_ping(srpc::CallCon
 Task<Result<srpc::Message<srpc::None>>> PeerWatch::on_report(srpc::CallContext& context, srpc::Message<srpc::None>) {
   if (!open_) co_return not_open();
   ++answering_;
-  const std::string bytes = (co_await context_.local.report()).encode();
+  std::string bytes = (co_await context_.local.report()).encode();
   if (--answering_ == 0) answered_.set();
   srpc::Message<srpc::None> reply;
-  CO_TRY(reply.data, co_await replica::metadata_chain(&context_.pool, bytes, mem::Purpose::internal, context.cancel));
+  CO_TRY(co_await replica::put_small_or_data(&reply, &context_.pool, std::move(bytes), mem::Purpose::internal,
+                                             context.cancel));
   co_return reply;
 }
 
 Task<void> PeerWatch::fetch_report(std::shared_ptr<Peer> peer, NodeObservation* seen) {
-  const auto reply = co_await peer->channel->call<methods::Report>(
+  auto reply = co_await peer->channel->call<methods::Report>(
       {}, {.deadline = context_.loop.now() + kPingTimeout, .cancel = scope_.token()});
   if (!reply) co_return;
-  auto report = NodeReport::decode(replica::metadata_bytes(reply->data));
+  auto report = NodeReport::decode(replica::take_small_or_data(*reply));
   if (!report) co_return;
   seen->state = NodeState::up;
   seen->report = *std::move(report);

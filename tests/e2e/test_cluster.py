@@ -14,7 +14,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
-from cairntest import payload, suite  # noqa: E402
+from cairntest import nvme, payload, suite  # noqa: E402
 from cairntest.checked_load import CheckedLoad  # noqa: E402
 from cairntest.cluster import Cluster, Member, eventually, free_ports  # noqa: E402
 
@@ -48,6 +48,25 @@ class Failover(unittest.TestCase):
         pool = first.answer("status")["pools"][0]
         self.assertEqual(pool["replicas"], 3)
         self.assertLess(pool["available_bytes"], pool["total_bytes"] / 3)
+
+
+class DataPath(unittest.TestCase):
+    def test_replication_copies_no_payload_and_changes_no_thread(self):
+        with Cluster(3) as cluster:
+            first = cluster.nodes[0]
+            target = first.answer("volume", "create", "disk", "1GiB")["targets"][0]
+            host = self.enterContext(nvme.Host(first.endpoint("nvmf"), target["nqn"], target["namespace"], 1))
+            for size, count in ((4096, 400), (MIB, 48)):
+                data, before = payload.make(size, size), [node.metrics() for node in cluster.nodes]
+                began = time.monotonic()
+                for number in range(count):
+                    host.write(number % 48 * 4 * MIB, data)
+                # Control work and checkpoints change threads some times a second, whatever the load.
+                background = 20 * (time.monotonic() - began + 1)
+                for node, was in zip(cluster.nodes, before):
+                    grown = {name: value - was.get(name, 0) for name, value in node.metrics().items()}
+                    self.assertLess(grown["mem_payload_bytes_copied_total"], size * count / 100, size)
+                    self.assertLess(grown["reactor_cross_thread_hops_total"], background, size)
 
 
 class Joining(unittest.TestCase):
