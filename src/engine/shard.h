@@ -144,6 +144,8 @@ class Shard {
   virtual Task<Result<Permit>> admit(const Entry& entry, mem::Purpose purpose, CancelToken token = {}) = 0;
   // The same for a client's chunk_write while there is plenty of room and nobody waits. Empty: ask admit().
   virtual Permit try_admit(const Entry& entry) = 0;
+  // Whether the admitted entry takes space for good: admit() refuses such a write of a client when the shard is full.
+  virtual bool takes_space(const Entry& entry) const = 0;
   // Durable when it returns ok, payload included. Entries of one group come in index order without gaps (call in order;
   // awaiting may overlap) and are acknowledged in order. A group_state has no index, and nothing to apply. Errors:
   // device_fenced (a write or flush failed: the outcome is unknown, and the shard takes no more until it is opened

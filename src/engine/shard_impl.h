@@ -39,6 +39,9 @@ class ShardImpl final : public Shard,
 
   Task<Result<Permit>> admit(const Entry& entry, mem::Purpose purpose, CancelToken token) override;
   Permit try_admit(const Entry& entry) override;
+  bool takes_space(const Entry& entry) const override {
+    return admission_.lane_of(entry, mem::Purpose::client) == Admission::Lane::client;
+  }
   Task<Result<void>> append(Entry entry, Permit permit) override;
   using Shard::apply;
   void apply(GroupId group, Index index) override;

@@ -25,6 +25,7 @@ class AbsentShard final : public engine::Shard {
 
   Task<Result<engine::Permit>> admit(const engine::Entry&, mem::Purpose, CancelToken) override { co_return why_; }
   engine::Permit try_admit(const engine::Entry&) override { return {}; }
+  bool takes_space(const engine::Entry&) const override { return false; }
   Task<Result<void>> append(engine::Entry, engine::Permit) override { co_return why_; }
   // Nothing was appended.
   void apply(engine::GroupId, engine::Index) override { ASSERT(false); }
