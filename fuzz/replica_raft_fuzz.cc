@@ -1,5 +1,5 @@
-// What replicas send each other and keep of themselves: entries of a group's log, its members, a replica's state. What
-// is accepted must be possible for every shard, and come back from the encoder as it was.
+// What replicas send each other and keep of themselves: entries of a group's log, what they changed, its members, a
+// replica's state. What is accepted must be possible for every shard, and come back from the encoder as it was.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -15,7 +15,9 @@
 #include "engine/entry_rules.h"
 #include "engine/geometry.h"
 #include "mem/pool.h"
+#include "replica/change_frames.h"
 #include "replica/entry_frames.h"
+#include "replica/hint_text.h"
 #include "replica/replica_state.h"
 #include "srpc/testing/manual_loop.h"
 
@@ -75,6 +77,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static World world;
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   fuzz_entries(world, bytes);
+  if (const auto changes = replica::decode_changes(bytes)) ASSERT(replica::encode_changes(*changes) == bytes);
+  const replica::LeaderHint hint = replica::hint_in(bytes);
+  ASSERT(replica::hint_in(replica::with_hint(Error(Errc::unavailable), hint).message()).leader == hint.leader);
   if (const auto members = raft::Members::decode(bytes)) ASSERT(members->encode() == bytes);
   if (const auto state = replica::ReplicaState::decode(bytes)) {
     const std::string again = state->encode();

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "client/srpc_client_call.h"
 #include "reactor/deadline.h"
+#include "replica/hint_text.h"
 #include "replica/kv_frames.h"
 #include "replica/methods.h"
 #include "replica/small_or_data.h"
@@ -105,8 +106,9 @@ Task<Result<void>> SrpcClient::connect(srpc::Channel* channel, Time deadline, Ca
   co_return Error(Errc::unavailable, fmt::format("no connection to {}: {}", address, connected.error().to_string()));
 }
 
-bool SrpcClient::note_failure(engine::GroupId group, const Routes::Target& target, Errc code,
+bool SrpcClient::note_failure(engine::GroupId group, const Routes::Target& target, const Error& error,
                               const srpc::ErrorDetail& detail) {
+  const Errc code = error.code();
   if (code == Errc::stale_epoch) {
     const uint64_t before = map_.epoch;
     take_map(detail.data);
@@ -115,11 +117,7 @@ bool SrpcClient::note_failure(engine::GroupId group, const Routes::Target& targe
     return false;
   }
   if (!is_replicated(group)) return false;
-  methods::LeaderFrame hint;
-  if (code == Errc::unavailable && detail.data.size() == sizeof hint) {
-    detail.data.copy_metadata_to(std::as_writable_bytes(std::span(&hint, 1)));
-  }
-  return routes_.failed(group, target, hint.get());
+  return routes_.failed(group, target, replica::hint_in(error.message()));
 }
 
 Task<Result<mem::BufChain>> SrpcClient::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,

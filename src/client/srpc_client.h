@@ -43,6 +43,7 @@ class SrpcClient final : public Client {
     // Tries of one call when its connection is lost and it may be repeated, if there is a single replica.
     uint32_t lost_tries = 4;
     const srpc::KeyRing* keys = nullptr;  // of the cluster; outlives the client
+    raft::PlantedBug bug = raft::PlantedBug::none;
   };
 
   SrpcClient(Context context, control::ClusterMap map, Options options);
@@ -161,7 +162,8 @@ class SrpcClient final : public Client {
   // Until the target has a connection. Errors: unavailable (another replica may), the token's reason.
   Task<Result<void>> connect(srpc::Channel* channel, Time deadline, CancelToken cancel);
   // Learns from an error of a replicated group. True: there is news, so that a retry needn't wait.
-  bool note_failure(engine::GroupId group, const Routes::Target& target, Errc code, const srpc::ErrorDetail& detail);
+  bool note_failure(engine::GroupId group, const Routes::Target& target, const Error& error,
+                    const srpc::ErrorDetail& detail);
 
   // In srpc_client_writes.cc. `attempted`: how an attempt of `write` has ended that was made without a message.
   template <srpc::Method M>

@@ -91,7 +91,7 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
                                                                   .detail = &detail});
       if (reply) co_return reply;
     }
-    const bool has_news = note_failure(group, target, reply.code(), detail);
+    const bool has_news = note_failure(group, target, reply.error(), detail);
     if (!retry.wanted(reply.code(), replicated)) co_return reply;
     // Whoever writes must look anew at what is lost, or the rest of a chunk would read as zeroes.
     if (lost_chunks(group) != lost && repeat == Repeat::when_refused) co_return Error(Errc::busy, "chunks were lost");

@@ -38,7 +38,8 @@ Task<Result<void>> SrpcClient::write_once(engine::GroupId group, Request<M> requ
     if (attempted->code() != Errc::closed || closing_ || life != life_) co_return *std::move(attempted);
     // No leader takes an attempt that was made before the term was known.
     Result<WriteOutcome> outcome = WriteOutcome::dead;
-    if (write->tag().term != raft::Term()) outcome = co_await resolve(group, write->tag(), context);
+    const bool blind = options_.bug == raft::PlantedBug::retry_without_resolving;
+    if (write->tag().term != raft::Term() && !blind) outcome = co_await resolve(group, write->tag(), context);
     const bool known = outcome && *outcome != WriteOutcome::unknown;
     (known ? metrics_.resolved : metrics_.unresolved).add();
     if (!outcome) co_return std::move(outcome).error();

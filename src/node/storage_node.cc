@@ -48,13 +48,14 @@ StorageNode::StorageNode(const Context& context, Options options)
                                     .connectors = routes_,
                                     .client_id = options_.life,
                                     .keys = options_.keys,
-                                    .clock = context.clock}),
+                                    .clock = context.clock,
+                                    .bug = options_.bug}),
       service_(host_),
       raft_service_(host_),
       repair_(host_),
       server_(context.loop, context.registry, context.pool, server_options(options_)),
       client_({context.loop, context.registry, context.pool, routes_, options_.life, &host_}, options_.map,
-              {.keys = options_.keys}),
+              {.keys = options_.keys, .bug = options_.bug}),
       objects_({context.loop, client_, context.pool, context.registry, context.wall_clock}, identity_of(options_)),
       janitor_({context.loop, client_, context.registry, context.wall_clock}, janitor_options(options_)) {
   host_.set_map(options_.map);

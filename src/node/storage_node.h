@@ -58,6 +58,7 @@ class StorageNode {
     engine::ShardOptions shard;
     // What its server asks clients for, and its client proves. null: nothing. Outlives the node.
     const srpc::KeyRing* keys = nullptr;
+    raft::PlantedBug bug = raft::PlantedBug::none;  // set by the simulator alone
   };
   // A shard of this reactor with its own part of a store. Both outlive the node.
   struct Seat {

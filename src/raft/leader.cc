@@ -105,11 +105,11 @@ void Raft::advance_commit() {
     const Progress* found = progress(member);
     return found == nullptr ? Index() : found->match;
   };
-  const Index agreed = log_.members().agreed<Index>(match);
+  const Index agreed = has(PlantedBug::commit_without_quorum) ? persisted_ : log_.members().agreed<Index>(match);
   if (agreed > commit_ && log_.term_at(agreed) == ballot_.term) commit_ = agreed;
   Index settled = commit_;
   for (const auto& [member, progress] : progress_) settled = std::min(settled, progress.match);
-  settled_ = std::max(settled_, settled);
+  raise_settled(settled);
 
   if (log_.members_since() > commit_) return;
   const Members& members = log_.members();
@@ -133,7 +133,12 @@ void Raft::on_reply(MemberId from, const Heartbeat& request, Time sent, const He
   progress.fit_since = !reply.may_lead ? Time::never() : was_away ? sent : std::min(progress.fit_since, sent);
   progress.confirmed = std::max(progress.confirmed, sent);
   progress.silent = false;
+  if (reply.copying) {
+    progress.state = Progress::State::copy;
+    return;
+  }
   progress.match = std::max(progress.match, std::min(reply.commit, commit_));
+  progress.next = std::max(progress.next, progress.match + 1);
   // It has copied the state, or there was nothing to try.
   const bool idle = progress.state == Progress::State::probe && progress.next > log_.last();
   if ((progress.state == Progress::State::copy || idle) && progress.match >= log_.base()) {
@@ -238,8 +243,12 @@ void Raft::send_heartbeats(Time now) {
                       .settled = std::min(settled_, progress.match),
                       .order = Heartbeat::Order::none,
                       .whole = whole};
-    if (progress.state == Progress::State::copy) request.order = Heartbeat::Order::copy;
-    if (member == transfer_to_ && can_take_over) {
+    if (progress.state == Progress::State::copy) {
+      request.order = Heartbeat::Order::copy;
+      request.settled = settled_;
+      request.settled_term = settled_term_;
+    }
+    if (member == transfer_to_ && can_take_over && request.order == Heartbeat::Order::none) {
       request.order = Heartbeat::Order::take_over;
       // Others may vote for it from now on, as soon as this arrives, whenever that is.
       ordered_at_ = log_.last();

@@ -37,6 +37,8 @@ struct Heartbeat {
   MemberId from;
   Index commit;
   Index settled;  // everybody has the log up to here
+  // With Order::copy, the term of that entry: the leader may not know how far the receiver's log is its own.
+  Term settled_term{};
   Order order = Order::none;
   uint8_t whole = 0;  // members that have all of the state and answer: those whose groups have few are copied first
 };
@@ -44,6 +46,7 @@ struct HeartbeatReply {
   Term term;
   Index commit;          // that the sender knows of, and has: up to here its log is the leader's for sure
   bool may_lead = true;  // it has the whole state and isn't stopping
+  bool copying = false;  // it takes no entries now
 };
 
 struct Append {

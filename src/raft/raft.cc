@@ -62,13 +62,14 @@ void Raft::tick(Time now) {
       if (member != self() && is_away) progress.silent = true;
     }
     // Those who don't answer may have another leader by now, and clients should look for it.
-    if (std::max(confirmed(), leading_since_) + options_.election_timeout < now) {
+    if (std::max(confirmed(), leading_since_) + options_.election_timeout < now &&
+        !has(PlantedBug::lease_never_expires)) {
       follow(ballot_.term, {});
       rest(now);
     }
     return;
   }
-  if (!may_lead_ || !log_.may_lead(self(), commit_)) return;
+  if (!can_lead() || !log_.may_lead(self(), commit_)) return;
   if (now >= election_at_ || is_sole_voter()) campaign(true, false, now);
 }
 
@@ -118,7 +119,8 @@ void Raft::count_votes(bool called, Time now) {
 
 // Only a log that has everything that may have been committed can lead.
 bool Raft::is_current(const VoteRequest& request) const {
-  return std::pair(request.last_term, request.last) >= std::pair(log_.last_term(), log_.last());
+  if (has(PlantedBug::vote_for_stale_log)) return true;
+  return std::pair(request.last_term, request.last) >= std::max(std::pair(log_.last_term(), log_.last()), vote_floor_);
 }
 
 VoteReply Raft::on_request(const VoteRequest& request, Time now) {
@@ -147,7 +149,13 @@ void Raft::on_reply(MemberId from, const VoteRequest& request, const VoteReply& 
 
 void Raft::note_commit(Index commit, Index settled) {
   commit_ = std::max(commit_, std::min(commit, log_.last()));
-  settled_ = std::max(settled_, std::min(settled, log_.last()));
+  raise_settled(std::min(settled, log_.last()));
+}
+
+void Raft::raise_settled(Index settled) {
+  if (settled <= settled_) return;
+  settled_ = settled;
+  settled_term_ = log_.term_at(settled).value_or(Term());
 }
 
 HeartbeatReply Raft::on_request(const Heartbeat& request, Time now) {
@@ -155,15 +163,21 @@ HeartbeatReply Raft::on_request(const Heartbeat& request, Time now) {
   follow(request.term, request.from);
   heard_ = now;
   rest(now);
-  note_commit(request.commit, request.settled);
-  // One that only didn't know yet how far this log goes takes it back at once.
   const bool copy = request.order == Heartbeat::Order::copy;
+  if (!copy) {
+    note_commit(request.commit, request.settled);
+  } else {
+    // The more of its own log it applies, the less is left to copy. Equal terms at one index mean equal logs up to it.
+    const bool is_shared = request.settled_term != Term() && log_.term_at(request.settled) == request.settled_term;
+    note_commit(is_shared ? std::max(request.commit, request.settled) : request.commit, {});
+  }
+  // One that only didn't know yet how far this log goes takes it back at once.
   must_copy_ = copy && asked_to_copy_;
   asked_to_copy_ = copy;
   whole_members_ = request.whole;
   const bool ordered = request.order == Heartbeat::Order::take_over && log_.last() == request.commit;
-  if (ordered && may_lead_ && log_.may_lead(self(), commit_)) campaign(false, true, now);
-  return {.term = ballot_.term, .commit = std::min(commit_, persisted_), .may_lead = may_lead_};
+  if (ordered && can_lead() && log_.may_lead(self(), commit_)) campaign(false, true, now);
+  return {.term = ballot_.term, .commit = std::min(commit_, persisted_), .may_lead = can_lead(), .copying = copying_};
 }
 
 // Where the logs may still be the same: before the term that differs, since one term has one leader.
@@ -215,6 +229,7 @@ void Raft::restore(Index base, Term base_term, Members members) {
   ASSERT(role_ == Role::follower);
   log_ = Outline(base, base_term, std::move(members));
   commit_ = applied_ = persisted_ = base;
+  copying_ = false;
   must_copy_ = asked_to_copy_ = false;
 }
 

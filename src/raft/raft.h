@@ -23,12 +23,14 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/rng.h"
 #include "base/time.h"
 #include "raft/messages.h"
 #include "raft/outline.h"
+#include "raft/planted_bug.h"
 #include "raft/progress.h"
 #include "raft/types.h"
 
@@ -56,6 +58,7 @@ class Raft {
     // On their way to one member.
     uint32_t appends_in_flight = 64;
     uint64_t bytes_in_flight = uint64_t{8} << 20;
+    PlantedBug bug = PlantedBug::none;
   };
 
   // What the replica knows when it starts: its ballot, and its log from the last applied entry on. `rng` outlives it.
@@ -107,8 +110,13 @@ class Raft {
     if (role_ != Role::follower) follow(ballot_.term, {});
     rest(now);
   }
-  // A replica whose state isn't whole votes, and doesn't want to lead.
+  // It votes, and doesn't want to lead.
   void set_may_lead(bool may) { may_lead_ = may; }
+  // The same, and it takes no entries, until restore(): its state isn't whole.
+  void begin_copy() { copying_ = true; }
+  // The log once went this far, and was given up for a copy of the state that may end earlier. Entries may have been
+  // committed on this replica's word, so it helps no shorter log to lead, its own included.
+  void set_vote_floor(Term term, Index index) { vote_floor_ = {term, index}; }
 
   struct Output {
     std::optional<Ballot> save;
@@ -136,8 +144,15 @@ class Raft {
   uint8_t whole_members() const { return whole_members_; }
 
   // A leader may serve reads when it has applied everything that was committed before it led, and nobody else leads.
-  bool has_applied_all() const { return role_ == Role::leader && applied_ >= term_begin_; }
-  bool may_read(Time now) const { return has_applied_all() && commit_ > ordered_at_ && now < confirmed() + lease(); }
+  bool has_applied_all() const {
+    return role_ == Role::leader && (applied_ >= term_begin_ || has(PlantedBug::serve_before_applying));
+  }
+  bool may_read(Time now) const {
+    if (role_ == Role::follower) return has(PlantedBug::follower_serves_reads);
+    return has_applied_all() && commit_ > ordered_at_ &&
+           (now < confirmed() + lease() || has(PlantedBug::lease_never_expires));
+  }
+  bool has(PlantedBug bug) const { return options_.bug == bug; }
   // It led at this time for sure. So reads that began earlier may be served, lease or not.
   Time confirmed() const;
   // A read waits for that: the next take() asks everybody.
@@ -155,6 +170,8 @@ class Raft {
   void rest(Time now);
   Duration random_below(Duration limit);
   bool is_sole_voter() const;
+  bool can_lead() const { return may_lead_ && !copying_ && std::pair(log_.last_term(), log_.last()) >= vote_floor_; }
+  void raise_settled(Index settled);
   void campaign(bool trial, bool called, Time now);
   void count_votes(bool called, Time now);
   void lead(Time now);
@@ -177,12 +194,15 @@ class Raft {
   Index applied_;
   Index persisted_;
   Index settled_{};
+  Term settled_term_{};  // 0: not known
+  std::pair<Term, Index> vote_floor_{};
 
   Role role_ = Role::follower;
   MemberId leader_{};
   Time heard_;        // from a leader, or when this life began: others may rely on a vote that is forgotten since
   Time election_at_;  // not before, unless somebody leads
   bool may_lead_ = true;
+  bool copying_ = false;
   bool must_copy_ = false;
   bool asked_to_copy_ = false;  // by the last heartbeat
   uint8_t whole_members_ = 0;

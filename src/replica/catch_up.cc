@@ -13,118 +13,131 @@
 namespace cairn::replica {
 namespace {
 
-// Rounds over what changed meanwhile: until it is little, or doesn't get less.
-constexpr int kRounds = 8;
-constexpr uint64_t kLittleBytes = uint64_t{16} << 20;
-constexpr uint32_t kHoldMs = 10'000;
-constexpr Duration kCallTime = seconds(10);
+using Scan = CopyProgress::Scan;
+
+constexpr Duration kLongestCloneHold = seconds(16);
 
 }  // namespace
 
 CatchUp::CatchUp(const Context& context)
     : context_(context),
       group_(context.copy.id()),
-      seen_(context.log.state().progress.seen),
+      progress_(context.log.state().progress),
       target_({context.loop, context.peers.pool(), *this, context.stopping}, context.copy) {}
 
-template <srpc::Method M>
-Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask(srpc::Message<typename M::Request> request) {
-  const raft::MemberId leader = context_.log.raft().leader();
-  if (leader == raft::MemberId()) co_return Error(Errc::unavailable, "the group has no leader");
-  CO_TRY(srpc::Channel * channel, context_.peers.channel_to(group_, leader));
-  request.meta.group = group_.value;
-  request.meta.term = context_.log.term().value;
-  co_return co_await channel->call<M>(std::move(request),
-                                      {.deadline = context_.loop.now() + kCallTime, .cancel = context_.stopping});
-}
-
-Task<Result<mem::BufChain>> CatchUp::read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
-                                          CancelToken /*cancel*/) {
+Task<Result<mem::BufChain>> CatchUp::read(engine::ChunkId chunk, uint32_t offset, uint32_t length, CancelToken cancel) {
+  if (paced_) CO_TRY(co_await context_.rate.take(length, cancel));
   srpc::Message<methods::ReplicaReadRequest> request;
   request.meta.chunk = chunk;
   request.meta.offset = offset;
   request.meta.length = length;
-  request.meta.seen = seen_.value;
   CO_TRY(auto reply, co_await ask<methods::ReplicaRead>(std::move(request)));
   if (reply.data.size() > length) co_return Error(Errc::protocol_error, "replica_read: more bytes than asked for");
   note_seen(reply.meta.applied);
   co_return std::move(reply.data);
 }
 
+// Also before anything is changed: a leader that didn't know of these changes would take a chunk that is half copied
+// for one that is as it should be.
+Task<Result<void>> CatchUp::save_progress() { return context_.log.note_progress(progress_); }
+
+void CatchUp::set_paced(bool paced) {
+  paced_ = paced;
+  for (CopyPace* pace : {&pace_, &piece_pace_}) pace->set_rests(paced && !context_.rate.is_limited());
+}
+
 Task<Result<RaftLog::CopiedState>> CatchUp::run() {
-  uint64_t before = UINT64_MAX;
-  for (int round = 0; round < kRounds; ++round) {
-    CO_TRY(const uint64_t bytes, co_await copy_chunks());
-    if (bytes <= kLittleBytes || bytes >= before) break;
-    before = bytes;
+  auto copied = co_await copy();
+  if (copied.code() == Errc::no_space) (void)co_await delete_what_is_gone();
+  co_return copied;
+}
+
+Task<Result<RaftLog::CopiedState>> CatchUp::copy() {
+  live_from_ = {};
+  if (progress_.scan != Scan::chunks) {
+    Reach reach;
+    if (progress_.scan == Scan::keys) reach.end_key = "";
+    const Result<void> followed = co_await follow_changes(std::move(reach), &progress_.since, {});
+    if (!followed && followed.code() != Errc::not_found) co_return followed.error();
+    if (!followed) progress_.scan = Scan::chunks;
   }
-  CO_TRY(co_await copy_keys());
+  if (progress_.scan == Scan::chunks) CO_TRY(co_await scan_chunks());
+  if (progress_.scan == Scan::keys) CO_TRY(co_await scan_keys());
   co_return co_await finish();
 }
 
-Task<Result<srpc::Message<methods::CopyListReply>>> CatchUp::ask_for_list(const CopyProgress* progress,
-                                                                          bool count_bytes) {
-  srpc::Message<methods::CopyListRequest> request;
-  request.meta.after = progress->done;
-  request.meta.since = progress->since.value;
-  request.meta.seen = seen_.value;
-  request.meta.count_bytes = count_bytes ? 1 : 0;
-  CO_TRY(auto reply, co_await ask<methods::CopyList>(std::move(request)));
-  if (count_bytes) total_bytes_ = this->progress().done_bytes + reply.meta.bytes;
+Task<Result<srpc::Message<methods::CopyListReply>>> CatchUp::ask_for_list(methods::CopyListRequest request) {
+  CO_TRY(auto reply, co_await ask<methods::CopyList>({.meta = request}));
+  if (request.count_bytes != 0) total_bytes_ = progress().done_bytes + reply.meta.bytes;
   co_return reply;
 }
 
 Task<Result<void>> CatchUp::measure() {
-  const CopyProgress progress = context_.log.state().progress;
-  CO_TRY(co_await ask_for_list(&progress, true));
+  methods::CopyListRequest request;
+  request.after = progress_.done;
+  request.since = progress_.since.value;
+  request.count_bytes = 1;
+  request.only_changes = progress_.scan == Scan::none ? 1 : 0;
+  CO_TRY(co_await ask_for_list(request));
   co_return Result<void>{};
 }
 
-Task<Result<ChunkList>> CatchUp::list(CopyProgress* progress) {
-  CO_TRY(const auto reply, co_await ask_for_list(progress, total_bytes_ == 0));
+Task<Result<ChunkList>> CatchUp::list(engine::ChunkId after, raft::Index since, raft::Index* applied) {
+  methods::CopyListRequest request;
+  request.after = after;
+  request.since = since.value;
+  request.count_bytes = total_bytes_ == 0 ? 1 : 0;
+  CO_TRY(const auto reply, co_await ask_for_list(request));
   if (reply.data.size() != uint64_t{reply.meta.count} * sizeof(methods::ListedFrame)) {
     co_return Error(Errc::protocol_error, "copy_list: the count doesn't match the data");
   }
   std::vector<methods::ListedFrame> frames(reply.meta.count);
   reply.data.copy_metadata_to(std::as_writable_bytes(std::span(frames)));
-  ChunkList list{.after = progress->done, .until = reply.meta.until, .chunks = {}, .more = reply.meta.more != 0};
+  ChunkList list{.after = after, .until = reply.meta.until, .chunks = {}, .more = reply.meta.more != 0};
   for (const methods::ListedFrame& frame : frames) {
     // As far as the target is concerned there is "before" and "after".
     list.chunks.push_back({frame.chunk, frame.size, engine::Index(frame.changed), frame.parent});
   }
-  // What changes from now on is for the next round.
-  if (progress->done.is_zero()) progress->round = raft::Index(reply.meta.applied);
+  *applied = raft::Index(reply.meta.applied);
   note_seen(reply.meta.applied);
   co_return list;
 }
 
-// All that changed after progress.since. Bytes.
-Task<Result<uint64_t>> CatchUp::copy_chunks() {
-  uint64_t copied = 0;
-  CopyProgress progress = context_.log.state().progress;
-  for (bool more = true; more;) {
-    CO_TRY(const ChunkList list, co_await this->list(&progress));
-    // Before anything is changed: a leader that didn't know of these changes would take a chunk that is half copied for
-    // one that is as it should be.
-    progress.seen = seen_;
-    CO_TRY(co_await context_.log.note_progress(progress));
-    CO_TRY(const uint64_t bytes, co_await target_.take(list, engine::Index(0), &pace_));
-    copied += bytes;
-    more = list.more;
-    progress.done = list.until;
-    if (!more) progress = {.since = progress.round, .round = {}, .seen = seen_, .done = {}};
-    CO_TRY(co_await context_.log.note_progress(progress));
+// All that changed after progress_.since.
+Task<Result<void>> CatchUp::scan_chunks() {
+  for (;;) {
+    raft::Index applied;
+    CO_TRY(const ChunkList list, co_await this->list(progress_.done, progress_.since, &applied));
+    if (progress_.done.is_zero()) progress_.round = applied;
+    if (live_from_ == raft::Index()) live_from_ = applied;
+    CO_TRY(co_await save_progress());
+    set_paced(true);
+    CO_TRY(co_await target_.take(list, engine::Index(0), &pace_));
+    if (!list.more) break;
+    progress_.done = list.until;
+    // If a new leader doesn't know them, the next scan finds these changes.
+    const Result<void> followed = co_await follow_changes({progress_.done, ""}, &progress_.round, {});
+    if (!followed && followed.code() != Errc::not_found) co_return followed;
   }
-  co_return copied;
+  progress_ = {.scan = Scan::keys, .since = progress_.round, .round = {}, .seen = progress_.seen, .done = {}};
+  co_return co_await save_progress();
 }
 
-Task<Result<void>> CatchUp::copy_keys() {
-  srpc::Message<methods::CopyWatchRequest> watch;
-  watch.meta.on = 1;
-  watch.meta.seen = seen_.value;
-  CO_TRY(co_await ask<methods::CopyWatch>(std::move(watch)));
-  std::string begin;
-  for (;;) {
+// The shard is full, and the deletes that would make room may come last.
+Task<Result<void>> CatchUp::delete_what_is_gone() {
+  ChunkList list{.after = {}, .until = {}, .chunks = {}, .more = true};
+  while (list.more) {
+    raft::Index applied;
+    CO_TRY(list, co_await this->list(list.until, progress_.seen, &applied));
+    CO_TRY(co_await save_progress());
+    CO_TRY(co_await target_.delete_missing(list));
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> CatchUp::scan_keys() {
+  for (std::string begin;;) {
+    CO_TRY(co_await follow_changes({.end_key = begin}, &progress_.since, {}));
     // Most of it may be here, from before or from an attempt that was cut off.
     CO_TRY(const kv::ScanResult own,
            co_await context_.copy.kv_scan(
@@ -144,12 +157,16 @@ Task<Result<void>> CatchUp::copy_keys() {
       }
       CO_TRY(co_await make_same(begin, end, &page.items));
       key_bytes_ += reply.data.size();
+      CO_TRY(co_await context_.rate.take(reply.data.size(), context_.stopping));
     } else {
       for (const kv::KeyValue& item : own.items) key_bytes_ += item.key.size() + item.value.size();
     }
-    if (end.empty()) co_return Result<void>{};
+    if (end.empty()) break;
     begin = std::move(end);
   }
+  progress_.scan = Scan::none;
+  CO_TRY(co_await save_progress());
+  co_return co_await follow_changes({}, &progress_.since, {});
 }
 
 // The replica's keys in [begin, end) become `wanted`. Mostly they are.
@@ -179,36 +196,25 @@ Task<Result<void>> CatchUp::make_same(std::string begin, std::string end, const 
   co_return co_await target_.put(std::move(mutations));
 }
 
-Task<Result<void>> CatchUp::copy_changed_keys() {
-  for (bool more = true; more;) {
-    CO_TRY(const auto reply, co_await ask<methods::CopyChanges>({}));
-    if (reply.meta.forgotten != 0) co_return Error(Errc::busy, "too many keys changed while they were copied");
-    if (!reply.data.empty()) {
-      CO_TRY(auto mutations, kv::decode_batch(metadata_bytes(reply.data)));
-      CO_TRY(co_await target_.put(std::move(mutations)));
-    }
-    more = reply.meta.more != 0;
-  }
-  co_return Result<void>{};
-}
-
 Task<Result<RaftLog::CopiedState>> CatchUp::finish() {
   srpc::Message<methods::CopyHoldRequest> hold;
-  hold.meta.milliseconds = kHoldMs;
-  hold.meta.seen = seen_.value;
+  hold.meta.milliseconds = static_cast<uint32_t>(clone_hold_.ms());
   CO_TRY(const auto held, co_await ask<methods::CopyHold>(std::move(hold)));
-  CO_TRY(co_await copy_chunks());
-  CO_TRY(co_await copy_changed_keys());
+  CO_TRY(co_await follow_changes({}, &progress_.since, raft::Index(held.meta.index)));
   srpc::Message<methods::CopyHoldRequest> release;
   release.meta.since = held.meta.index;
   CO_TRY(const auto released, co_await ask<methods::CopyHold>(std::move(release)));
-  if (released.meta.held == 0) co_return Error(Errc::busy, "the last round took too long");
-  (void)co_await ask<methods::CopyWatch>({});
+  if (released.meta.held == 0) {
+    clone_hold_ = std::min(clone_hold_ * 2, kLongestCloneHold);
+    co_return Error(Errc::busy, "the last round took too long");
+  }
   CO_TRY(raft::Members members, raft::Members::decode(held.tail));
   co_return RaftLog::CopiedState{.index = raft::Index(held.meta.index),
                                  .term = raft::Term(held.meta.term),
                                  .members = std::move(members),
                                  .until = raft::Index(released.meta.index)};
 }
+
+Task<void> CatchUp::announce_end() { (void)co_await ask<methods::CopyDone>({}); }
 
 }  // namespace cairn::replica

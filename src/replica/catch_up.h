@@ -2,11 +2,15 @@
 // for too long.
 //
 //   leader                     replica
-//   ◄── chunks that changed since the replica knew the state, in rounds; where it is survives a restart
-//   ◄── keys: what differs
+//   ◄── chunks, whole, that changed since the replica knew the state     only if the leader's change log doesn't reach
+//   ◄── keys: what differs                                               back that far; changes are followed meanwhile
+//   ◄── the pages and keys that the entries since then changed, until few are left
 //      no clones for a moment
-//   ◄── the last of both                          everything up to entry S is there, and some that is newer
+//   ◄── the last of them                          everything up to entry S is there, and some that is newer
 //      clones again, the log from S on ──►        applied once more: entries name bytes, so what is newer stays right
+//
+// Where it is survives a restart and a change of leader. If the group is written faster than the changes are copied,
+// the leader is asked to slow the writes down, so that the copy always ends.
 //
 // The state is copied while it changes, without a snapshot. That is sound because an entry can be applied to a state
 // that has it already, and whatever comes after it: it says which bytes are where, and the last one wins. A clone alone
@@ -15,8 +19,13 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "replica/copy_methods.h"
+#include "replica/copy_rate.h"
 #include "replica/group.h"
 #include "replica/group_copy.h"
 #include "replica/peers.h"
@@ -32,6 +41,7 @@ class CatchUp final : private ChunkReader {
     Peers& peers;
     RaftLog& log;
     Group& copy;
+    CopyRate& rate;
     CancelToken stopping;
   };
   explicit CatchUp(const Context& context);
@@ -40,35 +50,77 @@ class CatchUp final : private ChunkReader {
   Task<Result<void>> measure();
   // Until the state is whole. An error says why this attempt ended; another one goes on where it was.
   Task<Result<RaftLog::CopiedState>> run();
+  // Tells the leader that the replica takes entries again.
+  Task<void> announce_end();
   struct Progress {
     uint64_t done_bytes = 0;
     uint64_t total_bytes = 0;  // about; what changes meanwhile is copied again
   };
-  Progress progress() const { return {key_bytes_ + pace_.bytes(), std::max(total_bytes_, key_bytes_ + pace_.bytes())}; }
+  Progress progress() const {
+    const uint64_t done = key_bytes_ + pace_.bytes() + piece_pace_.bytes();
+    return {done, std::max(total_bytes_, done)};
+  }
 
  private:
+  static constexpr Duration kCallTime = seconds(10);
+
   // A call to the leader, whoever that is now.
   template <srpc::Method M>
   Task<Result<srpc::Message<typename M::Reply>>> ask(srpc::Message<typename M::Request> request);
   Task<Result<mem::BufChain>> read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                    CancelToken cancel) override;
 
-  void note_seen(uint64_t applied) { seen_ = std::max(seen_, raft::Index(applied)); }
-  Task<Result<uint64_t>> copy_chunks();
-  Task<Result<srpc::Message<methods::CopyListReply>>> ask_for_list(const CopyProgress* progress, bool count_bytes);
-  Task<Result<ChunkList>> list(CopyProgress* progress);
-  Task<Result<void>> copy_keys();
+  void note_seen(uint64_t applied) { progress_.seen = std::max(progress_.seen, raft::Index(applied)); }
+  Task<Result<void>> save_progress();
+  // Whether the rate limit and the automatic pacing apply to what is copied next.
+  void set_paced(bool paced);
+  Task<Result<RaftLog::CopiedState>> copy();
+  Task<Result<srpc::Message<methods::CopyListReply>>> ask_for_list(methods::CopyListRequest request);
+  Task<Result<ChunkList>> list(engine::ChunkId after, raft::Index since, raft::Index* applied);
+  Task<Result<void>> scan_chunks();
+  Task<Result<void>> delete_what_is_gone();
+  Task<Result<void>> scan_keys();
   Task<Result<void>> make_same(std::string begin, std::string end, const std::vector<kv::KeyValue>* wanted);
-  Task<Result<void>> copy_changed_keys();
   Task<Result<RaftLog::CopiedState>> finish();
+
+  // In catch_up_changes.cc. The part of the state that a scan has passed, so that only changes can bring it further.
+  struct Reach {
+    engine::ChunkId last_chunk = kLastChunk;
+    std::optional<std::string> end_key{};  // exclusive; none: all keys
+  };
+  // Copies the changes behind `cursor`, which advances: to `upto`, or if that is 0 until few are left. Errors:
+  // not_found (the leader doesn't know them), and what ends an attempt.
+  Task<Result<void>> follow_changes(Reach reach, raft::Index* cursor, raft::Index upto);
+  Task<Result<void>> copy_changed_chunks(const std::vector<ChangedChunk>* chunks);
+  Task<Result<void>> copy_changed_keys(const std::vector<std::string>* keys);
 
   const Context context_;
   const engine::GroupId group_;
   uint64_t key_bytes_ = 0;  // done
   uint64_t total_bytes_ = 0;
-  raft::Index seen_;  // CopyProgress::seen, and what came since that was saved
+  CopyProgress progress_;  // saved from time to time
+  raft::Index live_from_;  // what the leader had applied when this attempt began: later changes are not paced
+  bool paced_ = true;
+  bool throttles_ = false;  // writes came faster than they were copied, the last time that changes were followed
+  Duration clone_hold_ = seconds(1);
   CopyTarget target_;
-  CopyPace pace_;
+  CopyPace pace_;        // of whole chunks
+  CopyPace piece_pace_;  // of changed pages, which cost more for each byte
 };
+
+template <srpc::Method M>
+Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask(srpc::Message<typename M::Request> request) {
+  const raft::MemberId leader = context_.log.raft().leader();
+  if (leader == raft::MemberId()) co_return Error(Errc::unavailable, "the group has no leader");
+  CO_TRY(srpc::Channel * channel, context_.peers.channel_to(group_, leader));
+  // A call would wait for the connection, and wouldn't notice a new leader meanwhile.
+  if (!channel->connected())
+    co_return Error(Errc::unavailable, "no connection to the leader: " + channel->last_error());
+  request.meta.group = group_.value;
+  request.meta.term = context_.log.term().value;
+  if constexpr (requires { request.meta.seen; }) request.meta.seen = progress_.seen.value;
+  co_return co_await channel->call<M>(std::move(request),
+                                      {.deadline = context_.loop.now() + kCallTime, .cancel = context_.stopping});
+}
 
 }  // namespace cairn::replica

@@ -21,7 +21,7 @@ constexpr Duration kGatherAtMost = seconds(3);
 }  // namespace
 
 CatchUps::CatchUps(Loop& loop, Peers& peers, OpenCopy open_copy)
-    : loop_(loop), peers_(peers), open_copy_(std::move(open_copy)), changed_(loop), scope_(loop) {}
+    : loop_(loop), peers_(peers), open_copy_(std::move(open_copy)), rate_(loop), changed_(loop), scope_(loop) {}
 
 void CatchUps::begin(Group& group) {
   auto& attempt = attempts_[group.id()];
@@ -126,7 +126,7 @@ Task<Result<void>> CatchUps::copy(Attempt* attempt) {
   const std::unique_ptr<Group> copy = co_await open_copy_(group);
   attempt->copy = copy.get();
   Result<void> result = copy->status().health;
-  CatchUp catch_up({loop_, peers_, *group.raft(), *copy, attempt->stopping});
+  CatchUp catch_up({loop_, peers_, *group.raft(), *copy, rate_, attempt->stopping});
   // In place of the first entry that was taken back, so that none of them can come again.
   if (result) result = co_await copy->note_copy(attempt->stopping);
   attempt->catch_up = &catch_up;
@@ -145,6 +145,7 @@ Task<Result<void>> CatchUps::copy(Attempt* attempt) {
     attempt->state = Attempt::State::rests;
     if (copied) {
       result = co_await group.take_over(*std::move(copied));
+      if (result) co_await catch_up.announce_end();
       break;
     }
     result = copy->status().health;

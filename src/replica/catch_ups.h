@@ -44,6 +44,8 @@ class CatchUps {
   Task<void> close();
 
   CopyStatus status() const;
+  // What all of them may copy in a second, from now on. 0: they yield to clients by themselves.
+  void set_rate(uint64_t bytes) { rate_.set(bytes); }
 
  private:
   struct Attempt {
@@ -64,6 +66,7 @@ class CatchUps {
   Loop& loop_;
   Peers& peers_;
   const OpenCopy open_copy_;
+  CopyRate rate_;
   std::map<engine::GroupId, std::unique_ptr<Attempt>> attempts_;
   // Since there was nothing to copy.
   Time first_begun_{};

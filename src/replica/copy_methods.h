@@ -5,10 +5,10 @@
 //
 //   method        request: struct                      reply: struct | tail      | data
 //   copy_list     after, since                         CopyListReply             | a ListedFrame for each chunk
-//   copy_watch    on or off                            None
-//   copy_changes  None                                 more, forgotten           | a batch (kv/batch.h)
-//   copy_hold     time, or since when                  index, term   | members
-//   copy_keys     digest | begin, end                  count, more   |           | items (kv_frames.h)
+//   copy_changes  after, upto                          CopyChangesReply          | changes (change_frames.h)
+//   copy_values   count | | keys (kv_frames.h)         None                      | a batch (kv/batch.h) of the first
+//   ones copy_done     -                                    None copy_hold     time, or since when index, term   |
+//   members copy_keys     digest | begin, end                  count, more   |           | items (kv_frames.h)
 #pragma once
 
 #include <array>
@@ -28,7 +28,8 @@ struct CopyListRequest {
   Le64 since;  // of the group's log
   Le64 seen;
   uint8_t count_bytes = 0;
-  uint8_t reserved[7] = {};
+  uint8_t only_changes = 0;  // count what copy_changes would bring, if the leader knows that
+  uint8_t reserved[6] = {};
 };
 struct CopyListReply {
   Id128 until;   // all chunks in (after, until] are listed
@@ -53,35 +54,54 @@ struct CopyList {
   using Reply = CopyListReply;
 };
 
-// From now on the leader notes for this caller which keys change. One at a time: busy.
-struct CopyWatchRequest {
-  Le32 group;
-  Le64 term;
-  uint8_t on = 0;
-  uint8_t reserved[3] = {};
-  Le64 seen;
-};
-struct CopyWatch {
-  static constexpr srpc::MethodId kId{0x0512};
-  static constexpr std::string_view kName = "copy_watch";
-  using Request = CopyWatchRequest;
-  using Reply = srpc::None;
-};
-
+// What the entries behind `after` changed, as far as fits one batch.
 struct CopyChangesRequest {
   Le32 group;
   Le64 term;
+  Le64 seen;
+  Le64 after;
+  Le64 upto;             // 0: what is applied
+  uint8_t throttle = 0;  // the caller doesn't gain on the writes: until its next call, admit half as many as it gets
+  uint8_t scanning = 0;  // the caller needn't come to the end, only not fall far behind
+  uint8_t reserved[6] = {};
 };
 struct CopyChangesReply {
-  uint8_t more = 0;
-  uint8_t forgotten = 0;  // too many changed: the keys are to be copied anew
-  uint8_t reserved[2] = {};
+  Le64 applied;
+  Le64 until;            // the last entry of this batch
+  uint8_t known = 0;     // 0: the leader's record doesn't reach back to `after`
+  uint8_t near_end = 0;  // this batch is small and reaches the end; or leaves little, to a caller that is scanning
+  uint8_t reserved[6] = {};
 };
 struct CopyChanges {
   static constexpr srpc::MethodId kId{0x0513};
   static constexpr std::string_view kName = "copy_changes";
   using Request = CopyChangesRequest;
   using Reply = CopyChangesReply;
+};
+
+struct CopyValuesRequest {
+  Le32 group;
+  Le64 term;
+  Le64 seen;
+  Le32 count;
+};
+struct CopyValues {
+  static constexpr srpc::MethodId kId{0x0516};
+  static constexpr std::string_view kName = "copy_values";
+  using Request = CopyValuesRequest;
+  using Reply = srpc::None;
+};
+
+// The caller takes entries again.
+struct CopyDoneRequest {
+  Le32 group;
+  Le64 term;
+};
+struct CopyDone {
+  static constexpr srpc::MethodId kId{0x0517};
+  static constexpr std::string_view kName = "copy_done";
+  using Request = CopyDoneRequest;
+  using Reply = srpc::None;
 };
 
 // No chunk is cloned for this time, at most; 0: they may be again. Clones are the one kind of entry that can't be
@@ -111,6 +131,7 @@ struct CopyHold {
 struct CopyKeysRequest {
   Le32 group;
   Le64 term;
+  Le64 seen;
   Le16 begin_bytes;  // of the tail; the rest is the end, exclusive
   Le16 reserved;
   std::array<std::byte, 32> digest{};  // SHA-256

@@ -19,6 +19,7 @@ class CopyPace {
   // A piece of `bytes` took this long. How long to rest now.
   Duration after(uint64_t bytes, Duration took) {
     bytes_ += bytes;
+    if (!rests_) return {};
     const int64_t ns_per_kib = std::max<int64_t>(1, took.ns / static_cast<int64_t>(std::max(bytes, kLeastBytes) >> 10));
     // What is quick may become slower for good: the mark drifts up by a hundredth each time.
     quickest_ = quickest_ == 0 ? ns_per_kib : std::min(ns_per_kib, quickest_ + quickest_ / 100 + 1);
@@ -27,10 +28,13 @@ class CopyPace {
     return nanoseconds(std::min(2 * too_much, kLongest.ns));
   }
 
+  // False: the pieces only count, for now.
+  void set_rests(bool rests) { rests_ = rests; }
   // Of all pieces so far.
   uint64_t bytes() const { return bytes_; }
 
  private:
+  bool rests_ = true;
   uint64_t bytes_ = 0;
   int64_t quickest_ = 0;
 };

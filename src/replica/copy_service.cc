@@ -5,6 +5,7 @@
 
 #include "base/sha256.h"
 #include "kv/batch.h"
+#include "replica/change_frames.h"
 #include "replica/group_copy.h"
 #include "replica/kv_frames.h"
 #include "replica/methods.h"
@@ -13,11 +14,16 @@
 namespace cairn::replica {
 namespace {
 
-constexpr Duration kCopierTime = seconds(10);
 // A leader that hasn't applied everything after that time can't, for want of a majority.
 constexpr Duration kCopyPatience = seconds(2);
 constexpr Duration kKeepTime = seconds(10);
-constexpr size_t kWatchedKeyBytes = size_t{4} << 20;
+// See ChangeLog::Batch::cost.
+constexpr uint64_t kBatchCost = 1024;
+constexpr uint64_t kThrottledBatchCost = 256;
+constexpr uint64_t kSmallBatchCost = 128;
+constexpr uint64_t kScanningLag = 64;  // entries
+// Written during the last step of a copy: the log must still have it afterwards.
+constexpr uint64_t kLastStepBytes = uint64_t{8} << 20;
 constexpr srpc::MethodOptions kFew{.max_concurrent = 64, .max_data = 0};
 
 raft::Index applied_by(const RaftLog& log) { return log.state().of_group(log.applied_index()); }
@@ -26,7 +32,9 @@ raft::Index applied_by(const RaftLog& log) { return log.state().of_group(log.app
 
 void CopyService::register_with(srpc::Server& server) {
   server.register_method<methods::CopyList>(*this, &CopyService::list, kFew);
-  server.register_method<methods::CopyWatch>(*this, &CopyService::watch, kFew);
+  server.register_method<methods::CopyValues>(*this, &CopyService::values,
+                                              {.max_concurrent = 64, .max_data = kv::kMaxBatchBytes});
+  server.register_method<methods::CopyDone>(*this, &CopyService::done, kFew);
   server.register_method<methods::CopyChanges>(*this, &CopyService::changes, kFew);
   server.register_method<methods::CopyHold>(*this, &CopyService::hold, kFew);
   server.register_method<methods::CopyKeys>(
@@ -45,17 +53,8 @@ Result<Group*> CopyService::leading(Le32 group, Le64 term, raft::Index seen) {
   if (applied_by(log) < seen || (is_new && !log.raft().has_applied_all())) {
     return Error(Errc::busy, "the new leader hasn't applied everything yet");
   }
+  log.note_copier();
   return found;
-}
-
-Result<CopyService::Copier*> CopyService::copier(srpc::CallContext& context, engine::GroupId group) {
-  const Time now = context.loop.now();
-  const auto found = copiers_.find(group);
-  if (found == copiers_.end() || found->second.client != context.client_id) {
-    return Error(Errc::condition_failed, "the keys of the group aren't watched for this caller");
-  }
-  found->second.heard = now;
-  return &found->second;
 }
 
 CopyService::Reply<methods::CopyList> CopyService::list(srpc::CallContext& context,
@@ -64,6 +63,10 @@ CopyService::Reply<methods::CopyList> CopyService::list(srpc::CallContext& conte
   srpc::Message<methods::CopyListReply> reply;
   reply.meta.applied = applied_by(*group->raft()).value;
   const engine::Index since = group->raft()->state().changed_after(raft::Index(request.meta.since));
+  if (request.meta.only_changes != 0 && group->raft()->changes().base().value <= request.meta.since) {
+    reply.meta.bytes = group->raft()->changes().bytes_after(raft::Index(request.meta.since));
+    co_return reply;
+  }
   if (request.meta.count_bytes != 0) {
     reply.meta.bytes = co_await group->bytes_to_copy(request.meta.after, since);
     CO_TRY(group, leading(request.meta.group, request.meta.term, {}));
@@ -88,61 +91,70 @@ CopyService::Reply<methods::CopyList> CopyService::list(srpc::CallContext& conte
   co_return reply;
 }
 
-CopyService::Reply<methods::CopyWatch> CopyService::watch(srpc::CallContext& context,
-                                                          Request<methods::CopyWatch> request) {
-  CO_TRY(Group * group, leading(request.meta.group, request.meta.term, raft::Index(request.meta.seen)));
-  const Time now = context.loop.now();
-  const auto found = copiers_.find(group->id());
-  const bool taken = found != copiers_.end() && found->second.client != context.client_id;
-  if (taken && found->second.heard + kCopierTime > now) {
-    co_return Error(Errc::busy, "another replica copies the group's keys now");
-  }
-  copiers_.erase(group->id());
-  if (request.meta.on == 0) {
-    group->thaw();
-    co_return srpc::Message<srpc::None>{};
-  }
-  copiers_.emplace(group->id(), Copier{.client = context.client_id, .heard = now, .changed = {}});
-  co_await group->watch_keys(kWatchedKeyBytes);
-  co_return srpc::Message<srpc::None>{};
-}
-
 CopyService::Reply<methods::CopyChanges> CopyService::changes(srpc::CallContext& context,
                                                               Request<methods::CopyChanges> request) {
-  CO_TRY(Group * group, leading(request.meta.group, request.meta.term, {}));
-  const engine::GroupId id = group->id();
-  CO_TRY(Copier * copier, this->copier(context, id));
+  const auto& meta = request.meta;
+  const raft::Index after(meta.after);
+  CO_TRY(Group * group, leading(meta.group, meta.term, std::max(raft::Index(meta.seen), after)));
+  RaftLog& log = *group->raft();
+  const ChangeLog& changes = log.changes();
+  const raft::Index upto = meta.upto == 0 ? changes.last() : raft::Index(meta.upto);
+  if (upto < after || upto > changes.last()) co_return Error(Errc::invalid_argument, "no such range of the log");
   srpc::Message<methods::CopyChangesReply> reply;
-  if (copier->changed.empty()) {
-    auto changed = group->take_changed_keys();
-    if (!changed) {
-      reply.meta.forgotten = 1;
-      co_return reply;
-    }
-    copier->changed = *std::move(changed);
+  reply.meta.applied = changes.last().value;
+  if (after < changes.base()) co_return reply;
+  ChangeLog::Batch batch = changes.read(after, upto, meta.throttle != 0 ? kThrottledBatchCost : kBatchCost);
+  const bool near_end =
+      meta.scanning != 0 ? upto - batch.until <= kScanningLag : batch.until == upto && batch.cost <= kSmallBatchCost;
+  if (meta.throttle != 0) log.limit_writes(near_end ? UINT64_MAX : (batch.until - after) / 2, UINT64_MAX);
+  reply.meta.known = 1;
+  reply.meta.until = batch.until.value;
+  reply.meta.near_end = near_end ? 1 : 0;
+  for (ChangedChunk& chunk : batch.changes.chunks) {
+    const auto stat = group->chunk_stat(chunk.id);
+    chunk.exists = stat.has_value();
+    chunk.size = stat ? stat->size : 0;
+    if (!stat || !chunk.whole) continue;
+    chunk.parent = co_await group->find_parent(chunk.id);
+    CO_TRY(group, leading(meta.group, meta.term, {}));
   }
-  std::vector<kv::Mutation> batch;
-  for (size_t bytes = 0; bytes < kCopyBatchBytes && !copier->changed.empty();) {
-    std::string key = copier->changed.extract(copier->changed.begin()).value();
-    auto value = co_await group->copy_key(key, context.cancel);
-    if (!value) co_return std::move(value).error();
-    CO_TRY(group, leading(request.meta.group, request.meta.term, {}));
-    CO_TRY(copier, this->copier(context, id));
-    bytes += key.size() + (*value ? (*value)->size() : 0) + sizeof(kv::MutationHeader);
-    batch.push_back({.key = std::move(key), .value = *std::move(value)});
-  }
-  reply.meta.more = copier->changed.empty() ? 0 : 1;
-  if (batch.empty()) co_return reply;
-  CO_TRY(const std::string bytes, kv::encode_batch(batch));
+  reply.meta.applied = applied_by(*group->raft()).value;
+  const std::string bytes = encode_changes(batch.changes);
   CO_TRY(reply.data, co_await metadata_chain(&context.pool, bytes, mem::Purpose::request, context.cancel));
   co_return reply;
+}
+
+CopyService::Reply<methods::CopyValues> CopyService::values(srpc::CallContext& context,
+                                                            Request<methods::CopyValues> request) {
+  CO_TRY(kv::ScanResult keys, decode_items(metadata_bytes(request.data), request.meta.count));
+  request.data.clear();  // nobody waits for memory while holding some of the same purpose
+  std::vector<kv::Mutation> batch;
+  size_t bytes = 0;
+  for (kv::KeyValue& item : keys.items) {
+    CO_TRY(Group * group, leading(request.meta.group, request.meta.term, raft::Index(request.meta.seen)));
+    CO_TRY(auto value, co_await group->copy_key(item.key, context.cancel));
+    bytes += item.key.size() + (value ? value->size() : 0) + sizeof(kv::MutationHeader);
+    if (bytes > kCopyBatchBytes && !batch.empty()) break;
+    batch.push_back({.key = std::move(item.key), .value = std::move(value)});
+  }
+  CO_TRY(leading(request.meta.group, request.meta.term, {}));
+  CO_TRY(const std::string encoded, kv::encode_batch(batch));
+  srpc::Message<srpc::None> reply;
+  CO_TRY(reply.data, co_await metadata_chain(&context.pool, encoded, mem::Purpose::request, context.cancel));
+  co_return reply;
+}
+
+CopyService::Reply<methods::CopyDone> CopyService::done(srpc::CallContext& /*context*/,
+                                                        Request<methods::CopyDone> request) {
+  CO_TRY(Group * group, leading(request.meta.group, request.meta.term, {}));
+  group->raft()->copy_ended();
+  co_return srpc::Message<srpc::None>{};
 }
 
 CopyService::Reply<methods::CopyKeys> CopyService::keys(srpc::CallContext& context,
                                                         Request<methods::CopyKeys> request) {
   if (request.meta.begin_bytes > request.tail.size()) co_return Error(Errc::invalid_argument, "the range's begin");
-  CO_TRY(Group * group, leading(request.meta.group, request.meta.term, {}));
-  CO_TRY(copier(context, group->id()));
+  CO_TRY(Group * group, leading(request.meta.group, request.meta.term, raft::Index(request.meta.seen)));
   srpc::Message<methods::CopyKeysReply> reply;
   kv::ScanOptions range{.begin = request.tail.substr(0, request.meta.begin_bytes),
                         .end = request.tail.substr(request.meta.begin_bytes),
@@ -162,7 +174,7 @@ CopyService::Reply<methods::CopyKeys> CopyService::keys(srpc::CallContext& conte
   co_return reply;
 }
 
-CopyService::Reply<methods::CopyHold> CopyService::hold(srpc::CallContext& /*context*/,
+CopyService::Reply<methods::CopyHold> CopyService::hold(srpc::CallContext& context,
                                                         Request<methods::CopyHold> request) {
   const raft::Index seen(request.meta.seen);
   CO_TRY(Group * group, leading(request.meta.group, request.meta.term, seen));
@@ -175,6 +187,7 @@ CopyService::Reply<methods::CopyHold> CopyService::hold(srpc::CallContext& /*con
     co_await group->hold_clones(milliseconds(std::min<uint32_t>(request.meta.milliseconds, 30'000)));
     CO_TRY(group, leading(request.meta.group, request.meta.term, seen));
     reply.meta.held = 1;
+    group->raft()->limit_writes(UINT64_MAX, std::min(kLastStepBytes, context.pool.total_bytes() / 8));
   }
   RaftLog& log = *group->raft();
   const raft::Index applied = applied_by(log);

@@ -21,13 +21,20 @@ struct KeptEntry {
   mem::BufChain pages;     // the payload in whole pages
   bool on_device = false;  // the payload must be read from the shard, as long as the entry isn't applied
   WriteId id = {};
-  bool id_lost = false;  // the entry came from a journal, which doesn't store ids
+  bool id_lost = false;   // the entry came from a journal, which doesn't store ids
+  bool borrowed = false;  // the pages belong to another reactor's pool, which can't reclaim them from here
 
   uint64_t memory() const { return pages.size() + entry.body.size() + sizeof(KeptEntry); }
 };
 
 class EntryWindow {
  public:
+  // `shared_borrowed` counts the borrowed bytes of all windows of the reactor, and outlives this one.
+  explicit EntryWindow(uint64_t& shared_borrowed) : shared_borrowed_(shared_borrowed) {}
+  EntryWindow(const EntryWindow&) = delete;
+  EntryWindow& operator=(const EntryWindow&) = delete;
+  ~EntryWindow() { shared_borrowed_ -= borrowed_; }
+
   raft::Index base() const { return base_; }
   raft::Index last() const { return base_ + entries_.size(); }
   bool has(raft::Index index) const { return index > base_ && index <= last(); }
@@ -36,6 +43,7 @@ class EntryWindow {
     return entries_[index - base_ - 1];
   }
   uint64_t memory() const { return memory_; }
+  uint64_t borrowed() const { return borrowed_; }
   // The last entry up to `applied` whose payload nobody has any more; `base()` if there is none.
   raft::Index last_without_payload(raft::Index applied) const {
     raft::Index at = on_device_ == 0 ? base_ : applied;
@@ -46,6 +54,10 @@ class EntryWindow {
   void push(KeptEntry entry) {
     memory_ += entry.memory();
     on_device_ += entry.on_device ? 1 : 0;
+    if (entry.borrowed) {
+      borrowed_ += entry.pages.size();
+      shared_borrowed_ += entry.pages.size();
+    }
     entries_.push_back(std::move(entry));
   }
   // Its payload has been read from the device.
@@ -61,6 +73,7 @@ class EntryWindow {
     KeptEntry& kept = at(index);
     if (kept.pages.empty() || kept.on_device) return;
     memory_ -= kept.pages.size();
+    give_back(kept);
     kept.pages.clear();
     kept.on_device = true;
     ++on_device_;
@@ -69,6 +82,7 @@ class EntryWindow {
     while (last() >= from) {
       memory_ -= entries_.back().memory();
       on_device_ -= entries_.back().on_device ? 1 : 0;
+      give_back(entries_.back());
       entries_.pop_back();
     }
   }
@@ -76,17 +90,27 @@ class EntryWindow {
     while (base_ < upto) {
       memory_ -= entries_.front().memory();
       on_device_ -= entries_.front().on_device ? 1 : 0;
+      give_back(entries_.front());
       entries_.pop_front();
       base_ = base_ + 1;
     }
   }
   void reset(raft::Index base) {
     entries_.clear();
+    shared_borrowed_ -= std::exchange(borrowed_, 0);
     memory_ = on_device_ = 0;
     base_ = base;
   }
 
  private:
+  void give_back(KeptEntry& kept) {
+    if (!std::exchange(kept.borrowed, false)) return;
+    borrowed_ -= kept.pages.size();
+    shared_borrowed_ -= kept.pages.size();
+  }
+
+  uint64_t& shared_borrowed_;
+  uint64_t borrowed_ = 0;
   raft::Index base_{};
   std::deque<KeptEntry> entries_;
   uint64_t memory_ = 0;

@@ -10,6 +10,7 @@ namespace cairn::replica {
 namespace {
 
 constexpr uint64_t kEditsAtOnce = 32;
+constexpr Duration kHeldWritePoll = microseconds(500);
 
 }  // namespace
 
@@ -21,7 +22,6 @@ Group::Group(Context context, engine::GroupId id)
       latches_(context.loop),
       edits_(context.loop, kEditsAtOnce),
       idle_(context.loop),
-      keys_applied_(context.loop),
       clones_changed_(context.loop),
       settled_(context.loop) {
   idle_.set();
@@ -54,7 +54,7 @@ Task<std::unique_ptr<Group>> Group::open(Context context, engine::GroupId id) {
 Task<Result<void>> Group::recover() {
   // Of a damaged shard nobody knows how much is missing, so it must not be built upon.
   const Result<void> health = context_.shard.health();
-  if (health || (context_.keys_complete && !replicated())) {
+  if (health || serves_keys_without_shard()) {
     CO_TRY(kv_, co_await kv::KvMachine::open(context_.loop, context_.store, {.prefix = store_prefix(id_)}));
   }
   CO_TRY(health);
@@ -81,10 +81,7 @@ Task<Result<void>> Group::apply(Committed entry) {
     std::vector<kv::Mutation> mark;
     mark.push_back(context_.shard.applied_mark(id_, entry.index));
     std::string watched = watch_ ? entry.body : std::string();
-    ++applying_keys_;
-    const Result<void> applied = co_await kv_->apply(entry.index.value, std::move(entry.body), std::move(mark));
-    if (--applying_keys_ == 0) keys_applied_.set();
-    CO_TRY(applied);
+    CO_TRY(co_await kv_->apply(entry.index.value, std::move(entry.body), std::move(mark)));
     // Not before: who takes the key must find its new value.
     if (watch_ && !watched.empty()) note_changed_keys(watched);
   }
@@ -184,13 +181,14 @@ Task<Result<void>> Group::before_read(CancelToken cancel) {
 }
 
 Task<Result<void>> Group::before_key_read(CancelToken cancel) {
-  if (failed_ && !closing_ && context_.keys_complete && !replicated() && kv_ != nullptr) co_return Result<void>{};
+  if (failed_ && !closing_ && serves_keys_without_shard() && kv_ != nullptr) co_return Result<void>{};
   co_return co_await before_read(cancel);
 }
 
 Task<Result<void>> Group::propose(engine::Entry&& entry, mem::Purpose purpose, const WriteContext& write) {
   entry.group = id_;
   const CancelToken cancel = write.cancel;
+  while (raft_ != nullptr && raft_->holds_writes()) CO_TRY(co_await context_.loop.sleep(kHeldWritePoll, cancel));
   const bool is_usual = purpose == mem::Purpose::client && !cancel.cancelled();
   engine::Permit permit = is_usual ? context_.shard.try_admit(entry) : engine::Permit();
   if (!permit) {
@@ -202,6 +200,12 @@ Task<Result<void>> Group::propose(engine::Entry&& entry, mem::Purpose purpose, c
     permit = *std::move(admitted);
   }
   CO_TRY(may_log(write));  // it may have waited long
+  if (raft_ != nullptr && purpose == mem::Purpose::client) {
+    if (Result<void> room = raft_->followers_have_room(entry.length); !room && context_.shard.takes_space(entry)) {
+      context_.metrics.refused.add();
+      co_return room;
+    }
+  }
   const Time start = context_.loop.now();
   context_.metrics.proposals.add();
   if (proposing_++ == 0) settled_.reset();
@@ -276,6 +280,9 @@ Task<Result<void>> Group::kv_batch(kv::Batch batch, mem::Purpose purpose, WriteC
 }
 
 Result<void> Group::room_for_data() const {
+  if (raft_ != nullptr) {
+    if (Result<void> room = raft_->followers_have_room(0); room.code() == Errc::no_space) return room;
+  }
   const engine::SpaceUsage usage = context_.shard.usage();
   if (usage.free_bytes + usage.freeing_bytes > usage.reserve_bytes) return {};
   return Error(Errc::no_space, "the shard is full: delete something or add a device");

@@ -235,6 +235,10 @@ class Group final : private StateMachine {
   }
   // Of a call that has changed nothing: unavailable, if this replica has failed and there are others.
   Error refusal(Error why) const;
+  bool serves_keys_without_shard() const {
+    return context_.keys_complete &&
+           (!replicated() || context_.peers->bug() == raft::PlantedBug::missing_disk_serves_keys);
+  }
   Result<void> room_for_data() const;
   Task<Result<void>> before_read(CancelToken cancel);
   Task<Result<void>> before_key_read(CancelToken cancel);
@@ -265,8 +269,6 @@ class Group final : private StateMachine {
   Event idle_;
 
   Time clones_held_until_{};
-  size_t applying_keys_ = 0;
-  Event keys_applied_;
   size_t cloning_ = 0;
   Event clones_changed_;
   bool frozen_ = false;

@@ -18,11 +18,8 @@ constexpr size_t kListed = 1000;
 constexpr uint64_t kBytesPerList = uint64_t{16} << 20;  // to copy before the source is asked again
 constexpr uint32_t kPieceBytes = 1 << 20;
 constexpr size_t kChunksAtOnce = 4;
-constexpr engine::ChunkId kLastChunk = [] {
-  engine::ChunkId id;
-  id.bytes.fill(0xff);
-  return id;
-}();
+constexpr size_t kPiecesAtOnce = 32;
+constexpr uint64_t kPieceBytesAtOnce = uint64_t{4} << 20;
 
 // The units of `data` that hold something, as [begin, end) of bytes: holes stay holes.
 std::vector<std::pair<size_t, size_t>> written_runs(const mem::BufChain& data) {
@@ -158,15 +155,70 @@ struct CopyTarget::Work {
 
 Task<Result<uint64_t>> CopyTarget::take(const ChunkList& list, engine::Index since, CopyPace* pace) {
   CO_TRY(co_await delete_missing(list));
-  Work work{.target = *this, .chunks = {}, .pace = *pace, .one_ended{context_.loop}};
+  std::vector<ListedChunk> chunks;
   for (const ListedChunk& chunk : list.chunks) {
-    if (chunk.last_change > since || !copy_.chunk_stat(chunk.id)) work.chunks.push_back(chunk);
+    if (chunk.last_change > since || !copy_.chunk_stat(chunk.id)) chunks.push_back(chunk);
   }
+  co_return co_await take_chunks(std::move(chunks), pace);
+}
+
+Task<Result<uint64_t>> CopyTarget::take_chunks(std::vector<ListedChunk> chunks, CopyPace* pace) {
+  Work work{.target = *this, .chunks = std::move(chunks), .pace = *pace, .one_ended{context_.loop}};
   Scope scope(context_.loop);
   for (size_t i = 0; i < std::min(kChunksAtOnce, work.chunks.size()); ++i) scope.spawn(&Work::run, &work);
   co_await scope.join();
   CO_TRY(std::move(work.result));
   co_return work.bytes;
+}
+
+struct CopyTarget::Pieces {
+  CopyTarget& target;
+  std::vector<Piece> pieces;
+  Semaphore memory;
+  size_t next = 0;
+  uint64_t bytes = 0;
+  Result<void> result{};
+
+  static Task<void> run(Pieces* self) {
+    while (self->next < self->pieces.size() && self->result) {
+      const Piece piece = self->pieces[self->next++];
+      (void)co_await self->memory.take(piece.range.length);
+      auto taken = co_await self->target.take_piece(piece);
+      self->memory.give(piece.range.length);
+      self->bytes += taken.value_or(0);
+      if (!taken && self->result) self->result = std::move(taken).error();
+    }
+  }
+};
+
+Task<Result<uint64_t>> CopyTarget::take_pieces(std::vector<Piece> pieces) {
+  // Replies land in the pool's reserve, which the journal needs, too.
+  const uint64_t memory = std::clamp<uint64_t>(context_.pool.total_bytes() / 32, kRangePieceBytes, kPieceBytesAtOnce);
+  Pieces work{.target = *this, .pieces = std::move(pieces), .memory{context_.loop, memory}};
+  Scope scope(context_.loop);
+  for (size_t i = 0; i < std::min(kPiecesAtOnce, work.pieces.size()); ++i) scope.spawn(&Pieces::run, &work);
+  co_await scope.join();
+  CO_TRY(std::move(work.result));
+  co_return work.bytes;
+}
+
+Task<Result<uint64_t>> CopyTarget::take_piece(Piece piece) {
+  auto data = co_await context_.source.read(piece.chunk, piece.range.offset, piece.range.length, context_.stopping);
+  // Deleted since: a later change says so.
+  if (data.code() == Errc::not_found) co_return 0;
+  if (!data) co_return std::move(data).error().with_context("reading chunk " + piece.chunk.to_string());
+  const auto size = static_cast<uint32_t>(data->size());
+  // write() leaves out the units that are all zeroes, where this copy may still have older bytes.
+  auto runs = written_runs(*data);
+  runs.emplace_back(size, size);
+  size_t at = 0;
+  for (const auto& [begin, end] : runs) {
+    const engine::Extent zeroes{piece.range.offset + static_cast<uint32_t>(at), static_cast<uint32_t>(begin - at)};
+    if (zeroes.length > 0) CO_TRY(co_await copy_.chunk_zero(piece.chunk, zeroes, context_.stopping));
+    at = end;
+  }
+  CO_TRY(co_await write(piece.chunk, piece.range.offset, *std::move(data)));
+  co_return size;
 }
 
 Task<Result<void>> CopyTarget::delete_missing(const ChunkList& list) {

@@ -22,6 +22,13 @@ struct ListedChunk {
   uint32_t parent = 0;  // see Group::find_parent; only of those that changed
 };
 
+// No chunk has a greater id.
+inline constexpr engine::ChunkId kLastChunk = [] {
+  engine::ChunkId id;
+  id.bytes.fill(0xff);
+  return id;
+}();
+
 // Part of a group's chunks, in order: all that it has in (after, until].
 struct ChunkList {
   engine::ChunkId after;
@@ -79,11 +86,23 @@ class CopyTarget {
 
   // Makes this part of the chunks as the source has it; what didn't change after `since` is here. Bytes copied.
   Task<Result<uint64_t>> take(const ChunkList& list, engine::Index since, CopyPace* pace);
+  // Copies these chunks whole, in the order of their ids. Bytes copied.
+  Task<Result<uint64_t>> take_chunks(std::vector<ListedChunk> chunks, CopyPace* pace);
+  // Copies whole pages, several pieces at a time. Bytes copied.
+  struct Piece {
+    engine::ChunkId chunk;
+    engine::Extent range;
+  };
+  static constexpr uint32_t kRangePieceBytes = 256 << 10;  // at most
+  Task<Result<uint64_t>> take_pieces(std::vector<Piece> pieces);
+  // Deletes what the list lacks.
+  Task<Result<void>> delete_missing(const ChunkList& list);
   Task<Result<void>> put(std::vector<kv::Mutation> mutations);
 
  private:
   struct Work;
-  Task<Result<void>> delete_missing(const ChunkList& list);
+  struct Pieces;
+  Task<Result<uint64_t>> take_piece(Piece piece);
   Task<Result<void>> take_chunk(ListedChunk chunk);
   // True: the chunk is here with mostly the same data, kept or cloned from its parent. False: it isn't here.
   Task<Result<bool>> begin_chunk(ListedChunk chunk);

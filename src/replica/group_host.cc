@@ -154,8 +154,16 @@ const GroupHost::ShardRef* GroupHost::find_shard(const control::ReplicaEntry& pl
   return found == shards_.end() ? nullptr : &*found;
 }
 
+// The map's rate is that of the node, whose reactors copy side by side.
+void GroupHost::share_rebuild_rate() {
+  const control::DeviceEntry* device = map_.find_device(shards_.front().device);
+  const uint64_t reactors = device == nullptr ? 1 : map_.find_node(device->node)->poll_groups;
+  catch_ups_->set_rate(map_.rebuild_rate == 0 ? 0 : std::max<uint64_t>(1, map_.rebuild_rate / reactors));
+}
+
 void GroupHost::begin_settling() {
   if (peers_ == nullptr || shards_.empty()) return;
+  share_rebuild_rate();
   settle_again_ = true;
   if (std::exchange(settling_, true)) return;
   settled_.reset();

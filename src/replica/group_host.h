@@ -98,6 +98,7 @@ class GroupHost {
   raft::MemberId member_ahead_of_map(const engine::Shard& shard, engine::GroupId group) const;
   static void tick(void* self);
   void keep_ticking();
+  void share_rebuild_rate();
   static void give_up(void* self);
   // Brings the replicated groups here to what the map says: some are new here, some have gone, some were alone before.
   void begin_settling();

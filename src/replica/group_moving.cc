@@ -49,15 +49,6 @@ Task<Result<kv::ScanResult>> Group::copy_keys(kv::ScanOptions options, CancelTok
 
 Task<void> Group::watch_keys(size_t most_bytes) {
   // A batch that is being applied now would be in nobody's view: not noted, and not in the store yet.
-  if (raft_ != nullptr) {
-    // What is only proposed may have to wait for the very replica that copies.
-    watch_ = KeyWatch{.most_bytes = most_bytes, .changed = {}};
-    while (applying_keys_ > 0) {
-      keys_applied_.reset();
-      (void)co_await keys_applied_.wait();
-    }
-    co_return;
-  }
   co_await freeze();
   watch_ = KeyWatch{.most_bytes = most_bytes, .changed = {}};
   frozen_ = false;

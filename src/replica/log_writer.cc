@@ -63,6 +63,8 @@ Task<void> LogWriter::run() {
     }
     Item item = std::move(queue_.front());
     queue_.pop_front();
+    // A follower's usual write needs no wait, and so no coroutine.
+    if (!item.permit) item.permit = shard_.try_admit(item.entry);
     if (!item.permit) {
       const Result<void> admitted = co_await admit(&item);
       if (admitted.code() == Errc::cancelled && !scope_.token().cancelled()) continue;  // it was taken back
@@ -86,6 +88,7 @@ Task<Result<void>> LogWriter::admit(Item* item) {
   if (scope_.token().cancelled()) co_return Error(Errc::closed);
   admission_ = &taken_back;
   admitting_ = item->entry.index;
+  admitting_since_ = loop_.now();
   Result<void> result;
   for (;;) {
     auto permit = co_await shard_.admit(item->entry, mem::Purpose::internal, taken_back);

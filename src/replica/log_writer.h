@@ -40,6 +40,9 @@ class LogWriter {
   // The group's state from now on. Returns its number, from 1.
   uint64_t save(std::string state);
 
+  // Since when the first entry has been waiting for admission; never: it doesn't.
+  Time waiting_since() const { return admission_ == nullptr ? Time::never() : admitting_since_; }
+
   // Until all of it is done.
   Task<void> settle();
   // Ends what waits for the shard's admission, and waits for what is under way.
@@ -67,6 +70,7 @@ class LogWriter {
   std::deque<Item> queue_;  // a cut stays in front until it is done
   // The entry that waits for admission, and how it is told that it needn't.
   engine::Index admitting_{};
+  Time admitting_since_{};
   CancelSource* admission_ = nullptr;
   std::deque<std::string> states_;
   uint64_t state_number_ = 0;  // of the last one that was given

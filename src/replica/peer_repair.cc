@@ -130,6 +130,7 @@ Task<Result<srpc::Message<methods::ReplicaReadReply>>> PeerRepair::read(
   if (request.meta.term != 0 && group->raft()->term().value != request.meta.term) {
     co_return Error(Errc::unavailable, "the term of the copy has ended");
   }
+  if (request.meta.term != 0) group->raft()->note_copier();
   reply.meta.applied = applied(*group->raft()).value;
   co_return reply;
 }

@@ -45,10 +45,10 @@ class Peers::Asking {
 
 Peers::Peers(const Context& context) : context_(context), metrics_(context.registry), scope_(context.loop) {}
 
-Peers::~Peers() { ASSERT(links_.empty() && retired_.empty()); }
+Peers::~Peers() { ASSERT(closing_ || links_.empty()); }
 
 Task<void> Peers::close() {
-  closing_ = true;
+  if (std::exchange(closing_, true)) co_return;
   // Side by side: one that nobody answers takes its time.
   for (auto& [key, link] : links_) {
     scope_.spawn(&srpc::Channel::close, link.channel.get());
@@ -56,8 +56,10 @@ Task<void> Peers::close() {
   }
   for (auto& channel : retired_) scope_.spawn(&srpc::Channel::close, channel.get());
   co_await scope_.close();
-  members_.clear();
-  links_.clear();
+  for (auto& [key, link] : links_) {
+    link.channel.reset();
+    link.control.reset();
+  }
   retired_.clear();
 }
 
@@ -91,6 +93,7 @@ Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
                                           options_for(context_, place->poll_group));
     }
   }
+  if (link.credit == nullptr) link.credit = std::make_unique<Semaphore>(context_.loop, full_credit());
   members_.emplace(key, &link);
   return &link;
 }
@@ -98,6 +101,11 @@ Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
 Result<srpc::Channel*> Peers::channel_to(engine::GroupId group, raft::MemberId to) {
   TRY(Link * link, link_to(group, to));
   return link->channel.get();
+}
+
+Result<Semaphore*> Peers::send_credit(engine::GroupId group, raft::MemberId to) {
+  TRY(Link * link, link_to(group, to));
+  return link->credit.get();
 }
 
 Task<Result<methods::RaftAnswer>> Peers::ask(methods::RaftQuestion question) {
@@ -161,10 +169,13 @@ Task<Result<raft::HeartbeatReply>> Peers::ask(engine::GroupId group, raft::Membe
   question.term = request.term.value;
   question.index = request.commit.value;
   question.value = request.settled.value;
+  question.settled_term = request.settled_term.value;
   CO_TRY(const methods::RaftAnswer answer, co_await ask(question));
   *report = {.history_gap = raft::Index(answer.history_gap), .room = answer.room};
-  co_return raft::HeartbeatReply{
-      .term = raft::Term(answer.term), .commit = raft::Index(answer.commit), .may_lead = answer.may_lead != 0};
+  co_return raft::HeartbeatReply{.term = raft::Term(answer.term),
+                                 .commit = raft::Index(answer.commit),
+                                 .may_lead = answer.may_lead != 0,
+                                 .copying = answer.copying != 0};
 }
 
 Task<Result<raft::AppendReply>> Peers::append(engine::GroupId group, raft::MemberId to, const raft::Append* request,

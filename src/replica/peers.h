@@ -16,8 +16,10 @@
 #include "control/cluster_map.h"
 #include "mem/pool.h"
 #include "raft/messages.h"
+#include "raft/planted_bug.h"
 #include "reactor/loop.h"
 #include "reactor/scope.h"
+#include "reactor/sync.h"
 #include "replica/connectors.h"
 #include "replica/entry_frames.h"
 #include "replica/raft_methods.h"
@@ -43,6 +45,7 @@ class Peers {
     Id128 client_id;
     const srpc::KeyRing* keys = nullptr;  // of the cluster
     const Clock* clock = nullptr;         // that never stands still (RaftLog::Context); null: the loop's
+    raft::PlantedBug bug = raft::PlantedBug::none;
   };
   explicit Peers(const Context& context);
   Peers(const Peers&) = delete;
@@ -67,7 +70,19 @@ class Peers {
   // For other questions.
   Result<srpc::Channel*> channel_to(engine::GroupId group, raft::MemberId to);
 
+  // Bytes of entries that may still be sent to the member's reactor. Payload on its way can't be reclaimed, so a node
+  // that has gone silent would otherwise hold the pool's memory until its connection times out. Outlives the groups.
+  Result<Semaphore*> send_credit(engine::GroupId group, raft::MemberId to);
+  uint64_t full_credit() const { return context_.pool.total_bytes() / 8; }
+
   mem::Pool& pool() { return context_.pool; }
+  raft::PlantedBug bug() const { return context_.bug; }
+  // What all groups of the reactor keep for replicas that are behind, in bytes.
+  struct Kept {
+    uint64_t changes = 0;   // ChangeLog
+    uint64_t borrowed = 0;  // EntryWindow
+  };
+  Kept& kept() { return kept_; }
 
  private:
   struct Question {
@@ -80,7 +95,8 @@ class Peers {
     std::string address;
     std::unique_ptr<srpc::Channel> channel;  // entries, copies and repairs
     std::unique_ptr<srpc::Channel> control;  // votes and heartbeats
-    std::vector<Question*> questions;        // of this round
+    std::unique_ptr<Semaphore> credit;
+    std::vector<Question*> questions;  // of this round
   };
   class Asking;
 
@@ -95,6 +111,7 @@ class Peers {
   std::map<std::pair<Id128, uint16_t>, Link> links_;
   std::vector<std::unique_ptr<srpc::Channel>> retired_;
   std::unordered_map<uint64_t, Link*> members_;  // by group and member: saves a search of the map for each message
+  Kept kept_;
   bool closing_ = false;
   Scope scope_;
 };

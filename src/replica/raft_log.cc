@@ -1,4 +1,5 @@
-// Requests, votes and entries. Writes of clients are in raft_log_writes.cc, copies of the state in raft_log_copy.cc.
+// Requests, votes and entries. Writes of clients are in raft_log_writes.cc, copies of the state in raft_log_copy.cc,
+// what is kept in memory in raft_log_window.cc.
 #include "replica/raft_log.h"
 
 #include <fmt/format.h>
@@ -37,6 +38,8 @@ RaftLog::RaftLog(const Context& context, engine::GroupId group, Options options)
       machine_(context.machine),
       group_(group),
       options_(std::move(options)),
+      window_(context.peers.kept().borrowed),
+      changes_(context.peers.kept().changes),
       writer_(context.loop, context.shard, group, *this),
       saved_(context.loop),
       persisted_(context.loop),
@@ -97,6 +100,7 @@ Result<void> RaftLog::load_log() {
   const raft::Term term = at_begin ? state_.begin_term : raft::Term(shard_.applied_term(group_).value);
   raft::Outline outline(base, term, state_.members);
   window_.reset(base);
+  changes_.reset(base);
   if (!state_.copying) {
     for (Entry& entry : shard_.waiting(group_)) {
       TRY(raft::EntryInfo info, info_of(entry));
@@ -108,12 +112,16 @@ Result<void> RaftLog::load_log() {
   persisted_.reset(outline.last().value);
   applied_.reset(base.value);
   if (!state_.copying) history_.widen_gap(outline.last());
-  raft_.emplace(
-      raft::Raft::Options{
-          .self = options_.self, .election_timeout = options_.election_timeout, .heartbeat = options_.heartbeat},
-      loop_.rng(), state_.ballot, std::move(outline), now());
+  raft::Raft::Options options{.self = options_.self,
+                              .election_timeout = options_.election_timeout,
+                              .heartbeat = options_.heartbeat,
+                              .bug = peers_.bug()};
+  // A follower with as little memory as this node would refuse a larger request.
+  options.append_bytes = static_cast<uint32_t>(std::min<uint64_t>(options.append_bytes, peers_.full_credit()));
+  raft_.emplace(options, loop_.rng(), state_.ballot, std::move(outline), now());
   shard_.pool().add_reclaimer(*this);
-  raft_->set_may_lead(!state_.copying);
+  raft_->set_vote_floor(state_.floor_term, state_.floor);
+  if (state_.copying) raft_->begin_copy();
   if (!state_.copying) raft_->know_committed(state_.of_group(shard_.effective_index(group_)));
   return {};
 }
@@ -173,6 +181,7 @@ void RaftLog::tick() {
   raft_->tick(now);
   if (raft_->role() != raft::Role::leader) asked_.set();  // who waits to read needn't any more
   abandon_hopeless();
+  if (window_.borrowed() > 0 && takes_part()) trim();
   act();
 }
 
@@ -239,10 +248,7 @@ bool RaftLog::hand_over(const std::vector<uint32_t>& except) {
   return best != raft::MemberId() && transfer(best);
 }
 
-void RaftLog::decline_leadership() {
-  declines_ = true;
-  raft_->set_may_lead(false);
-}
+void RaftLog::decline_leadership() { raft_->set_may_lead(false); }
 
 Task<Result<void>> RaftLog::read_barrier(CancelToken cancel) {
   const Time begin = clock_.now();
@@ -323,45 +329,14 @@ Task<Result<void>> RaftLog::apply_next(raft::Index next) {
 // Perhaps several: those whose effects the checkpoint had already.
 void RaftLog::note_applied() {
   const raft::Index applied = state_.of_group(shard_.applied_index(group_));
-  for (raft::Index at(applied_.level() + 1); at <= applied; ++at) history_.record(window_.at(at).id, at);
+  for (raft::Index at(applied_.level() + 1); at <= applied; ++at) {
+    if (!raft_->has(raft::PlantedBug::forget_applied_writes)) history_.record(window_.at(at).id, at);
+  }
   if (has_abandoned()) asked_.set();
   settle_proposals(applied);
   raft_->applied(applied);
   applied_.raise(applied.value);
   trim();
-}
-
-void RaftLog::trim() {
-  const raft::Index applied(applied_.level());
-  raft::Index upto = std::max(std::min(applied, raft_->settled()), window_.last_without_payload(applied));
-  // Somebody is away: it gets what there is when it comes back, and the state if that isn't enough.
-  const uint64_t most = loop_.now() < keep_until_ ? 4 * options_.window_bytes : options_.window_bytes;
-  uint64_t memory = window_.memory();
-  for (raft::Index at = std::max(upto, window_.base()); memory > most && at < applied;) {
-    ++at;
-    memory -= window_.at(at).memory();
-    upto = at;
-  }
-  raft_->forget(upto);
-  window_.forget(raft_->log().base());
-}
-
-// The oldest first: who is only a little behind shouldn't have to copy the state.
-bool RaftLog::reclaim(size_t bytes) noexcept {
-  if (!raft_) return false;
-  const uint64_t before = window_.memory();
-  const uint64_t wanted = std::max<uint64_t>(bytes, mem::kPage);
-  while (before - window_.memory() < wanted && window_.base().value < applied_.level()) {
-    raft_->forget(window_.base() + 1);
-    window_.forget(raft_->log().base());
-  }
-  // What waits to be agreed on is on the device.
-  for (raft::Index at = window_.base() + 1; before - window_.memory() < wanted && at.value <= persisted_.level();
-       ++at) {
-    if (!window_.has(at)) break;
-    window_.leave_on_device(at);
-  }
-  return before > window_.memory();
 }
 
 // --- The others ---
@@ -439,12 +414,9 @@ Task<void> RaftLog::send(raft::Request request, uint64_t saves) {
 }
 
 Task<void> RaftLog::send_entries(raft::MemberId to, const raft::Append* request) {
-  auto entries = co_await pack(request);
-  if (stopping_) co_return;
   const Time sent = clock_.now();
   FollowerReport report;
-  auto reply = entries ? co_await peers_.append(group_, to, request, *std::move(entries), &report, scope_.token())
-                       : Result<raft::AppendReply>(std::move(entries).error());
+  const auto reply = co_await append_to(to, request, &report);
   if (stopping_) co_return;
   if (reply) {
     raft_->on_reply(to, *request, sent, *reply);
@@ -455,6 +427,27 @@ Task<void> RaftLog::send_entries(raft::MemberId to, const raft::Append* request)
         request->prev.value + 1, reply.error().to_string());
     raft_->on_lost(to, *request);
   }
+}
+
+Task<Result<raft::AppendReply>> RaftLog::append_to(raft::MemberId to, const raft::Append* request,
+                                                   FollowerReport* report) {
+  uint64_t bytes = 0;
+  for (const raft::EntryInfo& entry : request->entries) bytes += entry.bytes;
+  bytes = std::min(bytes, peers_.full_credit());
+  CO_TRY(Semaphore * credit, peers_.send_credit(group_, to));
+  if (awaiting_credit_ > 0 || !credit->try_take(bytes)) {
+    // An earlier append may have got its credit and not run yet. If this one passed it, the follower would refuse it.
+    ++awaiting_credit_;
+    co_await loop_.yield();
+    Result<void> taken = co_await credit->take(bytes, scope_.token());
+    --awaiting_credit_;
+    CO_TRY(std::move(taken));
+  }
+  auto entries = stopping_ ? Result<EntryPacker>(Errc::closed) : co_await pack(request);
+  auto reply = entries ? co_await peers_.append(group_, to, request, *std::move(entries), report, scope_.token())
+                       : Result<raft::AppendReply>(std::move(entries).error());
+  credit->give(bytes);
+  co_return reply;
 }
 
 // The log may have changed since Raft wanted the entries to be sent; then they are lost on their way.

@@ -24,6 +24,7 @@
 #include "reactor/loop.h"
 #include "reactor/scope.h"
 #include "reactor/sync.h"
+#include "replica/change_log.h"
 #include "replica/entry_window.h"
 #include "replica/log.h"
 #include "replica/log_writer.h"
@@ -83,6 +84,9 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   // What became of an attempt. The leader of its term fences it first. Errors: unavailable (another replica must say),
   // busy (it is in the log, and not decided yet).
   Result<WriteOutcome> outcome_of(const WriteTag& tag);
+  // Whether the voters that keep up have space for a write of so many bytes. Errors: no_space, busy (not before the
+  // entries in flight have arrived).
+  Result<void> followers_have_room(uint64_t bytes) const;
   LeaderHint leader_hint() const;
   FollowerReport report() const;
   // The time by which Raft goes; not the loop's.
@@ -98,6 +102,15 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
 
   // Somebody copies the state and will need the entries that come from now on.
   void keep_entries(Duration time) { keep_until_ = loop_.now() + time; }
+  // Has every applied entry from its base on.
+  const ChangeLog& changes();
+  // A copy can't keep up with the writes, or is about to end: new writes wait once so many entries or bytes were
+  // proposed. That ends soon after the last note_copier(), so a replica that dies holds nobody up for long.
+  void limit_writes(uint64_t entries, uint64_t bytes);
+  void note_copier();
+  bool holds_writes() const { return (limit_.entries == 0 || limit_.bytes == 0) && loop_.now() < limit_.until; }
+  // A copy has ended: its replica gets the log without waiting for the next heartbeat.
+  void copy_ended();
 
   // Another replica has seen this entry applied.
   void know_committed(raft::Index index) {
@@ -121,8 +134,10 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   // The node is about to stop: this replica doesn't become the leader any more, and tells the others so.
   void decline_leadership();
 
-  // The state of this replica is no use: the leader's log doesn't reach back to it.
-  bool must_copy() const { return !failed_ && !stopping_ && shard_.health() && (state_.copying || raft_->must_copy()); }
+  // The state of this replica is no use: the leader's log doesn't reach back to it, or doesn't fit its shard.
+  bool must_copy() const {
+    return (state_.copying || raft_->must_copy() || is_starved()) && !failed_ && !stopping_ && shard_.health();
+  }
   // From now on the shard's entries of the group are those that bring the copy. Votes go on. False: it isn't needed any
   // more.
   Task<Result<bool>> begin_copy();
@@ -215,6 +230,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   Task<void> act_later();
   Task<void> send(raft::Request request, uint64_t saves);
   Task<void> send_entries(raft::MemberId to, const raft::Append* request);
+  Task<Result<raft::AppendReply>> append_to(raft::MemberId to, const raft::Append* request, FollowerReport* report);
   Task<Result<EntryPacker>> pack(const raft::Append* request);
   bool can_apply() const {
     return takes_part() && applied_.level() < std::min(raft_->commit().value, persisted_.level());
@@ -224,6 +240,9 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   Task<Result<void>> apply_next(raft::Index next);
   void note_applied();
   void trim();
+  raft::Index needless_borrowed() const;
+  void forget(raft::Index upto);
+  bool is_starved() const;
   void fail(Error why);
   void end_waits(Errc reason);
   void settle_proposals(raft::Index applied);
@@ -239,6 +258,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   ReplicaState state_;
   std::optional<raft::Raft> raft_;
   EntryWindow window_;
+  ChangeLog changes_;  // Invariant: changes_.last() >= window_.base() while the replica takes part
   LogWriter writer_;
   uint64_t saves_ = 0;                          // states given to the writer
   Waterline saved_;                             // states that are durable
@@ -251,8 +271,15 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   uint64_t abandonments_ = 0;
   WriteHistory history_;
   Fences fences_;
+  std::map<raft::MemberId, uint64_t> rooms_;  // FollowerReport::room
+  struct {
+    uint64_t entries = 0;
+    uint64_t bytes = 0;
+    Time until{};
+    Time latest{};  // that `until` may become
+  } limit_;
+  size_t awaiting_credit_ = 0;  // appends
   Time transferred_at_{INT64_MIN};
-  bool declines_ = false;
   Event asked_;  // somebody has answered: a read may go on
   size_t visits_ = 0;
   Event unvisited_;

@@ -1,4 +1,6 @@
 // A replica that is too far behind, or new, gets the state of another one instead of the log (catch_up.h brings it).
+#include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/assert.h"
@@ -7,12 +9,41 @@
 
 namespace cairn::replica {
 
+namespace {
+
+constexpr Duration kStarvedTime = seconds(2);
+constexpr Duration kCopierSilence = milliseconds(500);
+constexpr Duration kLongestLimit = seconds(3);
+
+}  // namespace
+
+// The group has gone on without this follower, whose next entry finds no space. Deletes that would make some stand
+// behind that entry; a copy takes them first.
+bool RaftLog::is_starved() const {
+  return writer_.waiting_since() + kStarvedTime < loop_.now() && raft_->role() == raft::Role::follower &&
+         raft_->commit().value > persisted_.level() && report().room == 0;
+}
+
+void RaftLog::limit_writes(uint64_t entries, uint64_t bytes) {
+  limit_ = {entries, bytes, loop_.now() + kCopierSilence, loop_.now() + kLongestLimit};
+}
+
+void RaftLog::note_copier() {
+  if (loop_.now() < limit_.until) limit_.until = std::min(limit_.latest, loop_.now() + kCopierSilence);
+}
+
+void RaftLog::copy_ended() {
+  limit_ = {};
+  raft_->ask_now();
+  act();
+}
+
 // What the group has agreed on is applied first. The indexes of the rest will be those of entries that bring the copy.
 Task<Result<void>> RaftLog::stop_applying() {
   while (applied_.level() < std::min(raft_->commit().value, persisted_.level())) {
     CO_TRY(co_await applied_.reach(std::min(raft_->commit().value, persisted_.level())));
   }
-  raft_->set_may_lead(false);
+  raft_->begin_copy();
   raft_->resign(now());
   state_.copying = true;  // from here on nothing is taken or applied
   persisted_.give_up(0, Errc::unavailable);
@@ -21,9 +52,13 @@ Task<Result<void>> RaftLog::stop_applying() {
   // Whom this replica may vote for depends on how far its log went, whatever becomes of that.
   state_.begin = raft_->log().last();
   state_.begin_term = raft_->log().last_term();
+  std::tie(state_.floor_term, state_.floor) =
+      std::max(std::pair(state_.floor_term, state_.floor), std::pair(state_.begin_term, state_.begin));
+  raft_->set_vote_floor(state_.floor_term, state_.floor);
   state_.members = raft_->log().members();
   state_.progress = {};
   state_.progress.seen = state_.progress.since = raft::Index(applied_.level());
+  if (applied_.level() > 0) state_.progress.scan = CopyProgress::Scan::none;
   save_state();
   CO_TRY(co_await saved_.reach(saves_));
   writer_.cut(state_.begin_local + 1);
@@ -77,7 +112,7 @@ Task<Result<void>> RaftLog::end_copy(CopiedState copied) {
   CO_TRY(co_await saved_.reach(saves_));
   raft_->resign(now());
   raft_->restore(copied.index, copied.term, std::move(copied.members));
-  raft_->set_may_lead(!declines_);
+  changes_.reset(copied.index);
   history_.widen_gap(copied.index);
   abandoned_ = {};
   window_.reset(copied.index);

@@ -73,15 +73,19 @@ void RaftLog::settle_proposals(raft::Index applied) {
 
 Task<Result<void>> RaftLog::propose(engine::Entry&& entry, engine::Permit&& permit, const WriteContext& write) {
   if (!leads()) co_return Error(Errc::unavailable, "this replica does not lead the group");
-  const raft::Index index = raft_->propose(EntryPacker::bytes_of(entry));
+  const uint32_t bytes = EntryPacker::bytes_of(entry);
+  const raft::Index index = raft_->propose(bytes);
+  limit_.entries -= std::min<uint64_t>(limit_.entries, 1);
+  limit_.bytes -= std::min<uint64_t>(limit_.bytes, bytes);
   Proposal mine(*this, index, write);
   entry.group = group_;
   entry.term = term();
   entry.index = state_.local(index);
   mem::BufChain payload = std::exchange(entry.payload, {});
   mem::BufChain pages = engine::whole_pages(payload);
-  this->write({.entry = std::move(entry), .pages = std::move(pages), .id = write.tag.id}, std::move(payload),
-              std::move(permit));
+  const bool borrowed = !pages.empty() && !shard_.pool().owns(pages.slices().front());
+  this->write({.entry = std::move(entry), .pages = std::move(pages), .id = write.tag.id, .borrowed = borrowed},
+              std::move(payload), std::move(permit));
   if (!std::exchange(acting_, true)) scope_.spawn(&RaftLog::act_later, this);
 
   const Errc result = co_await mine;
@@ -135,6 +139,22 @@ Result<WriteOutcome> RaftLog::outcome_of(const WriteTag& tag) {
   return history_.look_up(tag);
 }
 
+// A follower can't refuse an entry, only wait for space, with the deletes that would make some behind it.
+Result<void> RaftLog::followers_have_room(uint64_t bytes) const {
+  for (const auto& [member, room] : rooms_) {
+    const raft::Progress* progress = raft_->progress(member);
+    if (progress == nullptr || progress->silent || progress->state == raft::Progress::State::copy) continue;
+    // Each entry may begin a unit.
+    const uint64_t in_flight = progress->bytes + (raft_->log().last() - progress->match) * engine::kUnitBytes;
+    if (room > bytes + in_flight || !raft_->log().members().votes(member)) continue;
+    if (room <= bytes)
+      return Error(Errc::no_space, "the shard of another replica is full: delete something or add a device");
+    if (now() < progress->confirmed + options_.heartbeat * 2)
+      return Error(Errc::busy, "another replica is nearly full");
+  }
+  return {};
+}
+
 LeaderHint RaftLog::leader_hint() const {
   if (failed_ || stopping_) return {};
   const bool leader = raft_->role() == raft::Role::leader;
@@ -147,8 +167,9 @@ FollowerReport RaftLog::report() const {
   return {.history_gap = history_.gap(), .room = free - std::min(free, usage.reserve_bytes)};
 }
 
-void RaftLog::note_report(raft::MemberId /*from*/, const FollowerReport& report) {
+void RaftLog::note_report(raft::MemberId from, const FollowerReport& report) {
   if (raft_->role() != raft::Role::leader) return;
+  rooms_[from] = report.room;
   Fences& of_term = fences();
   of_term.floor = std::max(of_term.floor, std::min(std::max(report.history_gap, history_.gap()), raft_->log().last()));
 }

@@ -31,19 +31,21 @@ struct RaftQuestion {
   Le64 term;
   Le64 index;  // vote: the candidate's last entry; heartbeat: commit
   Le64 value;  // vote: the term of that; heartbeat: settled
+  Le64 settled_term;
 };
-static_assert(sizeof(RaftQuestion) == 40);
+static_assert(sizeof(RaftQuestion) == 48);
 
 struct RaftAnswer {
   Le16 error;  // Errc
   uint8_t granted = 0;
+  uint8_t copying = 0;
   uint8_t may_lead = 0;
   Le64 term;
   Le64 commit;
   Le64 history_gap;  // WriteHistory::gap()
   Le64 room;         // bytes that its shard has left for clients
 };
-static_assert(sizeof(RaftAnswer) == 36);
+static_assert(sizeof(RaftAnswer) == 37);
 
 struct RaftAsk {
   static constexpr srpc::MethodId kId{0x0501};

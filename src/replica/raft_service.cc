@@ -96,10 +96,12 @@ Task<Result<RaftAnswer>> RaftService::answer(RaftLog* log, RaftQuestion question
                                                   .from = raft::MemberId(question.from),
                                                   .commit = raft::Index(question.index),
                                                   .settled = raft::Index(question.value),
+                                                  .settled_term = raft::Term(question.settled_term),
                                                   .order = order,
                                                   .whole = question.whole}));
   answer.term = reply.term.value;
   answer.commit = reply.commit.value;
+  answer.copying = reply.copying ? 1 : 0;
   answer.may_lead = reply.may_lead ? 1 : 0;
   answer.history_gap = report.history_gap.value;
   answer.room = report.room;

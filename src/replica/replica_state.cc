@@ -14,7 +14,7 @@ struct StateOnDisk {
   Le32 self;
   Le64 term;
   Le32 vote;
-  Le32 reserved;
+  Le32 copy_scan;
   Le64 begin_local;
   Le64 begin;
   Le64 begin_term;
@@ -24,8 +24,10 @@ struct StateOnDisk {
   Le64 copy_seen;
   Id128 copy_done;
   Le64 map_epoch;
+  Le64 floor_term;
+  Le64 floor;
 };
-static_assert(sizeof(StateOnDisk) == 104);
+static_assert(sizeof(StateOnDisk) == 120);
 
 }  // namespace
 
@@ -44,6 +46,9 @@ std::string ReplicaState::encode() const {
   disk.copy_since = progress.since.value;
   disk.copy_round = progress.round.value;
   disk.copy_seen = progress.seen.value;
+  disk.copy_scan = static_cast<uint32_t>(progress.scan);
+  disk.floor_term = floor_term.value;
+  disk.floor = floor.value;
   disk.copy_done = progress.done;
   return std::string(reinterpret_cast<const char*>(&disk), sizeof disk) + members.encode();
 }
@@ -56,7 +61,12 @@ Result<ReplicaState> ReplicaState::decode(std::string_view bytes) {
   if (disk.version > StateOnDisk::kVersion) {
     return Error(Errc::unsupported, "the state of a replica is of a newer release: upgrade this node");
   }
+  if (disk.copy_scan > static_cast<uint32_t>(CopyProgress::Scan::none)) {
+    return Error(Errc::corrupt, "the state of a replica names an unknown phase of a copy");
+  }
   ReplicaState state;
+  state.floor_term = raft::Term(disk.floor_term);
+  state.floor = raft::Index(disk.floor);
   state.self = raft::MemberId(disk.self);
   state.map_epoch = disk.map_epoch;
   state.ballot = {.term = raft::Term(disk.term), .vote = raft::MemberId(disk.vote)};
@@ -64,7 +74,8 @@ Result<ReplicaState> ReplicaState::decode(std::string_view bytes) {
   state.begin = raft::Index(disk.begin);
   state.begin_term = raft::Term(disk.begin_term);
   state.copied_until = raft::Index(disk.copied_until);
-  state.progress = {.since = raft::Index(disk.copy_since),
+  state.progress = {.scan = static_cast<CopyProgress::Scan>(disk.copy_scan.get()),
+                    .since = raft::Index(disk.copy_since),
                     .round = raft::Index(disk.copy_round),
                     .seen = raft::Index(disk.copy_seen),
                     .done = disk.copy_done};

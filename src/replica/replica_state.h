@@ -21,6 +21,9 @@ namespace cairn::replica {
 // How far a copy of the state is. A chunk up to `done` is as it was after entry `round` of the group's log, or newer;
 // the others are so of `since`.
 struct CopyProgress {
+  // What is still to be compared with the leader's as a whole: the chunks and then the keys, the keys, or nothing.
+  enum class Scan : uint8_t { chunks, keys, none };
+  Scan scan = Scan::chunks;
   raft::Index since{};
   raft::Index round{};
   raft::Index seen{};  // some of it may be as new as this: it can't go on with a leader that knows less
@@ -38,6 +41,9 @@ struct ReplicaState {
   raft::Term begin_term{};
   // What was copied may be as new as this; a chunk that hasn't changed since tells nothing closer.
   raft::Index copied_until{};
+  // See raft::Raft::set_vote_floor.
+  raft::Term floor_term{};
+  raft::Index floor{};
   // The state is being copied, and isn't whole. `begin` and its term are then how far the log went before, for votes.
   bool copying = false;
   CopyProgress progress;

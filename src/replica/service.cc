@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/types.h"
+#include "replica/hint_text.h"
 #include "replica/kv_frames.h"
 #include "replica/small_or_data.h"
 
@@ -25,7 +26,7 @@ void set_error_data(srpc::CallContext& context, std::string_view bytes) {
   if (bytes.size() > mem::kMaxBlock) return;
   Result<mem::Buf> buf = context.pool.try_alloc(bytes.size(), mem::Purpose::internal);
   if (!buf) return;
-  // cairn-allow(memcpy): the cluster map, or a hint
+  // cairn-allow(memcpy): the cluster map
   std::memcpy(buf->writable(), bytes.data(), bytes.size());
   context.error_data = mem::BufChain(*std::move(buf));
 }
@@ -86,11 +87,9 @@ void Service::register_with(srpc::Server& server) {
   server.register_method<GroupLeader>(*this, &Service::group_leader, kNoPayload);
 }
 
-void Service::add_hint(srpc::CallContext& context, Le32 group) {
+Error Service::add_hint(Le32 group, const Error& refusal) const {
   const Group* own = host_.own(engine::GroupId(group));
-  if (own == nullptr) return;
-  const auto frame = methods::LeaderFrame::of(own->leader_hint());
-  if (frame.leader != 0) set_error_data(context, {reinterpret_cast<const char*>(&frame), sizeof frame});
+  return own == nullptr ? refusal : with_hint(refusal, own->leader_hint());
 }
 
 Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
@@ -112,9 +111,8 @@ Result<Group*> Service::find_for_chunk(srpc::CallContext& context, Le32 group, c
 Service::Reply<methods::ChunkWrite> Service::chunk_write(srpc::CallContext& context,
                                                          Request<methods::ChunkWrite> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
-  CO_TRY(hinted(
-      context, request.meta.group,
-      co_await group->chunk_write(request.meta.chunk, request.meta.offset, std::move(request.data), context.cancel)));
+  CO_TRY(hinted(request.meta.group, co_await group->chunk_write(request.meta.chunk, request.meta.offset,
+                                                                std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -125,16 +123,15 @@ Service::Reply<methods::ChunkRead> Service::chunk_read(srpc::CallContext& contex
   srpc::Message<srpc::None> reply;
   // By reference the caller keeps what was read for as long as its own client takes.
   const auto purpose = context.by_reference ? mem::Purpose::client : mem::Purpose::request;
-  CO_TRY(reply.data,
-         hinted(context, request.meta.group,
-                co_await group->chunk_read(request.meta.chunk, request.meta.offset, length, context.cancel, purpose)));
+  CO_TRY(reply.data, hinted(request.meta.group, co_await group->chunk_read(request.meta.chunk, request.meta.offset,
+                                                                           length, context.cancel, purpose)));
   co_return reply;
 }
 
 Service::Reply<methods::ChunkDelete> Service::chunk_delete(srpc::CallContext& context,
                                                            Request<methods::ChunkDelete> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
-  CO_TRY(hinted(context, request.meta.group, co_await group->chunk_delete(request.meta.chunk, context.cancel)));
+  CO_TRY(hinted(request.meta.group, co_await group->chunk_delete(request.meta.chunk, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -143,7 +140,7 @@ Service::Reply<methods::ChunkList> Service::chunk_list(srpc::CallContext& contex
   CO_TRY(Group * group, find(context, request.meta.group));
   const size_t limit = std::min<size_t>(request.meta.limit, kMaxListed);
   CO_TRY(const auto ids,
-         hinted(context, request.meta.group, co_await group->chunk_list(request.meta.after, limit, context.cancel)));
+         hinted(request.meta.group, co_await group->chunk_list(request.meta.after, limit, context.cancel)));
   srpc::Message<methods::CountReply> reply;
   reply.meta.count = static_cast<uint32_t>(ids.size());
   const std::string_view bytes(reinterpret_cast<const char*>(ids.data()), ids.size() * sizeof(Id128));
@@ -154,9 +151,8 @@ Service::Reply<methods::ChunkList> Service::chunk_list(srpc::CallContext& contex
 Service::Reply<methods::ChunkUpdate> Service::chunk_update(srpc::CallContext& context,
                                                            Request<methods::ChunkUpdate> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
-  CO_TRY(hinted(
-      context, request.meta.group,
-      co_await group->chunk_update(request.meta.chunk, request.meta.offset, std::move(request.data), context.cancel)));
+  CO_TRY(hinted(request.meta.group, co_await group->chunk_update(request.meta.chunk, request.meta.offset,
+                                                                 std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -165,7 +161,7 @@ Service::Reply<methods::ChunkCompareAndWrite> Service::chunk_compare_and_write(
   if (request.data.size() % 2 != 0) co_return Error(Errc::invalid_argument, "the two halves differ in length");
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   mem::BufChain expected = request.data.split_front(request.data.size() / 2);
-  CO_TRY(hinted(context, request.meta.group,
+  CO_TRY(hinted(request.meta.group,
                 co_await group->chunk_compare_and_write(request.meta.chunk, request.meta.offset, std::move(expected),
                                                         std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
@@ -175,7 +171,7 @@ Service::Reply<methods::ChunkZero> Service::chunk_zero(srpc::CallContext& contex
                                                        Request<methods::ChunkZero> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(hinted(
-      context, request.meta.group,
+      request.meta.group,
       co_await group->chunk_zero(request.meta.chunk, {request.meta.offset, request.meta.length}, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
@@ -184,7 +180,7 @@ Service::Reply<methods::ChunkDiscard> Service::chunk_discard(srpc::CallContext& 
                                                              Request<methods::ChunkDiscard> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(hinted(
-      context, request.meta.group,
+      request.meta.group,
       co_await group->chunk_discard(request.meta.chunk, {request.meta.offset, request.meta.length}, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
@@ -193,9 +189,8 @@ Service::Reply<methods::ChunkClone> Service::chunk_clone(srpc::CallContext& cont
                                                          Request<methods::ChunkClone> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(find_for_chunk(context, request.meta.group, request.meta.source));
-  CO_TRY(hinted(
-      context, request.meta.group,
-      co_await group->chunk_clone(request.meta.source, request.meta.chunk, Group::CloneTo::absent, context.cancel)));
+  CO_TRY(hinted(request.meta.group, co_await group->chunk_clone(request.meta.source, request.meta.chunk,
+                                                                Group::CloneTo::absent, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -206,16 +201,14 @@ Service::Reply<methods::ChunkCloneRange> Service::chunk_clone_range(srpc::CallCo
   CO_TRY(find_for_chunk(context, meta.group, meta.source));
   // To the engine that would mean all of it.
   if (meta.length == 0) co_return Error(Errc::invalid_argument, "the length is zero");
-  CO_TRY(hinted(context, request.meta.group,
-                co_await group->chunk_clone_range(meta.source, {meta.offset, meta.length}, meta.chunk, meta.offset,
-                                                  context.cancel)));
+  CO_TRY(hinted(request.meta.group, co_await group->chunk_clone_range(meta.source, {meta.offset, meta.length},
+                                                                      meta.chunk, meta.offset, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
 Service::Reply<methods::KvGet> Service::kv_get(srpc::CallContext& context, Request<methods::KvGet> request) {
   CO_TRY(Group * group, find(context, request.meta.group));
-  CO_TRY(auto value,
-         hinted(context, request.meta.group, co_await group->kv_get(std::move(request.tail), context.cancel)));
+  CO_TRY(auto value, hinted(request.meta.group, co_await group->kv_get(std::move(request.tail), context.cancel)));
   srpc::Message<methods::KvValueReply> reply;
   reply.meta.found = value ? 1 : 0;
   if (value) {
@@ -237,7 +230,7 @@ Service::Reply<methods::KvScan> Service::kv_scan(srpc::CallContext& context, Req
                           .max_bytes = std::min<size_t>(request.meta.max_bytes, kMaxScanBytes),
                           .keys_only = request.meta.keys_only != 0};
   CO_TRY(const kv::ScanResult result,
-         hinted(context, request.meta.group, co_await group->kv_scan(std::move(options), context.cancel)));
+         hinted(request.meta.group, co_await group->kv_scan(std::move(options), context.cancel)));
   srpc::Message<methods::KvItemsReply> reply;
   reply.meta.count = static_cast<uint32_t>(result.items.size());
   reply.meta.more = result.more ? 1 : 0;
@@ -257,7 +250,7 @@ Task<Result<void>> Service::run_batch(srpc::CallContext& context, methods::KvBat
   const auto purpose = meta.purpose == 0 ? mem::Purpose::client : mem::Purpose::internal;
   CO_TRY(kv::Batch batch, decode_batch_frames(frames, meta.conditions, meta.mutations));
   batch.brings_data = meta.brings_data == 1;
-  co_return hinted(context, meta.group, co_await group->kv_batch(std::move(batch), purpose, {context.cancel, tag}));
+  co_return hinted(meta.group, co_await group->kv_batch(std::move(batch), purpose, {context.cancel, tag}));
 }
 
 Service::Reply<methods::KvBatch> Service::kv_batch(srpc::CallContext& context, Request<methods::KvBatch> request) {
@@ -281,7 +274,7 @@ Service::Reply<methods::ChunkChange> Service::chunk_change(srpc::CallContext& co
   if (meta.kind == Kind::clone || meta.kind == Kind::clone_range)
     CO_TRY(find_for_chunk(context, meta.group, meta.source));
   if (meta.kind == Kind::clone_range && meta.length == 0) co_return Error(Errc::invalid_argument, "the length is zero");
-  CO_TRY(hinted(context, meta.group, co_await start_change(*group, meta, std::move(request.data), context.cancel)));
+  CO_TRY(hinted(meta.group, co_await start_change(*group, meta, std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -289,7 +282,7 @@ Service::Reply<methods::WriteOutcomeMethod> Service::write_outcome(srpc::CallCon
                                                                    Request<methods::WriteOutcomeMethod> request) {
   CO_TRY(Group * group, find(context, request.meta.group));
   srpc::Message<methods::OutcomeReply> reply;
-  CO_TRY(reply.meta.outcome, hinted(context, request.meta.group, group->outcome_of(request.meta.tag.get())));
+  CO_TRY(reply.meta.outcome, hinted(request.meta.group, group->outcome_of(request.meta.tag.get())));
   co_return reply;
 }
 
@@ -302,7 +295,7 @@ Service::Reply<methods::GroupLeader> Service::group_leader(srpc::CallContext& co
 Service::Reply<methods::LeaseRenew> Service::lease_renew(srpc::CallContext& context,
                                                          Request<methods::LeaseRenew> request) {
   CO_TRY(Group * group, find(context, request.meta.group));
-  CO_TRY(LeaseTable * leases, hinted(context, request.meta.group, group->leases()));
+  CO_TRY(LeaseTable * leases, hinted(request.meta.group, group->leases()));
   CO_TRY(leases->renew(request.meta.what, milliseconds(request.meta.milliseconds)));
   co_return srpc::Message<srpc::None>{};
 }
@@ -310,7 +303,7 @@ Service::Reply<methods::LeaseRenew> Service::lease_renew(srpc::CallContext& cont
 Service::Reply<methods::LeaseCheck> Service::lease_check(srpc::CallContext& context,
                                                          Request<methods::LeaseCheck> request) {
   CO_TRY(Group * group, find(context, request.meta.group));
-  CO_TRY(const LeaseTable* leases, hinted(context, request.meta.group, group->leases()));
+  CO_TRY(const LeaseTable* leases, hinted(request.meta.group, group->leases()));
   if (request.tail.size() % sizeof(Id128) != 0) co_return Error(Errc::invalid_argument, "part of an id");
   srpc::Message<methods::LeaseMemoryReply> reply;
   reply.meta.milliseconds = static_cast<uint64_t>(leases->memory().ms());

@@ -54,11 +54,11 @@ class Service {
 
   // Gives a refusal the group's leader hint.
   template <typename T>
-  Result<T> hinted(srpc::CallContext& context, Le32 group, Result<T> result) {
-    if (result.code() == Errc::unavailable) add_hint(context, group);
+  Result<T> hinted(Le32 group, Result<T> result) const {
+    if (result.code() == Errc::unavailable) return add_hint(group, result.error());
     return result;
   }
-  void add_hint(srpc::CallContext& context, Le32 group);
+  Error add_hint(Le32 group, const Error& refusal) const;
   // Tells a client with an old map the new one.
   Result<Group*> find(srpc::CallContext& context, Le32 group);
   Result<Group*> find_for_chunk(srpc::CallContext& context, Le32 group, const Id128& chunk);

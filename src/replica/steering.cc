@@ -78,7 +78,8 @@ void place_leader(RaftLog& log, const control::GroupEntry& entry) {
 void steer(RaftLog& log, const control::GroupEntry& entry) {
   if (!log.leads() || !entry.replicated()) return;
   const raft::Members& now = log.raft().log().members();
-  if (entry.epoch < now.map_epoch || now.is_joint() || log.raft().log().members_since() > log.raft().commit()) return;
+  const bool is_older = entry.epoch < now.map_epoch && !log.raft().has(raft::PlantedBug::older_map_sets_members);
+  if (is_older || now.is_joint() || log.raft().log().members_since() > log.raft().commit()) return;
   if (!has_members_of(now, entry)) {
     raft::Members next = next_members(log, entry);
     if (next != now) {
