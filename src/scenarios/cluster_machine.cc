@@ -56,6 +56,7 @@ void ClusterMachine::start(Disk disk) {
   options.node = id();
   options.life = Id128::random(world_.sim.rng());
   options.map = map_;
+  options.bug = world_.input.bug;
   options.shard.cache_bytes = options.shard.dirty_bytes = pool_.total_bytes() / 8;
   options.shard.checkpoint_interval = world_.shape.checkpoint_interval;
   node_ = std::make_unique<node::StorageNode>(
@@ -77,6 +78,7 @@ Task<Result<void>> ClusterMachine::open(Disk disk) {
     co_await node_->stand_in(device(), std::move(seats), end_ == End::stop, Error(Errc::device_fenced, "missing"));
   }
   world_.net.listen(address_, &node_->server());
+  node_->start_background();
   co_return Result<void>{};
 }
 
@@ -119,7 +121,7 @@ void ClusterMachine::finish_stop() {
 Task<void> ClusterMachine::close() {
   const Time deadline = loop_.now() + (end_ == End::stop ? seconds(1) : Duration{});
   co_await node_->hand_over(deadline);
-  if (end_ != End::stop) co_await static_cast<client::SrpcClient&>(node_->client()).close();
+  if (end_ != End::stop) co_await client().close();
   co_await users_->join();
   co_await node_->close_clients();
   world_.net.listen(address_, nullptr);

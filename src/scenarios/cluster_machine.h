@@ -40,6 +40,7 @@ class ClusterMachine {
   void set_drift(int64_t ppm) { clock_.ppm = ppm; }
 
   node::StorageNode& node() { return *node_; }
+  client::SrpcClient& client() { return static_cast<client::SrpcClient&>(node_->client()); }
   // Null: it doesn't run, or has no replica of the group that takes part in Raft.
   replica::RaftLog* log(engine::GroupId group) const;
   bool leads(engine::GroupId group) const { return log(group) != nullptr && log(group)->leads(); }

@@ -3,8 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <ranges>
 #include <utility>
+
+#include "base/crc32c.h"
 
 namespace cairn::scenarios {
 
@@ -24,7 +27,7 @@ ClusterWorld::ClusterWorld(const RunInput& run_input, const Shape& world_shape)
   gateway_connectors_ = std::make_unique<SimConnectors>(net, gateway_address_);
   gateway_ = std::make_unique<client::SrpcClient>(
       client::SrpcClient::Context{gateway_loop_, gateway_registry_, gateway_pool_, *gateway_connectors_, Id128{{7}}},
-      map);
+      map, client::SrpcClient::Options{.bug = input.bug});
   publish_map();
 }
 
@@ -32,6 +35,10 @@ ClusterWorld::~ClusterWorld() {
   heal();
   gateway_loop_.freeze({});
   sim.run(gateway_loop_, &client::SrpcClient::close, gateway_.get());
+  kill_all();
+}
+
+void ClusterWorld::kill_all() {
   for (const auto& machine : machines) {
     if (machine->running()) machine->begin_stop(ClusterMachine::End::kill);
   }
@@ -176,6 +183,67 @@ bool ClusterWorld::has_members_of_map(engine::GroupId group) const {
   std::ranges::sort(wanted);
   return members != nullptr && members->learners.empty() &&
          std::ranges::equal(members->voters, wanted, {}, &raft::MemberId::value);
+}
+
+bool ClusterWorld::replicas_are_level() const {
+  for (uint32_t number = 0; number < shape.groups; ++number) {
+    const engine::GroupId group(number);
+    const ClusterMachine* leader = leader_of(group);
+    if (leader == nullptr) return false;
+    const raft::Index last = leader->log(group)->raft().log().last();
+    for (const auto& machine : machines) {
+      const uint32_t member = member_of(group, *machine);
+      const replica::RaftLog* log = machine->log(group);
+      if (member == 0) continue;
+      if (log == nullptr || log->state().self.value != member || log->must_copy()) return false;
+      if (log->state().of_group(log->applied_index()) != last) return false;
+    }
+  }
+  return true;
+}
+
+namespace {
+
+// Of each chunk its size and checksum, of each key the checksum of its value.
+using ReplicaDigest = std::map<std::string, std::pair<size_t, uint32_t>>;
+
+Task<Result<ReplicaDigest>> digest_of_replica(replica::Group* group) {
+  constexpr uint32_t kStep = 256 << 10;
+  ReplicaDigest digest;
+  CO_TRY(const auto chunks, co_await group->copy_list({}, SIZE_MAX, {}));
+  for (const engine::ChunkId& chunk : chunks) {
+    auto& [size, crc] = digest["chunk " + chunk.to_string()];
+    for (size_t got = kStep; got == kStep; size += got) {
+      CO_TRY(const mem::BufChain data, co_await group->copy_read(chunk, static_cast<uint32_t>(size), kStep, {}));
+      for (const mem::Buf& slice : data.slices()) crc = crc32c(slice.bytes(), crc);
+      got = data.size();
+    }
+  }
+  CO_TRY(const kv::ScanResult keys, co_await group->copy_keys({.max_items = SIZE_MAX, .max_bytes = SIZE_MAX}, {}));
+  for (const kv::KeyValue& item : keys.items) {
+    digest["key " + item.key] = {item.value.size(), crc32c(item.value.data(), item.value.size())};
+  }
+  co_return digest;
+}
+
+}  // namespace
+
+std::optional<std::string> ClusterWorld::difference_of_replicas(engine::GroupId group) {
+  std::optional<ReplicaDigest> first;
+  for (const auto& machine : machines) {
+    if (member_of(group, *machine) == 0) continue;
+    auto digest = sim.run(machine->loop(), &digest_of_replica, machine->node().groups().own(group));
+    if (!digest) return fmt::format("machine {} can't be read: {}", machine->number(), digest.error().to_string());
+    if (!first) first = *digest;
+    const auto [here, there] = std::ranges::mismatch(*digest, *first);
+    if (here == digest->end() && there == first->end()) continue;
+    const auto name = [](auto at, auto end) {
+      return at == end ? "nothing" : fmt::format("{} of {} bytes", at->first, at->second.first);
+    };
+    return fmt::format("machine {} has {} where the first replica has {}", machine->number(), name(here, digest->end()),
+                       name(there, first->end()));
+  }
+  return std::nullopt;
 }
 
 void ClusterWorld::publish_map() {

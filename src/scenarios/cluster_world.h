@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,7 @@ class ClusterWorld {
 
   // Those that don't run.
   void start();
+  void kill_all();
   // Null: nobody leads now. Of several that think so, the one with the latest term.
   ClusterMachine* leader_of(engine::GroupId group) const;
   bool wait_for_leaders(Duration limit);
@@ -54,6 +56,10 @@ class ClusterWorld {
   uint32_t member_of(engine::GroupId group, const ClusterMachine& machine) const;
   // The group's leader has committed the membership that the map asks for.
   bool has_members_of_map(engine::GroupId group) const;
+  // Every replica of the map has applied all of its leader's log.
+  bool replicas_are_level() const;
+  // None: all replicas that the map has of the group hold the same chunks and keys.
+  std::optional<std::string> difference_of_replicas(engine::GroupId group);
   // For people: where each replica is.
   std::string describe() const;
 

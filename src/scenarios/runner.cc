@@ -17,8 +17,11 @@ void RunnerResult::add(RunnerResult other) {
 }
 
 RunnerResult run_seed(const Scenario& scenario, const RunnerOptions& options, uint64_t i, mem::Arena& arena) {
-  const RunInput input{
-      .seed = options.first_seed + i, .arena = arena, .trace = options.trace, .sabotage = options.sabotage};
+  const RunInput input{.seed = options.first_seed + i,
+                       .arena = arena,
+                       .trace = options.trace,
+                       .sabotage = options.sabotage,
+                       .bug = options.bug};
   RunOutcome outcome = scenario.run(input);
   RunnerResult result{.seeds_run = 1,
                       .events = outcome.events,

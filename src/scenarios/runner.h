@@ -20,6 +20,7 @@ struct RunnerOptions {
   bool keep_going = false;     // after a failure
   std::FILE* trace = nullptr;  // every event of every seed
   Sabotage sabotage = Sabotage::none;
+  raft::PlantedBug bug = raft::PlantedBug::none;
 };
 
 struct SeedFailure {

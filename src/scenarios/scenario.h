@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "mem/arena.h"
+#include "raft/planted_bug.h"
 #include "sim/coverage.h"
 
 namespace cairn::scenarios {
@@ -36,6 +37,7 @@ struct RunInput {
   mem::Arena& arena;           // kArenaBytes of memory for pools; its content is left over from earlier runs
   std::FILE* trace = nullptr;  // prints every event
   Sabotage sabotage = Sabotage::none;
+  raft::PlantedBug bug = raft::PlantedBug::none;  // for the cluster scenario
 };
 
 struct RunOutcome {

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <array>
 
+#include "scenarios/cluster_scenario.h"
 #include "scenarios/engine_scenario.h"
 #include "scenarios/gateway_scenario.h"
 #include "scenarios/group_scenario.h"
@@ -22,6 +23,8 @@ constexpr std::array kScenarios = {
              &run_group_scenario},
     Scenario{"replica", "three machines with replicas of the same groups: killed, cut off, without power, overtaken",
              &run_replica_scenario},
+    Scenario{"cluster", "three to nine nodes with volumes and objects, through every fault; checks linearizability",
+             &run_cluster_scenario},
     Scenario{"gateway", "hosts that reach a volume by two gateways, which are cut off, stand still and come back",
              &run_gateway_scenario},
     Scenario{"volumes", "multipath hosts, snapshots and preempts on a cluster whose volume manager fails",

@@ -103,12 +103,12 @@ class SimLoop final : public Loop {
   // A fault: the process gets no processor for so long, as when its machine is overloaded, moved or suspended. Nothing
   // of it runs, and then all that was due meanwhile is.
   void freeze(Duration time) { frozen_until_ = now() + time; }
+  bool frozen() const { return now() < frozen_until_; }
 
  private:
   friend class Simulator;
   SimLoop(Simulator& simulator, uint64_t number, std::unique_ptr<SeededRng> rng);
 
-  bool frozen() const { return now() < frozen_until_; }
   // When there is something to do; never: not before others do something.
   Time next();
 
