@@ -401,7 +401,7 @@ class GrowingCluster(ClusterTest):
         with contextlib.ExitStack() as stack:
             with Load(writers, first) as load:
                 load.wait_for_progress()
-                cluster = stack.enter_context(Cluster(3, first=first))
+                cluster = stack.enter_context(Cluster(4 if FULL else 3, first=first))
                 wait_served([*cluster.nodes, gateway])
                 load.wait_for_progress()
             load.verify([*cluster.nodes, gateway])
@@ -420,7 +420,6 @@ class GrowingCluster(ClusterTest):
                 host.write(0, page(77))
                 self.assertEqual((value_of(other.read(0, PAGE)), other.reservations()[1]), (77, {3}))
             if FULL:
-                cluster.add()
                 second.answer("node", "remove", "--dead", first.id)
                 eventually(lambda: (listed := gateways(second)) and first.id not in [one["id"] for one in listed],
                            "the removed node's number is free")
