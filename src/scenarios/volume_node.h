@@ -22,7 +22,7 @@ class VolumeNode final : private block::LeasedReactors,
   VolumeNode(const VolumeNode&) = delete;
   VolumeNode& operator=(const VolumeNode&) = delete;
   // After the machine has stopped.
-  ~VolumeNode();
+  ~VolumeNode() override;
   // Between the machine's begin_stop() and finish_stop().
   Task<void> close(ClusterMachine::End how);
 

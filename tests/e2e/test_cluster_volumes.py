@@ -265,6 +265,26 @@ class RunningCluster(ClusterTest):
         suite.run([suite.need("qemu-img"), "convert", "-n", "-f", "raw", "-O", "raw", image, urls[1]])
         suite.run(["qemu-img", "compare", "-f", "raw", "-F", "raw", image, urls[2]])
 
+    def test_changes_reach_hosts_of_another_node(self):
+        admin, gateway = [node for node in self.nodes if node is not manager_of(self.cluster)][:2]
+        create(admin, "changing")
+        api(admin, "POST", "volumes", name="copy", target="changing", bytes=VOLUME_BYTES)
+        with by_iscsi(gateway, "changing") as host, iscsi.Initiator(gateway.endpoint("iscsi"), IQN + "changing", 1,
+                                                                    port=2) as copy:
+            host.write(0, page(1))
+            host.write(CHUNK, page(1))
+            host.copy_to(copy, CHUNK)
+            self.assertEqual(value_of(copy.read(0, PAGE)), 1)
+            api(admin, "POST", "snapshots", volumes=["changing"], name="one")
+            host.write(0, page(2))
+            api(admin, "POST", "volumes/changing/rollback", snapshot="one")
+            self.assertEqual(value_of(host.read(0, PAGE)), 1)
+            api(admin, "POST", "volumes/changing/resize", bytes=CHUNK, shrink=True)
+            self.assertRaises(iscsi.ScsiError, host.read, CHUNK, PAGE)
+            api(admin, "POST", "volumes/changing/resize", bytes=VOLUME_BYTES)
+            self.assertEqual(value_of(host.read(CHUNK, PAGE)), 0)
+            self.assertGreater(api(admin, "GET", "volumes/changing")["activity"]["write"]["operations"], 0)
+
     def test_reservations_hold_across_nodes(self):
         create(self.nodes[0], "shared")
         with by_nvme(self.nodes[1], "shared", 1) as one, by_iscsi(self.nodes[2], "shared") as other:
