@@ -168,6 +168,7 @@ TEST_F(FailoverTest, ANodeWithoutItsDiskServesNoOldKeys) {
   machine(0).stop(End::stop);
   ASSERT_TRUE(put("key", "new"));
   machine(0).start(ClusterMachine::Disk::missing);
+  world.sim.run_for(milliseconds(100));
   const auto value = world.sim.run(machine(0).loop(), &Client::kv_get, &machine(0).node().client(), kGroup,
                                    std::string("key"), within(seconds(5)));
   ASSERT_TRUE(value) << value.error().to_string();
@@ -179,7 +180,8 @@ TEST_F(FailoverTest, ANodeWithoutItsDiskServesNoOldKeys) {
 TEST_F(FailoverTest, APausedLeaderDoesNotDenyASourceThatWasMadeMeanwhile) {
   machine(0).loop().freeze(seconds(20));
   ASSERT_TRUE(world.wait_until([&] { return world.leader_of(kGroup) != &machine(0); }, seconds(5)));
-  ASSERT_TRUE(write(2, 'b'));
+  ASSERT_TRUE(world.sim.run(leader().loop(), &Client::chunk_write, &leader().node().client(), chunk(2), 0U,
+                            bytes(leader().pool(), 4096, 'b'), within(seconds(1))));
   replica::Group* stale = machine(0).node().groups().own(kGroup);
   Pending whole;
   Pending range;
