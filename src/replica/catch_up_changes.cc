@@ -67,7 +67,7 @@ Task<Result<void>> CatchUp::copy_changed_chunks(const std::vector<ChangedChunk>*
       const bool skipped = context_.peers.bug() == raft::PlantedBug::catch_up_skips_deletes;
       if (!context_.copy.chunk_stat(chunk.id) || skipped) continue;
       deletes.spawn(&delete_into, &context_.copy, chunk.id, context_.stopping, &deleted);
-    } else if (chunk.whole) {
+    } else if (chunk.whole || chunk.size == 0) {
       whole.push_back({.id = chunk.id, .size = chunk.size, .parent = chunk.parent});
     } else {
       for (const engine::Extent& range : chunk.ranges) {

@@ -122,6 +122,7 @@ class Group final : private StateMachine {
   Task<Result<void>> chunk_discard(engine::ChunkId chunk, engine::Extent range, WriteContext write);
   // `chunk` becomes what `source` is at this moment; they share what neither changes. Both belong to this group
   // (invalid_argument). not_found: there is no source. already_exists: `chunk` must be absent, and isn't.
+  // With `any`, a zero source makes `chunk` empty.
   enum class CloneTo : uint8_t { any, absent };
   Task<Result<void>> chunk_clone(engine::ChunkId source, engine::ChunkId chunk, CloneTo where, WriteContext write);
   // A part of it: offsets and length are multiples of 64 KiB; it ends where the source does.

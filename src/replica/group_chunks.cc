@@ -119,6 +119,12 @@ bool Group::release_clones() {
 }
 
 Task<Result<void>> Group::chunk_clone(ChunkId source, ChunkId chunk, CloneTo where, WriteContext write) {
+  if (where == CloneTo::any && source.is_zero()) {
+    // To the engine, the clone of a chunk that doesn't exist is empty. No chunk has this id.
+    Entry entry = chunk_entry(EntryKind::chunk_clone, chunk);
+    entry.source = control::VersionedChunk{}.id();
+    co_return co_await change(std::move(entry), write);
+  }
   if (where == CloneTo::any) co_return co_await chunk_clone_range(source, {}, chunk, 0, write);
   const UnderWay under_way(*this);
   Cloning cloning(*this);

@@ -247,6 +247,9 @@ Task<Result<void>> CopyTarget::take_chunk(ListedChunk chunk) {
   }
   // A chunk may end in a hole, which takes nothing but says how long it is.
   const auto copied = copy_.chunk_stat(chunk.id);
+  // One without bytes still hides what an earlier layer of its volume has.
+  if (!copied && chunk.size == 0)
+    co_return co_await copy_.chunk_clone({}, chunk.id, Group::CloneTo::any, context_.stopping);
   const uint32_t end = copied ? copied->size : 0;
   if (end >= chunk.size) co_return Result<void>{};
   co_return co_await copy_.chunk_zero(chunk.id, {end, chunk.size - end}, context_.stopping);

@@ -210,6 +210,17 @@ TEST_F(GroupCopyTest, ACloneKeepsSharingWithASourceThatIsWrittenMeanwhile) {
   EXPECT_EQ(copy_changes(), kMiB + engine::kUnitBytes);
 }
 
+TEST_F(GroupCopyTest, AChunkWithoutBytesIsCopiedToo) {
+  fill(1, 0, engine::kPageBytes, 'a');
+  const engine::Extent behind_its_end{engine::kUnitBytes, engine::kUnitBytes};
+  ASSERT_TRUE(loop.run(&Group::chunk_clone_range, source, version(1), behind_its_end, version(2), engine::kUnitBytes,
+                       CancelToken()));
+  ASSERT_EQ(source->chunk_stat(version(2))->size, 0U);
+  (void)copy_changes();
+  ASSERT_TRUE(copy->chunk_stat(version(2)));
+  EXPECT_EQ(copy->chunk_stat(version(2))->size, 0U);
+}
+
 TEST_F(GroupCopyTest, ACloneThatIsMadeAnewSharesAnew) {
   for (const char with : {'a', 'b'}) {
     fill(1, 0, kMiB, with);
