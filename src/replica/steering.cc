@@ -45,7 +45,12 @@ raft::Members next_members(const RaftLog& log, const control::GroupEntry& entry)
     // Who is new learns first, so that a quorum never waits for a copy.
     (now.votes(member) || is_caught_up(log, member) ? next.voters : next.learners).push_back(member);
   }
-  const auto caught_up = [&log](MemberId member) { return is_caught_up(log, member); };
+  // Where space is short, a follower may never take the entries that it still lacks; a quorum mustn't depend on it.
+  const bool is_short = !log.followers_have_room(0);
+  const auto caught_up = [&log, is_short](MemberId member) {
+    if (!is_caught_up(log, member)) return false;
+    return !is_short || member == log.raft().self() || log.raft().progress(member)->match >= log.raft().commit();
+  };
   const bool has_quorum = 2 * static_cast<size_t>(std::ranges::count_if(next.voters, caught_up)) > next.voters.size();
   const bool stays = std::ranges::find(next.voters, log.raft().self()) != next.voters.end();
   // A leader that removed itself would leave the group to an election timeout.
