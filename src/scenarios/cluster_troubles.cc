@@ -197,6 +197,8 @@ bool ClusterTroubles::remove_disk() {
 // For good: so only once, and only where the others can replace it.
 bool ClusterTroubles::lose_disk() {
   ClusterMachine& machine = victim();
+  // A replica that its data doesn't fit is a second failure, and without a quorum nothing can be deleted.
+  if (std::ranges::find(chosen_, "trouble.full_disk", &Kind::name) != chosen_.end()) return false;
   if (disk_lost_ || wanted_replicas_ < 3 || !is_settled()) return false;
   disk_lost_ = true;
   machine.stop(MachineEnd::power_loss);
