@@ -7,6 +7,7 @@ import importlib
 import json
 import os
 import pathlib
+import signal
 import subprocess
 import sys
 
@@ -61,6 +62,7 @@ def main():
     if unknown:
         parser.error(f"no benchmark named {', '.join(unknown)}; there are: {', '.join(names())}")
     leave_pacing()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # So that peers are stopped and loop devices given back.
     args.out.mkdir(parents=True, exist_ok=True)
     if os.getloadavg()[0] > 0.5 * (os.cpu_count() or 1):
         print(f"bench: the load is {os.getloadavg()[0]:.1f}; a benchmark beside other work measures that work", file=sys.stderr)
