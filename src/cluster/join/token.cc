@@ -138,7 +138,7 @@ Result<srpc::SharedKey> check_request(const methods::JoinRequest& request,
                                       std::span<const srpc::SharedKey> cluster_keys, uint64_t now_unix_s) {
   const uint64_t expires = request.expires_unix_s;
   for (const srpc::SharedKey& key : cluster_keys) {
-    const srpc::SharedKey secret = secret_of(key, expires);
+    srpc::SharedKey secret = secret_of(key, expires);
     if (!equal_secret(proof_of(secret, request.nonce), request.proof)) continue;
     if (now_unix_s < expires) return secret;
     return Error(Errc::permission_denied,
