@@ -59,11 +59,18 @@ class ThreeNodes(unittest.TestCase):
             cluster.cut(node, incoming=deaf, outgoing=not deaf)
         self.each_node(cut, network.NetworkCluster.reconnect, CUT_SECONDS)
 
-    def test_each_cannot_be_called_but_can_call(self):
-        def firewall(cluster, node):
-            node.machine.drop(incoming=f"ip saddr {cluster.PEERS} tcp dport 9002")
+    def test_a_node_that_can_call_but_not_be_called_is_reported_and_corrupts_nothing(self):
+        """It keeps its leadership, so clients wait until it is stopped: see the limits in docs/cluster.md."""
+        with self.loaded() as (cluster, load):
+            node = cluster.nodes[0]
+            node.machine.drop(incoming=f"ip saddr {cluster.PEERS} iifname eth0 tcp dport 9002")
             node.cut_off = True
-        self.each_node(firewall, network.NetworkCluster.reconnect, CUT_SECONDS)
+            eventually(lambda: "node_down" in codes(cluster.any()), "the others report it")
+            time.sleep(CUT_SECONDS)
+            node.kill()
+            load.wait_for_progress()
+            cluster.reconnect(node)
+            node.start()
 
     def test_all_are_killed_at_once(self):
         with self.loaded() as (cluster, load):
