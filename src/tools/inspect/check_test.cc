@@ -68,7 +68,7 @@ TEST_F(CheckTest, AUnitGivenToTwoStrangersIsDamage) {
   const auto value = rig.loop.run(&kv::MemoryStore::get, rig.store.get(), std::string_view(key));
   engine::Chunk stranger = *engine::decode_chunk(**value, 1000);
   stranger.slot(2).crc[7] ^= 1;
-  const kv::Mutation mutations[] = {{engine::chunk_key(chunk_id(7)), engine::encode_chunk(stranger)}};
+  const kv::Mutation mutations[] = {{key, engine::encode_chunk(stranger)}};
   ASSERT_TRUE(rig.store->write(mutations));
   const ShardReport report = check();
   ASSERT_EQ(report.problems.size(), 1u);
