@@ -58,6 +58,7 @@ Result<void> check_devices(const std::vector<std::string>& paths) {
 Result<void> blank_devices(const std::vector<std::string>& paths) {
   auto opened = open_all(paths);
   for (int poll = 0; poll < kReleasePolls && opened.code() == Errc::busy; ++poll) {
+    // cairn-allow(blocking): no reactor runs between two clusters
     std::this_thread::sleep_for(kReleasePoll);
     opened = open_all(paths);
   }
