@@ -7,6 +7,7 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import iscsi, payload, suite  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
 from test_gateways import Gateways  # noqa: E402
 
 MIB = 1 << 20
@@ -23,6 +24,8 @@ class ExtendedCopy(Gateways):
         image.write_bytes(self.content)
         self.cairn("volume", "import", "source", str(image), "--format", "raw")
         self.cairn("volume", "create", "copy", str(SIZE))
+        # A follower applies an entry after the client has its answer.
+        eventually(lambda: self.node.metric("engine_space_bytes", state="used") >= SIZE, "the image is stored", 10)
         self.written = self.node.metric("engine_device_written_bytes_total")
 
     def cairn(self, *arguments):
@@ -38,8 +41,8 @@ class ExtendedCopy(Gateways):
         self.assertTrue(b"".join(disk.read(offset, MIB) for offset in range(0, SIZE, MIB)) == content)
 
     def assert_shared(self):
+        eventually(lambda: self.node.metric("engine_space_bytes", state="shared") > SIZE - MIB, "shared units", 10)
         self.assertLess(self.node.metric("engine_device_written_bytes_total") - self.written, 2 * MIB)
-        self.assertGreater(self.node.metric("engine_space_bytes", state="shared"), SIZE - MIB)
 
     def test_by_qemu_through_a_gateway_and_a_crash(self):
         url = f"iscsi://{self.gateways[0].endpoint('iscsi')}/{IQN}"
