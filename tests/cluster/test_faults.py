@@ -154,7 +154,8 @@ class LateWrites(unittest.TestCase):
                 second.write(offset, b"2" * 4096)
             cluster.reconnect(unreached)
             time.sleep(CUT_SECONDS)
-            self.assertEqual({offset: second.read(offset, 4096)[:1] for offset in offsets}, dict.fromkeys(offsets, b"2"))
+            found = {offset: second.read(offset, 4096)[:1] for offset in offsets}
+            self.assertEqual(found, dict.fromkeys(offsets, b"2"))
 
     def test_the_host_gives_the_path_up(self):
         def give_up(host, _):

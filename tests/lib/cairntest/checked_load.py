@@ -189,7 +189,8 @@ class Disk(BlockWorker):
         if got != wanted:
             calls = [line for offset, line in self.history if offset == slot * SLOT_STRIDE]
             raise AssertionError(f"{self.name}: slot {slot} has versions {set(struct.iter_unpack('<QQ', got))}, and "
-                                 f"{self.acknowledged[slot]} was acknowledged. Its last calls:\n" + "\n".join(calls[-10:]))
+                                 f"{self.acknowledged[slot]} was acknowledged. Its last calls:\n"
+                                 + "\n".join(calls[-10:]))
 
     def step(self):
         slot = self.rng.randrange(SLOTS)
