@@ -30,6 +30,8 @@ mon data = {folder}/mon
 osd data = {folder}/osd$id
 osd objectstore = bluestore
 osd crush chooseleaf type = 0
+# A silent OSD is marked down on the reports of two hosts by default, and all OSDs are on this one.
+mon osd reporter subtree level = osd
 osd pool default size = {size}
 osd pool default min size = {quorum}
 mon allow pool size one = true
