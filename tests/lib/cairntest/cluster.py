@@ -192,5 +192,16 @@ class Facade(Member):
         finally:
             self.others.__exit__(*error)
 
+    def start(self, seconds=nodes.READY_SECONDS):
+        """A node of a cluster opens its block ports only when it knows the volumes."""
+        super().start(seconds)
+        host, _, port = self.endpoint("iscsi").rpartition(":")
+
+        def listens():
+            with socket.socket() as probe:
+                return probe.connect_ex((host, int(port))) == 0
+        eventually(listens, "the iSCSI port is open")
+        return self
+
     def second_path(self):
         return contextlib.nullcontext(self.others.nodes[0])
