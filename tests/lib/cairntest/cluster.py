@@ -203,5 +203,12 @@ class Facade(Member):
         eventually(listens, "the iSCSI port is open")
         return self
 
+    def metric(self, name, **labels):
+        """Only the volume manager has the metrics of volumes."""
+        if not name.startswith("volume_"):
+            return super().metric(name, **labels)
+        found = [node.metrics(**labels) for node in (self, *self.others.nodes)]
+        return sum(metrics[name] for metrics in found if name in metrics)
+
     def second_path(self):
         return contextlib.nullcontext(self.others.nodes[0])
