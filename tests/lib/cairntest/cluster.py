@@ -200,7 +200,8 @@ class Facade(Member):
         def listens():
             with socket.socket() as probe:
                 return probe.connect_ex((host, int(port))) == 0
-        eventually(listens, "the iSCSI port is open")
+        if all(node.alive() for node in self.others.nodes):  # It needs a quorum for that.
+            eventually(listens, "the iSCSI port is open")
         return self
 
     def metric(self, name, **labels):
