@@ -28,7 +28,7 @@ class CopyPace {
     return nanoseconds(std::min(2 * too_much, kLongest.ns));
   }
 
-  // False: the pieces only count, for now.
+  // False: pieces are counted, but the copy does not rest between them.
   void set_rests(bool rests) { rests_ = rests; }
   // Of all pieces so far.
   uint64_t bytes() const { return bytes_; }
