@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "replica/entry_frames.h"
 
 namespace cairn::replica {
 namespace {
@@ -91,7 +92,9 @@ Task<Result<void>> LogWriter::admit(Item* item) {
   admitting_since_ = loop_.now();
   Result<void> result;
   for (;;) {
-    auto permit = co_await shard_.admit(item->entry, mem::Purpose::internal, taken_back);
+    auto permit = must_leave_reserve(item->entry)
+                      ? Result<engine::Permit>(Errc::no_space)
+                      : co_await shard_.admit(item->entry, mem::Purpose::internal, taken_back);
     if (permit && !taken_back.cancelled()) item->permit = *std::move(permit);
     result = permit ? Result<void>{} : std::move(permit).error();
     if (taken_back.cancelled()) result = Error(taken_back.reason());
@@ -100,6 +103,13 @@ Task<Result<void>> LogWriter::admit(Item* item) {
   }
   admission_ = nullptr;
   co_return result;
+}
+
+// The shard's reserve is for the entries that a quorum waits for, of all its groups. One that is behind leaves half.
+bool LogWriter::must_leave_reserve(const engine::Entry& entry) const {
+  if (!has_payload(entry.kind) || !listener_.is_committed(entry.index) || !shard_.takes_space(entry)) return false;
+  const engine::SpaceUsage usage = shard_.usage();
+  return usage.free_bytes + usage.freeing_bytes < usage.reserve_bytes / 2 + entry.length;
 }
 
 Task<void> LogWriter::write(Item item) {

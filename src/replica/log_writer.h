@@ -26,6 +26,8 @@ class LogWriter {
     virtual void on_saved(uint64_t number) = 0;
     // The outcome is unknown, and nothing is written any more.
     virtual void on_write_failed(const Error& why) = 0;
+    // A quorum has it, with or without this replica.
+    virtual bool is_committed(engine::Index index) const = 0;
 
    protected:
     ~Listener() = default;
@@ -58,6 +60,7 @@ class LogWriter {
   bool is_cut(engine::Index index) const;
   Task<void> run();
   Task<Result<void>> admit(Item* item);
+  bool must_leave_reserve(const engine::Entry& entry) const;
   Task<void> write(Item item);
   Task<void> write_states();
   void count(int change);

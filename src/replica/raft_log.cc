@@ -19,6 +19,9 @@ namespace {
 using engine::Entry;
 using engine::EntryKind;
 
+// Of a shard's free space, each of its groups may need one part in so many more after a restart.
+constexpr uint64_t kReplayShare = 16;
+
 Result<raft::EntryInfo> info_of(const Entry& entry) {
   raft::EntryInfo info{.term = raft::Term(entry.term.value), .bytes = EntryPacker::bytes_of(entry)};
   if (entry.kind == EntryKind::noop && !entry.body.empty()) {
@@ -122,7 +125,8 @@ Result<void> RaftLog::load_log() {
   shard_.pool().add_reclaimer(*this);
   raft_->set_vote_floor(state_.floor_term, state_.floor);
   if (state_.copying) raft_->begin_copy();
-  if (!state_.copying) raft_->know_committed(state_.of_group(shard_.effective_index(group_)));
+  if (!state_.copying)
+    raft_->know_committed(std::max(state_.committed, state_.of_group(shard_.effective_index(group_))));
   return {};
 }
 
@@ -227,14 +231,15 @@ Result<void> RaftLog::change_members(std::vector<raft::MemberId> voters, std::ve
 }
 
 bool RaftLog::transfer(raft::MemberId to) {
-  if (!leads() || !raft_->transfer(to, now())) return false;
+  if (!takes_part() || !raft_->transfer(to, now())) return false;
   transferred_at_ = now();
   act();
   return true;
 }
 
+// Also before it has applied anything: its disk may be too full or too slow for its first entry.
 bool RaftLog::hand_over(const std::vector<uint32_t>& except) {
-  if (!leads()) return false;
+  if (!takes_part() || !raft_->leads()) return false;
   raft::MemberId best;
   raft::Index match;
   for (const raft::MemberId member : raft_->log().members().voters) {
@@ -331,12 +336,24 @@ void RaftLog::note_applied() {
   const raft::Index applied = state_.of_group(shard_.applied_index(group_));
   for (raft::Index at(applied_.level() + 1); at <= applied; ++at) {
     if (!raft_->has(raft::PlantedBug::forget_applied_writes)) history_.record(window_.at(at).id, at);
+    const Entry& entry = window_.at(at).entry;
+    if (!engine::is_of_chunk(entry.kind)) continue;
+    replay_bytes_ += has_payload(entry.kind) ? entry.length + engine::kUnitBytes : engine::kChunkBytes;
   }
   if (has_abandoned()) asked_.set();
   settle_proposals(applied);
   raft_->applied(applied);
   applied_.raise(applied.value);
+  if (replay_bytes_ > shard_.usage().free_bytes / kReplayShare) save_commit_index();
   trim();
+}
+
+// After a restart, entries hold space and free none until they are known to be committed. If all replicas restart, that
+// takes a quorum that stores what was in flight, and so needs space. No response waits for this record.
+void RaftLog::save_commit_index() {
+  replay_bytes_ = 0;
+  state_.committed = raft::Index(applied_.level());
+  (void)writer_.save(state_.encode());
 }
 
 // --- The others ---

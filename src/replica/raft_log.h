@@ -84,8 +84,8 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   // What became of an attempt. The leader of its term fences it first. Errors: unavailable (another replica must say),
   // busy (it is in the log, and not decided yet).
   Result<WriteOutcome> outcome_of(const WriteTag& tag);
-  // Whether the voters that keep up have space for a write of so many bytes. Errors: no_space, busy (not before the
-  // entries in flight have arrived).
+  // Whether the voters that keep up, and those that a quorum needs, have space for a write of so many bytes. Errors:
+  // no_space, busy (not before the entries in flight have arrived).
   Result<void> followers_have_room(uint64_t bytes) const;
   LeaderHint leader_hint() const;
   FollowerReport report() const;
@@ -212,6 +212,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   void on_written(engine::Index index, engine::Term term) override;
   void on_saved(uint64_t number) override { saved_.raise(number); }
   void on_write_failed(const Error& why) override;
+  bool is_committed(engine::Index index) const override { return state_.of_group(index) <= raft_->commit(); }
   bool reclaim(size_t bytes) noexcept override;
 
   bool takes_part() const { return raft_ && !failed_ && !stopping_ && !state_.copying && !restoring_; }
@@ -239,6 +240,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   Task<void> apply();
   Task<Result<void>> apply_next(raft::Index next);
   void note_applied();
+  void save_commit_index();
   void trim();
   raft::Index needless_borrowed() const;
   void forget(raft::Index upto);
@@ -272,6 +274,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   WriteHistory history_;
   Fences fences_;
   std::map<raft::MemberId, uint64_t> rooms_;  // FollowerReport::room
+  uint64_t replay_bytes_ = 0;  // space that the entries after state_.committed would hold after a restart
   struct {
     uint64_t entries = 0;
     uint64_t bytes = 0;

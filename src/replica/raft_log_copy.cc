@@ -105,6 +105,7 @@ Task<Result<void>> RaftLog::end_copy(CopiedState copied) {
   state_.begin = copied.index;
   state_.begin_term = copied.term;
   state_.copied_until = copied.until;
+  state_.committed = copied.index;
   state_.members = copied.members;
   state_.copying = false;
   state_.progress = {};

@@ -136,20 +136,31 @@ Result<WriteOutcome> RaftLog::outcome_of(const WriteTag& tag) {
       return Error(Errc::busy, "the write waits for a quorum");
     }
   }
-  return history_.look_up(tag);
+  // Its entry would be of this term, whatever this replica has forgotten of earlier ones.
+  return history_.look_up({.id = tag.id, .term = tag.term, .floor = std::max(tag.floor, raft_->term_begin())});
 }
 
 // A follower can't refuse an entry, only wait for space, with the deletes that would make some behind it.
 Result<void> RaftLog::followers_have_room(uint64_t bytes) const {
+  const raft::Members& members = raft_->log().members();
+  const auto keeps_up = [this](raft::MemberId member) {
+    const raft::Progress* progress = raft_->progress(member);
+    return progress != nullptr && !progress->silent && progress->state != raft::Progress::State::copy;
+  };
   for (const auto& [member, room] : rooms_) {
     const raft::Progress* progress = raft_->progress(member);
-    if (progress == nullptr || progress->silent || progress->state == raft::Progress::State::copy) continue;
+    if (progress == nullptr) continue;
     // Each entry may begin a unit.
     const uint64_t in_flight = progress->bytes + (raft_->log().last() - progress->match) * engine::kUnitBytes;
-    if (room > bytes + in_flight || !raft_->log().members().votes(member)) continue;
+    if (room > bytes + in_flight || !members.votes(member)) continue;
+    const bool is_needed = members.agreed<int>([&](raft::MemberId other) {
+      const bool answers = keeps_up(other) && now() < raft_->progress(other)->confirmed + options_.heartbeat * 2;
+      return other == options_.self || (other != member && answers) ? 1 : 0;
+    }) == 0;
+    if (!is_needed && !keeps_up(member)) continue;
     if (room <= bytes)
       return Error(Errc::no_space, "the shard of another replica is full: delete something or add a device");
-    if (now() < progress->confirmed + options_.heartbeat * 2)
+    if (is_needed || now() < progress->confirmed + options_.heartbeat * 2)
       return Error(Errc::busy, "another replica is nearly full");
   }
   return {};

@@ -26,8 +26,9 @@ struct StateOnDisk {
   Le64 map_epoch;
   Le64 floor_term;
   Le64 floor;
+  Le64 committed;
 };
-static_assert(sizeof(StateOnDisk) == 120);
+static_assert(sizeof(StateOnDisk) == 128);
 
 }  // namespace
 
@@ -49,6 +50,7 @@ std::string ReplicaState::encode() const {
   disk.copy_scan = static_cast<uint32_t>(progress.scan);
   disk.floor_term = floor_term.value;
   disk.floor = floor.value;
+  disk.committed = committed.value;
   disk.copy_done = progress.done;
   return std::string(reinterpret_cast<const char*>(&disk), sizeof disk) + members.encode();
 }
@@ -67,6 +69,7 @@ Result<ReplicaState> ReplicaState::decode(std::string_view bytes) {
   ReplicaState state;
   state.floor_term = raft::Term(disk.floor_term);
   state.floor = raft::Index(disk.floor);
+  state.committed = raft::Index(disk.committed);
   state.self = raft::MemberId(disk.self);
   state.map_epoch = disk.map_epoch;
   state.ballot = {.term = raft::Term(disk.term), .vote = raft::MemberId(disk.vote)};

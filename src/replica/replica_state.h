@@ -44,6 +44,7 @@ struct ReplicaState {
   // See raft::Raft::set_vote_floor.
   raft::Term floor_term{};
   raft::Index floor{};
+  raft::Index committed{};  // at least; saved now and then
   // The state is being copied, and isn't whole. `begin` and its term are then how far the log went before, for votes.
   bool copying = false;
   CopyProgress progress;

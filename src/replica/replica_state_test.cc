@@ -14,6 +14,7 @@ ReplicaState sample_state() {
           .begin = raft::Index(900),
           .begin_term = raft::Term(8),
           .copied_until = raft::Index(950),
+          .committed = raft::Index(960),
           .copying = true,
           .progress = {.since = raft::Index(1), .round = raft::Index(2), .seen = raft::Index(3), .done = {{5}}},
           .members = {.voters = {MemberId(2), MemberId(4)}, .leaving = {MemberId(3)}, .learners = {MemberId(7)}}};

@@ -40,6 +40,28 @@ struct FailoverTest : ClusterTestBase {
   }
 };
 
+struct RestartTest : ClusterTestBase {
+  RestartTest() : ClusterTestBase({.data_bytes = uint64_t{8} << 20, .checkpoint_interval = seconds(300)}) {}
+};
+
+// Each entry that is replayed and not known to be committed holds a unit, and these are more than the shard has.
+TEST_F(RestartTest, ALongJournalLeavesRoomForTheWritesThatWereInFlight) {
+  for (int i = 0; i < 200; ++i) ASSERT_TRUE(write(1, 'a'));
+  ClusterMachine& first = leader();
+  ClusterMachine& second = follower(1);
+  follower(2).stop(End::power_loss);
+  second.stop(End::power_loss);
+  Pending pending;
+  begin(&pending, &client::Client::chunk_write, &world.gateway(), chunk(2), 0U, bytes(engine::kUnitBytes, 'b'),
+        within(seconds(1)));
+  EXPECT_NE(finish(pending), Errc::ok);
+  first.stop(End::power_loss);
+  first.start();
+  second.start();
+  EXPECT_EQ(read(1), "a") << world.describe();
+  EXPECT_EQ(read(2), "b");
+}
+
 TEST_F(FailoverTest, WritesSurviveAKilledLeader) {
   EXPECT_LT(pause_by([&] { machine(0).stop(End::kill); }).ms(), 2500);
 }
