@@ -9,6 +9,7 @@
 #include "mem/checksums.h"
 #include "replica/kv_frames.h"
 #include "replica/small_or_data.h"
+#include "replica/solo_log.h"
 
 namespace cairn::client {
 
@@ -36,10 +37,12 @@ Task<Result<void>> SrpcClient::write_once(engine::GroupId group, Request<M> requ
     }
     // The other errors are the leader's verdict, or the end of the caller's time.
     if (attempted->code() != Errc::closed || closing_ || life != life_) co_return *std::move(attempted);
-    // No leader takes an attempt that was made before the term was known.
+    // No leader takes an attempt that was made before the term was known, nor an elected one without its floor.
+    const replica::WriteTag& tag = write->tag();
+    const bool may_be_taken = tag.floor != raft::Index() || tag.term.value == replica::SoloLog::kTerm.value;
     Result<WriteOutcome> outcome = WriteOutcome::dead;
     const bool blind = options_.bug == raft::PlantedBug::retry_without_resolving;
-    if (write->tag().term != raft::Term() && !blind) outcome = co_await resolve(group, write->tag(), context);
+    if (may_be_taken && !blind) outcome = co_await resolve(group, tag, context);
     const bool known = outcome && *outcome != WriteOutcome::unknown;
     (known ? metrics_.resolved : metrics_.unresolved).add();
     if (!outcome) co_return std::move(outcome).error();
