@@ -35,7 +35,12 @@ bool Raft::is_sole_voter() const {
 
 // Until then somebody else may become the leader.
 void Raft::rest(Time now) {
-  election_at_ = now + options_.election_timeout + random_below(options_.election_timeout / 2);
+  // Every append comes here, and a random number may cost a system call.
+  if (now >= draw_at_) {
+    jitter_ = random_below(options_.election_timeout / 2);
+    draw_at_ = now + options_.heartbeat / 2;
+  }
+  election_at_ = now + options_.election_timeout + jitter_;
 }
 
 void Raft::follow(Term term, MemberId leader) {

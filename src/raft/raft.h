@@ -201,6 +201,8 @@ class Raft {
   MemberId leader_{};
   Time heard_;        // from a leader, or when this life began: others may rely on a vote that is forgotten since
   Time election_at_;  // not before, unless somebody leads
+  Duration jitter_;   // of the election timeout
+  Time draw_at_{INT64_MIN};
   bool may_lead_ = true;
   bool copying_ = false;
   bool must_copy_ = false;
