@@ -5,7 +5,7 @@
 namespace cairn {
 namespace {
 
-// After a sleep for a device the next is expected for so long.
+// After a sleep the next is expected for so long.
 constexpr Duration kSleepy = milliseconds(1);
 // The kernel's housekeeping takes the core some hundred times a second, for microseconds. It doesn't need us to sleep.
 constexpr int64_t kStrayPreemptions = 2;
@@ -34,7 +34,7 @@ void IdlePolicy::polled(Duration round) {
 void IdlePolicy::woke(Time now) {
   slept_ = true;
   waited_for_device_ = devices_.busy();
-  if (devices_.busy()) sleepy_until_ = now + kSleepy;
+  sleepy_until_ = now + kSleepy;
 }
 
 void IdlePolicy::idle_ended(Duration gap) {

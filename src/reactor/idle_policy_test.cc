@@ -127,6 +127,13 @@ TEST_F(IdlePolicyTest, SocketsStayArmedWhileDevicesAreSleptFor) {
   EXPECT_TRUE(policy.stays_awake(now + kLate));
 }
 
+TEST_F(IdlePolicyTest, SocketsStayArmedWhilePeersAreSleptForNowAndThen) {
+  serve(10, kSoon, kSoon);
+  policy.woke(now);
+  EXPECT_FALSE(policy.stays_awake(now + kSoon));
+  EXPECT_TRUE(policy.stays_awake(now + kLate));
+}
+
 TEST_F(IdlePolicyTest, PinnedModesLearnNothing) {
   policy.set_mode(Mode::performance);
   const Caught all = serve(1'000, kLate, kLate, kOften);

@@ -194,7 +194,8 @@ void Reactor::round() {
     return;
   }
   if (idle_.polls_on(now_ - last_event_)) {
-    if (idle_.gives_way()) {
+    // One that has just slept may share its core with the peer that it waits for.
+    if (idle_.gives_way() || !spinning()) {
       sched_yield();
     } else {
       __builtin_ia32_pause();
