@@ -194,11 +194,11 @@ void explain_nodes(const Survey& survey, Health& health) {
     }
     explain_devices(survey, node.entry, health);
     if (survey.nodes.at(node.entry.id).report->etcd_failing) {
-      health.problems.emplace_back(
-          "etcd_member_failing", fmt::format("the etcd member of node {} has ended", name), Duration{},
-          "etcd tolerates one failure less",
-          "if this lasts, see etcd/etcd.log in its data directory; if its data is corrupt, stop "
-          "the node, delete that etcd folder, and start it");
+      health.problems.emplace_back("etcd_member_failing", fmt::format("the etcd member of node {} has ended", name),
+                                   Duration{}, "etcd tolerates one failure less",
+                                   "if this lasts, see etcd/etcd.log in its data directory, and check that the nodes "
+                                   "reach each other's etcd ports; if its data is corrupt, stop "
+                                   "the node, delete that etcd folder, and start it");
     }
     if (const NodeReport& report = *survey.nodes.at(node.entry.id).report; !report.volume_problem.empty()) {
       health.problems.emplace_back(

@@ -55,7 +55,7 @@ struct NodeReport {
   // Of the copies to this node since it last had none to make.
   uint64_t copied_bytes = 0;
   Duration copying_for{};
-  bool etcd_failing = false;  // its member has just ended unasked
+  bool etcd_failing = false;  // its member has just ended unasked, or can't join
   // Why hosts can't use the node's volumes, or "". Not pending: it waits for the operator.
   std::string volume_problem{};
   bool volumes_pending = false;

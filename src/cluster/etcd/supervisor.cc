@@ -14,6 +14,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr Duration kEtcdRestartPause = seconds(2);
+constexpr Duration kEtcdJoinPause = seconds(60);  // the planner leaves the node alone for so long
 constexpr uintmax_t kMaxEtcdLogBytes = uintmax_t{8} << 20;
 constexpr std::string_view kGenerationPrefix = "generation-";
 
@@ -123,6 +124,10 @@ Result<void> EtcdSupervisor::join(const control::ClusterMap& map) {
   }
   if (own == nullptr) {
     TRY(members, client_.add_learner(peer));
+  } else if (next_start_ != Time{}) {
+    // It ends before it has any data if it can't reach the others.
+    if (!failing()) LOG(warn, "etcd can't join the other members; see {}", log_path());
+    failing_until_ = clock_.now() + kEtcdJoinPause;
   }
   std::erase_if(members, [&](const EtcdMember& member) { return member.peer == peer; });
   discard_data();

@@ -42,7 +42,7 @@ class EtcdSupervisor {
   // The part of a step that needs no other member: starts the process if it has data and does not run.
   Result<void> restart(const control::ClusterMap& map);
   bool running() { return process_.running(); }
-  // It should run and has had to be started again a moment ago.
+  // It has had to be started again a moment ago, or has failed to join.
   bool failing() const { return clock_.now() < failing_until_; }
   void stop() { process_.stop(); }
   std::string log_path() const { return options_.directory + "/etcd.log"; }

@@ -26,6 +26,11 @@ bool votes_in_etcd(const NodeEntry& node, const std::vector<EtcdMember>& members
   return std::ranges::any_of(members, [&](auto& member) { return member.peer == node.etcd_peer && !member.learner; });
 }
 
+bool is_etcd_failing(const Survey& survey, const NodeEntry& node) {
+  const auto& report = survey.nodes.at(node.id).report;
+  return report && report->etcd_failing;
+}
+
 // Only if the others keep a quorum.
 std::optional<uint64_t> removable_stray(const Survey& survey) {
   for (const EtcdMember& stray : survey.etcd.members) {
@@ -36,7 +41,7 @@ std::optional<uint64_t> removable_stray(const Survey& survey) {
       if (other.learner || other.id == stray.id) continue;
       const NodeEntry* node = node_of(survey.map, other);
       ++voters;
-      if (node != nullptr && survey.is_up(node->id)) ++up;
+      if (node != nullptr && survey.is_up(node->id) && !is_etcd_failing(survey, *node)) ++up;
     }
     if (2 * up > voters) return stray.id;
   }
@@ -46,10 +51,12 @@ std::optional<uint64_t> removable_stray(const Survey& survey) {
 // One, three or five members, one change at a time. The node itself joins etcd when the map names it.
 void plan_etcd(const Survey& survey, ClusterMap& map) {
   const auto state_of = [&](const NodeEntry& node) { return survey.nodes.at(node.id).state; };
+  const auto fails = [&](const NodeEntry& node) { return is_etcd_failing(survey, node); };
   if (!etcd_matches(map, survey.etcd.members)) {
-    // etcd takes one learner at a time, so one that is down would block all changes.
+    // etcd takes one learner at a time, so one that never catches up would block all changes.
     for (NodeEntry& node : map.nodes) {
-      if (state_of(node) >= NodeState::down && !votes_in_etcd(node, survey.etcd.members)) node.runs_etcd = false;
+      const bool is_stuck = state_of(node) >= NodeState::down || node.removing || fails(node);
+      if (is_stuck && !votes_in_etcd(node, survey.etcd.members)) node.runs_etcd = false;
     }
     return;
   }
@@ -58,15 +65,25 @@ void plan_etcd(const Survey& survey, ClusterMap& map) {
   const auto is_fit = [&](const NodeEntry& node) { return !node.removing && state_of(node) != NodeState::out; };
   const auto fit = std::ranges::count_if(map.nodes, [&](auto& node) { return node.runs_etcd && is_fit(node); });
   if (fit < wanted) {
-    const auto spare = std::ranges::find_if(
-        map.nodes, [&](auto& node) { return !node.runs_etcd && !node.removing && survey.is_up(node.id); });
+    const auto spare = std::ranges::find_if(map.nodes, [&](auto& node) {
+      return !node.runs_etcd && !node.removing && survey.is_up(node.id) && !fails(node);
+    });
     if (spare != map.nodes.end()) {
       spare->runs_etcd = true;
       return;
     }
   }
-  NodeEntry& worst = *std::ranges::max_element(
-      map.nodes, {}, [&](const NodeEntry& node) { return std::tuple(node.runs_etcd, node.removing, state_of(node)); });
+  NodeEntry& worst = *std::ranges::max_element(map.nodes, {}, [&](const NodeEntry& node) {
+    return std::tuple(node.runs_etcd, node.removing, state_of(node), fails(node));
+  });
+  // A member that fails goes first: without it the others may have a quorum to spare.
+  if (fit > wanted && worst.removing) {
+    const auto failing = std::ranges::find_if(map.nodes, [&](auto& node) { return node.runs_etcd && fails(node); });
+    if (failing != map.nodes.end()) {
+      failing->runs_etcd = false;
+      return;
+    }
+  }
   if (fit > wanted || (fit > 0 && worst.removing) || (fit == wanted && !is_fit(worst))) worst.runs_etcd = false;
 }
 

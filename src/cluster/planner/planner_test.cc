@@ -135,6 +135,32 @@ TEST(Planner, ADeadNodeOfThreeIsRemovedAndReplaced) {
   EXPECT_TRUE(health_of(model.survey()).settled);
 }
 
+TEST(Planner, AnEtcdMemberThatCannotJoinBlocksNoRemoval) {
+  ModelCluster model = cluster_of(4);
+  model.add_node();
+  for (int round = 0; round < 10 && !model.map.find_node(nth(3))->runs_etcd; ++round) {
+    const Survey seen = model.survey();
+    model.map = *plan(seen, assess(seen)).map;
+  }
+  ASSERT_TRUE(model.map.find_node(nth(3))->runs_etcd);
+  model.etcd_fails = {nth(3)};
+  ASSERT_TRUE(set_departure(model.map, nth(1), Departure::remove));
+  model.settle();
+  EXPECT_EQ(model.map.nodes.size(), 4U);
+  EXPECT_EQ(model.etcd_members(), 3U);
+}
+
+TEST(Planner, ARemovalLeavesEtcdAQuorumOfMembersThatWork) {
+  for (const uint32_t failing : {0U, 1U}) {
+    ModelCluster model = cluster_of(3, 8, 2);
+    model.etcd_fails = {nth(failing)};
+    ASSERT_TRUE(set_departure(model.map, nth(2), Departure::remove));
+    model.settle();
+    EXPECT_EQ(model.map.nodes.size(), 2U);
+    EXPECT_TRUE(model.map.find_node(nth(1 - failing))->runs_etcd);
+  }
+}
+
 TEST(Planner, AFailedDeviceIsRebuiltOnAnotherOfItsNode) {
   ModelCluster model = cluster_of(3);
   const Id128 first = model.map.devices.front().id;

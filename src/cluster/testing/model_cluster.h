@@ -1,8 +1,8 @@
 // ModelCluster: a cluster without I/O for tests of the planner. Its groups and its etcd obey the map a step at a time,
 // as the real ones do, and it checks the planner's invariants at each change of the map.
 //
-// Faults: nodes that are down, devices that have failed. Leaders always know the newest map; stale ones are the
-// simulator's subject.
+// Faults: nodes that are down, devices and etcd members that have failed. Leaders always know the newest map; stale
+// ones are the simulator's subject.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -48,6 +48,7 @@ class ModelCluster {
         seen.nodes[node.id] = {.state = state, .silent_for = away->second};
       } else {
         seen.nodes[node.id] = {.state = NodeState::up, .report = NodeReport{.epoch = map.epoch}};
+        seen.nodes[node.id].report->etcd_failing = etcd_fails.contains(node.id);
       }
     }
     for (const control::DeviceEntry& device : map.devices) add_shards(device, seen.nodes[device.node].report);
@@ -61,6 +62,7 @@ class ModelCluster {
     const Plan next = plan(seen, assess(seen));
     if (next.map) take(*next.map);
     const size_t removed = std::erase_if(etcd_, [&](auto& member) { return next.stray_etcd_member == member.id; });
+    if (removed > 0) EXPECT_TRUE(etcd_has_quorum());
     const bool obeyed = obey();
     return next.map || removed > 0 || obeyed;
   }
@@ -88,6 +90,7 @@ class ModelCluster {
   control::ClusterMap map;
   std::map<Id128, Duration> down;    // nodes, and for how long
   std::map<Id128, Duration> failed;  // devices
+  std::set<Id128> etcd_fails;        // nodes whose member ends at each start
   uint64_t group_bytes = kMiB;
   bool copies_finish = true;
   uint32_t copies = 0;          // replicas that were added
@@ -126,6 +129,14 @@ class ModelCluster {
   }
   bool has_quorum(uint32_t group, const std::set<uint32_t>& voters) const {
     return 2 * working_of(group, voters) > voters.size();
+  }
+
+  bool etcd_has_quorum() const {
+    const auto works = [this](const EtcdMember& member) {
+      const auto node = std::ranges::find(map.nodes, member.peer, &control::NodeEntry::etcd_peer);
+      return node != map.nodes.end() && !down.contains(node->id) && !etcd_fails.contains(node->id);
+    };
+    return 2 * std::ranges::count_if(etcd_, works) > std::ranges::count(etcd_, false, &EtcdMember::learner);
   }
 
   void add_shards(const control::DeviceEntry& device, std::optional<NodeReport>& report) const {
@@ -203,7 +214,8 @@ class ModelCluster {
     for (const control::NodeEntry& node : map.nodes) {
       if (!node.runs_etcd || down.contains(node.id) || std::ranges::count(etcd_, node.etcd_peer, &EtcdMember::peer) > 0)
         continue;
-      etcd_.push_back({.id = ++last_etcd_id_, .name = node.name, .peer = node.etcd_peer});
+      etcd_.push_back(
+          {.id = ++last_etcd_id_, .name = node.name, .peer = node.etcd_peer, .learner = etcd_fails.contains(node.id)});
       changed = true;
     }
     return changed;
