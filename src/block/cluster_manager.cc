@@ -175,6 +175,8 @@ Task<void> ClusterManager::begin_term(Term* term) {
     co_return;
   }
   term->open = true;
+  term->changed.set();
+  term->changed.reset();
   co_await free_numbers(term);
 }
 

@@ -170,6 +170,10 @@ Task<Result<void>> ClusterManager::list_session(Term* term, SessionRecord record
 }
 
 Task<void> ClusterManager::introduce(Term* term, Member* member) {
+  // Hosts must not see reservations that are about to be erased for a loss of power.
+  while (!term->survivor && !term->open && !member->inherited) {
+    if (!co_await term->changed.wait(member->joining.token())) co_return;
+  }
   const auto added = co_await volumes_->add_gateway(member->remote->gateway(), &*member->remote,
                                                     call_within(kIntroductionTimeout, member->joining.token()));
   if (!added) member->dropped.set();
@@ -187,7 +191,7 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
   }
   CO_TRY(const auto term, current_term());
   if (who.epoch != term->record.epoch) co_return not_managing();
-  term->survivor |= who.survivor != 0;
+  if (who.survivor != 0 && !std::exchange(term->survivor, true)) pulse(term->changed);
   if (who.resumes == 0) {
     const SessionRecord record{.gateway = gateway.number,
                                .id = {.process = who.session.process, .sequence = who.session.sequence}};

@@ -70,6 +70,16 @@ TEST_F(VolumeFailover, VolatileRegistrationSurvivesRollingRestartsButNotALossOfA
   EXPECT_EQ(registrants(0), 0U);
 }
 
+TEST_F(VolumeFailover, HostsNeverSeeARegistrationThatALossOfAllNodesErases) {
+  enrol("host", 1, false);
+  world.stop_all(End::power_loss);
+  world.start(0);
+  world.start(1);
+  const auto serves = [this](uint32_t number) { return world.node(number)->connected(); };
+  ASSERT_TRUE(world.cluster.wait_until([&] { return serves(0) || serves(1); }, seconds(60)));
+  EXPECT_EQ(registrants(serves(0) ? 0 : 1), 0U);
+}
+
 TEST_F(VolumeFailover, OneSurvivingNodeKeepsVolatileRegistrations) {
   enrol("host", 1, false);
   world.stop(0, End::kill);
