@@ -293,6 +293,9 @@ class RunningCluster(ClusterTest):
             with self.assertRaises(iscsi.ScsiError) as refused:
                 other.write(0, page(1))
             self.assertTrue(refused.exception.is_conflict)
+            with self.assertRaises(iscsi.ScsiError) as refused:
+                other.register_on_all_ports(22)
+            self.assertEqual(refused.exception.code, 0x2600)  # INVALID FIELD IN PARAMETER LIST
             other.register(22)
             other.write(0, page(2))
             other.preempt(22, 11)

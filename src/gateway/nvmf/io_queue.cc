@@ -16,6 +16,7 @@ using block::Volume;
 
 constexpr uint32_t kDeallocate = 1U << 25;     // DEAC of Write Zeroes
 constexpr uint32_t kVerifyStep = 1024 * 1024;  // read at once
+constexpr Duration kStalledCommand = seconds(5);
 
 struct DsmRange {
   Le32 attributes;
@@ -154,6 +155,11 @@ Task<Status> IoQueue::fetch(Request& request, uint32_t length, Landing landing) 
 
 Answer IoQueue::done(const Command& command, CommandKind kind, Time begun, const Place& place, Status status) {
   if (status == status::unanswered) return answer_to(command, status);
+  // Another gateway may reach the data. Linux tries one only after an ANA status; any other costs the I/O in the end.
+  if (status == status::interrupted && now() - begun >= kStalledCommand &&
+      server_.context_.exports.paths().gateways().size() > 1) {
+    status = status::path_in_transition;
+  }
   server_.metrics_->answered(kind, status.ok(), now() - begun);
   if (status.ok() && kind == CommandKind::read) {
     counts_->reads.add();

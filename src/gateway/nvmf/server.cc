@@ -42,6 +42,8 @@ Server::Server(const Context& context, Options options, ServerGroup& group, size
   ASSERT(options_.limits.bytes_under_way >= block::Volume::kMaxTransfer);
   ASSERT(options_.limits.queue_entries <= Transfers::kMost);
   ASSERT(options_.gateway >= 1 && options_.gateway <= block::Paths::kMostGateways);
+  // A host may still hold the identifiers that an earlier gateway of this number gave out.
+  controllers_made_ = context.loop.rng().below(UINT16_MAX);
   if (context.dh_helper != nullptr) {
     dh_queue_.emplace(context.loop, context.registry, *context.dh_helper, options_.max_exponentiations);
   }

@@ -223,6 +223,25 @@ TEST(NvmfServer, RefusesAConnectOfAnotherFormat) {
   EXPECT_EQ(rig.servers[0]->controllers(), 1U);
 }
 
+TEST(NvmfServer, ACommandThatHasStalledIsSentToAnotherPath) {
+  Rig rig;
+  auto queues = rig.connect();
+  rig.volume(1).limit();
+  const auto stalled_read = [&] {
+    (void)rig.run(&TestHost::post, queues.io.get(), nvm_command(Nvm::read, 1, 0, 1), TestHost::Data{.wanted = 512});
+    for (int i = 0; i < 6; ++i) rig.loop.advance(seconds(1));
+    rig.volume(1).fail_next(Error(Errc::timed_out));
+    rig.volume(1).allow();
+    const auto response = rig.run(&TestHost::next, queues.io.get());
+    return response ? response->as<CapsuleResp>().completion.status.get() : uint16_t{0};
+  };
+  EXPECT_EQ(stalled_read(), status::interrupted.wire()) << "there is no other path";
+  std::array<uint16_t, block::Paths::kGroups> best{};
+  best.fill(1);
+  rig.exports.set_paths(block::Paths({{1, {.number = 1}}, {2, {.number = 2}}}, best));
+  EXPECT_EQ(stalled_read(), status::path_in_transition.wire());
+}
+
 TEST(NvmfServer, ErrorsOfVolumesReachTheHost) {
   Rig rig;
   auto queues = rig.connect();

@@ -65,6 +65,7 @@ inline constexpr Status invalid_queue_type{0x185};
 inline constexpr Status authentication_required{0x191};
 // Of the path: hosts try another one.
 inline constexpr Status inaccessible{0x302, Status::Retry::at_once};
+inline constexpr Status path_in_transition{0x303, Status::Retry::at_once};
 // Of the medium.
 inline constexpr Status write_fault{0x280};
 inline constexpr Status unrecovered_read{0x281};

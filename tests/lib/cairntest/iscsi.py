@@ -115,6 +115,9 @@ class Initiator:
         """To be kept through a loss of power."""
         self._reserve_out(6, 0, key, 1)
 
+    def register_on_all_ports(self, key):
+        self._reserve_out(6, 0, key, 4)
+
     def reserve(self, key):
         """Only those write who are registered."""
         self._reserve_out(1, key, 0)

@@ -138,6 +138,8 @@ Task<Reply> reserve_out(Call& call) {
   block::ReservationCommand command{.host = call.nexus.registrant(), .key = load_be<8>(list, 0)};
   if (registers) {
     if ((list[20] & 0x08) != 0) co_return kInvalidParameter;  // SPEC_I_PT: for other initiators
+    // ALL_TG_PT: a registration holds for one target port.
+    if ((list[20] & 0x04) != 0 && call.nexus.paths().gateways().size() > 1) co_return kInvalidParameter;
     command.keep_through_power_loss = (list[20] & 1) != 0;
   } else if (action != OutAction::clear) {
     if (call.cdb.u8(2) >> 4 != 0) co_return invalid_field(2);  // scope: the logical unit is all there is
