@@ -1,8 +1,9 @@
 """Three replicas over loopback TCP: Cairn by NVMe/TCP beside Ceph by librbd, both on loop devices over memory.
 
-CPU is that of all server processes, etcd and Ceph's monitor included; the client's is given apart. The sides take turns
-within each case. Writes are durable on a quorum (Cairn) or on all replicas (Ceph) when they are answered. Cairn is also
-held against a single node of its own, and at depth 1 against a bare program (bare_replication_main.cc)."""
+CPU is that of all server processes, etcd and Ceph's monitor included; the client's is given apart. Both clients sleep
+while they wait. The sides take turns within each case. Writes are durable on a quorum (Cairn) or on all replicas (Ceph)
+when they are answered. Cairn is also held against a single node of its own, and at depth 1 against a bare program
+(bare_replication_main.cc)."""
 
 import contextlib
 import pathlib
@@ -58,7 +59,7 @@ def pause_cases(cairn: Cairn, ceph: Ceph) -> list[Case]:
 
 
 def measure(ctx: lib.Context, stack: contextlib.ExitStack, devices: list[pathlib.Path]) -> list[Case]:
-    cairn, single = Cairn(ctx, devices[:3], stack), Cairn(ctx, devices[3:], stack)
+    cairn, single = Cairn(ctx, devices[:3], stack), Cairn(ctx, devices[3:4], stack)
     cases = [case("idle node", "% core", "lower", cairn.idle_percent(1 if ctx.quick else IDLE_SECONDS), [1.0],
                   "the limit", "etcd aside")]
     bare_devices = stack.enter_context(fast_devices(3, 4))
@@ -82,12 +83,17 @@ def measure(ctx: lib.Context, stack: contextlib.ExitStack, devices: list[pathlib
         cases.append(case("memory of the servers", "MiB", "lower", [resident_mib(cairn.pids())],
                           [resident_mib(ceph.pids())], Ceph.NAME, "resident, after all loads"))
         cases += pause_cases(cairn, ceph)
+    at_rest, copying = cairn.while_a_node_joins(devices[4])
+    if copying:
+        cases.append(case("write 4 KiB depth 1, p99 during a rebuild", "us", "lower",
+                          [run["p99_us"] for run in copying], [run["p99_us"] for run in at_rest], "at rest",
+                          "a fourth node copies its share"))
     return cases
 
 
 def run(ctx: lib.Context) -> list[Case]:
     with contextlib.ExitStack() as stack:
-        devices = stack.enter_context(fast_devices(4, DEVICE_MIB))
+        devices = stack.enter_context(fast_devices(5, DEVICE_MIB))
         if devices:
             return measure(ctx, stack, devices)
     print("  no right to make loop devices: nothing to measure on")

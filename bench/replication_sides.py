@@ -74,7 +74,7 @@ class Cairn:
     def run(self, op: str, size: int, depth: int, seconds: float) -> Figures:
         def measure() -> tuple[Figures, float]:
             command = [self.ctx.program("cairn-bench"), "nvme", self.cluster.nodes[0].endpoint("nvmf"), "--op", op,
-                       "--size", size, "--depth", depth, "--seconds", seconds, "--overwrite", "--json"]
+                       "--size", size, "--depth", depth, "--seconds", seconds, "--sleep", "--overwrite", "--json"]
             run = self.ctx.json(*command, *(["--sequential"] if size >= MIB else []), timeout=120)["runs"][0]
             return ({"iops": run["per_second"], "p50_us": run["p50_us"], "p99_us": run["p99_us"],
                      "client_cpu_us": run["cpu_us"]}, run["operations"])
@@ -86,6 +86,23 @@ class Cairn:
         before = list(map(lib.cpu_seconds, pids))
         time.sleep(seconds)
         return [(lib.cpu_seconds(pid) - start) * 100 / seconds for pid, start in zip(pids, before)]
+
+    def while_a_node_joins(self, device: pathlib.Path) -> tuple[list[Figures], list[Figures]]:
+        """Short runs of 4 KiB writes at depth 1: at rest, and while a new node copies its share."""
+        def short_run() -> Figures:
+            return self.run("write", 4 * KIB, 1, 0.2 if self.ctx.quick else 0.5)
+        at_rest = [short_run() for _ in range(1 if self.ctx.quick else 8)]
+        joined = self.cluster.add({"device.path": device})
+
+        def stored() -> float:
+            return float(joined.metric("engine_space_bytes", state="used"))
+        copying = []
+        while not self.cluster.any().health()["settled"] or stored() == 0:
+            before = stored()
+            figures = short_run()
+            if stored() > before:
+                copying.append(figures)
+        return at_rest, copying
 
     def chunks_by_leader(self, victim: Any, host: Any) -> dict[bool, int]:
         """The offsets of a chunk that the victim leads, and of one that it follows."""

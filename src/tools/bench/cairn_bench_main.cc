@@ -53,6 +53,7 @@ struct Words {
   uint32_t queues = 1;
   bool near = false;
   bool sequential = false;
+  bool sleeps = false;
   double seconds = 3;
   std::string span;
   std::string local;
@@ -61,7 +62,11 @@ struct Words {
 };
 
 Result<std::vector<Workload>> plan_of(const Words& words) {
-  Workload base{.queues = words.queues, .near = words.near, .sequential = words.sequential, .seconds = words.seconds};
+  Workload base{.queues = words.queues,
+                .near = words.near,
+                .sequential = words.sequential,
+                .sleeps = words.sleeps,
+                .seconds = words.seconds};
   TRY(const uint64_t size, parse_size(words.size));
   if (size < 512 || size > (uint64_t{16} << 20)) {
     return Error(Errc::invalid_argument, fmt::format("--size {}: between 512 and 16MiB", words.size));
@@ -162,6 +167,8 @@ void add_nvme(CLI::App& app, Words& words) {
       ->type_name("N")
       ->check(CLI::Range(1, 64));
   nvme->add_flag("--sequential", words.sequential, "in the order of the disk, not at random places");
+  nvme->add_flag("--sleep", words.sleeps,
+                 "sleep until the target answers: for a target that needs this machine's cores");
   nvme->add_flag("--near", words.near, "send each by the queue whose reactor has its data (Cairn only)");
   nvme->add_option("--seconds", words.seconds, "how long to measure each (3)")
       ->type_name("N")

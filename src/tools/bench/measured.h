@@ -14,6 +14,7 @@ struct Workload {
   uint32_t queues = 1;
   bool near = false;  // each command by a queue whose reactor has its data
   bool sequential = false;
+  bool sleeps = false;  // until the target answers, instead of polling
   double seconds = 3;
   uint64_t span = UINT64_MAX;  // of the disk's beginning, or all of it
   uint64_t seed = 1;

@@ -1,6 +1,7 @@
 #include "tools/bench/nvme_connection.h"
 
 #include <fmt/format.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 
@@ -201,6 +202,12 @@ Result<NvmeConnection::Reply> NvmeConnection::call(Command command, const Bytes&
   }
   if (reply.data.size() != wanted) return Error(Errc::protocol_error, "less data came than the command asked for");
   return reply;
+}
+
+void NvmeConnection::wait_for_any(std::span<const NvmeConnection> connections, Duration most) {
+  std::vector<pollfd> sockets;
+  for (const NvmeConnection& connection : connections) sockets.push_back({connection.socket_.get(), POLLIN, 0});
+  (void)::poll(sockets.data(), sockets.size(), static_cast<int>(most.ms()));
 }
 
 Result<bool> NvmeConnection::receive_some() {

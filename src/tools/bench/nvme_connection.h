@@ -12,6 +12,7 @@
 
 #include "base/fd.h"
 #include "base/status.h"
+#include "base/time.h"
 #include "gateway/nvmf/pdu.h"
 #include "gateway/nvmf/wire_bytes.h"
 #include "reactor/address.h"
@@ -44,6 +45,9 @@ class NvmeConnection {
     }
     return more;
   }
+
+  // Sleeps until one of them has something to take, or for `most`.
+  static void wait_for_any(std::span<const NvmeConnection> connections, Duration most);
 
   struct Reply {
     uint64_t result = 0;

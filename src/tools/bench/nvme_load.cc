@@ -91,6 +91,7 @@ class Runner {
     TRY(flush());
     Time heard = start;
     for (size_t turn = 0; running_ > 0; ++turn) {
+      if (workload_.sleeps && turn % queues_.size() == 0) NvmeConnection::wait_for_any(queues_, seconds(1));
       NvmeConnection& queue = queues_[turn % queues_.size()];
       TRY(const bool came, queue.poll([&](const DataHeader& header) { return on_pdu(queue, header, measured); }));
       const Time now = clock_.now();
