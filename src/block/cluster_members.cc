@@ -191,6 +191,11 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
   }
   CO_TRY(const auto term, current_term());
   if (who.epoch != term->record.epoch) co_return not_managing();
+  if (const auto& removed = context_.map().removed_nodes; std::ranges::find(removed, who.identity) != removed.end()) {
+    // It was down at its removal, and has just taken a number.
+    CO_TRY(co_await forget_gateways(context_.client, removed, {.deadline = call.deadline, .cancel = call.cancel}));
+    co_return Error(Errc::permission_denied, "this node was removed from the cluster");
+  }
   if (who.survivor != 0 && !std::exchange(term->survivor, true)) pulse(term->changed);
   if (who.resumes == 0) {
     const SessionRecord record{.gateway = gateway.number,

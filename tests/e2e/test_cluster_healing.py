@@ -65,7 +65,9 @@ class Healing(unittest.TestCase):
             load.wait_for_progress()
         # The lost node comes back with its old data. It learns of its removal, and never starts again.
         second.ready_path.unlink()
-        self.assertIn("removed from the cluster", suite.run(second.arguments(), timeout=120).stdout)
+        log = suite.run(second.arguments(), timeout=120).stdout
+        self.assertIn("removed from the cluster", log)
+        self.assertNotIn("volumes are served", log)
         self.assertIn("removed from its cluster", suite.run(second.arguments(), check=False).stdout)
         third.kill()
         self.check(fifth)
