@@ -48,6 +48,29 @@ Result<srpc::SharedKey> key_from(std::string_view bytes) {
   return srpc::SharedKey(key);
 }
 
+Result<proto::Token> unseal_word(std::string word) {
+  std::ranges::replace(word, '-', '+');
+  std::ranges::replace(word, '_', '/');
+  word.append((4 - word.size() % 4) % 4, '=');
+  const auto sealed = from_base64(word);
+  if (!sealed) return damaged_token();
+  return control::unseal_message<proto::Token>(kTokenSeal, kJoinVersion, "join token", *sealed);
+}
+
+// Terminals and mail break a token into lines. Its checksum tells where it ends and other text begins.
+Result<proto::Token> unseal_wrapped(std::string_view text) {
+  constexpr int kMostLines = 16;
+  std::string word;
+  for (int line = 0; line < kMostLines; ++line) {
+    const size_t end = std::min(text.size(), text.find_first_not_of(kTokenAlphabet));
+    if (end == 0) break;
+    word += text.substr(0, end);
+    if (auto message = unseal_word(word)) return message;
+    text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t\r\n", end)));
+  }
+  return damaged_token();
+}
+
 // AES-256-GCM in place, on `message` laid out as IV, text, tag. False: the tag does not match.
 bool apply_cipher(std::string& message, const srpc::SharedKey& secret, const Id128& nonce, bool encrypt) {
   const Sha256 key = hmac_sha256(secret.bytes(), "cairn join reply " + nonce.to_string());
@@ -108,14 +131,7 @@ Result<JoinToken> JoinToken::parse(std::string_view text) {
         Errc::invalid_argument,
         fmt::format("this is not a join token: one begins with {}; get it with: cairn cluster token", kTokenPrefix));
   }
-  std::string word = plain.substr(begin + kTokenPrefix.size());
-  word.resize(std::min(word.size(), word.find_first_not_of(kTokenAlphabet)));
-  std::ranges::replace(word, '-', '+');
-  std::ranges::replace(word, '_', '/');
-  word.append((4 - word.size() % 4) % 4, '=');
-  const auto sealed = from_base64(word);
-  if (!sealed) return damaged_token();
-  const auto message = control::unseal_message<proto::Token>(kTokenSeal, kJoinVersion, "join token", *sealed);
+  const auto message = unseal_wrapped(std::string_view(plain).substr(begin + kTokenPrefix.size()));
   if (!message) return damaged_token();
   const auto cluster = control::parse_id(message->cluster(), "join token");
   const std::vector<std::string> addresses(message->addresses().begin(), message->addresses().end());

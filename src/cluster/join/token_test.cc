@@ -21,7 +21,8 @@ TEST_F(JoinTokenTest, IsFoundInWhatPeoplePasteOrSave) {
   for (const char c : word) utf16.append({c, '\0'});
   for (const std::string& text :
        {word, " " + word + "\r\n", "\xef\xbb\xbf" + word, R"({"join_token": ")" + word + "\"}",
-        "cairnd --join " + word + "\n\nThe token", utf16}) {
+        "cairnd --join " + word + "\n\nThe token", utf16,
+        word.substr(0, 50) + "\r\n  " + word.substr(50, 60) + "\n" + word.substr(110) + "\nThe token"}) {
     const auto parsed = JoinToken::parse(text);
     ASSERT_TRUE(parsed) << text;
     EXPECT_EQ(parsed->to_string(), word);
