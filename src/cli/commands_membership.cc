@@ -74,6 +74,9 @@ std::expected<void, Failure> follow_departure(const Session& session, const std:
 }
 
 Outcome depart(const Session& session, const NodeArguments& given, bool removes) {
+  if (given.node.empty()) {
+    return std::unexpected(Failure{Exit::usage, "invalid_argument", "name a node: cairn node list shows them"});
+  }
   const std::string path = "/v1/nodes/" + percent_encode(given.node);
   auto answer = removes ? session.client.remove(path + (given.dead ? "?dead=true" : ""))
                         : session.client.post(path + "/drain", {{"stop", given.stop}});
@@ -85,9 +88,11 @@ Outcome depart(const Session& session, const NodeArguments& given, bool removes)
   if (!given.stop && !given.no_wait) {
     if (const auto done = follow_departure(session, id, removes); !done) return std::unexpected(done.error());
     (*answer)[removes ? "removed" : "drained"] = true;
-    text = !removes     ? fmt::format("node {0} is empty: cairn node remove {0}\n", name)
-           : given.dead ? fmt::format("node {} is removed; cairn health --wait 1h follows the rebuild\n", name)
-                        : fmt::format("node {} is removed, and stops by itself\n", name);
+    text =
+        !removes ? fmt::format("node {0} is empty: cairn node remove {0}\n", name)
+        : given.dead
+            ? fmt::format("node {} is removed; cairn health shows the rebuild, or that it needs another node\n", name)
+            : fmt::format("node {} is removed, and stops by itself\n", name);
   }
   return session.json ? answer->dump(2) + "\n" : text;
 }

@@ -52,20 +52,28 @@ std::string how_to_connect(const json& volume, const json& status, std::string_v
   const auto iscsi = find_service(status, "iscsi", admin_endpoint);
   std::string out;
   bool from_afar = false;
+  // With one path, a host would lose its disk with that node.
+  const auto& pools = list_of(status, "pools");
+  const bool multipath = !pools.empty() && number_of(pools.front(), "replicas") > 1;
   for (const auto& target : list_of(volume, "targets")) {
     from_afar |= (nvme && !is_loopback(nvme->host)) || (iscsi && !is_loopback(iscsi->host));
     if (nvme) {
-      out += fmt::format(
-          "\nNVMe over TCP, target {}:\n  nvme connect -t tcp -a {} -s {} -n {}\n  /dev/disk/by-id/nvme-uuid.{}\n",
-          text_of(target, "name"), nvme->host, nvme->port, text_of(target, "nqn"), uuid_of(text_of(volume, "id")));
+      const std::string command =
+          multipath
+              ? fmt::format("nvme connect-all -t tcp -a {} -s {} --ctrl-loss-tmo=-1", nvme->host, nvme->port)
+              : fmt::format("nvme connect -t tcp -a {} -s {} -n {}", nvme->host, nvme->port, text_of(target, "nqn"));
+      out += fmt::format("\nNVMe over TCP, target {}:\n  {}\n  /dev/disk/by-id/nvme-uuid.{}\n", text_of(target, "name"),
+                         command, uuid_of(text_of(volume, "id")));
     }
     if (iscsi) {
       const std::string iqn = text_of(target, "iqn");
       const std::string portal = iscsi->to_string();
       out += fmt::format(
-          "\niSCSI, target {}:\n  iscsiadm -m discovery -t sendtargets -p {}\n  iscsiadm -m node -T {} -p {} --login\n"
+          "\niSCSI, target {}:\n  iscsiadm -m discovery -t sendtargets -p {}\n  iscsiadm -m node -T {}{} --login\n"
           "  /dev/disk/by-path/ip-{}:{}-iscsi-{}-lun-{}\n",
-          text_of(target, "name"), portal, iqn, portal, iscsi->host, iscsi->port, iqn, number_of(target, "lun"));
+          text_of(target, "name"), portal, iqn, multipath ? "" : " -p " + portal, iscsi->host, iscsi->port, iqn,
+          number_of(target, "lun"));
+      if (multipath) out += "  That is one path of several: use the device that multipath -ll shows.\n";
     }
   }
   if (from_afar) out += "\nOn other machines, hosts need a secret first: cairn target admit TARGET HOST --new-secret\n";

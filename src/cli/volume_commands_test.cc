@@ -34,6 +34,14 @@ json serving(const char* nvme, const char* iscsi) {
   return {{"gateways", gateways}};
 }
 
+TEST(Initiators, AreToldToUseAllNodesOfACluster) {
+  json status = serving("10.0.0.7:4420", "10.0.0.7:3260");
+  status["pools"] = json::array({{{"replicas", 3U}}});
+  const auto text = how_to_connect(volume(), status, "http://10.0.0.7:7070");
+  EXPECT_THAT(text, HasSubstr("  nvme connect-all -t tcp -a 10.0.0.7 -s 4420 --ctrl-loss-tmo=-1\n"));
+  EXPECT_THAT(text, HasSubstr("  iscsiadm -m node -T iqn.x:db --login\n"));
+}
+
 TEST(Initiators, AreToldExactCommands) {
   const auto text = how_to_connect(volume(), serving("10.0.0.7:4420", "10.0.0.7:3260"), "http://10.0.0.7:7070");
   for (const char* line : {"  nvme connect -t tcp -a 10.0.0.7 -s 4420 -n nqn.x:db\n",

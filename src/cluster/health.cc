@@ -180,13 +180,14 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
   }
 }
 
-void explain_nodes(const Survey& survey, Health& health) {
+void explain_nodes(const Survey& survey, bool outage, Health& health) {
   for (const NodeSummary& node : health.nodes) {
     const std::string& name = node.entry.name;
     if (node.state != NodeState::up) {
       health.problems.emplace_back(
           "node_down", fmt::format("node {} at {} does not answer", name, node.entry.address), node.silent_for,
           node.replicas == 0 ? "nothing: it holds no replicas"
+          : outage           ? fmt::format("{} lack its replica", count_of(node.replicas, "group"))
                              : fmt::format("{} lack its replica; after {} they are rebuilt where there is a place",
                                            count_of(node.replicas, "group"), format_duration(survey.rebuild_after)),
           fmt::format("start it or repair its network; if it is lost: cairn node remove {} --dead", name));
@@ -232,12 +233,12 @@ Health health_of(const Survey& survey) {
                 .nodes = summarise_nodes(survey, groups)};
   count_groups(survey, groups, health);
   explain_groups(survey, groups, health);
-  explain_nodes(survey, health);
+  explain_nodes(survey, is_outage(survey, groups), health);
   const bool etcd_down = !survey.etcd.problem.empty();
   if (etcd_down) {
     health.problems.emplace_back(
         "etcd_unavailable", "etcd is unavailable: " + survey.etcd.problem, survey.etcd.failed_for,
-        "I/O goes on, but no node can join or leave, and nothing is rebuilt",
+        "I/O does not need it, but no node can join or leave, and nothing is rebuilt",
         "start the nodes that run it (cairn node list); if its data is lost: cairn cluster restore");
   }
   health.healthy = std::ranges::all_of(groups, [&](const GroupCondition& group) {

@@ -62,7 +62,8 @@ Result<control::NodeEntry> find_node(const control::ClusterMap& map, std::string
     if (found != nullptr) return Error(Errc::invalid_argument, "several nodes match; give more of the id");
     found = &node;
   }
-  if (found == nullptr) return Error(Errc::not_found, "no such node: cairn node list shows them");
+  if (found == nullptr)
+    return Error(Errc::not_found, "no such node: name it by its id or address as cairn node list shows them");
   return *found;
 }
 
