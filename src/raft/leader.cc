@@ -163,6 +163,10 @@ void Raft::on_reply(MemberId from, const Append& request, Time sent, const Appen
     progress.match = std::max(progress.match, reply.last);
     progress.next = std::max(progress.next, progress.match + 1);
     if (progress.state == Progress::State::probe) progress.state = Progress::State::stream;
+    // It has stored a part so far. Only another request tells when it has the rest.
+    if (counts && reply.last < request.last() && progress.state == Progress::State::stream) {
+      progress.probe_from(reply.last + 1);
+    }
     return advance_commit();
   }
   if (!counts || progress.state == Progress::State::copy) return;

@@ -182,6 +182,7 @@ void RaftLog::tick() {
   const bool behind = raft_->role() == raft::Role::leader && persisted_.level() < raft_->commit().value;
   behind_since_ = behind ? std::min(behind_since_, now) : Time::never();
   if (behind_since_ + options_.election_timeout < now) (void)hand_over();
+  if (writer_.waiting_since() + options_.heartbeat < loop_.now()) persisted_.give_up(persisted_.level(), Errc::busy);
   raft_->tick(now);
   if (raft_->role() != raft::Role::leader) asked_.set();  // who waits to read needn't any more
   abandon_hopeless();
@@ -405,8 +406,15 @@ Task<Result<raft::AppendReply>> RaftLog::on_request(raft::Append request, std::v
   }
   act();
   CO_TRY(co_await saved_.reach(saves_));
-  if (taken.reply.taken) CO_TRY(co_await persisted_.reach(taken.reply.last.value));
-  co_return taken.reply;
+  raft::AppendReply reply = taken.reply;
+  while (reply.taken) {
+    const Result<void> stored = co_await persisted_.reach(reply.last.value);
+    if (stored) break;
+    if (stored.code() != Errc::busy || !takes_part() || raft_->term() != reply.term) co_return stored.error();
+    // The rest waits for space, which the first entries may free once they are committed.
+    if (persisted_.level() > request.prev.value) reply.last = std::min(reply.last, raft::Index(persisted_.level()));
+  }
+  co_return reply;
 }
 
 Task<void> RaftLog::send(raft::Request request, uint64_t saves) {
