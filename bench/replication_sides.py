@@ -97,7 +97,10 @@ class Cairn:
         def stored() -> float:
             return float(joined.metric("engine_space_bytes", state="used"))
         copying = []
+        give_up = time.monotonic() + 300
         while not self.cluster.any().health()["settled"] or stored() == 0:
+            if time.monotonic() > give_up:
+                raise SystemExit("bench: the fourth node has not taken its share within 300 s")
             before = stored()
             figures = short_run()
             if stored() > before:

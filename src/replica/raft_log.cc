@@ -19,7 +19,7 @@ namespace {
 using engine::Entry;
 using engine::EntryKind;
 
-// Of a shard's free space, each of its groups may need one part in so many more after a restart.
+// The commit index is saved when a group's replay would hold more than 1/kReplayShare of the shard's free space.
 constexpr uint64_t kReplayShare = 16;
 
 Result<raft::EntryInfo> info_of(const Entry& entry) {
