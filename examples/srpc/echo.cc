@@ -29,7 +29,7 @@ struct Echo {
 
 // A handler is a coroutine. It runs on its poll group's thread, for many calls at a time, and needs no locks.
 Task<Result<srpc::Message<EchoCount>>> answer(srpc::CallContext&, srpc::Message<EchoCount> request) {
-  if (request.tail.empty()) co_return Error(Errc::invalid_argument, "nothing to say");
+  if (request.tail.empty()) co_return Error(Errc::invalid_argument, "the request is empty");
   srpc::Message<EchoCount> reply;
   reply.meta = request.meta;
   for (uint32_t i = 0; i < request.meta.times; ++i) reply.tail += request.tail;

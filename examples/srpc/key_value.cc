@@ -41,7 +41,7 @@ class Store {
   Task<Result<srpc::Message<ValueSize>>> put(srpc::CallContext& context, srpc::Message<srpc::None> request) {
     // Who keeps what requests bring must keep less than the pool has, else there is none left for the next one.
     if (context.pool.free_bytes() < context.pool.total_bytes() / 2) {
-      co_return Error(Errc::no_space, "the store is full: get a larger one, or keep less");
+      co_return Error(Errc::no_space, "the key-value store is full");
     }
     const auto size = static_cast<uint32_t>(request.data.size());
     values_[std::move(request.tail)] = std::move(request.data);

@@ -29,7 +29,7 @@ Task<void> accept_all(Loop& loop, std::string_view who, Listener& listener, Canc
     }
     if (socket.error().code() != Errc::busy) co_return;
     if (auto left_out = pauses.open(loop.now())) {
-      LOG(warn, "{}: accepting connections pauses: {}{}", who, socket.error().message(), *left_out);
+      LOG(warn, "{}: paused accepting connections: {}{}", who, socket.error().message(), *left_out);
     }
     (void)co_await loop.sleep(kPause, token);
   }

@@ -39,7 +39,7 @@ Result<Address> Address::parse(std::string_view text) {
     if (error == std::errc() && end == digits.end() && unambiguous) return parse(host, port);
   }
   return Error(Errc::invalid_argument,
-               "'" + std::string(text) + "' is no address with a port, such as 127.0.0.1:9000 or [::1]:9000");
+               "'" + std::string(text) + "' is not an address with a port, such as 127.0.0.1:9000 or [::1]:9000");
 }
 
 Result<Address> Address::parse(std::string_view host, uint16_t port) {
@@ -53,7 +53,7 @@ Result<Address> Address::parse(std::string_view host, uint16_t port) {
   } else if (inet_pton(AF_INET6, name.c_str(), &result.storage_.v6.sin6_addr) == 1) {
     result.storage_.v6.sin6_family = AF_INET6;
   } else {
-    return Error(Errc::invalid_argument, "'" + std::string(host) + "' is no IP address");
+    return Error(Errc::invalid_argument, "'" + std::string(host) + "' is not an IP address");
   }
   result.set_port(port);
   return result;

@@ -9,7 +9,7 @@ namespace {
 
 Error bind_error() {
   if (errno == EADDRINUSE) return Error(Errc::busy, "in use by another process");
-  if (errno == EACCES) return Error(Errc::permission_denied, "ports below 1024 are for root");
+  if (errno == EACCES) return Error(Errc::permission_denied, "ports below 1024 require root");
   return error_from_errno(errno, "bind");
 }
 

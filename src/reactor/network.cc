@@ -22,7 +22,7 @@ Network::Bytes Network::bytes_of(const Address& address) {
 
 Result<Network> Network::parse(std::string_view text) {
   const Error wrong(Errc::invalid_argument,
-                    "'" + std::string(text) + "' is no network, such as 10.1.0.0/16, fd00::/8 or 192.0.2.7");
+                    "'" + std::string(text) + "' is not a network, such as 10.1.0.0/16, fd00::/8 or 192.0.2.7");
   const size_t slash = text.find('/');
   const auto address = Address::parse(text.substr(0, slash), 0);
   if (!address) return wrong;

@@ -28,7 +28,7 @@ struct PostedFunction final : RemoteWork {
 };
 
 Counter& wake_ups(Registry& registry, std::string_view by) {
-  return registry.counter("reactor_wakeups_total", "Ends of a sleep, by what ended it", fmt::format("by=\"{}\"", by));
+  return registry.counter("reactor_wakeups_total", "Wakeups from sleep, by cause", fmt::format("by=\"{}\"", by));
 }
 
 int64_t involuntary_switches() {
@@ -61,24 +61,24 @@ class Reactor::WakeUps final : public RingOp {
 };
 
 Reactor::Metrics::Metrics(Registry& registry)
-    : rounds(registry.counter("reactor_rounds_total", "Rounds of the reactor's loop")),
-      work_ns(registry.counter("reactor_work_nanoseconds_total", "Time in rounds that found something to do")),
-      spin_ns(registry.counter("reactor_spin_nanoseconds_total", "Time spent polling in vain")),
+    : rounds(registry.counter("reactor_rounds_total", "Iterations of the reactor loop")),
+      work_ns(registry.counter("reactor_work_nanoseconds_total", "Time in loop iterations that did work")),
+      spin_ns(registry.counter("reactor_spin_nanoseconds_total", "Time spent polling without finding work")),
       sleep_ns(registry.counter("reactor_sleep_nanoseconds_total", "Time asleep")),
-      sleeps(registry.counter("reactor_sleeps_total", "How often the reactor went to sleep and was woken")),
+      sleeps(registry.counter("reactor_sleeps_total", "Times the reactor went to sleep")),
       performance_ns(registry.counter("reactor_performance_nanoseconds_total",
-                                      "Time in which idle moments were polled through, work included")),
+                                      "Time in performance mode (polling when idle), including work")),
       economy_ns(registry.counter("reactor_economy_nanoseconds_total",
-                                  "Time in which idle moments were slept through, work included")),
+                                  "Time in economy mode (sleeping when idle), including work")),
       mode_switches(registry.counter("reactor_mode_switches_total", "Switches between performance and economy")),
       woken_by_io(wake_ups(registry, "io")),
       woken_by_thread(wake_ups(registry, "thread")),
       woken_by_timer(wake_ups(registry, "timer")),
       woken_by_nothing(wake_ups(registry, "nothing")),
       preemptions(registry.counter("reactor_preemptions_total", "Involuntary context switches seen while polling")),
-      hops(registry.counter("reactor_cross_thread_hops_total", "Pieces of work handed over by other threads")),
+      hops(registry.counter("reactor_cross_thread_hops_total", "Tasks submitted by other threads")),
       spin_budget_us(registry.gauge("reactor_spin_budget_microseconds",
-                                    "How long the reactor polls before it sleeps; -1: for ever")) {}
+                                    "How long the reactor polls before it sleeps; -1: it never sleeps")) {}
 
 Result<std::unique_ptr<Reactor>> Reactor::create(Options options) {
   Counter& enters = options.registry.counter("reactor_io_uring_enters_total", "System calls on the reactor's ring");

@@ -54,7 +54,8 @@ Task<Result<std::vector<Address>>> resolve(OffloadPool& helpers, Reactor& reacto
       co_return co_await offload(helpers, reactor, [&host, port, lookup] { return look_up(lookup, host, port); });
     }
   }
-  co_return Error(Errc::invalid_argument, "'" + host_and_port + "' is no host with a port, such as example.org:9000");
+  co_return Error(Errc::invalid_argument,
+                  "'" + host_and_port + "' is not a host with a port, such as example.org:9000");
 }
 
 }  // namespace cairn

@@ -42,7 +42,7 @@ Result<std::unique_ptr<Ring>> Ring::create(unsigned entries, Counter& enters) {
           "io_uring is not available: allow it (sysctl kernel.io_uring_disabled=0; in a container, a seccomp profile "
           "that permits io_uring)");
     }
-    if (error == -EINVAL) return std::move(failed).with_context("io_uring of Linux 6.1 or newer is needed");
+    if (error == -EINVAL) return std::move(failed).with_context("io_uring requires Linux 6.1 or newer");
     return failed;
   }
   ring->open_ = true;

@@ -14,7 +14,7 @@ Task<Result<size_t>> Stream::recv(ReceivePlan& plan, CancelToken token) {
 Task<Result<void>> Stream::recv_all(std::span<std::byte> into, CancelToken token) {
   while (!into.empty()) {
     CO_TRY(const size_t n, co_await recv(into, token));
-    if (n == 0) co_return Error(Errc::closed, "the peer ended the connection in the middle");
+    if (n == 0) co_return Error(Errc::closed, "the peer closed the connection in the middle of a transfer");
     into = into.subspan(n);
   }
   co_return Result<void>();

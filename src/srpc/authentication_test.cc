@@ -210,7 +210,7 @@ TEST(Authentication, RecordedHandshakesAreWorthNothing) {
   bench.middleman = recorded(From::server, old_server);
   Channel& fooled = bench.make_channel({.keys = &ring});
   EXPECT_FALSE(bench.echo(fooled));
-  EXPECT_NE(fooled.last_error().find("proof is wrong"), std::string::npos) << fooled.last_error();
+  EXPECT_NE(fooled.last_error().find("failed to authenticate"), std::string::npos) << fooled.last_error();
   EXPECT_EQ(bench.methods.echoes, 1U);
 }
 
@@ -247,7 +247,7 @@ TEST(Authentication, ReflectedProofsAreWorthNothing) {
   });
   Channel& channel = bench.make_channel({.keys = &ring});
   EXPECT_FALSE(bench.echo(channel));
-  EXPECT_NE(channel.last_error().find("proof is wrong"), std::string::npos) << channel.last_error();
+  EXPECT_NE(channel.last_error().find("failed to authenticate"), std::string::npos) << channel.last_error();
   EXPECT_EQ(bench.metrics.connects.value(), 0U);
 }
 
@@ -444,7 +444,7 @@ TEST(Authentication, AnImpostorIsFoundOut) {
       {}, [&](const Passing& passing) { return passing.header.kind == Kind::hello_reply ? challenge : passing.bytes; });
   Channel& channel = bench.make_channel();
   EXPECT_FALSE(bench.echo(channel));
-  EXPECT_NE(channel.last_error().find("this side has none"), std::string::npos) << channel.last_error();
+  EXPECT_NE(channel.last_error().find("this client has none"), std::string::npos) << channel.last_error();
 }
 
 TEST(Authentication, KeysChangeWhileConnectionsStay) {

@@ -15,18 +15,19 @@ namespace cairn::srpc {
 ChannelMetrics::ChannelMetrics(Registry& registry)
     : calls(registry.counter("srpc_client_calls_total", "Calls made")),
       errors(registry.counter("srpc_client_errors_total", "Calls that ended with an error")),
-      connects(registry.counter("srpc_client_connects_total", "Connections made, hello included")),
-      connect_failures(registry.counter("srpc_client_connect_failures_total", "Connections that didn't come about")),
-      late_replies(registry.counter("srpc_client_late_replies_total", "Replies to calls that had ended, dropped")),
+      connects(registry.counter("srpc_client_connects_total", "Connections established, including the handshake")),
+      connect_failures(registry.counter("srpc_client_connect_failures_total", "Failed connection attempts")),
+      late_replies(
+          registry.counter("srpc_client_late_replies_total", "Replies dropped because their call had already ended")),
       repeats(registry.counter("srpc_client_repeats_total", "Calls sent again after a lost connection")),
       pushes(registry.counter("srpc_client_pushes_total", "Messages that servers pushed")),
       unknown_pushes(registry.counter("srpc_client_unknown_pushes_total",
-                                      "Pushed messages without a handler, or not as it expects")),
+                                      "Pushed messages that had no handler or were malformed")),
       connected(registry.gauge("srpc_client_connected", "Channels with a connection")),
-      queued(registry.gauge("srpc_client_queued_calls", "Calls that wait for a connection or for credits")),
-      call_us(registry.histogram("srpc_client_call_seconds", "From call to end")) {
+      queued(registry.gauge("srpc_client_queued_calls", "Calls waiting for a connection or for credits")),
+      call_us(registry.histogram("srpc_client_call_seconds", "Call latency")) {
   for (uint16_t i = 0; i < kCloseReasons; ++i) {
-    closed.push_back(&registry.counter("srpc_client_connections_closed_total", "Ended connections by reason",
+    closed.push_back(&registry.counter("srpc_client_connections_closed_total", "Connections closed, by reason",
                                        fmt::format("reason=\"{}\"", close_reason_name(static_cast<CloseReason>(i)))));
   }
 }
@@ -99,7 +100,7 @@ Task<Result<void>> Channel::connect_once() {
   if (!greeted) {
     metrics_.connect_failures.add();
     last_error_ = "hello to " + connector_->address() + ": " + greeted.error().to_string();
-    connection.close({CloseReason::hello_timeout, "no hello"});
+    connection.close({CloseReason::hello_timeout, "the server sent no hello"});
     (void)co_await connection.closed().wait();
     metrics_.closed[static_cast<size_t>(connection.why_closed().reason)]->add();
     co_return std::move(greeted).error().with_context("hello to " + connector_->address());
@@ -174,7 +175,7 @@ void Channel::submit(detail::PendingCall& call) {
   if (call.options_.deadline == Time::never()) call.options_.deadline = loop_.now() + options_.default_timeout;
   if (call.options_.deadline <= loop_.now()) return call.finish(Errc::timed_out, "the deadline passed before the call");
   if (queued_ >= options_.max_queued) {
-    return call.finish(Errc::busy, fmt::format("{} calls already wait for {}", queued_, connector_->address()));
+    return call.finish(Errc::busy, fmt::format("{} calls are already queued for {}", queued_, connector_->address()));
   }
   loop_.arm(call.timer_, call.options_.deadline);
   call.cancel_.arm(call.options_.cancel, &detail::PendingCall::on_cancel, &call);
@@ -197,7 +198,7 @@ void Channel::give_up(detail::PendingCall& call, Errc reason) {
   ASSERT(call.state_ == State::sent);
   // The server knows the deadline itself.
   connection_->abandon(call, reason != Errc::timed_out);
-  call.finish(reason, fmt::format("no answer from {} yet; the effect is unknown", connector_->address()));
+  call.finish(reason, fmt::format("no response from {} yet; the outcome is unknown", connector_->address()));
 }
 
 void Channel::pump() {
@@ -234,9 +235,10 @@ void Channel::give_up_strangers() {
     if (at->sequence_.number == 0 || detail::Sequencer::may_repeat_on(at->sequence_, agreed_)) continue;
     unqueue(*at);
     const bool restarted = agreed_.server_id != at->sequence_.server;
-    at->finish(Errc::closed,
-               fmt::format("the connection to {} was lost, and {}; the effect is unknown", connector_->address(),
-                           restarted ? "the server was restarted" : "another poll group answers now"));
+    at->finish(
+        Errc::closed,
+        fmt::format("the connection to {} was lost, and {}; the outcome is unknown", connector_->address(),
+                    restarted ? "the server was restarted" : "the new connection reached a different poll group"));
   }
 }
 

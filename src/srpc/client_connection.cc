@@ -82,8 +82,9 @@ bool ClientConnection::can_send(PendingCall& call) const {
 void ClientConnection::send(PendingCall& call) {
   ASSERT(can_send(call));
   if (call.request_data().size() > agreed_.max_data) {
-    return call.finish(Errc::too_large, fmt::format("{} bytes of data, {} takes at most {}", call.request_data().size(),
-                                                    endpoint_->peer(), agreed_.max_data.get()));
+    return call.finish(Errc::too_large,
+                       fmt::format("{} bytes of data, but {} accepts at most {}", call.request_data().size(),
+                                   endpoint_->peer(), agreed_.max_data.get()));
   }
   if (call.manner_ == PendingCall::Manner::notice) return send_notice(call);
   const uint32_t index = free_slots_.back();
@@ -113,7 +114,7 @@ void ClientConnection::send(PendingCall& call) {
 
 void ClientConnection::send_notice(PendingCall& call) {
   if ((agreed_.features & kFeatureNotices) == 0) {
-    return call.finish(Errc::unsupported, fmt::format("{} takes no notices", endpoint_->peer()));
+    return call.finish(Errc::unsupported, fmt::format("{} does not support notices", endpoint_->peer()));
   }
   --credits_;
   last_sent_ = loop_.now();
@@ -177,7 +178,7 @@ void ClientConnection::on_message(Incoming& message) {
     if (header.kind == Kind::challenge) return on_challenge(message);
     if (header.kind == Kind::hello_reply) return on_hello_reply(message);
     if (header.kind == Kind::goodbye) return on_goodbye(message);
-    return broken(CloseReason::bad_sequence, "the server spoke before its hello");
+    return broken(CloseReason::bad_sequence, "the server sent a message before its hello");
   }
   add_credits(header.credits);
   if (closing_) return;
@@ -217,8 +218,8 @@ void ClientConnection::on_message(Incoming& message) {
 
 void ClientConnection::on_challenge(const Incoming& message) {
   const KeyRing* keys = channel_.options_.keys;
-  if (hello_.auth == 0) return distrust("the server asks for the cluster key, and this side has none");
-  if (session_) return broken(CloseReason::bad_sequence, "the server asked for the key twice");
+  if (hello_.auth == 0) return distrust("the server requires the cluster key, but this client has none");
+  if (session_) return broken(CloseReason::bad_sequence, "the server sent a second authentication challenge");
   if (message.metadata.size() < sizeof(ChallengeBody)) {
     return broken(CloseReason::bad_sequence, "the server's challenge is too short");
   }
@@ -234,12 +235,12 @@ bool ClientConnection::is_trusted(const Incoming& hello_reply) {
   if (hello_.auth == 0) return true;
   const std::span<const std::byte> bytes = hello_reply.metadata;
   if (!session_) {
-    distrust("the server doesn't ask for the cluster key: it has none, or is an impostor");
+    distrust("the server did not request authentication: it has no cluster key, or is an impostor");
   } else if (bytes.size() < sizeof(HelloReplyBody)) {
-    distrust("the server proves nothing");
+    distrust("the server did not authenticate itself");
   } else if (!equal_secret(session_->server_proof(bytes),
                            bytes.subspan(offsetof(HelloReplyBody, proof), sizeof(HelloReplyBody::proof)))) {
-    distrust("the server's proof is wrong: it doesn't know the cluster key, or what it said was altered on its way");
+    distrust("the server failed to authenticate: it has a different cluster key, or the handshake was tampered with");
   } else {
     session_.reset();
     return true;
@@ -261,7 +262,7 @@ void ClientConnection::on_hello_reply(const Incoming& message) {
   }
   if (const uint64_t unknown = said.features & ~hello_.features; unknown != 0) {
     return broken(CloseReason::bad_sequence,
-                  fmt::format("the server chose features {:#x}, which this side doesn't have", unknown));
+                  fmt::format("the server chose features {:#x}, which this client doesn't support", unknown));
   }
   if (said.credits == 0 || said.max_calls == 0 || said.byte_credits == 0) {
     return broken(CloseReason::bad_sequence, "the server's hello gives no credits");
@@ -305,7 +306,7 @@ void ClientConnection::on_reply(Incoming& message) {
   Slot* slot = slot_of(header);
   if (slot == nullptr) {
     return broken(CloseReason::bad_sequence,
-                  fmt::format("reply to a call {:x} that isn't under way", header.request_id));
+                  fmt::format("received a reply to call {:x}, which is not in flight", header.request_id));
   }
   PendingCall* call = slot->call;
   release_slot(static_cast<uint32_t>(slot - slots_.data()));
@@ -315,7 +316,7 @@ void ClientConnection::on_reply(Incoming& message) {
              call->manner_ == PendingCall::Manner::repeatable && channel_.repeat(*call)) {
     // It crossed with the goodbye.
   } else if (message.damaged) {
-    call->finish(Errc::corrupt, "the reply's payload was damaged on its way");
+    call->finish(Errc::corrupt, "the reply's payload was corrupted in transit");
   } else if (header.status == 0) {
     if (call->decode_reply(message.metadata, std::move(message.data))) {
       call->finish(Errc::ok, {});
@@ -334,14 +335,14 @@ void ClientConnection::on_reply(Incoming& message) {
 }
 
 Task<Result<void>> ClientConnection::ping(PendingPing& ping, CancelToken token) {
-  if (closing_) co_return Error(Errc::closed, "the connection is about to end");
+  if (closing_) co_return Error(Errc::closed, "the connection is closing");
   ping.id = next_ping_++;
   pings_.push_back(&ping);
   send_control(Kind::ping, ping.id);
   Result<void> waited = co_await ping.ended.wait(token);
   // From here on `this` may be gone, unless the ping is still known to it.
   if (ping.answered) co_return Result<void>();
-  if (ping.lost) co_return Error(Errc::closed, "the connection was lost before the answer");
+  if (ping.lost) co_return Error(Errc::closed, "the connection was lost before the response arrived");
   std::erase(pings_, &ping);
   co_return waited;
 }
@@ -433,8 +434,8 @@ void ClientConnection::keep_alive() {
   const Time now = loop_.now();
   const Time last_received = endpoint_->status().last_received;
   if (now - last_received >= options.silence_timeout) {
-    return close({CloseReason::idle_timeout,
-                  fmt::format("nothing came from {} for {} s", endpoint_->peer(), options.silence_timeout.seconds())});
+    return close({CloseReason::idle_timeout, fmt::format("received nothing from {} for {} s", endpoint_->peer(),
+                                                         options.silence_timeout.seconds())});
   }
   // A ping also when only the peer is silent: it makes it speak.
   if (now - last_sent_ >= options.keepalive || now - last_received >= options.keepalive) {

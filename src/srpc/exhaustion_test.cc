@@ -268,7 +268,8 @@ TEST_F(Exhaustion, OneRequestLargerThanAllMemory) {
         auto payload = co_await make_payload(pool, 3 << 20);
         auto reply = co_await channel->call<Put>({.meta = {}, .data = *payload});
         EXPECT_EQ(reply.code(), Errc::too_large);
-        EXPECT_NE(reply.error().message().find("takes at most 1048576"), std::string::npos) << reply.error().message();
+        EXPECT_NE(reply.error().message().find("accepts at most 1048576"), std::string::npos)
+            << reply.error().message();
       },
       channels[0].get(), &clients.pool);
 }

@@ -52,19 +52,23 @@ Result<Extensions> take_extensions(const Header& header, std::span<const std::by
   Extensions extensions;
   if ((header.extensions & kExtensionSequence) != 0) {
     const auto wire = take<WireSequence>(metadata);
-    if (!wire) return Error(Errc::protocol_error, fmt::format("a sequence in {} bytes", metadata.size()));
+    if (!wire)
+      return Error(Errc::protocol_error,
+                   fmt::format("the sequence extension has an invalid size of {} bytes", metadata.size()));
     const Sequence sequence{{wire->channel}, wire->number, wire->done_below, wire->age_ms};
     // The last number has none behind it.
     if (sequence.channel.is_zero() || sequence.number == 0 || sequence.number == UINT64_MAX ||
         sequence.done_below > sequence.number) {
-      return Error(Errc::protocol_error,
-                   fmt::format("an impossible sequence: {}, all below {} done", sequence.number, sequence.done_below));
+      return Error(Errc::protocol_error, fmt::format("invalid sequence number {}: all calls below {} are complete",
+                                                     sequence.number, sequence.done_below));
     }
     extensions.sequence = sequence;
   }
   if ((header.extensions & kExtensionTrace) != 0) {
     const auto wire = take<WireTrace>(metadata);
-    if (!wire) return Error(Errc::protocol_error, fmt::format("a trace in {} bytes", metadata.size()));
+    if (!wire)
+      return Error(Errc::protocol_error,
+                   fmt::format("the trace extension has an invalid size of {} bytes", metadata.size()));
     extensions.trace = {{wire->id}, wire->span};
   }
   return extensions;

@@ -271,7 +271,7 @@ TEST_F(HostileServer, FallsSilent) {
           if (message->header.kind == Kind::goodbye) text = message->text();
         }
         EXPECT_TRUE(pinged);
-        EXPECT_NE(text.find("nothing came"), std::string::npos);
+        EXPECT_NE(text.find("received nothing"), std::string::npos);
       },
       listener);
   EXPECT_EQ(result.code(), Errc::closed);

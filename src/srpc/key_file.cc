@@ -19,8 +19,8 @@ constexpr size_t kMaxFileBytes = 4096;
 
 Error error_about(std::string_view name, std::string_view what) {
   return {Errc::invalid_argument,
-          fmt::format("{} {}: a key is a line of 64 hexadecimal digits, such as 'openssl rand -hex 32' prints", name,
-                      what)};
+          fmt::format("{} {}: each key must be a line of 64 hexadecimal digits, as printed by 'openssl rand -hex 32'",
+                      name, what)};
 }
 
 std::string_view trimmed(std::string_view line) {
@@ -39,7 +39,7 @@ Result<std::vector<SharedKey>> parse_keys(std::string_view text, std::string_vie
     at = end + 1;
     if (line.empty() || line.front() == '#') continue;
     const auto key = SharedKey::parse(line);
-    if (!key) return error_about(name, fmt::format("has no key in line {}", number));
+    if (!key) return error_about(name, fmt::format("has an invalid key in line {}", number));
     if (keys.size() == KeyRing::kMaxKeys) {
       return Error(Errc::invalid_argument, fmt::format("{} has more than {} keys", name, KeyRing::kMaxKeys));
     }
@@ -62,7 +62,7 @@ Result<std::vector<SharedKey>> read_key_file(const std::string& path) {
     if (n == 0) break;
     size += static_cast<size_t>(n);
   }
-  auto keys = size > kMaxFileBytes ? Result<std::vector<SharedKey>>(error_about(path, "is no file with keys"))
+  auto keys = size > kMaxFileBytes ? Result<std::vector<SharedKey>>(error_about(path, "is not a key file"))
                                    : parse_keys({reinterpret_cast<const char*>(buffer.data()), size}, path);
   wipe(buffer);
   return keys;

@@ -38,10 +38,11 @@ TEST(KeyFile, WhatIsNoKeyIsRefusedWithoutShowingIt) {
     std::string message;
   };
   const std::string five = kOne + "\n" + kOne + "\n" + kOne + "\n" + kOne + "\n" + kOne + "\n";
-  for (const Case& c : {Case{"", "f has no key: a key is a line of 64"}, Case{"# nothing\n\n", "f has no key"},
-                        Case{kOne.substr(1), "f has no key in line 1"}, Case{kOne + "1", "f has no key in line 1"},
-                        Case{kOne + "\n" + std::string(64, 'g'), "f has no key in line 2"},
-                        Case{kOne + " " + kOne, "f has no key in line 1"}, Case{five, "f has more than 4 keys"}}) {
+  for (const Case& c :
+       {Case{"", "f has no key: each key must be a line of 64"}, Case{"# nothing\n\n", "f has no key"},
+        Case{kOne.substr(1), "f has an invalid key in line 1"}, Case{kOne + "1", "f has an invalid key in line 1"},
+        Case{kOne + "\n" + std::string(64, 'g'), "f has an invalid key in line 2"},
+        Case{kOne + " " + kOne, "f has an invalid key in line 1"}, Case{five, "f has more than 4 keys"}}) {
     const auto keys = parse_keys(c.text, "f");
     ASSERT_FALSE(keys) << c.text;
     EXPECT_EQ(keys.error().code(), Errc::invalid_argument);

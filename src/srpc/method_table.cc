@@ -22,21 +22,21 @@ MethodEntry::MethodEntry(MethodId method_id, std::string_view method_name, Metho
       name(method_name),
       options(method_options),
       handler(std::move(method_handler)),
-      calls(registry.counter("srpc_server_calls_total", "Calls answered", fmt::format("method=\"{}\"", name))),
-      errors(registry.counter("srpc_server_errors_total", "Calls answered with an error, busy included",
+      calls(registry.counter("srpc_server_calls_total", "Calls completed", fmt::format("method=\"{}\"", name))),
+      errors(registry.counter("srpc_server_errors_total", "Calls completed with an error, including busy",
                               fmt::format("method=\"{}\"", name))),
       busy(registry.counter("srpc_server_busy_total", "Calls refused because too many were running",
                             fmt::format("method=\"{}\"", name))),
       timed_out(registry.counter("srpc_server_timed_out_total", "Calls whose deadline passed while they ran",
                                  fmt::format("method=\"{}\"", name))),
-      request_bytes(registry.counter("srpc_server_request_bytes_total", "Payload of requests",
+      request_bytes(registry.counter("srpc_server_request_bytes_total", "Payload bytes of requests",
                                      fmt::format("method=\"{}\"", name))),
-      reply_bytes(
-          registry.counter("srpc_server_reply_bytes_total", "Payload of replies", fmt::format("method=\"{}\"", name))),
+      reply_bytes(registry.counter("srpc_server_reply_bytes_total", "Payload bytes of replies",
+                                   fmt::format("method=\"{}\"", name))),
       queue_us(registry.histogram("srpc_server_queue_seconds",
-                                  "From a request's first byte to the start of its handler",
+                                  "Time from a request's first byte to the start of its handler",
                                   fmt::format("method=\"{}\"", name))),
-      service_us(registry.histogram("srpc_server_service_seconds", "From the start of the handler to the answer",
+      service_us(registry.histogram("srpc_server_service_seconds", "Time from the start of the handler to the response",
                                     fmt::format("method=\"{}\"", name))) {}
 
 Duration MethodEntry::retry_after(uint32_t limit) {

@@ -58,7 +58,7 @@ void ReactorHost::open_rdma(const HostOptions& options) {
   // Said once for the process: its other reactors find the same.
   for (const std::string& problem : rails.problems) {
     if (options.index != 0 || !wanted.upgrades.expected) continue;
-    LOG(warn, "srpc: {}: {}", devices_.empty() ? "TCP instead of RDMA" : "without one rail", problem);
+    LOG(warn, "srpc: {}: {}", devices_.empty() ? "TCP instead of RDMA" : "skipping an RDMA rail", problem);
   }
   if (devices_.empty()) return upgrades_->close(fmt::format("{}", fmt::join(rails.problems, "; ")));
   std::vector<rdma::Device*> devices;

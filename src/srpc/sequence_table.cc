@@ -21,13 +21,13 @@ size_t bytes_of(const SequenceTable::Answer& answer) {
 }  // namespace
 
 SequenceMetrics::SequenceMetrics(Registry& registry)
-    : repeats(registry.counter("srpc_server_repeats_total", "Calls that came again after a lost connection")),
+    : repeats(registry.counter("srpc_server_repeats_total", "Calls retransmitted after a lost connection")),
       refused(registry.counter("srpc_server_repeats_refused_total",
-                               "Calls that came again and whose first answer is forgotten")),
+                               "Retransmitted calls refused because their response was no longer cached")),
       forgotten(registry.counter("srpc_server_answers_forgotten_total",
-                                 "Answers forgotten before their client acknowledged them")),
-      answers(registry.gauge("srpc_server_answers_kept", "Answers kept for repeated calls")),
-      bytes(registry.gauge("srpc_server_answers_kept_bytes", "Memory that these take")) {}
+                                 "Cached responses evicted before the client acknowledged them")),
+      answers(registry.gauge("srpc_server_answers_kept", "Responses cached for retransmitted calls")),
+      bytes(registry.gauge("srpc_server_answers_kept_bytes", "Memory used by cached responses")) {}
 
 SequenceTable::SequenceTable(Loop& loop, Registry& registry, const SequenceLimits& limits, size_t pool_bytes)
     : loop_(loop),

@@ -81,7 +81,7 @@ void Server::refuse(std::unique_ptr<Endpoint> endpoint) {
 
 std::string Server::why_refused() const {
   if (handing_over_) return "this poll group is stopping";
-  return draining_ ? "the server is stopping" : "this poll group has as many connections as it may";
+  return draining_ ? "the server is stopping" : "this poll group has reached its connection limit";
 }
 
 void Server::count_served(int change) {
@@ -128,7 +128,7 @@ void Server::close_unauthenticated() {
   for (auto& [number, connection] : connections_) {
     if (!connection->is_unauthenticated()) continue;
     connection->lose_calls();
-    connection->close({CloseReason::not_authenticated, "this server requires the cluster key from now on"});
+    connection->close({CloseReason::not_authenticated, "this server now requires the cluster key"});
   }
 }
 
@@ -173,7 +173,7 @@ Task<void> Server::expel(Id128 client) {
   const auto is_his = [client](const auto& item) { return item.second->client_id() == client; };
   for (auto& [number, connection] : connections_) {
     if (connection->client_id() == client)
-      connection->close({CloseReason::connection_lost, "this client counts as gone"});
+      connection->close({CloseReason::connection_lost, "this client's session has been revoked"});
   }
   while (std::ranges::any_of(connections_, is_his)) (void)co_await loop_.sleep(milliseconds(1));
 }
@@ -189,7 +189,7 @@ Task<void> Server::hand_over(Time deadline) {
   for (auto& [number, connection] : connections_) {
     if (!connection->is_served()) continue;
     connection->cancel_calls(Errc::cancelled);
-    connection->close({CloseReason::draining, "the poll group stops now"});
+    connection->close({CloseReason::draining, "the poll group is shutting down"});
   }
   while (served_ > 0) (void)co_await serves_none_.wait();
   sequences_.clear();
@@ -204,7 +204,7 @@ Task<void> Server::drain(Time deadline) {
   while (!connections_.empty()) {
     if (!co_await empty_.wait(until.token())) break;
   }
-  close_connections({CloseReason::draining, "the server stops now"});
+  close_connections({CloseReason::draining, "the server is shutting down"});
   while (!connections_.empty()) (void)co_await empty_.wait();
   sequences_.clear();
   // Those removed last are freed in the round after.

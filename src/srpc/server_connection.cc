@@ -57,7 +57,7 @@ void ServerConnection::on_message(Incoming& message) {
   }
   if (state_ == State::challenged && header.kind != Kind::goodbye) {
     if (header.kind == Kind::proof) return on_proof(message);
-    return close({CloseReason::bad_sequence, "the second message isn't a proof"});
+    return close({CloseReason::bad_sequence, "the second message isn't an authentication response"});
   }
   switch (header.kind) {
     case Kind::request:
@@ -95,18 +95,18 @@ void ServerConnection::on_message(Incoming& message) {
 bool ServerConnection::within_credit(const Header& header) {
   const ServerOptions& options = server_.options_;
   if (loop_.now() >= served_until_ && (header.kind != Kind::request || !is_leased(client_id_))) {
-    close({CloseReason::connection_lost, "this client counts as gone"});
+    close({CloseReason::connection_lost, "this client's session has been revoked"});
   } else if (client_credits_ == 0) {
-    close({CloseReason::over_credit, "a request without a credit for it"});
+    close({CloseReason::over_credit, "the client sent a request without a credit"});
   } else if (header.kind == Kind::request && calls_.size() - notices_running_ >= options.max_calls) {
-    close({CloseReason::over_credit, fmt::format("more than {} calls at a time", options.max_calls)});
+    close({CloseReason::over_credit, fmt::format("more than {} calls in flight", options.max_calls)});
   } else if (header.data_bytes > options.max_data) {
     close({CloseReason::too_large,
            fmt::format("{} bytes of data, the limit is {}", header.data_bytes, options.max_data)});
   } else if (bytes_running_ > 0 && bytes_running_ + header.data_bytes > options.byte_credits) {
-    close({CloseReason::over_credit, fmt::format("more than {} bytes of payload at a time", options.byte_credits)});
+    close({CloseReason::over_credit, fmt::format("more than {} bytes of payload in flight", options.byte_credits)});
   } else if (calls_.find(header.request_id) != nullptr) {
-    close({CloseReason::bad_sequence, fmt::format("request id {:x} is already under way", header.request_id)});
+    close({CloseReason::bad_sequence, fmt::format("request id {:x} is already in flight", header.request_id)});
   } else {
     return true;
   }
@@ -129,7 +129,7 @@ void ServerConnection::on_request(Incoming& message) {
   } else if (loop_.now() >= served_until_) {
     reject(header, Error(Errc::unavailable, "the client's lease has expired here, or hasn't arrived yet"), {});
   } else if (message.damaged) {
-    reject(header, Error(Errc::corrupt, "the request's payload was damaged on its way"), {});
+    reject(header, Error(Errc::corrupt, "the request's payload was corrupted in transit"), {});
   } else if (server_.draining_) {
     reject(header, Error(Errc::unavailable, "the server is stopping"), {});
   } else if (header.data_bytes > method->options.max_data) {
@@ -139,13 +139,13 @@ void ServerConnection::on_request(Incoming& message) {
            {});
   } else if (message.no_memory) {
     // As long again as it has waited in vain.
-    refuse_busy(header, *method, "no memory for its payload",
+    refuse_busy(header, *method, "no memory for the request's payload",
                 std::clamp(loop_.now() - message.arrived, method->options.retry_after, seconds(1)));
   } else if (method->running >= method->options.max_concurrent) {
-    refuse_busy(header, *method, fmt::format("{} calls of {} run already", method->running, method->name),
+    refuse_busy(header, *method, fmt::format("{} calls of {} are already running", method->running, method->name),
                 method->retry_after(method->options.max_concurrent));
   } else if (server_.is_busy()) {
-    refuse_busy(header, *method, fmt::format("{} calls run already", server_.calls_running_),
+    refuse_busy(header, *method, fmt::format("{} calls are already running", server_.calls_running_),
                 method->retry_after(server_.options_.max_running));
   } else {
     start_call(message, *method, *extensions);
@@ -166,7 +166,7 @@ std::optional<Extensions> ServerConnection::extensions_of(Incoming& message) {
     return (there & extension) != 0 && (features_ & feature) == 0;
   };
   if (without(kExtensionSequence, kFeatureSequences) || without(kExtensionTrace, kFeatureTrace)) {
-    close({CloseReason::bad_sequence, fmt::format("extensions {:#x}, which were not agreed", there)});
+    close({CloseReason::bad_sequence, fmt::format("extensions {:#x} were not negotiated", there)});
     return std::nullopt;
   }
   auto extensions = take_extensions(message.header, message.metadata);
@@ -183,25 +183,26 @@ bool ServerConnection::executed_before(const Header& header, const Sequence& seq
   if (sequences_ == nullptr) {
     sequences_ = table.join(sequence, began_, refused);
     if (sequences_ == nullptr && !refused) {
-      reject(header, Error(Errc::busy, "too many clients make calls that are executed once"),
-             method.options.retry_after);
+      reject(header, Error(Errc::busy, "too many clients are making at-most-once calls"), method.options.retry_after);
       return true;
     }
   } else if (sequences_->id() != sequence.channel) {
-    close({CloseReason::bad_sequence, "calls of two channels on one connection"});
+    close({CloseReason::bad_sequence, "calls of two channels arrived on one connection"});
     return true;
   }
   SequenceTable::Record* record = refused ? nullptr : table.find(*sequences_, sequence, refused);
   if (refused) {
     table.count_refused();
-    reject(header, Error(Errc::closed, "the server has forgotten whether it executed this call; the effect is unknown"),
-           {});
+    reject(header,
+           Error(Errc::closed, "the server has forgotten whether it executed this call; the outcome is unknown"), {});
     return true;
   }
   if (record == nullptr) return false;
   if (record->method != header.method) {
-    reject(header, Error(Errc::invalid_argument, fmt::format("call {} was one of another method", sequence.number)),
-           {});
+    reject(
+        header,
+        Error(Errc::invalid_argument, fmt::format("call {} was first sent with a different method", sequence.number)),
+        {});
   } else if (record->running != nullptr) {
     auto* call = new ServerCall(*this, method, header, {});
     add_call(*call, header);
@@ -239,7 +240,7 @@ void ServerConnection::start_call(Incoming& message, MethodEntry& method, const 
 // Its credit comes back when it was served: as nobody waits for an answer, that is what bounds how many there are.
 void ServerConnection::on_notice(Incoming& message) {
   const Header& header = message.header;
-  if ((features_ & kFeatureNotices) == 0) return close({CloseReason::bad_sequence, "a notice, which was not agreed"});
+  if ((features_ & kFeatureNotices) == 0) return close({CloseReason::bad_sequence, "notices were not negotiated"});
   if (!within_credit(header)) return;
   --client_credits_;
   const auto extensions = extensions_of(message);
@@ -270,14 +271,14 @@ void ServerConnection::on_notice_done() {
 }
 
 Result<void> PushTarget::push(MethodId method, std::span<const std::byte> metadata) {
-  if (connection_ == nullptr) return Error(Errc::closed, "the connection has ended");
+  if (connection_ == nullptr) return Error(Errc::closed, "the connection is closed");
   return connection_->push(method, metadata);
 }
 
 Result<void> ServerConnection::push(MethodId method, std::span<const std::byte> metadata) {
-  if (state_ != State::open) return Error(Errc::closed, "the connection has ended");
-  if ((features_ & kFeaturePush) == 0) return Error(Errc::unsupported, peer() + " takes no pushed messages");
-  if (paused_) return Error(Errc::busy, peer() + " doesn't take what it is sent");
+  if (state_ != State::open) return Error(Errc::closed, "the connection is closed");
+  if ((features_ & kFeaturePush) == 0) return Error(Errc::unsupported, peer() + " does not support pushed messages");
+  if (paused_) return Error(Errc::busy, peer() + " is not reading its connection");
   Header header;
   header.kind = Kind::push;
   header.method = method;
@@ -411,23 +412,24 @@ void ServerConnection::check_timeouts() {
   const Time now = loop_.now();
   const EndpointStatus status = endpoint_->status();
   if (state_ == State::hello || state_ == State::challenged) {
-    return close(
-        {CloseReason::hello_timeout, fmt::format("no {} within {} s", state_ == State::hello ? "hello" : "proof",
-                                                 options.hello_timeout.seconds())});
+    return close({CloseReason::hello_timeout,
+                  fmt::format("no {} within {} s", state_ == State::hello ? "hello" : "authentication response",
+                              options.hello_timeout.seconds())});
   }
   if (now >= served_until_ && is_leased(client_id_)) cancel_calls(Errc::timed_out);
   if (status.send_blocked_since != Time::never() && now - status.send_blocked_since >= options.slow_reader_timeout) {
     return close(
-        {CloseReason::slow_reader, fmt::format("the client took none of {} waiting bytes for {} s",
+        {CloseReason::slow_reader, fmt::format("the client read none of the {} pending bytes for {} s",
                                                endpoint_->queued_bytes(), options.slow_reader_timeout.seconds())});
   }
   if (!paused_) {
     if (status.receiving_since != Time::never() && now - status.receiving_since >= options.idle_timeout) {
       return close({CloseReason::stalled,
-                    fmt::format("a message isn't complete {} s after its start", options.idle_timeout.seconds())});
+                    fmt::format("a message is still incomplete {} s after it began", options.idle_timeout.seconds())});
     }
     if (now - status.last_received >= options.idle_timeout) {
-      return close({CloseReason::idle_timeout, fmt::format("nothing came for {} s", options.idle_timeout.seconds())});
+      return close(
+          {CloseReason::idle_timeout, fmt::format("received nothing for {} s", options.idle_timeout.seconds())});
     }
   }
   arm_timer();

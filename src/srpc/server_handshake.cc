@@ -27,18 +27,20 @@ Body body_of(std::span<const std::byte> metadata) {
 void ServerConnection::on_hello(const Incoming& message) {
   const std::span<const std::byte> bytes = message.metadata;
   if (bytes.size() < kOpenHelloBytes) {
-    return close({CloseReason::bad_sequence, fmt::format("a hello of {} bytes", bytes.size())});
+    return close({CloseReason::bad_sequence, fmt::format("the hello has an invalid size of {} bytes", bytes.size())});
   }
   const auto hello = body_of<HelloBody>(bytes);
   const bool open = !KeyRing::in_use(server_.options_.keys);
   const auto wanted = static_cast<uint8_t>(open ? Auth::none : Auth::hmac_sha256);
   if (hello.auth != wanted) {
-    return turn_away(wanted == 0       ? "the client has a key, this server has none"
-                     : hello.auth == 0 ? "the client has no key"
-                                       : fmt::format("the client wants proofs of kind {}", hello.auth));
+    return turn_away(wanted == 0 ? "the client has a key, this server has none"
+                     : hello.auth == 0
+                         ? "the client has no key"
+                         : fmt::format("the client requested unsupported authentication method {}", hello.auth));
   }
   if (open) return take({hello, std::nullopt});
-  if (bytes.size() < sizeof hello) return turn_away(fmt::format("a hello with a key, of {} bytes", bytes.size()));
+  if (bytes.size() < sizeof hello)
+    return turn_away(fmt::format("the authenticating hello has an invalid size of {} bytes", bytes.size()));
   challenge(hello, bytes);
 }
 
@@ -56,10 +58,11 @@ void ServerConnection::challenge(const HelloBody& hello, std::span<const std::by
 
 void ServerConnection::on_proof(const Incoming& message) {
   if (message.metadata.size() < sizeof(ProofBody)) {
-    return turn_away(fmt::format("a proof of {} bytes", message.metadata.size()));
+    return turn_away(
+        fmt::format("the authentication response has an invalid size of {} bytes", message.metadata.size()));
   }
   const auto session = recognise(*server_.options_.keys, transcript_, body_of<ProofBody>(message.metadata).proof);
-  if (!session) return turn_away("the client's proof is wrong: it has another key");
+  if (!session) return turn_away("the client failed to authenticate: it has a different key");
   take({hello_, session});
 }
 
@@ -69,7 +72,7 @@ void ServerConnection::take(const Introduction& introduction) {
   const Protocol& own = options.protocol;
   if (hello.version_min > own.version_max || hello.version_max < own.version_min) {
     return close({CloseReason::bad_version,
-                  fmt::format("the client speaks versions {} to {}, this server {} to {}", hello.version_min,
+                  fmt::format("the client supports versions {} to {}, this server {} to {}", hello.version_min,
                               hello.version_max, own.version_min, own.version_max)});
   }
   Placement* const placement = server_.placement_;
@@ -86,7 +89,7 @@ void ServerConnection::take(const Introduction& introduction) {
     // Nobody would notice.
     if (hello.poll_group == kAnyPollGroup) return serve_or_refuse(introduction);
     return close({CloseReason::no_poll_group,
-                  fmt::format("poll group {} can't be reached by way of poll group {}", wanted, options.poll_group)});
+                  fmt::format("poll group {} can't be reached through poll group {}", wanted, options.poll_group)});
   }
   server_.metrics_->placed.add();
   placement->place(wanted, std::move(detached), introduction);
@@ -103,7 +106,8 @@ void ServerConnection::serve_or_refuse(const Introduction& introduction) {
 void ServerConnection::welcome(const Introduction& introduction) {
   const HelloBody& hello = introduction.hello;
   if (server_.served_until({hello.client_id}) <= loop_.now() && !is_leased({hello.client_id})) {
-    return close({CloseReason::refused, "this client counts as gone: it has to come back under another name"});
+    return close(
+        {CloseReason::refused, "this client's session has been revoked: it must reconnect with a new client id"});
   }
   const ServerOptions& options = server_.options_;
   // The ring was enabled while the connection was on its way from another poll group.

@@ -39,7 +39,7 @@ Task<Result<void>> ServerProcess::Group::listen(ReactorPlacement* placement, Add
   if (opened) {
     shm_listener = *std::move(opened);
   } else {
-    LOG(warn, "srpc: clients of this machine come over TCP: {}", opened.error().to_string());
+    LOG(warn, "srpc: shared memory is unavailable, so local clients use TCP: {}", opened.error().to_string());
   }
   co_return Result<void>();
 }

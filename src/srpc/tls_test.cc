@@ -140,10 +140,9 @@ TEST_F(TlsOverSockets, BothSidesMustWantIt) {
   EXPECT_EQ(metric(host, "srpc_tls_handshakes_total"), 1U);
   EXPECT_EQ(metric(client, "srpc_tls_handshakes_total"), 1U);
   const std::string plain = call(client_keys, false);
-  EXPECT_NE(plain.find("tls_failed: this server takes TLS only"), std::string::npos) << plain;
+  EXPECT_NE(plain.find("tls_failed: this server requires TLS"), std::string::npos) << plain;
   const std::string wrong = call(wrong_keys, true);
-  EXPECT_NE(wrong.find("not_authenticated: TLS: the other side doesn't accept this side's cluster key"),
-            std::string::npos)
+  EXPECT_NE(wrong.find("not_authenticated: TLS: the peer doesn't accept this side's cluster key"), std::string::npos)
       << wrong;
   EXPECT_EQ(metric(host, "srpc_tls_handshake_failures_total{reason=\"plain\"}"), 1U);
   EXPECT_EQ(metric(host, "srpc_tls_handshake_failures_total{reason=\"key\"}"), 1U);
@@ -156,14 +155,14 @@ TEST_F(TlsOverSockets, BothSidesMustWantIt) {
 TEST_F(TlsOverSockets, AServerWithoutItSaysSo) {
   start(Tls::off);
   const std::string error = call(client_keys, true);
-  EXPECT_NE(error.find("tls_failed: the server takes no TLS"), std::string::npos) << error;
+  EXPECT_NE(error.find("tls_failed: the server does not accept TLS"), std::string::npos) << error;
   EXPECT_EQ(metric(client, "srpc_tls_handshake_failures_total{reason=\"plain\"}"), 1U);
   EXPECT_TRUE(eventually([this] { return closed_for("bad_header") == 1; }));
   RawPeer peer = RawPeer::connect(address.port());
   ASSERT_TRUE(peer.send(record_client_hello(client, client_keys)));
   std::string text;
   EXPECT_EQ(peer.goodbye(&text), CloseReason::bad_header);
-  EXPECT_EQ(text, "not SRPC: the other side speaks TLS, this one doesn't");
+  EXPECT_EQ(text, "not SRPC: the peer uses TLS, but this side doesn't");
   EXPECT_EQ(call(client_keys, false), "");
 }
 

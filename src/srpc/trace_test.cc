@@ -75,7 +75,7 @@ TEST(TraceLog, NamesSlowAndLateCallsOnceASecond) {
             std::string::npos)
       << text;
   EXPECT_NE(text.find("late call of echo from wire: queue 0 us, service 1000000 us, "
-                      "trace 0af76500000000000000000000000000 (1 more of late)\n"),
+                      "trace 0af76500000000000000000000000000 (1 similar messages suppressed)\n"),
             std::string::npos)
       << text;
   EXPECT_EQ(bench.registry.counter("srpc_server_timed_out_total", "", "method=\"echo\"").value(), 1U);

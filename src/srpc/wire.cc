@@ -73,7 +73,7 @@ Result<Header> decode_header(std::span<const std::byte, kHeaderBytes> in, uint8_
   // Magic first: what comes from a client of another protocol should be called that, not a checksum error.
   if (wire.magic != kMagic) {
     if ((wire.magic & 0xffff) == kTlsMagic) {
-      return Error(Errc::protocol_error, "not SRPC: the other side speaks TLS, this one doesn't");
+      return Error(Errc::protocol_error, "not SRPC: the peer uses TLS, but this side doesn't");
     }
     const auto first = in.first<4>();
     return Error(Errc::protocol_error,
@@ -82,8 +82,8 @@ Result<Header> decode_header(std::span<const std::byte, kHeaderBytes> in, uint8_
   }
   if (wire.crc != header_crc(in.data())) return Error(Errc::protocol_error, "the header's checksum is wrong");
   if (wire.version < kVersionMin || wire.version > highest_version) {
-    return Error(Errc::unsupported,
-                 fmt::format("SRPC version {} is not one of {} to {}", wire.version, kVersionMin, highest_version));
+    return Error(Errc::unsupported, fmt::format("SRPC version {} is not in the supported range {} to {}", wire.version,
+                                                kVersionMin, highest_version));
   }
   if (wire.kind < static_cast<uint8_t>(Kind::hello) || wire.kind > kLastKind) {
     return Error(Errc::protocol_error, fmt::format("unknown kind of message: {}", wire.kind));
@@ -109,7 +109,7 @@ Result<Header> decode_header(std::span<const std::byte, kHeaderBytes> in, uint8_
   if (pad_shift > kMaxWindowShift || window_shift > kMaxWindowShift || (wire.flags & 0x0f00 & ~kFlags) != 0 ||
       (names_memory && kind != Kind::request) || ((elsewhere || unchecked) && wire.data_bytes == 0) ||
       (extensions & ~may_have) != 0) {
-    return Error(Errc::protocol_error, fmt::format("impossible flags: {:#06x}", wire.flags.get()));
+    return Error(Errc::protocol_error, fmt::format("invalid flags: {:#06x}", wire.flags.get()));
   }
   Header header;
   header.version = wire.version;

@@ -47,7 +47,7 @@ class Keys(unittest.TestCase):
         self.assertIn("--key-file FILE", done.stderr)
         other = node.folder / "other"
         other.write_text(secrets.token_hex(32))
-        self.assertIn("aren't the server's", self.ping(node, "--key-file", other).stderr)
+        self.assertIn("don't match the server's", self.ping(node, "--key-file", other).stderr)
         self.assertGreaterEqual(node.metric("srpc_server_connections_closed_total", reason="not_authenticated"), 2)
 
     def test_the_key_is_changed_in_three_steps(self):
@@ -91,7 +91,7 @@ class Keys(unittest.TestCase):
         (node.data / "cluster_key").write_text("secret\n")
         done = subprocess.run(node.arguments(), capture_output=True, text=True, check=False, timeout=60)
         self.assertEqual(done.returncode, 1)
-        self.assertIn("cluster_key has no key in line 1", done.stderr)
+        self.assertIn("cluster_key has an invalid key in line 1", done.stderr)
         self.assertNotIn("secret", done.stderr)
 
 

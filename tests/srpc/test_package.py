@@ -48,7 +48,7 @@ class Package(unittest.TestCase):
         server = self.start("echo", "serve", "127.0.0.1:0")
         self.assertEqual(self.example("echo", "say", "hello", server.address).stdout, "hellohello\n")
         refused = self.example("echo", "say", "", server.address, check=False)
-        self.assertEqual((refused.returncode, refused.stdout), (1, "echo: invalid_argument: nothing to say\n"))
+        self.assertEqual((refused.returncode, refused.stdout), (1, "echo: invalid_argument: the request is empty\n"))
         self.assertEqual(server.stop()[0], 0)
 
     def test_key_value_and_four_threads(self):

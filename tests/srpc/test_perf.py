@@ -89,14 +89,14 @@ class Tls(Perf):
         tcp = ("--transport", "tcp", *SECONDS)
         address = self.serve("--tls")
         self.assert_fails(self.run_program("client", address, *tcp, "--key-file", self.right), 1,
-                          "this server takes TLS only", "--tls")
-        self.assert_fails(self.run_program("client", address, *tcp), 1, "this server takes TLS only")
+                          "this server requires TLS", "--tls")
+        self.assert_fails(self.run_program("client", address, *tcp), 1, "this server requires TLS")
         self.assert_fails(self.run_program("client", address, *tcp, "--tls", "--key-file", self.wrong), 1,
-                          "aren't the server's")
+                          "don't match the server's")
         plain = self.serve()
         self.assert_fails(self.run_program("client", plain, *tcp, "--tls", "--key-file", self.right), 1,
-                          "the server takes no TLS")
-        self.assert_fails(self.run_program("client", plain, *tcp, "--key-file", self.wrong), 1, "aren't the server's")
+                          "the server does not accept TLS")
+        self.assert_fails(self.run_program("client", plain, *tcp, "--key-file", self.wrong), 1, "don't match the server's")
 
     def test_tls_needs_a_key(self):
         for arguments in (("server",), ("client", "127.0.0.1:1"), ("sweep",)):
@@ -330,7 +330,7 @@ class Load(Perf):
             self.assertEqual(rates, sorted(rates))
             self.assertEqual(rates[0], 10)
         else:
-            self.assert_fails(done, 1, "no call was answered while it was measured")
+            self.assert_fails(done, 1, "no call completed during the measurement")
 
     def test_wrong_usage(self):
         for arguments in (("--rates", "0"), ("--rates", "x"), ("--modes", "fast"), ("--size", "1,2"), ("--depth", "1,2"),

@@ -53,7 +53,7 @@ class Ping(srpc.ProgramTest):
                 self.assertEqual(said["poll_group"], group)
                 self.assertEqual(said["transport"], "tcp" if transport == "tcp" else "shm")
         done = self.run_program(self.server.address, "--poll-group", 2)
-        self.assert_fails(done, 1, "poll group 2 doesn't exist: there are 2", "below the number")
+        self.assert_fails(done, 1, "poll group 2 doesn't exist: there are 2", "below the server's number")
 
     def test_names_are_resolved(self):
         port = self.server.address.rsplit(":", 1)[1]
@@ -81,7 +81,7 @@ class Ping(srpc.ProgramTest):
         self.assert_fails(self.run_program(closing.address), 4, "not an SRPC server")
         silent = srpc.OtherServer(None)
         self.addCleanup(silent.close)
-        self.assert_fails(self.run_program(silent.address, "--timeout", "300ms"), 4, "within 300ms", "didn't say hello")
+        self.assert_fails(self.run_program(silent.address, "--timeout", "300ms"), 4, "within 300ms", "sent no hello")
 
     def test_a_server_that_hangs(self):
         server = srpc.perf_server()
@@ -103,15 +103,15 @@ class Ping(srpc.ProgramTest):
             where = (server.address, "--transport", transport, "-c", 1)
             self.assertEqual(self.run_program(*where, "--key-file", right).returncode, 0)
             self.assert_fails(self.run_program(*where), 1, "not_authenticated", "--key-file FILE")
-            self.assert_fails(self.run_program(*where, "--key-file", wrong), 1, "aren't the server's")
+            self.assert_fails(self.run_program(*where, "--key-file", wrong), 1, "don't match the server's")
         # While keys are changed both are accepted, and the first one proves.
         both = folder / "both"
         both.write_text(wrong.read_text() + right.read_text())
-        self.assert_fails(self.run_program(server.address, "-c", 1, "--key-file", both), 1, "aren't the server's")
+        self.assert_fails(self.run_program(server.address, "-c", 1, "--key-file", both), 1, "don't match the server's")
         both.write_text(right.read_text() + wrong.read_text())
         self.assertEqual(self.run_program(server.address, "-c", 1, "--key-file", both).returncode, 0)
         # An open server has nothing to prove with.
-        self.assert_fails(self.run_program(self.server.address, "-c", 1, "--key-file", right), 1, "or it has none")
+        self.assert_fails(self.run_program(self.server.address, "-c", 1, "--key-file", right), 1, "or the server has none")
         said = self.assert_fails(self.run_program(server.address, "--json"), 1)
         self.assertEqual(json.loads(said)["error"]["code"], "unauthenticated")
 
@@ -125,20 +125,20 @@ class Ping(srpc.ProgramTest):
         told = self.run_program(*where, "--tls", "--key-file", right, "--json")
         self.assertEqual(told.returncode, 0, told.stderr)
         self.assertEqual(json.loads(told.stdout)["transport"], "tls")
-        self.assert_fails(self.run_program(*where, "--key-file", right), 1, "this server takes TLS only", "--tls")
-        self.assert_fails(self.run_program(*where, "--tls", "--key-file", wrong), 1, "aren't the server's")
+        self.assert_fails(self.run_program(*where, "--key-file", right), 1, "this server requires TLS", "--tls")
+        self.assert_fails(self.run_program(*where, "--tls", "--key-file", wrong), 1, "don't match the server's")
         # What stays on the machine isn't encrypted.
         near = self.run_program(server.address, "-c", 1, "--tls", "--key-file", right, "--json")
         self.assertEqual(json.loads(near.stdout)["transport"], "shm")
         self.assert_fails(self.run_program(self.server.address, "--transport", "tcp", "--tls", "--key-file", right), 1,
-                          "the server takes no TLS")
+                          "the server does not accept TLS")
         self.assert_fails(self.run_program(*where, "--tls"), 2, "--key-file")
 
     def test_key_files_that_are_none(self):
         folder = pathlib.Path(tempfile.mkdtemp(prefix="srpc-keys-"))
         self.addCleanup(shutil.rmtree, folder)
         bad = folder / "bad"
-        for text, message in (("", "has no key"), ("secret\n", "line 1: a key is a line of 64 hexadecimal digits")):
+        for text, message in (("", "has no key"), ("secret\n", "line 1: each key must be a line of 64 hexadecimal digits")):
             bad.write_text(text)
             said = self.assert_fails(self.run_program("--key-file", bad), 2, str(bad), message)
             self.assertNotIn("secret", said)

@@ -122,7 +122,7 @@ void CrossEndpoint::deliver() {
   if (!nothing_comes || told_closed_) return;
   told_closed_ = true;
   told_peer_ = true;  // if not, it has closed itself
-  if (std::exchange(open_, false)) close_ = {CloseReason::peer_closed, peer_ + " ended the connection"};
+  if (std::exchange(open_, false)) close_ = {CloseReason::peer_closed, peer_ + " closed the connection"};
   inbox_.clear();
   events_->on_closed(close_);
 }

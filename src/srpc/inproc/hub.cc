@@ -49,7 +49,7 @@ class HubConnector final : public Connector {
   };
 
   Result<std::unique_ptr<Endpoint>> connect_locally(Hub::Slot& slot) {
-    if (slot.server == nullptr) return Error(Errc::unavailable, "nobody serves this poll group");
+    if (slot.server == nullptr) return Error(Errc::unavailable, "no server is running for this poll group");
     auto [ours, theirs] = LocalEndpoint::make_pair(from_.reactor, address_);
     slot.server->accept(std::move(theirs));
     return std::unique_ptr<Endpoint>(std::move(ours));

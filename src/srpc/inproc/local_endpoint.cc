@@ -85,7 +85,7 @@ void LocalEndpoint::deliver() {
     open_ = false;
     inbox_.clear();
     inbox_bytes_ = 0;
-    if (close_.reason == CloseReason::none) close_ = {CloseReason::peer_closed, name_ + " ended the connection"};
+    if (close_.reason == CloseReason::none) close_ = {CloseReason::peer_closed, name_ + " closed the connection"};
     events_->on_closed(close_);
   }
 }

@@ -24,25 +24,25 @@ std::string cure_of(const VerbError& error) {
     case Verb::get_device_list:
     case Verb::open_device:
       if (error.error == EACCES || error.error == EPERM) return "give this user access to /dev/infiniband/uverbs*";
-      if (error.error == ENODEV) return "'rdma link' shows what there is";
+      if (error.error == ENODEV) return "'rdma link' lists the available devices";
       return "check that the device's kernel module is loaded and rdma-core has its provider (ibverbs-providers)";
     case Verb::reg_mr:
       return fmt::format(
-          "the limit of locked memory is {} (raise it: 'ulimit -l unlimited', LimitMEMLOCK=infinity, "
-          "in a container --ulimit memlock=-1), or the device has no more keys",
+          "the locked memory limit is {} (raise it: 'ulimit -l unlimited', LimitMEMLOCK=infinity, in a container "
+          "--ulimit memlock=-1), or the device has run out of memory keys",
           locked_memory_limit());
     case Verb::alloc_pd:
     case Verb::create_comp_channel:
     case Verb::create_cq:
     case Verb::create_qp:
-      return fmt::format("the device's limits ('rdma resource show'), or that of locked memory, {}",
+      return fmt::format("check the device's limits ('rdma resource show') and the locked memory limit, which is {}",
                          locked_memory_limit());
     case Verb::create_event_channel:
       if (error.error == EACCES || error.error == EPERM) return "give this user access to /dev/infiniband/rdma_cm";
       return "check that the kernel module rdma_ucm is loaded";
     case Verb::resolve_addr:
     case Verb::modify_qp_rtr:
-      return "no way to the peer's address through this port";
+      return "there is no route to the peer's address through this port";
     default:
       return "";
   }

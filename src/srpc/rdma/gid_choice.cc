@@ -61,8 +61,9 @@ uint32_t roce_path_mtu(const PortFacts& facts) {
 std::string mtu_note(const PortFacts& facts, uint32_t path_mtu_bytes) {
   const uint32_t possible = facts.max_mtu_bytes == 0 ? kLargestMtuBytes : facts.max_mtu_bytes;
   if (facts.netdev_mtu_bytes == 0 || path_mtu_bytes >= possible) return "";
-  return fmt::format("MTU {} of {} possible: 'ip link set {} mtu {}', if the switches carry it", path_mtu_bytes,
-                     possible, netdev_or(facts, "INTERFACE"), std::max(possible + kRoceOverheadBytes, 4200U));
+  return fmt::format("the MTU is {}, but {} is possible: 'ip link set {} mtu {}', if the switches support it",
+                     path_mtu_bytes, possible, netdev_or(facts, "INTERFACE"),
+                     std::max(possible + kRoceOverheadBytes, 4200U));
 }
 
 std::expected<GidChoice, NoGid> choose_roce(const PortFacts& facts, const Address& wanted) {
@@ -86,7 +87,7 @@ std::expected<GidChoice, NoGid> choose_roce(const PortFacts& facts, const Addres
     if (any_v2) {
       return refuse(facts, GidProblem::wrong_address,
                     fmt::format("no RoCEv2 GID has the address {}", gid_text(*address)),
-                    fmt::format("listen on an address of {}, or give it this one: 'ip address add {}/PREFIX dev {}'",
+                    fmt::format("listen on an address of {}, or add this address: 'ip address add {}/PREFIX dev {}'",
                                 netdev, gid_text(*address), netdev));
     }
     if (any_v1) {
@@ -122,7 +123,8 @@ std::expected<GidChoice, NoGid> choose_iwarp(const PortFacts& facts, const Addre
   const auto address = gid_of(wanted);
   const auto found = address ? std::ranges::find(facts.addresses, *address) : facts.addresses.begin();
   if (found == facts.addresses.end()) {
-    return refuse(facts, GidProblem::wrong_address, fmt::format("its interface hasn't {}", gid_text(*address)),
+    return refuse(facts, GidProblem::wrong_address,
+                  fmt::format("its interface does not have the address {}", gid_text(*address)),
                   fmt::format("listen on an address of {}", netdev));
   }
   return GidChoice{.gid = *found,
@@ -156,7 +158,7 @@ std::expected<GidChoice, NoGid> choose_gid(const PortFacts& facts, const Address
   if (facts.state != PortState::active && facts.state != PortState::active_defer) {
     const bool fabric = facts.link_layer == LinkLayer::infiniband;
     return refuse(facts, GidProblem::port_down, fmt::format("the port is {}", port_state_name(facts.state)),
-                  fabric ? std::string("check the cable, and that a subnet manager (opensm) runs in the fabric")
+                  fabric ? std::string("check the cable, and that a subnet manager (opensm) is running in the fabric")
                          : fmt::format("check the cable, then 'ip link set {} up'", netdev_or(facts, "INTERFACE")));
   }
   if (facts.iwarp) return choose_iwarp(facts, wanted);
@@ -166,7 +168,7 @@ std::expected<GidChoice, NoGid> choose_gid(const PortFacts& facts, const Address
     case LinkLayer::infiniband:
       if (facts.gids.empty()) {
         return refuse(facts, GidProblem::no_gid, "it has no GID",
-                      "check that a subnet manager (opensm) runs in the fabric");
+                      "check that a subnet manager (opensm) is running in the fabric");
       }
       return GidChoice{.index = facts.gids.front().index,
                        .type = GidType::infiniband,
@@ -177,7 +179,7 @@ std::expected<GidChoice, NoGid> choose_gid(const PortFacts& facts, const Address
       break;
   }
   return refuse(facts, GidProblem::unknown_link_layer, "it is neither Ethernet nor InfiniBand",
-                "use another device: SRPC doesn't know this kind");
+                "use another device: SRPC doesn't support this link layer");
 }
 
 uint32_t roce_mtu_for(uint32_t netdev_mtu_bytes) {
@@ -220,7 +222,7 @@ std::string_view gid_type_name(GidType type) {
 std::string_view port_state_name(PortState state) {
   switch (state) {
     case PortState::no_port:
-      return "not there";
+      return "absent";
     case PortState::down:
       return "down";
     case PortState::init:

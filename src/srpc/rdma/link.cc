@@ -22,9 +22,9 @@ std::string_view meaning_of(CompletionStatus status) {
     case CompletionStatus::retries_exceeded:
       return " (the peer is gone, or the link is down)";
     case CompletionStatus::remote_access:
-      return " (the peer has named memory that isn't open to us)";
+      return " (the peer specified memory that this side can't access)";
     case CompletionStatus::flushed:
-      return " (the device has ended the queue pair)";
+      return " (the queue pair is in the error state)";
     case CompletionStatus::rnr_retries_exceeded:
       return " (the peer doesn't post receives)";
     default:
@@ -256,7 +256,7 @@ void Link::on_shared_receive(uint32_t slot, const WorkCompletion& completion) {
     if (session_->credits.may_have_sent(arrived_count_)) {
       taken = on_received(slot, completion.bytes);
     } else {
-      fail(rail_.device().name() + ": the peer sent more than it may");
+      fail(rail_.device().name() + ": the peer sent more data than allowed");
     }
   }
   if (!taken) (void)shared_->post(slot);
@@ -264,15 +264,15 @@ void Link::on_shared_receive(uint32_t slot, const WorkCompletion& completion) {
 
 std::string_view Link::check(const SlotHeader& header, uint32_t bytes) {
   if (header.bytes.get() != bytes - sizeof header || (header.flags & ~SlotHeader::kEnd) != 0) {
-    return "sent a header that makes no sense";
+    return "sent an invalid header";
   }
-  if (!session_->credits.paid(header.credits)) return "gave back more credits than it had";
-  return end_received_ && header.bytes.get() > 0 ? "sent more after its end" : "";
+  if (!session_->credits.paid(header.credits)) return "returned more credits than it had";
+  return end_received_ && header.bytes.get() > 0 ? "sent data after closing the stream" : "";
 }
 
 bool Link::on_received(uint32_t slot, uint32_t bytes) {
   SlotHeader header;
-  std::string_view nonsense = "sent less than a header";
+  std::string_view nonsense = "sent a truncated header";
   if (bytes >= sizeof header) {
     // cairn-allow(memcpy): framing, never payload
     std::memcpy(&header, receive_slot(slot).data(), sizeof header);

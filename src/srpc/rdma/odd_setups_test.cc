@@ -137,8 +137,8 @@ TEST_F(Limits, OfMemoryRegions) {
   const auto of_server = [](const std::string& line) { return line.find("clients of ") != std::string::npos; };
   EXPECT_EQ(std::ranges::count_if(lines, of_server), 1);
   EXPECT_THAT(*std::ranges::find_if(lines, of_server),
-              AllOf(HasSubstr("fake0 port 1: ibv_reg_mr: Cannot allocate memory"),
-                    HasSubstr("limit of locked memory is"), HasSubstr("ulimit -l unlimited")));
+              AllOf(HasSubstr("fake0 port 1: ibv_reg_mr: Cannot allocate memory"), HasSubstr("locked memory limit is"),
+                    HasSubstr("ulimit -l unlimited")));
   for (Channel* channel : all) EXPECT_EQ(echo(*channel, 5, 10'000), 0);
   EXPECT_EQ(client->host->metrics.errors.value(), 0U);
   there->verbs.fail_calls(Verb::reg_mr, 0);

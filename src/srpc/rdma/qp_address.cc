@@ -15,18 +15,18 @@ constexpr uint32_t k24Bits = 0xffffff;
 
 std::string_view network_name(uint8_t link_layer) {
   constexpr std::array<std::string_view, 4> kNames = {"nothing", "InfiniBand", "RoCE", "iWARP"};
-  return link_layer < kNames.size() ? kNames[link_layer] : "something newer";
+  return link_layer < kNames.size() ? kNames[link_layer] : "an unknown link layer";
 }
 
 Error nonsense(std::string_view what, uint64_t value) {
-  return {Errc::protocol_error, fmt::format("rdma: the peer's {} is {}, which can't be", what, value)};
+  return {Errc::protocol_error, fmt::format("rdma: the peer's {} has the invalid value {}", what, value)};
 }
 
 }  // namespace
 
 Result<void> check_remote(const QpAddress& remote, const QpAddress& mine) {
   if (remote.version != QpAddress::kVersion) {
-    return Error(Errc::unsupported, fmt::format("rdma: the peer's address is of version {}, this side knows {}",
+    return Error(Errc::unsupported, fmt::format("rdma: the peer's address has version {}, but this side supports {}",
                                                 remote.version, QpAddress::kVersion));
   }
   if (remote.link_layer != mine.link_layer) {
@@ -34,7 +34,7 @@ Result<void> check_remote(const QpAddress& remote, const QpAddress& mine) {
                                                 network_name(mine.link_layer), network_name(remote.link_layer)));
   }
   if (remote.qpn.get() == 0 || remote.qpn.get() > k24Bits) return nonsense("queue pair", remote.qpn);
-  if (remote.psn.get() > k24Bits) return nonsense("packet number", remote.psn);
+  if (remote.psn.get() > k24Bits) return nonsense("packet sequence number", remote.psn);
   if (remote.slots.get() < kMinSlots || remote.slots.get() > kMaxSlots) return nonsense("slot count", remote.slots);
   if (remote.slot_bytes.get() < kMinSlotBytes || remote.slot_bytes.get() > kMaxSlotBytes) {
     return nonsense("slot size", remote.slot_bytes);

@@ -150,7 +150,7 @@ void Rail::make_shared() {
     return;
   }
   next_shared_ = now + kSharedRetry;
-  LOG(warn, "srpc: {}; its connections don't share receives", device_.explain(made.error()).message());
+  LOG(warn, "srpc: {}; its connections don't use a shared receive queue", device_.explain(made.error()).message());
 }
 
 size_t Rail::poll(size_t budget, bool& drained) {

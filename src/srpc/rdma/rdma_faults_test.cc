@@ -458,10 +458,10 @@ TEST_P(RdmaHostile, NonsenseEndsItsConnection) {
     SlotHeader header;
     std::string_view text;
   } cases[] = {
-      {"header that makes no sense", {.bytes = 4}, "abc"},
-      {"header that makes no sense", {.bytes = 2}, "abc"},
-      {"header that makes no sense", {.bytes = 65535}, "abc"},
-      {"header that makes no sense", {.bytes = 3, .flags = 2}, "abc"},
+      {"an invalid header", {.bytes = 4}, "abc"},
+      {"an invalid header", {.bytes = 2}, "abc"},
+      {"an invalid header", {.bytes = 65535}, "abc"},
+      {"an invalid header", {.bytes = 3, .flags = 2}, "abc"},
       {"more credits than it had", {.bytes = 3, .credits = 1}, "abc"},
       {"more credits than it had", {.credits = 65535}, ""},
   };
@@ -474,7 +474,7 @@ TEST_P(RdmaHostile, NonsenseEndsItsConnection) {
   Talker* s = connect_raw();
   send(std::as_bytes(std::span("1234567")).first(7));
   EXPECT_TRUE(until([&] { return s->failed.has_value(); }));
-  EXPECT_THAT(s->failed.value_or(""), HasSubstr("less than a header"));
+  EXPECT_THAT(s->failed.value_or(""), HasSubstr("a truncated header"));
   s = connect_raw();
   send({.bytes = 3}, "abc");
   send({.flags = SlotHeader::kEnd});

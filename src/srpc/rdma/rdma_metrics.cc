@@ -10,7 +10,7 @@ namespace cairn::srpc::rdma {
 namespace {
 
 constexpr std::string_view kFailures = "srpc_rdma_setup_failures_total";
-constexpr std::string_view kFailuresHelp = "Rails on which a connection couldn't be set up";
+constexpr std::string_view kFailuresHelp = "Rails on which connection setup failed";
 
 constexpr std::array<std::string_view, 6> kGidProblems = {"port_down",    "no_netdev",     "no_gid",
                                                           "only_roce_v1", "wrong_address", "unknown_link_layer"};
@@ -18,33 +18,33 @@ constexpr std::array<std::string_view, 6> kGidProblems = {"port_down",    "no_ne
 }  // namespace
 
 RdmaMetrics::RdmaMetrics(Registry& registry)
-    : queue_pairs(registry.gauge("srpc_rdma_queue_pairs", "Queue pairs, those that are being taken down included")),
-      memory_regions(registry.gauge("srpc_rdma_memory_regions", "Memory regions of slots")),
-      registered_bytes(registry.gauge("srpc_rdma_registered_bytes", "Memory registered for slots")),
-      rails_up(registry.gauge("srpc_rdma_rails_up", "Rails whose port is up, as far as is known")),
-      shared_slots(registry.gauge("srpc_rdma_shared_slots", "Slots that the connections of a server share")),
-      shared_slots_granted(
-          registry.gauge("srpc_rdma_shared_slots_granted", "Those of them that clients may fill or have filled")),
+    : queue_pairs(registry.gauge("srpc_rdma_queue_pairs", "Queue pairs, including those being destroyed")),
+      memory_regions(registry.gauge("srpc_rdma_memory_regions", "Memory regions registered for message slots")),
+      registered_bytes(registry.gauge("srpc_rdma_registered_bytes", "Bytes registered for message slots")),
+      rails_up(registry.gauge("srpc_rdma_rails_up", "Rails whose port was last seen up")),
+      shared_slots(registry.gauge("srpc_rdma_shared_slots", "Receive slots shared by a server's connections")),
+      shared_slots_granted(registry.gauge("srpc_rdma_shared_slots_granted",
+                                          "Shared receive slots granted to clients or filled by them")),
       shared_shortages(registry.counter("srpc_rdma_shared_shortages_total",
-                                        "Connections that got slots of their own, since no shared ones were left")),
+                                        "Connections that got private slots because no shared ones were left")),
       sends(registry.counter("srpc_rdma_sends_total", "SENDs posted")),
-      send_bytes(registry.counter("srpc_rdma_send_bytes_total", "Bytes of streams in them")),
+      send_bytes(registry.counter("srpc_rdma_send_bytes_total", "Stream bytes sent in SENDs")),
       receives(registry.counter("srpc_rdma_receives_total", "SENDs received")),
-      receive_bytes(registry.counter("srpc_rdma_receive_bytes_total", "Bytes of streams in them")),
+      receive_bytes(registry.counter("srpc_rdma_receive_bytes_total", "Stream bytes received in SENDs")),
       reads(registry.counter("srpc_rdma_reads_total", "READs posted")),
       read_bytes(registry.counter("srpc_rdma_read_bytes_total", "Bytes of payload read from clients")),
       writes(registry.counter("srpc_rdma_writes_total", "WRITEs posted")),
       write_bytes(registry.counter("srpc_rdma_write_bytes_total", "Bytes of payload written to clients")),
-      bare_credits(registry.counter("srpc_rdma_bare_credits_total", "SENDs of nothing but credits")),
+      bare_credits(registry.counter("srpc_rdma_bare_credits_total", "SENDs that carried only credits")),
       credit_stalls(registry.counter("srpc_rdma_credit_stalls_total",
-                                     "Times a stream waited for credits of its peer or for a slot of its own")),
+                                     "Times a stream waited for peer credits or a free send slot")),
       one_sided_stalls(registry.counter("srpc_rdma_one_sided_stalls_total",
-                                        "Times a stream waited for a payload to be posted before it")),
-      events(registry.counter("srpc_rdma_events_total", "Completion events taken")),
-      polls(registry.counter("srpc_rdma_polls_total", "Looks into completion queues that found something")),
+                                        "Times a stream waited for an earlier payload transfer to be posted")),
+      events(registry.counter("srpc_rdma_events_total", "Completion events received")),
+      polls(registry.counter("srpc_rdma_polls_total", "Completion queue polls that returned completions")),
       port_losses(registry.counter("srpc_rdma_port_losses_total", "Times a port went down")),
       abandoned(registry.counter("srpc_rdma_abandoned_total",
-                                 "Queue pairs that couldn't be destroyed, whose memory is kept for good")) {
+                                 "Queue pairs that couldn't be destroyed and whose memory is never freed")) {
   for (size_t i = 1; i < kStatuses; ++i) {
     const std::string_view name = status_name(static_cast<CompletionStatus>(i));
     statuses_[i] = &registry.counter("srpc_rdma_failed_completions_total", "Completions with an error, by status",

@@ -41,7 +41,8 @@ class RdmaPollGroup::Pending final : public PendingLink {
     TRY(check_remote(remote, local_));
     const bool asked = link_->role() == Role::client && remote.has(QpAddress::kManaged);
     if (asked && (!local_.has(QpAddress::kManageable) || remote.port.get() == 0)) {
-      return Error(Errc::protocol_error, "rdma: the peer waits for a connection manager that can't reach it");
+      return Error(Errc::protocol_error,
+                   "rdma: the peer expects a connection through the connection manager, which can't reach it");
     }
     if (auto connected = group_.connect(*link_, remote); !connected) {
       group_.metrics_.setup_failed(connected.error());
@@ -169,7 +170,7 @@ void RdmaPollGroup::on_completion(const WorkCompletion& completion) {
 }
 
 void RdmaPollGroup::on_rail_failed(Rail& rail, const std::string& why) {
-  LOG(warn, "srpc: {}; its RDMA connections end", why);
+  LOG(warn, "srpc: {}; closing its RDMA connections", why);
   std::vector<Link*> over_it;
   for (const auto& [number, link] : links_) {
     if (&link->rail() == &rail) over_it.push_back(link);
@@ -277,7 +278,8 @@ void RdmaPollGroup::end(Dying dying) {
   // A poll in the ring may hold the file open for a moment more.
   if (dying.socket) ::shutdown(dying.socket.get(), SHUT_RDWR);
   if (const auto destroyed = link->destroy(); !destroyed) {
-    LOG(error, "srpc: {}; what it may still reach is kept", link->rail().device().explain(destroyed.error()).message());
+    LOG(error, "srpc: {}; the queue pair's memory stays allocated because the device may still access it",
+        link->rail().device().explain(destroyed.error()).message());
     metrics_.abandoned.add();
     abandoned_.push_back(std::move(link));
   }

@@ -55,7 +55,7 @@ void RdmaStream::on_poll_in(bool hung_up) {
   do {
     n = ::recv(socket_.get(), &byte, 1, MSG_DONTWAIT);
   } while (n < 0 && errno == EINTR);
-  if (n > 0) link_->fail("the peer talks over TCP again");
+  if (n > 0) link_->fail("the peer sent TCP data after the switch to RDMA");
   if (!hung_up && (n > 0 || (n < 0 && errno == EAGAIN))) return;
   hang_up_due_ = true;
   on_link_news();
@@ -73,7 +73,7 @@ stream::Moved RdmaStream::receive(std::span<iovec> vectors) {
 
 stream::Moved RdmaStream::send(std::span<iovec> vectors) {
   if (link_->failed()) return failure();
-  if (hung_up_) return {How::failed, 0, "rdma: the other process has ended"};
+  if (hung_up_) return {How::failed, 0, "rdma: the peer process has exited"};
   if (const size_t n = link_->send(vectors); n > 0) return {How::some, n};
   if (link_->failed()) return failure();
   blocked_ = true;
@@ -104,7 +104,7 @@ void RdmaStream::keep(std::vector<mem::BufChain>&& memory) {
 void RdmaStream::begin(std::unique_ptr<stream::Transfer> transfer) {
   ASSERT(link_->role() == Role::server);
   if (!link_->one_sided().begin(std::move(transfer))) {
-    link_->fail(link_->rail().device().name() + ": payload in memory that isn't registered");
+    link_->fail(link_->rail().device().name() + ": the payload is in unregistered memory");
   }
 }
 

@@ -475,7 +475,7 @@ TEST_P(RdmaPayload, UnregisteredMemoryOfTheServerEndsTheConnection) {
     return 0;
   });
   EXPECT_TRUE(until([&] { return s->failed.has_value(); }));
-  EXPECT_THAT(*s->failed, ::testing::HasSubstr("isn't registered"));
+  EXPECT_THAT(*s->failed, ::testing::HasSubstr("unregistered memory"));
   EXPECT_EQ(done.failed, 1);
 }
 
@@ -543,7 +543,7 @@ TEST_P(RdmaSocket, ItsEndIsTheStreamsEndBehindWhatHadArrived) {
     s->say("nobody there");
     return 0;
   });
-  EXPECT_THAT(s->send_failed.value_or(""), ::testing::HasSubstr("ended"));
+  EXPECT_THAT(s->send_failed.value_or(""), ::testing::HasSubstr("exited"));
 }
 
 TEST_P(RdmaSocket, NothingIsSaidOnItAnyMore) {

@@ -215,7 +215,7 @@ TEST_F(SharedReceivesTest, DevicesThatCannot) {
     works();
     const std::string log = ::testing::internal::GetCapturedStderr();
     EXPECT_THAT(log, HasSubstr("fake0 port 1: " + std::string(verb_name(verb)) + ": Cannot allocate memory"));
-    EXPECT_EQ(log.find("share receives"), log.rfind("share receives"));
+    EXPECT_EQ(log.find("shared receive queue"), log.rfind("shared receive queue"));
     talkers.clear();
     client.close();
     server.close();

@@ -20,7 +20,7 @@ bool UpgradeHistory::is_news(std::string_view line) {
 void UpgradeHistory::failed(Time now, std::string_view problem) {
   back_off(now);
   if (!is_news(problem)) return;
-  constexpr std::string_view kLine = "srpc: {}: TCP instead of RDMA: {}; RDMA is tried again later";
+  constexpr std::string_view kLine = "srpc: {}: TCP instead of RDMA: {}; RDMA will be retried later";
   if (expected_) {
     LOG(warn, kLine, whom_, problem);
   } else {
@@ -42,7 +42,7 @@ void UpgradeHistory::succeeded(std::string_view rail) {
 void UpgradeHistory::broke(Time now, Duration lived, std::string_view problem) {
   // Else a way on which only small messages arrive would cost a connection each time.
   if (lived < retry_.first) back_off(now);
-  if (is_news(problem)) LOG(warn, "srpc: {}: the RDMA link is lost: {}; on with TCP", whom_, problem);
+  if (is_news(problem)) LOG(warn, "srpc: {}: the RDMA link is lost: {}; falling back to TCP", whom_, problem);
 }
 
 }  // namespace cairn::srpc::rdma

@@ -97,7 +97,7 @@ TEST_F(UpgradeLog, NamesDevicePortCallAndCureOnce) {
   });
   EXPECT_THAT(first, ElementsAre(AllOf(HasSubstr(" warn"), HasSubstr(server_name), HasSubstr("fake0 port 1: "),
                                        HasSubstr("ibv_create_qp: Cannot allocate memory"),
-                                       HasSubstr("'rdma resource show'"), HasSubstr("tried again later"))));
+                                       HasSubstr("'rdma resource show'"), HasSubstr("retried later"))));
   // Something else stands in the way.
   const auto second = logged([&] {
     client->verbs.set_port(*client->rails[0], PortState::down);

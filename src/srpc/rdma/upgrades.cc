@@ -8,12 +8,12 @@ namespace cairn::srpc::rdma {
 namespace {
 
 Counter& fallbacks(Registry& registry, std::string_view reason) {
-  return registry.counter("srpc_rdma_fallbacks_total", "Attempts to go over to RDMA that ended with TCP",
+  return registry.counter("srpc_rdma_fallbacks_total", "RDMA upgrades that fell back to TCP",
                           fmt::format("reason=\"{}\"", reason));
 }
 
 Gauge& connections(Registry& registry, std::string_view transport) {
-  return registry.gauge("srpc_upgradable_connections", "Connections that can go over to RDMA, by what carries them now",
+  return registry.gauge("srpc_upgradable_connections", "Connections that can be upgraded to RDMA, by current transport",
                         fmt::format("transport=\"{}\"", transport));
 }
 
@@ -26,7 +26,7 @@ Upgrades::Upgrades(Loop& loop, Registry& registry, const std::string& name, Upgr
       peer_fallbacks_(&fallbacks(registry, "peer")),
       proof_fallbacks_(&fallbacks(registry, "no_way")),
       other_fallbacks_(&fallbacks(registry, "unavailable")),
-      link_losses_(registry.counter("srpc_rdma_links_lost_total", "RDMA links that broke while they carried messages")),
+      link_losses_(registry.counter("srpc_rdma_links_lost_total", "RDMA links that failed while in use")),
       over_tcp_(connections(registry, "tcp")),
       over_rdma_(connections(registry, "rdma")) {
   for (size_t i = 0; i < kVerbs; ++i) verb_fallbacks_[i] = &fallbacks(registry, verb_name(static_cast<Verb>(i)));

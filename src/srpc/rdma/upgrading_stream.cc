@@ -31,13 +31,16 @@ std::string text_of(std::span<const std::byte> metadata) {
   return {reinterpret_cast<const char*>(metadata.data()), metadata.size()};
 }
 
-Error wrong_moment(std::string_view what) { return {Errc::protocol_error, fmt::format("{} at a wrong moment", what)}; }
+Error wrong_moment(std::string_view what) {
+  return {Errc::protocol_error, fmt::format("unexpected {} in this state of the RDMA upgrade", what)};
+}
 
 // Older peers say less; what is behind the fields that this version knows is newer.
 Result<QpAddress> address_in(std::span<const std::byte> metadata) {
   QpAddress address;
   if (metadata.size() < QpAddress::kFirstBytes) {
-    return Error(Errc::protocol_error, fmt::format("a queue pair's address of {} bytes", metadata.size()));
+    return Error(Errc::protocol_error,
+                 fmt::format("the queue pair address has an invalid size of {} bytes", metadata.size()));
   }
   // cairn-allow(memcpy): framing or metadata, never payload
   std::memcpy(&address, metadata.data(), std::min(metadata.size(), sizeof address));
@@ -45,7 +48,7 @@ Result<QpAddress> address_in(std::span<const std::byte> metadata) {
 }
 
 std::string how_it_ended(const Moved& moved) {
-  return moved.how == Moved::How::failed ? moved.error : "the peer has taken its queue pair down";
+  return moved.how == Moved::How::failed ? moved.error : "the peer has destroyed its queue pair";
 }
 
 }  // namespace
@@ -94,7 +97,7 @@ Result<void> UpgradingStream::on_control(const Header& header, std::span<const s
     case Kind::upgrade_switch:
       return on_switch(header, metadata, last);
     default:
-      return wrong_moment("a message of another kind");
+      return wrong_moment("message type");
   }
 }
 
@@ -122,7 +125,7 @@ void UpgradingStream::stay_with_tcp(std::string_view problem) {
 }
 
 Result<void> UpgradingStream::on_offer(std::span<const std::byte> metadata) {
-  if (is_client() || !agreed_ || state_ != State::plain) return wrong_moment("an offer of RDMA");
+  if (is_client() || !agreed_ || state_ != State::plain) return wrong_moment("RDMA offer");
   TRY(const QpAddress remote, address_in(metadata));
   broken_.clear();
   const Time now = upgrades_.loop().now();
@@ -169,7 +172,7 @@ void UpgradingStream::answer_no(const Error& why) {
 }
 
 Result<void> UpgradingStream::on_answer(const Header& header, std::span<const std::byte> metadata) {
-  if (!is_client() || state_ != State::offered) return wrong_moment("an answer about RDMA");
+  if (!is_client() || state_ != State::offered) return wrong_moment("response to an RDMA offer");
   const std::unique_ptr<PendingLink> link = std::move(link_);
   if (header.status != 0) {
     upgrades_.count_peers();
@@ -198,18 +201,18 @@ void UpgradingStream::give_up(const Error& why) {
 
 Result<void> UpgradingStream::on_switch(const Header& header, std::span<const std::byte> metadata, bool last) {
   if (header.status != 0) {
-    if (is_client() || state_ != State::accepted) return wrong_moment("an upgrade given up");
+    if (is_client() || state_ != State::accepted) return wrong_moment("cancellation");
     rdma_.reset();
     state_ = State::plain;
     upgrades_.count_peers();
     return {};
   }
-  if (!last || !metadata.empty()) return Error(Errc::protocol_error, "the switch to RDMA isn't the last thing on TCP");
+  if (!last || !metadata.empty()) return Error(Errc::protocol_error, "the peer sent TCP data after its switch message");
   if (is_client()) {
-    if (state_ != State::leaving || !sends_over_rdma_) return wrong_moment("a switch to RDMA");
+    if (state_ != State::leaving || !sends_over_rdma_) return wrong_moment("switch to RDMA");
   } else {
-    if (state_ != State::accepted) return wrong_moment("a switch to RDMA");
-    if (rdma_ != nullptr && proof_sent_ != kProofBytes) return wrong_moment("a switch to RDMA");
+    if (state_ != State::accepted) return wrong_moment("switch to RDMA");
+    if (rdma_ != nullptr && proof_sent_ != kProofBytes) return wrong_moment("switch to RDMA");
     state_ = State::leaving;
     left_on_tcp_ = events_->send_control(Kind::upgrade_switch, 0, {});
   }
@@ -286,7 +289,7 @@ bool UpgradingStream::receive_proof() {
     }
     if (!std::equal(room.begin(), room.begin() + static_cast<ptrdiff_t>(moved.bytes),
                     the_proof.begin() + static_cast<ptrdiff_t>(proof_received_))) {
-      link_failed("the peer sent something else than what shows that the way is open");
+      link_failed("the peer's first RDMA message is not the expected probe");
       return false;
     }
     proof_received_ += moved.bytes;
@@ -389,8 +392,9 @@ void UpgradingStream::timed_out() {
       return attempt();
     case State::proving:
       return give_up(
-          {Errc::unavailable, fmt::format("{} through {}; look at the way between the two (RoCEv2: UDP port 4791, MTU)",
-                                          kNoProof, rail_)});
+          {Errc::unavailable,
+           fmt::format("{} through {}; check the network path between the two hosts (RoCEv2: UDP port 4791, MTU)",
+                       kNoProof, rail_)});
     case State::leaving:
       return events_->on_receivable();
     case State::offered:

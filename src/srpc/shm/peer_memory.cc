@@ -19,7 +19,7 @@ Result<std::shared_ptr<PeerMemory>> PeerMemory::adopt(const Fd& memfd) {
   struct stat about{};
   if (fstat(memfd.get(), &about) != 0) return error_from_errno(errno, "shared memory: fstat");
   const auto size = static_cast<uint64_t>(about.st_size);
-  if (size == 0 || size > kMaxBytes) return Error(Errc::protocol_error, "shared memory: an impossible size");
+  if (size == 0 || size > kMaxBytes) return Error(Errc::protocol_error, "shared memory: invalid size");
   void* at = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, memfd.get(), 0);
   if (at == MAP_FAILED) return error_from_errno(errno, "shared memory: mmap of the client's memory");
   (void)madvise(at, size, MADV_DONTDUMP);

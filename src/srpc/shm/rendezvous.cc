@@ -42,7 +42,8 @@ struct Envelope {
 
 Result<std::pair<sockaddr_un, socklen_t>> abstract_address(const std::string& name) {
   sockaddr_un address{};
-  if (name.size() + 1 > sizeof address.sun_path) return Error(Errc::invalid_argument, "shared memory: a name too long");
+  if (name.size() + 1 > sizeof address.sun_path)
+    return Error(Errc::invalid_argument, "shared memory: the name is too long");
   address.sun_family = AF_UNIX;
   // cairn-allow(memcpy): a name, not payload
   std::memcpy(address.sun_path + 1, name.data(), name.size());
@@ -106,7 +107,7 @@ Result<Memfds> receive_memfds(const Fd& socket) {
   // It is sent in one piece, and so it comes.
   if (n != static_cast<ssize_t>(kHello.size()) || envelope.hello != kHello || descriptors.empty() ||
       descriptors.size() > 2) {
-    return Error(Errc::protocol_error, "shared memory: not the introduction of an SRPC client");
+    return Error(Errc::protocol_error, "shared memory: the peer is not an SRPC client");
   }
   Memfds memfds{std::move(descriptors[0]), {}};
   if (descriptors.size() == 2) memfds.memory = std::move(descriptors[1]);
@@ -158,7 +159,7 @@ Result<Fd> connect_to(const std::string& name) {
   TRY(const auto address, abstract_address(name));
   TRY(Fd socket, make_socket());
   if (::connect(socket.get(), reinterpret_cast<const sockaddr*>(&address.first), address.second) != 0) {
-    return Error(Errc::unavailable, "shared memory: nobody takes connections at '" + name + "'");
+    return Error(Errc::unavailable, "shared memory: no server is listening at '" + name + "'");
   }
   // Anybody may take a name.
   if (!is_trusted(socket)) {

@@ -65,18 +65,18 @@ Result<Segment> Segment::adopt(const Fd& memfd) {
   if (fstat(memfd.get(), &about) != 0) return error_from_errno(errno, "shared memory: fstat");
   const auto size = static_cast<uint64_t>(about.st_size);
   if (size < size_of(kMinRingBytes) || size > size_of(kMaxRingBytes)) {
-    return Error(Errc::protocol_error, "shared memory: a segment of a wrong size");
+    return Error(Errc::protocol_error, "shared memory: the segment has the wrong size");
   }
   // The size, which can't change, says what the header must say.
   const auto ring_bytes = static_cast<uint32_t>((size - kControlBytes) / 2);
   if (!is_ring_size(ring_bytes) || size_of(ring_bytes) != size) {
-    return Error(Errc::protocol_error, "shared memory: a segment of a wrong size");
+    return Error(Errc::protocol_error, "shared memory: the segment has the wrong size");
   }
   TRY(const auto memory, map(memfd.get(), size));
   Segment segment(memory, ring_bytes);
   const auto& header = *std::launder(reinterpret_cast<const SegmentHeader*>(memory.data()));
   if (header.magic != kSegmentMagic || header.version != kSegmentVersion || header.ring_bytes != ring_bytes) {
-    return Error(Errc::protocol_error, "shared memory: a segment of another version");
+    return Error(Errc::protocol_error, "shared memory: the segment has an unsupported version");
   }
   return segment;
 }

@@ -21,10 +21,10 @@ class ShmPollGroup final : public stream::StreamGroup {
                mem::Purpose requests = mem::Purpose::request)
       : StreamGroup(reactor, pool, requests, kHot),
         arena_(arena),
-        bells_(registry.counter("srpc_shm_bells_total", "System calls that woke the other side of shared memory")),
+        bells_(registry.counter("srpc_shm_bells_total", "System calls made to wake a shared-memory peer")),
         moved_bytes_(
             registry.counter("srpc_shm_moved_bytes_total",
-                             "Payload moved between a client's memory and this server's, outside of the rings")) {}
+                             "Payload bytes copied between a client's memory and this server's, outside the rings")) {}
 
   std::unique_ptr<Endpoint> make_endpoint(Link link);
   const Fd& shared_memfd() const { return arena_.memfd(); }

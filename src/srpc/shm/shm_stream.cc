@@ -19,8 +19,8 @@ using How = stream::Moved::How;
 size_t ring_to_peer(stream::Role side) { return side == stream::Role::client ? 0 : 1; }
 size_t ring_from_peer(stream::Role side) { return side == stream::Role::client ? 1 : 0; }
 
-constexpr const char* kBadPositions = "the peer wrote nonsense into the shared memory";
-constexpr const char* kBadPieces = "the peer named memory that it doesn't share";
+constexpr const char* kBadPositions = "the peer wrote invalid data to the shared memory";
+constexpr const char* kBadPieces = "the peer referred to memory that it doesn't share";
 
 class ShmDetached final : public DetachedEndpoint {
  public:
@@ -166,7 +166,7 @@ stream::Moved ShmStream::receive(std::span<iovec> vectors) {
 }
 
 stream::Moved ShmStream::send(std::span<iovec> vectors) {
-  if (hung_up_) return {How::failed, 0, "send: the other process has ended"};
+  if (hung_up_) return {How::failed, 0, "send: the peer process has exited"};
   size_t wanted = 0;
   for (const iovec& vector : vectors) wanted += vector.iov_len;
   auto room = producer_.room(wanted);

@@ -54,11 +54,11 @@ void Reader::decode() {
   header_ = *header;
   if (header_.data_bytes > max_data_) {
     return fail(CloseReason::too_large,
-                fmt::format("a message with {} bytes of data where {} are allowed", header_.data_bytes, max_data_));
+                fmt::format("a message has {} bytes of data, but the limit is {}", header_.data_bytes, max_data_));
   }
   if ((header_.elsewhere && may_be_elsewhere_ != header_.kind) ||
       (header_.names_memory && may_be_elsewhere_ != Kind::request)) {
-    return fail(CloseReason::bad_sequence, "data elsewhere, which this connection doesn't have");
+    return fail(CloseReason::bad_sequence, "a message has out-of-band data, which this connection doesn't support");
   }
   phase_ = Phase::prefix;
   prefix_ = header_.prefix_bytes();
@@ -75,7 +75,7 @@ void Reader::check_prefix() {
       return fail(CloseReason::bad_header, "the metadata's checksum is wrong");
     }
   }
-  if (!read_memory_block()) return fail(CloseReason::bad_header, "the memory that a request names makes no sense");
+  if (!read_memory_block()) return fail(CloseReason::bad_header, "a request has an invalid memory descriptor");
   phase_ = header_.data_bytes == 0 ? Phase::done : Phase::memory;
 }
 

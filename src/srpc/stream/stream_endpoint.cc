@@ -117,8 +117,9 @@ void StreamEndpoint::on_receivable() {
       break;
     }
     if (moved.how == Moved::How::end) {
-      fail({CloseReason::peer_closed, reader_.at_boundary() ? peer_ + " ended the connection"
-                                                            : peer_ + " ended the connection inside a message"});
+      fail({CloseReason::peer_closed, reader_.at_boundary()
+                                          ? peer_ + " closed the connection"
+                                          : peer_ + " closed the connection in the middle of a message"});
       break;
     }
     last_received_ = context_.loop.now();
@@ -216,7 +217,7 @@ bool StreamEndpoint::take_memory() {
   if (reader_.header().elsewhere && reader_.header().kind == Kind::reply) {
     mem::BufChain named = moved_.named_for(reader_.header());
     if (named.empty()) {
-      say_goodbye({CloseReason::bad_sequence, "a reply's data went where no memory was named for it"});
+      say_goodbye({CloseReason::bad_sequence, "a reply has out-of-band data, but its request provided no buffer"});
       return false;
     }
     reader_.give_memory(std::move(named));

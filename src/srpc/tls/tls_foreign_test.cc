@@ -158,7 +158,7 @@ TEST_F(TlsServer, RefusesOtherVersions) {
   run(client);
   ASSERT_TRUE(server->outcome);
   EXPECT_EQ(server->outcome->reason, CloseReason::tls_failed);
-  EXPECT_NE(server->outcome->error.find("1.3 is needed"), std::string::npos) << server->outcome->error;
+  EXPECT_NE(server->outcome->error.find("1.3 is required"), std::string::npos) << server->outcome->error;
   EXPECT_EQ(failures(HandshakeFailure::version), 1U);
 }
 
@@ -174,7 +174,7 @@ TEST_F(TlsServer, RefusesThoseWithoutTheKey) {
       {"none", false, "", {}, "TLS: the client has no cluster key"},
       {"unknown", true, tls_identity(key_of(3)), tls_secret(key_of(3)), "TLS: the client has another cluster key"},
       {"the name, not the key", true, tls_identity(key_of(1)), tls_secret(key_of(3)),
-       "TLS: the client doesn't know the cluster key that it names, or somebody alters what it says"},
+       "TLS: the client doesn't have the cluster key that it names, or the handshake was tampered with"},
   };
   for (const Case& c : cases) {
     SCOPED_TRACE(c.what);
@@ -283,7 +283,7 @@ TEST_F(TlsServer, TellsPlainClientsApart) {
   ASSERT_TRUE(server->outcome);
   EXPECT_EQ(server->outcome->how, Moved::How::refused);
   EXPECT_EQ(server->outcome->reason, CloseReason::tls_failed);
-  EXPECT_EQ(server->outcome->error, "this server takes TLS only");
+  EXPECT_EQ(server->outcome->error, "this server requires TLS");
   // The goodbye, in the clear.
   server->send("goodbye");
   EXPECT_EQ(std::string(reinterpret_cast<const char*>(pipe.lanes[kServer].passed.data()), 7), "goodbye");

@@ -24,11 +24,11 @@ inline constexpr std::array<std::string_view, 5> kHandshakeFailures = {"key", "p
 struct TlsMetrics {
   // `whose`: what the names begin with.
   TlsMetrics(Registry& registry, std::string_view whose)
-      : handshakes(registry.counter(fmt::format("{}_tls_handshakes_total", whose), "TLS handshakes that came about")) {
+      : handshakes(registry.counter(fmt::format("{}_tls_handshakes_total", whose), "Successful TLS handshakes")) {
     for (size_t i = 0; i < failures.size(); ++i) {
-      failures[i] = &registry.counter(fmt::format("{}_tls_handshake_failures_total", whose),
-                                      "TLS handshakes that didn't, by reason",
-                                      fmt::format("reason=\"{}\"", kHandshakeFailures[i]));
+      failures[i] =
+          &registry.counter(fmt::format("{}_tls_handshake_failures_total", whose), "Failed TLS handshakes, by reason",
+                            fmt::format("reason=\"{}\"", kHandshakeFailures[i]));
     }
   }
   void failed(HandshakeFailure why) { failures[static_cast<size_t>(why)]->add(); }

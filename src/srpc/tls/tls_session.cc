@@ -160,7 +160,7 @@ void TlsSession::send_lower(std::span<const char> more) {
       return;
     }
     if (moved.how != Moved::How::some) {
-      send_error_ = moved.error.empty() ? "the connection has ended" : std::move(moved.error);
+      send_error_ = moved.error.empty() ? "the connection is closed" : std::move(moved.error);
       encrypted_.clear();
       encrypted_sent_ = 0;
       blocked_ = false;
@@ -267,8 +267,9 @@ Moved TlsSession::look_at_first_byte() {
   first_byte_ = byte;
   if (side_ == Side::client) {
     if (byte != kTlsHandshake && byte != kTlsAlert) {
-      fail_handshake(HandshakeFailure::plain, CloseReason::tls_failed,
-                     byte == kSrpc ? "the server takes no TLS" : "what answers is neither TLS nor SRPC");
+      fail_handshake(
+          HandshakeFailure::plain, CloseReason::tls_failed,
+          byte == kSrpc ? "the server does not accept TLS" : "the server's response is neither TLS nor SRPC");
       return *failure_;
     }
   } else if (byte != kTlsHandshake) {
@@ -276,7 +277,7 @@ Moved TlsSession::look_at_first_byte() {
     plain_ = true;
     if (policy_ == Tls::required) {
       metrics_->failed(HandshakeFailure::plain);
-      return {Moved::How::refused, 0, "this server takes TLS only", false, CloseReason::tls_failed};
+      return {Moved::How::refused, 0, "this server requires TLS", false, CloseReason::tls_failed};
     }
   }
   return moved;
@@ -286,7 +287,8 @@ void TlsSession::check_ready() {
   if (ready_ || !SSL_is_init_finished(ssl_)) return;
   // By the key and nothing else.
   if (SSL_session_reused(ssl_) != 1) {
-    return fail_handshake(HandshakeFailure::key, CloseReason::not_authenticated, "the other side proves no key");
+    return fail_handshake(HandshakeFailure::key, CloseReason::not_authenticated,
+                          "the peer did not authenticate with a pre-shared key");
   }
   ready_ = true;
   SSL_set_default_read_buffer_len(ssl_, kReadBuffer);
@@ -316,18 +318,19 @@ void TlsSession::fail_by_openssl() {
     case SSL_R_TLSV1_ALERT_UNKNOWN_PSK_IDENTITY:
     case SSL_R_TLSV1_ALERT_DECRYPT_ERROR:
       return fail_handshake(HandshakeFailure::key, CloseReason::not_authenticated,
-                            fmt::format("TLS: the other side doesn't accept this side's {}", key));
+                            fmt::format("TLS: the peer doesn't accept this side's {}", key));
     case SSL_R_BINDER_DOES_NOT_VERIFY:
       return fail_handshake(
           HandshakeFailure::key, CloseReason::not_authenticated,
-          fmt::format("TLS: the client doesn't know the {} that it names, or somebody alters what it says", key));
+          fmt::format("TLS: the client doesn't have the {} that it names, or the handshake was tampered with", key));
     case SSL_R_CERTIFICATE_VERIFY_FAILED:
       return fail_handshake(HandshakeFailure::key, CloseReason::not_authenticated,
-                            fmt::format("TLS: the server comes with a certificate in place of the {}", key));
+                            fmt::format("TLS: the server presented a certificate instead of using the {}", key));
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_WRONG_SSL_VERSION:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
-      return fail_handshake(HandshakeFailure::version, CloseReason::tls_failed, "TLS: 1.3 is needed: " + text);
+      return fail_handshake(HandshakeFailure::version, CloseReason::tls_failed,
+                            "TLS: version 1.3 is required: " + text);
     case SSL_R_NO_SHARED_CIPHER:
     case SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM:
     case SSL_R_NO_SUITABLE_KEY_SHARE:
@@ -395,14 +398,14 @@ TlsSession::Next TlsSession::after_failed_read() {
       if (ready_) {
         fail(Moved::How::end, CloseReason::peer_closed, {});
       } else {
-        fail_handshake(HandshakeFailure::unfinished, CloseReason::peer_closed, "TLS: the other side gave up");
+        fail_handshake(HandshakeFailure::unfinished, CloseReason::peer_closed, "TLS: the peer aborted the handshake");
       }
       return Next::stop;
     default:
       break;
   }
   if (lower_ended_ || !lower_error_.empty()) {
-    std::string text = lower_ended_ ? "cut off: it ended without TLS's goodbye" : lower_error_;
+    std::string text = lower_ended_ ? "cut off: the connection closed without a TLS close_notify" : lower_error_;
     ERR_clear_error();
     if (ready_) {
       fail(Moved::How::failed, CloseReason::connection_lost, std::move(text));

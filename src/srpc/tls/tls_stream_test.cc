@@ -213,7 +213,7 @@ TEST(TlsStream, KeysMustBeTheSame) {
         EXPECT_EQ(party->outcome->reason, CloseReason::not_authenticated);
       }
       EXPECT_EQ(pair.server->outcome->error, "TLS: the client has another cluster key");
-      EXPECT_EQ(pair.client->outcome->error, "TLS: the other side doesn't accept this side's cluster key");
+      EXPECT_EQ(pair.client->outcome->error, "TLS: the peer doesn't accept this side's cluster key");
     }
   }
 }

@@ -20,7 +20,8 @@ TEST(SystemVerbs, SaysWhatThereIsAndWhatNot) {
   EXPECT_EQ(opened.error().error, ENODEV);
   const auto device = Device::open(*verbs, {.device = "none"}, {});
   ASSERT_FALSE(device);
-  EXPECT_EQ(device.error().message(), "none port 1: ibv_open_device: No such device; 'rdma link' shows what there is");
+  EXPECT_EQ(device.error().message(),
+            "none port 1: ibv_open_device: No such device; 'rdma link' lists the available devices");
   for (const Verbs::Found& each : *found) EXPECT_TRUE(verbs->open(each.name)) << each.name;
 }
 

@@ -29,14 +29,15 @@ void check_ecn(const Machine& machine, const std::string& netdev, Findings& find
   const auto react = ecn_priorities(machine, fmt::format("/sys/class/net/{}/ecn/roce_rp/enable", netdev));
   const auto notify = ecn_priorities(machine, fmt::format("/sys/class/net/{}/ecn/roce_np/enable", netdev));
   if (!react || !notify) {
-    findings.add(Level::unknown, kFabricSubject,
-                 fmt::format("{}: whether RoCE reacts to ECN: its driver doesn't say (mlx5 does)", netdev),
-                 "look with the vendor's tool; congestion control needs it, and switches that mark");
+    findings.add(
+        Level::unknown, kFabricSubject,
+        fmt::format("{}: the driver doesn't report whether RoCE reacts to ECN (mlx5 does)", netdev),
+        "check with the vendor's tool; congestion control needs ECN on the NIC and ECN marking on the switches");
     return;
   }
   if (react->empty() || notify->empty()) {
     findings.add(Level::warning, kFabricSubject,
-                 fmt::format("{}: RoCE doesn't react to ECN: congestion becomes loss", netdev),
+                 fmt::format("{}: RoCE doesn't react to ECN, so congestion causes packet loss", netdev),
                  fmt::format("echo 1 > /sys/class/net/{0}/ecn/roce_rp/enable/3, and the same for roce_np", netdev));
     return;
   }
@@ -57,15 +58,16 @@ void check_pfc(const Machine& machine, const std::string& netdev, Findings& find
   const auto text = machine.run({"dcb", "pfc", "show", "dev", netdev, "prio-pfc"});
   const auto on = text ? pfc_priorities(*text) : std::nullopt;
   if (!on) {
-    findings.add(Level::unknown, kFabricSubject, fmt::format("{}: PFC: neither dcb(8) nor its driver says", netdev),
-                 "look with the vendor's tool (mlnx_qos); RoCEv2 without PFC relies on ECN alone");
+    findings.add(Level::unknown, kFabricSubject,
+                 fmt::format("{}: neither dcb(8) nor the driver reports the PFC state", netdev),
+                 "check with the vendor's tool (mlnx_qos); RoCEv2 without PFC relies on ECN alone");
   } else if (on->empty()) {
     findings.add(
         Level::note, kFabricSubject, fmt::format("{}: PFC is off: RoCEv2 relies on ECN alone", netdev),
         fmt::format("for a lossless class: 'dcb pfc set dev {} prio-pfc 3:on', and the same on the switches", netdev));
   } else if (on->size() > 2) {
     findings.add(Level::warning, kFabricSubject,
-                 fmt::format("{}: PFC is on for priorities {}: a pause stops everything", netdev, joined(*on)),
+                 fmt::format("{}: PFC is on for priorities {}: a pause frame stops all traffic", netdev, joined(*on)),
                  fmt::format("leave it on for RoCE's class only: 'dcb pfc set dev {} prio-pfc all:off 3:on'", netdev));
   } else {
     findings.add(Level::ok, kFabricSubject, fmt::format("{}: PFC is on for priorities {}", netdev, joined(*on)));
@@ -76,7 +78,7 @@ void check_dscp(const Machine& machine, const std::string& netdev, Findings& fin
   const auto text = machine.run({"dcb", "app", "show", "dev", netdev, "dscp-prio"});
   if (!text || !text->contains("dscp-prio")) {
     findings.add(Level::unknown, kFabricSubject,
-                 fmt::format("{}: how DSCP maps to priorities: neither dcb(8) nor its driver says", netdev));
+                 fmt::format("{}: neither dcb(8) nor the driver reports the DSCP-to-priority mapping", netdev));
     return;
   }
   std::string line = *text;
@@ -98,9 +100,9 @@ void check_fabric(const Machine& machine, const std::vector<rdma::PortFacts>& po
     check_dscp(machine, netdev, findings);
   }
   if (const auto ecn = machine.read_number("/proc/sys/net/ipv4/tcp_ecn")) {
-    constexpr const char* kMeanings[] = {"off", "asked for and accepted", "accepted when a peer asks"};
+    constexpr const char* kMeanings[] = {"off", "requested and accepted", "accepted when a peer requests it"};
     findings.add(Level::ok, kFabricSubject,
-                 fmt::format("TCP and ECN: {}", *ecn < std::size(kMeanings) ? kMeanings[*ecn] : "on"));
+                 fmt::format("ECN for TCP: {}", *ecn < std::size(kMeanings) ? kMeanings[*ecn] : "on"));
   }
 }
 

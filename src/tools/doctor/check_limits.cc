@@ -39,7 +39,7 @@ bool may_lock_anything(const Machine& machine) {
 void check_memlock(const Machine& machine, const std::string& limits, bool rdma, Findings& findings) {
   const auto limit = soft_limit(limits, "Max locked memory");
   if (!limit) {
-    findings.add(Level::unknown, "memlock", "limit of locked memory: /proc/self/limits doesn't say");
+    findings.add(Level::unknown, "memlock", "/proc/self/limits doesn't report the locked memory limit");
     return;
   }
   const std::string text =
@@ -47,7 +47,7 @@ void check_memlock(const Machine& machine, const std::string& limits, bool rdma,
   if (*limit == kUnlimited) {
     findings.add(Level::ok, "memlock", text);
   } else if (may_lock_anything(machine)) {
-    findings.add(Level::ok, "memlock", text + ", and CAP_IPC_LOCK, which goes beyond it");
+    findings.add(Level::ok, "memlock", text + ", but CAP_IPC_LOCK overrides the limit");
   } else if (*limit < kLockedMemoryWanted) {
     findings.add(
         rdma ? Level::error : Level::note, "memlock",
@@ -62,7 +62,7 @@ void check_memlock(const Machine& machine, const std::string& limits, bool rdma,
 void check_descriptors(const std::string& limits, Findings& findings) {
   const auto limit = soft_limit(limits, "Max open files");
   if (!limit) {
-    findings.add(Level::unknown, "descriptors", "limit of open files: /proc/self/limits doesn't say");
+    findings.add(Level::unknown, "descriptors", "/proc/self/limits doesn't report the limit of open files");
     return;
   }
   const Level level = *limit < kDescriptorsNeeded   ? Level::error
@@ -71,7 +71,7 @@ void check_descriptors(const std::string& limits, Findings& findings) {
   findings.add(level, "descriptors",
                *limit == kUnlimited
                    ? "open files: unlimited"
-                   : fmt::format("open files: {}, one for each connection, two over shared memory", *limit),
+                   : fmt::format("open files: {}; each connection needs one, or two over shared memory", *limit),
                level == Level::ok ? "" : "LimitNOFILE=1048576 in the unit, or 'ulimit -n 1048576'");
 }
 
@@ -82,12 +82,12 @@ void check_huge_pages(const Machine& machine, Findings& findings) {
   const std::string transparent = machine.read("/sys/kernel/mm/transparent_hugepage/enabled").value_or("");
   if (total != "0") {
     findings.add(Level::ok, "huge pages", fmt::format("{} reserved, {} free", total, free),
-                 free == "0" ? "all are taken: the next arena gets normal pages" : "");
+                 free == "0" ? "all are in use: the next arena gets normal pages" : "");
   } else if (transparent.contains("[always]") || transparent.contains("[madvise]")) {
-    findings.add(Level::ok, "huge pages", "none reserved; transparent ones are on, and asked for");
+    findings.add(Level::ok, "huge pages", "none reserved; transparent huge pages are enabled and will be used");
   } else {
     findings.add(
-        Level::note, "huge pages", "none reserved, and transparent ones are off: more misses of the TLB",
+        Level::note, "huge pages", "none reserved, and transparent huge pages are disabled: expect more TLB misses",
         "echo madvise > /sys/kernel/mm/transparent_hugepage/enabled, or 'sysctl vm.nr_hugepages=N' (2 MiB each)");
   }
 }
@@ -95,8 +95,9 @@ void check_huge_pages(const Machine& machine, Findings& findings) {
 // Anonymous, so the size of /dev/shm doesn't matter; the control group's memory does. SRPC's can't become executable,
 // so vm.memfd_noexec doesn't matter either.
 void check_shared_memory(Findings& findings) {
-  findings.add(Level::ok, "shared memory",
-               "memfds, whatever vm.memfd_noexec says; they count as the client's memory, /dev/shm isn't used");
+  findings.add(
+      Level::ok, "shared memory",
+      "uses memfds, regardless of vm.memfd_noexec; they count as the client's memory, and /dev/shm isn't used");
 }
 
 void check_io_uring(const Machine& machine, Findings& findings) {
@@ -108,9 +109,10 @@ void check_io_uring(const Machine& machine, Findings& findings) {
     return;
   }
   const auto disabled = machine.read_number("/proc/sys/kernel/io_uring_disabled").value_or(0);
-  std::string fix = "Linux 6.1 or newer, and in a container a seccomp profile that permits io_uring";
+  std::string fix = "use Linux 6.1 or newer, and in a container a seccomp profile that permits io_uring";
   if (disabled != 0) fix = "sysctl kernel.io_uring_disabled=0";
-  findings.add(Level::error, "io_uring", fmt::format("no ring for SRPC's reactors: {}", made.error().message()), fix);
+  findings.add(Level::error, "io_uring",
+               fmt::format("can't create a ring for SRPC's reactors: {}", made.error().message()), fix);
 }
 
 }  // namespace

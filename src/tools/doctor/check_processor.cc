@@ -14,13 +14,14 @@ void check_cores(const Machine& machine, Findings& findings) {
   const auto list = value_of(machine.read("/proc/self/status").value_or(""), "Cpus_allowed_list");
   const auto cores = list ? count_cores(*list) : std::nullopt;
   if (!cores) {
-    findings.add(Level::unknown, "cores", "number of cores: /proc/self/status doesn't say");
+    findings.add(Level::unknown, "cores", "/proc/self/status doesn't report the number of cores");
     return;
   }
-  findings.add(*cores == 1 ? Level::note : Level::ok, "cores", fmt::format("{} for this process ({})", *cores, *list),
-               *cores == 1
-                   ? "a reactor that polls takes turns with its peer here: pin economy mode, or give it more cores"
-                   : "");
+  findings.add(
+      *cores == 1 ? Level::note : Level::ok, "cores", fmt::format("{} for this process ({})", *cores, *list),
+      *cores == 1
+          ? "a polling reactor competes with its peer for the core: use economy mode, or give the process more cores"
+          : "");
 }
 
 void check_governor(const Machine& machine, Findings& findings) {
@@ -30,16 +31,16 @@ void check_governor(const Machine& machine, Findings& findings) {
     if (governor) ++governors[*governor];
   }
   if (governors.empty()) {
-    findings.add(Level::unknown, "governor",
-                 "the processor's frequency is somebody else's business (a virtual machine?)");
+    findings.add(Level::unknown, "governor", "this kernel doesn't control the CPU frequency (a virtual machine?)");
     return;
   }
   const bool fast = governors.size() == 1 && governors.contains("performance");
   std::vector<std::string> names;
   for (const auto& [name, count] : governors) names.push_back(fmt::format("{} on {}", name, count));
-  findings.add(
-      fast ? Level::ok : Level::note, "governor", fmt::format("{}", fmt::join(names, ", ")),
-      fast ? "" : "'cpupower frequency-set -g performance': else the first call after a pause meets a slow core");
+  findings.add(fast ? Level::ok : Level::note, "governor", fmt::format("{}", fmt::join(names, ", ")),
+               fast ? ""
+                    : "run 'cpupower frequency-set -g performance'; otherwise the first call after an idle period runs "
+                      "on a slow core");
 }
 
 // The tightest value of `file` from this process's control group up to the root (cgroup v2), as `read` gives it.
@@ -77,20 +78,21 @@ void check_control_group(const Machine& machine, Findings& findings) {
   const uint64_t memory = tightest(machine, "memory.max", number_or_max);
   const uint64_t cpu = tightest(machine, "cpu.max", quota_percent);
   if (memory == kUnlimited && cpu == kUnlimited) {
-    findings.add(Level::ok, "control group", "no limit of memory or processor time");
+    findings.add(Level::ok, "control group", "no limit on memory or CPU time");
     return;
   }
   if (memory != kUnlimited) {
     findings.add(Level::ok, "control group",
-                 fmt::format("memory: at most {}, arenas and shared memory included", format_size(memory)));
+                 fmt::format("memory: at most {}, including arenas and shared memory", format_size(memory)));
   }
   if (cpu != kUnlimited) {
     findings.add(
         Level::warning, "control group",
-        fmt::format("processor time: at most {}.{:02} cores: who has used that up stands still until the period ends",
-                    cpu / 100, cpu % 100),
-        "no quota for storage (CPUQuota=, --cpus): whole cores instead (AllowedCPUs=, --cpuset-cpus); with a quota "
-        "pin economy mode");
+        fmt::format(
+            "CPU time: at most {}.{:02} cores; a process that exhausts the quota is throttled until the period ends",
+            cpu / 100, cpu % 100),
+        "replace the quota (CPUQuota=, --cpus) with whole cores (AllowedCPUs=, --cpuset-cpus); if you keep the quota, "
+        "use economy mode");
   }
 }
 

@@ -13,8 +13,8 @@ void check_no_ports(const Machine& machine, const Error& error, Findings& findin
   const auto devices = machine.list("/sys/class/infiniband");
   if (devices.empty() && error.code() == Errc::not_found) {
     findings.add(Level::note, kRdmaSubject, "no RDMA device: SRPC uses shared memory and TCP",
-                 "if there is hardware, load its driver (mlx5_ib, irdma, bnxt_re); to try without: 'rdma link add rxe0 "
-                 "type rxe netdev INTERFACE'");
+                 "if this machine has RDMA hardware, load its driver (mlx5_ib, irdma, bnxt_re); to try Soft-RoCE: "
+                 "'rdma link add rxe0 type rxe netdev INTERFACE'");
     return;
   }
   const bool no_files = machine.list("/dev/infiniband").empty();
@@ -44,7 +44,7 @@ void check_bond(const Machine& machine, const rdma::PortFacts& facts, Findings& 
       fits ? Level::ok : Level::warning, kRdmaSubject,
       fmt::format("{} port {}: {} belongs to {}, bonding mode {}", facts.device, facts.port, netdev, *bond, name),
       fits ? ""
-           : "RDMA needs mode active-backup, balance-xor or 802.3ad; or take its ports as two rails, without a bond");
+           : "RDMA needs mode active-backup, balance-xor or 802.3ad; or use the ports as two rails, without a bond");
 }
 
 void check_port(const Machine& machine, const rdma::PortFacts& facts, Findings& findings) {
@@ -61,7 +61,7 @@ void check_port(const Machine& machine, const rdma::PortFacts& facts, Findings& 
   }
   const std::string gid = facts.iwarp ? "" : fmt::format("GID {}, ", choice->index);
   std::string text =
-      fmt::format("{}: SRPC takes {}{}; MTU {}", rdma::describe(facts), gid, choice->why, choice->path_mtu_bytes);
+      fmt::format("{}: SRPC uses {}{}; MTU {}", rdma::describe(facts), gid, choice->why, choice->path_mtu_bytes);
   if (facts.max_mtu_bytes != 0) text += fmt::format(" of at most {}", facts.max_mtu_bytes);
   if (facts.netdev_mtu_bytes != 0) text += fmt::format(", interface {}", facts.netdev_mtu_bytes);
   findings.add(choice->note.empty() ? Level::ok : Level::note, kRdmaSubject, std::move(text), choice->note);

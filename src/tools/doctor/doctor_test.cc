@@ -114,7 +114,7 @@ TEST_F(DoctorTest, AFitMachineHasNothingToFix) {
     EXPECT_EQ(finding.fix, "") << finding.subject;
   }
   EXPECT_EQ(findings.worst(), Level::ok);
-  EXPECT_THAT(about("rdma").text, HasSubstr("SRPC takes GID 3, RoCEv2 with the IPv4 address 10.0.0.7; MTU 4096"));
+  EXPECT_THAT(about("rdma").text, HasSubstr("SRPC uses GID 3, RoCEv2 with the IPv4 address 10.0.0.7; MTU 4096"));
 }
 
 TEST_F(DoctorTest, APortThatIsDown) {
@@ -150,7 +150,7 @@ TEST_F(DoctorTest, IwarpNeedsTheConnectionManager) {
   EXPECT_THAT(about("rdma").text, HasSubstr("no connection manager"));
   EXPECT_THAT(about("rdma").fix, HasSubstr("modprobe rdma_ucm"));
   file("/dev/infiniband/rdma_cm", "");
-  EXPECT_THAT(about("rdma").text, HasSubstr("SRPC takes iWARP with the address 10.0.0.7; MTU 4096"));
+  EXPECT_THAT(about("rdma").text, HasSubstr("SRPC uses iWARP with the address 10.0.0.7; MTU 4096"));
 }
 
 TEST_F(DoctorTest, TheInterfaceIsElsewhere) {
@@ -217,7 +217,7 @@ TEST_F(DoctorTest, Bonds) {
 
 TEST_F(DoctorTest, Fabric) {
   ecn("roce_np", "0");
-  EXPECT_EQ(about("fabric", "ECN: congestion").level, Level::warning);
+  EXPECT_EQ(about("fabric", "ECN, so congestion").level, Level::warning);
   fs::remove_all(machine_.root / "sys/class/net/eth2/ecn");
   EXPECT_EQ(about("fabric", "reacts to ECN").level, Level::unknown);
   EXPECT_EQ(about("fabric", "PFC is on for priorities 3").level, Level::ok);
@@ -270,8 +270,8 @@ TEST_F(DoctorTest, Processor) {
   file("/sys/fs/cgroup/system.slice/cpu.max", "150000 100000\n");
   file("/sys/fs/cgroup/system.slice/cairn.service/cpu.max", "max 100000\n");
   file("/sys/fs/cgroup/system.slice/cairn.service/memory.max", "1073741824\n");
-  EXPECT_THAT(about("control group", "processor time").text, HasSubstr("at most 1.50 cores"));
-  EXPECT_EQ(about("control group", "processor time").level, Level::warning);
+  EXPECT_THAT(about("control group", "CPU time").text, HasSubstr("at most 1.50 cores"));
+  EXPECT_EQ(about("control group", "CPU time").level, Level::warning);
   EXPECT_THAT(about("control group", "memory").text, HasSubstr("1.00 GiB"));
 }
 

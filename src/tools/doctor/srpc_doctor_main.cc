@@ -13,17 +13,17 @@ namespace {
 
 constexpr const char* kFooter = R"text(
 Examples:
-  srpc-doctor                       what is there, how it is, what to fix
-  srpc-doctor --problems            only what should be better
-  srpc-doctor --problems --json     the same for programs
+  srpc-doctor                       show all findings and how to fix them
+  srpc-doctor --problems            show only the problems
+  srpc-doctor --problems --json     the same as JSON
   srpc-doctor --json | jq '.findings[] | select(.level == "error")'
-  sudo -u cairn srpc-doctor         as the user that will serve: limits are those of the process
+  sudo -u cairn srpc-doctor         run as the service's user, because limits are per process
 
-It looks at RDMA devices and their ports (state, GIDs and which of them SRPC takes, MTU), ECN, PFC and DSCP, limits
-of locked memory and descriptors, huge pages, shared memory, io_uring, cores and control groups. It changes nothing and
-sends nothing. "unknown" means that neither the kernel nor a tool tells, not that something is wrong.
+srpc-doctor checks RDMA devices and their ports (state, GIDs and which one SRPC uses, MTU), ECN, PFC and DSCP, the
+limits on locked memory and open files, huge pages, shared memory, io_uring, cores and control groups. It changes
+nothing and sends nothing. "unknown" means that neither the kernel nor a tool reports the value; it is not a problem.
 
-Exit codes: 0 fit, 1 something doesn't work (error), 2 wrong usage, 3 something works worse than it should (warning).)text";
+Exit codes: 0 ok, 1 something doesn't work (error), 2 wrong usage, 3 something is degraded (warning).)text";
 
 constexpr int kExitError = 1;
 constexpr int kExitUsage = 2;
@@ -54,13 +54,13 @@ void print_json(const Findings& findings, bool only_problems) {
 }
 
 int run(int argc, char** argv) {
-  CLI::App app("srpc-doctor: is this machine fit for SRPC, and what is there to fix", "srpc-doctor");
+  CLI::App app("srpc-doctor: check this machine's configuration for SRPC and suggest fixes", "srpc-doctor");
   app.footer(kFooter);
   app.set_version_flag("--version", fmt::format("srpc-doctor {}", kVersion));
   bool json = false;
   bool only_problems = false;
   app.add_flag("--json", json, "print JSON");
-  app.add_flag("--problems", only_problems, "leave out what is well and what is unknown");
+  app.add_flag("--problems", only_problems, "omit findings of the levels ok and unknown");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

@@ -27,7 +27,7 @@ Result<std::vector<PortFacts>> verbs_ports() {
   const std::unique_ptr<ibv_device*, void (*)(ibv_device**)> devices(ibv_get_device_list(&count), ibv_free_device_list);
   // A kernel without RDMA has no such call.
   if (!devices && errno != ENOSYS) return error_from_errno(errno, "ibv_get_device_list");
-  if (count == 0) return Error(Errc::not_found, "the kernel knows no RDMA device");
+  if (count == 0) return Error(Errc::not_found, "the kernel reports no RDMA device");
   std::vector<PortFacts> ports;
   Error refused(Errc::io_error);
   for (int i = 0; i < count; ++i) {

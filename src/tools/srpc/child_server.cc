@@ -33,7 +33,7 @@ Result<std::string> read_line(const Fd& from) {
     char c = 0;
     const ssize_t n = ::read(from.get(), &c, 1);
     if (n < 0 && errno == EINTR) continue;
-    if (n <= 0) return Error(Errc::closed, "the server of srpc-perf's own ended before it listened");
+    if (n <= 0) return Error(Errc::closed, "the server started by srpc-perf exited before it was listening");
     if (c == '\n') return line;
     line += c;
   }

@@ -36,10 +36,10 @@ std::optional<Failure> check_memory(const Workload& workload) {
   const size_t wanted = memory_for(workload) * workload.threads;
   const size_t there = mem::available_memory();
   if (wanted <= there / 4 * 3) return std::nullopt;
-  return Failure{Exit::failed, std::string(errc_name(Errc::too_large)),
-                 fmt::format("{} of memory for so many answers of that size, and {} are free: less --size, --depth or "
-                             "--threads",
-                             format_size(wanted), format_size(there))};
+  return Failure{
+      Exit::failed, std::string(errc_name(Errc::too_large)),
+      fmt::format("the responses need {} of memory, but only {} are free: reduce --size, --depth or --threads",
+                  format_size(wanted), format_size(there))};
 }
 
 Failure local_failure(const Error& error) {
@@ -50,7 +50,7 @@ Failure call_failure(const Error& error, const std::string& where) {
   const std::string code(errc_name(error.code()));
   if (error.code() == Errc::unsupported) {
     return {Exit::not_srpc, code,
-            fmt::format("the SRPC server at {} isn't srpc-perf's: start one with 'srpc-perf server'", where)};
+            fmt::format("the SRPC server at {} is not an srpc-perf server: start one with 'srpc-perf server'", where)};
   }
   return {Exit::failed, code, fmt::format("a call to {} failed: {}", where, error.to_string())};
 }
@@ -298,7 +298,7 @@ class Load {
     for (auto& thread : threads_) measured.latency.add(thread->latency());
     if (measured.latency.count() == 0) {
       return std::unexpected(
-          Failure{Exit::failed, "timed_out", "no call was answered while it was measured: measure longer (--seconds)"});
+          Failure{Exit::failed, "timed_out", "no call completed during the measurement: measure longer (--seconds)"});
     }
     return measured;
   }

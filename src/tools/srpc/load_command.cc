@@ -97,7 +97,7 @@ class LoadCommand {
   // A line for each mode and value, over the rate that was asked for.
   Plot plot(std::string title, std::string y_label, const std::vector<std::pair<const char*, Value>>& values) const {
     Plot plot{.title = std::move(title),
-              .x_label = "calls a second, offered",
+              .x_label = "offered calls per second",
               .y_label = std::move(y_label),
               .series = {},
               .logarithmic = true};
@@ -121,7 +121,7 @@ class LoadCommand {
         plot(what + ": latency", "us",
              {{"p50", [](const Measured& m) { return static_cast<double>(m.latency.percentile_ns(0.5)) / 1e3; }},
               {"p99", [](const Measured& m) { return static_cast<double>(m.latency.percentile_ns(0.99)) / 1e3; }}});
-    Plot cpu = plot(what + ": processor time", "cores",
+    Plot cpu = plot(what + ": CPU time", "cores",
                     {{"server", [](const Measured& m) { return m.cores(m.server_cpu_us); }},
                      {"client", [](const Measured& m) { return m.cores(m.client_cpu_us); }}});
     cpu.logarithmic = false;

@@ -27,10 +27,10 @@ Failure cannot_serve(const Error& error) {
   Failure failure = failure_of(error);
   const bool busy = error.code() == Errc::busy;
   if (error.message().starts_with("can't listen")) {
-    failure.message += busy ? ": stop that one, or choose another port with --listen HOST:PORT"
+    failure.message += busy ? ": stop that process, or choose another port with --listen HOST:PORT"
                             : ": choose an address of this machine with --listen HOST:PORT";
   } else if (busy) {
-    failure.message += ": ask for less with --memory or --poll-groups";
+    failure.message += ": reduce --memory or --poll-groups";
   }
   return failure;
 }

@@ -25,29 +25,33 @@ struct Advice {
 constexpr Advice kAdvice[] = {
     {false, Errc::unavailable, Exit::unreachable,
      "is the server running, and does it listen on this address and port (by default only on loopback)?"},
-    {false, Errc::timed_out, Exit::unreachable, "nobody answered: is that host up, and does a firewall drop the port?"},
+    {false, Errc::timed_out, Exit::unreachable, "no response: is that host up, and does a firewall block the port?"},
     {false, Errc::permission_denied, Exit::unreachable, "a local rule (firewall, container) forbids the connection"},
     {true, Errc::timed_out, Exit::not_srpc,
-     "somebody took the connection and didn't say hello: not an SRPC server, or one that is overloaded"},
-    {true, Errc::protocol_error, Exit::not_srpc, "what answers there doesn't speak SRPC: is it the right port?"},
+     "the peer accepted the connection but sent no hello: it is not an SRPC server, or it is overloaded"},
+    {true, Errc::protocol_error, Exit::not_srpc, "the peer doesn't speak SRPC: is it the right port?"},
     {true, Errc::closed, Exit::not_srpc,
-     "the other side ended the connection instead of saying hello: not an SRPC server, or one that is stopping"},
-    {true, Errc::unsupported, Exit::not_srpc, "no version of SRPC that both sides speak: update the older one"},
-    {true, Errc::unavailable, Exit::unreachable, "the server takes no connections now: it is stopping or full"},
-    {true, Errc::invalid_argument, Exit::failed, "ask for a poll group below the number that the server has"},
+     "the peer closed the connection without a hello: it is not an SRPC server, or it is stopping"},
+    {true, Errc::unsupported, Exit::not_srpc, "the two sides have no SRPC version in common: upgrade the older one"},
+    {true, Errc::unavailable, Exit::unreachable,
+     "the server isn't accepting connections: it is stopping or at its connection limit"},
+    {true, Errc::invalid_argument, Exit::failed, "request a poll group below the server's number of poll groups"},
 };
 
 constexpr std::string_view kNoKeyAdvice =
-    "the server serves only those who know its cluster's key: name a file with it, --key-file FILE";
+    "the server requires its cluster key: specify the key file with --key-file FILE";
 constexpr std::string_view kWrongKeyAdvice =
-    "the keys in --key-file aren't the server's, or it has none: take the file of its cluster, or leave the option out";
+    "the keys in --key-file don't match the server's, or the server has none: use its cluster's key file, or omit the "
+    "option";
 // For RDMA where TCP would do: it comes within milliseconds, or not at all.
 constexpr Duration kPatience = seconds(1);
 
 constexpr std::string_view kTlsAdvice =
-    "--tls and a --key-file are for servers that take TLS, and must be given where one takes nothing else";
+    "the TLS settings don't match: use --tls with --key-file if the server requires TLS, and omit --tls if it doesn't "
+    "accept TLS";
 constexpr std::string_view kShmAdvice =
-    "shared memory needs a server on this machine, of the same user or root, that offers it: try --transport tcp";
+    "shared memory needs a server on this machine that offers it and runs as the same user or root: try --transport "
+    "tcp";
 
 }  // namespace
 
@@ -55,7 +59,7 @@ Failure explain(const Error& error, const Attempt& attempt) {
   std::string what = error.message();
   // The channel puts the stage and the address in front; a deadline alone says neither.
   if (error.code() == Errc::timed_out)
-    what = fmt::format("no answer from {} within {}", attempt.where, format_duration(attempt.timeout));
+    what = fmt::format("no response from {} within {}", attempt.where, format_duration(attempt.timeout));
   const std::string code(errc_name(error.code()));
   if (error.code() == Errc::unauthenticated) {
     return {Exit::failed, code, fmt::format("{}: {}", what, attempt.with_key ? kWrongKeyAdvice : kNoKeyAdvice)};
@@ -92,9 +96,10 @@ Task<std::optional<Failure>> reach(Channel& channel, Way way, Duration timeout, 
   if (way != Way::rdma || (channel.connected() && channel.transport() == "rdma")) co_return std::nullopt;
   co_return Failure{
       Exit::failed, std::string(errc_name(Errc::unavailable)),
-      fmt::format("{} is reached over TCP, and not over RDMA: {}; --transport auto takes what works", channel.address(),
-                  (channel.features() & kFeatureRdma) == 0 ? "one of the two has no RDMA device that works"
-                                                           : "what stands in the way is in the lines before this one")};
+      fmt::format("{} is reachable over TCP, but not over RDMA: {}; --transport auto falls back to TCP",
+                  channel.address(),
+                  (channel.features() & kFeatureRdma) == 0 ? "the client or the server has no working RDMA device"
+                                                           : "see the log lines above for the cause")};
 }
 
 rdma::Verbs& this_machine() {

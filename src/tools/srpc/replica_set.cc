@@ -48,12 +48,12 @@ Task<Result<void>> ReplicaSet::write(mem::BufChain data, Way way, Time deadline,
   if (others_.empty()) {
     co_return Error(Errc::invalid_argument, "this server has no replicas: start it with --replicas HOST:PORT,...");
   }
-  if (closed_) co_return Error(Errc::unavailable, "the server stops");
+  if (closed_) co_return Error(Errc::unavailable, "the server is stopping");
   const auto vote = std::make_shared<Vote>(host_.reactor(), others_.size());
   for (const auto& channel : channels(way)) scope_.spawn(&ReplicaSet::send, this, channel.get(), data, deadline, vote);
   CO_TRY(co_await vote->decided.wait(token));
   if (vote->taken >= vote->wanted) co_return Result<void>();
-  co_return Error(Errc::unavailable, fmt::format("most replicas don't answer: {}", vote->problem.to_string()));
+  co_return Error(Errc::unavailable, fmt::format("no quorum of replicas responded: {}", vote->problem.to_string()));
 }
 
 Task<void> ReplicaSet::send(Channel* channel, mem::BufChain data, Time deadline, std::shared_ptr<Vote> vote) {

@@ -25,17 +25,16 @@ Examples:
   srpc-perf client 10.0.0.7 --size 4KiB,64KiB --depth 1,8,32
   srpc-perf client --op read --size 1MiB --depth 8 --threads 2 --json
   srpc-perf client --transport tcp --mode performance --size 64 --op echo
-  srpc-perf sweep --out plots                       server and client here: JSON and plots from one command
-  srpc-perf load --transport tcp --out plots        latency and processor time over offered load, for each mode
+  srpc-perf sweep --out plots                       run server and client locally; write JSON and plots
+  srpc-perf load --transport tcp --out plots        plot latency and CPU time by offered load, for each mode
   srpc-perf server --listen 10.0.0.7 --replicas 10.0.0.8,10.0.0.9
   srpc-perf sweep --connect 10.0.0.7 --transport tcp,rdma --out plots
 
-'srpc-perf COMMAND --help' explains each option. Latencies are from a call to its answer. Processor time per call is
-that of the whole process, at both ends; a server that others use meanwhile counts what they cost, too. In performance
-mode it is one core, whatever the load.
+'srpc-perf COMMAND --help' explains each option. Latency is measured from a call to its response. CPU time per call
+covers the whole process at each end, so it includes the load from a server's other clients. In performance mode a
+reactor uses a whole core at any load.
 
-Exit codes: 0 ok, 1 a call failed, 2 wrong usage, 3 no server reachable, 4 something else than srpc-perf's server
-there.)text";
+Exit codes: 0 ok, 1 a call failed, 2 wrong usage, 3 no server reachable, 4 the peer is not an srpc-perf server.)text";
 
 // What the options of client and sweep come to; texts are parsed after CLI11 is done, so that errors read alike.
 struct Words {
@@ -56,21 +55,20 @@ void add_load_options(CLI::App& command, Words& words) {
   command
       .add_option(
           "--transport", words.ways,
-          "near or auto (shared memory on one machine, else RDMA if it works, else TCP), tcp, shm, rdma; or several")
+          "near or auto (shared memory on one machine, else RDMA if it works, else TCP), tcp, shm, rdma; may be a list")
       ->type_name("NAME,...")
       ->delimiter(',');
-  command.add_option("--size", words.sizes, "payload of a call, at most 16MiB; or several")
+  command.add_option("--size", words.sizes, "payload of a call, at most 16MiB; may be a list")
       ->type_name("SIZE,...")
       ->delimiter(',');
-  command.add_option("--depth", words.depths, "calls under way, of each thread; or several")
+  command.add_option("--depth", words.depths, "calls in flight per thread; may be a list")
       ->type_name("N,...")
       ->delimiter(',')
       ->check(CLI::Range(1, 65536));
   command
       .add_option("--op", words.operation,
-                  "write: payload goes to the server; read: from it; echo: both; replicated: a write that is answered "
-                  "when most "
-                  "of the server's --replicas have it, too (write)")
+                  "write: send payload to the server; read: receive it; echo: both; replicated: a write that completes "
+                  "when a quorum of the server and its --replicas has it (write)")
       ->type_name("NAME");
   command.add_option("--threads", words.threads, "threads, each with its own reactor and channel (1)")
       ->type_name("N")
@@ -79,7 +77,7 @@ void add_load_options(CLI::App& command, Words& words) {
       .add_option("--seconds", words.seconds,
                   fmt::format("how long to measure each combination, after 0.2 s of warm-up ({})", words.seconds))
       ->type_name("N");
-  command.add_option("--key-file", words.key_file, "keys of the server's cluster: lines of 64 hexadecimal digits")
+  command.add_option("--key-file", words.key_file, "file with the cluster keys: lines of 64 hexadecimal digits")
       ->type_name("FILE");
   command.add_flag("--tls", words.tls, "encrypt TCP; needs --key-file");
   command.add_flag("--json", words.json, "print JSON instead of a table");
@@ -89,7 +87,7 @@ void add_load_options(CLI::App& command, Words& words) {
 void add_mode_option(CLI::App& command, Words& words) {
   command
       .add_option("--mode", words.mode,
-                  "how the client waits: performance polls, economy sleeps, automatic (automatic)")
+                  "how the client waits: performance polls, economy sleeps, automatic switches by load (automatic)")
       ->type_name("NAME");
 }
 
@@ -98,7 +96,7 @@ Result<Duration> parse_seconds(const std::string& text) {
   const bool bare = !text.empty() && text.find_first_not_of("0123456789.") == std::string::npos;
   TRY(const Duration time, parse_duration(bare ? text + "s" : text));
   if (time < milliseconds(10) || time > seconds(3600)) {
-    return Error(Errc::invalid_argument, fmt::format("--seconds {}: between 0.01 and 3600", text));
+    return Error(Errc::invalid_argument, fmt::format("--seconds {}: must be between 0.01 and 3600", text));
   }
   return time;
 }
@@ -108,7 +106,7 @@ Result<Operation> parse_operation(const std::string& text) {
     if (text == operation_name(operation)) return operation;
   }
   return Error(Errc::invalid_argument,
-               fmt::format("'{}' is no operation: take one of write, read, echo, replicated", text));
+               fmt::format("'{}' is not an operation: use write, read, echo or replicated", text));
 }
 
 Result<size_t> parse_payload(const std::string& text) {
@@ -165,38 +163,40 @@ struct ServerWords {
 };
 
 CLI::App* add_server(CLI::App& app, ServerWords& words) {
-  auto* command = app.add_subcommand("server", "serve measurements until Ctrl-C");
+  auto* command = app.add_subcommand("server", "run a benchmark server until Ctrl-C");
   command
-      ->add_option(
-          "--listen", words.listen,
-          "address (127.0.0.1:7410); port 0: any free one. Beyond loopback anybody may use it without --key-file")
+      ->add_option("--listen", words.listen,
+                   "listen address (127.0.0.1:7410); port 0: any free port. Without --key-file, anyone who reaches it "
+                   "can use it")
       ->type_name("HOST[:PORT]");
-  command->add_option("--poll-groups", words.poll_groups, "reactors, each on a thread of its own (1)")
+  command->add_option("--poll-groups", words.poll_groups, "number of reactors, one thread each (1)")
       ->type_name("N")
       ->check(CLI::Range(1, 256));
-  command->add_option("--mode", words.mode, "how they wait: performance polls, economy sleeps, automatic (automatic)")
+  command
+      ->add_option("--mode", words.mode,
+                   "how the reactors wait: performance polls, economy sleeps, automatic switches by load (automatic)")
       ->type_name("NAME");
-  command->add_option("--memory", words.memory, "for payload, of each poll group (128MiB)")->type_name("SIZE");
+  command->add_option("--memory", words.memory, "payload memory per poll group (128MiB)")->type_name("SIZE");
   command
       ->add_option("--key-file", words.key_file,
-                   "serve only clients that know a key of this file (openssl rand -hex 32)")
+                   "require clients to authenticate with a key from this file (openssl rand -hex 32)")
       ->type_name("FILE");
-  command->add_flag("--tcp-only", words.tcp_only, "offer no shared memory and no RDMA");
-  command->add_option("--rdma", words.rdma, "auto (where it works), on (says what keeps it from working), off (auto)")
+  command->add_flag("--tcp-only", words.tcp_only, "disable shared memory and RDMA");
+  command->add_option("--rdma", words.rdma, "auto: use RDMA if it works; on: also log why it doesn't; off (auto)")
       ->type_name("WHEN");
-  command->add_flag("--tls", words.tls, "take nothing but TLS over TCP; needs --key-file");
+  command->add_flag("--tls", words.tls, "require TLS on TCP connections; needs --key-file");
   command
       ->add_option("--replicas", words.replicas,
-                   "other srpc-perf servers, to which replicated writes go on, by the transport that they came by")
+                   "other srpc-perf servers to forward replicated writes to, over the client's transport")
       ->type_name("HOST[:PORT],...")
       ->delimiter(',');
   command
       ->add_option("--rdma-shared-slots", words.rdma_shared_slots,
-                   "receives that all RDMA clients of a poll group share (0: each has 32 of its own)")
+                   "receive buffers shared by all RDMA clients of a poll group (0: each has 32 of its own)")
       ->type_name("N")
       ->check(CLI::Range(0, 32768));
-  command->add_flag("--rdma-cm", words.rdma_cm, "connect by librdmacm on RoCE, too, as on iWARP");
-  command->add_flag("--print-address", words.print_address, "print nothing but the address, for scripts");
+  command->add_flag("--rdma-cm", words.rdma_cm, "connect through librdmacm on RoCE too, as on iWARP");
+  command->add_flag("--print-address", words.print_address, "print only the listen address, for scripts");
   return command;
 }
 
@@ -207,7 +207,7 @@ int serve(const ServerWords& words) {
   const auto memory = parse_size(words.memory);
   if (!memory) return wrong_usage(memory.error());
   constexpr uint64_t kStep = uint64_t{2} << 20;
-  if (*memory < 4 * kStep) return wrong_usage(Error(Errc::invalid_argument, "--memory: at least 8MiB"));
+  if (*memory < 4 * kStep) return wrong_usage(Error(Errc::invalid_argument, "--memory: must be at least 8MiB"));
   plan.mode = *mode;
   plan.memory = *memory / kStep * kStep;
   auto keys = read_key_ring(words.key_file);
@@ -217,7 +217,7 @@ int serve(const ServerWords& words) {
   plan.tls = words.tls;
   plan.shared_memory = !words.tcp_only;
   if (words.rdma != "auto" && words.rdma != "on" && words.rdma != "off") {
-    return wrong_usage(Error(Errc::invalid_argument, "--rdma: auto, on or off"));
+    return wrong_usage(Error(Errc::invalid_argument, "--rdma: must be auto, on or off"));
   }
   plan.rdma = words.rdma != "off" && !words.tcp_only;
   plan.rdma_expected = words.rdma == "on";
@@ -243,7 +243,7 @@ int load_at_rates(LoadPlan plan, const ClientPlan& client, const std::vector<std
 }
 
 int run(int argc, char** argv) {
-  CLI::App app("srpc-perf: latency, rate and bandwidth of SRPC, and what they cost", "srpc-perf");
+  CLI::App app("srpc-perf: measure the latency, rate, bandwidth and CPU time of SRPC", "srpc-perf");
   app.footer(kFooter);
   app.set_version_flag("--version", fmt::format("srpc-perf {}", kVersion));
   app.require_subcommand(1);
@@ -253,25 +253,22 @@ int run(int argc, char** argv) {
 
   Words client_words{.server = "127.0.0.1", .ways = {"near"}, .sizes = {"4KiB"}, .depths = {1}, .seconds = "3"};
   auto* client = app.add_subcommand("client", "measure a server: one row for each transport, size and depth");
-  client->add_option("server", client_words.server, "where it listens (127.0.0.1:7410)")->type_name("HOST[:PORT]");
+  client->add_option("server", client_words.server, "the server's address (127.0.0.1:7410)")->type_name("HOST[:PORT]");
   add_load_options(*client, client_words);
   add_mode_option(*client, client_words);
 
   Words sweep_words{.ways = {"shm", "tcp"}, .sizes = {"4KiB"}, .depths = {1, 2, 4, 8, 16, 32, 64}, .seconds = "1"};
   SweepPlan sweep_plan{.folder = "srpc-sweep"};
   std::string bulk_size = "1MiB";
-  auto* sweep = app.add_subcommand("sweep", "measure over depths, sizes and transports, and plot it");
-  sweep->add_option("--connect", sweep_words.server, "a server elsewhere; without it, one is started here")
+  auto* sweep = app.add_subcommand("sweep", "measure over queue depths, sizes and transports, and plot the results");
+  sweep->add_option("--connect", sweep_words.server, "address of a running server; default: start one on this machine")
       ->type_name("HOST[:PORT]");
   sweep
-      ->add_option(
-          "--out", sweep_plan.folder,
-          "folder for sweep.json, latency.svg, rate.svg, throughput.svg, and the first two of replicated writes "
-          "(srpc-sweep)")
+      ->add_option("--out", sweep_plan.folder,
+                   "output directory for sweep.json and the plots of latency, rate and throughput (srpc-sweep)")
       ->type_name("DIR");
-  sweep->add_option("--bulk-size", bulk_size, "payload of the calls that throughput is plotted of (1MiB)")
-      ->type_name("SIZE");
-  sweep->add_option("--poll-groups", sweep_plan.poll_groups, "of the server that is started here (1)")
+  sweep->add_option("--bulk-size", bulk_size, "payload size for the throughput plot (1MiB)")->type_name("SIZE");
+  sweep->add_option("--poll-groups", sweep_plan.poll_groups, "poll groups of the locally started server (1)")
       ->type_name("N")
       ->check(CLI::Range(1, 256));
   add_load_options(*sweep, sweep_words);
@@ -280,18 +277,19 @@ int run(int argc, char** argv) {
   Words load_words{.ways = {"near"}, .sizes = {"64"}, .depths = {256}, .operation = "echo", .seconds = "2"};
   LoadPlan load_plan{.folder = "srpc-load"};
   std::vector<std::string> modes = {"performance", "economy", "automatic"};
-  auto* load = app.add_subcommand("load", "measure at given rates, for each mode, and plot latency and processor time");
+  auto* load = app.add_subcommand("load", "measure at fixed rates in each mode, and plot latency and CPU time");
   load->add_option("--rates", load_plan.rates,
-                   "calls a second, whatever becomes of those before (10, 30, 100, ... up to what there is)")
+                   "offered calls per second, open loop (10, 30, 100, ... up to near the maximum)")
       ->type_name("N,...")
       ->delimiter(',')
       ->check(CLI::Range(1.0, 1e9));
-  load->add_option("--modes", modes, "of both sides (performance,economy,automatic)")
+  load->add_option("--modes", modes, "reactor modes to measure, set on both sides (performance,economy,automatic)")
       ->type_name("NAME,...")
       ->delimiter(',');
-  load->add_option("--out", load_plan.folder, "folder for load.json, load-latency.svg, load-cpu.svg (srpc-load)")
+  load->add_option("--out", load_plan.folder,
+                   "output directory for load.json, load-latency.svg and load-cpu.svg (srpc-load)")
       ->type_name("DIR");
-  load->add_option("--poll-groups", load_plan.poll_groups, "of the server that is started here (1)")
+  load->add_option("--poll-groups", load_plan.poll_groups, "poll groups of the locally started server (1)")
       ->type_name("N")
       ->check(CLI::Range(1, 256));
   add_load_options(*load, load_words);

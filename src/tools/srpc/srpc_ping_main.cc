@@ -31,17 +31,17 @@ constexpr const char* kFooter = R"text(
 Examples:
   srpc-ping                         the node on this machine: 127.0.0.1:7400
   srpc-ping node1                   by name, port 7400
-  srpc-ping 10.0.0.7:7410 -c 1000   more pings, for a p99 that means something
-  srpc-ping --transport tcp         over TCP although shared memory would do
-  srpc-ping --transport rdma node1  fails when that doesn't work, and says why
-  srpc-ping --poll-group 1          a certain poll group of the server
-  srpc-ping --interval 100ms        with pauses: what a call costs that meets a sleeping server
-  srpc-ping --key-file /var/lib/cairn/cluster_key node1   a server that serves only those who know its key
+  srpc-ping 10.0.0.7:7410 -c 1000   enough pings for a meaningful p99
+  srpc-ping --transport tcp         use TCP even if shared memory is available
+  srpc-ping --transport rdma node1  require RDMA, and report why if it fails
+  srpc-ping --poll-group 1          connect to a specific poll group
+  srpc-ping --interval 100ms        pause between pings, to include the server's wakeup latency
+  srpc-ping --key-file /var/lib/cairn/cluster_key node1   authenticate with the cluster key
   srpc-ping --json | jq .round_trip_us.median
 
-Any SRPC server answers: pings need no method. What the first lines show is what the server allows each of its clients.
+Every SRPC server responds to pings. The output also shows the limits that the server applies to each client.
 
-Exit codes: 0 ok, 1 failed or the connection was lost, 2 wrong usage, 3 nobody there, 4 somebody there who doesn't speak
+Exit codes: 0 ok, 1 failed or the connection was lost, 2 wrong usage, 3 no server reachable, 4 the peer doesn't speak
 SRPC.)text";
 
 struct Plan {
@@ -76,11 +76,11 @@ Task<std::optional<Failure>> ping_often(Channel* channel, const Plan* plan, Late
     const auto answered = co_await channel->ping(deadline.token());
     if (!answered) {
       const bool late = answered.error().code() == Errc::timed_out;
-      co_return Failure{Exit::failed, std::string(errc_name(answered.error().code())),
-                        late
-                            ? fmt::format("ping {} of {}: no answer within {}: the server hangs, or the network is cut",
-                                          i + 1, plan->count, format_duration(plan->timeout))
-                            : fmt::format("ping {} of {}: {}", i + 1, plan->count, answered.error().message())};
+      co_return Failure{
+          Exit::failed, std::string(errc_name(answered.error().code())),
+          late ? fmt::format("ping {} of {}: no response within {}: the server is hung, or the network is down", i + 1,
+                             plan->count, format_duration(plan->timeout))
+               : fmt::format("ping {} of {}: {}", i + 1, plan->count, answered.error().message())};
     }
     round_trips->record((clock.now() - before).ns);
   }
@@ -113,13 +113,14 @@ void print_text(const std::string& address, const Found& found) {
   const HelloReplyBody& agreed = found.agreed;
   fmt::print("{}: SRPC version {} over {}, connected in {:.0f} us\n", address, agreed.version, found.transport,
              us(found.connect_time.ns));
-  if (!found.rail.empty()) fmt::print("  by          {}\n", found.rail);
+  if (!found.rail.empty()) fmt::print("  rail        {}\n", found.rail);
   fmt::print("  server      {}\n", Id128{agreed.server_id}.to_string());
   fmt::print("  poll group  {} of {}\n", agreed.poll_group.get(), agreed.poll_groups.get());
-  fmt::print("  credits     {} messages, {} calls under way, {} of payload under way\n", agreed.credits.get(),
+  fmt::print("  credits     {} messages, {} calls in flight, {} of payload in flight\n", agreed.credits.get(),
              agreed.max_calls.get(), format_size(agreed.byte_credits));
-  fmt::print("  limits      {} of payload and {} of metadata a request, {} of silence\n", format_size(agreed.max_data),
-             format_size(agreed.max_metadata), format_duration(milliseconds(agreed.idle_timeout_ms)));
+  fmt::print("  limits      {} of payload and {} of metadata per request, idle timeout {}\n",
+             format_size(agreed.max_data), format_size(agreed.max_metadata),
+             format_duration(milliseconds(agreed.idle_timeout_ms)));
   const LatencyHistogram& trips = found.round_trips;
   fmt::print("  round trip  {:.1f} us min, {:.1f} us median, {:.1f} us p99, {:.1f} us max of {} pings\n",
              us(trips.min_ns()), us(trips.percentile_ns(0.5)), us(trips.percentile_ns(0.99)), us(trips.max_ns()),
@@ -175,7 +176,7 @@ int wrong_usage(const Error& error) {
 }
 
 int run(int argc, char** argv) {
-  CLI::App app("srpc-ping: is there an SRPC server, what does it allow, how far away is it", "srpc-ping");
+  CLI::App app("srpc-ping: check an SRPC server, and show its limits and round-trip time", "srpc-ping");
   app.footer(kFooter);
   app.set_version_flag("--version", fmt::format("srpc-ping {}", kVersion));
   Plan plan;
@@ -184,19 +185,23 @@ int run(int argc, char** argv) {
   std::string timeout = "3s";
   std::string key_file;
   std::optional<uint16_t> poll_group;
-  app.add_option("server", plan.server, "where it listens (127.0.0.1:7400)")->type_name("HOST[:PORT]");
-  app.add_option("-c,--count", plan.count, "pings (100)")->type_name("N")->check(CLI::Range(1, 1'000'000'000));
-  app.add_option("--interval", interval, "pause between them (0)")->type_name("TIME");
-  app.add_option("--timeout", timeout, "how long to wait for the connection, and for each answer (3s)")
+  app.add_option("server", plan.server, "the server's address (127.0.0.1:7400)")->type_name("HOST[:PORT]");
+  app.add_option("-c,--count", plan.count, "number of pings (100)")
+      ->type_name("N")
+      ->check(CLI::Range(1, 1'000'000'000));
+  app.add_option("--interval", interval, "pause between pings (0)")->type_name("TIME");
+  app.add_option("--timeout", timeout, "how long to wait for the connection, and for each response (3s)")
       ->type_name("TIME");
   app.add_option("--transport", way,
                  "near or auto (shared memory on one machine, else RDMA if it works, else TCP), tcp, shm, rdma (near)")
       ->type_name("NAME");
-  app.add_option("--poll-group", poll_group, "ask for this one (any)")->type_name("N")->check(CLI::Range(0, 65534));
-  app.add_option("--key-file", key_file, "keys of the server's cluster: lines of 64 hexadecimal digits")
+  app.add_option("--poll-group", poll_group, "poll group to connect to (any)")
+      ->type_name("N")
+      ->check(CLI::Range(0, 65534));
+  app.add_option("--key-file", key_file, "file with the cluster keys: lines of 64 hexadecimal digits")
       ->type_name("FILE");
   app.add_flag("--tls", plan.tls, "encrypt TCP; needs --key-file");
-  app.add_flag("--rdma-cm", plan.rdma_cm, "connect by librdmacm on RoCE, too, as on iWARP");
+  app.add_flag("--rdma-cm", plan.rdma_cm, "connect through librdmacm on RoCE too, as on iWARP");
   app.add_flag("--json", plan.json, "print JSON");
   try {
     app.parse(argc, argv);
@@ -209,7 +214,7 @@ int run(int argc, char** argv) {
   if (!parsed_interval) return wrong_usage(parsed_interval.error());
   const auto parsed_timeout = parse_duration(timeout);
   if (!parsed_timeout) return wrong_usage(parsed_timeout.error());
-  if (parsed_timeout->ns <= 0) return wrong_usage(Error(Errc::invalid_argument, "--timeout: more than 0"));
+  if (parsed_timeout->ns <= 0) return wrong_usage(Error(Errc::invalid_argument, "--timeout: must be greater than 0"));
   auto keys = read_key_ring(key_file);
   if (!keys) return wrong_usage(keys.error());
   plan.keys = *std::move(keys);

@@ -26,7 +26,7 @@ constexpr int kReplicas = 2;
 // A line for each way and size, `value` over the depth.
 Plot plot_of(const std::vector<Measured>& all, std::string title, std::string y_label,
              double (*value)(const Measured&)) {
-  Plot plot{.title = std::move(title), .x_label = "calls under way", .y_label = std::move(y_label), .series = {}};
+  Plot plot{.title = std::move(title), .x_label = "calls in flight", .y_label = std::move(y_label), .series = {}};
   for (const Measured& measured : all) {
     const std::string name = fmt::format("{}, {}", measured.transport, format_size_exact(measured.workload.size));
     auto series = std::ranges::find(plot.series, name, &Series::name);
@@ -111,7 +111,7 @@ class SweepCommand {
     if (!small) return small.error();
     if (auto failed = write("latency.svg", draw_svg(plot_of(*small, what + ": median latency", "us", &median_us))))
       return failed;
-    if (auto failed = write("rate.svg", draw_svg(plot_of(*small, what + ": rate", "calls a second", &rate))))
+    if (auto failed = write("rate.svg", draw_svg(plot_of(*small, what + ": rate", "calls per second", &rate))))
       return failed;
 
     if (const uint32_t replicas = all_.front().replicas; replicas > 0 && operation != Operation::replicated) {
@@ -122,8 +122,8 @@ class SweepCommand {
                               draw_svg(plot_of(*replicated, title + ": median latency", "us", &median_us)))) {
         return failed;
       }
-      if (auto failed =
-              write("replicated-rate.svg", draw_svg(plot_of(*replicated, title + ": rate", "calls a second", &rate)))) {
+      if (auto failed = write("replicated-rate.svg",
+                              draw_svg(plot_of(*replicated, title + ": rate", "calls per second", &rate)))) {
         return failed;
       }
     }

@@ -25,7 +25,7 @@ auto parse(const Table& table, std::string_view text, std::string_view what) -> 
     if (name == text) return value;
     known += fmt::format("{}{}", known.empty() ? "" : ", ", name);
   }
-  return Error(Errc::invalid_argument, fmt::format("'{}' is no {}: take one of {}", text, what, known));
+  return Error(Errc::invalid_argument, fmt::format("'{}' is not a valid {}: use one of {}", text, what, known));
 }
 
 template <typename Table, typename Value>
@@ -70,7 +70,7 @@ Result<std::optional<KeyRing>> read_key_ring(const std::string& path) {
 
 Result<const KeyRing*> tls_keys_of(bool tls, const std::optional<KeyRing>& ring) {
   if (!tls) return nullptr;
-  if (!ring) return Error(Errc::invalid_argument, "--tls goes by the cluster's key: name a file with it, --key-file");
+  if (!ring) return Error(Errc::invalid_argument, "--tls needs the cluster key: specify the key file with --key-file");
   return &*ring;
 }
 

@@ -31,7 +31,7 @@ TEST(Target, KnowsItsWords) {
   }
   const auto unknown = parse_way("ib");
   ASSERT_FALSE(unknown);
-  EXPECT_EQ(unknown.error().message(), "'ib' is no transport: take one of near, auto, tcp, shm, rdma");
+  EXPECT_EQ(unknown.error().message(), "'ib' is not a valid transport: use one of near, auto, tcp, shm, rdma");
 }
 
 }  // namespace
