@@ -85,7 +85,7 @@ Result<srpc::Channel*> Routes::channel_to(engine::GroupId group, raft::MemberId 
   if (closing_) return Error(Errc::closed, "the client is closed");
   const control::GroupEntry& entry = *context_.map.find_group(group);
   const auto found = std::ranges::find(entry.members, member.value);
-  if (found == entry.members.end()) return Error(Errc::unavailable, "the map doesn't know the member");
+  if (found == entry.members.end()) return Error(Errc::unavailable, "the member is not in the cluster map");
   return channel_to(entry.replicas[static_cast<size_t>(found - entry.members.begin())]);
 }
 

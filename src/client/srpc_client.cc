@@ -26,15 +26,15 @@ constexpr Duration kConnectWait = milliseconds(300);
 }  // namespace
 
 SrpcClient::Metrics::Metrics(Registry& registry)
-    : retries(registry.counter("client_retries_total", "Calls sent again: refused, or their connection was lost")),
-      map_updates(registry.counter("client_map_updates_total", "Newer cluster maps taken")),
+    : retries(registry.counter("client_retries_total", "Calls retried after a refusal or a lost connection")),
+      map_updates(registry.counter("client_map_updates_total", "Cluster map updates applied")),
       own_chunks(registry.counter("client_own_chunks_total",
-                                  "Reads and writes of chunks that the own reactor has, done without a message")),
-      other_chunks(registry.counter("client_other_chunks_total", "Reads and writes of chunks that took a message")),
+                                  "Chunk reads and writes served by the local reactor, without an RPC")),
+      other_chunks(registry.counter("client_other_chunks_total", "Chunk reads and writes that needed an RPC")),
       resolved(registry.counter("client_resolved_writes_total",
-                                "Writes that lost their response, and whose group said what became of them")),
+                                "Writes whose response was lost and whose outcome was then resolved")),
       unresolved(registry.counter("client_unresolved_writes_total",
-                                  "Writes that lost their response, and ended with an unknown outcome")) {}
+                                  "Writes whose response was lost and whose outcome stayed unknown")) {}
 
 SrpcClient::SrpcClient(Context context, control::ClusterMap map, Options options)
     : context_(context),
@@ -83,7 +83,7 @@ void SrpcClient::take_map(const mem::BufChain& bytes) {
   Result<control::ClusterMap> map = control::ClusterMap::decode(replica::metadata_bytes(bytes));
   if (!map || map->cluster != map_.cluster || map->group_count() != map_.group_count()) {
     LOG(warn, "a server sent a cluster map that can't be used: {}",
-        map ? std::string("it is of another cluster") : map.error().to_string());
+        map ? std::string("it belongs to another cluster") : map.error().to_string());
     return;
   }
   set_map(*std::move(map));
@@ -134,7 +134,8 @@ Task<Result<mem::BufChain>> SrpcClient::chunk_read(engine::ChunkId chunk, uint32
   request.meta.length = length;
   CO_TRY(auto reply,
          co_await call<methods::ChunkRead>(group_of_chunk(chunk), &request, Repeat::always, context, length));
-  if (reply.data.size() > length) co_return Error(Errc::protocol_error, "chunk_read: more bytes than asked for");
+  if (reply.data.size() > length)
+    co_return Error(Errc::protocol_error, "chunk_read: the response has more bytes than requested");
   co_return std::move(reply.data);
 }
 
@@ -154,7 +155,7 @@ Task<Result<std::vector<engine::ChunkId>>> SrpcClient::chunk_list(engine::GroupI
 
 Task<Result<std::optional<std::string>>> SrpcClient::kv_get(engine::GroupId group, std::string key,
                                                             CallContext context) {
-  if (key.size() > kMaxKeyBytes) co_return Error(Errc::too_large, "a key over the limit");
+  if (key.size() > kMaxKeyBytes) co_return Error(Errc::too_large, "the key exceeds the size limit");
   srpc::Message<methods::GroupOnly> request;
   request.tail = std::move(key);
   CO_TRY(auto reply, co_await call<methods::KvGet>(group, &request, Repeat::always, context));
@@ -167,7 +168,7 @@ Task<Result<std::optional<std::string>>> SrpcClient::kv_get(engine::GroupId grou
 
 Task<Result<kv::ScanResult>> SrpcClient::kv_scan(engine::GroupId group, kv::ScanOptions options, CallContext context) {
   if (options.begin.size() > kMaxKeyBytes || options.end.size() > kMaxKeyBytes) {
-    co_return Error(Errc::too_large, "a key over the limit");
+    co_return Error(Errc::too_large, "the key exceeds the size limit");
   }
   srpc::Message<methods::KvScanRequest> request;
   request.meta.max_items = static_cast<uint32_t>(std::min<size_t>(options.max_items, UINT32_MAX));
@@ -181,7 +182,8 @@ Task<Result<kv::ScanResult>> SrpcClient::kv_scan(engine::GroupId group, kv::Scan
   CO_TRY(kv::ScanResult result, replica::decode_items(bytes, reply.meta.count));
   result.more = reply.meta.more != 0;
   // Callers go on behind the last item.
-  if (result.more && result.items.empty()) co_return Error(Errc::protocol_error, "kv_scan: an empty page with more");
+  if (result.more && result.items.empty())
+    co_return Error(Errc::protocol_error, "kv_scan: an empty page is marked as having more items");
   co_return result;
 }
 

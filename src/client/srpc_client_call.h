@@ -56,7 +56,7 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
   const uint64_t life = life_;
   const uint64_t lost = map_.find_group(group) == nullptr ? 0 : lost_chunks(group);
   for (;;) {
-    if (life != life_) co_return Error(Errc::closed, "the client was closed meanwhile");
+    if (life != life_) co_return Error(Errc::closed, "the client was closed during the call");
     const bool replicated = is_replicated(group);
     if (replicated && write == nullptr && repeat != Repeat::always) co_return Error(Errc::stale_epoch);
     CO_TRY(Routes::Target target, routes_.target(group));
@@ -66,7 +66,7 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
     if (reply_bytes > 0 && !target.channel->by_reference()) {
       Deadline until(context_.loop, deadline, context.cancel);
       CO_TRY(memory, co_await context_.pool.alloc_chain(reply_bytes, mem::Purpose::client, until.token()));
-      if (life != life_) co_return Error(Errc::closed, "the client was closed meanwhile");
+      if (life != life_) co_return Error(Errc::closed, "the client was closed during the call");
       CO_TRY(target, routes_.target(group));  // after the wait: it may be another now
     }
     srpc::ErrorDetail detail;

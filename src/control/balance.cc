@@ -51,10 +51,9 @@ class Planner {
       }
     }
     if (!stuck) return std::optional<Move>();
-    return Error(
-        Errc::no_space,
-        fmt::format("group {} ({} MiB) fits on no shard of the other devices: add a device, or delete something",
-                    *stuck, copy_bytes(*stuck) >> 20));
+    return Error(Errc::no_space,
+                 fmt::format("group {} ({} MiB) fits on no shard of the other devices: add a device, or delete data",
+                             *stuck, copy_bytes(*stuck) >> 20));
   }
 
   std::optional<Move> balance() const {
@@ -168,7 +167,7 @@ Result<std::vector<Move>> homes_after_loss(const ClusterMap& map, const Load& lo
     const auto here = [&](const GroupEntry& entry) { return entry.replicas.front() == shard.place; };
     homes.push_back({&shard, static_cast<size_t>(std::ranges::count_if(map.groups, here))});
   }
-  if (homes.empty()) return Error(Errc::no_space, "there is no other device that takes writes: add one first");
+  if (homes.empty()) return Error(Errc::no_space, "there is no other device that accepts writes: add one first");
   std::vector<Move> moves;
   for (uint32_t group = 0; group < map.group_count(); ++group) {
     if (map.groups[group].replicas.front().device != lost) continue;

@@ -90,36 +90,36 @@ uint32_t ClusterMap::next_shard(const Id128& node) const {
 }
 
 Result<void> ClusterMap::check() const {
-  if (epoch == 0) return wrong("epoch 0");
+  if (epoch == 0) return wrong("the epoch is 0");
   if (nodes.empty() || nodes.size() > kMaxNodes) return wrong(fmt::format("{} nodes", nodes.size()));
   if (devices.empty() || devices.size() > kMaxDevices) return wrong(fmt::format("{} devices", devices.size()));
   if (groups.empty() || groups.size() > kMaxGroups) return wrong(fmt::format("{} groups", groups.size()));
   std::set<Id128> ids;
   for (const NodeEntry& node : nodes) {
-    if (node.id.is_zero() || !ids.insert(node.id).second) return wrong("two nodes with one id");
+    if (node.id.is_zero() || !ids.insert(node.id).second) return wrong("two nodes have the same id");
     if (node.poll_groups == 0) return wrong(fmt::format("node '{}' has no poll groups", node.name));
   }
   for (const DeviceEntry& device : devices) {
-    if (device.id.is_zero() || !ids.insert(device.id).second) return wrong("two devices with one id");
-    if (find_node(device.node) == nullptr) return wrong("a device of an unknown node");
-    if (device.shards == 0) return wrong("a device without shards");
+    if (device.id.is_zero() || !ids.insert(device.id).second) return wrong("two devices have the same id");
+    if (find_node(device.node) == nullptr) return wrong("a device belongs to an unknown node");
+    if (device.shards == 0) return wrong("a device has no shards");
     if (device.shards > kMaxShardNumber || device.first_shard > kMaxShardNumber)
-      return wrong("a shard number too high");
+      return wrong("a shard number is out of range");
   }
-  if (!shard_numbers_differ(devices)) return wrong("two shards of a node with one number");
+  if (!shard_numbers_differ(devices)) return wrong("two shards of a node have the same number");
   for (size_t i = 0; i < groups.size(); ++i) {
     const GroupEntry& group = groups[i];
     if (group.replicas.empty()) return wrong(fmt::format("group {} has no replica", i));
-    if (!are_members(group)) return wrong(fmt::format("the replicas of group {} aren't numbered", i));
+    if (!are_members(group)) return wrong(fmt::format("the replicas of group {} have invalid member ids", i));
     if (group.epoch > epoch || group.lost_chunks > epoch)
       return wrong(fmt::format("group {} is newer than the map", i));
     std::set<Id128> used;
     for (const ReplicaEntry& replica : group.replicas) {
       const DeviceEntry* device = find_device(replica.device);
       if (device == nullptr || replica.shard >= device->shards) {
-        return wrong(fmt::format("group {} lives on a shard that doesn't exist", i));
+        return wrong(fmt::format("group {} is placed on a shard that doesn't exist", i));
       }
-      if (!used.insert(replica.device).second) return wrong(fmt::format("group {} is twice on one device", i));
+      if (!used.insert(replica.device).second) return wrong(fmt::format("group {} has two replicas on one device", i));
     }
   }
   return {};
@@ -234,7 +234,7 @@ Result<ClusterMap> make_single_node_map(Id128 cluster, NodeEntry node, std::vect
     next += device.shards;
     for (uint32_t shard = 0; shard < device.shards; ++shard) shards.push_back({.device = device.id, .shard = shard});
   }
-  if (shards.empty()) return wrong("no shard to put groups on");
+  if (shards.empty()) return wrong("there is no shard to place groups on");
   for (uint32_t group = 0; group < groups; ++group) {
     map.groups.push_back({.epoch = map.epoch, .replicas = {shards[group % shards.size()]}, .lost_chunks = 0});
   }

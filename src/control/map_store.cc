@@ -27,7 +27,7 @@ Task<Result<void>> EmbeddedMapStore::replace(ClusterMap map) {
   } else if (map.is_cluster() ? map.epoch < epoch : map.epoch != epoch + 1) {
     result = Error(Errc::condition_failed, fmt::format("the cluster map has epoch {}", epoch));
   } else if (*stored && (*stored)->cluster != map.cluster) {
-    result = Error(Errc::invalid_argument, "the map of another cluster");
+    result = Error(Errc::invalid_argument, "the cluster map belongs to another cluster");
   } else {
     const std::vector<kv::Mutation> mutations{{key_, map.encode()}};
     result = store_.write(mutations);

@@ -32,13 +32,13 @@ std::string seal(uint8_t type, uint8_t version, std::string_view record) {
 
 Result<std::string_view> unseal(uint8_t type, uint8_t newest, std::string_view what, std::string_view bytes) {
   SealHeader header;
-  if (bytes.size() < sizeof header) return Error(Errc::corrupt, fmt::format("{}: cut short", what));
+  if (bytes.size() < sizeof header) return Error(Errc::corrupt, fmt::format("{}: truncated", what));
   std::memcpy(&header, bytes.data(), sizeof header);
   const std::string_view record = bytes.substr(sizeof header);
   if (header.magic != SealHeader::kMagic || header.length != record.size() || header.crc != crc_of(header, record)) {
     return Error(Errc::corrupt, fmt::format("{}: wrong checksum", what));
   }
-  if (header.type != type) return Error(Errc::corrupt, fmt::format("{}: a record of another type", what));
+  if (header.type != type) return Error(Errc::corrupt, fmt::format("{}: wrong record type", what));
   if (header.version > newest) {
     return Error(Errc::unsupported,
                  fmt::format("{}: written by a newer release (version {}): upgrade this node", what, header.version));

@@ -39,7 +39,7 @@ inline std::string id_bytes(const Id128& id) {
 template <typename Id = Id128>
 Result<Id> parse_id(std::string_view bytes, std::string_view what) {
   Id id;
-  if (bytes.size() != id.bytes.size()) return Error(Errc::corrupt, fmt::format("{}: an id of wrong size", what));
+  if (bytes.size() != id.bytes.size()) return Error(Errc::corrupt, fmt::format("{}: an id has the wrong size", what));
   std::ranges::copy(bytes, id.bytes.begin());  // cairn-allow(memcpy): an identifier
   return id;
 }

@@ -100,7 +100,7 @@ Task<Result<Permit>> Admission::admit(Need need, Lane lane, CancelToken token) {
     if (outcome == Outcome::no_units) co_return too_late(outcome);
   }
   if (waiting_ >= state_.options.admission_queue) {
-    co_return Error(Errc::busy, fmt::format("{} writes wait for the journal already", waiting_));
+    co_return Error(Errc::busy, fmt::format("{} writes are already waiting for the journal", waiting_));
   }
   state_.metrics.admission_waits.add();
   ++waiting_;
@@ -151,10 +151,10 @@ bool Admission::checkpoint_helps(Outcome outcome) const {
 
 Error Admission::too_late(Outcome outcome) const {
   if (outcome == Outcome::no_journal_yet) {
-    return Error(Errc::busy, "the journal is full and its checkpoint is not keeping up");
+    return Error(Errc::busy, "the journal is full because checkpoints are not keeping up");
   }
   const uint64_t unit = kUnitBytes;
-  return Error(Errc::no_space, fmt::format("the shard is full ({} of {} MiB used): delete something or add a device",
+  return Error(Errc::no_space, fmt::format("the shard is full ({} of {} MiB used): delete data or add a device",
                                            (state_.space.used() + state_.space.pending()) * unit / kMiB,
                                            state_.space.total() * unit / kMiB));
 }

@@ -98,8 +98,8 @@ bool Applier::make_home(PendingEntry& entry, Chunk& chunk, uint32_t slot) {
   if (units_.has_own(chunk, slot)) return true;
   if (entry.reserved_units == 0 || state_.space.free() == 0) {
     // Only a replay of a journal that doesn't belong to this map gets here.
-    state_.set_damage(Error(Errc::corrupt, fmt::format("no unit is left for entry {} of group {}, which was accepted: "
-                                                       "the store and the device do not belong together",
+    state_.set_damage(Error(Errc::corrupt, fmt::format("no free unit is left for the accepted entry {} of group {}: "
+                                                       "the metadata store does not belong to this device",
                                                        entry.record.index.value, entry.record.group.value)));
     return false;
   }

@@ -46,7 +46,7 @@ Task<Result<void>> Checkpointer::run() {
     state_.image.abort();
     state_.dirty.abort_flush();
     state_.metrics.checkpoint_failures.add();
-    LOG(warn, "shard {}: checkpoint failed, the journal keeps what it holds: {}", state_.extent.shard,
+    LOG(warn, "shard {}: checkpoint failed; the data stays in the journal: {}", state_.extent.shard,
         result.error().to_string());
   }
   running_ = false;
@@ -147,7 +147,8 @@ Task<Result<void>> Checkpointer::write_home() {
     if (home.unreadable) {
       ++unreadable_in_a_row_;
       state_.dirty.doubt_homes();  // its controller may have been reset
-      co_return Error(Errc::io_error, "the device can't read the journal, where small writes have their only copy");
+      co_return Error(Errc::io_error,
+                      "the device can't read the journal, which holds the only copy of recent small writes");
     }
     unreadable_in_a_row_ = 0;
     state_.metrics.flushes.add();
@@ -155,7 +156,7 @@ Task<Result<void>> Checkpointer::write_home() {
     if (flushed) co_return Result<void>{};
     home.first_error = flushed.error().code();
   }
-  journal_.fence(Error(home.first_error, fmt::format("writing pages home failed ({})", errc_name(home.first_error))));
+  journal_.fence(Error(home.first_error, fmt::format("writing back pages failed ({})", errc_name(home.first_error))));
   co_return *journal_.fenced();
 }
 
@@ -278,7 +279,7 @@ Task<Result<void>> Checkpointer::store_write(std::span<const kv::Mutation> mutat
     if (written.code() != Errc::busy) co_return written;
     CO_TRY(co_await state_.context.store.flush());
   }
-  co_return Error(Errc::busy, "the store does not keep up with its flushes");
+  co_return Error(Errc::busy, "the metadata store is not keeping up with its flushes");
 }
 
 void Checkpointer::finish(const Cut& cut) {

@@ -33,13 +33,14 @@ void seal(std::string& value) {
 
 template <typename T>
 Result<T> open(std::string_view value) {
-  if (value.size() < sizeof(T)) return Error(Errc::corrupt, "a value in the store is too short");
+  if (value.size() < sizeof(T)) return Error(Errc::corrupt, "a value in the metadata store is too short");
   const auto bytes = bytes_of(value);
   if (load<Le32>(bytes.subspan(kCrcOffset)) != crc_without_field(bytes, kCrcOffset)) {
-    return Error(Errc::corrupt, "a value in the store does not match its checksum");
+    return Error(Errc::corrupt, "a value in the metadata store does not match its checksum");
   }
   if (load<Le16>(bytes) > T::kVersion) {
-    return Error(Errc::unsupported, "the store was written by a newer release: upgrade, nothing was written");
+    return Error(Errc::unsupported,
+                 "the metadata store was written by a newer release: upgrade this node. Nothing was written");
   }
   return load<T>(bytes);
 }
@@ -50,7 +51,7 @@ Result<UnitSlot> decode_slot(const SlotOnDisk& disk, uint32_t unit_count) {
   slot.present = disk.present;
   slot.lost = disk.lost;
   if (slot.unit.value >= unit_count || (slot.present & slot.lost) != 0 || (slot.present | slot.lost) == 0) {
-    return Error(Errc::corrupt, "a chunk's map in the store is impossible");
+    return Error(Errc::corrupt, "a chunk map in the metadata store is invalid");
   }
   return slot;
 }
@@ -151,7 +152,7 @@ Result<Chunk> decode_chunk(std::string_view value, uint32_t unit_count) {
   chunk.group = GroupId(disk.group);
   chunk.size = disk.size;
   chunk.last_change = Index(disk.last_change);
-  const Error impossible(Errc::corrupt, "a chunk's map in the store is impossible");
+  const Error impossible(Errc::corrupt, "a chunk map in the metadata store is invalid");
   if (chunk.size > kChunkBytes || disk.slot_count > kPagesPerChunk) return impossible;
   chunk.slots.change().units.reserve(disk.slot_count);
   auto rest = bytes_of(value).subspan(sizeof disk);
@@ -191,7 +192,8 @@ Result<LogMark> decode_mark(std::string_view value) {
   TRY(const auto disk, open<MarkOnDisk>(value));
   LogMark mark{.index = Index(disk.index)};
   if (disk.version == 1) return mark;
-  if (value.size() != sizeof disk + sizeof(Le64)) return Error(Errc::corrupt, "a mark in the store is too short");
+  if (value.size() != sizeof disk + sizeof(Le64))
+    return Error(Errc::corrupt, "a group record in the metadata store is too short");
   mark.term = Term(load<Le64>(bytes_of(value).subspan(sizeof disk)));
   return mark;
 }
@@ -253,7 +255,7 @@ Result<bool> check_chunk_count(const std::optional<std::string>& stored, uint64_
   return Error(Errc::corrupt,
                fmt::format("the metadata store returned {} chunk maps, but its checkpoint counts {}. Nothing was "
                            "changed, because new writes could overwrite the missing chunks. Check the disk of the data "
-                           "directory and restart; if the error stays, replace the device",
+                           "directory and restart; if the error persists, replace the device",
                            found, count.chunks));
 }
 

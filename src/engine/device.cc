@@ -54,22 +54,22 @@ Task<Result<Head>> read_head(DeviceContext context) {
 }
 
 Error newer_error(const Head& head) {
-  return Error(Errc::unsupported, fmt::format("the device was formatted by a newer release (format {}, this one knows "
-                                              "up to {}): upgrade, nothing was written",
+  return Error(Errc::unsupported, fmt::format("the device was formatted by a newer release (format {}; this release "
+                                              "supports up to {}): upgrade this node. Nothing was written",
                                               head.newer_version, DeviceHeader::kVersion));
 }
 
 Error foreign_error(const Head& head) {
   return Error(Errc::already_exists,
-               fmt::format("the device holds data that isn't Cairn's (first non-zero byte at offset {}): if nobody "
-                           "needs it, clear its first MiB",
+               fmt::format("the device holds data that isn't Cairn's (first non-zero byte at offset {}): to discard "
+                           "that data and use the device, zero its first MiB",
                            *head.first_nonzero));
 }
 
 Error damaged_error() {
   return Error(Errc::corrupt,
-               "both copies of the device header are damaged: this was a Cairn device, look at its cables, cache and "
-               "log before giving it up; to use it anew, clear its first MiB");
+               "both copies of the device header are corrupt: this was a Cairn device, so check its cables, cache and "
+               "log first; to discard its data and reuse it, zero its first MiB");
 }
 
 // Whether formatting may overwrite what is there.
@@ -86,8 +86,8 @@ Result<void> may_format(const Head& head) {
     case HeaderKind::valid:
       if (head.header->state == DeviceHeader::formatting) return {};
       return Error(Errc::already_exists,
-                   fmt::format("the device is formatted already (device {}, cluster {}): open "
-                               "it, or format with force to give up everything on it",
+                   fmt::format("the device is already formatted (device {}, cluster {}): open it, or force the format "
+                               "to discard all its data",
                                head.header->device.to_string(), head.header->cluster.to_string()));
   }
   return Error(Errc::unknown);
@@ -121,7 +121,7 @@ Task<Result<DeviceInfo>> format_device(DeviceContext context, FormatOptions opti
   CO_TRY(const auto head, co_await read_head(context));
   if (!options.force) CO_TRY(may_format(head));
   if (head.header && head.header->state == DeviceHeader::formatting) {
-    LOG(warn, "formatting the device was interrupted, nothing was ever stored on it: it is formatted again");
+    LOG(warn, "an earlier format of the device was interrupted before any data was stored; formatting it again");
   }
 
   const DeviceInfo info{.device = Id128::random(rng), .cluster = options.cluster, .geometry = geometry};
@@ -163,7 +163,7 @@ Task<Result<DeviceInfo>> open_device(DeviceContext context) {
   const DeviceHeader& header = *head.header;
   if (header.state != DeviceHeader::ready) {
     co_return Error(Errc::unavailable,
-                    "formatting the device was interrupted, nothing was ever stored on it: format it again");
+                    "formatting the device was interrupted before any data was stored: format it again");
   }
   CO_TRY(const auto geometry, geometry_of(header, context.device.size_bytes()));
   co_return DeviceInfo{.device = header.device, .cluster = header.cluster, .geometry = geometry};

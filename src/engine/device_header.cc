@@ -31,13 +31,12 @@ Result<DeviceGeometry> geometry_of(const DeviceHeader& header, uint64_t device_b
   if (header.page_bytes != kPageBytes || header.unit_bytes != kUnitBytes || geometry.shard_count == 0 ||
       geometry.shard_count > kMaxShards || geometry.shard_bytes == 0 || geometry.shard_bytes % kMiB != 0 ||
       geometry.shard_bytes > header.device_bytes || geometry.end() > header.device_bytes) {
-    return Error(Errc::corrupt, "the device header describes a geometry that this build doesn't have");
+    return Error(Errc::corrupt, "the device header describes a geometry that this build doesn't support");
   }
   if (device_bytes < geometry.end()) {
-    return Error(Errc::invalid_argument,
-                 fmt::format("the device has {} bytes and had {} when it was formatted: it was cut; restore its size, "
-                             "nothing was written",
-                             device_bytes, header.device_bytes.get()));
+    return Error(Errc::invalid_argument, fmt::format("the device has {} bytes but had {} when it was formatted: it was "
+                                                     "truncated; restore its size. Nothing was written",
+                                                     device_bytes, header.device_bytes.get()));
   }
   return geometry;
 }

@@ -87,7 +87,7 @@ TEST_F(DeviceFormatTest, RefusesWhatIsNotItsOwn) {
   const Refusal cases[] = {
       {"file system", [](auto& bytes) { bytes[1024 + 56] = std::byte{0x53}; }, Errc::already_exists, "offset 1080"},
       {"last byte of the first MiB", [](auto& bytes) { bytes[kMiB - 1] = std::byte{1}; }, Errc::already_exists,
-       "clear its first MiB"},
+       "zero its first MiB"},
   };
   for (const Refusal& c : cases) {
     SCOPED_TRACE(c.name);
@@ -133,7 +133,7 @@ TEST_F(DeviceFormatTest, NoticesThatItWasCut) {
   contents->resize(200 * kMiB);
   const auto opened = open();
   EXPECT_EQ(opened.code(), Errc::invalid_argument);
-  EXPECT_NE(opened.error().message().find("cut"), std::string::npos);
+  EXPECT_NE(opened.error().message().find("truncated"), std::string::npos);
   contents->resize(300 * kMiB);
   EXPECT_TRUE(open());
 }

@@ -63,7 +63,7 @@ Result<DiskFile> DiskFile::open(const std::string& path) {
   if (!file.fd_ && errno == EINVAL) {
     file.direct_ = false;
     file.fd_ = Fd(::open(path.c_str(), flags));
-    if (file.fd_) LOG(warn, "device '{}': its file system has no O_DIRECT; going through the page cache", path);
+    if (file.fd_) LOG(warn, "device '{}': its file system does not support O_DIRECT; using the page cache", path);
   }
   if (!file.fd_) {
     if (errno == EBUSY) return in_use(path);

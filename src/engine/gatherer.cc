@@ -139,7 +139,7 @@ Task<Result<void>> Gatherer::copy(Moves* moves) {
     written = (co_await flush(device)).code();
   }
   if (written == Errc::ok) co_return Result<void>{};
-  journal_.fence(Error(written, fmt::format("moving pages failed ({})", errc_name(written))));
+  journal_.fence(Error(written, fmt::format("moving pages for compaction failed ({})", errc_name(written))));
   co_return Error(Errc::device_fenced);
 }
 

@@ -103,7 +103,7 @@ void Journal::submit(Op& op, uint64_t promised) {
 
 void Journal::fence(Error why) {
   if (fenced_) return;
-  LOG(error, "shard {}: {}: fenced, it takes no more writes until it is opened anew", config_.identity.shard,
+  LOG(error, "shard {}: {}: the shard is fenced and refuses writes until it is reopened", config_.identity.shard,
       why.message());
   fenced_ = Error(Errc::device_fenced, why.message());
   metrics_.fenced.set(1);
@@ -286,7 +286,7 @@ void Journal::on_payload_written(Op& op, Errc result) {
     --op.batch_->payload_writes;
   }
   if (result != Errc::ok) {
-    fence(Error(result, fmt::format("a write of payload failed ({})", errc_name(result))));
+    fence(Error(result, fmt::format("a payload write failed ({})", errc_name(result))));
   }
   try_flush();
 }
@@ -309,7 +309,7 @@ void Journal::try_flush() {
 void Journal::on_flushed(Errc result) {
   const size_t count = std::exchange(flushing_, 0);
   if (result != Errc::ok) {
-    fence(Error(result, fmt::format("a flush failed ({}): what was written since the last one may be lost",
+    fence(Error(result, fmt::format("a flush failed ({}): data written since the previous flush may be lost",
                                     errc_name(result))));
   }
   // Whatever fenced it meanwhile: durable() stays where it was then, and a superblock may say so (Superblock::fenced).

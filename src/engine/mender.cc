@@ -83,8 +83,8 @@ Task<bool> Mender::mend(ChunkId chunk, uint32_t index, CancelToken token) {
     co_return false;
   }
   state_.metrics.repaired_pages.add(static_cast<uint64_t>(std::popcount(spoiled)));
-  LOG(info, "shard {}: chunk {}: {} damaged pages are repaired, and the 64 KiB around them lie elsewhere now",
-      state_.extent.shard, chunk.to_string(), std::popcount(spoiled));
+  LOG(info, "shard {}: chunk {}: repaired {} corrupt pages and relocated their 64 KiB unit", state_.extent.shard,
+      chunk.to_string(), std::popcount(spoiled));
   co_return true;
 }
 

@@ -89,9 +89,9 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
       CO_TRY(end_reads(id, co_await reads, begin));
       Finding finding = check(id, *plan, memory);
       if (!finding.spoiled.empty() && !co_await refetch(state_, id, std::move(finding.spoiled), token)) {
-        co_return Error(Errc::corrupt, fmt::format("chunk {}: bytes on the device do not match their checksum, see the "
-                                                   "log for where",
-                                                   id.to_string()));
+        co_return Error(Errc::corrupt,
+                        fmt::format("chunk {}: data on the device does not match its checksum; the log has the offset",
+                                    id.to_string()));
       }
       if (finding.changed) {
         pin = state_.slots.pin(id);  // so that next time it can be told what is changed, and what is rotten
@@ -104,7 +104,7 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
     if (all.size() == size) co_return all;
     co_return all.slice(offset % kPageBytes, size);
   }
-  co_return Error(Errc::busy, "the chunk was overwritten again and again while it was read");
+  co_return Error(Errc::busy, "the chunk was overwritten repeatedly during the read");
 }
 
 void Reader::add_reads(DeviceGroup& group, const ReadPlan& plan, mem::BufChain memory) {
@@ -178,7 +178,7 @@ bool Reader::check_memory(const ReadPlan& plan, mem::Purpose purpose) {
       }
       sound = false;
       state_.metrics.spoiled_memory_pages.add();
-      LOG(warn, "shard {}: a page has changed in memory by itself, and is read from the device", state_.extent.shard);
+      LOG(warn, "shard {}: a cached page is corrupt in memory; reading it from the device", state_.extent.shard);
       state_.dirty.forget_memory(piece.home + page);
       state_.cache.erase_page(piece.home + page);
     }

@@ -72,26 +72,23 @@ Task<Result<void>> Recovery::load_identity(const Superblock& superblock) {
   if (!value) {
     if (superblock.checkpoint == 0) co_return Result<void>{};
     co_return Error(Errc::corrupt,
-                    fmt::format("the store of shard {} is empty, and checkpoint {} should be in it: was its directory "
-                                "deleted or replaced? Nothing was changed; put it back",
+                    fmt::format("the metadata store of shard {} is empty, but should contain checkpoint {}: was its "
+                                "directory deleted or replaced? Nothing was changed; restore the directory",
                                 state_.extent.shard, superblock.checkpoint));
   }
   CO_TRY(const auto identity, decode_identity(*value));
   if (identity.device != state_.extent.device || identity.shard != state_.extent.shard) {
-    co_return Error(
-        Errc::invalid_argument,
-        fmt::format("the store belongs to shard {} of device {}, not to shard {} of device {}: start with the "
-                    "directory that belongs to the device",
-                    identity.shard, identity.device.to_string(), state_.extent.shard,
-                    state_.extent.device.to_string()));
+    co_return Error(Errc::invalid_argument,
+                    fmt::format("the metadata store belongs to shard {} of device {}, not to shard {} of device {}: "
+                                "start with the data directory that belongs to this device",
+                                identity.shard, identity.device.to_string(), state_.extent.shard,
+                                state_.extent.device.to_string()));
   }
   // The store is written before the superblock, so it may be one ahead, never behind.
   if (identity.checkpoint != superblock.checkpoint && identity.checkpoint != superblock.checkpoint + 1) {
-    co_return Error(
-        Errc::corrupt,
-        fmt::format("shard {}: the device is at checkpoint {} and the store at {}: one of them was restored "
-                    "from an older copy. Nothing was changed",
-                    state_.extent.shard, superblock.checkpoint, identity.checkpoint));
+    co_return Error(Errc::corrupt, fmt::format("shard {}: the device is at checkpoint {} and the metadata store at {}: "
+                                               "one of them was restored from an older copy. Nothing was changed",
+                                               state_.extent.shard, superblock.checkpoint, identity.checkpoint));
   }
   checkpoint_ = identity.checkpoint;
   CO_TRY(const auto scrub, co_await state_.context.store.get(key_prefix(KeySpace::scrub)));
@@ -107,7 +104,7 @@ Task<Result<void>> Recovery::load_marks(KeySpace space, Marks& marks) {
     CO_TRY(const auto page, co_await state_.context.store.scan(options));
     for (const auto& item : page.items) {
       const auto group = parse_mark_key(space, item.key);
-      if (!group) co_return Error(Errc::corrupt, "the store holds a key that the engine never writes");
+      if (!group) co_return Error(Errc::corrupt, "the metadata store contains an unknown key");
       CO_TRY(const LogMark mark, decode_mark(item.value));
       marks[*group] = mark.index;
       if (space == KeySpace::group_mark) mark_terms_[*group] = mark.term;
@@ -125,7 +122,7 @@ Task<Result<void>> Recovery::load_states() {
                                                               .max_bytes = SIZE_MAX}));
   for (const auto& item : page.items) {
     const auto group = parse_mark_key(KeySpace::group_state, item.key);
-    if (!group) co_return Error(Errc::corrupt, "the store holds a key that the engine never writes");
+    if (!group) co_return Error(Errc::corrupt, "the metadata store contains an unknown key");
     CO_TRY(state_.groups[*group].state, decode_group_state(item.value));
   }
   co_return Result<void>{};
@@ -139,7 +136,7 @@ Result<void> Recovery::add_chunk(ChunkId id, std::string_view value) {
   for (const UnitSlot& slot : chunk.slots)
     possible = possible && (!slot.mapped() || state_.space.claim_used(slot.unit));
   for (const Inherited& one : chunk.slots.inherited()) possible = possible && state_.space.claim_used(one.unit);
-  if (!possible) return Error(Errc::corrupt, fmt::format("chunk {} has units that don't exist", id.to_string()));
+  if (!possible) return Error(Errc::corrupt, fmt::format("chunk {} refers to units that don't exist", id.to_string()));
   if (!chunk.slots.inherited().empty()) state_.scattered.insert(id);
   const bool ahead = chunk.last_change > mark_of(group_marks_, chunk.group);
   Chunk& kept = state_.chunks.emplace_hint(state_.chunks.end(), id, std::move(chunk))->second;
@@ -156,7 +153,7 @@ Result<void> Recovery::add_chunk(ChunkId id, std::string_view value) {
 Result<void> Recovery::add_chunks(const kv::ScanResult& page) {
   for (const auto& item : page.items) {
     const auto id = parse_chunk_key(item.key);
-    if (!id) return Error(Errc::corrupt, "the store holds a key that the engine never writes");
+    if (!id) return Error(Errc::corrupt, "the metadata store contains an unknown key");
     TRY(add_chunk(*id, item.value));
   }
   return {};
@@ -256,7 +253,7 @@ bool Recovery::add_entry(ReplayedEntry replayed) {
     return true;
   }
   if (record.index != log.last + 1) {
-    damage(fmt::format("the journal is damaged: group {} jumps from entry {} to {}", record.group.value, log.last.value,
+    damage(fmt::format("the journal is corrupt: group {} jumps from entry {} to {}", record.group.value, log.last.value,
                        record.index.value));
     return false;
   }
@@ -270,7 +267,7 @@ bool Recovery::add_entry(ReplayedEntry replayed) {
         state_.space.claim_again(unit);
         continue;
       }
-      damage(fmt::format("entry {} of group {} wrote unit {}, which the chunk map has given to another",
+      damage(fmt::format("entry {} of group {} wrote unit {}, which the chunk map assigns to another chunk",
                          record.index.value, record.group.value, unit.value));
       return false;
     }
@@ -299,8 +296,8 @@ void Recovery::check_groups(const Replay& replay) {
     for (const auto& [group, index] : *marks) {
       if (index <= mark_of(last, group)) continue;
       damage(
-          fmt::format("the store has entry {} of group {}, and the journal ends at {}: the device lost writes that it "
-                      "had confirmed. Does it ignore flushes (a cache without power-loss protection)?",
+          fmt::format("the metadata store has entry {} of group {}, but the journal ends at {}: the device lost "
+                      "acknowledged writes. Does it ignore flushes (a cache without power-loss protection)?",
                       index.value, group.value, mark_of(last, group).value));
       return;
     }
@@ -337,13 +334,13 @@ void Recovery::take_over(Replay replay) {
   if (replay.cut_entries > 0) {
     state_.metrics.cut_entries.add(replay.cut_entries);
     LOG(warn,
-        "shard {}: the journal ends at position {}: {} entries behind it were cut, because payload there isn't whole. "
-        "They were never acknowledged, unless the device lost what it had confirmed",
+        "shard {}: the journal ends at position {}: {} later entries were truncated because their payload is "
+        "incomplete. They were never acknowledged, unless the device lost flushed writes",
         state_.extent.shard, replay.end.value, replay.cut_entries);
   }
   if (replay.rotten_pages > 0) {
     state_.metrics.corrupt_pages.add(replay.rotten_pages);
-    LOG(error, "shard {}: {} pages of small writes are rotten in the journal; reading them will say so",
+    LOG(error, "shard {}: {} pages of small writes are corrupt in the journal; reads of them will fail",
         state_.extent.shard, replay.rotten_pages);
   }
 }
@@ -395,7 +392,8 @@ Task<Result<void>> Recovery::load(const Superblock& superblock) {
     if (!held) damage(held.error().message());
   }
   if (state_.damage) co_return Result<void>{};
-  LOG(info, "shard {}: {} chunks, {} entries from the journal", state_.extent.shard, state_.chunks.size(), entries);
+  LOG(info, "shard {}: loaded {} chunks and replayed {} journal entries", state_.extent.shard, state_.chunks.size(),
+      entries);
 
   // After a crash of the process alone, what was read may be in the device's cache and nowhere else. It must be on
   // stable storage before a superblock says that it was durable.

@@ -81,8 +81,8 @@ class Replayer {
 
 void Replayer::damage(Lsn at, std::string_view why) {
   result_.damage = fmt::format(
-      "the journal is damaged at position {}: {}. What it held from there on can't be "
-      "recovered from this replica; nothing was changed on the device",
+      "the journal is corrupt at position {}: {}. Later entries can't be recovered from this replica; nothing was "
+      "changed on the device",
       at.value, why);
 }
 
@@ -109,9 +109,10 @@ Task<Result<Replayer::Parsed>> Replayer::parse_at(Lsn lsn) {
   }
   auto records = parse_batch(meta, *header);
   if (records.code() == Errc::unsupported) {
-    co_return Error(Errc::unsupported, fmt::format("shard {}: the journal was written by a newer release: upgrade, "
-                                                   "nothing was written",
-                                                   identity_.shard));
+    co_return Error(
+        Errc::unsupported,
+        fmt::format("shard {}: the journal was written by a newer release: upgrade this node. Nothing was written",
+                    identity_.shard));
   }
   if (!records) {
     const bool this_life = header->epoch == superblock_.epoch && lsn >= superblock_.life_begin;
@@ -276,18 +277,19 @@ Task<Result<Replay>> Replayer::run() {
     met(BrokenPart::unreadable_meta, end_);
     damage(end_, "the device can't read it");
   } else if (end == ChainEnd::later_life) {
-    damage(end_, "it is newer than every superblock that is readable");
+    damage(end_, "it is newer than every readable superblock");
   } else if (end_ < mark_) {
     met(BrokenPart::meta, end_);
-    damage(end_,
-           fmt::format("the entries there do not match their checksum, and were durable (up to {})", mark_.value));
+    damage(end_, fmt::format("the entries there do not match their checksum, although they were durable (up to {})",
+                             mark_.value));
   } else if (end != ChainEnd::at_limit && !superblock_.clean) {
     CO_TRY(const auto proof, co_await find_proof(end_));
     if (proof) {
       result_.cases.add(BrokenPart::meta, MarkSide::below);
-      damage(end_, fmt::format("the entries there do not match their checksum, and the batch at {} says that they were "
-                               "durable",
-                               proof->value));
+      damage(
+          end_,
+          fmt::format("the entries there do not match their checksum, although the batch at {} records them as durable",
+                      proof->value));
     } else if (end == ChainEnd::torn) {
       result_.cases.add(BrokenPart::meta, MarkSide::beyond);
     }

@@ -128,7 +128,7 @@ void Scrubber::finish_pass() {
   state_.metrics.damaged_pages.set(static_cast<int64_t>(state_.damaged.pages()));
   state_.metrics.scrub_passes.add();
   if (asked_ || state_.damaged.pages() > 0) {
-    LOG(info, "shard {}: {} MiB were read and checked, {} pages are damaged", state_.extent.shard,
+    LOG(info, "shard {}: the scrub verified {} MiB and found {} corrupt pages", state_.extent.shard,
         state_.scrub.checked_units * kUnitBytes / kMiB, state_.damaged.pages());
   }
   state_.scrub = {.passes = state_.scrub.passes + 1, .after = {}, .checked_units = 0, .elapsed = {}};
@@ -151,7 +151,7 @@ Task<void> Scrubber::check_journal(CancelToken token) {
   }
   if (rot.empty()) co_return;
   state_.metrics.corrupt_pages.add();
-  LOG(error, "shard {}: {} does not match its checksum; a checkpoint makes it anew", state_.extent.shard, rot);
+  LOG(error, "shard {}: {} does not match its checksum; a checkpoint will replace it", state_.extent.shard, rot);
   listener_.want_checkpoint();
 }
 
@@ -190,7 +190,7 @@ Task<void> Scrubber::check_chunk(ChunkId chunk, CancelToken token) {
   if (const auto loaded = co_await state_.slots.load(chunk); !loaded) {
     if (loaded.code() != Errc::corrupt) co_return;
     state_.metrics.corrupt_pages.add();
-    LOG(error, "shard {}: {}: the store of maps is damaged, and the shard may not open again; drain its device now",
+    LOG(error, "shard {}: {}: the metadata store is corrupt, and the shard may fail to reopen; drain its device now",
         state_.extent.shard, loaded.error().message());
     co_return;
   }

@@ -202,7 +202,7 @@ TEST_F(ShardCloneTest, RefusesWhatCouldNeverBe) {
   other_group.group = GroupId(2);
   const auto refused = rig.run(std::move(other_group));
   EXPECT_EQ(refused.code(), Errc::invalid_argument);
-  EXPECT_NE(refused.error().message().find("of one group"), std::string::npos);
+  EXPECT_NE(refused.error().message().find("in the same group"), std::string::npos);
   EXPECT_EQ(clone(kSource, kSource).code(), Errc::invalid_argument);
   EXPECT_EQ(rig.run(clone_entry(kSource, kClone, {kPageBytes, kUnitBytes})).code(), Errc::invalid_argument);
   EXPECT_EQ(rig.run(clone_entry(kSource, kClone, {0, kUnitBytes}, kChunkBytes)).code(), Errc::invalid_argument);

@@ -128,7 +128,7 @@ Task<Result<Permit>> ShardImpl::admit(const Entry& entry, mem::Purpose purpose, 
       const auto found = state_.chunks.find(id);
       if (found == state_.chunks.end() || found->second.group == entry.group) continue;
       co_return Error(Errc::invalid_argument,
-                      fmt::format("chunk {} belongs to group {}: a clone and its source must be of one group",
+                      fmt::format("chunk {} belongs to group {}: a clone and its source must be in the same group",
                                   id.to_string(), found->second.group.value));
     }
   }

@@ -75,12 +75,12 @@ Task<Result<void>> SlotCache::load(ChunkId chunk) {
 
 Task<Result<void>> SlotCache::fetch(ChunkId id) {
   CO_TRY(const auto value, co_await store_.get(chunk_key(id)));
-  if (!value) co_return Error(Errc::corrupt, "the store has lost it");
+  if (!value) co_return Error(Errc::corrupt, "it is missing from the metadata store");
   CO_TRY(Chunk stored, decode_chunk(*value, map_.unit_count));
   Chunk& chunk = map_.chunks.at(id);
   ASSERT(!chunk.slots.loaded());
   if (stored.last_change != chunk.last_change || stored.group != chunk.group) {
-    co_return Error(Errc::corrupt, "the store has another version of it");
+    co_return Error(Errc::corrupt, "the metadata store has a different version of it");
   }
   (void)shrink();
   chunk.slots = std::move(stored.slots);

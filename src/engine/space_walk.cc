@@ -17,15 +17,15 @@ Result<void> check_chunk(ChunkId id, const Chunk& chunk) {
     const UnitSlot* slot = chunk.find_slot(one.slot);
     const bool fits = slot != nullptr && slot->mapped() && one.unit != slot->unit && one.pages != 0 &&
                       (one.pages & ~slot->present) == 0 && (one.pages & inherited[one.slot]) == 0;
-    if (!fits) return wrong(fmt::format("chunk {}: what slot {} inherits is impossible", id.to_string(), one.slot));
+    if (!fits) return wrong(fmt::format("chunk {}: slot {} has invalid inherited pages", id.to_string(), one.slot));
     inherited[one.slot] |= one.pages;
   }
   for (size_t i = 0; i < chunk.slots.size(); ++i) {
     const UnitSlot& slot = chunk.slots[i];
     const bool fits = (slot.present & slot.lost) == 0 && slot.mapped() == ((slot.present | slot.lost) != 0);
-    if (!fits) return wrong(fmt::format("chunk {}: slot {} is impossible", id.to_string(), i));
+    if (!fits) return wrong(fmt::format("chunk {}: slot {} is invalid", id.to_string(), i));
     if (slot.mapped() && slot.lost == 0 && slot.present == inherited[i]) {
-      return wrong(fmt::format("chunk {}: slot {} has a unit of its own for nothing", id.to_string(), i));
+      return wrong(fmt::format("chunk {}: slot {} owns a unit but stores no page in it", id.to_string(), i));
     }
   }
   return {};
@@ -59,8 +59,8 @@ Result<void> walk_space(const ShardState& state) {
     ++used;
     if (names[i] > 1) ++shared;
     if (!space.in_use(Unit(i)) || space.names(Unit(i)) != names[i]) {
-      return wrong(
-          fmt::format("unit {} has {} names, not {}", i, names[i], space.in_use(Unit(i)) ? space.names(Unit(i)) : 0));
+      return wrong(fmt::format("unit {} has {} references, not {}", i, names[i],
+                               space.in_use(Unit(i)) ? space.names(Unit(i)) : 0));
     }
   }
   if (used != space.used() || shared != space.shared() ||

@@ -34,13 +34,13 @@ Result<Superblock> decode(std::span<const std::byte, kPageBytes> block, const Sh
   if (disk.magic != SuperblockOnDisk::kMagic) return Errc::not_found;
   if (disk.crc != crc_without_field(block, offsetof(SuperblockOnDisk, crc))) return Errc::corrupt;
   if (disk.version > SuperblockOnDisk::kVersion) {
-    return Error(Errc::unsupported, fmt::format("shard {} was last written by a newer release (format {}, this one "
-                                                "knows up to {}): upgrade, nothing was written",
+    return Error(Errc::unsupported, fmt::format("shard {} was last written by a newer release (format {}; this release "
+                                                "supports up to {}): upgrade this node. Nothing was written",
                                                 extent.shard, disk.version.get(), SuperblockOnDisk::kVersion));
   }
   if (disk.device != extent.device || disk.shard != extent.shard || disk.shard_offset != extent.offset ||
       disk.shard_bytes != extent.length || disk.journal_bytes != extent.journal_bytes) {
-    return Error(Errc::corrupt, fmt::format("shard {}: a superblock of another shard or device", extent.shard));
+    return Error(Errc::corrupt, fmt::format("shard {}: a superblock belongs to another shard or device", extent.shard));
   }
   const Superblock superblock{.generation = disk.generation,
                               .epoch = disk.epoch,
@@ -88,9 +88,9 @@ Task<Result<Superblock>> load_superblock(BlockDevice& device, mem::Pool& pool, S
     if (superblock.code() == Errc::unsupported) co_return std::move(superblock).error();
     // The only whole copy of the newest one may be the one that the device can't read now.
     if (superblock.code() == Errc::corrupt && !readable[slot ^ 1]) {
-      co_return Error(Errc::io_error, fmt::format("shard {}: one copy of a superblock is damaged, and the device can't "
-                                                  "read the other",
-                                                  extent.shard));
+      co_return Error(Errc::io_error,
+                      fmt::format("shard {}: one copy of a superblock is corrupt, and the device can't read the other",
+                                  extent.shard));
     }
     if (superblock && (!newest || superblock->generation > newest->generation)) newest = *superblock;
   }

@@ -47,16 +47,16 @@ UringDevice::UringDevice(Reactor& reactor, const DiskFile& file, Registry& regis
       reads_(registry.counter("engine_device_reads_total", "Reads from the device")),
       writes_(registry.counter("engine_device_writes_total", "Writes to the device")),
       flushes_(registry.counter("engine_device_flushes_total", "Flushes of the device's cache")),
-      discards_(registry.counter("engine_device_discards_total", "Ranges given back to the device")),
+      discards_(registry.counter("engine_device_discards_total", "Discard requests sent to the device")),
       read_bytes_(registry.counter("engine_device_read_bytes_total", "Bytes read from the device")),
       written_bytes_(registry.counter("engine_device_written_bytes_total", "Bytes written to the device")),
       errors_(registry.counter("engine_device_errors_total", "Requests that the device failed")),
-      in_flight_(registry.gauge("engine_device_requests_in_flight", "Requests in the device or waiting for it")),
-      read_time_(registry.histogram("engine_device_read_seconds", "Time of a read, waiting included")),
-      write_time_(registry.histogram("engine_device_write_seconds", "Time of a write, waiting included")),
-      durable_write_time_(registry.histogram("engine_device_durable_write_seconds",
-                                             "Time of a write that is durable by itself, waiting included")),
-      flush_time_(registry.histogram("engine_device_flush_seconds", "Time of a flush")) {
+      in_flight_(registry.gauge("engine_device_requests_in_flight", "Requests in flight or queued for the device")),
+      read_time_(registry.histogram("engine_device_read_seconds", "Read latency, including queueing")),
+      write_time_(registry.histogram("engine_device_write_seconds", "Write latency, including queueing")),
+      durable_write_time_(
+          registry.histogram("engine_device_durable_write_seconds", "Latency of durable writes, including queueing")),
+      flush_time_(registry.histogram("engine_device_flush_seconds", "Flush latency")) {
   for (uint32_t i = kQueueDepth; i > 0; --i) {
     Slot& slot = slots_[i - 1];
     slot.device = this;

@@ -103,7 +103,7 @@ Result<std::vector<Mutation>> decode_batch(std::string_view bytes) {
     in.remove_prefix(item.value_bytes);
     mutations.push_back(std::move(mutation));
   }
-  if (!in.empty()) return bad("bytes behind the last mutation");
+  if (!in.empty()) return bad("extra bytes after the last mutation");
   return mutations;
 }
 

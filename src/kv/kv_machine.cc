@@ -57,7 +57,8 @@ Task<Result<void>> KvMachine::load_applied() {
   CO_TRY(auto bytes, co_await store_.get(applied_key_));
   if (!bytes) co_return Result<void>{};
   AppliedValue value;
-  if (bytes->size() != sizeof value) co_return Error(Errc::corrupt, "key-value machine: applied index of wrong size");
+  if (bytes->size() != sizeof value)
+    co_return Error(Errc::corrupt, "key-value machine: the applied index has the wrong size");
   std::memcpy(&value, bytes->data(), sizeof value);
   if (value.crc != crc32c(&value, offsetof(AppliedValue, crc))) {
     co_return Error(Errc::corrupt, "key-value machine: wrong checksum of the applied index");

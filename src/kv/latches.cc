@@ -98,7 +98,7 @@ Task<Result<Latches::Guard>> Latches::acquire(std::vector<Want> wants, CancelTok
   Guard guard(this, std::move(request));  // from here on every way out lets go
   if (guard.request_->ungranted > 0) {
     if (waiting_ >= max_waiting_) {
-      co_return Error(Errc::busy, "too many conflicting changes wait for each other; try again later");
+      co_return Error(Errc::busy, "too many conflicting changes are waiting; try again later");
     }
     ++waiting_;
     const Result<void> waited = co_await guard.request_->granted.wait(cancel);

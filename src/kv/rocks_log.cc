@@ -25,9 +25,9 @@ void RocksLog::Logv(rocksdb::InfoLogLevel level, const char* format, va_list arg
   if (length < 0) return;
   const std::string_view text(line, std::min(static_cast<size_t>(length), sizeof line - 1));
   if (bad) {
-    LOG(warn, "store: {}", text);
+    LOG(warn, "metadata store: {}", text);
   } else {
-    LOG(debug, "store: {}", text);
+    LOG(debug, "metadata store: {}", text);
   }
 }
 

@@ -53,8 +53,9 @@ Result<void> check_mark(RocksDatabase& database, bool read_only) {
   const auto status = database.db->Get({}, rocksdb::Slice(kMarkKey.data(), kMarkKey.size()), &bytes);
   if (status.IsNotFound()) {
     if (is_fresh(*database.db)) return read_only ? Result<void>() : write_mark(database);
-    return Error(Errc::unsupported,
-                 fmt::format("{} holds a RocksDB database that isn't Cairn's: give another directory", database.path));
+    return Error(
+        Errc::unsupported,
+        fmt::format("{} contains a RocksDB database that isn't Cairn's: use another directory", database.path));
   }
   if (!status.ok()) return rocks_error(status, database.path);
   Mark mark;
@@ -64,9 +65,10 @@ Result<void> check_mark(RocksDatabase& database, bool read_only) {
     return Error(Errc::corrupt, fmt::format("{}: bad version record", database.path));
   }
   if (mark.version != Mark::kVersion) {
-    return Error(Errc::unsupported,
-                 fmt::format("{} was written by a newer release (format {}, this one knows {}): upgrade", database.path,
-                             mark.version.get(), Mark::kVersion));
+    return Error(
+        Errc::unsupported,
+        fmt::format("{} was written by a newer release (format {}; this release supports {}): upgrade this node",
+                    database.path, mark.version.get(), Mark::kVersion));
   }
   return {};
 }
@@ -74,16 +76,17 @@ Result<void> check_mark(RocksDatabase& database, bool read_only) {
 Error open_error(const rocksdb::Status& status, const std::string& path) {
   const std::string text = status.ToString();
   if (status.IsIOError() && (text.find("LOCK") != std::string::npos || text.find("lock ") != std::string::npos)) {
-    return {Errc::unavailable, fmt::format("{} is in use by another process: stop that one first ({})", path, text)};
+    return {Errc::unavailable,
+            fmt::format("{} is in use by another process: stop that process first ({})", path, text)};
   }
   const bool has_none = (status.IsInvalidArgument() && text.find("does not exist") != std::string::npos) ||
                         (status.IsIOError() && text.find("CURRENT: No such file") != std::string::npos);
   if (has_none) {
-    return {Errc::not_found, fmt::format("{}: no key-value store there", path)};
+    return {Errc::not_found, fmt::format("{}: no key-value store found", path)};
   }
   if (status.IsCorruption()) {
     return {Errc::corrupt,
-            fmt::format("{} is damaged: rebuild this device from its replicas, or format it ({})", path, text)};
+            fmt::format("{} is corrupt: rebuild this device from its replicas, or format it ({})", path, text)};
   }
   if (status.IsNotSupported() || status.IsInvalidArgument()) {
     return {Errc::unsupported, fmt::format("{} was written by a newer release: upgrade ({})", path, text)};

@@ -82,12 +82,12 @@ RocksView::RocksView(std::shared_ptr<RocksDatabase> database, std::string prefix
       prefix_(std::move(prefix)),
       helpers_(helpers),
       reactor_(reactor),
-      writes_(registry.counter("kv_store_writes_total", "Batches written to the ordered store", labels)),
-      busy_(registry.counter("kv_store_busy_total", "Writes refused because the store was behind", labels)),
-      reads_(registry.counter("kv_store_reads_total", "Gets and scans of the ordered store", labels)),
+      writes_(registry.counter("kv_store_writes_total", "Batches written to the metadata store", labels)),
+      busy_(registry.counter("kv_store_busy_total", "Writes refused because the metadata store was stalled", labels)),
+      reads_(registry.counter("kv_store_reads_total", "Gets and scans of the metadata store", labels)),
       reads_offloaded_(registry.counter("kv_store_reads_offloaded_total",
-                                        "Gets and scans that memory and cache could not answer", labels)),
-      flushes_(registry.counter("kv_store_flushes_total", "Flushes of the ordered store asked for", labels)) {}
+                                        "Gets and scans that missed the memtables and the block cache", labels)),
+      flushes_(registry.counter("kv_store_flushes_total", "Flushes requested from the metadata store", labels)) {}
 
 Result<void> RocksView::write(std::span<const Mutation> mutations) {
   rocksdb::WriteBatch batch;

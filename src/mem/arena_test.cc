@@ -11,7 +11,7 @@ TEST(AvailableMemory, WhatIsMoreThanThereIsIsRefused) {
   EXPECT_TRUE(check_available(100, 100));
   const auto refused = check_available(size_t{3} << 30, size_t{2} << 30);
   EXPECT_EQ(refused.code(), Errc::busy);
-  EXPECT_EQ(refused.error().message(), "3.00 GiB are wanted and 2.00 GiB are free (lower memory.arena)");
+  EXPECT_EQ(refused.error().message(), "3.00 GiB are needed, but only 2.00 GiB are free (lower memory.arena)");
   EXPECT_GT(available_memory(), size_t{1} << 20);
 }
 
@@ -20,7 +20,7 @@ TEST(Arena, AsksBeforeItTouchesMemory) {
   for (const auto sharing : {Arena::Sharing::process, Arena::Sharing::machine}) {
     const auto arena = Arena::create(size_t{1} << 50, sharing);
     ASSERT_EQ(arena.code(), Errc::busy);
-    EXPECT_TRUE(arena.error().message().contains("1.00 PiB are wanted")) << arena.error().message();
+    EXPECT_TRUE(arena.error().message().contains("1.00 PiB are needed")) << arena.error().message();
   }
 }
 

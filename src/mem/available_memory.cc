@@ -24,7 +24,7 @@ size_t available_memory() {
 
 Result<void> check_available(size_t wanted, size_t available) {
   if (wanted <= available) return {};
-  return Error(Errc::busy, fmt::format("{} are wanted and {} are free (lower memory.arena)", format_size(wanted),
+  return Error(Errc::busy, fmt::format("{} are needed, but only {} are free (lower memory.arena)", format_size(wanted),
                                        format_size(available)));
 }
 

@@ -8,9 +8,7 @@
 namespace cairn::mem {
 namespace {
 
-Error too_large() {
-  return Error(Errc::too_large, "more memory than the arena can ever give at once (raise memory.arena)");
-}
+Error too_large() { return Error(Errc::too_large, "the allocation is too large for the arena (raise memory.arena)"); }
 
 }  // namespace
 
@@ -44,7 +42,7 @@ Pool::Pool(Loop& loop, Registry& registry, std::span<std::byte> memory, size_t r
       sums_(new PageSum[memory.size() / kPage]),
       free_class_(memory.size() / kPage, kNotFree),
       free_slot_(memory.size() / kPage, 0),
-      copied_(registry.counter("mem_payload_bytes_copied_total", "Payload bytes copied in memory by our own code")),
+      copied_(registry.counter("mem_payload_bytes_copied_total", "Payload bytes copied in user space by Cairn")),
       free_gauge_(registry.gauge("mem_pool_free_bytes", "Arena bytes not in use")),
       waits_(registry.counter("mem_pool_waits_total", "Allocations that had to wait for memory")) {
   spare_.fill(kNoGroup);

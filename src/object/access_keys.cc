@@ -18,7 +18,7 @@ constexpr size_t kMaxAccessKey = 256;
 
 Task<Result<void>> AccessKeys::put(ObjectStore::AccessKey key, CallContext context) {
   if (key.access_key.empty() || key.access_key.size() > kMaxAccessKey) {
-    co_return Error(Errc::invalid_argument, "an access key has 1 to 256 bytes");
+    co_return Error(Errc::invalid_argument, "an access key must have 1 to 256 bytes");
   }
   Commit commit;
   commit.require_absent(Guard::record, keys::access_key(key.access_key));

@@ -15,7 +15,7 @@ Task<Result<std::optional<Guard>>> Commit::run(client::Client& client, engine::G
   size_t number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (error != std::errc() || end != text.data() + text.size() || number >= guards_.size()) {
-    co_return Error(Errc::protocol_error, "a failed condition without a number: " + text);
+    co_return Error(Errc::protocol_error, "the response does not say which condition failed: " + text);
   }
   co_return std::optional<Guard>(guards_[number]);
 }
@@ -29,10 +29,11 @@ Task<Result<std::optional<Guard>>> Commit::run_repeatable(const Base& base, engi
     auto blocked = co_await attempt.run(base.client, group, purpose, budget.deadline());
     if (!blocked && budget.take(blocked.code())) continue;
     if (!again || (blocked && !*blocked)) co_return blocked;
-    if (!blocked) co_return Error(Errc::timed_out, "a response was lost, and then: " + blocked.error().to_string());
+    if (!blocked)
+      co_return Error(Errc::timed_out, "a response was lost, and the retry failed: " + blocked.error().to_string());
     const kv::Mutation& first = batch_.mutations.front();
     const auto now = co_await base.client.kv_get(group, first.key, {.deadline = budget.deadline()});
-    if (!now) co_return Error(Errc::timed_out, "a response was lost, and then: " + now.error().to_string());
+    if (!now) co_return Error(Errc::timed_out, "a response was lost, and the retry failed: " + now.error().to_string());
     co_return *now == first.value ? std::optional<Guard>() : *blocked;
   }
 }

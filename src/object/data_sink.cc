@@ -94,7 +94,7 @@ Task<void> DataSink::delete_all(std::shared_ptr<State> state) {
   const bool unsure = state->error && client::outcome_unknown(state->error->code());
   const Result<void> deleted = co_await delete_chunks(state->core, {.id = state->id, .size = state->size});
   if (!deleted || unsure) {
-    LOG(debug, "data of an uncommitted writer stays for a sweep: {}",
+    LOG(debug, "the data of an uncommitted write is left for the next sweep: {}",
         deleted ? state->error->to_string() : deleted.error().to_string());
     state->session.leaked();
   }

@@ -20,7 +20,7 @@ Task<Result<bool>> Fences::place(engine::GroupId group, RetryBudget& budget) {
     if (blocked && !*blocked) co_return true;
     if (!blocked && !budget.take(blocked.code())) co_return blocked.error();
   }
-  co_return Error(Errc::busy, "too many write sessions end at the same time");
+  co_return Error(Errc::busy, "too many write sessions are ending concurrently");
 }
 
 Fences::Slot Fences::take_slot(GroupState& state) const {

@@ -39,7 +39,7 @@ Task<Result<std::optional<Guard>>> Freeze::take(Guard guard, std::string guard_k
     CO_TRY(co_await wait_until_thawed(core_, group_, id_, context));
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }
-  co_return Error(Errc::busy, "too many wait for each other; try again later");
+  co_return Error(Errc::busy, "too many conflicting requests are waiting; try again later");
 }
 
 void Freeze::end_with(Commit& commit) const {

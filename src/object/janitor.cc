@@ -51,7 +51,7 @@ Task<void> Janitor::sweep_removed_nodes() {
   Sweep sweep(base_, metrics_);
   const Result<void> done = co_await sweep.run_for_removed(options_.removed_nodes, {.cancel = scope_.token()});
   if (!done && !scope_.token().cancelled()) {
-    LOG(warn, "unfinished uploads of removed nodes aren't cleaned up yet, trying again in a minute: {}",
+    LOG(warn, "can't clean up the unfinished uploads of removed nodes; retrying in a minute: {}",
         done.error().to_string());
   }
   next_removed_sweep_ = base_.loop.now() + kRemovedSweepInterval;
@@ -64,8 +64,8 @@ Task<void> Janitor::sweep() {
         co_await sweep.run(options_.identity, {.deadline = Time::never(), .cancel = scope_.token()});
     if (done) break;
     if (scope_.token().cancelled()) co_return;
-    LOG(warn, "what earlier starts left behind isn't cleaned up yet, trying again in {} s: {}",
-        pause.ns / seconds(1).ns, done.error().to_string());
+    LOG(warn, "can't clean up the data left by earlier runs; retrying in {} s: {}", pause.ns / seconds(1).ns,
+        done.error().to_string());
     if (!co_await base_.loop.sleep(pause, scope_.token())) co_return;
   }
   swept_ = true;

@@ -7,12 +7,11 @@ namespace cairn::object {
 
 struct Metrics {
   explicit Metrics(Registry& registry)
-      : commits(registry.counter("object_commits_total", "Changes made visible: objects, parts, deletes")),
-        conflicts(registry.counter("object_commit_conflicts_total", "Commits tried again because of another one")),
-        discarded(registry.counter("object_discarded_total", "Data of uncommitted writers given back")),
-        unknown_outcomes(
-            registry.counter("object_unknown_outcomes_total", "Commits whose fate could not be found out")),
-        leases(registry.counter("object_reader_leases_total", "Lease renewals of readers that took longer")) {}
+      : commits(registry.counter("object_commits_total", "Committed changes: objects, parts and deletes")),
+        conflicts(registry.counter("object_commit_conflicts_total", "Commits retried after a conflict")),
+        discarded(registry.counter("object_discarded_total", "Uncommitted writes whose data was freed")),
+        unknown_outcomes(registry.counter("object_unknown_outcomes_total", "Commits with an unknown outcome")),
+        leases(registry.counter("object_reader_leases_total", "Lease renewals by long-running readers")) {}
 
   Counter& commits;
   Counter& conflicts;
@@ -23,9 +22,9 @@ struct Metrics {
 
 struct JanitorMetrics {
   explicit JanitorMetrics(Registry& registry)
-      : reaped(registry.counter("object_reaped_total", "Delete queue items done")),
+      : reaped(registry.counter("object_reaped_total", "Delete queue items processed")),
         reaped_chunks(registry.counter("object_reaped_chunks_total", "Chunks deleted from the delete queue")),
-        swept_chunks(registry.counter("object_swept_chunks_total", "Chunks deleted that a crash had left behind")),
+        swept_chunks(registry.counter("object_swept_chunks_total", "Orphan chunks deleted after a crash")),
         sweeps(registry.counter("object_sweeps_total", "Dead write sessions cleaned up")) {}
 
   Counter& reaped;

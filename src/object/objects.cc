@@ -138,7 +138,7 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, const Replacement& 
       co_return fail(paused.error());
     }
   }
-  co_return fail(Error(Errc::busy, "too many change the object at the same time; try again later"));
+  co_return fail(Error(Errc::busy, "too many concurrent changes to the object; try again later"));
 }
 
 Task<Result<void>> Objects::clear_way(Guard guard, std::string bucket, Buckets::Ref& ref, CallContext context) {
@@ -153,7 +153,7 @@ Task<Result<void>> Objects::clear_way(Guard guard, std::string bucket, Buckets::
     case Guard::record:
       break;
   }
-  co_return Error(Errc::unavailable, "this gateway was taken for dead; try again");
+  co_return Error(Errc::unavailable, "this gateway's write session was fenced; try again");
 }
 
 Objects::Replacement Objects::replacement_of(std::string key, DataSink& sink, Writer::Commit commit) const {
@@ -228,7 +228,7 @@ Task<Result<void>> Objects::remove(std::string bucket, std::string key, WriteCon
     core_.metrics.conflicts.add();
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }
-  co_return Error(Errc::busy, "too many change the object at the same time; try again later");
+  co_return Error(Errc::busy, "too many concurrent changes to the object; try again later");
 }
 
 }  // namespace cairn::object

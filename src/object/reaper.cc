@@ -104,7 +104,7 @@ void Reaper::report(const Result<void>& result) {
   if (result.code() == Errc::cancelled) return;
   // Of a device that has failed or is missing others have told.
   if (!result && result.code() != last_error_ && result.code() != Errc::device_fenced) {
-    LOG(warn, "group {}: deleted data isn't given back: {}", group_.value, result.error().to_string());
+    LOG(warn, "group {}: can't free the space of deleted data: {}", group_.value, result.error().to_string());
   }
   last_error_ = result.code();
 }

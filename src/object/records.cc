@@ -63,7 +63,7 @@ constexpr uint64_t kMaxData = uint64_t{1} << 53;
 Result<DataRef> get_data(const proto::Data& in, std::string_view what) {
   DataRef data;
   TRY(data.id, parse_id<DataId>(in.id(), what));
-  if (in.size() > kMaxData) return Error(Errc::corrupt, fmt::format("{}: a size that can't be", what));
+  if (in.size() > kMaxData) return Error(Errc::corrupt, fmt::format("{}: invalid size", what));
   data.size = in.size();
   return data;
 }
@@ -178,7 +178,8 @@ Result<std::string> PartTable::encode() const {
       message.set_checksum_algorithm(part.checksum->algorithm);
       message.set_full_object_checksums(part.checksum->full_object);
     } else if (part.checksum->algorithm != message.checksum_algorithm()) {
-      return Error(Errc::invalid_argument, fmt::format("part {}: a checksum of another algorithm", part.number));
+      return Error(Errc::invalid_argument,
+                   fmt::format("part {}: the checksum uses a different algorithm", part.number));
     }
   }
   message.set_checksum_bytes(static_cast<uint32_t>(checksum_bytes));
@@ -221,7 +222,7 @@ Result<PartTable> PartTable::decode(std::string_view bytes) {
     TRY(part.data.id, parse_id<DataId>(std::string_view(message.data_ids()).substr(i * sizeof(DataId), sizeof(DataId)),
                                        "part table"));
     part.data.size = message.sizes(at);
-    if (part.data.size > kMaxData) return Error(Errc::corrupt, "part table: a size that can't be");
+    if (part.data.size > kMaxData) return Error(Errc::corrupt, "part table: invalid size");
     if (all_md5) {
       const std::string_view md5 = std::string_view(message.md5_etags()).substr(i * kMd5Bytes, kMd5Bytes);
       part.etag = to_hex(std::as_bytes(std::span(md5)));

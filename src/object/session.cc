@@ -116,7 +116,7 @@ Task<Result<std::shared_ptr<Fences>>> Session::reserve_number(CallContext contex
     if (!blocked && !budget.take(blocked.code())) co_return blocked.error();
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }
-  co_return Error(Errc::busy, "too many writers start at the same time");
+  co_return Error(Errc::busy, "too many write sessions are starting concurrently");
 }
 
 Task<void> Session::close() {
@@ -132,7 +132,7 @@ Task<void> Session::close() {
     done =
         co_await core_.client.kv_batch(core_.client.system_group(), std::move(batch), mem::Purpose::internal, context);
   }
-  if (!done) LOG(info, "write session {} stays for the next start to clean up: {}", number, done.error().to_string());
+  if (!done) LOG(info, "write session {} will be cleaned up at the next start: {}", number, done.error().to_string());
 }
 
 Task<Result<void>> fence_session(const Base& base, uint32_t number, Id128 owner, client::CallContext context) {

@@ -66,7 +66,7 @@ Task<Result<std::unique_ptr<Reader>>> Store::open(std::string bucket, std::strin
   if (chooser != nullptr) {
     CO_TRY(range, chooser->choose(found.info));
     if (range.offset > found.info.size || range.length > found.info.size - range.offset) {
-      co_return Error(Errc::invalid_argument, "a range beyond the object's end");
+      co_return Error(Errc::invalid_argument, "the range extends beyond the end of the object");
     }
   }
   if (found.bytes) {
@@ -113,7 +113,7 @@ Task<Result<ObjectStore::UploadOptions>> Store::head_upload(std::string bucket, 
 Task<Result<std::unique_ptr<Writer>>> Store::put_part(std::string bucket, std::string key, std::string upload_id,
                                                       uint32_t number, CallContext context) {
   if (number == 0 || number > kMaxParts) {
-    co_return Error(Errc::invalid_argument, fmt::format("part numbers go from 1 to {}", kMaxParts));
+    co_return Error(Errc::invalid_argument, fmt::format("the part number must be from 1 to {}", kMaxParts));
   }
   CO_TRY(auto found, co_await uploads_.find(std::move(bucket), key, std::move(upload_id), context));
   CO_TRY(const DataId data, co_await session_.new_data(context));

@@ -91,7 +91,7 @@ Task<Result<void>> Sweep::sweep_session(uint32_t session, Id128 owner, client::C
     }
     after = range.last;
     more = !range.end;
-    if (more) LOG(info, "write session {}: {} chunks looked at, {} unused ones deleted", session, seen, deleted);
+    if (more) LOG(info, "write session {}: scanned {} chunks, deleted {} unreferenced ones", session, seen, deleted);
   }
   kv::Batch batch;
   batch.mutations.push_back({keys::session(session), std::nullopt});
@@ -99,7 +99,7 @@ Task<Result<void>> Sweep::sweep_session(uint32_t session, Id128 owner, client::C
       co_await base_.client.kv_batch(base_.client.system_group(), std::move(batch), mem::Purpose::internal, context));
   metrics_.sweeps.add();
   if (seen > 0) {
-    LOG(info, "dead write session {} is cleaned up: {} chunks looked at, {} unused ones deleted", session, seen,
+    LOG(info, "cleaned up dead write session {}: scanned {} chunks, deleted {} unreferenced ones", session, seen,
         deleted);
   }
   co_return Result<void>{};

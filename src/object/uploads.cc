@@ -119,7 +119,7 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
       case Guard::upload:
         co_return no_upload();
       case Guard::session:
-        co_return Error(Errc::unavailable, "this gateway was taken for dead; try again");
+        co_return Error(Errc::unavailable, "this gateway's write session was fenced; try again");
       case Guard::frozen:
         CO_TRY(co_await wait_until_thawed(core_, ref.group, upload.id, context));
         break;
@@ -130,7 +130,7 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
     core_.metrics.conflicts.add();
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }
-  co_return Error(Errc::busy, "too many write the same part at the same time");
+  co_return Error(Errc::busy, "too many concurrent uploads of the same part");
 }
 
 Task<Result<ObjectStore::PartList>> Uploads::list_parts(Found upload, uint32_t after, size_t limit,
@@ -231,7 +231,7 @@ Task<Result<ObjectInfo>> Uploads::complete(std::string bucket, std::string key, 
     if (!try_again) co_return completed;
     CO_TRY(co_await core_.pause(attempt + 1, context.cancel));
   }
-  co_return Error(Errc::busy, "too many complete the upload at the same time");
+  co_return Error(Errc::busy, "too many concurrent attempts to complete the upload");
 }
 
 Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::string bucket, std::string key,

@@ -62,14 +62,14 @@ Index Raft::propose(uint32_t bytes) {
 }
 
 Result<void> Raft::change_members(std::vector<MemberId> voters, std::vector<MemberId> learners, uint64_t map_epoch) {
-  if (!leads()) return Error(Errc::unavailable, "this replica does not lead the group");
+  if (!leads()) return Error(Errc::unavailable, "this replica is not the group's leader");
   if (std::max(voters.size(), learners.size()) > Members::kMost)
     return Error(Errc::invalid_argument, "too many members");
-  if (voters.empty()) return Error(Errc::invalid_argument, "a group needs a member that votes");
+  if (voters.empty()) return Error(Errc::invalid_argument, "a group needs at least one voting member");
   const Members& now = log_.members();
   // The entry of this term says that what earlier leaders began is known here.
   if (now.is_joint() || log_.members_since() > commit_ || commit_ < term_begin_) {
-    return Error(Errc::busy, "another change of members is under way");
+    return Error(Errc::busy, "another membership change is in progress");
   }
   Members next{.voters = std::move(voters), .leaving = {}, .learners = std::move(learners), .map_epoch = map_epoch};
   std::ranges::sort(next.voters);

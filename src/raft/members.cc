@@ -57,7 +57,7 @@ Result<Members> Members::decode(std::string_view bytes) {
   const size_t count = size_t{head.voters} + head.leaving + head.learners;
   if (head.version != MembersOnDisk::kVersion || std::max({head.voters, head.leaving, head.learners}) > kMost ||
       bytes.size() != count * sizeof(Le32)) {
-    return Error(Errc::corrupt, "members: not what this release writes");
+    return Error(Errc::corrupt, "members: unsupported format");
   }
   Members members;
   members.map_epoch = head.map_epoch;

@@ -32,7 +32,8 @@ Task<Result<mem::BufChain>> CatchUp::read(engine::ChunkId chunk, uint32_t offset
   request.meta.offset = offset;
   request.meta.length = length;
   CO_TRY(auto reply, co_await ask<methods::ReplicaRead>(std::move(request)));
-  if (reply.data.size() > length) co_return Error(Errc::protocol_error, "replica_read: more bytes than asked for");
+  if (reply.data.size() > length)
+    co_return Error(Errc::protocol_error, "replica_read: the response has more bytes than requested");
   note_seen(reply.meta.applied);
   co_return std::move(reply.data);
 }
@@ -152,7 +153,8 @@ Task<Result<void>> CatchUp::scan_keys() {
     if (reply.meta.same == 0) {
       CO_TRY(const kv::ScanResult page, decode_items(metadata_bytes(reply.data), reply.meta.count));
       if (reply.meta.more != 0) {
-        if (page.items.empty()) co_return Error(Errc::protocol_error, "copy_keys: an empty page with more");
+        if (page.items.empty())
+          co_return Error(Errc::protocol_error, "copy_keys: an empty page is marked as having more items");
         end = page.items.back().key + '\0';
       }
       CO_TRY(co_await make_same(begin, end, &page.items));
@@ -206,7 +208,7 @@ Task<Result<RaftLog::CopiedState>> CatchUp::finish() {
   CO_TRY(const auto released, co_await ask<methods::CopyHold>(std::move(release)));
   if (released.meta.held == 0) {
     clone_hold_ = std::min(clone_hold_ * 2, kLongestCloneHold);
-    co_return Error(Errc::busy, "the last round took too long");
+    co_return Error(Errc::busy, "the last copy round timed out");
   }
   CO_TRY(raft::Members members, raft::Members::decode(held.tail));
   co_return RaftLog::CopiedState{.index = raft::Index(held.meta.index),

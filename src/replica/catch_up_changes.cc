@@ -30,7 +30,7 @@ Task<Result<void>> CatchUp::follow_changes(Reach reach, raft::Index* cursor, raf
   for (;;) {
     request.meta.after = cursor->value;
     CO_TRY(auto reply, co_await ask<methods::CopyChanges>(request));
-    if (reply.meta.known == 0) co_return Error(Errc::not_found, "the leader no longer knows what has changed");
+    if (reply.meta.known == 0) co_return Error(Errc::not_found, "the leader no longer has the list of changes");
     note_seen(reply.meta.applied);
     const raft::Index until(reply.meta.until);
     if (until <= *cursor) co_return Result<void>{};
@@ -106,7 +106,7 @@ Task<Result<void>> CatchUp::copy_changed_keys(const std::vector<std::string>* ke
     const std::string batch = metadata_bytes(std::exchange(reply.data, {}));
     CO_TRY(auto mutations, kv::decode_batch(batch));
     if (mutations.empty() || mutations.size() > wanted.items.size()) {
-      co_return Error(Errc::protocol_error, "copy_values: another number of values than was asked for");
+      co_return Error(Errc::protocol_error, "copy_values: the response has the wrong number of values");
     }
     at += mutations.size();
     key_bytes_ += batch.size();

@@ -155,10 +155,10 @@ Task<Result<void>> CatchUps::copy(Attempt* attempt) {
     // What was lost on the leader's device may have come back from another replica by the next time.
     const bool lost = stuck && copied.code() == Errc::corrupt;
     if (lost) {
-      LOG(error, "group {}: a replica can't be completed before this is overwritten, deleted, or back: {}",
+      LOG(error, "group {}: a replica can't be rebuilt until this data is overwritten, deleted or recovered: {}",
           group.id().value, copied.error().to_string());
     } else {
-      LOG(debug, "group {}: copying the state goes on soon, {} MiB so far: {}", group.id().value,
+      LOG(debug, "group {}: the state copy will resume shortly, {} MiB copied so far: {}", group.id().value,
           catch_up.progress().done_bytes >> 20, copied.error().to_string());
     }
     pause = stuck ? std::min(pause * 2, lost ? seconds(60) : seconds(2)) : kShortestPause;

@@ -44,14 +44,14 @@ void CopyService::register_with(srpc::Server& server) {
 Result<Group*> CopyService::leading(Le32 group, Le64 term, raft::Index seen) {
   Group* found = host_.own(engine::GroupId(group));
   if (found == nullptr || found->raft() == nullptr || found->raft()->raft().role() != raft::Role::leader) {
-    return Error(Errc::unavailable, "this replica does not lead the group");
+    return Error(Errc::unavailable, "this replica is not the group's leader");
   }
   RaftLog& log = *found->raft();
   if (log.term().value != term || !log.health()) return Error(Errc::unavailable, "the term of the copy has ended");
   const bool is_new = log.now() < log.raft().leading_since() + kCopyPatience;
   if (applied_by(log) < seen) log.know_committed(seen);
   if (applied_by(log) < seen || (is_new && !log.raft().has_applied_all())) {
-    return Error(Errc::busy, "the new leader hasn't applied everything yet");
+    return Error(Errc::busy, "the new leader hasn't applied all entries yet");
   }
   log.note_copier();
   return found;
@@ -99,7 +99,8 @@ CopyService::Reply<methods::CopyChanges> CopyService::changes(srpc::CallContext&
   RaftLog& log = *group->raft();
   const ChangeLog& changes = log.changes();
   const raft::Index upto = meta.upto == 0 ? changes.last() : raft::Index(meta.upto);
-  if (upto < after || upto > changes.last()) co_return Error(Errc::invalid_argument, "no such range of the log");
+  if (upto < after || upto > changes.last())
+    co_return Error(Errc::invalid_argument, "the log does not contain this range");
   srpc::Message<methods::CopyChangesReply> reply;
   reply.meta.applied = changes.last().value;
   if (after < changes.base()) co_return reply;
@@ -153,7 +154,8 @@ CopyService::Reply<methods::CopyDone> CopyService::done(srpc::CallContext& /*con
 
 CopyService::Reply<methods::CopyKeys> CopyService::keys(srpc::CallContext& context,
                                                         Request<methods::CopyKeys> request) {
-  if (request.meta.begin_bytes > request.tail.size()) co_return Error(Errc::invalid_argument, "the range's begin");
+  if (request.meta.begin_bytes > request.tail.size())
+    co_return Error(Errc::invalid_argument, "the start key of the range is longer than the message");
   CO_TRY(Group * group, leading(request.meta.group, request.meta.term, raft::Index(request.meta.seen)));
   srpc::Message<methods::CopyKeysReply> reply;
   kv::ScanOptions range{.begin = request.tail.substr(0, request.meta.begin_bytes),

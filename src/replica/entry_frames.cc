@@ -53,7 +53,9 @@ std::string body_of(const Entry& entry) {
   return body;
 }
 
-Error wrong(const char* what) { return {Errc::protocol_error, std::string("entries of another replica: ") + what}; }
+Error wrong(const char* what) {
+  return {Errc::protocol_error, std::string("invalid entries from another replica: ") + what};
+}
 
 Result<Entry> entry_of(const EntryFrame& frame, std::string_view body) {
   Entry entry;
@@ -68,7 +70,7 @@ Result<Entry> entry_of(const EntryFrame& frame, std::string_view body) {
       entry.body = body;
       return entry;
     case EntryKind::chunk_clone: {
-      if (body.size() != sizeof(CloneBody)) return wrong("a clone's source");
+      if (body.size() != sizeof(CloneBody)) return wrong("malformed clone source");
       const auto clone = take_from_frame<CloneBody>(body);
       entry.source = clone.source;
       entry.source_offset = clone.source_offset;
@@ -76,7 +78,7 @@ Result<Entry> entry_of(const EntryFrame& frame, std::string_view body) {
     }
     case EntryKind::chunk_scatter:
       if (body.size() % sizeof(ExtentBody) != 0 || body.size() > engine::kMaxScatterPages * sizeof(ExtentBody)) {
-        return wrong("the extents of a scattered write");
+        return wrong("malformed extents in a scattered write");
       }
       while (!body.empty()) {
         const auto extent = take_from_frame<ExtentBody>(body);
@@ -87,12 +89,12 @@ Result<Entry> entry_of(const EntryFrame& frame, std::string_view body) {
     case EntryKind::chunk_delete:
     case EntryKind::chunk_discard:
     case EntryKind::chunk_zero:
-      if (!body.empty()) return wrong("a body where none belongs");
+      if (!body.empty()) return wrong("unexpected entry body");
       return entry;
     case EntryKind::group_state:
       break;
   }
-  return wrong("an unknown kind");
+  return wrong("unknown entry type");
 }
 
 }  // namespace
@@ -137,7 +139,7 @@ Task<Result<void>> EntryPacker::finish(std::string* tail, mem::BufChain* data, m
 }
 
 Result<std::vector<KeptEntry>> unpack_entries(uint32_t count, std::string_view tail, mem::BufChain data) {
-  if (tail.size() / sizeof(EntryFrame) < count) return wrong("fewer than it says");
+  if (tail.size() / sizeof(EntryFrame) < count) return wrong("fewer entries than announced");
   std::vector<EntryFrame> frames;
   frames.reserve(count);
   uint64_t payload = 0;
@@ -145,14 +147,14 @@ Result<std::vector<KeptEntry>> unpack_entries(uint32_t count, std::string_view t
   for (uint32_t i = 0; i < count; ++i) {
     frames.push_back(take_from_frame<EntryFrame>(tail));
     const EntryFrame& frame = frames.back();
-    if (frame.length > engine::kChunkBytes) return wrong("a length beyond 4 MiB");
+    if (frame.length > engine::kChunkBytes) return wrong("a length exceeds 4 MiB");
     if (has_payload(static_cast<EntryKind>(frame.kind))) payload += engine::round_up(frame.length, kPageBytes);
     bodies += frame.body_bytes;
   }
   // In one of the two places.
   if (data.size() + tail.size() != payload + bodies || data.size() < payload ||
       (!tail.empty() && data.size() != payload)) {
-    return wrong("payload and bodies of another length");
+    return wrong("the lengths of payload and bodies don't match the headers");
   }
   std::string in_data;
   if (data.size() > payload) in_data = metadata_bytes(data.slice(payload, data.size() - payload));

@@ -123,7 +123,7 @@ Result<void> Group::may_log(const WriteContext& write) const {
   if (raft_ != nullptr) return raft_->accepts(write);
   // Its client has the map that gives this group more replicas, and this node hasn't yet.
   if (write.tag.is_set() && write.tag.term.value != SoloLog::kTerm.value) {
-    return Error(Errc::unavailable, "the write is meant for another term");
+    return Error(Errc::unavailable, "the write was sent for a different term");
   }
   return {};
 }
@@ -146,7 +146,7 @@ Result<void> Group::serving() const {
   if (frozen_) return Error(Errc::unavailable, "the group is moving to another shard; try again");
   if (!log_->leads()) {
     if (Result<void> health = log_->health(); !health) return refusal(health.error());
-    return Error(Errc::unavailable, "this replica does not lead the group");
+    return Error(Errc::unavailable, "this replica is not the group's leader");
   }
   return {};
 }
@@ -285,14 +285,15 @@ Result<void> Group::room_for_data() const {
   }
   const engine::SpaceUsage usage = context_.shard.usage();
   if (usage.free_bytes + usage.freeing_bytes > usage.reserve_bytes) return {};
-  return Error(Errc::no_space, "the shard is full: delete something or add a device");
+  return Error(Errc::no_space, "the shard is full: delete data or add a device");
 }
 
 Result<LeaseTable*> Group::leases() {
   TRY(open_for_calls());
   if (raft_ != nullptr) {
     // A deposed leader doesn't know the leases that its successor has granted.
-    if (!raft_->leads() || !raft_->may_read()) return Error(Errc::unavailable, "this replica does not lead the group");
+    if (!raft_->leads() || !raft_->may_read())
+      return Error(Errc::unavailable, "this replica is not the group's leader");
     if (leases_term_ != raft_->term()) {
       leases_.emplace(context_.loop);
       leases_term_ = raft_->term();

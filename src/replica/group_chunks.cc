@@ -31,7 +31,8 @@ Entry chunk_entry(EntryKind kind, ChunkId chunk, Extent range = {}) {
 
 Result<void> check_range(uint64_t offset, uint64_t length) {
   if (length == 0) return Error(Errc::invalid_argument, "the length is zero");
-  if (offset + length > engine::kChunkBytes) return Error(Errc::invalid_argument, "beyond 4 MiB");
+  if (offset + length > engine::kChunkBytes)
+    return Error(Errc::invalid_argument, "the range extends beyond the 4 MiB of a chunk");
   return {};
 }
 
@@ -134,8 +135,8 @@ Task<Result<void>> Group::chunk_clone(ChunkId source, ChunkId chunk, CloneTo whe
   Hold hold(latches_, chunk, {}, Mode::alone);
   if (!hold.granted()) CO_TRY(co_await hold.wait(write.cancel));
   CO_TRY(co_await before_read(write.cancel));  // both refusals are reads
-  if (context_.shard.stat(chunk)) co_return Error(Errc::already_exists, "the chunk is there");
-  if (!context_.shard.stat(source)) co_return Error(Errc::not_found, "there is no chunk to clone");
+  if (context_.shard.stat(chunk)) co_return Error(Errc::already_exists, "the chunk already exists");
+  if (!context_.shard.stat(source)) co_return Error(Errc::not_found, "the source chunk of the clone does not exist");
   Entry entry = chunk_entry(EntryKind::chunk_clone, chunk);
   entry.source = source;
   co_return co_await propose(std::move(entry), mem::Purpose::client, write);
@@ -148,7 +149,7 @@ Task<Result<void>> Group::chunk_clone_range(ChunkId source, Extent range, ChunkI
   CO_TRY(co_await cloning.begin(write.cancel));
   CO_TRY(begin_write(&write));
   CO_TRY(co_await before_read(write.cancel));  // not_found is a read
-  if (!context_.shard.stat(source)) co_return Error(Errc::not_found, "there is no chunk to clone");
+  if (!context_.shard.stat(source)) co_return Error(Errc::not_found, "the source chunk of the clone does not exist");
   Entry entry = chunk_entry(EntryKind::chunk_clone, chunk, {offset, range.length});
   entry.source = source;
   entry.source_offset = range.offset;
@@ -168,7 +169,7 @@ Task<Result<void>> Group::chunk_compare_and_write(ChunkId chunk, uint32_t offset
                                                   mem::BufChain data, WriteContext write) {
   CO_TRY(check_range(offset, data.size()));
   if (expected.size() != data.size()) {
-    co_return Error(Errc::invalid_argument, "what is compared and what is written must be of one length");
+    co_return Error(Errc::invalid_argument, "the compare data and the write data differ in length");
   }
   const UnderWay under_way(*this);
   CO_TRY(begin_write(&write));

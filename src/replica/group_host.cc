@@ -325,7 +325,7 @@ Task<Result<Group*>> GroupHost::receive(engine::GroupId id, control::ReplicaEntr
   CO_TRY(co_await leftovers_.wait_gone(place, id, cancel));
   const auto ref = std::ranges::find_if(
       shards_, [&](const ShardRef& shard) { return shard.device == place.device && shard.number == place.shard; });
-  if (ref == shards_.end()) co_return Error(Errc::invalid_argument, "no such shard here");
+  if (ref == shards_.end()) co_return Error(Errc::invalid_argument, "this node has no such shard");
   ASSERT(!received_.contains(id) && !belongs(id, place));
   auto group = co_await open_group(*ref, id, As::copy);
   if (const Result<void> health = group->status().health; !health) {
@@ -363,7 +363,7 @@ Result<Group*> GroupHost::find(engine::GroupId group, uint64_t client_epoch) {
   const auto is_here = [this](const control::ReplicaEntry& place) { return find_shard(place) != nullptr; };
   const bool is_opening = entry != nullptr && std::ranges::any_of(entry->replicas, is_here);
   if (client_epoch != 0 && client_epoch < map_.epoch && !is_opening) {
-    return Error(Errc::stale_epoch, fmt::format("group {} is not here", group.value));
+    return Error(Errc::stale_epoch, fmt::format("group {} is not on this node", group.value));
   }
   return Error(Errc::unavailable, fmt::format("group {} is not served here", group.value));
 }

@@ -67,37 +67,38 @@ Result<std::string> encode_batch_frames(const kv::Batch& batch) {
 
 Result<kv::Batch> decode_batch_frames(std::string_view bytes, uint32_t conditions, uint32_t mutations) {
   // Counts are only claims until the bytes have been seen.
-  if (conditions > bytes.size() / sizeof(ConditionFrame)) return bad("more conditions than it can hold");
-  if (mutations > bytes.size() / sizeof(MutationFrame)) return bad("more mutations than it can hold");
+  if (conditions > bytes.size() / sizeof(ConditionFrame)) return bad("more conditions than its length can hold");
+  if (mutations > bytes.size() / sizeof(MutationFrame)) return bad("more mutations than its length can hold");
   kv::Batch batch;
   batch.conditions.reserve(conditions);
   for (uint32_t i = 0; i < conditions; ++i) {
     ConditionFrame frame;
     kv::Condition condition;
-    if (!take(bytes, frame)) return bad("cut short");
+    if (!take(bytes, frame)) return bad("truncated");
     if (!known(frame.kind)) return bad("an unknown condition");
     condition.kind = static_cast<kv::Condition::Kind>(frame.kind.get());
-    if (condition.kind != kv::Condition::Kind::equals && frame.value_bytes != 0) return bad("a value for nothing");
-    if (frame.key_bytes > methods::kMaxKeyBytes) return bad("a key over the limit");
-    if (!take(bytes, frame.key_bytes, condition.key)) return bad("cut short");
-    if (!take(bytes, frame.value_bytes, condition.value)) return bad("cut short");
+    if (condition.kind != kv::Condition::Kind::equals && frame.value_bytes != 0)
+      return bad("a value on a condition that takes none");
+    if (frame.key_bytes > methods::kMaxKeyBytes) return bad("the key exceeds the size limit");
+    if (!take(bytes, frame.key_bytes, condition.key)) return bad("truncated");
+    if (!take(bytes, frame.value_bytes, condition.value)) return bad("truncated");
     batch.conditions.push_back(std::move(condition));
   }
   batch.mutations.reserve(mutations);
   for (uint32_t i = 0; i < mutations; ++i) {
     MutationFrame frame;
     kv::Mutation mutation;
-    if (!take(bytes, frame)) return bad("cut short");
+    if (!take(bytes, frame)) return bad("truncated");
     if (frame.kind != MutationFrame::kPut && frame.kind != MutationFrame::kDelete) return bad("an unknown mutation");
     if (frame.kind == MutationFrame::kDelete && frame.value_bytes != 0) return bad("a delete with a value");
-    if (frame.key_bytes > methods::kMaxKeyBytes) return bad("a key over the limit");
-    if (!take(bytes, frame.key_bytes, mutation.key)) return bad("cut short");
+    if (frame.key_bytes > methods::kMaxKeyBytes) return bad("the key exceeds the size limit");
+    if (!take(bytes, frame.key_bytes, mutation.key)) return bad("truncated");
     if (frame.kind == MutationFrame::kPut && !take(bytes, frame.value_bytes, mutation.value.emplace())) {
-      return bad("cut short");
+      return bad("truncated");
     }
     batch.mutations.push_back(std::move(mutation));
   }
-  if (!bytes.empty()) return bad("bytes behind the last mutation");
+  if (!bytes.empty()) return bad("extra bytes after the last mutation");
   return batch;
 }
 

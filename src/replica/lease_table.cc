@@ -5,7 +5,7 @@
 namespace cairn::replica {
 
 Result<void> LeaseTable::renew(const Id128& what, Duration time) {
-  if (time.ns <= 0 || time > kMaxTime) return Error(Errc::invalid_argument, "a lease takes up to 60 seconds");
+  if (time.ns <= 0 || time > kMaxTime) return Error(Errc::invalid_argument, "a lease can last at most 60 seconds");
   const Time until = clock_.now() + time;
   if (const auto found = until_.find(what); found != until_.end()) {
     found->second = std::max(found->second, until);

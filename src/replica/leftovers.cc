@@ -36,7 +36,7 @@ Task<void> Leftovers::empty(Item* item) {
     // Busy and the like pass; a fenced or damaged shard doesn't.
     if (const Result<void> health = group.status().health; !health) {
       if (health.code() != Errc::device_fenced) {  // of which others have told
-        LOG(warn, "group {}: its old copy on shard {} stays until the next start: {}", group.id().value,
+        LOG(warn, "group {}: its old copy on shard {} will be deleted at the next start: {}", group.id().value,
             item->place.shard, health.error().to_string());
       }
       item->stuck = health.error();
@@ -58,7 +58,7 @@ Task<Result<void>> Leftovers::wait_gone(control::ReplicaEntry place, engine::Gro
     const Item* item = find(place, group);
     if (item == nullptr) co_return Result<void>{};
     if (item->stuck) co_return *item->stuck;
-    if (item->ended) co_return Error(Errc::unavailable, "the device goes");
+    if (item->ended) co_return Error(Errc::unavailable, "the device is being removed");
     CO_TRY(co_await changed_.wait(cancel));
   }
 }

@@ -57,7 +57,7 @@ void PeerRepair::register_with(srpc::Server& server) {
 Task<Result<mem::BufChain>> PeerRepair::fetch(engine::ChunkId chunk, uint32_t first_page, std::vector<uint32_t> crcs,
                                               CancelToken token) {
   if (std::ranges::find(for_others_, token) != for_others_.end())
-    co_return Error(Errc::unavailable, "another replica needs the same bytes");
+    co_return Error(Errc::unavailable, "another replica needs a repair of the same range");
   const control::ClusterMap& map = host_.map();
   const engine::GroupId group = map.group_of_chunk(chunk);
   srpc::Message<methods::ReplicaReadRequest> request;
@@ -70,7 +70,7 @@ Task<Result<mem::BufChain>> PeerRepair::fetch(engine::ChunkId chunk, uint32_t fi
   while (!co_await ask_all(&request, crcs, &best, token) && host_.loop().now() < until) {
     CO_TRY(co_await host_.loop().sleep(kRest, token));
   }
-  if (best.matches == 0) co_return Error(Errc::unavailable, "no other replica has these bytes now");
+  if (best.matches == 0) co_return Error(Errc::unavailable, "no other replica can provide this range now");
   co_return std::move(best.pages);
 }
 
@@ -108,13 +108,13 @@ Task<Result<srpc::Message<methods::ReplicaReadReply>>> PeerRepair::read(
     srpc::CallContext& context, srpc::Message<methods::ReplicaReadRequest> request) {
   Group* group = host_.own(engine::GroupId(request.meta.group));
   if (group == nullptr || group->raft() == nullptr || host_.map().group_of_chunk(request.meta.chunk) != group->id()) {
-    co_return Error(Errc::unavailable, "the group has no replica here");
+    co_return Error(Errc::unavailable, "this node has no replica of the group");
   }
   // It would take old bytes for what they became, and nobody would ask for the chunk again.
   const auto applied = [](const RaftLog& log) { return log.state().of_group(log.applied_index()); };
   const raft::Index seen(request.meta.seen);
   if (seen != raft::Index() && (group->raft()->state().copying || applied(*group->raft()) < seen)) {
-    co_return Error(Errc::busy, "this replica hasn't applied everything yet");
+    co_return Error(Errc::busy, "this replica hasn't applied all entries yet");
   }
   const uint32_t length = std::min<uint32_t>(request.meta.length, engine::kChunkBytes);
   const Time until = seen != raft::Index() ? Time::never() : host_.loop().now() + kAnswerTime;
@@ -126,7 +126,7 @@ Task<Result<srpc::Message<methods::ReplicaReadReply>>> PeerRepair::read(
   srpc::Message<methods::ReplicaReadReply> reply;
   reply.data = *std::move(data);
   group = host_.own(engine::GroupId(request.meta.group));
-  if (group == nullptr || group->raft() == nullptr) co_return Error(Errc::unavailable, "the replica leaves");
+  if (group == nullptr || group->raft() == nullptr) co_return Error(Errc::unavailable, "the replica is being removed");
   if (request.meta.term != 0 && group->raft()->term().value != request.meta.term) {
     co_return Error(Errc::unavailable, "the term of the copy has ended");
   }

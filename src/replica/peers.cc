@@ -78,9 +78,9 @@ Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
   const uint64_t key = uint64_t{group.value} << 32 | to.value;
   if (const auto known = members_.find(key); known != members_.end()) return known->second;
   const control::GroupEntry* entry = map_.find_group(group);
-  if (entry == nullptr) return Error(Errc::unavailable, "the map doesn't know the group");
+  if (entry == nullptr) return Error(Errc::unavailable, "the group is not in the cluster map");
   const auto found = std::ranges::find(entry->members, to.value);
-  if (found == entry->members.end()) return Error(Errc::unavailable, "the map doesn't know the member");
+  if (found == entry->members.end()) return Error(Errc::unavailable, "the member is not in the cluster map");
   const auto place = map_.locate(entry->replicas[static_cast<size_t>(found - entry->members.begin())]);
   const control::NodeEntry& node = *map_.find_node(place->node);
   Link& link = links_[{place->node, place->poll_group}];

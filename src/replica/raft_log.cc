@@ -95,7 +95,7 @@ Task<Result<void>> RaftLog::recover() {
 Result<void> RaftLog::load_log() {
   const engine::Index applied = shard_.applied_index(group_);
   if (!state_.copying && applied < state_.begin_local) {
-    return Error(Errc::corrupt, fmt::format("the copy of group {} has {} entries, and {} were made", group_.value,
+    return Error(Errc::corrupt, fmt::format("the copy of group {} has {} entries, but {} were written", group_.value,
                                             applied.value, state_.begin_local.value));
   }
   const bool at_begin = state_.copying || applied == state_.begin_local;
@@ -146,7 +146,8 @@ Task<void> RaftLog::close() {
 
 void RaftLog::fail(Error why) {
   if (failed_) return;
-  LOG(error, "group {}: member {} takes no part any more: {}", group_.value, options_.self.value, why.to_string());
+  LOG(error, "group {}: member {} has failed and stops participating: {}", group_.value, options_.self.value,
+      why.to_string());
   const Errc code = why.code();
   failed_ = std::move(why);
   end_waits(code);
@@ -261,7 +262,7 @@ Task<Result<void>> RaftLog::read_barrier(CancelToken cancel) {
   for (bool first = true;; first = false) {
     CO_TRY(taking_part());
     if (raft_->role() != raft::Role::leader || !raft_->has_applied_all()) {
-      co_return Error(Errc::unavailable, "this replica does not lead the group");
+      co_return Error(Errc::unavailable, "this replica is not the group's leader");
     }
     if (may_read() || (raft_->confirmed() >= begin && !has_abandoned())) co_return Result<void>{};
     asked_.reset();
@@ -390,7 +391,7 @@ Task<Result<raft::AppendReply>> RaftLog::on_request(raft::Append request, std::v
   }
   const raft::Raft::Taken taken = raft_->on_request(request, clock_.now());
   if (taken.contradicts) {
-    fail(Error(Errc::corrupt, "what it has applied isn't what the leader has: its disk has lost something"));
+    fail(Error(Errc::corrupt, "its applied entries differ from the leader's log: its disk has lost data"));
     co_return *failed_;
   }
   if (taken.first != raft::Index()) {
@@ -448,7 +449,7 @@ Task<void> RaftLog::send_entries(raft::MemberId to, const raft::Append* request)
     note_report(to, report);
     asked_.set();
   } else {
-    LOG(debug, "group {}: member {} doesn't take entries from {} on: {}", group_.value, to.value,
+    LOG(debug, "group {}: member {} did not accept the entries starting at {}: {}", group_.value, to.value,
         request->prev.value + 1, reply.error().to_string());
     raft_->on_lost(to, *request);
   }

@@ -120,7 +120,8 @@ Task<Result<void>> RaftLog::end_copy(CopiedState copied) {
   persisted_.reset(copied.index.value);
   applied_.reset(copied.index.value);
   restoring_ = false;
-  LOG(info, "group {}: member {} has the state up to entry {}", group_.value, options_.self.value, copied.index.value);
+  LOG(info, "group {}: member {} has copied the state up to entry {}", group_.value, options_.self.value,
+      copied.index.value);
   co_return Result<void>{};
 }
 

@@ -72,7 +72,7 @@ void RaftLog::settle_proposals(raft::Index applied) {
 }
 
 Task<Result<void>> RaftLog::propose(engine::Entry&& entry, engine::Permit&& permit, const WriteContext& write) {
-  if (!leads()) co_return Error(Errc::unavailable, "this replica does not lead the group");
+  if (!leads()) co_return Error(Errc::unavailable, "this replica is not the group's leader");
   const uint32_t bytes = EntryPacker::bytes_of(entry);
   const raft::Index index = raft_->propose(bytes);
   limit_.entries -= std::min<uint64_t>(limit_.entries, 1);
@@ -93,7 +93,7 @@ Task<Result<void>> RaftLog::propose(engine::Entry&& entry, engine::Permit&& perm
   // Whatever the cause, its code must not promise that nothing has happened.
   if (failed_) co_return Error(Errc::closed, "the leader has failed: " + failed_->to_string());
   if (result == Errc::unavailable) {
-    co_return Error(Errc::unavailable, "a new leader had another entry there: nothing has happened");
+    co_return Error(Errc::unavailable, "a new leader replaced the log entry: the write was not applied");
   }
   co_return Error(result, "no quorum has confirmed the write; its outcome is unknown");
 }
@@ -104,7 +104,7 @@ Result<void> RaftLog::accepts(const WriteContext& write) const {
   if (has_abandoned()) return refuse("an earlier write has timed out and still waits for a quorum");
   const WriteTag& tag = write.tag;
   if (!tag.is_set()) return {};
-  if (tag.term != raft_->term()) return refuse("the write is meant for another term");
+  if (tag.term != raft_->term()) return refuse("the write was sent for a different term");
   const bool fenced_in_term = fences_.term == tag.term;
   const raft::Index floor = fenced_in_term ? fences_.floor : raft_->term_begin();
   if (tag.floor < floor || tag.floor > raft_->log().last()) return refuse("the write needs a newer log position");
@@ -120,11 +120,11 @@ RaftLog::Fences& RaftLog::fences() {
 }
 
 Result<WriteOutcome> RaftLog::outcome_of(const WriteTag& tag) {
-  if (!takes_part()) return Error(Errc::unavailable, "this replica takes no part in the group now");
+  if (!takes_part()) return Error(Errc::unavailable, "this replica is not participating in the group now");
   const raft::Index applied(applied_.level());
   if (raft_->log().term_at(applied) > tag.term) return history_.look_up(tag);
   if (raft_->role() != raft::Role::leader || raft_->term() != tag.term) {
-    return Error(Errc::unavailable, "this replica has applied nothing of a later term yet");
+    return Error(Errc::unavailable, "this replica has not applied an entry of a later term yet");
   }
   // The request may still be on its way, or wait for a latch.
   auto& sequences = fences().sequences;
@@ -133,7 +133,7 @@ Result<WriteOutcome> RaftLog::outcome_of(const WriteTag& tag) {
   for (raft::Index at = applied + 1; at <= window_.last(); ++at) {
     const WriteId& id = window_.at(at).id;
     if (id.client == tag.id.client && id.sequence == tag.id.sequence) {
-      return Error(Errc::busy, "the write waits for a quorum");
+      return Error(Errc::busy, "the write is waiting for a quorum");
     }
   }
   // Its entry would be of this term, whatever this replica has forgotten of earlier ones.
@@ -159,7 +159,7 @@ Result<void> RaftLog::followers_have_room(uint64_t bytes) const {
     }) == 0;
     if (!is_needed && !keeps_up(member)) continue;
     if (room <= bytes)
-      return Error(Errc::no_space, "the shard of another replica is full: delete something or add a device");
+      return Error(Errc::no_space, "the shard of another replica is full: delete data or add a device");
     if (is_needed || now() < progress->confirmed + options_.heartbeat * 2)
       return Error(Errc::busy, "another replica is nearly full");
   }

@@ -26,9 +26,10 @@ void RaftService::register_with(srpc::Server& server) {
 
 Result<RaftLog*> RaftService::find(Le32 group, Le32 member) {
   Group* found = host_.own(engine::GroupId(group));
-  if (found == nullptr || found->raft() == nullptr) return Error(Errc::unavailable, "the group has no replica here");
+  if (found == nullptr || found->raft() == nullptr)
+    return Error(Errc::unavailable, "this node has no replica of the group");
   if (found->raft()->state().self != raft::MemberId(member)) {
-    return Error(Errc::unavailable, "the replica here is another member of the group");
+    return Error(Errc::unavailable, "this node's replica is a different member of the group");
   }
   return found->raft();
 }
@@ -48,7 +49,7 @@ Task<Result<srpc::Message<srpc::None>>> RaftService::ask(srpc::CallContext& cont
                                                          srpc::Message<srpc::None> request) {
   const size_t count = request.tail.size() / sizeof(RaftQuestion);
   if (request.tail.size() != count * sizeof(RaftQuestion))
-    co_return Error(Errc::invalid_argument, "part of a question");
+    co_return Error(Errc::invalid_argument, "the Raft request is truncated");
   const auto round = std::make_shared<Round>(context.loop, count);
   for (size_t i = 0; i < count; ++i) {
     RaftQuestion question;
@@ -88,7 +89,7 @@ Task<Result<RaftAnswer>> RaftService::answer(RaftLog* log, RaftQuestion question
   }
   const auto order = static_cast<raft::Heartbeat::Order>(question.flags);
   if (question.kind != RaftQuestion::kHeartbeat || order > raft::Heartbeat::Order::take_over) {
-    co_return Error(Errc::unsupported, "an unknown question");
+    co_return Error(Errc::unsupported, "unknown Raft request type");
   }
   const FollowerReport report = log->report();
   CO_TRY(const raft::HeartbeatReply reply,

@@ -61,10 +61,10 @@ Result<ReplicaState> ReplicaState::decode(std::string_view bytes) {
   // cairn-allow(memcpy): a record, not payload
   std::memcpy(&disk, bytes.data(), sizeof disk);
   if (disk.version > StateOnDisk::kVersion) {
-    return Error(Errc::unsupported, "the state of a replica is of a newer release: upgrade this node");
+    return Error(Errc::unsupported, "the state of a replica was written by a newer release: upgrade this node");
   }
   if (disk.copy_scan > static_cast<uint32_t>(CopyProgress::Scan::none)) {
-    return Error(Errc::corrupt, "the state of a replica names an unknown phase of a copy");
+    return Error(Errc::corrupt, "the state of a replica has an unknown copy phase");
   }
   ReplicaState state;
   state.floor_term = raft::Term(disk.floor_term);

@@ -158,7 +158,8 @@ Service::Reply<methods::ChunkUpdate> Service::chunk_update(srpc::CallContext& co
 
 Service::Reply<methods::ChunkCompareAndWrite> Service::chunk_compare_and_write(
     srpc::CallContext& context, Request<methods::ChunkCompareAndWrite> request) {
-  if (request.data.size() % 2 != 0) co_return Error(Errc::invalid_argument, "the two halves differ in length");
+  if (request.data.size() % 2 != 0)
+    co_return Error(Errc::invalid_argument, "the compare data and the write data differ in length");
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   mem::BufChain expected = request.data.split_front(request.data.size() / 2);
   CO_TRY(hinted(request.meta.group,
@@ -221,7 +222,7 @@ Service::Reply<methods::KvGet> Service::kv_get(srpc::CallContext& context, Reque
 Service::Reply<methods::KvScan> Service::kv_scan(srpc::CallContext& context, Request<methods::KvScan> request) {
   if (request.meta.reserved != 0 || request.meta.keys_only > 1) co_return reserved_not_zero();
   if (request.meta.begin_bytes > request.tail.size()) {
-    co_return Error(Errc::invalid_argument, "the range's begin is longer than the message");
+    co_return Error(Errc::invalid_argument, "the start key of the range is longer than the message");
   }
   CO_TRY(Group * group, find(context, request.meta.group));
   kv::ScanOptions options{.begin = request.tail.substr(0, request.meta.begin_bytes),
@@ -268,8 +269,7 @@ Service::Reply<methods::ChunkChange> Service::chunk_change(srpc::CallContext& co
                                                            Request<methods::ChunkChange> request) {
   using Kind = methods::ChunkChangeRequest::Kind;
   const auto& meta = request.meta;
-  if (meta.kind < Kind::write || meta.kind > Kind::remove)
-    co_return Error(Errc::unsupported, "an unknown kind of change");
+  if (meta.kind < Kind::write || meta.kind > Kind::remove) co_return Error(Errc::unsupported, "unknown change type");
   CO_TRY(Group * group, find_for_chunk(context, meta.group, meta.chunk));
   if (meta.kind == Kind::clone || meta.kind == Kind::clone_range)
     CO_TRY(find_for_chunk(context, meta.group, meta.source));
@@ -304,7 +304,7 @@ Service::Reply<methods::LeaseCheck> Service::lease_check(srpc::CallContext& cont
                                                          Request<methods::LeaseCheck> request) {
   CO_TRY(Group * group, find(context, request.meta.group));
   CO_TRY(const LeaseTable* leases, hinted(request.meta.group, group->leases()));
-  if (request.tail.size() % sizeof(Id128) != 0) co_return Error(Errc::invalid_argument, "part of an id");
+  if (request.tail.size() % sizeof(Id128) != 0) co_return Error(Errc::invalid_argument, "the list of ids is truncated");
   srpc::Message<methods::LeaseMemoryReply> reply;
   reply.meta.milliseconds = static_cast<uint64_t>(leases->memory().ms());
   for (size_t at = 0; at < request.tail.size(); at += sizeof(Id128)) {

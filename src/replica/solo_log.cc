@@ -14,7 +14,7 @@ SoloLog::SoloLog(Loop& loop, engine::Shard& shard, engine::GroupId group, StateM
 
 Error SoloLog::fail(Error error) {
   if (!failed_) {
-    LOG(error, "group {} stops: {}", group_.value, error.to_string());
+    LOG(error, "group {} has stopped: {}", group_.value, error.to_string());
     failed_ = error;
   }
   return error;

@@ -158,7 +158,7 @@ class Inspect(OnADevice):
         begin = MIB + 64 * KIB + shard["tail"] % layout["journal_bytes"]
         self.flip(begin + 100)
         damaged = self.ask("journal", 0, code=1)
-        self.assertIn(f"damaged at position {shard['tail']}", damaged["damage"])
+        self.assertIn(f"corrupt at position {shard['tail']}", damaged["damage"])
         report = self.check(code=1)
         self.assertEqual([s["good"] for s in report["shards"]], [False, True])
         self.flip(begin + 100)
@@ -173,7 +173,7 @@ class Inspect(OnADevice):
         self.flip(512 * KIB + 30)
         self.assertEqual([c["state"] for c in self.ask(code=1)["headers"]], ["valid", "damaged"])
         self.flip(30)
-        self.assertIn("no device header of this release", self.run_it(code=3).stderr)
+        self.assertIn("no device header that this release supports", self.run_it(code=3).stderr)
 
     def test_a_store_of_another_time(self):
         self.node.stop()

@@ -19,16 +19,16 @@ namespace {
 constexpr const char* kFooter = R"text(
 Examples:
   cairn-inspect run/device0                           headers and superblocks
-  cairn-inspect run/device0 journal 0                 what the journal of shard 0 holds
-  cairn-inspect run/device0 --store run/store check   everything: journals, maps, and each page's checksum
-  cairn-inspect run/device0 --store run/store chunks 0   which chunks shard 0 has
+  cairn-inspect run/device0 journal 0                 the journal entries of shard 0
+  cairn-inspect run/device0 --store run/store check   verify journals, chunk maps and page checksums
+  cairn-inspect run/device0 --store run/store chunks 0   the chunks of shard 0
   cairn-inspect run/device0 --store run/store chunk 000102030405060708090a0b00000000
   cairn-inspect run/device0 --store run/store check --json | jq '.shards[] | select(.good | not)'
 
-The device is opened for reading only, and not while a node runs on it. The maps of chunks are in the store, a
-directory beside the device (DATA/store of a node). docs/on-disk-format.md has the format, byte by byte.
+The device is opened read-only, and must not be in use by a node. The chunk maps are in the metadata store, which is
+the directory DATA/store of the node. docs/internals/on-disk-format.md describes the format.
 
-Exit codes: 0 nothing wrong, 1 something is damaged, 2 wrong usage, 3 the device or the store can't be looked at.)text";
+Exit codes: 0 no problems, 1 corruption found, 2 wrong usage, 3 the device or the metadata store can't be read.)text";
 
 constexpr int kExitDamaged = 1;
 constexpr int kExitUsage = 2;
@@ -111,7 +111,7 @@ bool has_shard(const Inspection& inspection, uint32_t shard) {
 
 std::optional<Id128> parse_id(const std::string& text) {
   const auto id = Id128::parse(text);
-  if (!id) fmt::print(stderr, "cairn-inspect: '{}' is no chunk's id: 32 hexadecimal digits\n", text);
+  if (!id) fmt::print(stderr, "cairn-inspect: '{}' is not a chunk id, which has 32 hexadecimal digits\n", text);
   return id;
 }
 
@@ -165,7 +165,7 @@ int check(Inspection& inspection, const Command& command) {
   if (command.json) {
     fmt::print("{}\n", nlohmann::ordered_json({{"good", good}, {"shards", list}}).dump(2));
   } else {
-    fmt::print("{}{}\n", text, good ? "nothing is wrong" : "something is damaged");
+    fmt::print("{}{}\n", text, good ? "no problems found" : "corruption found");
   }
   return good ? 0 : kExitDamaged;
 }
@@ -173,31 +173,34 @@ int check(Inspection& inspection, const Command& command) {
 int run(int argc, char** argv) {
   log::setup(log::Level::error, log::Format::text);
   Command command;
-  CLI::App app("cairn-inspect: what stands on a device, without changing it", "cairn-inspect");
+  CLI::App app("cairn-inspect: examine a Cairn device without changing it", "cairn-inspect");
   app.footer(kFooter);
   app.set_version_flag("--version", fmt::format("cairn-inspect {}", kVersion));
-  app.add_option("DEVICE", command.device, "block device, or the file that serves as one")->required();
-  app.add_option("--store", command.store, "directory with the maps of its chunks");
+  app.add_option("DEVICE", command.device, "block device or device file")->required();
+  app.add_option("--store", command.store, "directory of the metadata store, which holds the chunk maps");
   app.add_flag("--json", command.json, "print JSON");
   app.require_subcommand(0, 1);
   app.fallthrough();
-  auto* journal = app.add_subcommand("journal", "what the journal of a shard holds");
-  journal->add_option("SHARD", command.shard, "its number")->required();
-  auto* chunks = app.add_subcommand("chunks", "which chunks a shard has");
-  chunks->add_option("SHARD", command.shard, "its number")->required();
-  chunks->add_option("--after", command.after, "only those behind this id");
-  chunks->add_option("--limit", command.limit, "so many at most")->check(CLI::PositiveNumber)->capture_default_str();
-  auto* chunk = app.add_subcommand("chunk", "where a chunk lies, and whether its pages match their checksums");
-  chunk->add_option("ID", command.chunk, "32 hexadecimal digits")->required();
-  auto* full = app.add_subcommand("check", "read everything and hold it against its checksums");
+  auto* journal = app.add_subcommand("journal", "list the journal entries of a shard");
+  journal->add_option("SHARD", command.shard, "the shard's number")->required();
+  auto* chunks = app.add_subcommand("chunks", "list the chunks of a shard");
+  chunks->add_option("SHARD", command.shard, "the shard's number")->required();
+  chunks->add_option("--after", command.after, "list only chunks after this id");
+  chunks->add_option("--limit", command.limit, "maximum number of chunks to list")
+      ->check(CLI::PositiveNumber)
+      ->capture_default_str();
+  auto* chunk = app.add_subcommand("chunk", "show a chunk's location and verify its pages");
+  chunk->add_option("ID", command.chunk, "the chunk id: 32 hexadecimal digits")->required();
+  auto* full = app.add_subcommand("check", "read everything and verify all checksums");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : kExitUsage;
   }
   if ((chunk->parsed() || chunks->parsed() || full->parsed()) && command.store.empty()) {
-    fmt::print(stderr,
-               "cairn-inspect: the maps of chunks are in the store: name its directory with --store (DATA/store)\n");
+    fmt::print(
+        stderr,
+        "cairn-inspect: this command needs the metadata store: specify its directory with --store (DATA/store)\n");
     return kExitUsage;
   }
   auto inspection = Inspection::open(command.device, command.store);

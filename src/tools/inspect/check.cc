@@ -82,7 +82,7 @@ Task<Result<void>> ShardCheck::look_at_superblocks() {
       problem(fmt::format("superblock {}: {}", slot, one.error().to_string()));
     }
   }
-  if (!view.current) co_return Error(Errc::corrupt, "no superblock is whole: nothing says where the journal begins");
+  if (!view.current) co_return Error(Errc::corrupt, "no superblock is intact, so the start of the journal is unknown");
   superblock_ = *view.slots[*view.current];
   co_return Result<void>{};
 }
@@ -92,17 +92,19 @@ void ShardCheck::compare_with_store() {
   const auto& identity = checkpoint_.identity;
   if (!identity) {
     if (superblock_.checkpoint > 0) {
-      problem(fmt::format("the store has no checkpoint, and {} should be in it: it isn't this device's, or was emptied",
-                          superblock_.checkpoint));
+      problem(fmt::format(
+          "the metadata store should contain checkpoint {}, but has none: it belongs to another device, or was emptied",
+          superblock_.checkpoint));
     }
     return;
   }
   if (identity->device != extent_.device || identity->shard != extent_.shard) {
-    problem(fmt::format("the store belongs to shard {} of device {}", identity->shard, identity->device.to_string()));
+    problem(fmt::format("the metadata store belongs to shard {} of device {}", identity->shard,
+                        identity->device.to_string()));
   }
   // The store is written first.
   if (identity->checkpoint != superblock_.checkpoint && identity->checkpoint != superblock_.checkpoint + 1) {
-    problem(fmt::format("the device is at checkpoint {} and the store at {}: one of them is an older copy",
+    problem(fmt::format("the device is at checkpoint {} and the metadata store at {}: one of them is an older copy",
                         superblock_.checkpoint, identity->checkpoint));
   }
 }
@@ -113,7 +115,7 @@ Task<Result<void>> ShardCheck::look_at_journal() {
          co_await engine::replay_journal(device_, pool_, layout_, identity, superblock_, checkpoint_));
   if (replay.damage) problem(*replay.damage);
   if (replay.rotten_pages > 0)
-    problem(fmt::format("{} pages of small writes are rotten in the journal", replay.rotten_pages));
+    problem(fmt::format("{} pages of small writes are corrupt in the journal", replay.rotten_pages));
   report_.journal_entries = replay.entries.size();
   for (const engine::ReplayedEntry& entry : replay.entries) {
     const engine::Record& record = entry.record;

@@ -47,7 +47,7 @@ Task<Result<CheckpointView>> view_checkpoint(kv::OrderedStore& store, uint32_t u
     if (decoded) {
       view.identity = *decoded;
     } else {
-      view.problems.push_back(fmt::format("the store's identity: {}", decoded.error().to_string()));
+      view.problems.push_back(fmt::format("the metadata store's identity: {}", decoded.error().to_string()));
     }
   }
   for (const auto& [space, marks] :
@@ -58,7 +58,7 @@ Task<Result<CheckpointView>> view_checkpoint(kv::OrderedStore& store, uint32_t u
       if (group && mark) {
         (*marks)[*group] = mark->index;
       } else {
-        view.problems.push_back(fmt::format("a mark of group {} can't be read", group ? group->value : 0));
+        view.problems.push_back(fmt::format("the record of group {} can't be read", group ? group->value : 0));
       }
     }));
   }

@@ -25,7 +25,7 @@ Task<Result<ChunkList>> list_chunks(kv::OrderedStore& store, uint32_t unit_count
         co_return list;
       }
       const auto id = engine::parse_chunk_key(item.key);
-      if (!id) co_return Error(Errc::corrupt, "the store holds a key that the engine never writes");
+      if (!id) co_return Error(Errc::corrupt, "the metadata store contains an unknown key");
       list.items.push_back({*id, engine::decode_chunk(item.value, unit_count)});
     }
     if (!page.more || page.items.empty()) co_return list;

@@ -45,7 +45,8 @@ Task<Result<DeviceView>> view_device(engine::BlockDevice& device, mem::Pool& poo
     if (copy.header && found == nullptr) found = &*copy.header;
     what += fmt::format("{}at offset {}: {}", what.empty() ? "" : ", ", copy.offset, name_of(copy.kind));
   }
-  if (found == nullptr) co_return Error(Errc::corrupt, fmt::format("no device header of this release ({})", what));
+  if (found == nullptr)
+    co_return Error(Errc::corrupt, fmt::format("no device header that this release supports ({})", what));
   view.header = *found;
   CO_TRY(view.geometry, engine::geometry_of(view.header, device.size_bytes()));
   co_return view;

@@ -77,7 +77,7 @@ Task<Result<JournalView>> Inspection::read_journal(engine::ShardExtent extent) {
   JournalView found;
   CO_TRY(const auto layout, engine::ShardLayout::of(extent));
   CO_TRY(const auto blocks, co_await view_superblocks(*device_, *pool_, extent));
-  if (!blocks.current) co_return Error(Errc::corrupt, fmt::format("shard {}: no superblock is whole", extent.shard));
+  if (!blocks.current) co_return Error(Errc::corrupt, fmt::format("shard {}: no superblock is intact", extent.shard));
   found.superblock = *blocks.slots[*blocks.current];
   const Everything all;
   const engine::JournalIdentity identity{.device = extent.device, .shard = extent.shard};
@@ -117,9 +117,11 @@ Result<ChunkView> Inspection::chunk(engine::ChunkId id) {
     auto view = reactor_->run_task(&Inspection::read_chunk, this, store.get(), view_.extent(shard), id);
     if (view || view.error().code() != Errc::not_found) return view;
   }
-  return Error(Errc::not_found, fmt::format("no chunk {} in the checkpoints; one that was written since then is in the "
-                                            "journals: cairn-inspect DEVICE journal",
-                                            id.to_string()));
+  return Error(
+      Errc::not_found,
+      fmt::format(
+          "no chunk {} in the checkpoints; chunks written since then are in the journals: cairn-inspect DEVICE journal",
+          id.to_string()));
 }
 
 Result<ChunkList> Inspection::chunks(uint32_t shard, engine::ChunkId after, size_t limit) {

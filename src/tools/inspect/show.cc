@@ -95,7 +95,7 @@ std::string text_of(const Overview& overview) {
       }
       fmt::format_to(std::back_inserter(out), "{:>5} {:>5} {:>10} {:>6} {:>14} {:>14} {:>10}  {}\n", shard.shard, slot,
                      block->generation, block->epoch, block->tail.value, block->durable.value, block->checkpoint,
-                     fmt::format("{}{}{}", counts ? "<- counts" : "", counts && !flags_of(*block).empty() ? ", " : "",
+                     fmt::format("{}{}{}", counts ? "<- current" : "", counts && !flags_of(*block).empty() ? ", " : "",
                                  flags_of(*block)));
     }
   }
@@ -153,7 +153,7 @@ std::string text_of(uint32_t shard, const JournalView& journal) {
     if (!record.source.is_zero()) where = fmt::format("of {} at {}", record.source.to_string(), record.source_offset);
     if (record.plan.inline_pages() > 0) {
       where += fmt::format("{}{} inline{}", where.empty() ? "" : ", ", record.plan.inline_pages(),
-                           entry.rotten_pages != 0 ? " (rotten)" : "");
+                           entry.rotten_pages != 0 ? " (corrupt)" : "");
     }
     fmt::format_to(std::back_inserter(out), "{:>14} {:>6} {:>8} {:8} {:32} {:>8} {:>8}  {}\n", entry.batch.value,
                    record.group.value, record.index.value, name_of(record.kind),
@@ -195,7 +195,7 @@ std::string text_of(engine::ChunkId id, const ChunkView& view) {
   std::string out = fmt::format("chunk {}  shard {}  group {}  {} bytes  last changed by entry {}\n", id.to_string(),
                                 view.shard, view.chunk.group.value, view.chunk.size, view.chunk.last_change.value);
   fmt::format_to(std::back_inserter(out), "\n{:>9} {:>9} {:>16}  {:16} {:12} {}\n", "at", "unit", "device offset",
-                 "pages present", "lost", "do not match");
+                 "pages present", "lost", "bad checksum");
   for (size_t i = 0; i < view.chunk.slots.size(); ++i) {
     const engine::UnitSlot& slot = view.chunk.slots[i];
     if (!slot.mapped()) continue;
@@ -204,7 +204,7 @@ std::string text_of(engine::ChunkId id, const ChunkView& view) {
                    pages_of(view.bad[i]));
     for (const engine::Inherited& one : view.chunk.slots.inherited()) {
       if (one.slot != i) continue;
-      fmt::format_to(std::back_inserter(out), "{:>9} {:>9} {:>16}  {:16} (of these, from before it was cloned)\n", "",
+      fmt::format_to(std::back_inserter(out), "{:>9} {:>9} {:>16}  {:16} (inherited from the clone's source)\n", "",
                      one.unit.value, view.layout.unit_offset(one.unit), pages_of(one.pages));
     }
   }
@@ -280,14 +280,14 @@ std::string text_of(const ShardReport& report) {
       report.shard, report.good() ? "good" : "BAD", report.superblocks_whole, engine::kSuperblockSlots,
       report.journal_entries, report.chunks, report.units, report.shared_units, report.pages);
   if (report.lost_pages > 0)
-    out += fmt::format("  {} pages are lost since longer: reading them says so\n", report.lost_pages);
+    out += fmt::format("  {} pages were lost earlier; reads of them fail\n", report.lost_pages);
   for (const std::string& problem : report.problems) out += fmt::format("  {}\n", problem);
   for (const BadPage& bad : report.first_bad) {
     out += fmt::format("  chunk {}, page {}, at offset {}: {}\n", bad.chunk.to_string(), bad.page, bad.offset,
                        bad.unreadable ? "can't be read" : "does not match its checksum");
   }
   if (report.bad_pages > report.first_bad.size()) {
-    out += fmt::format("  and {} pages more\n", report.bad_pages - report.first_bad.size());
+    out += fmt::format("  and {} more pages\n", report.bad_pages - report.first_bad.size());
   }
   return out;
 }
