@@ -87,9 +87,9 @@ class OfANode(srpc.ProgramTest):
 
     def test_errors_say_what_to_do(self):
         self.assert_fails(self.bench("--nqn", "nqn.none"), 3, "no such subsystem", "--nqn")
-        self.assert_fails(self.bench("--host-nqn", ""), 3, "a host's name", "--host-nqn")
+        self.assert_fails(self.bench("--host-nqn", ""), 3, "rejects the host NQN", "--host-nqn")
         self.assert_fails(self.bench("--namespace", "7"), 3, "--namespace")
-        self.assert_fails(self.bench("--size", "700"), 1, "whole blocks of 512")
+        self.assert_fails(self.bench("--size", "700"), 1, "multiple of the block size (512)")
         address, holder = srpc.unused_address()
         with holder:
             self.assert_fails(self.run_program("nvme", address), 3, "refused")
@@ -117,11 +117,11 @@ class OfNoTarget(srpc.ProgramTest):
 
     def test_what_makes_no_sense_is_refused(self):
         for name, answer, expected in (
-            ("HTTP", b"HTTP/1.1 400 Bad Request\r\n\r\n" + bytes(100), "makes no sense"),
-            ("a length of 4 GiB", struct.pack("<BBBBI", 1, 0, 128, 0, 0xFFFFFFFF) + bytes(120), "makes no sense"),
-            ("a length of 0", struct.pack("<BBBBI", 1, 0, 128, 0, 0) + bytes(120), "makes no sense"),
-            ("data that nobody asked for", IC_RESP + struct.pack("<BBBBI", 7, 4, 24, 24, 8000) + bytes(8000), "makes no sense"),
-            ("no room for data", IC_RESP[:12] + bytes(116), "less data at a time"),
+            ("HTTP", b"HTTP/1.1 400 Bad Request\r\n\r\n" + bytes(100), "unexpected PDU"),
+            ("a length of 4 GiB", struct.pack("<BBBBI", 1, 0, 128, 0, 0xFFFFFFFF) + bytes(120), "unexpected PDU"),
+            ("a length of 0", struct.pack("<BBBBI", 1, 0, 128, 0, 0) + bytes(120), "unexpected PDU"),
+            ("data that nobody asked for", IC_RESP + struct.pack("<BBBBI", 7, 4, 24, 24, 8000) + bytes(8000), "unexpected PDU"),
+            ("no room for data", IC_RESP[:12] + bytes(116), "maximum data PDU size"),
             ("half a PDU", IC_RESP[:64], "closed"),
         ):
             with self.subTest(name), socket.create_server(("127.0.0.1", 0)) as server:

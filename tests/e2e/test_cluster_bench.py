@@ -147,7 +147,7 @@ class Replication(srpc.ProgramTest):
         devices, named = self.make_devices()
         self.assert_fails(self.on_own_nodes(*named), 2, "--overwrite")
         self.assert_fails(self.on_own_nodes("--overwrite", *named[:4]), 2, "three")
-        self.assert_fails(self.on_own_nodes("--overwrite", *named[:4], *named[:2]), 2, "named twice")
+        self.assert_fails(self.on_own_nodes("--overwrite", *named[:4], *named[:2]), 2, "given twice")
         self.assert_fails(self.on_own_nodes("--overwrite", *named[:5], self.folder / "none"), 2, "none")
         self.assert_fails(self.on_own_nodes("--set", f"device.path={devices[0]}"), 2, "--device")
         with open(devices[2], "rb") as held:

@@ -88,7 +88,7 @@ Task<Result<std::string_view>> Body::peek(size_t max) {
   if (state_ == State::end) co_return std::string_view();
   auto seen = co_await wire_.peek(static_cast<size_t>(std::min<uint64_t>(max, left_)));
   if (!seen) co_return fail(std::move(seen).error());
-  if (seen->empty()) co_return fail(Error(Errc::closed, "the client closed the connection within the body"));
+  if (seen->empty()) co_return fail(Error(Errc::closed, "the client closed the connection before the end of the body"));
   co_return *seen;
 }
 
@@ -105,7 +105,7 @@ Task<Result<size_t>> Body::receive(std::span<std::byte> out) {
   if (state_ == State::end) co_return size_t{0};
   auto n = co_await wire_.receive(out.first(static_cast<size_t>(std::min<uint64_t>(out.size(), left_))));
   if (!n) co_return fail(std::move(n).error());
-  if (*n == 0) co_return fail(Error(Errc::closed, "the client closed the connection within the body"));
+  if (*n == 0) co_return fail(Error(Errc::closed, "the client closed the connection before the end of the body"));
   took(*n);
   co_return *n;
 }

@@ -21,7 +21,7 @@ Task<Result<std::string>> read_line(ByteSource& source, size_t limit) {
     }
     line.resize(line.size() - 2);
     if (line.find('\r') != std::string::npos) {
-      co_return Error(Errc::protocol_error, "a line of the body's framing holds a stray CR");
+      co_return Error(Errc::protocol_error, "a line of the body's framing contains a stray CR");
     }
     co_return line;
   }

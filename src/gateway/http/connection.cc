@@ -74,7 +74,7 @@ Task<Connection::Outcome> Connection::read_head() {
   for (;;) {
     if (got == head_bytes_.size()) {
       if (got >= options_.max_head_bytes) {
-        co_return co_await answer_bad_head(431, "the request's head is too long", CloseReason::head_too_large);
+        co_return co_await answer_bad_head(431, "the request headers are too large", CloseReason::head_too_large);
       }
       head_bytes_.resize(std::min(head_bytes_.size() * 4, options_.max_head_bytes));
     }
@@ -87,7 +87,8 @@ Task<Connection::Outcome> Connection::read_head() {
         co_return Outcome{.reason = reason_of_failure(code, CloseReason::idle)};
       }
       if (code == Errc::timed_out) {
-        co_return co_await answer_bad_head(408, "the request's head took too long", CloseReason::head_timeout);
+        co_return co_await answer_bad_head(408, "the request headers were not received in time",
+                                           CloseReason::head_timeout);
       }
       co_return Outcome{.reason = reason_of_failure(code, CloseReason::head_timeout)};
     }
@@ -125,7 +126,7 @@ Task<Connection::Outcome> Connection::answer_bad_head(int status, std::string_vi
                  .skip_bytes = 0,
                  .stopping = true});
   co_await server_.handler_.refuse(status, reason, writer);
-  LOG(debug, "http: {} answered {}: {}", peer_, status, reason);
+  LOG(debug, "http: responded to {} with {}: {}", peer_, status, reason);
   co_return Outcome{.reason = why, .linger = writer.complete()};
 }
 
@@ -154,7 +155,7 @@ Task<Connection::Outcome> Connection::serve_one() {
   if (!writer.started()) {
     writer.clear_headers();
     writer.set_status(500);
-    (void)co_await writer.send("the server gave no answer\n");
+    (void)co_await writer.send("the server produced no response\n");
   }
   metrics_.answered(head_.method, writer.status(), server_.context_.loop.now() - head_done_);
   co_return co_await settle(body, writer);

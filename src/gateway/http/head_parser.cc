@@ -160,7 +160,7 @@ std::optional<HeadError> parse_head(std::span<char> buffer, const HeadLimits& li
       }
       continue;
     }
-    if ((c < 0x20 && c != '\t') || c == 0x7f) return HeadError{400, "a control character in the head"};
+    if ((c < 0x20 && c != '\t') || c == 0x7f) return HeadError{400, "the request headers contain a control character"};
   }
   // The request line's target is bounded before it is parsed, to tell 414 from 431.
   const std::string_view line = bytes.substr(0, bytes.find('\r'));
@@ -175,12 +175,12 @@ std::optional<HeadError> parse_head(std::span<char> buffer, const HeadLimits& li
   if (parser.too_many_fields()) return HeadError{431, "too many header fields"};
   // An upgrade to HTTP/2 or a foreign protocol ends here as well.
   if (code == beast::error::bad_version && names_version(line)) {
-    return HeadError{505, "only HTTP/1.0 and HTTP/1.1 are spoken here"};
+    return HeadError{505, "only HTTP/1.0 and HTTP/1.1 are supported"};
   }
   // Beast refuses some framings in its own words; ours are told below with the same verdict.
   const bool framing = code == beast::error::bad_content_length || code == beast::error::bad_transfer_encoding;
-  if (code && !framing) return HeadError{400, "malformed head: " + code.message()};
-  if (!code && (!parser.is_header_done() || used != bytes.size())) return HeadError{400, "malformed head"};
+  if (code && !framing) return HeadError{400, "malformed request headers: " + code.message()};
+  if (!code && (!parser.is_header_done() || used != bytes.size())) return HeadError{400, "malformed request headers"};
   // The names are views into `buffer`, which is ours to write to: everybody above compares lower-case names only.
   for (const Headers::Field& field : head.headers) {
     char* name = buffer.data() + (field.name.data() - bytes.data());

@@ -41,20 +41,20 @@ MethodClass method_class(Method method) noexcept {
 
 ServerMetrics::ServerMetrics(Registry& registry, std::string_view label)
     : connections(registry.gauge("http_connections", "Open connections", label)),
-      in_flight(registry.gauge("http_requests_in_flight", "Requests being answered", label)),
-      accepted(registry.counter("http_connections_accepted_total", "Connections taken", label)),
-      bytes_received(registry.counter("http_bytes_received_total", "Bytes of heads and bodies received", label)),
-      bytes_sent(registry.counter("http_bytes_sent_total", "Bytes of heads and bodies sent", label)) {
+      in_flight(registry.gauge("http_requests_in_flight", "Requests in flight", label)),
+      accepted(registry.counter("http_connections_accepted_total", "Connections accepted", label)),
+      bytes_received(registry.counter("http_bytes_received_total", "Bytes of headers and bodies received", label)),
+      bytes_sent(registry.counter("http_bytes_sent_total", "Bytes of headers and bodies sent", label)) {
   for (size_t i = 0; i < closed_.size(); ++i) {
-    closed_[i] = &registry.counter("http_connections_closed_total", "Connections ended, by reason",
+    closed_[i] = &registry.counter("http_connections_closed_total", "Connections closed, by reason",
                                    labels(label, "reason", kReasonNames[i]));
   }
   for (size_t i = 0; i < kClasses; ++i) {
     const std::string of_class = labels(label, "method", kClassNames[i]);
-    seconds_[i] = &registry.histogram("http_request_duration_seconds", "From a request's head to the end of its answer",
-                                      of_class);
+    seconds_[i] = &registry.histogram("http_request_duration_seconds",
+                                      "Time from the request headers to the end of the response", of_class);
     for (size_t digit = 1; digit < requests_[i].size(); ++digit) {
-      requests_[i][digit] = &registry.counter("http_requests_total", "Requests answered, by method and status",
+      requests_[i][digit] = &registry.counter("http_requests_total", "Requests completed, by method and status",
                                               labels(of_class, "status", std::to_string(digit) + "xx"));
     }
   }

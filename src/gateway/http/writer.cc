@@ -40,7 +40,7 @@ void Writer::make_head(Framing framing, uint64_t content_length) {
 }
 
 Task<Result<void>> Writer::put(std::string_view text, const mem::BufChain& chain, std::string_view tail) {
-  if (failed_) co_return Error(Errc::closed, "the connection failed before");
+  if (failed_) co_return Error(Errc::closed, "the connection has already failed");
   if (text.empty() && chain.empty() && tail.empty()) co_return Result<void>();
   auto sent = co_await setup_.wire->send(text, chain, tail);
   if (!sent) failed_ = true;
@@ -142,7 +142,7 @@ Task<Result<void>> Writer::finish() {
   if (framing_ == Framing::length && left_ > 0) {
     // The announced length can't be kept any more: the connection ends short.
     aborted_ = true;
-    co_return Error(Errc::io_error, "the answer ended before its announced length");
+    co_return Error(Errc::io_error, "the response ended before its announced length");
   }
   if (framing_ == Framing::chunked && !is_head()) pending_ += "0\r\n\r\n";
   state_ = State::done;

@@ -38,8 +38,8 @@ void Connection::end(CloseReason reason) {
 void Connection::fail(const Error& error) {
   if (error.code() == Errc::protocol_error && !reason_) {
     if (auto left_out = server_.complaints_.open(server_.context_.loop.now())) {
-      LOG(warn, "iscsi: {} ({}) broke the protocol: {}{}", session_ ? session_->agreed().initiator : "a client", peer_,
-          error.message(), *left_out);
+      LOG(warn, "iscsi: {} ({}) violated the protocol: {}{}", session_ ? session_->agreed().initiator : "a client",
+          peer_, error.message(), *left_out);
     }
     end(CloseReason::protocol_error);
   } else {
@@ -60,7 +60,7 @@ Task<void> Connection::run() {
   server_.metrics_->closed(reason);
   if (session_ && session_->nexus() != nullptr) {
     server_.metrics_->sessions.add(-1);
-    LOG(info, "iscsi: {} ({}) left {}: {}", session_->agreed().initiator, peer_, session_->agreed().target,
+    LOG(info, "iscsi: {} ({}) disconnected from {}: {}", session_->agreed().initiator, peer_, session_->agreed().target,
         close_reason_name(reason));
   }
 }
@@ -116,7 +116,7 @@ Task<void> Connection::receive() {
 Task<Result<void>> Connection::handle_login() {
   if (reader_.header().kind() != Opcode::login) {
     if (auto refusal = login_->interrupt()) answer_login(*std::move(refusal));
-    co_return Error(Errc::protocol_error, "something else than a login where one was due");
+    co_return Error(Errc::protocol_error, "expected a Login PDU");
   }
   const auto request = as<LoginPdu>(reader_.header());
   if (!login_->has_begun()) output_->set_stat_sn(request.exp_stat_sn);
@@ -166,7 +166,7 @@ void Connection::begin_session() {
   // It may have changed during the login.
   server_.refresh(*this);
   server_.metrics_->sessions.add(1);
-  LOG(info, "iscsi: {} ({}) uses {}", session_->agreed().initiator, peer_, session_->agreed().target);
+  LOG(info, "iscsi: {} ({}) logged in to {}", session_->agreed().initiator, peer_, session_->agreed().target);
 }
 
 Task<void> Connection::send() {

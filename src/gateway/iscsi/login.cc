@@ -50,7 +50,7 @@ Login::Answer Login::receive(const LoginPdu& request, std::string_view text) {
 
 std::optional<Login::Answer> Login::interrupt() const {
   if (!request_) return std::nullopt;
-  return complete({}, Failure{LoginStatus::invalid_during_login, "another kind of request"});
+  return complete({}, Failure{LoginStatus::invalid_during_login, "the PDU is not a login request"});
 }
 
 Login::Answer Login::complete(Answer answer, const Outcome& failure) const {
@@ -70,27 +70,30 @@ Login::Answer Login::complete(Answer answer, const Outcome& failure) const {
 }
 
 Login::Outcome Login::take(const LoginPdu& request, std::string_view text, Answer& answer) {
-  if (request.version_min != 0) return Failure{LoginStatus::unsupported_version, "it wants another version of iSCSI"};
+  if (request.version_min != 0)
+    return Failure{LoginStatus::unsupported_version, "the initiator requested an unsupported iSCSI version"};
   const uint8_t current = request.flags >> 2 & 3;
   const uint8_t next = request.flags & 3;
   const bool transit = (request.flags & kTransit) != 0;
   if (!identified_ && pending_.empty()) stage_ = current;
   if (current != stage_ || current > kOperational) {
-    return Failure{LoginStatus::initiator_error, "a login request for another stage"};
+    return Failure{LoginStatus::initiator_error, "the login request is for the wrong stage"};
   }
-  if (pending_.size() + text.size() > kMaxText) return Failure{LoginStatus::initiator_error, "too much text"};
+  if (pending_.size() + text.size() > kMaxText)
+    return Failure{LoginStatus::initiator_error, "the text parameters are too long"};
   pending_.append(text);
   answer.pdu.flags = static_cast<uint8_t>(current << 2);
   if ((request.flags & kContinue) != 0) {
-    if (transit) return Failure{LoginStatus::initiator_error, "a transition in the midst of a text"};
+    if (transit)
+      return Failure{LoginStatus::initiator_error, "the login request has both the transit and the continue bit"};
     return std::nullopt;
   }
   if (transit && (next <= current || next == 2)) {
-    return Failure{LoginStatus::initiator_error, "a transition to where there is no way"};
+    return Failure{LoginStatus::initiator_error, "invalid login stage transition"};
   }
   const std::string whole = std::exchange(pending_, {});
   const auto pairs = parse_text(whole);
-  if (!pairs) return Failure{LoginStatus::initiator_error, "malformed text"};
+  if (!pairs) return Failure{LoginStatus::initiator_error, "malformed text parameters"};
   if (!identified_) {
     if (auto failure = identify(*pairs, request)) return failure;
   }
@@ -99,8 +102,7 @@ Login::Outcome Login::take(const LoginPdu& request, std::string_view text, Answe
   if (answer.text.size() > kLoginSegment) return Failure{LoginStatus::initiator_error, "too many unknown keys"};
   const bool proven = host_ == nullptr || host_->secret.empty() || proof_ == Proof::done;
   if (!transit || (current == kSecurity && !proven)) return std::nullopt;
-  if (!proven)
-    return Failure{LoginStatus::authentication_failed, "it skipped the authentication that its entry asks for"};
+  if (!proven) return Failure{LoginStatus::authentication_failed, "the initiator skipped the required authentication"};
   answer.pdu.flags = static_cast<uint8_t>(kTransit | current << 2 | next);
   stage_ = next;
   answer.done = next == kFullFeature;
@@ -109,23 +111,25 @@ Login::Outcome Login::take(const LoginPdu& request, std::string_view text, Answe
 
 Login::Outcome Login::identify(const std::vector<KeyValue>& pairs, const LoginPdu& request) {
   // A session ends with its one connection, so none can be joined. This status makes the initiator begin a new one.
-  if (request.tsih != 0) return Failure{LoginStatus::no_session, "it wants to go on with an earlier session"};
+  if (request.tsih != 0)
+    return Failure{LoginStatus::no_session,
+                   "the initiator tried to continue an earlier session, which is not supported"};
   const auto initiator = find(pairs, "InitiatorName");
   if (!initiator || initiator->empty() || initiator->size() > 223) {
-    return Failure{LoginStatus::missing_parameter, "it doesn't tell its name (InitiatorName)"};
+    return Failure{LoginStatus::missing_parameter, "InitiatorName is missing"};
   }
   parameters_.initiator = *initiator;
   parameters_.alias = find(pairs, "InitiatorAlias").value_or("");
   parameters_.isid = request.isid;
   parameters_.cid = request.cid;
   const std::string_view type = find(pairs, "SessionType").value_or("Normal");
-  if (type != "Normal" && type != "Discovery") return Failure{LoginStatus::session_type, "an unknown type of session"};
+  if (type != "Normal" && type != "Discovery") return Failure{LoginStatus::session_type, "unknown SessionType"};
   parameters_.discovery = type == "Discovery";
   identified_ = true;
   if (parameters_.discovery) return std::nullopt;
 
   const auto name = find(pairs, "TargetName");
-  if (!name) return Failure{LoginStatus::missing_parameter, "it doesn't say which target it wants (TargetName)"};
+  if (!name) return Failure{LoginStatus::missing_parameter, "TargetName is missing"};
   parameters_.target = *name;
   const auto& targets = exports_.targets();
   const auto at = std::ranges::find_if(targets, [&](const auto& one) { return one.second->iqn() == *name; });
@@ -147,18 +151,19 @@ Login::Outcome Login::take_security(const std::vector<KeyValue>& pairs, std::str
   if (const auto methods = find(pairs, "AuthMethod"); methods && proof_ <= Proof::wants_method) {
     const std::string_view ours = wants_proof ? "CHAP" : "None";
     if (!list_has(*methods, ours)) {
-      return Failure{LoginStatus::authentication_failed, wants_proof
-                                                             ? "its entry has a secret, and it doesn't offer CHAP"
-                                                             : "it insists on CHAP, and its entry has no secret"};
+      return Failure{LoginStatus::authentication_failed,
+                     wants_proof ? "the host has a secret configured, but the initiator doesn't offer CHAP"
+                                 : "the initiator requires CHAP, but the host has no secret configured"};
     }
     append_text(text, "AuthMethod", ours);
     if (wants_proof) proof_ = Proof::wants_digest;
   }
   declare_portal_group(text);
   if (const auto digests = find(pairs, "CHAP_A")) {
-    if (proof_ != Proof::wants_digest) return Failure{LoginStatus::initiator_error, "CHAP out of order"};
+    if (proof_ != Proof::wants_digest)
+      return Failure{LoginStatus::initiator_error, "the CHAP messages are out of order"};
     const auto digest = choose_digest(*digests);
-    if (!digest) return Failure{LoginStatus::authentication_failed, "none of its CHAP digests is known"};
+    if (!digest) return Failure{LoginStatus::authentication_failed, "none of the offered CHAP algorithms is supported"};
     digest_ = *digest;
     chap_id_ = static_cast<uint8_t>(secrets_.next());
     challenge_.resize(kChallengeBytes);
@@ -171,7 +176,7 @@ Login::Outcome Login::take_security(const std::vector<KeyValue>& pairs, std::str
   }
   if (find(pairs, "CHAP_R")) return check_response(pairs, text);
   if (proof_ == Proof::wants_response && (find(pairs, "CHAP_N") || find(pairs, "CHAP_C"))) {
-    return Failure{LoginStatus::missing_parameter, "it doesn't respond to our challenge (CHAP_R)"};
+    return Failure{LoginStatus::missing_parameter, "the CHAP response (CHAP_R) is missing"};
   }
   return std::nullopt;
 }
@@ -182,30 +187,34 @@ void Login::declare_portal_group(std::string& text) {
 }
 
 Login::Outcome Login::check_response(const std::vector<KeyValue>& pairs, std::string& text) {
-  if (proof_ != Proof::wants_response) return Failure{LoginStatus::initiator_error, "CHAP out of order"};
+  if (proof_ != Proof::wants_response)
+    return Failure{LoginStatus::initiator_error, "the CHAP messages are out of order"};
   const auto response = parse_binary(*find(pairs, "CHAP_R"));
   if (!response || !equal_secrets(*response, chap_response(digest_, chap_id_, host_->secret, challenge_))) {
-    return Failure{LoginStatus::authentication_failed, "its CHAP secret is wrong"};
+    return Failure{LoginStatus::authentication_failed, "the CHAP secret is wrong"};
   }
   // What we prove to one connection would let another in (RFC 7143 section 9.2.1).
   if (host_->secret == host_->target_secret) {
-    return Failure{LoginStatus::authentication_failed, "its entry has the same secret for both directions"};
+    return Failure{LoginStatus::authentication_failed, "the host secret and the target secret are identical"};
   }
   proof_ = Proof::done;
   const auto their_challenge = find(pairs, "CHAP_C");
   if (!their_challenge) {
     if (host_->target_secret.empty()) return std::nullopt;
-    return Failure{LoginStatus::authentication_failed, "its entry has a target's secret, and it doesn't ask for proof"};
+    return Failure{LoginStatus::authentication_failed,
+                   "the host has a target secret configured, but the initiator doesn't request mutual CHAP"};
   }
   const auto id = parse_number(find(pairs, "CHAP_I").value_or(""));
   const auto challenge = parse_binary(*their_challenge);
   if (!id || *id > 255 || !challenge || challenge->empty() || challenge->size() > 1024) {
-    return Failure{LoginStatus::initiator_error, "a malformed CHAP challenge"};
+    return Failure{LoginStatus::initiator_error, "the CHAP challenge is malformed"};
   }
   // Who sends our own challenge back wants us to answer it for him (RFC 7143 section 9.2.1).
-  if (*challenge == challenge_) return Failure{LoginStatus::authentication_failed, "it returns our own challenge"};
+  if (*challenge == challenge_)
+    return Failure{LoginStatus::authentication_failed, "the initiator reflected the target's CHAP challenge"};
   if (host_->target_secret.empty()) {
-    return Failure{LoginStatus::authentication_failed, "it wants proof of us, and its entry has no target's secret"};
+    return Failure{LoginStatus::authentication_failed,
+                   "the initiator requests mutual CHAP, but the host has no target secret configured"};
   }
   append_text(text, "CHAP_N", target_->iqn());
   const auto proof = chap_response(digest_, static_cast<uint8_t>(*id), host_->target_secret, *challenge);
@@ -225,7 +234,7 @@ Login::Outcome Login::take_operational(const std::vector<KeyValue>& pairs, std::
       continue;
     }
     if (std::ranges::find(negotiated_, pair.key) != negotiated_.end()) {
-      return Failure{LoginStatus::initiator_error, fmt::format("it negotiates {} twice", pair.key)};
+      return Failure{LoginStatus::initiator_error, fmt::format("the initiator negotiated {} twice", pair.key)};
     }
     negotiated_.emplace_back(pair.key);
     if (outcome == Negotiated::invalid) {

@@ -20,22 +20,23 @@ std::string_view close_reason_name(CloseReason reason) noexcept { return kReason
 ServerMetrics::ServerMetrics(Registry& registry)
     : connections(registry.gauge("iscsi_connections", "Open iSCSI connections")),
       sessions(registry.gauge("iscsi_sessions", "Initiators logged in to a target")),
-      in_flight(registry.gauge("iscsi_commands_in_flight", "SCSI commands under way")),
-      accepted(registry.counter("iscsi_connections_accepted_total", "iSCSI connections taken")),
+      in_flight(registry.gauge("iscsi_commands_in_flight", "SCSI commands in flight")),
+      accepted(registry.counter("iscsi_connections_accepted_total", "iSCSI connections accepted")),
       bytes_received(registry.counter("iscsi_bytes_received_total", "Bytes received from initiators")),
       bytes_sent(registry.counter("iscsi_bytes_sent_total", "Bytes sent to initiators")),
-      ignored(registry.counter("iscsi_pdus_ignored_total", "PDUs outside the command window or of no task")),
+      ignored(registry.counter("iscsi_pdus_ignored_total",
+                               "PDUs ignored because they are outside the command window or match no task")),
       refused_for_memory(registry.counter("iscsi_commands_refused_for_memory_total",
-                                          "Writes answered TASK SET FULL because their data found no memory")) {
+                                          "Writes completed with TASK SET FULL for lack of buffer memory")) {
   for (size_t i = 0; i < closed_.size(); ++i) {
-    closed_[i] = &registry.counter("iscsi_connections_closed_total", "iSCSI connections ended, by reason",
+    closed_[i] = &registry.counter("iscsi_connections_closed_total", "iSCSI connections closed, by reason",
                                    fmt::format("reason=\"{}\"", kReasonNames[i]));
   }
   for (size_t i = 0; i < kClasses; ++i) {
     const std::string kind = fmt::format("kind=\"{}\"", kClassNames[i]);
-    seconds_[i] = &registry.histogram("iscsi_command_duration_seconds", "From a SCSI command to its answer", kind);
-    commands_[i] = {&registry.counter("iscsi_commands_total", "SCSI commands answered", kind + ",status=\"good\""),
-                    &registry.counter("iscsi_commands_total", "SCSI commands answered", kind + ",status=\"other\"")};
+    seconds_[i] = &registry.histogram("iscsi_command_duration_seconds", "Latency of SCSI commands", kind);
+    commands_[i] = {&registry.counter("iscsi_commands_total", "SCSI commands completed", kind + ",status=\"good\""),
+                    &registry.counter("iscsi_commands_total", "SCSI commands completed", kind + ",status=\"other\"")};
   }
 }
 

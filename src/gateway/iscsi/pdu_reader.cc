@@ -41,10 +41,10 @@ PduReader::Step PduReader::next() {
   if (phase_ == Phase::header && intake_.has(kHeaderBytes)) {
     take_header();
     // At once: who speaks something else may never send the rest.
-    if (header_.data_bytes > max_data_) return fail("more data than was agreed");
+    if (header_.data_bytes > max_data_) return fail("the data segment is longer than negotiated");
   }
   if (phase_ == Phase::prefix && intake_.has(prefix_)) {
-    if (!is_prefix_right()) return fail("the header's digest is wrong");
+    if (!is_prefix_right()) return fail("header digest mismatch");
     intake_.drop(prefix_);
     ahead_ = header_.data_bytes > 0 ? kHeaderBytes + header_digest_ : std::min(2 * ahead_, kHeadersAhead);
     // Those of other PDUs belong to commands that are under way.
@@ -55,7 +55,7 @@ PduReader::Step PduReader::next() {
   if (phase_ == Phase::data && received_ == header_.data_bytes) phase_ = Phase::trailer;
   if (phase_ == Phase::trailer && intake_.has(trailer_bytes())) {
     data_spoiled_ = !is_data_right();
-    if (data_spoiled_) return fail("the data's digest is wrong");
+    if (data_spoiled_) return fail("data digest mismatch");
     intake_.drop(trailer_bytes());
     phase_ = Phase::given;
   }

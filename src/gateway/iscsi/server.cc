@@ -45,7 +45,7 @@ void Server::serve(std::unique_ptr<Stream> stream, block::Origin from, std::stri
   if (!context_.exports.paths().serves(options_.portal_group)) return metrics_->closed(CloseReason::no_node);
   if (connections_.size() >= options_.max_connections) {
     if (auto left_out = complaints_.open(context_.loop.now())) {
-      LOG(warn, "iscsi: {} refused: there are {} connections already{}", stream->peer(), connections_.size(),
+      LOG(warn, "iscsi: refused {}: the limit of {} connections is reached{}", stream->peer(), connections_.size(),
           *left_out);
     }
     return metrics_->closed(CloseReason::too_many);

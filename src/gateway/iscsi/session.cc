@@ -132,7 +132,7 @@ Result<bool> Session::accept(const RequestPdu& pdu) {
     case CommandWindow::Place::gap:
       break;
   }
-  return broken(fmt::format("command {} came where {} was next", pdu.cmd_sn.get(), window_.expected()));
+  return broken(fmt::format("received CmdSN {}, expected {}", pdu.cmd_sn.get(), window_.expected()));
 }
 
 Task<Result<void>> Session::place(PduReader& reader, CancelToken token) {
@@ -280,7 +280,7 @@ Result<void> Session::text(const RequestPdu& pdu, std::string_view request) {
     long_text_.clear();
     long_answer_.clear();
   }
-  if (long_text_.size() + request.size() > kMaxText) return broken("too much text");
+  if (long_text_.size() + request.size() > kMaxText) return broken("the text parameters are too long");
   long_text_.append(request);
   const bool continues = (pdu.flags & kTextContinues) != 0;
   if (!continues) {
@@ -307,7 +307,7 @@ Result<void> Session::text(const RequestPdu& pdu, std::string_view request) {
 
 Result<void> Session::answer_text(const std::string& request) {
   const auto pairs = parse_text(request);
-  if (!pairs) return broken("malformed text");
+  if (!pairs) return broken("malformed text parameters");
   bool listed = false;  // once: the list is much longer than the question
   for (const KeyValue& pair : *pairs) {
     if (pair.key == "SendTargets" && !std::exchange(listed, true)) {

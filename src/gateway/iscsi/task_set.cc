@@ -54,7 +54,7 @@ TaskSet::TaskSet(const Context& context)
 TaskSet::~TaskSet() { ASSERT(tasks_.empty()); }
 
 Result<TaskSet::Place> TaskSet::begin(const ScsiCommandPdu& pdu, PduReader& reader) {
-  if (tasks_.contains(pdu.task_tag)) return Error(Errc::protocol_error, "a task tag that is in use");
+  if (tasks_.contains(pdu.task_tag)) return Error(Errc::protocol_error, "the task tag is already in use");
   auto owned = std::make_unique<Entry>(pdu, context_.loop);
   Entry& task = *owned;
   task.lun = scsi::decode_lun(pdu.lun);

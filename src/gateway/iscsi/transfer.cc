@@ -14,8 +14,8 @@ Result<Transfer> Transfer::begin(const SessionParameters& agreed, const ScsiComm
   const uint32_t announced = writes ? command.expected_bytes.get() : 0;
   const uint32_t immediate = command.data_bytes;
   const bool more_comes = (command.flags & kFinal) == 0;
-  if (immediate > 0 && !agreed.immediate_data) return wrong("immediate data, which was not agreed");
-  if (more_comes && agreed.initial_r2t) return wrong("unsolicited data, which was not agreed");
+  if (immediate > 0 && !agreed.immediate_data) return wrong("immediate data was not negotiated");
+  if (more_comes && agreed.initial_r2t) return wrong("unsolicited data was not negotiated");
   if (immediate > std::min(announced, agreed.first_burst)) return wrong("more immediate data than allowed");
   Transfer transfer;
   transfer.needed_ = static_cast<uint32_t>(std::min<uint64_t>(needed, announced));
@@ -29,16 +29,16 @@ Result<Transfer> Transfer::begin(const SessionParameters& agreed, const ScsiComm
 Result<void> Transfer::check(const DataOutPdu& pdu) {
   const bool asked = pdu.target_tag != kNoTag;
   if (asked ? bursts_.empty() || bursts_.front().tag != pdu.target_tag : !unsolicited_) {
-    return wrong("data that nobody asked for");
+    return wrong("received data that was not requested");
   }
   const uint32_t next_sn = asked ? bursts_.front().next_data_sn : unsolicited_sn_;
   const uint32_t end = asked ? bursts_.front().end : unasked_most_;
   if (pdu.data_sn != next_sn) broken_ = true;
   if (broken_) return {};
   if (pdu.offset != received_) return wrong("data out of order");
-  if (pdu.data_bytes > end - received_) return wrong("more data than was asked for");
+  if (pdu.data_bytes > end - received_) return wrong("received more data than requested");
   const bool ends = (pdu.flags & kFinal) != 0;
-  if (asked && ends && received_ + pdu.data_bytes != end) return wrong("less data than was asked for");
+  if (asked && ends && received_ + pdu.data_bytes != end) return wrong("received less data than requested");
   return {};
 }
 

@@ -66,8 +66,7 @@ Task<Answer> Connection::connect(Request request) {
   Host host{.nqn = *std::move(host_nqn)};
   set_bytes(host.id, data.host_id);
 
-  JoinAnswer joined{.status = status::connect_invalid_host,
-                    .why = "its TLS key is another host's, or for another subsystem"};
+  JoinAnswer joined{.status = status::connect_invalid_host, .why = "the TLS key belongs to another host or subsystem"};
   if (proven_host_.empty() || (host.nqn == proven_host_ && read_nqn(data.subsystem_nqn) == proven_subsystem_)) {
     joined = queue_id == 0 ? connect_admin(data, std::move(host), command.cdw12)
                            : co_await connect_io(data, std::move(host), queue_id);
@@ -117,7 +116,7 @@ JoinAnswer Connection::connect_admin(const ConnectData& data, Host host, uint32_
   if (identity.addresses.empty() && way_.reached_at.valid()) identity.addresses.push_back(way_.reached_at);
   const JoinAnswer answer{.result = identity.id};
   if (auto left_out = server_.arrivals_.open(loop_.now())) {
-    LOG(info, "nvmf: {} at {} connects to {}, controller {}{}", identity.host.nqn, way_.peer, *nqn, identity.id,
+    LOG(info, "nvmf: {} at {} connected to {}, controller {}{}", identity.host.nqn, way_.peer, *nqn, identity.id,
         *left_out);
   }
   queue_ = std::make_unique<AdminQueue>(server_, std::move(identity), *this);
@@ -157,7 +156,7 @@ Task<JoinAnswer> Connection::connect_io(ConnectData data, Host host, uint16_t qu
 
 Result<void> Connection::admit(const block::Target& target, const Host& host) {
   if (options_.tls_required && way_.from != block::Origin::keyed) {
-    return Error(Errc::permission_denied, "it comes without TLS, which volumes.nvme_tls demands");
+    return Error(Errc::permission_denied, "the host connected without TLS, which volumes.nvme_tls requires");
   }
   if (!target.admits(host.nqn, way_.from)) return Error(Errc::permission_denied, target.refusal(host.nqn, way_.from));
   const block::HostEntry* entry = target.find_host(host.nqn);
@@ -201,7 +200,7 @@ Task<Status> Connection::take_authentication(Request& request) {
     auto result = co_await server_.dh_queue_->compute(*std::move(power), asker, request.cancel);
     if (!result && is_open()) {
       // Not by a message of failure: Linux takes that for a wrong secret and never comes back.
-      complain("is sent away: too many hosts are authenticating at once");
+      complain("was disconnected: too many hosts are authenticating at once");
       end(CloseReason::too_many);
     }
     if (!is_open()) co_return status::unanswered;
@@ -240,7 +239,7 @@ void Connection::note_outcome(bool was_proven) {
     if (!was_proven) loop_.disarm(connect_timer_);
   } else if (authenticator_->failed()) {
     server_.metrics_->authentication_failures.add();
-    complain("has failed to authenticate: its secret, or the one that it expects of the target, is another");
+    complain("failed to authenticate: the host secret or the target secret does not match");
     // It has the time to ask why.
     if (was_proven && is_open()) loop_.arm_in(connect_timer_, options_.connect_time);
   }

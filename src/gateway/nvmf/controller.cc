@@ -58,7 +58,8 @@ Controller::~Controller() {
   server_.controllers_.erase(identity_.id);
   server_.metrics_->controllers.add(-1);
   if (auto left_out = server_.departures_.open(server_.context_.loop.now())) {
-    LOG(info, "nvmf: {} has left {}, controller {}{}", identity_.host.nqn, identity_.nqn, identity_.id, *left_out);
+    LOG(info, "nvmf: {} disconnected from {}, controller {}{}", identity_.host.nqn, identity_.nqn, identity_.id,
+        *left_out);
   }
 }
 
@@ -90,7 +91,7 @@ void Controller::arm_keep_alive() {
 
 void Controller::on_silence() {
   if (auto left_out = server_.complaints_.open(server_.context_.loop.now())) {
-    LOG(warn, "nvmf: no keep-alive of {} for {} s: its controller {} ends{}", identity_.host.nqn,
+    LOG(warn, "nvmf: no keep-alive from {} for {} s: destroying controller {}{}", identity_.host.nqn,
         identity_.keep_alive.ms() / 1000, identity_.id, *left_out);
   }
   status_ |= kFailed;

@@ -13,7 +13,7 @@ Task<std::optional<Power::Bytes>> DhThreads::compute(Power power) {
 DhQueue::DhQueue(Loop& loop, Registry& registry, DhHelper& helper, size_t most)
     : helper_(helper),
       most_(most),
-      shown_(registry.gauge("nvmf_exponentiations", "Steps of Diffie-Hellman exchanges that wait or are computed")),
+      shown_(registry.gauge("nvmf_exponentiations", "Diffie-Hellman computations that are queued or running")),
       turn_(loop, 1) {}
 
 Task<Result<std::optional<Power::Bytes>>> DhQueue::compute(Power power, Asker asker, CancelToken cancel) {

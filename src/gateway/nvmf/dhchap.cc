@@ -87,11 +87,11 @@ static_assert(sizeof(Failure) == 8);
 }  // namespace
 
 Result<DhchapKey> DhchapKey::parse(std::string_view text) {
-  constexpr std::string_view what = "the secret of an NVMe host (nvme gen-dhchap-key makes one)";
+  constexpr std::string_view what = "invalid NVMe host secret (generate one with nvme gen-dhchap-key)";
   auto secret = Secret::parse(text, "DHHC-1");
   if (!secret) return std::move(secret).error().with_context(what);
   if (secret->bytes.size() != 32 && secret->bytes.size() != 48 && secret->bytes.size() != 64) {
-    return Error(Errc::invalid_argument, "it has 32, 48 or 64 bytes").with_context(what);
+    return Error(Errc::invalid_argument, "it must have 32, 48 or 64 bytes").with_context(what);
   }
   return DhchapKey{*std::move(secret)};
 }

@@ -18,26 +18,26 @@ constexpr std::array<std::string_view, static_cast<size_t>(CloseReason::count_)>
 std::string_view close_reason_name(CloseReason reason) noexcept { return kReasonNames[static_cast<size_t>(reason)]; }
 
 ServerMetrics::ServerMetrics(Registry& registry)
-    : connections(registry.gauge("nvmf_connections", "Open connections: queues of hosts")),
+    : connections(registry.gauge("nvmf_connections", "Open connections, one for each host queue")),
       controllers(registry.gauge("nvmf_controllers", "Controllers that hosts are connected to")),
-      accepted(registry.counter("nvmf_connections_accepted_total", "Connections taken")),
+      accepted(registry.counter("nvmf_connections_accepted_total", "Connections accepted")),
       bytes_read(registry.counter("nvmf_bytes_read_total", "Bytes that hosts have read from volumes")),
       bytes_written(registry.counter("nvmf_bytes_written_total", "Bytes that hosts have written to volumes")),
       authentication_failures(
           registry.counter("nvmf_authentication_failures_total", "Queues that failed DH-HMAC-CHAP")) {
   for (size_t i = 0; i < authenticated_.size(); ++i) {
-    authenticated_[i] =
-        &registry.counter("nvmf_authentications_total", "Times that a queue passed DH-HMAC-CHAP, by group",
-                          fmt::format("group=\"{}\"", dh_group_name(static_cast<DhGroup>(i))));
+    authenticated_[i] = &registry.counter("nvmf_authentications_total",
+                                          "Successful DH-HMAC-CHAP authentications of queues, by DH group",
+                                          fmt::format("group=\"{}\"", dh_group_name(static_cast<DhGroup>(i))));
   }
   for (size_t i = 0; i < closed_.size(); ++i) {
-    closed_[i] = &registry.counter("nvmf_connections_closed_total", "Connections ended, by reason",
+    closed_[i] = &registry.counter("nvmf_connections_closed_total", "Connections closed, by reason",
                                    fmt::format("reason=\"{}\"", kReasonNames[i]));
   }
   for (size_t i = 0; i < kKinds; ++i) {
     const std::string label = fmt::format("command=\"{}\"", kKindNames[i]);
-    commands_[i] = &registry.counter("nvmf_commands_total", "I/O commands answered", label);
-    failures_[i] = &registry.counter("nvmf_command_failures_total", "I/O commands answered with an error", label);
+    commands_[i] = &registry.counter("nvmf_commands_total", "I/O commands completed", label);
+    failures_[i] = &registry.counter("nvmf_command_failures_total", "I/O commands completed with an error", label);
     seconds_[i] =
         &registry.histogram("nvmf_command_duration_seconds", "From an I/O command's arrival to its completion", label);
   }

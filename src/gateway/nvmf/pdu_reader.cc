@@ -90,7 +90,7 @@ PduReader::Step PduReader::read_header() {
     // cairn-allow(memcpy): framing, never payload
     std::memcpy(&digest, intake_.front(whole).data() + head.hlen, sizeof digest);
     if (digest != crc32c(header_, head.hlen)) {
-      return fail(FatalError::header_digest, digest, "a header's digest is wrong");
+      return fail(FatalError::header_digest, digest, "header digest mismatch");
     }
   }
   if (!check_lengths(head)) return Step::failed;
@@ -112,18 +112,19 @@ bool PduReader::check_shape(const CommonHeader& head) {
   };
   const Shape* shape = find_shape(head.type);
   if (shape == nullptr) {
-    return wrong(FatalError::invalid_header, 0, fmt::format("PDU type {:#x}", static_cast<unsigned>(head.type)));
+    return wrong(FatalError::invalid_header, 0,
+                 fmt::format("unexpected PDU type {:#x}", static_cast<unsigned>(head.type)));
   }
   if (shape->first == agreed_) {
-    return wrong(FatalError::sequence, 0, agreed_ ? "a second ICReq" : "something else before the ICReq");
+    return wrong(FatalError::sequence, 0, agreed_ ? "a second ICReq" : "the first PDU is not an ICReq");
   }
   if (head.hlen != shape->hlen) {
-    return wrong(FatalError::invalid_header, 2, fmt::format("a header of {} bytes", head.hlen));
+    return wrong(FatalError::invalid_header, 2, fmt::format("invalid header length of {} bytes", head.hlen));
   }
-  if ((head.flags & ~shape->flags) != 0) return wrong(FatalError::invalid_header, 1, "flags that the PDU can't have");
+  if ((head.flags & ~shape->flags) != 0) return wrong(FatalError::invalid_header, 1, "invalid flags for this PDU type");
   if (head.type == PduType::capsule_cmd || head.type == PduType::h2c_data) {
     if (((head.flags & PduFlags::header_digest) != 0) != digests_.header) {
-      return wrong(FatalError::invalid_header, 1, "the header's digest isn't as agreed");
+      return wrong(FatalError::invalid_header, 1, "the header digest flag is not as negotiated");
     }
   }
   // Before anybody waits for more of it.
@@ -131,10 +132,10 @@ bool PduReader::check_shape(const CommonHeader& head) {
                         : head.type == PduType::h2c_term_req ? kMaxTermReq
                         : head.type == PduType::h2c_data     ? sizeof(DataHeader) + limits_.h2c_data + 2 * kDigest
                                                              : sizeof(CapsuleCmd) + limits_.capsule_data + 2 * kDigest;
-  if (head.plen < head.hlen) return wrong(FatalError::invalid_header, 4, "a PDU that is shorter than its header");
+  if (head.plen < head.hlen) return wrong(FatalError::invalid_header, 4, "the PDU is shorter than its header");
   if (head.plen > most) {
     return wrong(head.type == PduType::h2c_data ? FatalError::limit_exceeded : FatalError::invalid_header, 4,
-                 fmt::format("a PDU of {} bytes where {} are allowed", head.plen.get(), most));
+                 fmt::format("the PDU has {} bytes, but the limit is {}", head.plen.get(), most));
   }
   return true;
 }
@@ -149,11 +150,12 @@ bool PduReader::check_lengths(const CommonHeader& head) {
     fail(FatalError::invalid_header, at, std::move(text));
     return false;
   };
-  if (head.plen < before + after) return wrong(4, "a PDU that is shorter than its parts");
+  if (head.plen < before + after) return wrong(4, "the PDU is too short for its header, data and digests");
   data_bytes_ = head.plen - before - after;
-  if (has_data_digest_ != (digests_.data && data_bytes_ > 0)) return wrong(1, "the data's digest isn't as agreed");
+  if (has_data_digest_ != (digests_.data && data_bytes_ > 0))
+    return wrong(1, "the data digest flag is not as negotiated");
   // We ask for no alignment, so there is no padding.
-  if (data_bytes_ > 0 && head.pdo != before) return wrong(3, fmt::format("data at offset {}", head.pdo));
+  if (data_bytes_ > 0 && head.pdo != before) return wrong(3, fmt::format("invalid data offset {}", head.pdo));
   if (head.type == PduType::h2c_data) {
     if (data_bytes_ == 0) return wrong(4, "an H2CData without data");
     if (header<DataHeader>().length != data_bytes_) return wrong(16, "DATAL and PLEN differ");

@@ -34,13 +34,13 @@ Result<Secret> Secret::parse(std::string_view text, std::string_view form) {
   const int hash = framed ? text[begin - 2] - '0' : -1;
   const auto decoded = framed ? from_base64(text.substr(begin, text.size() - begin - 1)) : std::nullopt;
   if (hash < 0 || hash > 3 || !decoded || decoded->size() <= sizeof(Le32)) {
-    return Error(Errc::invalid_argument, fmt::format("it looks like {}:01:BASE64:", form));
+    return Error(Errc::invalid_argument, fmt::format("it must have the form {}:01:BASE64:", form));
   }
   const auto bytes = std::as_bytes(std::span(*decoded));
   const auto key = bytes.first(bytes.size() - sizeof(Le32));
   const uint32_t crc = crc32_gzip_refl(0, reinterpret_cast<const unsigned char*>(key.data()), key.size());
   if (read_at<Le32>(bytes, key.size()) != crc) {
-    return Error(Errc::invalid_argument, "its checksum is wrong: a character was lost or changed");
+    return Error(Errc::invalid_argument, "its checksum is wrong: a character is missing or mistyped");
   }
   return Secret{.hash = static_cast<SecretHash>(hash), .bytes = {key.begin(), key.end()}};
 }

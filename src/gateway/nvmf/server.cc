@@ -76,7 +76,7 @@ bool Server::admits_one_more(std::string_view peer) {
   if (!stopping_ && connections_.size() < options_.max_connections) return true;
   metrics_->closed(stopping_ ? CloseReason::stopped : CloseReason::too_many);
   if (auto left_out = complaints_.open(context_.loop.now()); left_out && !stopping_) {
-    LOG(warn, "nvmf: no more than {} connections on a reactor: refused {}{}", options_.max_connections, peer,
+    LOG(warn, "nvmf: the limit of {} connections per reactor is reached: refused {}{}", options_.max_connections, peer,
         *left_out);
   }
   return false;
@@ -187,7 +187,7 @@ void Server::targets_changed() {
   ++generation_;
   for (const auto& [id, controller] : controllers_) {
     if (controller->look_at_exports()) continue;
-    LOG(info, "nvmf: {} isn't for {} any more: its controller {} ends", controller->identity().nqn,
+    LOG(info, "nvmf: {} no longer allows host {}: destroying controller {}", controller->identity().nqn,
         controller->identity().host.nqn, id);
     const auto at = connections_.find(controller->identity().connection);
     if (at != connections_.end()) at->second->end(CloseReason::not_admitted);

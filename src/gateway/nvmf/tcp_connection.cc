@@ -25,7 +25,7 @@ constexpr size_t kMaxWaiting = 64 * 1024;
 constexpr std::byte kTlsHandshake{22};
 
 std::string for_log(std::string_view said) {
-  if (said.empty()) return "no key";
+  if (said.empty()) return "(none)";
   std::string text(said.substr(0, 500));
   std::ranges::replace_if(text, [](char c) { return c < ' ' || c > '~'; }, '?');
   return text;
@@ -54,7 +54,8 @@ Task<bool> TcpConnection::look_for_tls() {
   if (!is_open() || shaken.code() == Errc::closed) co_return false;
   const std::string& identity = by_tls.session().identity();
   if (!shaken) {
-    complain(fmt::format("doesn't get in: {}; it names {}", shaken.error().message(), for_log(identity)));
+    complain(
+        fmt::format("failed the TLS handshake: {}; PSK identity: {}", shaken.error().message(), for_log(identity)));
     end(CloseReason::refused);
     co_return false;
   }
@@ -115,7 +116,8 @@ bool TcpConnection::begin_pdu() {
       return begin_host_data();
     default: {
       const auto& request = reader_.header<TermReq>();
-      complain(fmt::format("ended the connection: error {} at {:#x}", request.error.get(), request.information.get()));
+      complain(
+          fmt::format("terminated the connection: error {} at {:#x}", request.error.get(), request.information.get()));
       end(CloseReason::host_error);
       return false;
     }
@@ -124,9 +126,11 @@ bool TcpConnection::begin_pdu() {
 
 bool TcpConnection::begin_connection(const IcReq& request) {
   if (request.version != 0) {
-    return fail({FatalError::unsupported_parameter, 8, fmt::format("PDU format version {}", request.version.get())});
+    return fail({FatalError::unsupported_parameter, 8,
+                 fmt::format("unsupported PDU format version {}", request.version.get())});
   }
-  if (request.alignment > 31) return fail({FatalError::invalid_header, 10, "an alignment above 128 bytes"});
+  if (request.alignment > 31)
+    return fail({FatalError::invalid_header, 10, "the requested data alignment exceeds 128 bytes"});
   format_ = {.digests = {.header = (request.digests & 1) != 0, .data = (request.digests & 2) != 0},
              .alignment = request.alignment};
   reader_.agree(format_.digests);
@@ -138,7 +142,7 @@ bool TcpConnection::begin_connection(const IcReq& request) {
 }
 
 bool TcpConnection::begin_capsule() {
-  if (queue_is_full()) return fail({FatalError::sequence, 0, "more commands than the queue has room for"});
+  if (queue_is_full()) return fail({FatalError::sequence, 0, "more commands than the queue size allows"});
   incoming_ = {.command = reader_.header<CapsuleCmd>().command};
   const uint32_t bytes = reader_.data_bytes();
   if (bytes == 0) {
@@ -186,7 +190,7 @@ bool TcpConnection::end_data() {
 }
 
 bool TcpConnection::fail(const Fatal& fatal) {
-  complain("breaks the protocol, closing: " + fatal.text);
+  complain("violated the protocol, closing: " + fatal.text);
   TermReq request;
   const auto header = reader_.header_bytes();
   request.common.plen = static_cast<uint32_t>(sizeof request + header.size());

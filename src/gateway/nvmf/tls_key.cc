@@ -61,7 +61,7 @@ std::optional<TlsIdentity> TlsIdentity::parse(std::string_view text) {
 }
 
 Result<TlsKey> TlsKey::parse(std::string_view text) {
-  constexpr std::string_view what = "the TLS key of an NVMe host (nvme gen-tls-key makes one)";
+  constexpr std::string_view what = "invalid NVMe TLS key (generate one with nvme gen-tls-key)";
   auto secret = Secret::parse(text, "NVMeTLSkey-1");
   if (!secret) return Error(secret.error()).with_context(what);
   const size_t size = secret->bytes.size();
@@ -70,7 +70,7 @@ Result<TlsKey> TlsKey::parse(std::string_view text) {
                     : secret->hash == SecretHash::sha384 ? size == 48
                                                          : false;
   if (!fits) {
-    return Error(Errc::invalid_argument, "it has 32 bytes with SHA-256 (01), 48 bytes with SHA-384 (02)")
+    return Error(Errc::invalid_argument, "it must have 32 bytes for SHA-256 (01) or 48 bytes for SHA-384 (02)")
         .with_context(what);
   }
   return TlsKey{*std::move(secret)};

@@ -32,20 +32,20 @@ TEST(TlsKey, IsReadFromWhatHostsAreGiven) {
     std::string text;
     const char* error;
   } wrong[] = {
-      {"", "looks like NVMeTLSkey-1:01:BASE64:"},
-      {"secret", "looks like"},
-      {"NVMeTLSkey-1:01:", "looks like"},
-      {"NVMeTLSkey-1:01::", "looks like"},
-      {"NVMeTLSkey-1:01:AAAA:", "looks like"},
-      {"DHHC-1" + short_key.substr(12), "looks like"},
-      {short_key.substr(0, short_key.size() - 1), "looks like"},
-      {short_key + " ", "looks like"},
-      {with(13, '1'), "looks like"},
-      {with(14, '9'), "looks like"},
-      {with(20, '!'), "looks like"},
+      {"", "must have the form NVMeTLSkey-1:01:BASE64:"},
+      {"secret", "must have the form"},
+      {"NVMeTLSkey-1:01:", "must have the form"},
+      {"NVMeTLSkey-1:01::", "must have the form"},
+      {"NVMeTLSkey-1:01:AAAA:", "must have the form"},
+      {"DHHC-1" + short_key.substr(12), "must have the form"},
+      {short_key.substr(0, short_key.size() - 1), "must have the form"},
+      {short_key + " ", "must have the form"},
+      {with(13, '1'), "must have the form"},
+      {with(14, '9'), "must have the form"},
+      {with(20, '!'), "must have the form"},
       {with(20, 'x'), "checksum is wrong"},
-      {with(14, '2'), "48 bytes with SHA-384"},
-      {with(14, '3'), "32 bytes with SHA-256"},
+      {with(14, '2'), "48 bytes for SHA-384"},
+      {with(14, '3'), "32 bytes for SHA-256"},
   };
   for (const auto& c : wrong) {
     const auto key = TlsKey::parse(c.text);

@@ -31,18 +31,20 @@ void Transfers::remove(uint16_t tag) {
 std::expected<Transfer*, Fatal> Transfers::find(const DataHeader& header) const {
   const size_t at = header.ttag & (kMost - 1);
   if (at >= slots_.size() || slots_[at].transfer == nullptr || tag_of(at, slots_[at].uses) != header.ttag) {
-    return std::unexpected(Fatal{FatalError::sequence, 10, "data that nobody asked for"});
+    return std::unexpected(Fatal{FatalError::sequence, 10, "received data that was not requested"});
   }
   Transfer* transfer = slots_[at].transfer;
   if (transfer->cid != header.cid) {
-    return std::unexpected(Fatal{FatalError::invalid_header, 8, "data of another command"});
+    return std::unexpected(Fatal{FatalError::invalid_header, 8, "the data belongs to another command"});
   }
   if (header.offset != transfer->received || header.length > transfer->length - transfer->received) {
-    return std::unexpected(Fatal{FatalError::out_of_range, 12, "data beyond what was asked for, or out of order"});
+    return std::unexpected(
+        Fatal{FatalError::out_of_range, 12, "the data is outside the requested range or out of order"});
   }
   const bool complete = header.offset + header.length == transfer->length;
   if (((header.common.flags & PduFlags::last) != 0) != complete) {
-    return std::unexpected(Fatal{FatalError::invalid_header, 1, "the last data isn't where its flag is"});
+    return std::unexpected(
+        Fatal{FatalError::invalid_header, 1, "the LAST_PDU flag does not match the end of the data"});
   }
   return transfer;
 }

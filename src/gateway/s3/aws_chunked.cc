@@ -135,7 +135,7 @@ S3Result<void> AwsChunkedDecoder::on_trailer(std::string_view line) {
 S3Result<void> AwsChunkedDecoder::on_end() {
   for (const std::string& name : options_.announced_trailers) {
     if (!trailers_.contains(name)) {
-      return S3Error(Code::MalformedTrailerError, "The trailer " + name + " was announced but did not come.");
+      return S3Error(Code::MalformedTrailerError, "The trailer " + name + " was announced but not sent.");
     }
   }
   if (options_.signer && !options_.announced_trailers.empty()) {

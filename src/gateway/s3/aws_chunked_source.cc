@@ -38,7 +38,7 @@ Task<Result<void>> AwsChunkedSource::advance() {
   if (decoder_.done() && !ended_) {
     CO_TRY(const std::string_view rest, co_await body_.peek(1));
     if (!rest.empty()) {
-      co_return refuse(S3Error(Code::InvalidRequest, "The aws-chunked body goes on behind its end."));
+      co_return refuse(S3Error(Code::InvalidRequest, "The aws-chunked body has extra data after its last chunk."));
     }
     ended_ = true;
   }

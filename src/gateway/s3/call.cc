@@ -24,7 +24,7 @@ std::optional<std::string_view> bucket_of_host(std::string_view host, const std:
 S3Result<void> address_of(Call& call) {
   auto path = uri_decode(call.request.path(), false);
   auto query = parse_query(call.request.query());
-  if (!path || !query) return S3Error(Code::InvalidURI, "The URI holds a malformed percent-encoding.");
+  if (!path || !query) return S3Error(Code::InvalidURI, "The URI contains a malformed percent-encoding.");
   call.query = *std::move(query);
   std::string_view rest = *path;
   if (rest.starts_with('/')) rest.remove_prefix(1);
@@ -68,19 +68,19 @@ S3Error to_s3_error(const Error& error) {
       // Not the client's fault and not cured by trying again: say so where the code can't.
       if (error.message() == "lost") {
         return S3Error(Code::InternalError,
-                       "The object's data is lost: it was on a device that had the only copy and was given up. Write "
-                       "the object again, or delete it.");
+                       "The object's data is lost: its only copy was on a device that was removed as lost. Write the "
+                       "object again, or delete it.");
       }
-      return S3Error(Code::InternalError, "The stored data is damaged: its checksum does not match.");
+      return S3Error(Code::InternalError, "The stored data is corrupt: its checksum does not match.");
     case Errc::timed_out:
     case Errc::unavailable:
     case Errc::closed:
     case Errc::cancelled:
       return S3Error(Code::ServiceUnavailable);
     case Errc::device_fenced:
-      return S3Error(
-          Code::ServiceUnavailable,
-          "A storage device that this needs has failed or is missing; 'cairn status' on the node says which.");
+      return S3Error(Code::ServiceUnavailable,
+                     "A storage device needed for this request has failed or is missing. Run 'cairn status' on the "
+                     "node for details.");
     case Errc::too_large:
       return S3Error(Code::EntityTooLarge);
     case Errc::invalid_argument:

@@ -22,7 +22,7 @@ Task<Result<mem::Buf>> ChainAligner::take_block(CancelToken cancel) {
   if (auto now = pool_.try_alloc(kBlock, mem::Purpose::client)) co_return now;
   Deadline patience(pool_.loop(), pool_.loop().now() + kPatience, cancel);
   auto block = co_await pool_.alloc(kBlock, mem::Purpose::client, patience.token());
-  if (block.code() == Errc::timed_out) co_return Error(Errc::busy, "memory for copies is short: try again");
+  if (block.code() == Errc::timed_out) co_return Error(Errc::busy, "not enough buffer memory for the copy: try again");
   co_return block;
 }
 

@@ -62,7 +62,7 @@ S3Result<object::WriteConditions> write_conditions(const http::Headers& headers)
   object::WriteConditions conditions;
   if (const auto none = headers.get("if-none-match")) {
     if (http::trim(*none) != "*") {
-      return S3Error(Code::NotImplemented, "If-None-Match of a write takes \"*\" only.");
+      return S3Error(Code::NotImplemented, "If-None-Match on a write supports only \"*\".");
     }
     conditions.if_none_match_any = true;
   }

@@ -58,7 +58,8 @@ Answer get_object(Call& call) {
     if (!co_await call.response.write(std::move(piece))) co_return S3Result<void>();
     auto next = co_await reader.next();
     if (!next) {
-      LOG(error, "s3: {} GET {} is cut short: {}", call.request_id, call.resource(), next.error().to_string());
+      LOG(error, "s3: {} GET {}: the response was truncated: {}", call.request_id, call.resource(),
+          next.error().to_string());
       call.response.abort();
       co_return S3Result<void>();
     }

@@ -127,7 +127,7 @@ TEST(GetObject, NeverServesDamagedBytes) {
     auto r = co_await t->get("/bkt/k");
     EXPECT_EQ(r.status, 500);
     EXPECT_EQ(error_code(r), "InternalError");
-    EXPECT_NE(xml_text(r.body, "Message").find("damaged"), std::string::npos);
+    EXPECT_NE(xml_text(r.body, "Message").find("corrupt"), std::string::npos);
     // Too late for a status: the body ends short of its length, and no client takes it for whole.
     t->store.faults.bad_piece = 3;
     r = co_await t->get("/bkt/k");

@@ -119,7 +119,7 @@ Handler::Handler(const Context& context, Settings settings)
   for (size_t i = 0; i < kOperations; ++i) {
     const std::string label = fmt::format("operation=\"{}\"", operation_name(static_cast<Operation>(i)));
     requests_[i] = &context.registry.counter("s3_requests_total", "Requests by operation", label);
-    errors_[i] = &context.registry.counter("s3_errors_total", "Requests answered with an error, by operation", label);
+    errors_[i] = &context.registry.counter("s3_errors_total", "Requests that failed, by operation", label);
   }
 }
 

@@ -88,7 +88,7 @@ S3Result<void> Payload::choose_coding() {
     if (headers.has("x-amz-trailer") || (sent && decoded && *sent != *decoded)) {
       return S3Error(
           Code::InvalidRequest,
-          "The body isn't announced as aws-chunked, but x-amz-trailer or x-amz-decoded-content-length is there.");
+          "x-amz-trailer or x-amz-decoded-content-length is present, but the body is not declared as aws-chunked.");
     }
     if (hash != kUnsigned) {
       if (!is_sha256_hex(hash)) {

@@ -14,8 +14,10 @@ struct Unsupported {
   Code code = Code::NotImplemented;
 };
 constexpr Unsupported kUnsupported[] = {
-    {"x-amz-acl", {"private", "bucket-owner-full-control", "bucket-owner-read"}, "Access for others than the owner"},
-    {"x-amz-grant-", {}, "Access for others than the owner"},
+    {"x-amz-acl",
+     {"private", "bucket-owner-full-control", "bucket-owner-read"},
+     "Access for users other than the owner"},
+    {"x-amz-grant-", {}, "Access for users other than the owner"},
     {"x-amz-server-side-encryption", {}, "Server-side encryption"},
     {"x-amz-server-side-encryption-", {}, "Server-side encryption"},
     {"x-amz-copy-source-server-side-encryption-", {}, "Server-side encryption"},
@@ -25,10 +27,10 @@ constexpr Unsupported kUnsupported[] = {
     {"x-amz-object-lock-", {}, "Object lock"},
     {"x-amz-storage-class",
      {"STANDARD", "REDUCED_REDUNDANCY"},
-     "A storage class beside STANDARD",
+     "A storage class other than STANDARD",
      Code::InvalidStorageClass},
     {"x-amz-write-offset-bytes", {}, "Appending to objects"},
-    {"x-amz-if-match-", {}, "Deleting under conditions on size or time"},
+    {"x-amz-if-match-", {}, "Conditional deletion by size or time"},
 };
 
 bool names(const Unsupported& entry, std::string_view header) {

@@ -56,7 +56,7 @@ S3Result<void> check_characters(std::string_view body) {
   for (std::string_view rest = body; !rest.empty();) {
     const Utf8Character character = utf8_front(rest);
     if (character.size == 0) return malformed_xml("not UTF-8");
-    if (!is_xml_character(character.code)) return malformed_xml("a character that XML doesn't have");
+    if (!is_xml_character(character.code)) return malformed_xml("a character that XML does not allow");
     rest.remove_prefix(character.size);
   }
   for (size_t at = body.find_first_of("&<"); at != std::string_view::npos; at = body.find_first_of("&<", at)) {
@@ -65,7 +65,8 @@ S3Result<void> check_characters(std::string_view body) {
       continue;
     }
     const size_t size = reference_size(body.substr(at + 1));
-    if (size == std::string_view::npos) return malformed_xml("\"&\" without one of XML's own references");
+    if (size == std::string_view::npos)
+      return malformed_xml("\"&\" does not begin a predefined entity or character reference");
     at += 1 + size;
   }
   return {};
@@ -90,7 +91,7 @@ S3Result<void> load_document(std::string_view body, std::string_view root, pugi:
   for (const pugi::xml_node& node : document.children()) {
     if (node.type() == pugi::node_element && node != element) return malformed_xml("more than one root element");
     if (node.type() != pugi::node_element && !is_blank(node.value()))
-      return malformed_xml("text beside the root element");
+      return malformed_xml("text outside the root element");
   }
   return {};
 }
@@ -128,8 +129,7 @@ S3Result<DeleteBody::Item> parse_item(const pugi::xml_node& object) {
       item.etag = without_quotes(text);
     } else if (name == "LastModifiedTime" || name == "Size") {
       // Conditions: deleting without looking at them would delete what the client wants to keep.
-      return S3Error(Code::NotImplemented,
-                     "Deleting under conditions on size or time is not implemented by this server.");
+      return S3Error(Code::NotImplemented, "Conditional deletion by size or time is not implemented by this server.");
     }
   }
   if (!has_key) return malformed_xml("each <Object> needs one <Key>");

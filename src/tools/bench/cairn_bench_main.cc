@@ -20,23 +20,23 @@ namespace {
 
 constexpr const char* kFooter = R"text(
 Examples:
-  cairn-bench nvme                                       4 KiB reads, one at a time and 32 at once, of a node here
+  cairn-bench nvme                                       4 KiB reads from a local node at depths 1 and 32
   cairn-bench nvme 10.0.0.7 --nqn nqn.2026-12.io.cairn:db --depth 1,8,32
   cairn-bench nvme --op read,write --overwrite --size 128KiB --depth 8 --json
-  cairn-bench nvme --queues 8 --near                     a queue for each of 8 reactors; no command changes threads
-  cairn-bench nvme 10.0.0.7 --against-local /dev/nvme0n1   what the way to the target adds to a disk here
-  cairn-bench replication                                one replica against three, on nodes that it starts here
-  cairn-bench replication --address 10.0.0.7             the same over TCP and over RDMA, by the device with this address
-  cairn-bench replication --overwrite --target tcp=10.0.0.7 --target rdma=10.0.1.7   clusters that exist
+  cairn-bench nvme --queues 8 --near                     one queue per reactor, with no cross-thread hops
+  cairn-bench nvme 10.0.0.7 --against-local /dev/nvme0n1   the latency that the target adds to a local disk
+  cairn-bench replication                                one replica against three, on locally started nodes
+  cairn-bench replication --address 10.0.0.7             the same over TCP and this address's RDMA device
+  cairn-bench replication --overwrite --target tcp=10.0.0.7 --target rdma=10.0.1.7   existing clusters
 
-It is a client of its own: no kernel initiator, one thread that polls. Any NVMe/TCP target will do that wants
-no authentication and no TLS. Writes are durable on both sides (FUA, O_DSYNC). They destroy what the volume holds, and
-with --against-local what the device holds, so they need --overwrite.
+cairn-bench is a single-threaded user-space initiator. It polls for completions; with nvme --sleep it sleeps instead.
+It works with any NVMe/TCP target that requires neither authentication nor TLS. Writes are durable (FUA on the target,
+O_DSYNC locally). They destroy the data on the volume and on the --against-local device, so they need --overwrite.
 
-An unwritten volume answers reads from nothing: write it first, or measure writes before reads.
+Reads of unwritten blocks don't reach a device: fill the volume first, or measure writes before reads.
 
-replication runs one seeded workload by queue depth on each cluster, and draws rate and latency as an SVG. A curve is
-labelled RDMA only if the nodes' metrics show that RDMA carried it.
+replication runs one seeded workload at each queue depth on each cluster, and plots IOPS and latency as an SVG. A curve
+is labelled RDMA only if the nodes' metrics show that RDMA carried it.
 
 Exit codes: 0 ok, 1 something failed, 2 wrong usage, 3 no target reachable.)text";
 
@@ -69,7 +69,7 @@ Result<std::vector<Workload>> plan_of(const Words& words) {
                 .seconds = words.seconds};
   TRY(const uint64_t size, parse_size(words.size));
   if (size < 512 || size > (uint64_t{16} << 20)) {
-    return Error(Errc::invalid_argument, fmt::format("--size {}: between 512 and 16MiB", words.size));
+    return Error(Errc::invalid_argument, fmt::format("--size {}: must be between 512 and 16MiB", words.size));
   }
   base.size = static_cast<uint32_t>(size);
   if (!words.span.empty()) {
@@ -79,7 +79,7 @@ Result<std::vector<Workload>> plan_of(const Words& words) {
   for (const std::string& operation : words.operations) {
     base.writes = operation == "write";
     if (base.writes && !words.overwrite) {
-      return Error(Errc::invalid_argument, "writes destroy what the volume holds: say --overwrite if nobody needs it");
+      return Error(Errc::invalid_argument, "writes destroy the volume's data: pass --overwrite to allow this");
     }
     for (const uint32_t depth : words.depths) {
       base.depth = depth;
@@ -150,39 +150,44 @@ int run_nvme(const Words& words) {
 
 void add_nvme(CLI::App& app, Words& words) {
   auto* nvme = app.add_subcommand("nvme", "measure an NVMe/TCP target");
-  nvme->add_option("target", words.target, "where it listens (127.0.0.1:4420)")->type_name("HOST[:PORT]");
-  nvme->add_option("--nqn", words.nqn, "name of the subsystem (nqn.2026-12.io.cairn:default)")->type_name("NQN");
-  nvme->add_option("--namespace", words.namespace_id, "which of its volumes (1)")->type_name("N");
-  nvme->add_option("--host-nqn", words.host_nqn, "name to come by, for targets that admit only some")->type_name("NQN");
+  nvme->add_option("target", words.target, "the target's address (127.0.0.1:4420)")->type_name("HOST[:PORT]");
+  nvme->add_option("--nqn", words.nqn, "the subsystem NQN (nqn.2026-12.io.cairn:default)")->type_name("NQN");
+  nvme->add_option("--namespace", words.namespace_id, "the namespace ID (1)")->type_name("N");
+  nvme->add_option("--host-nqn", words.host_nqn, "this host's NQN, for targets with a host access list")
+      ->type_name("NQN");
   nvme->add_option("--op", words.operations, "read, write, or both (read)")
       ->type_name("NAME,...")
       ->delimiter(',')
       ->check(CLI::IsMember({"read", "write"}));
-  nvme->add_option("--size", words.size, "of each (4KiB)")->type_name("SIZE");
-  nvme->add_option("--depth", words.depths, "commands under way; or several (1,32)")
+  nvme->add_option("--size", words.size, "size of each command (4KiB)")->type_name("SIZE");
+  nvme->add_option("--depth", words.depths, "commands in flight; may be a list (1,32)")
       ->type_name("N,...")
       ->delimiter(',')
       ->check(CLI::Range(1, 1024));
-  nvme->add_option("--queues", words.queues, "over how many queues they are spread (1)")
+  nvme->add_option("--queues", words.queues, "number of I/O queues to spread the commands over (1)")
       ->type_name("N")
       ->check(CLI::Range(1, 64));
-  nvme->add_flag("--sequential", words.sequential, "in the order of the disk, not at random places");
-  nvme->add_flag("--sleep", words.sleeps,
-                 "sleep until the target answers: for a target that needs this machine's cores");
-  nvme->add_flag("--near", words.near, "send each by the queue whose reactor has its data (Cairn only)");
-  nvme->add_option("--seconds", words.seconds, "how long to measure each (3)")
+  nvme->add_flag("--sequential", words.sequential, "use sequential instead of random offsets");
+  nvme->add_flag(
+      "--sleep", words.sleeps,
+      "sleep instead of polling while waiting for completions, for a target that shares this machine's cores");
+  nvme->add_flag("--near", words.near, "send each command on the queue whose reactor owns its data (Cairn only)");
+  nvme->add_option("--seconds", words.seconds, "how long to measure each combination (3)")
       ->type_name("N")
       ->check(CLI::Range(0.05, 3600.0));
-  nvme->add_option("--span", words.span, "only so much of the disk's beginning (all of it)")->type_name("SIZE");
-  nvme->add_option("--against-local", words.local,
-                   "the same on this device or file, in turns with the target, and the difference")
+  nvme->add_option("--span", words.span, "use only this many bytes at the start of the volume (all of it)")
+      ->type_name("SIZE");
+  nvme->add_option(
+          "--against-local", words.local,
+          "run the same workload on this local device or file, alternating with the target, and report the difference")
       ->type_name("DEVICE");
-  nvme->add_flag("--overwrite", words.overwrite, "allow writes, which destroy what is there");
+  nvme->add_flag("--overwrite", words.overwrite, "allow writes, which destroy existing data");
   nvme->add_flag("--json", words.json, "print JSON instead of a table");
 }
 
 const CLI::App* add_replication(CLI::App& app, ReplicationOptions& options) {
-  auto* command = app.add_subcommand("replication", "draw one replica against three, over TCP and RDMA, by depth");
+  auto* command =
+      app.add_subcommand("replication", "plot one replica against three, over TCP and RDMA, by queue depth");
   const auto repeatable = [&](const char* name, std::vector<std::string>& into, const char* type, const char* help) {
     return command->add_option(name, into, help)->type_name(type)->expected(1)->take_all();
   };
@@ -190,19 +195,19 @@ const CLI::App* add_replication(CLI::App& app, ReplicationOptions& options) {
       ->type_name("NAME,...")
       ->delimiter(',')
       ->check(CLI::IsMember({"read", "write"}));
-  command->add_option("--size", options.size, "of each command (4KiB)")->type_name("SIZE");
+  command->add_option("--size", options.size, "size of each command (4KiB)")->type_name("SIZE");
   command->add_option("--depth", options.depths, "commands in flight (1,2,4,8,16,32,64)")
       ->type_name("N,...")
       ->delimiter(',')
       ->check(CLI::Range(1, 1024));
-  command->add_option("--queues", options.queues, "over how many queues they are spread (1)")
+  command->add_option("--queues", options.queues, "number of I/O queues to spread the commands over (1)")
       ->type_name("N")
       ->check(CLI::Range(1, 64));
   command->add_option("--seconds", options.seconds, "how long to measure each point (2)")
       ->type_name("N")
       ->check(CLI::Range(0.05, 3600.0));
   command->add_option("--span", options.span, "how much of the volume is used (512MiB)")->type_name("SIZE");
-  command->add_option("--svg", options.svg, "where the plot goes (replication.svg)")->type_name("FILE");
+  command->add_option("--svg", options.svg, "output file for the plot (replication.svg)")->type_name("FILE");
   command->add_flag("--json", options.json, "print JSON instead of a table");
   command->add_flag("--overwrite", options.overwrite, "allow writes to devices and targets, which destroy their data");
 
@@ -211,17 +216,18 @@ const CLI::App* add_replication(CLI::App& app, ReplicationOptions& options) {
   command->add_option("--nqn", options.nqn, "the targets' subsystem (nqn.2026-12.io.cairn:default)")
       ->type_name("NQN")
       ->needs(target);
-  command->add_option("--namespace", options.namespace_id, "which of its volumes (1)")->type_name("N")->needs(target);
-  command->add_option("--host-nqn", options.host_nqn, "this host's name, for targets with a host access list")
+  command->add_option("--namespace", options.namespace_id, "the namespace ID (1)")->type_name("N")->needs(target);
+  command->add_option("--host-nqn", options.host_nqn, "this host's NQN, for targets with a host access list")
       ->type_name("NQN")
       ->needs(target);
 
-  command->add_option("--address", options.address, "by which the nodes reach each other (127.0.0.1)")
+  command->add_option("--address", options.address, "IP address at which the nodes reach each other (127.0.0.1)")
       ->type_name("IP")
       ->excludes(target);
-  repeatable("--device", options.devices, "PATH", "a node's device; three times (files in the scratch folder)")
+  repeatable("--device", options.devices, "PATH",
+             "a node's device; give it three times (files in the scratch directory)")
       ->excludes(target);
-  command->add_option("--scratch", options.scratch, "where the nodes' data directories go ($TMPDIR, else /var/tmp)")
+  command->add_option("--scratch", options.scratch, "parent of the nodes' data directories ($TMPDIR, else /var/tmp)")
       ->type_name("DIR")
       ->excludes(target);
   repeatable("--set", options.settings, "KEY=VALUE", "a setting for every node; may be repeated")->excludes(target);
@@ -230,7 +236,7 @@ const CLI::App* add_replication(CLI::App& app, ReplicationOptions& options) {
 
 int run(int argc, char** argv) {
   log::setup(log::Level::warn, log::Format::text);
-  CLI::App app("cairn-bench: how fast is a target", "cairn-bench");
+  CLI::App app("cairn-bench: measure the performance of NVMe/TCP targets", "cairn-bench");
   app.footer(kFooter);
   app.set_version_flag("--version", fmt::format("cairn-bench {}", kVersion));
   app.require_subcommand(1);

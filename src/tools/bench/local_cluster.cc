@@ -66,7 +66,7 @@ size_t append_body(char* data, size_t size, size_t count, void* body) {
 
 Result<std::string> fetch_metrics(const std::string& admin) {
   const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> curl(curl_easy_init(), &curl_easy_cleanup);
-  if (!curl) return Error(Errc::io_error, "libcurl does not start");
+  if (!curl) return Error(Errc::io_error, "can't initialize libcurl");
   const std::string url = fmt::format("http://{}/metrics", admin);
   std::string body;
   curl_easy_setopt(curl.get(), CURLOPT_URL, url.c_str());
@@ -86,7 +86,7 @@ Result<std::unique_ptr<LocalCluster>> LocalCluster::start(const Options& options
                                                           std::filesystem::path folder) {
   std::error_code failed;
   if (!std::filesystem::create_directory(folder, failed)) {
-    return Error(Errc::io_error, fmt::format("can't make {}: {}", folder.string(), failed.message()));
+    return Error(Errc::io_error, fmt::format("can't create {}: {}", folder.string(), failed.message()));
   }
   std::unique_ptr<LocalCluster> cluster(new LocalCluster(options, kind, std::move(folder)));
   TRY(blank_devices(options.devices));
@@ -216,7 +216,7 @@ Result<void> LocalCluster::check_running() {
   for (size_t i = 0; i < nodes_.size(); ++i) {
     if (nodes_[i].process.running()) continue;
     const std::vector<std::string> log = lines_of(nodes_[i].process.errors());
-    return Error(Errc::closed, fmt::format("node {} has ended. The end of its log:\n{}", i + 1,
+    return Error(Errc::closed, fmt::format("node {} has exited. The end of its log:\n{}", i + 1,
                                            fmt::join(std::span(log).last(std::min(log.size(), kLogLines)), "\n")));
   }
   return {};

@@ -42,7 +42,7 @@ class LocalRunner {
   LocalRunner& operator=(const LocalRunner&) = delete;
 
   Result<Measured> run() {
-    if (memory_ == nullptr) return Error(Errc::too_large, "no memory for so much at once");
+    if (memory_ == nullptr) return Error(Errc::too_large, "not enough memory for this size and queue depth");
     if (const int error = io_uring_queue_init(workload_.depth, &ring_, 0); error < 0) {
       return error_from_errno(-error, "io_uring");
     }
@@ -63,7 +63,8 @@ class LocalRunner {
         const int result = done->res;
         io_uring_cqe_seen(&ring_, done);
         if (result < 0) return error_from_errno(-result, workload_.writes ? "write" : "read");
-        if (static_cast<uint32_t>(result) != workload_.size) return Error(Errc::io_error, "the device gave less");
+        if (static_cast<uint32_t>(result) != workload_.size)
+          return Error(Errc::io_error, "the device transferred fewer bytes than requested");
         measured.latency.record((now - began_[slot]).ns);
         if (now < end) {
           submit(slot);

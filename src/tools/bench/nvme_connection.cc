@@ -26,13 +26,13 @@ constexpr uint32_t kLeastMaxData = 4096;      // of MAXH2CDATA
 constexpr time_t kPatienceSeconds = 10;
 
 Error wrong_pdu(const CommonHeader& header) {
-  return {Errc::protocol_error, fmt::format("a PDU of type {:#x} and {} bytes came that makes no sense here",
+  return {Errc::protocol_error, fmt::format("received an unexpected PDU of type {:#x} with {} bytes",
                                             static_cast<unsigned>(header.type), header.plen.get())};
 }
 
 Error no_answer(int error) {
   if (error == EAGAIN || error == EWOULDBLOCK) {
-    return {Errc::timed_out, fmt::format("no answer within {} s: is this an NVMe/TCP target?", kPatienceSeconds)};
+    return {Errc::timed_out, fmt::format("no response within {} s: is this an NVMe/TCP target?", kPatienceSeconds)};
   }
   return error_from_errno(error, "recv");
 }
@@ -45,13 +45,13 @@ std::string_view hint_for_connect(uint64_t result) {
   constexpr uint32_t kQueueId = 42;
   switch (result & 0x1ffff) {
     case kInData | offsetof(ConnectData, subsystem_nqn):
-      return ": it knows no such subsystem; name one with --nqn";
+      return ": the target has no such subsystem; specify one with --nqn";
     case kInData | offsetof(ConnectData, host_nqn):
-      return ": it doesn't take this for a host's name; name another with --host-nqn";
+      return ": the target rejects the host NQN as invalid; specify another with --host-nqn";
     case kQueueId:
-      return ": it doesn't have so many queues; name fewer with --queues";
+      return ": the target doesn't have that many queues; specify fewer with --queues";
     default:
-      return ": it refuses a parameter of Connect; look at --nqn, --host-nqn and --queues";
+      return ": the target rejects a Connect parameter; check --nqn, --host-nqn and --queues";
   }
 }
 
@@ -61,10 +61,10 @@ Error status_error(std::string_view what, uint16_t status, uint64_t result) {
   std::string_view hint;
   if (status == status::connect_invalid.code()) hint = hint_for_connect(result);
   if (status == status::connect_invalid_host.code())
-    hint = ": it doesn't admit this host; name another with --host-nqn";
-  if (status == status::invalid_namespace.code()) hint = ": there is no such namespace; name one with --namespace";
-  if (status == status::write_protected.code()) hint = ": it is read-only";
-  if (status == status::reservation_conflict.code()) hint = ": another host has reserved it";
+    hint = ": the target doesn't allow this host; specify another with --host-nqn";
+  if (status == status::invalid_namespace.code()) hint = ": there is no such namespace; specify one with --namespace";
+  if (status == status::write_protected.code()) hint = ": the namespace is read-only";
+  if (status == status::reservation_conflict.code()) hint = ": another host has reserved the namespace";
   if (status == status::no_space.code()) hint = ": the target is full";
   return {Errc::io_error, fmt::format("{} failed with status {:03x}h{}", what, status, hint)};
 }
@@ -94,10 +94,11 @@ Result<void> NvmeConnection::agree() {
   if (header.type != PduType::ic_resp || pdu.size() != sizeof(IcResp)) return wrong_pdu(header);
   const auto answer = read_at<IcResp>(pdu, 0);
   if (answer.digests != 0) {
-    return Error(Errc::protocol_error, "the target insists on digests, which weren't asked for");
+    return Error(Errc::protocol_error, "the target enabled digests, which weren't requested");
   }
   max_data_ = answer.max_h2c_data;
-  if (max_data_ < kLeastMaxData) return Error(Errc::protocol_error, "the target takes less data at a time than 4 KiB");
+  if (max_data_ < kLeastMaxData)
+    return Error(Errc::protocol_error, "the target's maximum data PDU size is below 4 KiB");
   return {};
 }
 
@@ -200,7 +201,7 @@ Result<NvmeConnection::Reply> NvmeConnection::call(Command command, const Bytes&
     reply.data.insert(reply.data.end(), pdu.begin() + header.pdo, pdu.end());
     if ((header.flags & PduFlags::success) != 0) break;
   }
-  if (reply.data.size() != wanted) return Error(Errc::protocol_error, "less data came than the command asked for");
+  if (reply.data.size() != wanted) return Error(Errc::protocol_error, "the target returned less data than requested");
   return reply;
 }
 

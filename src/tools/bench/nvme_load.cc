@@ -43,8 +43,7 @@ Result<uint16_t> join(NvmeConnection& connection, const NvmeTarget::Name& name, 
   TRY(const auto reply, connection.call(command, bytes, 0));
   if ((reply.result & kAuthenticate) != 0) {
     return Error(Errc::permission_denied,
-                 "the target wants this host to authenticate itself, which isn't supported "
-                 "here: take a target without secrets");
+                 "the target requires authentication, which cairn-bench doesn't support: use a target without secrets");
   }
   return static_cast<uint16_t>(reply.result);
 }
@@ -100,7 +99,7 @@ class Runner {
         heard = now;
         TRY(flush());
       } else if (now - heard > kPatience) {
-        return Error(Errc::timed_out, fmt::format("{} commands haven't been answered for 30 s", running_));
+        return Error(Errc::timed_out, fmt::format("{} commands have not completed within 30 s", running_));
       }
     }
     measured.seconds = (clock_.now() - start).seconds();
@@ -143,7 +142,7 @@ class Runner {
         return {};
       case PduType::r2t:
         if (!workload_.writes || header.offset > data_.size() || header.length > data_.size() - header.offset) {
-          return Error(Errc::protocol_error, "the target asks for data that no command has");
+          return Error(Errc::protocol_error, "the target requested data for an unknown command");
         }
         queue.add_data(header, std::span(data_).subspan(header.offset, header.length));
         return {};
@@ -154,13 +153,14 @@ class Runner {
         return done(completion.cid, measured);
       }
       default:
-        return Error(Errc::closed, "the target ended the connection with an error");
+        return Error(Errc::closed, "the target terminated the connection with an error");
     }
   }
 
   Result<void> done(uint16_t id, Measured& measured) {
     if (id >= began_.size() || began_[id] == Time()) {
-      return Error(Errc::protocol_error, fmt::format("command {} was answered and isn't under way", id));
+      return Error(Errc::protocol_error,
+                   fmt::format("received a completion for command {}, which is not in flight", id));
     }
     measured.latency.record((clock_.now() - began_[id]).ns);
     began_[id] = {};
@@ -228,7 +228,7 @@ Result<void> NvmeTarget::identify() {
   const uint8_t shift = disk.format_table[disk.format & 15].block_shift;
   if (disk.size == 0) return status_error("Identify", status::invalid_namespace.code());
   if (shift < 9 || shift > 16 || disk.size > UINT64_MAX >> shift) {
-    return Error(Errc::protocol_error, "the namespace's size or its blocks make no sense");
+    return Error(Errc::protocol_error, "the namespace reports an invalid size or block size");
   }
   block_ = 1U << shift;
   bytes_ = disk.size << shift;
@@ -243,8 +243,9 @@ Result<void> NvmeTarget::identify() {
 Result<std::vector<uint8_t>> NvmeTarget::find_near(std::span<NvmeConnection> queues, uint64_t span) const {
   constexpr size_t kAtOnce = 8 * size_t{Nvm::kNearStripesBytes};
   constexpr uint64_t kMostStripes = 1 << 28;
-  if (stripe_bytes_ == 0) return Error(Errc::unsupported, "only Cairn says which queue is near: leave --near out");
-  if (span / stripe_bytes_ > kMostStripes) return Error(Errc::too_large, "too much for --near: name a --span");
+  if (stripe_bytes_ == 0) return Error(Errc::unsupported, "--near works only with Cairn targets: omit it");
+  if (span / stripe_bytes_ > kMostStripes)
+    return Error(Errc::too_large, "the volume is too large for --near: limit it with --span");
   std::vector<uint8_t> near((span - 1) / stripe_bytes_ + 1, kAnyQueue);
   for (size_t queue = 0; queue < queues.size(); ++queue) {
     for (size_t first = 0; first < near.size(); first += kAtOnce) {
@@ -265,19 +266,20 @@ Result<std::vector<uint8_t>> NvmeTarget::find_near(std::span<NvmeConnection> que
 Result<void> NvmeTarget::check(const Workload& workload) const {
   const uint64_t span = std::min(workload.span, bytes_);
   if (workload.size == 0 || workload.size % block_ != 0 || workload.size / block_ > 65536 || workload.size > span) {
-    return Error(Errc::invalid_argument,
-                 fmt::format("{} bytes: a command takes whole blocks of {}, and at most what is measured",
-                             workload.size, block_));
+    return Error(
+        Errc::invalid_argument,
+        fmt::format("{} bytes: the command size must be a multiple of the block size ({}) and must not exceed the span",
+                    workload.size, block_));
   }
   if (workload.size > transfer_bytes_max_) {
     return Error(Errc::invalid_argument,
-                 fmt::format("--size {0}: the target takes at most {1} in a command (MDTS); say --size {1} or less",
+                 fmt::format("--size {0}: the target accepts at most {1} per command (MDTS); use --size {1} or less",
                              format_size_exact(workload.size), format_size_exact(transfer_bytes_max_)));
   }
   if (queue_depth(workload) > queue_depth_max_) {
     const uint32_t enough = (workload.depth + queue_depth_max_ - 1) / queue_depth_max_;
     return Error(Errc::invalid_argument,
-                 fmt::format("--depth {}: the target takes at most {} commands in a queue (CAP.MQES); name a lower "
+                 fmt::format("--depth {}: the target accepts at most {} commands per queue (CAP.MQES); use a lower "
                              "depth, or spread them with --queues {}{}",
                              workload.depth, queue_depth_max_, enough, workload.near ? " and without --near" : ""));
   }

@@ -184,7 +184,7 @@ class ReplicationRun {
     if (!srpc::tools::write_file(options_.svg, report_.svg())) {
       return fail(Exit::failed, error_from_errno(errno, "write " + options_.svg));
     }
-    fmt::print(stderr, "The plot is in {}\n", options_.svg);
+    fmt::print(stderr, "wrote the plot to {}\n", options_.svg);
     return static_cast<int>(Exit::ok);
   }
 
@@ -202,8 +202,8 @@ Result<std::filesystem::path> make_scratch(const std::string& given) {
   std::error_code ignored;
   std::string path = std::filesystem::absolute(parent, ignored) / "cairn-bench.XXXXXX";
   if (::mkdtemp(path.data()) != nullptr) return std::filesystem::path(path);
-  const Error error = error_from_errno(errno, "make a folder in " + parent);
-  return Error(error.code(), error.message() + "; name another with --scratch");
+  const Error error = error_from_errno(errno, "create a directory in " + parent);
+  return Error(error.code(), error.message() + "; specify another with --scratch");
 }
 
 Result<LocalCluster::Options> node_options(const ReplicationOptions& options, uint64_t volume_bytes) {

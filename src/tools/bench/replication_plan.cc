@@ -97,7 +97,7 @@ Result<void> check_node_options(const ReplicationOptions& options) {
   }
   if (options.devices.empty()) return {};
   if (options.devices.size() != LocalCluster::kNodes) return misuse("--device: give three, one for each node");
-  if (!options.overwrite) return misuse("--device destroys what the devices hold: say --overwrite if nobody needs it");
+  if (!options.overwrite) return misuse("--device destroys the data on the devices: pass --overwrite to allow this");
   return check_devices(options.devices);
 }
 
@@ -109,7 +109,7 @@ Result<void> check_writable(const std::filesystem::path& svg) {
   if (svg.has_filename() && !std::filesystem::is_directory(svg, ignored) && ::access(needed.c_str(), W_OK) == 0) {
     return {};
   }
-  return misuse(fmt::format("--svg {}: give a file that can be written, in a folder that exists", svg.string()));
+  return misuse(fmt::format("--svg {}: give a writable file in an existing directory", svg.string()));
 }
 
 }  // namespace
@@ -122,7 +122,7 @@ Result<ReplicationPlan> plan_replication(const ReplicationOptions& options) {
   if (plan.targets.empty()) {
     TRY(check_node_options(options));
   } else if (!options.overwrite && std::ranges::any_of(plan.workloads, &Workload::writes)) {
-    return misuse("writes destroy what the targets' volumes hold: say --overwrite if nobody needs it, or --op read");
+    return misuse("writes destroy the data on the targets' volumes: pass --overwrite to allow this, or use --op read");
   }
   return plan;
 }

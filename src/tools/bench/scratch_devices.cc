@@ -26,8 +26,8 @@ Result<Fd> open_exclusively(const std::string& path) {
   const auto refuse = [&](std::string_view why, Errc code = Errc::invalid_argument) {
     return Error(code, fmt::format("--device {}: {}", path, why));
   };
-  constexpr std::string_view kInUse = "it is mounted, in use, or named twice; name three idle devices";
-  if (path.contains(',')) return refuse("a node can't take a path with a comma; give --device three times");
+  constexpr std::string_view kInUse = "it is mounted, in use, or given twice; specify three idle devices";
+  if (path.contains(',')) return refuse("a device path must not contain a comma; give --device three times");
   struct stat status{};
   if (::stat(path.c_str(), &status) != 0) return error_from_errno(errno, "--device " + path);
   const bool block = S_ISBLK(status.st_mode);
@@ -35,7 +35,8 @@ Result<Fd> open_exclusively(const std::string& path) {
   Fd device(::open(path.c_str(), O_RDWR | O_CLOEXEC | (block ? O_EXCL : 0)));
   if (!device) return errno == EBUSY ? refuse(kInUse, Errc::busy) : error_from_errno(errno, "--device " + path);
   if (!block && ::flock(device.get(), LOCK_EX | LOCK_NB) != 0) return refuse(kInUse, Errc::busy);
-  if (::lseek(device.get(), 0, SEEK_END) < kHeaderBytes) return refuse("it is too small; give a file its size first");
+  if (::lseek(device.get(), 0, SEEK_END) < kHeaderBytes)
+    return refuse("it is too small; if it is a file, set its size first");
   return device;
 }
 

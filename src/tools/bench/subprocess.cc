@@ -126,9 +126,9 @@ Result<std::string> find_program(const std::string& name) {
     const std::filesystem::path program = std::filesystem::path(folder) / name;
     if (program.is_absolute() && ::access(program.c_str(), X_OK) == 0) return program.string();
   } while (std::getline(folders, folder, ':'));
-  return Error(Errc::not_found, fmt::format("{} is neither in {} nor in PATH: install it, or measure clusters that "
-                                            "exist with --target",
-                                            name, own.string()));
+  return Error(Errc::not_found,
+               fmt::format("{} is neither in {} nor in PATH: install it, or measure existing clusters with --target",
+                           name, own.string()));
 }
 
 Result<Subprocess> Subprocess::start(std::vector<std::string> command) {

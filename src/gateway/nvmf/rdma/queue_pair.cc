@@ -32,7 +32,7 @@ Result<void> QueuePair::set_up(const Limits& limits) {
   slot_memory_ = &memory;
   slots_ = *slots;
   if (shape_.with_data && !block_owner_.take(shape_.entries, blocks_)) {
-    return Error(Errc::busy, "no memory is left for data that hosts may send along (nvmf_rdma_capsule_bytes)");
+    return Error(Errc::busy, "no memory is left for in-capsule data (nvmf_rdma_capsule_bytes)");
   }
   const srpc::rdma::QpDepths depths{
       .sends = send_depth_, .receives = shape_.entries, .receive_pieces = 2, .inline_bytes = sizeof(CompletionEntry)};

@@ -99,11 +99,11 @@ void RdmaConnection::on_completion(const srpc::rdma::WorkCompletion& completion)
 }
 
 void RdmaConnection::on_capsule(uint32_t index, uint32_t bytes) {
-  if (bytes < sizeof(Command)) return break_off("has sent less than a command");
-  if (queue_is_full()) return break_off("has sent more commands than the queue has room for");
+  if (bytes < sizeof(Command)) return break_off("sent a capsule that is shorter than a command");
+  if (queue_is_full()) return break_off("sent more commands than the queue size allows");
   // An honest host sends no command before there is room for its completion.
   if (commands() + preparing_ + sends_->responses() >= 2 * size_t{pair_->shape().entries}) {
-    return break_off("takes no answers and goes on sending commands");
+    return break_off("keeps sending commands but receives no completions");
   }
   Request request{.command = read_at<Command>(pair_->command(index), 0)};
   if (bytes > sizeof(Command)) take_data(index, bytes - static_cast<uint32_t>(sizeof(Command)), request);
@@ -212,11 +212,11 @@ void RdmaConnection::on_failed(CompletionStatus status) {
     case CompletionStatus::retries_exceeded:  // the host is gone
       return end(CloseReason::host_closed);
     case CompletionStatus::local_length:
-      return break_off("has sent more than a capsule holds");
+      return break_off("sent a capsule that is too large");
     case CompletionStatus::remote_access:
-      return break_off("has named memory that isn't open to us");
+      return break_off("specified memory that the target can't access (remote access error)");
     default:
-      return break_off(fmt::format("can't be reached any more: {}", srpc::rdma::status_name(status)));
+      return break_off(fmt::format("is no longer reachable: {}", srpc::rdma::status_name(status)));
   }
 }
 
@@ -226,7 +226,7 @@ void RdmaConnection::break_off(std::string_view what) {
 }
 
 void RdmaConnection::on_post_failed(const VerbError& error) {
-  complain(fmt::format("is lost: {}", rail_.device().explain(error).message()));
+  complain(fmt::format("lost its connection: {}", rail_.device().explain(error).message()));
   end(CloseReason::host_closed);
 }
 
@@ -248,7 +248,8 @@ void RdmaConnection::destroy_pair() {
   loop_.disarm(flush_timer_);
   if (pair_ == nullptr) return;
   if (const auto destroyed = pair_->verbs().destroy(); !destroyed) {
-    LOG(error, "nvmf: {}; what it may still reach is kept", rail_.device().explain(destroyed.error()).message());
+    LOG(error, "nvmf: {}; the queue pair's memory stays allocated because the device may still access it",
+        rail_.device().explain(destroyed.error()).message());
     group_.keep({.pair = std::move(pair_), .memory = sends_->held()});
   }
   sends_->abandon();

@@ -35,12 +35,11 @@ RdmaGroup::RdmaGroup(const Context& context, Server& server)
     : context_(context),
       server_(server),
       rail_metrics_(hidden_),
-      queue_pairs_(context.registry.gauge("nvmf_rdma_queue_pairs", "Connections of hosts over RDMA")),
+      queue_pairs_(context.registry.gauge("nvmf_rdma_queue_pairs", "RDMA connections from hosts")),
       abandoned_(context.registry.counter("nvmf_rdma_abandoned_total",
-                                          "Queue pairs that couldn't be destroyed, whose memory is kept for good")),
+                                          "Queue pairs that couldn't be destroyed and whose memory is never freed")),
       blocks_(context.pool, server.options().limits.rdma_capsule_data, context.pool.total_bytes() / kBlockShare,
-              context.registry.gauge("nvmf_rdma_capsule_bytes",
-                                     "Memory that lies ready for data that hosts send along with commands")) {
+              context.registry.gauge("nvmf_rdma_capsule_bytes", "Memory reserved for in-capsule data")) {
   for (const auto& device : context.devices) {
     rails_.push_back(std::make_unique<Rail>(context.reactor, rail_metrics_, *device, static_cast<Rail::Events&>(*this),
                                             queue_options()));
@@ -85,13 +84,13 @@ void RdmaGroup::take(Arrival arrival) {
   const std::string peer = id.remote().to_string();
   const auto complain = [&](std::string_view why) {
     if (auto left_out = complaints_.open(context_.reactor.now())) {
-      LOG(warn, "nvmf: {} gets no queue over RDMA: {}{}", peer, why, *left_out);
+      LOG(warn, "nvmf: refused an RDMA queue for {}: {}{}", peer, why, *left_out);
     }
   };
   Rail* const rail = rail_of(id);
   const auto moved = id.move_to(*channel_);
   if (rail == nullptr || !moved) {
-    complain(moved ? id.device() + " wasn't there at the start" : moved.error().to_string());
+    complain(moved ? id.device() + " was not present when the node started" : moved.error().to_string());
     return refuse(id, Refusal::no_resources);
   }
   if (!server_.admits_one_more(peer)) return refuse(id, Refusal::no_resources);
@@ -139,7 +138,7 @@ void RdmaGroup::on_completion(const srpc::rdma::WorkCompletion& completion) {
 }
 
 void RdmaGroup::on_rail_failed(Rail& rail, const std::string& why) {
-  LOG(warn, "nvmf: {}; its connections end", why);
+  LOG(warn, "nvmf: {}; closing its connections", why);
   for (const auto& [tag, connection] : connections_) {
     if (&connection->rail() == &rail) connection->end(CloseReason::host_closed);
   }
