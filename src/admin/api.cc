@@ -108,7 +108,7 @@ Task<Response> Api::handle(Request request) {
     if (!free && !authorized(request)) {
       co_return error_response(Error(Errc::unauthenticated,
                                      "the admin token is missing or wrong: send 'Authorization: Bearer TOKEN'; the "
-                                     "token stands in the file admin_token of the data directory"));
+                                     "token is in the file admin_token in the data directory"));
     }
     if (route.access == Access::volumes) {
       const bool forwards = context_.forwarder != nullptr && context_.forwarder->forwards();
@@ -117,7 +117,8 @@ Task<Response> Api::handle(Request request) {
     }
     // "vol@snap" may come as "vol%40snap".
     const auto decoded = s3::uri_decode(*argument, false);
-    if (!decoded) co_return error_response(Error(Errc::invalid_argument, "the path holds a malformed %XX"));
+    if (!decoded)
+      co_return error_response(Error(Errc::invalid_argument, "the path contains a malformed percent-encoding"));
     const Call call{request, *decoded};
     co_return co_await (this->*route.handler)(call);
   }
@@ -126,13 +127,13 @@ Task<Response> Api::handle(Request request) {
     co_return error_response(Error(Errc::unauthenticated, "the admin token is missing or wrong"));
   }
   if (!allow.empty()) {
-    Response response = error_response(
-        Error(Errc::invalid_argument, fmt::format("{} doesn't exist here; use {}", request.method, allow)));
+    Response response = error_response(Error(
+        Errc::invalid_argument, fmt::format("method {} is not allowed on this path; use {}", request.method, allow)));
     response.status = 405;
     response.allow = allow;
     co_return response;
   }
-  co_return error_response(Error(Errc::not_found, "no such path; docs/admin-api.md lists them"));
+  co_return error_response(Error(Errc::not_found, "no such path; see docs/reference/admin-api.md"));
 }
 
 Result<nlohmann::json> parse_body(const Request& request, std::initializer_list<std::string_view> known) {
@@ -145,7 +146,7 @@ Result<nlohmann::json> parse_body(const Request& request, std::initializer_list<
   for (const auto& [name, value] : body.items()) {
     if (std::find(known.begin(), known.end(), name) == known.end()) {
       return Error(Errc::invalid_argument,
-                   fmt::format("unknown member '{}'; known are: {}", name, fmt::join(known, ", ")));
+                   fmt::format("unknown member '{}'; valid members: {}", name, fmt::join(known, ", ")));
     }
   }
   return body;
@@ -154,7 +155,7 @@ Result<nlohmann::json> parse_body(const Request& request, std::initializer_list<
 Result<std::string> text_member(const nlohmann::json& body, const char* name, size_t limit) {
   const auto found = body.find(name);
   if (found == body.end() || found->is_null()) return std::string();
-  if (!found->is_string()) return Error(Errc::invalid_argument, fmt::format("'{}' must be a text", name));
+  if (!found->is_string()) return Error(Errc::invalid_argument, fmt::format("'{}' must be a string", name));
   auto text = found->get<std::string>();
   if (text.size() > limit) {
     return Error(Errc::invalid_argument, fmt::format("'{}' is longer than {} bytes", name, limit));
@@ -166,7 +167,7 @@ Result<uint64_t> number_member(const nlohmann::json& body, const char* name, uin
   const auto found = body.find(name);
   if (found == body.end() || found->is_null()) return missing;
   if (!found->is_number_unsigned()) {
-    return Error(Errc::invalid_argument, fmt::format("'{}' must be a whole number, not negative", name));
+    return Error(Errc::invalid_argument, fmt::format("'{}' must be a non-negative integer", name));
   }
   return found->get<uint64_t>();
 }
@@ -186,14 +187,14 @@ Result<bool> flag_parameter(const Request& request, std::string_view name) {
   for (const std::string_view value : {"=false", "=0"}) {
     if (request.query == std::string(name) + std::string(value)) return false;
   }
-  return Error(Errc::invalid_argument, fmt::format("unknown query; the only parameter here is {}=true", name));
+  return Error(Errc::invalid_argument, fmt::format("unknown query parameter; this path accepts only {}=true", name));
 }
 
 Result<std::string> text_parameter(const Request& request, std::string_view name) {
   const auto parameters = s3::parse_query(request.query);
   if (parameters && parameters->empty()) return std::string();
   if (parameters && parameters->size() == 1 && parameters->front().first == name) return parameters->front().second;
-  return Error(Errc::invalid_argument, fmt::format("unknown query; the only parameter here is {}=...", name));
+  return Error(Errc::invalid_argument, fmt::format("unknown query parameter; this path accepts only {}=...", name));
 }
 
 }  // namespace cairn::admin

@@ -35,7 +35,7 @@ Task<Response> Api::create_bucket(const Call& call) {
   }
   const auto created = co_await context_.objects.create_bucket(*name, "", call_context());
   if (created.code() == Errc::already_exists) {
-    co_return error_response(Error(Errc::already_exists, fmt::format("bucket '{}' exists already", *name)));
+    co_return error_response(Error(Errc::already_exists, fmt::format("bucket '{}' already exists", *name)));
   }
   if (!created) co_return error_response(created.error());
   co_return json_response(bucket_json(*created), 201);

@@ -116,9 +116,9 @@ Task<Response> Api::limit_rebuild(const Call& call) {
   const auto rate = sole_number(call.request, "bytes_per_second", 0, 0, kTiB);
   if (!rate) co_return error_response(rate.error());
   if (*rate != 0 && *rate < kMinRebuildRate) {
-    co_return error_response(Error(Errc::invalid_argument, fmt::format("the rate must be at least {} a second, or 0 "
-                                                                       "for automatic",
-                                                                       format_size_exact(kMinRebuildRate))));
+    co_return error_response(
+        Error(Errc::invalid_argument, fmt::format("the rate must be at least {} per second, or 0 for automatic",
+                                                  format_size_exact(kMinRebuildRate))));
   }
   const auto set = co_await context_.node.cluster().set_rebuild_rate(*rate);
   if (!set) co_return error_response(set.error());

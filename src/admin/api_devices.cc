@@ -10,7 +10,9 @@ using nlohmann::json;
 
 Result<Id128> id_of(std::string_view text) {
   const auto id = Id128::parse(text);
-  if (!id) return Error(Errc::invalid_argument, fmt::format("'{}' is no device id: GET /v1/devices lists them", text));
+  if (!id)
+    return Error(Errc::invalid_argument,
+                 fmt::format("'{}' is not a device id; GET /v1/devices lists the devices", text));
   return *id;
 }
 

@@ -52,7 +52,7 @@ Task<Response> Api::delete_gateway(const Call& call) {
   const std::string_view text = call.argument;
   const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (problem != std::errc() || end != text.data() + text.size()) {
-    co_return error_response(Error(Errc::invalid_argument, "a gateway is named by its number"));
+    co_return error_response(Error(Errc::invalid_argument, "a gateway must be specified by its number"));
   }
   const auto known = co_await context_.node.volumes().known_gateways(volume_context());
   if (!known) co_return error_response(known.error());

@@ -26,17 +26,18 @@ bool only_of(std::string_view text, std::string_view also) {
 // S3 clients put the access key between slashes in the Authorization header, so it holds none of its separators.
 Result<void> check_access_key(std::string_view key) {
   if (key.size() < 3 || key.size() > 128 || !only_of(key, "-_.")) {
-    return Error(Errc::invalid_argument, "an access key has 3 to 128 letters, digits, '-', '_' and '.'");
+    return Error(Errc::invalid_argument, "an access key must consist of 3 to 128 letters, digits, '-', '_' and '.'");
   }
   return {};
 }
 
 Result<void> check_secret_key(std::string_view secret) {
   if (secret.size() < 8 || secret.size() > 128) {
-    return Error(Errc::invalid_argument, "a secret key has 8 to 128 characters");
+    return Error(Errc::invalid_argument, "a secret key must have 8 to 128 characters");
   }
   for (const char c : secret) {
-    if (c < 0x21 || c > 0x7e) return Error(Errc::invalid_argument, "a secret key has only visible ASCII characters");
+    if (c < 0x21 || c > 0x7e)
+      return Error(Errc::invalid_argument, "a secret key may contain only visible ASCII characters");
   }
   return {};
 }
@@ -71,7 +72,7 @@ Task<Response> Api::create_key(const Call& call) {
   const auto put = co_await context_.objects.put_access_key(key, call_context());
   if (put.code() == Errc::already_exists) {
     co_return error_response(
-        Error(Errc::already_exists, fmt::format("access key '{}' exists already", key.access_key)));
+        Error(Errc::already_exists, fmt::format("access key '{}' already exists", key.access_key)));
   }
   if (!put) co_return error_response(put.error());
   json answer = key_json(key);

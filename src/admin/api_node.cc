@@ -56,8 +56,8 @@ json problems_of(const NodeStatus& status) {
     if (!device.missing.empty()) {
       // Once, and not for each of its shards and groups.
       problems.push_back(
-          fmt::format("device {} is missing, and {} groups of data with it: {}. Bring it back, or give "
-                      "them up: cairn device remove {} --lost",
+          fmt::format("device {} is missing, and its {} groups are unavailable: {}. Reattach it, or discard its data: "
+                      "cairn device remove {} --lost",
                       device.path, device.groups, device.missing, device.path));
       continue;
     }
@@ -66,7 +66,7 @@ json problems_of(const NodeStatus& status) {
         problems.push_back(fmt::format("device {}, shard {}: {}", device.path, shard.id, shard.health));
       }
       if (shard.damaged_pages > 0) {
-        problems.push_back(fmt::format("device {}, shard {}: {} damaged pages, see 'cairn check scrub --status'",
+        problems.push_back(fmt::format("device {}, shard {}: {} corrupt pages, see 'cairn check scrub --status'",
                                        device.path, shard.id, shard.damaged_pages));
       }
     }
@@ -87,8 +87,8 @@ json warnings_of(const NodeStatus& status) {
   json warnings = json::array();
   if (status.store.nearly_full) {
     warnings.push_back(
-        "the disk of the data directory is nearly full: small objects take 64 KiB each of a device until there is more "
-        "room");
+        "the file system of the data directory is nearly full: until space is freed there, each small object takes 64 "
+        "KiB on a device");
   }
   for (const auto& device : status.devices) {
     uint64_t used = 0;
@@ -98,8 +98,8 @@ json warnings_of(const NodeStatus& status) {
       usable += shard.total_bytes - std::min(shard.total_bytes, shard.reserve_bytes);
     }
     if (usable == 0 || used * 100 < usable * 80) continue;
-    warnings.push_back(fmt::format("device {}: {} % of its space is in use: delete something or add a device",
-                                   device.path, used * 100 / usable));
+    warnings.push_back(fmt::format("device {}: {} % of its space is in use: delete data or add a device", device.path,
+                                   used * 100 / usable));
   }
   return warnings;
 }

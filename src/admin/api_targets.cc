@@ -52,7 +52,7 @@ Response respond_with_target(const Result<void>& changed, const block::Catalog& 
   if (!changed) return error_response(changed.error());
   const auto target = catalog.targets.find(name);
   if (target == catalog.targets.end()) {
-    return error_response(Error(Errc::not_found, fmt::format("target '{}' has been removed meanwhile", name)));
+    return error_response(Error(Errc::not_found, fmt::format("target '{}' was removed during the request", name)));
   }
   return json_response(target_json(target->second, catalog), status);
 }
@@ -61,16 +61,18 @@ Response respond_with_target(const Result<void>& changed, const block::Catalog& 
 Result<void> check_secrets(std::string_view host, std::string_view secret, std::string_view target_secret) {
   if (secret.empty() && target_secret.empty()) return {};
   if (secret.empty()) {
-    return Error(Errc::invalid_argument, "the target proves itself only to a host that does: give that a secret, too");
+    return Error(Errc::invalid_argument, "a target secret (mutual authentication) requires a host secret; set both");
   }
   if (secret == target_secret) {
-    return Error(Errc::invalid_argument, "give host and target different secrets, or one's proof does for the other");
+    return Error(Errc::invalid_argument,
+                 "the host secret and the target secret must differ, to prevent reflection attacks");
   }
   if (!host.starts_with("nqn.")) {
     // RFC 7143 section 9.2.1: a shorter one can be guessed from a login that was overheard.
     const auto is_short = [](std::string_view text) { return !text.empty() && text.size() < kMinChapBytes; };
     if (!is_short(secret) && !is_short(target_secret)) return {};
-    return Error(Errc::invalid_argument, fmt::format("a secret for iSCSI has at least {} characters", kMinChapBytes));
+    return Error(Errc::invalid_argument,
+                 fmt::format("an iSCSI secret must have at least {} characters", kMinChapBytes));
   }
   TRY(nvmf::DhchapKey::parse(secret));
   if (!target_secret.empty()) {
@@ -82,7 +84,8 @@ Result<void> check_secrets(std::string_view host, std::string_view secret, std::
 // Empty: none.
 Result<void> check_tls_key(std::string_view host, std::string_view key) {
   if (key.empty()) return {};
-  if (!host.starts_with("nqn.")) return Error(Errc::invalid_argument, "only NVMe hosts (nqn....) have TLS keys");
+  if (!host.starts_with("nqn."))
+    return Error(Errc::invalid_argument, "TLS keys are supported only for NVMe hosts (nqn....)");
   TRY(nvmf::TlsKey::parse(key));
   return {};
 }

@@ -49,7 +49,7 @@ struct SnapshotName {
 Result<SnapshotName> parse_snapshot(std::string_view text) {
   const size_t at = text.find('@');
   if (at == std::string_view::npos) {
-    return Error(Errc::invalid_argument, fmt::format("'{}' is no snapshot: write VOLUME@SNAPSHOT", text));
+    return Error(Errc::invalid_argument, fmt::format("'{}' is not a snapshot name: use VOLUME@SNAPSHOT", text));
   }
   return SnapshotName{std::string(text.substr(0, at)), std::string(text.substr(at + 1))};
 }
@@ -64,7 +64,7 @@ Result<block::VolumeManager::NewVolume> parse_new_volume(const Request& request)
   TRY(const std::string source, text_member(body, "source", kMaxNameBytes));
   if (!source.empty()) {
     if (body.contains("block_bytes")) {
-      return Error(Errc::invalid_argument, "a clone has blocks of its source's size: leave out 'block_bytes'");
+      return Error(Errc::invalid_argument, "a clone inherits the block size of its source: omit 'block_bytes'");
     }
     TRY(auto snapshot, parse_snapshot(source));
     wanted.source_volume = std::move(snapshot.volume);

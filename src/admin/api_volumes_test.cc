@@ -156,12 +156,12 @@ TEST_F(VolumeApiTest, SecretsThatCantWorkAreRefused) {
     const json body{{"host", host}, {"secret", secret}, {"target_secret", target_secret}};
     return call("POST", "/v1/targets/default/admit", body.dump());
   };
-  EXPECT_THAT(admit("iqn.host", "open sesame!", "open sesame!").body, HasSubstr("different secrets"));
-  EXPECT_THAT(admit("iqn.host", "", "open sesame!").body, HasSubstr("give that a secret, too"));
+  EXPECT_THAT(admit("iqn.host", "open sesame!", "open sesame!").body, HasSubstr("must differ"));
+  EXPECT_THAT(admit("iqn.host", "", "open sesame!").body, HasSubstr("requires a host secret"));
   EXPECT_THAT(admit("iqn.host", "open sesame", "").body, HasSubstr("at least 12 characters"));
   EXPECT_THAT(admit("iqn.host", "open sesame!", "close").body, HasSubstr("at least 12 characters"));
-  EXPECT_THAT(admit("nqn.host", "open sesame!", "").body, HasSubstr("looks like DHHC-1:01:BASE64:"));
-  EXPECT_THAT(admit("nqn.host", key, "open sesame!").body, HasSubstr("looks like DHHC-1:01:BASE64:"));
+  EXPECT_THAT(admit("nqn.host", "open sesame!", "").body, HasSubstr("must have the form DHHC-1:01:BASE64:"));
+  EXPECT_THAT(admit("nqn.host", key, "open sesame!").body, HasSubstr("must have the form DHHC-1:01:BASE64:"));
   EXPECT_EQ(get("/v1/targets")["targets"][0]["hosts"], json::array());
   EXPECT_EQ(outcome(admit("iqn.host", "open sesame!", "close sesame")), "200 ");
   EXPECT_EQ(outcome(admit("nqn.host", key, "")), "200 ");
@@ -173,10 +173,10 @@ TEST_F(VolumeApiTest, TlsKeysAreCheckedAndKept) {
   const auto admit = [&](const char* host, const std::string& tls_key) {
     return call("POST", "/v1/targets/default/admit", json{{"host", host}, {"tls_key", tls_key}}.dump());
   };
-  EXPECT_THAT(admit("nqn.host", "secret").body, HasSubstr("looks like NVMeTLSkey-1:01:BASE64:"));
+  EXPECT_THAT(admit("nqn.host", "secret").body, HasSubstr("must have the form NVMeTLSkey-1:01:BASE64:"));
   std::string typo = key;
   typo[20] = 'x';
-  EXPECT_THAT(admit("nqn.host", typo).body, HasSubstr("a character was lost or changed"));
+  EXPECT_THAT(admit("nqn.host", typo).body, HasSubstr("a character is missing or mistyped"));
   EXPECT_EQ(outcome(admit("iqn.host", key)), "400 invalid_argument");
   const Response admitted = admit("nqn.host", key);
   EXPECT_EQ(outcome(admitted), "200 ");

@@ -24,7 +24,7 @@ class LogGate {
     }
     next_ = now + seconds(1);
     const uint64_t left_out = std::exchange(left_out_, 0);
-    return left_out == 0 ? std::string() : fmt::format(" ({} more of late)", left_out);
+    return left_out == 0 ? std::string() : fmt::format(" ({} similar messages suppressed)", left_out);
   }
 
  private:

@@ -127,7 +127,7 @@ Result<uint64_t> parse_size(std::string_view text) {
   const auto factor = quantity ? size_factor(quantity->suffix) : std::nullopt;
   if (!factor) {
     return Error(Errc::invalid_argument,
-                 fmt::format("'{}' is not a size; write for example 4096, 64KiB or 1.5TiB", text));
+                 fmt::format("'{}' is not a size; use for example 4096, 64KiB or 1.5TiB", text));
   }
   const auto value = scale(*quantity, *factor);
   if (!value) return Error(Errc::invalid_argument, fmt::format("'{}' is larger than 16 EiB", text));
@@ -152,7 +152,7 @@ Result<Duration> parse_duration(std::string_view text) {
   const auto factor = quantity ? time_factor(quantity->suffix) : std::nullopt;
   if (!factor) {
     return Error(Errc::invalid_argument,
-                 fmt::format("'{}' is not a duration; write for example 250ms, 30s, 5m or 12h", text));
+                 fmt::format("'{}' is not a duration; use for example 250ms, 30s, 5m or 12h", text));
   }
   const auto value = scale(*quantity, *factor);
   if (!value || *value > INT64_MAX) return Error(Errc::invalid_argument, fmt::format("'{}' is too long", text));

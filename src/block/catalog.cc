@@ -21,17 +21,17 @@ Id128 place_of(const ReservationRecord& reservation) { return reservation.volume
 Result<void> check(const Catalog& catalog) {
   for (const auto& [name, volume] : catalog.volumes) {
     if (!catalog.layers.contains(volume.layer))
-      return Error(Errc::corrupt, "the data of volume " + name + " is unknown");
+      return Error(Errc::corrupt, "the data layer of volume " + name + " is missing from the catalog");
   }
   for (const auto& [key, snapshot] : catalog.snapshots) {
     const VolumeRecord* volume = catalog.find(snapshot.volume);
     if (volume == nullptr || !catalog.layers.contains({volume->layer.family, snapshot.layer})) {
-      return Error(Errc::corrupt, "the data of snapshot " + snapshot.name + " is unknown");
+      return Error(Errc::corrupt, "the data layer of snapshot " + snapshot.name + " is missing from the catalog");
     }
   }
   for (const auto& [id, layer] : catalog.layers) {
     if (layer.parent != 0 && !catalog.layers.contains({id.family, layer.parent})) {
-      return Error(Errc::corrupt, "a layer of a volume lacks the one below it");
+      return Error(Errc::corrupt, "the parent of a volume layer is missing from the catalog");
     }
   }
   return {};

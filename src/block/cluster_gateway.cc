@@ -152,7 +152,7 @@ Task<void> ClusterGateway::watch() {
     if (ending_) {
       // close() has taken over.
     } else if (const std::string why = why_end(roster, was_listed); !why.empty()) {
-      LOG(warn, "gateway {} disconnects its hosts and joins again: {}", own_.number, why);
+      LOG(warn, "gateway {} is disconnecting its hosts and rejoining: {}", own_.number, why);
       co_await end_session();
     } else {
       contact_ = std::max(contact_, roster ? read_at : std::min(read_at, renewer_.quorum_contact()));

@@ -99,7 +99,7 @@ Task<bool> ClusterManager::hold_term(ManagerRecord record) {
   const CancelToken token = term->scope.token();
   term_ = term;
   term->survivor = view_->survivor;
-  LOG(info, "this node manages the volumes, in epoch {}", record.epoch);
+  LOG(info, "this node is now the volume manager, in epoch {}", record.epoch);
   term->scope.spawn(&ClusterManager::begin_term, this, term.get());
   while (co_await loop.sleep(kManagerTick, token) && (!term->loaded || volumes_->known())) {
     // Silence counts only while the manager itself runs and is connected, or it would revoke everybody on its return.
@@ -121,7 +121,7 @@ Task<bool> ClusterManager::hold_term(ManagerRecord record) {
   }
   term->changed.set();
   term->changed.reset();
-  if (!scope_.token().cancelled()) LOG(info, "this node no longer manages the volumes");
+  if (!scope_.token().cancelled()) LOG(info, "this node is no longer the volume manager");
   term_.reset();
   term_ended_.set();
   term_ended_.reset();
@@ -140,7 +140,8 @@ void ClusterManager::count_silence(Term& term) {
 Task<Result<void>> ClusterManager::load(Term* term) {
   const client::CallContext call = call_within(kLoadTimeout, term->scope.token());
   CO_TRY(const Roster roster, co_await Roster::load(context_.client, call));
-  if (roster.manager != term->record) co_return Error(Errc::unavailable, "another node has been elected since");
+  if (roster.manager != term->record)
+    co_return Error(Errc::unavailable, "another node has been elected volume manager");
   // Hosts see no change of their paths for gateways that rejoin.
   Paths paths = view_->paths;
   for (const auto& [number, gateway] : view_->paths.gateways()) {
@@ -160,7 +161,7 @@ Task<Result<void>> ClusterManager::load(Term* term) {
 Task<void> ClusterManager::begin_term(Term* term) {
   const CancelToken token = term->scope.token();
   if (auto loaded = co_await load(term); !loaded) {
-    if (!token.cancelled()) LOG(warn, "this node can't manage the volumes: {}", loaded.error().to_string());
+    if (!token.cancelled()) LOG(warn, "this node can't become the volume manager: {}", loaded.error().to_string());
     term->scope.cancel();
     co_return;
   }

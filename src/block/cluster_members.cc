@@ -27,7 +27,7 @@ constexpr Duration kMaxStepTime = seconds(60);
 // No record has this key.
 constexpr const char* kFlushKey = "gw/flush";
 
-Error not_managing() { return {Errc::unavailable, "this node doesn't manage the volumes"}; }
+Error not_managing() { return {Errc::unavailable, "this node is not the volume manager"}; }
 Error session_revoked() { return {Errc::unavailable, "the gateway's session has been revoked"}; }
 
 // The message of condition_failed is the condition's index.
@@ -161,7 +161,7 @@ Task<Result<void>> ClusterManager::list_session(Term* term, SessionRecord record
       co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
   if (failed_at(stored, 1)) {
     co_return Error(Errc::condition_failed,
-                    fmt::format("gateway {} has been removed: start it again to get a new number", record.gateway));
+                    fmt::format("gateway {} has been removed: restart it to get a new number", record.gateway));
   }
   if (stored.code() != Errc::condition_failed) co_return stored;
   // Deposed, or a delayed batch has stored a session that this term doesn't know. The next term reads the roster anew.
@@ -251,7 +251,8 @@ ClusterManager::Reply<methods::VolumesReserve> ClusterManager::reserve(srpc::Cal
                                                                        Request<methods::VolumesReserve> request) {
   CO_TRY(VolumeReservation wanted, decode_reservation(replica::metadata_bytes(request.data)));
   CO_TRY(const auto member, find_member(request.meta.session));
-  if (request.meta.attempt <= member->last_attempt) co_return Error(Errc::busy, "a later attempt has come first");
+  if (request.meta.attempt <= member->last_attempt)
+    co_return Error(Errc::busy, "the request was superseded by a later attempt");
   member->last_attempt = request.meta.attempt;
   kv::Mutation receipt{receipt_key(member->record.gateway), control::id_bytes(request.meta.command)};
   const client::CallContext context{.deadline = call.deadline, .cancel = member->joining.token()};
@@ -271,7 +272,7 @@ ClusterManager::Reply<methods::VolumesLeave> ClusterManager::leave(srpc::CallCon
   CO_TRY(const auto member, find_member(request.meta));
   const std::shared_ptr<Term> term = term_;
   const uint16_t number = member->record.gateway;
-  LOG(info, "gateway {} leaves", number);
+  LOG(info, "gateway {} is leaving", number);
   member->lease_over = true;
   member->dropped.set();
   // It may be the manager's own node, which stops next.

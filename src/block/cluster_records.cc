@@ -65,7 +65,7 @@ Task<Result<Roster>> Roster::load(client::Client& client, client::CallContext co
   const std::string prefix = ManagerRecord::key();
   const kv::ScanOptions all{.begin = prefix, .end = prefix + '~'};
   CO_TRY(const kv::ScanResult found, co_await client.kv_scan(client.system_group(), all, context));
-  if (found.more) co_return Error(Errc::corrupt, "the roster of gateways has too many records");
+  if (found.more) co_return Error(Errc::corrupt, "the gateway list has too many records");
   Roster roster;
   for (const auto& [key, value] : found.items) {
     if (key == prefix) {

@@ -33,11 +33,14 @@ bool Target::keeps(std::string_view host, Origin from, const Target& before) con
 }
 
 std::string Target::refusal(std::string_view host, Origin from) const {
-  if (needs_tls(host)) return fmt::format("target {} has a TLS key for it, and it comes without TLS", name);
-  if (from != Origin::foreign) return fmt::format("target {0} isn't for it: cairn target admit {0} HOST", name);
+  if (needs_tls(host))
+    return fmt::format("target {} requires TLS for this host, but the host connected without TLS", name);
+  if (from != Origin::foreign)
+    return fmt::format("the host is not on the access list of target {0}; allow it with: cairn target admit {0} HOST",
+                       name);
   return fmt::format(
-      "from another machine only hosts with a secret may use target {0}: cairn target admit {0} HOST --new-secret, or "
-      "open its network with volumes.open_networks",
+      "remote hosts need a secret to use target {0}: run cairn target admit {0} HOST --new-secret, or add the host's "
+      "network to volumes.open_networks",
       name);
 }
 

@@ -34,7 +34,7 @@ TEST(Target, AdmitsByNameOriginAndSecret) {
     EXPECT_EQ(c.target.admits(c.host, Origin::foreign), c.foreign);
     EXPECT_EQ(c.target.admits(c.host, Origin::keyed), c.keyed);
   }
-  EXPECT_THAT(closed.refusal("key", Origin::foreign), HasSubstr("comes without TLS"));
+  EXPECT_THAT(closed.refusal("key", Origin::foreign), HasSubstr("connected without TLS"));
   EXPECT_THAT(closed.refusal("named", Origin::foreign), HasSubstr("cairn target admit closed HOST --new-secret"));
   EXPECT_THAT(closed.refusal("anybody", Origin::trusted), HasSubstr("cairn target admit closed HOST"));
 }

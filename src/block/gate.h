@@ -41,7 +41,7 @@ class Gate {
     // Errors: the token's reason, unavailable: the gate is barred.
     Task<Result<void>> wait(CancelToken token) {
       while (!gate_.opened_.is_set()) {
-        if (gate_.barred_) co_return Error(Errc::unavailable, "the volume can't be reached now");
+        if (gate_.barred_) co_return Error(Errc::unavailable, "the volume is temporarily unavailable");
         CO_TRY(co_await gate_.opened_.wait(token));
       }
       enter();

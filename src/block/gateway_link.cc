@@ -48,7 +48,8 @@ Task<Result<GatewayLink::Place>> GatewayLink::find_place(Id128 gateway, Time dea
   if (!reply) co_return std::move(reply).error();
   Place place{.number = reply->meta.number};
   CO_TRY(place.map, control::ClusterMap::decode(replica::metadata_bytes(reply->data)));
-  if (place.number == 0 || place.number > Paths::kMostGateways) co_return Error(Errc::protocol_error, "no number");
+  if (place.number == 0 || place.number > Paths::kMostGateways)
+    co_return Error(Errc::protocol_error, "the node assigned an invalid gateway number");
   co_return place;
 }
 
@@ -76,7 +77,8 @@ Task<void> GatewayLink::run(Id128 gateway, Gateway own) {
       channel_.reset();
       said = Errc::ok;
       const bool leaves = scope_.token().cancelled();
-      if (!leaves) LOG(warn, "the node at {} is lost: {}", context_.node.address, ended.error().to_string());
+      if (!leaves)
+        LOG(warn, "lost the connection to the node at {}: {}", context_.node.address, ended.error().to_string());
       co_await context_.reactors.lose();
       // So that hosts are told at once.
       if (leaves)
@@ -84,7 +86,7 @@ Task<void> GatewayLink::run(Id128 gateway, Gateway own) {
     } else if (joined.code() == Errc::unsupported && context_.on_cluster) {
       context_.on_cluster();
     } else if (std::exchange(said, joined.code()) != joined.code() && !scope_.token().cancelled()) {
-      LOG(warn, "can't join the node at {}, and go on trying: {}", context_.node.address, joined.error().to_string());
+      LOG(warn, "can't join the node at {}; retrying: {}", context_.node.address, joined.error().to_string());
     }
     co_await channel->close();
   }
@@ -179,7 +181,7 @@ Task<Result<std::string>> GatewayLink::do_step(StepKind kind, std::string about,
 
 Task<Result<void>> GatewayLink::reserve(Id128 volume, ReservationCommand command, Time deadline) {
   const auto channel = channel_;
-  if (channel == nullptr) co_return Error(Errc::unavailable, "the node can't be reached now");
+  if (channel == nullptr) co_return Error(Errc::unavailable, "the node is unreachable");
   srpc::Message<srpc::None> request;
   const std::string bytes = encode_reservation({.volume = volume, .command = std::move(command)});
   CO_TRY(request.data, co_await replica::metadata_chain(&context_.pool, bytes, mem::Purpose::internal, scope_.token()));
@@ -191,7 +193,7 @@ Task<Result<void>> GatewayLink::reserve(Id128 volume, ReservationCommand command
 
 Task<Result<void>> GatewayLink::join_family(Id128 volume, Id128 relative, Time deadline) {
   const auto channel = channel_;
-  if (channel == nullptr) co_return Error(Errc::unavailable, "the node can't be reached now");
+  if (channel == nullptr) co_return Error(Errc::unavailable, "the node is unreachable");
   CO_TRY(co_await channel->call<methods::GatewayFamily>({.meta = {.volume = volume, .relative = relative}},
                                                         {.deadline = deadline, .cancel = scope_.token()}));
   co_return Result<void>{};

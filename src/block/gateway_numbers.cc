@@ -42,9 +42,11 @@ Task<Result<uint16_t>> number_of_gateway(client::Client& client, Id128 gateway, 
       }
     }
     if (free == 0) {
-      co_return Error(Errc::no_space, fmt::format("there are {} gateways already: remove one that isn't used any more "
-                                                  "(cairn gateway list, cairn gateway remove)",
-                                                  Paths::kMostGateways));
+      co_return Error(
+          Errc::no_space,
+          fmt::format(
+              "the limit of {} gateways is reached: remove an unused one (cairn gateway list, cairn gateway remove)",
+              Paths::kMostGateways));
     }
     kv::Batch batch{.conditions = {{.key = gateway_number_key(free), .kind = kv::Condition::Kind::absent}},
                     .mutations = {{gateway_number_key(free), control::id_bytes(gateway)}}};
@@ -76,7 +78,8 @@ Task<Result<void>> forget_gateways(client::Client& client, std::vector<Id128> ga
   }
   if (batch.mutations.empty()) co_return Result<void>{};
   auto done = co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
-  if (done.code() == Errc::condition_failed) co_return Error(Errc::busy, "the gateway numbers have changed meanwhile");
+  if (done.code() == Errc::condition_failed)
+    co_return Error(Errc::busy, "the gateway numbers were changed concurrently");
   co_return done;
 }
 

@@ -20,7 +20,7 @@ constexpr Duration kHostsKept = seconds(5);
 constexpr Duration kLook = milliseconds(250);
 constexpr Duration kIntroduction = seconds(30);
 
-Error not_open() { return Error(Errc::unavailable, "the node's volumes aren't served yet: try again"); }
+Error not_open() { return Error(Errc::unavailable, "the node is not serving volumes yet: try again"); }
 
 }  // namespace
 
@@ -44,7 +44,8 @@ Task<void> GatewayService::close() {
 
 Result<std::shared_ptr<GatewayService::Session>> GatewayService::find(Id128 client) {
   const auto found = sessions_.find(client);
-  if (found == sessions_.end()) return Error(Errc::not_found, "this gateway hasn't joined, or counts as gone");
+  if (found == sessions_.end())
+    return Error(Errc::not_found, "this gateway has not joined, or its session has expired");
   return found->second;
 }
 
@@ -70,12 +71,12 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
   if (manager_ == nullptr) co_return not_open();
   // Its hosts know it by that.
   if (gateway.number != number) {
-    co_return Error(Errc::condition_failed, fmt::format("it isn't gateway {} any more but {}, since it was removed: "
-                                                        "start it again",
-                                                        gateway.number, number));
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format("gateway {} was removed and has been assigned the number {}: restart it", gateway.number, number));
   }
   if (context.client_id.is_zero() || sessions_.contains(context.client_id) || !srpc::is_limited(request.meta.client)) {
-    co_return Error(Errc::invalid_argument, "each time a gateway joins it needs new names");
+    co_return Error(Errc::invalid_argument, "a gateway must use new client ids each time it joins");
   }
   // What it was before must have ended: it has forgotten what it was told.
   const auto earlier = [&] {
@@ -87,7 +88,7 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
     CO_TRY(co_await gone_.wait(context.cancel));
   }
   if (manager_ == nullptr) co_return not_open();
-  LOG(info, "gateway {} of {} joins: NVMe {}, iSCSI {}", gateway.number, context.peer,
+  LOG(info, "gateway {} of {} joined: NVMe {}, iSCSI {}", gateway.number, context.peer,
       gateway.nvmf.empty() ? "off" : gateway.nvmf, gateway.iscsi.empty() ? "off" : gateway.iscsi);
   auto& session = sessions_[context.client_id];
   session = std::make_shared<Session>(context_.loop, std::move(gateway), request.meta.client);
@@ -105,7 +106,7 @@ Task<void> GatewayService::introduce(Session* session, bool anew) {
   const auto added = co_await manager.add_gateway(
       remote.gateway(), &remote, {.deadline = context_.loop.now() + kIntroduction, .cancel = scope_.token()});
   if (added) co_return;
-  LOG(warn, "gateway {} can't be told what there is, and has to join again: {}", remote.gateway().number,
+  LOG(warn, "can't send the volume catalog to gateway {}, so it must rejoin: {}", remote.gateway().number,
       added.error().to_string());
   remote.fail();
 }
@@ -119,9 +120,9 @@ Task<void> GatewayService::watch(Id128 client, Session* session) {
     if (std::exchange(due, remote.due()) != remote.due()) co_await context_.serve_until(session->client, remote.due());
   }
   if (session->leaves) {
-    LOG(info, "gateway {} leaves", number);
+    LOG(info, "gateway {} is leaving", number);
   } else if (!scope_.token().cancelled()) {
-    LOG(warn, "gateway {} is gone{}", number, remote.failed() ? "" : ": nothing is heard of it");
+    LOG(warn, "gateway {} is disconnected{}", number, remote.failed() ? "" : ": its session timed out");
   }
   // Also when the node stops: a change that is under way relies on it.
   co_await context_.expel(session->client);
@@ -146,7 +147,7 @@ Task<void> GatewayService::release_later(uint16_t number) {
 GatewayService::Reply<methods::GatewayNext> GatewayService::next(srpc::CallContext& context,
                                                                  Request<methods::GatewayNext> request) {
   CO_TRY(const std::shared_ptr<Session> session, find(context.client_id));
-  if (session->remote.failed()) co_return Error(Errc::not_found, "this gateway counts as gone: it has to join again");
+  if (session->remote.failed()) co_return Error(Errc::not_found, "this gateway's session has expired: it must rejoin");
   if (request.meta.begun != 0) {
     session->remote.hear();
     co_return srpc::Message<methods::GatewayNextReply>();

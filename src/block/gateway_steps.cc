@@ -36,7 +36,7 @@ Task<Result<StepResult>> perform_step(VolumeHosts* hosts, methods::StepKind kind
       break;
     }
     default:
-      co_return Error(Errc::unsupported, "the node asks for something that this release doesn't know");
+      co_return Error(Errc::unsupported, "the node sent a request that this release does not support");
   }
   co_return result;
 }

@@ -19,12 +19,12 @@ constexpr size_t kPieceBytes = size_t{1} << 20;
 // More than a volume can have.
 constexpr int kMostLayers = 4096;
 
-constexpr std::string_view kUpdate = "what has changed in the catalog";
+constexpr std::string_view kUpdate = "a catalog update";
 constexpr std::string_view kVolumes = "a list of volumes";
 constexpr std::string_view kReservation = "a reservation";
-constexpr std::string_view kActivities = "what has been done with volumes";
+constexpr std::string_view kActivities = "a volume activity report";
 
-Error malformed(std::string_view what) { return Error(Errc::corrupt, fmt::format("{} can't be read", what)); }
+Error malformed(std::string_view what) { return Error(Errc::corrupt, fmt::format("can't decode {}", what)); }
 
 template <typename Message>
 Result<Message> parse(std::string_view what, std::string_view bytes) {
@@ -162,7 +162,7 @@ Result<bool> decode_update(std::string_view bytes, HostUpdate& update) {
   }
   for (const proto::ReservationNotice& notice : in.notices()) {
     if (notice.kind() > static_cast<uint32_t>(ReservationNotice::Kind::reset)) {
-      return malformed("news of a reservation");
+      return malformed("a reservation update");
     }
     update.news.notices.push_back({static_cast<ReservationNotice::Kind>(notice.kind()), notice.host()});
   }

@@ -30,7 +30,7 @@ Task<void> LayerCleaner::run(CancelToken token) {
     // The youngest first: those without children need no clones.
     if (auto cleaned = co_await clean(*layers.rbegin(), token); !cleaned) {
       if (token.cancelled()) co_return;
-      LOG(warn, "the space of a deleted volume or snapshot isn't free yet, trying again in 10 s: {}",
+      LOG(warn, "can't free the space of a deleted volume or snapshot; retrying in 10 s: {}",
           cleaned.error().to_string());
       (void)co_await loop_.sleep(kPauseAfterFailedCleaning, token);
     }

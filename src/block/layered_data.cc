@@ -17,8 +17,9 @@ namespace {
 constexpr uint32_t kFewChunks = 16;
 
 Error lost() {
-  return {Errc::corrupt,
-          "what the volume had here may have been lost with a device: `cairn volume accept-loss` takes what is left"};
+  return {
+      Errc::corrupt,
+      "this range of the volume may have been lost with a device: run `cairn volume accept-loss` to read it as zeroes"};
 }
 
 }  // namespace

@@ -156,7 +156,7 @@ Task<Result<void>> LeasedClient::change(Attempt attempt, Repeat repeat, CallCont
     }
     if (context.cancel.cancelled()) co_return Error(context.cancel.reason());
     if (context.abandoned.cancelled() && loop_.now() >= stuck_at) {
-      co_return in_doubt ? outcome_lost() : Error(Errc::unavailable, "the host has given up this write");
+      co_return in_doubt ? outcome_lost() : Error(Errc::unavailable, "the host has aborted this write");
     }
     const Id128 name = lease_.name;
     const std::shared_ptr<CancelSource> lapse = lapse_;

@@ -17,7 +17,7 @@ constexpr uint64_t kMostBytes = uint64_t{1} << 40;
 Result<void> check_rate(std::string_view what, uint64_t rate, uint64_t burst, uint64_t least, uint64_t most) {
   if (rate == 0) {
     if (burst == 0) return {};
-    return Error(Errc::invalid_argument, fmt::format("a burst of {} needs a limit that it goes beyond", what));
+    return Error(Errc::invalid_argument, fmt::format("a burst limit for {} requires a base limit", what));
   }
   if (rate < least || rate > most) {
     return Error(Errc::invalid_argument,
@@ -25,7 +25,7 @@ Result<void> check_rate(std::string_view what, uint64_t rate, uint64_t burst, ui
   }
   if (burst != 0 && (burst < rate || burst > most)) {
     return Error(Errc::invalid_argument,
-                 fmt::format("the burst of {} must be from the limit, {}, to {}", what, rate, most));
+                 fmt::format("the burst limit for {} must be between the base limit ({}) and {}", what, rate, most));
   }
   return {};
 }

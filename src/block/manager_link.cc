@@ -48,7 +48,7 @@ methods::WireSession ClusterGateway::wire_session() const {
 void ClusterGateway::note_problem(const Error& error) {
   const bool is_new = !problem_ || problem_->code() != error.code();
   problem_ = error;
-  if (is_new && !worth_repeating(error.code())) LOG(warn, "volumes aren't served here: {}", error.message());
+  if (is_new && !worth_repeating(error.code())) LOG(warn, "this node is not serving volumes: {}", error.message());
 }
 
 Task<void> ClusterGateway::follow_managers() {

@@ -49,7 +49,7 @@ Task<Result<void>> check_empty(client::Client& client, LayerRecord layer, client
   for (const engine::GroupId group : client.all_groups()) {
     CO_TRY(const auto next, co_await client.chunk_list(group, before(layer.id, 0), 1, context));
     if ((!next.empty() && LayerId::of_chunk(next.front()) == layer.id) || client.lost_chunks(group) > layer.since) {
-      co_return Error(Errc::condition_failed, "the volume has data");
+      co_return Error(Errc::condition_failed, "the volume already contains data");
     }
   }
   co_return Result<void>{};

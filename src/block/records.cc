@@ -65,7 +65,7 @@ Result<VolumeRecord> VolumeRecord::decode(std::string_view bytes) {
   TRY(out.id, parse_id(in.id(), kWhat));
   if (!is_size(out.bytes, out.block_bytes) || out.layer.family > kMaxFamily || out.layer.number == 0 ||
       !check(out.limits)) {
-    return Error(Errc::corrupt, fmt::format("{}: values that can't be", kWhat));
+    return Error(Errc::corrupt, fmt::format("{}: invalid field values", kWhat));
   }
   return out;
 }
@@ -89,7 +89,7 @@ Result<SnapshotRecord> SnapshotRecord::decode(std::string_view bytes) {
       .name = in.name(), .layer = in.layer(), .bytes = in.bytes(), .created_unix_ns = in.created_unix_ns()};
   TRY(out.volume, parse_id(in.volume(), kWhat));
   if (out.layer == 0 || out.bytes == 0 || out.bytes > kMaxVolumeBytes) {
-    return Error(Errc::corrupt, fmt::format("{}: values that can't be", kWhat));
+    return Error(Errc::corrupt, fmt::format("{}: invalid field values", kWhat));
   }
   return out;
 }
@@ -117,7 +117,7 @@ Result<LayerRecord> LayerRecord::decode(std::string_view bytes) {
   const LayerRecord out{.id = {in.family(), in.number()}, .parent = in.parent(), .since = in.since()};
   // Parents are older: so nobody is their own ancestor.
   if (out.id.family > kMaxFamily || out.parent >= out.id.number) {
-    return Error(Errc::corrupt, fmt::format("{}: values that can't be", kWhat));
+    return Error(Errc::corrupt, fmt::format("{}: invalid field values", kWhat));
   }
   return out;
 }
@@ -148,7 +148,7 @@ Result<TargetRecord> TargetRecord::decode(std::string_view bytes) {
   TRY(out.id, parse_id(in.id(), kWhat));
   for (const proto::Member& member : in.members()) {
     TRY(const Id128 volume, parse_id(member.volume(), kWhat));
-    if (member.number() == 0) return Error(Errc::corrupt, fmt::format("{}: a volume without a number", kWhat));
+    if (member.number() == 0) return Error(Errc::corrupt, fmt::format("{}: a volume has no namespace number", kWhat));
     out.members.emplace(member.number(), volume);
   }
   for (const proto::Host& host : in.hosts()) {
@@ -177,7 +177,7 @@ Result<ReservationRecord> ReservationRecord::decode(std::string_view key, std::s
   constexpr std::string_view kWhat = "a record of reservations";
   TRY(const auto in, unseal<proto::Reservations>(RecordType::reservations, kWhat, bytes));
   if (in.type() > static_cast<uint32_t>(ReservationType::exclusive_access_all)) {
-    return Error(Errc::corrupt, fmt::format("{}: values that can't be", kWhat));
+    return Error(Errc::corrupt, fmt::format("{}: invalid field values", kWhat));
   }
   TRY(const Id128 volume, parse_id(key.substr(3), kWhat));
   ReservationRecord out{.volume = volume,
@@ -206,7 +206,7 @@ Result<Record> decode_record(std::string_view key, std::string_view bytes) {
   if (kind == "vl/") return LayerRecord::decode(bytes);
   if (kind == "vt/") return TargetRecord::decode(bytes);
   if (kind == "vr/") return ReservationRecord::decode(key, bytes);
-  return Error(Errc::unsupported, "a record of volumes of a kind that this release doesn't know");
+  return Error(Errc::unsupported, "the volume catalog has a record type that this release does not support");
 }
 
 }  // namespace cairn::block

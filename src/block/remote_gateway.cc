@@ -49,7 +49,7 @@ Task<Result<RemoteGateway::Step>> RemoteGateway::next(uint64_t done, Result<std:
   Deadline until(loop_, loop_.now() + wait, cancel);
   while (!ended_ && step_.kind == StepKind::none && co_await asked_.wait(until.token())) {
   }
-  if (ended_) co_return Error(Errc::not_found, "this gateway counts as gone: it has to join again");
+  if (ended_) co_return Error(Errc::not_found, "this gateway's session has expired: it must rejoin");
   if (cancel.cancelled()) {
     due_ = std::min(due_, loop_.now() + kReturn);
   } else {
@@ -85,7 +85,7 @@ Task<void> RemoteGateway::command(StepKind kind, std::string about) {
   const bool waits = commands_ == Commands::wait_for_fence;
   const auto done = co_await ask(kind, std::move(about), waits ? Time::never() : loop_.now() + kCommandTime);
   if (done || done.code() == Errc::closed) co_return;
-  LOG(warn, "gateway {} doesn't follow and has to join again: {}", gateway_.number, done.error().to_string());
+  LOG(warn, "gateway {} failed to apply an update and must rejoin: {}", gateway_.number, done.error().to_string());
   failed_ = true;
   while (waits && !ended_) (void)co_await asked_.wait();
 }

@@ -103,7 +103,7 @@ class Step {
   }
 
   Result<void> reserve() {
-    if (command_.type == Type::none) return Error(Errc::invalid_argument, "a reservation needs a type");
+    if (command_.type == Type::none) return Error(Errc::invalid_argument, "the reservation type is missing");
     if (state().type != Type::none) {
       if (!state().holds(command_.host) || state().type != command_.type) return conflict();
       return {};
@@ -114,7 +114,7 @@ class Step {
 
   Result<void> release() {
     if (!state().holds(command_.host)) return {};
-    if (state().type != command_.type) return Error(Errc::invalid_argument, "the reservation is of another type");
+    if (state().type != command_.type) return Error(Errc::invalid_argument, "the reservation has a different type");
     end_reservation();
     return {};
   }
@@ -128,13 +128,14 @@ class Step {
 
   Result<void> preempt() {
     const bool all = is_held_by_all(state().type);
-    if (command_.victim == 0 && !all) return Error(Errc::invalid_argument, "whose key is 0 can't be preempted");
+    if (command_.victim == 0 && !all) return Error(Errc::invalid_argument, "reservation key 0 can't be preempted");
     const auto is_victim = [&](const Registrant& r) {
       return r.host != command_.host && (command_.victim == 0 || r.key == command_.victim);
     };
     const Registrant* holder = state().find(state().holder);
     const bool takes_over = all ? command_.victim == 0 : holder != nullptr && holder->key == command_.victim;
-    if (takes_over && command_.type == Type::none) return Error(Errc::invalid_argument, "a reservation needs a type");
+    if (takes_over && command_.type == Type::none)
+      return Error(Errc::invalid_argument, "the reservation type is missing");
     if (!takes_over &&
         std::ranges::none_of(state().registrants, [&](const Registrant& r) { return r.key == command_.victim; })) {
       return conflict();

@@ -92,12 +92,13 @@ Task<Result<void>> StoredVolume::wait_for_turn(uint64_t bytes, CancelToken cance
 Result<void> StoredVolume::check(Range range, uint64_t most) const {
   if (removed_) return Error(Errc::not_found, "the volume has been deleted");
   if (range.offset % info_.block_bytes != 0 || range.length % info_.block_bytes != 0) {
-    return Error(Errc::invalid_argument, fmt::format("not whole blocks of {} bytes", info_.block_bytes));
+    return Error(Errc::invalid_argument,
+                 fmt::format("the range is not aligned to the block size of {} bytes", info_.block_bytes));
   }
   if (range.length > info_.bytes || range.offset > info_.bytes - range.length) {
-    return Error(Errc::invalid_argument, "beyond the volume's end");
+    return Error(Errc::invalid_argument, "the range extends beyond the end of the volume");
   }
-  if (range.length > most) return Error(Errc::too_large, fmt::format("more than {} bytes at once", most));
+  if (range.length > most) return Error(Errc::too_large, fmt::format("the request is larger than {} bytes", most));
   return {};
 }
 
@@ -105,7 +106,7 @@ Result<void> StoredVolume::check_change(Range range, uint64_t most) const {
   TRY(check(range, most));
   if (info_.read_only) return Error(Errc::permission_denied, "the volume is read-only");
   if (frozen_) {
-    return Error(Errc::unavailable, "it isn't known yet whether the volume was removed or rolled back: try again");
+    return Error(Errc::unavailable, "a removal or rollback of the volume has an unknown outcome: try again");
   }
   return {};
 }
@@ -209,14 +210,15 @@ Task<Result<void>> StoredVolume::compare_and_write(uint64_t offset, mem::BufChai
   CO_TRY(commit_to(context));
   const Range range{offset, data.size()};
   CO_TRY(check_change(range, kMaxTransfer));
-  if (expected.size() != data.size()) co_return Error(Errc::invalid_argument, "the two parts differ in length");
+  if (expected.size() != data.size())
+    co_return Error(Errc::invalid_argument, "the compare data and the write data differ in length");
   if (data.empty()) {
     counted.succeeded();
     co_return Result<void>{};
   }
   const auto [chunk, extent] = first_piece(range);
   if (extent.length != range.length) {
-    co_return Error(Errc::invalid_argument, "comparing and writing doesn't go over a multiple of 4 MiB");
+    co_return Error(Errc::invalid_argument, "a compare-and-write must not cross a 4 MiB boundary");
   }
   CO_TRY(const engine::ChunkId own, co_await data_.own_chunk(chunk, context));
   auto done = co_await context_.client.chunk_compare_and_write(own, extent.offset, std::move(expected), std::move(data),
@@ -297,7 +299,7 @@ Task<Result<void>> StoredVolume::clone_from(Volume* source, Range range, CallCon
   auto* other = dynamic_cast<StoredVolume*>(source);
   if (other == nullptr || other == this) co_return Error(Errc::unsupported);
   if ((range.offset | range.length) % kCloneGrain != 0)
-    co_return Error(Errc::invalid_argument, "not multiples of 64 KiB");
+    co_return Error(Errc::invalid_argument, "the offsets and the length must be multiples of 64 KiB");
   const std::pair before(reservations_, other->reservations_);
   if (family() != other->family()) co_await try_to_join(other->info_.id, context);
 

@@ -22,10 +22,9 @@ Result<void> check_name(std::string_view what, std::string_view name) {
   };
   if (name.empty() || name.size() > kMaxName || !std::ranges::all_of(name, fits) || name.front() == '-' ||
       name.front() == '.') {
-    return Error(Errc::invalid_argument,
-                 fmt::format("'{}' can't be the name of a {}: 1 to {} of A-Z, a-z, 0-9, '-', '.' and '_' are allowed, "
-                             "not beginning with '-' or '.'",
-                             name, what, kMaxName));
+    return Error(Errc::invalid_argument, fmt::format("'{}' is not a valid {} name: use 1 to {} of A-Z, a-z, 0-9, '-', "
+                                                     "'.' and '_', and don't begin with '-' or '.'",
+                                                     name, what, kMaxName));
   }
   return {};
 }
@@ -36,21 +35,21 @@ Result<void> check_target_name(std::string_view name) {
   const auto fits = [](char c) { return (c < 'A' || c > 'Z') && c != '_'; };
   if (!std::ranges::all_of(name, fits)) {
     return Error(Errc::invalid_argument,
-                 fmt::format("'{}' can't be the name of a target: no capitals and no '_'", name));
+                 fmt::format("'{}' is not a valid target name: upper-case letters and '_' are not allowed", name));
   }
   return {};
 }
 
 Result<void> check_size(uint64_t bytes, uint32_t block_bytes) {
   if (block_bytes != 512 && block_bytes != 4096) {
-    return Error(Errc::invalid_argument, "a block has 512 or 4096 bytes");
+    return Error(Errc::invalid_argument, "the block size must be 512 or 4096 bytes");
   }
   if (bytes == 0) return Error(Errc::invalid_argument, "a volume's size can't be 0");
-  if (bytes > kMaxVolumeBytes) return Error(Errc::invalid_argument, "a volume has at most 1 PiB");
+  if (bytes > kMaxVolumeBytes) return Error(Errc::invalid_argument, "the maximum volume size is 1 PiB");
   if (bytes % block_bytes != 0) {
     return Error(Errc::invalid_argument,
-                 fmt::format("the size must be a multiple of {} bytes, and {} isn't: the next is {}", block_bytes,
-                             bytes, (bytes / block_bytes + 1) * block_bytes));
+                 fmt::format("the size must be a multiple of {} bytes, and {} is not; the next multiple is {}",
+                             block_bytes, bytes, (bytes / block_bytes + 1) * block_bytes));
   }
   return {};
 }
@@ -77,7 +76,7 @@ Result<SnapshotRecord> find_snapshot(const Catalog& catalog, const VolumeRecord&
 
 Result<LayerId> add_layer(CatalogEdit& edit, uint64_t family, uint32_t parent) {
   if (parent != 0 && edit.next().chain({family, parent}).size() >= kMaxLayers) {
-    return Error(Errc::too_large, fmt::format("a volume can have {} snapshots: remove some", kMaxLayers));
+    return Error(Errc::too_large, fmt::format("a volume can have at most {} snapshots: remove some first", kMaxLayers));
   }
   const LayerId id{family, edit.next().next_layer(family)};
   edit.put(LayerRecord{.id = id, .parent = parent, .since = edit.epoch});
@@ -88,7 +87,8 @@ Result<void> add_member(CatalogEdit& edit, const std::string& name, Id128 volume
   TRY(TargetRecord target, find_target(edit.next(), name));
   for (const auto& [taken, member] : target.members) {
     if (member == volume) {
-      return Error(Errc::already_exists, fmt::format("target '{}' has the volume already, as number {}", name, taken));
+      return Error(Errc::already_exists,
+                   fmt::format("the volume is already attached to target '{}', as namespace {}", name, taken));
     }
   }
   if (number == 0) {
@@ -96,10 +96,10 @@ Result<void> add_member(CatalogEdit& edit, const std::string& name, Id128 volume
     while (target.members.contains(number)) ++number;
   }
   if (number > kMaxMembers) {
-    return Error(Errc::invalid_argument, fmt::format("the volumes of a target have numbers up to {}", kMaxMembers));
+    return Error(Errc::invalid_argument, fmt::format("the namespace number must be from 1 to {}", kMaxMembers));
   }
   if (!target.members.emplace(number, volume).second) {
-    return Error(Errc::already_exists, fmt::format("number {} of target '{}' is taken", number, name));
+    return Error(Errc::already_exists, fmt::format("namespace {} of target '{}' is already in use", number, name));
   }
   edit.put(std::move(target));
   return {};
@@ -108,7 +108,7 @@ Result<void> add_member(CatalogEdit& edit, const std::string& name, Id128 volume
 Result<void> add_target(CatalogEdit& edit, Id128 id, const std::string& name) {
   TRY(check_target_name(name));
   if (edit.next().targets.contains(name)) {
-    return Error(Errc::already_exists, fmt::format("there is a target '{}' already", name));
+    return Error(Errc::already_exists, fmt::format("target '{}' already exists", name));
   }
   edit.put(TargetRecord{.id = id, .name = name});
   return {};
@@ -125,7 +125,7 @@ Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) 
       [=, wanted = std::move(wanted)](CatalogEdit& edit) -> Result<void> {
         TRY(check_name("volume", wanted.name));
         if (edit.next().volumes.contains(wanted.name)) {
-          return Error(Errc::already_exists, fmt::format("there is a volume '{}' already", wanted.name));
+          return Error(Errc::already_exists, fmt::format("volume '{}' already exists", wanted.name));
         }
         VolumeRecord volume{.id = id,
                             .name = wanted.name,
@@ -139,7 +139,8 @@ Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) 
           TRY(const SnapshotRecord snapshot, find_snapshot(edit.next(), source, wanted.source_snapshot));
           if (volume.bytes == 0) volume.bytes = snapshot.bytes;
           if (volume.bytes != snapshot.bytes) {
-            return Error(Errc::invalid_argument, "a clone begins with its source's size: resize it afterwards");
+            return Error(Errc::invalid_argument,
+                         "a clone is created with the size of its source: resize it afterwards");
           }
           volume.block_bytes = source.block_bytes;
           volume.source = wanted.source_volume + "@" + wanted.source_snapshot;
@@ -170,14 +171,15 @@ Task<Result<void>> VolumeManager::resize_alone(std::string name, uint64_t bytes,
   if (bytes < before.bytes && !may_shrink) {
     co_return Error(
         Errc::condition_failed,
-        fmt::format("volume '{}' would lose what is beyond {} bytes: say so if you want that", name, bytes));
+        fmt::format("shrinking volume '{}' discards all data beyond {} bytes and must be requested explicitly", name,
+                    bytes));
   }
   // What an earlier, larger size has left there must not come back.
   if (bytes > before.bytes) CO_TRY(co_await clear(before, layers, {before.bytes, bytes - before.bytes}, context));
   CO_TRY(co_await change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(VolumeRecord volume, find_volume(edit.next(), name));
-        if (volume != before) return Error(Errc::busy, "somebody else has changed the volume: try again");
+        if (volume != before) return Error(Errc::busy, "the volume was changed concurrently: try again");
         volume.bytes = bytes;
         edit.put(std::move(volume));
         return {};
@@ -235,7 +237,7 @@ Task<Result<void>> VolumeManager::rename(std::string name, std::string to, CallC
         TRY(check_name("volume", to));
         TRY(VolumeRecord volume, find_volume(edit.next(), name));
         if (edit.next().volumes.contains(to)) {
-          return Error(Errc::already_exists, fmt::format("there is a volume '{}' already", to));
+          return Error(Errc::already_exists, fmt::format("volume '{}' already exists", to));
         }
         edit.erase(volume);
         volume.name = to;
@@ -264,9 +266,9 @@ Task<Result<void>> VolumeManager::remove(std::string name, bool with_snapshots, 
         const Id128 id = volume.id;
         const std::vector<const SnapshotRecord*> snapshots = edit.next().snapshots_of(id);
         if (!snapshots.empty() && !with_snapshots) {
-          return Error(Errc::condition_failed, fmt::format("volume '{}' has {} snapshots: remove them first, or all "
-                                                           "together",
-                                                           name, snapshots.size()));
+          return Error(Errc::condition_failed,
+                       fmt::format("volume '{}' has {} snapshots: remove them first, or together with the volume", name,
+                                   snapshots.size()));
         }
         for (const SnapshotRecord* snapshot : snapshots) edit.erase(*snapshot);
         for (const auto& [target_name, number] : edit.next().places_of(id)) {
@@ -290,14 +292,14 @@ Task<Result<void>> VolumeManager::snapshot(std::vector<std::string> volumes, std
   return change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(check_name("snapshot", snapshot));
-        if (volumes.empty()) return Error(Errc::invalid_argument, "of which volumes?");
+        if (volumes.empty()) return Error(Errc::invalid_argument, "a snapshot needs at least one volume");
         for (const std::string& name : volumes) {
           TRY(VolumeRecord volume, find_volume(edit.next(), name));
           if (std::ranges::count(volumes, name) > 1) {
             return Error(Errc::invalid_argument, fmt::format("volume '{}' is named twice", name));
           }
           if (edit.next().snapshots.contains({volume.id, snapshot})) {
-            return Error(Errc::already_exists, fmt::format("volume '{}' has a snapshot '{}' already", name, snapshot));
+            return Error(Errc::already_exists, fmt::format("volume '{}' already has a snapshot '{}'", name, snapshot));
           }
           edit.put(SnapshotRecord{.volume = volume.id,
                                   .name = snapshot,
@@ -388,7 +390,7 @@ Task<Result<void>> VolumeManager::detach(std::string target, std::string volume,
         TRY(TargetRecord from, find_target(edit.next(), target));
         TRY(const VolumeRecord member, find_volume(edit.next(), volume));
         if (std::erase_if(from.members, [&](const auto& item) { return item.second == member.id; }) == 0) {
-          return Error(Errc::not_found, fmt::format("target '{}' doesn't have volume '{}'", target, volume));
+          return Error(Errc::not_found, fmt::format("volume '{1}' is not attached to target '{0}'", target, volume));
         }
         edit.put(std::move(from));
         return {};
@@ -402,12 +404,12 @@ Task<Result<void>> VolumeManager::admit_host(std::string target, HostEntry host,
         TRY(TargetRecord of, find_target(edit.next(), target));
         const auto is_printable = [](char c) { return c > ' ' && c < 0x7f; };
         if (!std::ranges::all_of(host.name, is_printable)) {
-          return Error(Errc::invalid_argument, "a host's name has no spaces and no special characters");
+          return Error(Errc::invalid_argument, "a host name must not contain spaces or special characters");
         }
         if (!host.name.starts_with("nqn.") && !host.name.starts_with("iqn.") && !host.name.starts_with("eui.") &&
             !host.name.starts_with("naa.")) {
           return Error(Errc::invalid_argument,
-                       "a host is named by its NQN (/etc/nvme/hostnqn) or IQN (/etc/iscsi/initiatorname.iscsi)");
+                       "the host name must be an NQN (/etc/nvme/hostnqn) or an IQN (/etc/iscsi/initiatorname.iscsi)");
         }
         std::erase_if(of.hosts, [&](const HostEntry& entry) { return entry.name == host.name; });
         of.hosts.push_back(host);
@@ -422,7 +424,8 @@ Task<Result<void>> VolumeManager::expel_host(std::string target, std::string hos
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(TargetRecord of, find_target(edit.next(), target));
         if (std::erase_if(of.hosts, [&](const HostEntry& entry) { return entry.name == host; }) == 0) {
-          return Error(Errc::not_found, fmt::format("target '{}' doesn't know host '{}'", target, host));
+          return Error(Errc::not_found,
+                       fmt::format("host '{1}' is not on the access list of target '{0}'", target, host));
         }
         edit.put(std::move(of));
         return {};

@@ -74,7 +74,7 @@ Task<Result<void>> VolumeManager::try_to_start(CallContext context) {
   if (!known_) {
     auto loaded = co_await Catalog::load(context_.client, context);
     if (!loaded) {
-      known_ = Error(Errc::unavailable, "the records of volumes can't be read: " + loaded.error().message());
+      known_ = Error(Errc::unavailable, "can't read the volume catalog: " + loaded.error().message());
       co_return std::move(loaded).error();
     }
     CO_TRY(co_await adopt(*std::move(loaded)));
@@ -99,7 +99,7 @@ Task<void> VolumeManager::stop() { return scope_->close(); }
 Task<Result<void>> VolumeManager::wait_for_turn(Loop& loop, Semaphore* turns, CallContext context) {
   Deadline until(loop, context.deadline, context.cancel);
   auto turn = co_await turns->take(1, until.token());
-  if (!turn) co_return std::move(turn).error().with_context("another change of volumes is under way");
+  if (!turn) co_return std::move(turn).error().with_context("another volume change is in progress");
   co_return turn;
 }
 
@@ -116,7 +116,7 @@ Task<Result<void>> VolumeManager::change_alone(Editor editor, CallContext contex
   CO_TRY(co_await confirm(context));
   if (!settled_) {
     auto settled = co_await settle();
-    if (!settled) co_return std::move(settled).error().with_context("it isn't known what became of an earlier change");
+    if (!settled) co_return std::move(settled).error().with_context("the outcome of an earlier change is unknown");
   }
   CO_TRY(Plan plan, make_plan(editor));
   co_return co_await commit(std::move(plan), context);
@@ -145,7 +145,7 @@ Task<Result<void>> VolumeManager::commit(Plan plan, CallContext context) {
     if (changes) CO_TRY(co_await barrier(context));
     if (auto paused = co_await pause(plan.pauses); !paused) {
       co_await resume();
-      co_return std::move(paused).error().with_context("the volume's requests don't come to an end");
+      co_return std::move(paused).error().with_context("the volume's in-flight requests did not complete");
     }
     context.deadline = std::min(context.deadline, context_.loop.now() + kMostStore);
   }
@@ -169,13 +169,13 @@ Task<Result<void>> VolumeManager::commit(Plan plan, CallContext context) {
         co_await resume();
       } else if (auto settled = co_await settle(std::move(plan.frozen_in_doubt)); !settled && !clustered_) {
         if (!scope_->token().cancelled()) {
-          LOG(warn, "it isn't known what became of a change of volumes, and there can't be another one until it is: {}",
+          LOG(warn, "the outcome of a volume change is unknown; further changes are blocked until it is resolved: {}",
               settled.error().to_string());
         }
         if (std::exchange(settled_, false)) scope_->spawn(&VolumeManager::settle_later, this);
       }
       if (stored.code() == Errc::condition_failed) {
-        co_return Error(Errc::busy, "somebody else has changed the volumes at the same time: try again");
+        co_return Error(Errc::busy, "the volume catalog was changed concurrently: try again");
       }
       co_return stored;
     }
@@ -274,7 +274,7 @@ Task<Result<void>> VolumeManager::add_gateway(Gateway gateway, HostControl* host
   const Turn turn(changing_);
   if (!known_) co_return known_;
   Result<void> settled = settled_ ? Result<void>() : co_await settle();
-  if (!settled) co_return std::move(settled).error().with_context("it isn't known what became of an earlier change");
+  if (!settled) co_return std::move(settled).error().with_context("the outcome of an earlier change is unknown");
   HostUpdate all = update_of(difference({}, catalog_));
   all.complete = true;
   gateways_[gateway.number] = host;
@@ -291,7 +291,7 @@ Task<Result<std::map<uint16_t, Id128>>> VolumeManager::known_gateways(CallContex
 
 Task<Result<void>> VolumeManager::forget_gateway(uint16_t number, CallContext context) {
   if (paths_.serves(number)) {
-    co_return Error(Errc::condition_failed, fmt::format("gateway {} serves: stop it first", number));
+    co_return Error(Errc::condition_failed, fmt::format("gateway {} is running: stop it first", number));
   }
   co_return co_await block::forget_gateway(context_.client, number, context);
 }
@@ -330,7 +330,8 @@ Task<void> VolumeManager::release_hosts_of(uint16_t gateway) {
         return {};
       },
       {.deadline = context_.loop.now() + kMostStore});
-  if (!released) LOG(warn, "what gateway {} had reserved can't be released: {}", gateway, released.error().to_string());
+  if (!released)
+    LOG(warn, "can't release the reservations held by gateway {}: {}", gateway, released.error().to_string());
 }
 
 HostUpdate VolumeManager::update_of(const CatalogChange& change) {

@@ -209,7 +209,7 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   Paths paths_;
   std::map<uint16_t, HostControl*> gateways_;  // other processes
   Activities past_activities_;                 // of those that have gone
-  Result<void> known_ = Error(Errc::unavailable, "the records of volumes are being read");
+  Result<void> known_ = Error(Errc::unavailable, "the volume catalog is being loaded");
   bool settled_ = true;            // whether it is known what became of the last change
   ReservationNews news_in_doubt_;  // to be told if their change turns out to be made
   Semaphore changing_;

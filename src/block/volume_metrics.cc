@@ -33,13 +33,13 @@ std::vector<Used> used_volumes(const Catalog& catalog, const Activities& activit
 // A family's series must stand together.
 struct Families {
   std::string durations =
-      "# HELP volume_operation_seconds From a call of the volume to its answer.\n"
+      "# HELP volume_operation_seconds Latency of volume operations.\n"
       "# TYPE volume_operation_seconds histogram\n";
   std::string bytes =
       "# HELP volume_bytes_total Bytes of operations that succeeded.\n# TYPE volume_bytes_total counter\n";
   std::string errors = "# HELP volume_errors_total Operations that failed.\n# TYPE volume_errors_total counter\n";
   std::string waits =
-      "# HELP volume_limit_wait_seconds_total Time that operations waited for the volume's limits.\n"
+      "# HELP volume_limit_wait_seconds_total Time that operations were throttled by the volume's limits.\n"
       "# TYPE volume_limit_wait_seconds_total counter\n";
 
   void add(const Used& volume) {
@@ -87,8 +87,9 @@ Task<std::string> expose(Loop& loop, const Catalog& catalog, Activities activiti
   }
   co_return families.durations + families.bytes + families.errors + families.waits +
       fmt::format(
-          "# HELP volume_not_shown Used volumes beyond the first {}, which have no series here.\n"
-          "# TYPE volume_not_shown gauge\nvolume_not_shown {}\n",
+          "# HELP volume_not_shown Active volumes beyond the first {}, for which no series are exported.\n"
+          "# TYPE volume_not_shown gauge\n"
+          "volume_not_shown {}\n",
           most, used.size() - shown);
 }
 

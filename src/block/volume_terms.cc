@@ -68,7 +68,7 @@ Task<Result<void>> VolumeManager::confirm(CallContext context) {
     if (epoch_ && epoch_->value == epoch) resign();
     co_return Error(Errc::unavailable, "the volume manager has changed, and nothing was done: try again");
   }
-  if (!held) co_return Error(Errc::unavailable, "the system group doesn't answer: " + held.error().to_string());
+  if (!held) co_return Error(Errc::unavailable, "the system group doesn't respond: " + held.error().to_string());
   co_return known_;
 }
 

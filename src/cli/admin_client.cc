@@ -87,9 +87,9 @@ AdminClient::Answer interpret(long status, const std::string& body) {
   if (status >= 200 && status < 300) {
     if (document.is_object()) return document;
     return std::unexpected(Failure{Exit::error, "protocol_error",
-                                   "the answer is not from Cairn's admin API; is this the admin endpoint?"});
+                                   "the response is not from Cairn's admin API; is this the admin endpoint?"});
   }
-  Failure failure{exit_of(status), "unknown", fmt::format("the server answered with HTTP status {}", status)};
+  Failure failure{exit_of(status), "unknown", fmt::format("the server responded with HTTP status {}", status)};
   const auto error = document.is_object() ? document.find("error") : document.end();
   if (error == document.end() || !error->is_object()) {
     // Somebody else's 404 says nothing about our bucket.

@@ -15,21 +15,21 @@ namespace {
 
 constexpr const char* kFooter = R"text(
 Examples:
-  cairn status                        is all well, how full is it, where does it listen
+  cairn status                        show the node's health, space and addresses
   cairn cluster init                  make this node the first of a cluster
-  cairn health                        what is wrong in the cluster, and what to do
+  cairn health                        show the cluster's problems and how to fix them
   cairn bucket create photos
-  cairn key create --note laptop      a new access key for S3 clients
-  cairn device list                   the disks, how full and how quick they are
-  cairn volume create vm1 20GiB       a disk for a virtual machine, and how to connect to it
-  cairn --json status | jq .pools     for scripts
-  cairn --data /var/lib/cairn status  a node with its data elsewhere
-  eval "$(cairn completion bash)"     completion in this shell
+  cairn key create --note laptop      create an access key for S3 clients
+  cairn device list                   show the devices, their space usage and latency
+  cairn volume create vm1 20GiB       create a volume and print how to connect
+  cairn --json status | jq .pools     JSON output for scripts
+  cairn --data /var/lib/cairn status  select a node by its data directory
+  eval "$(cairn completion bash)"     enable completion in this shell
 
-The node is found by --endpoint, CAIRN_ENDPOINT, or the data directory (--data, CAIRN_DATA, ./run); the admin token
+The node is selected by --endpoint, CAIRN_ENDPOINT, or the data directory (--data, CAIRN_DATA, ./run); the admin token
 comes from CAIRN_TOKEN or the data directory.
 
-Exit codes: 0 ok, 1 error, 2 wrong usage, 3 no node reachable, 4 not found, 5 exists already or not empty, 6 token
+Exit codes: 0 ok, 1 error, 2 wrong usage, 3 no node reachable, 4 not found, 5 already exists or not empty, 6 token
 missing or wrong.)text";
 
 std::string environment(const char* name) {
@@ -47,7 +47,7 @@ void report(const Failure& failure, bool json) {
 }
 
 int run(int argc, char** argv) {
-  CLI::App app("cairn: look after a Cairn cluster", "cairn");
+  CLI::App app("cairn: manage a Cairn cluster", "cairn");
   app.footer(kFooter);
   app.set_version_flag("--version", fmt::format("cairn {}", kVersion));
   app.require_subcommand(1);
@@ -61,8 +61,8 @@ int run(int argc, char** argv) {
   app.add_option("--data", options.data_directory,
                  "data directory of the node, for its token and address (CAIRN_DATA, ./run)")
       ->type_name("DIR");
-  app.add_flag("--json", json, "print the answer as JSON");
-  app.add_option("--timeout", timeout_text, "how long to wait for an answer (60s)")->type_name("TIME");
+  app.add_flag("--json", json, "print the response as JSON");
+  app.add_option("--timeout", timeout_text, "how long to wait for a response (60s)")->type_name("TIME");
 
   Action chosen;
   bool completion = false;

@@ -157,10 +157,10 @@ TEST(Render, DevicesShowWhatNeedsALook) {
                          {{"path", "/dev/b"}, {"state", "active"}, {"slow", "a flush takes 90 ms"}}}}};
   const auto text = render_devices(answer, Style(false));
   for (const char* part : {"/dev/a  01234567  draining", " 50 %", "3 groups, 3.00 GiB left, 1m 10s to go",
-                           "draining /dev/a doesn't go on: it is full", "/dev/b is slow: a flush takes 90 ms"}) {
+                           "draining /dev/a is stalled: it is full", "/dev/b is slow: a flush takes 90 ms"}) {
     EXPECT_THAT(text, HasSubstr(part));
   }
-  EXPECT_THAT(render_device_check({{"path", "/dev/a"}, {"read_us", 80}}, Style(false)), HasSubstr("nothing is wrong"));
+  EXPECT_THAT(render_device_check({{"path", "/dev/a"}, {"read_us", 80}}, Style(false)), HasSubstr("no problems found"));
 }
 
 TEST(Render, AnswersOfOtherReleasesDontThrow) {

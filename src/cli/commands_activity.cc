@@ -100,11 +100,10 @@ struct Limits {
 
 Outcome limit(const Session& session, const Limits& wanted) {
   if (!wanted.none && wanted.iops == 0 && wanted.bandwidth.empty()) {
-    return std::unexpected(
-        Failure{Exit::usage, "invalid_argument",
-                fmt::format("to what? For example: cairn volume limit {} --iops 5000 --bandwidth 200MiB; --none: no "
-                            "limits any more",
-                            wanted.volume)});
+    return std::unexpected(Failure{Exit::usage, "invalid_argument",
+                                   fmt::format("no limit given. For example: cairn volume limit {} --iops 5000 "
+                                               "--bandwidth 200MiB; --none removes all limits",
+                                               wanted.volume)});
   }
   json body = {{"iops", wanted.iops}, {"burst_iops", wanted.burst_iops}};
   for (const auto& [name, text] :
@@ -144,7 +143,7 @@ json rates_between(const json& before, const json& after) {
 }
 
 std::string render_rates(const json& rates, const Style& style) {
-  if (list_of(rates, "volumes").empty()) return "no volume has been used since the node's start\n";
+  if (list_of(rates, "volumes").empty()) return "no volume has had I/O since the node started\n";
   Table table({{"VOLUME"},
                {"READS/S", Align::right},
                {"READ/S", Align::right},
@@ -181,13 +180,13 @@ std::string limits_of(const json& volume) {
   if (const uint64_t iops = number_of(limits, "iops"); iops > 0) {
     out = fmt::format("{} operations/s", iops);
     if (const uint64_t burst = number_of(limits, "burst_iops"); burst > iops) {
-      out += fmt::format(" ({} for a second)", burst);
+      out += fmt::format(" (burst {})", burst);
     }
   }
   if (const uint64_t bytes = number_of(limits, "bytes_per_second"); bytes > 0) {
     out += fmt::format("{}{}/s", out.empty() ? "" : ", ", format_size(bytes));
     if (const uint64_t burst = number_of(limits, "burst_bytes_per_second"); burst > bytes) {
-      out += fmt::format(" ({} for a second)", format_size(burst));
+      out += fmt::format(" (burst {})", format_size(burst));
     }
   }
   return out;
@@ -195,31 +194,37 @@ std::string limits_of(const json& volume) {
 
 void add_activity_commands(CLI::App& volume, Action& chosen) {
   const auto watched = std::make_shared<Watch>();
-  auto* stats = volume.add_subcommand("stats", "what volumes do just now: operations, bytes and how long they take");
-  stats->add_option("name", watched->volume, "only this one; else all that have been used")->type_name("NAME");
-  stats->add_flag("--watch", watched->forever, "again and again, until interrupted");
-  stats->add_option("--interval", watched->interval_s, "seconds to look at (1)")
+  auto* stats = volume.add_subcommand("stats", "show the current IOPS, throughput and latency of volumes");
+  stats->add_option("name", watched->volume, "show only this volume; default: all volumes that have had I/O")
+      ->type_name("NAME");
+  stats->add_flag("--watch", watched->forever, "repeat until interrupted");
+  stats->add_option("--interval", watched->interval_s, "sampling interval in seconds (1)")
       ->type_name("SECONDS")
       ->check(CLI::Range(0.1, 3600.0));
   stats->callback([&chosen, watched] { chosen = [watched](Session& s) { return watch(s, *watched); }; });
 
   const auto limits = std::make_shared<Limits>();
-  auto* limited = volume.add_subcommand("limit", "how much all hosts together may do with a volume in a second");
+  auto* limited = volume.add_subcommand("limit", "limit a volume's IOPS and bandwidth, summed over all hosts");
   limited->add_option("name", limits->volume, "the volume's name")->required()->type_name("NAME");
-  auto* none = limited->add_flag("--none", limits->none, "no limits any more");
-  limited->add_option("--iops", limits->iops, "operations")->type_name("N")->excludes(none);
-  limited->add_option("--burst-iops", limits->burst_iops, "in a single second, if fewer were done before")
+  auto* none = limited->add_flag("--none", limits->none, "remove all limits");
+  limited->add_option("--iops", limits->iops, "operations per second")->type_name("N")->excludes(none);
+  limited
+      ->add_option("--burst-iops", limits->burst_iops,
+                   "operations allowed in a one-second burst, after a period below the limit")
       ->type_name("N")
       ->excludes(none);
-  limited->add_option("--bandwidth", limits->bandwidth, "bytes read and written, like 200MiB")
+  limited->add_option("--bandwidth", limits->bandwidth, "bytes per second, reads plus writes, such as 200MiB")
       ->type_name("SIZE")
       ->excludes(none);
-  limited->add_option("--burst-bandwidth", limits->burst_bandwidth, "in a single second, if less was done before")
+  limited
+      ->add_option("--burst-bandwidth", limits->burst_bandwidth,
+                   "bytes allowed in a one-second burst, after a period below the limit")
       ->type_name("SIZE")
       ->excludes(none);
   limited->footer(
-      "What isn't named has no limit. Requests beyond the limits wait; none fails.\n\n"
-      "Examples:\n  cairn volume limit vm1 --iops 5000 --burst-iops 10000 --bandwidth 200MiB\n"
+      "A limit that is not given is removed. Requests over a limit are delayed; they don't fail.\n\n"
+      "Examples:\n"
+      "  cairn volume limit vm1 --iops 5000 --burst-iops 10000 --bandwidth 200MiB\n"
       "  cairn volume limit vm1 --none");
   limited->callback([&chosen, limits] { chosen = [limits](Session& s) { return limit(s, *limits); }; });
 }

@@ -14,7 +14,7 @@ using nlohmann::json;
 }  // namespace
 
 std::string render_buckets(const json& answer, const Style& style) {
-  if (list_of(answer, "buckets").empty()) return "no buckets; make one with: cairn bucket create NAME\n";
+  if (list_of(answer, "buckets").empty()) return "no buckets; create one with: cairn bucket create NAME\n";
   Table table({{"BUCKET"}, {"CREATED"}, {"OWNER"}});
   for (const auto& bucket : list_of(answer, "buckets")) {
     table.add({{text_of(bucket, "name"), Tone::strong}, created_of(bucket), text_of(bucket, "owner")});

@@ -34,13 +34,14 @@ std::string render_token(const json& answer, const Style& style) {
     return fmt::format(
         "To add a node, run on its machine, with that machine's address:\n\n"
         "  cairnd --data DIR --set cluster.address=IP --join {}\n\n"
-        "The token serves any number of nodes until {}. Keep it secret: it gives access to all data.\n",
+        "The token is valid for any number of nodes until {}. Keep it secret: it gives access to all data.\n",
         token, until);
   }
   return fmt::format(
       "To add a node on this machine, run:\n\n"
       "  cairnd --data DIR --set ports.base=PORT --join {}\n\n"
-      "The token serves any number of nodes until {}. Keep it secret: it gives access to all data.\n{}\n",
+      "The token is valid for any number of nodes until {}. Keep it secret: it gives access to all data.\n"
+      "{}\n",
       token, until,
       style(Tone::warning,
             "This cluster listens on loopback. For nodes on other machines, restart cairnd with\n"
@@ -96,13 +97,13 @@ Outcome set_rebuild_rate(const Session& session, std::string text) {
   return show(session, session.client.post("/v1/cluster/rebuild-rate", {{"bytes_per_second", *rate}}),
               [](const json& answer, const Style&) -> std::string {
                 const uint64_t limit = number_of(answer, "bytes_per_second");
-                if (limit == 0) return "rebuilds use what clients leave free\n";
+                if (limit == 0) return "rebuilds use the bandwidth that clients leave free\n";
                 return fmt::format("each node copies at most {}/s\n", format_size(limit));
               });
 }
 
 std::string render_restored(const json& answer, const Style& style) {
-  return "etcd runs again, with the newest cluster map that the nodes had. Other nodes join it by themselves.\n\n" +
+  return "etcd was restored from the nodes' newest cluster map. The other nodes rejoin it automatically.\n\n" +
          render_health(answer, style);
 }
 
@@ -117,7 +118,7 @@ std::string render_health(const json& answer, const Style& style) {
                               : number_of(groups, "degraded") > 0    ? style(Tone::warning, "degraded")
                                                                      : style(Tone::warning, "rebalancing");
   const uint64_t replicas = number_of(answer, "replicas");
-  std::string out = fmt::format("{}: {} of {} nodes up, {} groups, {} {} wanted of each\n", verdict, up, nodes.size(),
+  std::string out = fmt::format("{}: {} of {} nodes up, {} groups, {} {} per group\n", verdict, up, nodes.size(),
                                 number_of(groups, "total"), replicas, replicas == 1 ? "replica" : "replicas");
   if (number_of(groups, "copying") > 0) out += copying_text(answer) + "\n";
   for (const auto& problem : list_of(answer, "problems")) {
@@ -139,32 +140,35 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
   };
   const auto given = std::make_shared<Arguments>();
 
-  auto* health = app.add_subcommand("health", "say what is wrong in the cluster, what it endangers, and what to do");
-  health->add_option("--wait", given->wait, "wait up to this long until all is healthy and nothing moves")
+  auto* health = app.add_subcommand("health", "show the cluster's problems, their risks and how to fix them");
+  health->add_option("--wait", given->wait, "wait up to this long for the cluster to be healthy, with no data moving")
       ->type_name("TIME");
   health->footer("The exit code is 0 when every group has all its replicas, in sync, on nodes that are up; else 1.");
   health->callback([&chosen, given] { chosen = [given](Session& s) { return check_health(s, given->wait); }; });
 
-  auto* cluster = app.add_subcommand("cluster", "form a cluster and look after it");
+  auto* cluster = app.add_subcommand("cluster", "form and manage a cluster");
   cluster->require_subcommand(1);
   auto* init = cluster->add_subcommand("init", "make this node the first of a cluster, and print a join token");
-  init->add_option("--replicas", given->replicas, "copies of all data, each on another node (3)")->type_name("N");
-  init->footer("The node goes on serving. Its data gets more replicas as other nodes join.");
+  init->add_option("--replicas", given->replicas, "number of copies of all data, each on a different node (3)")
+      ->type_name("N");
+  init->footer("The node keeps serving clients. Its data is replicated as other nodes join.");
   init->callback([&chosen, given] {
     chosen = [given](Session& s) {
       return show(s, s.client.post("/v1/cluster/init", {{"replicas", given->replicas}}), &render_token);
     };
   });
 
-  auto* token = cluster->add_subcommand("token", "print a token with which nodes can join");
-  token->add_option("--valid", given->valid, "how long it can be used (24h, at most 30d)")->type_name("TIME");
+  auto* token = cluster->add_subcommand("token", "print a join token for new nodes");
+  token->add_option("--valid", given->valid, "how long the token is valid (24h, at most 30d)")->type_name("TIME");
   token->callback([&chosen, given] { chosen = [given](Session& s) { return new_token(s, given->valid); }; });
 
-  auto* rate = cluster->add_subcommand("rebuild-rate", "limit what each node copies to rebuild or move replicas");
-  rate->add_option("rate", given->rate, "such as 200MiB/s; auto: what clients leave free")->required();
+  auto* rate =
+      cluster->add_subcommand("rebuild-rate", "limit the bandwidth that each node uses to rebuild or move replicas");
+  rate->add_option("rate", given->rate, "such as 200MiB/s; auto: the bandwidth that clients leave free")->required();
   rate->callback([&chosen, given] { chosen = [given](Session& s) { return set_rebuild_rate(s, given->rate); }; });
 
-  auto* restore = cluster->add_subcommand("restore", "start a new etcd from the nodes' maps, when etcd's data is lost");
+  auto* restore =
+      cluster->add_subcommand("restore", "recreate etcd from the nodes' cluster maps after etcd's data was lost");
   restore->footer("Run it once, on any node, while more than half of the nodes are up. Stored data is not touched.");
   restore->callback([&chosen] {
     chosen = [](Session& s) { return show(s, s.client.post("/v1/cluster/restore", json::object()), &render_restored); };

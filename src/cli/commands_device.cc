@@ -40,11 +40,11 @@ std::expected<json, Failure> find_device(const Session& session, const std::stri
     if (text_of(device, "path") == name) {
       // A new one may stand where a missing one was.
       if (found != nullptr) {
-        return std::unexpected(Failure{Exit::usage, "invalid_argument",
-                                       fmt::format("two devices are or were at {}: name the one you mean by its id, {} "
-                                                   "({}) or {} ({})",
-                                                   name, text_of(*found, "id").substr(0, 8), text_of(*found, "state"),
-                                                   text_of(device, "id").substr(0, 8), text_of(device, "state"))});
+        return std::unexpected(
+            Failure{Exit::usage, "invalid_argument",
+                    fmt::format("the path {} matches two devices: specify one by its id, {} ({}) or {} ({})", name,
+                                text_of(*found, "id").substr(0, 8), text_of(*found, "state"),
+                                text_of(device, "id").substr(0, 8), text_of(device, "state"))});
       }
       found = &device;
       continue;
@@ -52,7 +52,7 @@ std::expected<json, Failure> find_device(const Session& session, const std::stri
     if (name.size() < 4 || !text_of(device, "id").starts_with(name)) continue;
     if (found != nullptr) {
       return std::unexpected(
-          Failure{Exit::usage, "invalid_argument", fmt::format("several devices begin with '{}'", name)});
+          Failure{Exit::usage, "invalid_argument", fmt::format("several device ids begin with '{}'", name)});
     }
     found = &device;
   }
@@ -91,7 +91,7 @@ Outcome follow_drain(const Session& session, const std::string& id, const std::s
     if (const std::string problem = text_of(drain, "problem"); !problem.empty()) {
       if (live) fmt::print(stderr, "\n");
       return std::unexpected(
-          Failure{Exit::error, "no_space", fmt::format("draining {} doesn't go on: {}", path, problem)});
+          Failure{Exit::error, "no_space", fmt::format("draining {} is stalled: {}", path, problem)});
     }
     std::this_thread::sleep_for(kLook);
   }
@@ -110,12 +110,12 @@ Outcome drain(const Session& session, const std::string& name, bool stop, bool w
   if (!stop && wait) return follow_drain(session, id, path);
   if (session.json) return answer->dump(2) + "\n";
   return stop ? fmt::format("{} is in use again\n", path)
-              : fmt::format("{} is being drained: cairn device list shows how far it is\n", path);
+              : fmt::format("{} is being drained: cairn device list shows the progress\n", path);
 }
 
 std::string render_added(const json& answer, const Style& style) {
-  std::string out = fmt::format("device {} joined with {} shards; groups move to it now\n", text_of(answer, "id"),
-                                number_of(answer, "shards"));
+  std::string out = fmt::format("added device {} with {} shards; groups are being rebalanced to it\n",
+                                text_of(answer, "id"), number_of(answer, "shards"));
   if (const std::string warning = text_of(answer, "warning"); !warning.empty()) {
     out += style(Tone::warning, "warning  " + warning) + "\n";
   }
@@ -126,9 +126,9 @@ std::string render_removed(const json& answer, const Style& style) {
   const auto blank = answer.find("blank");
   std::string out = blank != answer.end() && *blank == true ? "removed; the device is blank now\n" : "removed\n";
   if (const uint64_t groups = number_of(answer, "lost_groups"); groups > 0) {
-    out += style(Tone::warning, fmt::format("{} groups began anew without their data: objects that lay there are still "
-                                            "listed, and reading them fails\n",
-                                            groups));
+    out += style(Tone::warning,
+                 fmt::format("{} groups were recreated empty: their objects are still listed, but reading them fails\n",
+                             groups));
   }
   return out;
 }
@@ -174,7 +174,7 @@ std::string render_devices(const json& answer, const Style& style) {
     if (number_of(device, "groups") > 0 && !drain.empty())
       notes += fmt::format("{}  {}\n", path, progress_line(device, 0));
     if (state == "missing") {
-      notes += style(Tone::bad, fmt::format("{} is missing: {}. It is taken back when it returns; to give up its data: "
+      notes += style(Tone::bad, fmt::format("{} is missing: {}. It is used again when it returns; to discard its data: "
                                             "cairn device remove {} --lost",
                                             path, text_of(device, "health"), path)) +
                "\n";
@@ -185,7 +185,7 @@ std::string render_devices(const json& answer, const Style& style) {
       notes += style(Tone::warning, fmt::format("{} is slow: {}", path, slow)) + "\n";
     }
     if (const auto problem = text_of(drain, "problem"); !problem.empty()) {
-      notes += style(Tone::bad, fmt::format("draining {} doesn't go on: {}", path, problem)) + "\n";
+      notes += style(Tone::bad, fmt::format("draining {} is stalled: {}", path, problem)) + "\n";
     }
   }
   return table.render(style) + (notes.empty() ? "" : "\n" + notes);
@@ -200,18 +200,19 @@ std::string render_device_check(const json& answer, const Style& style) {
   for (const auto& problem : problems) {
     if (problem.is_string()) out += style(Tone::bad, "problem  " + problem.get<std::string>()) + "\n";
   }
-  return out + (problems.empty() ? style(Tone::good, "nothing is wrong") + "\n" : "");
+  return out + (problems.empty() ? style(Tone::good, "no problems found") + "\n" : "");
 }
 
 void add_device_commands(CLI::App& app, Action& chosen) {
   auto* device = app.add_subcommand("device", "list, add, drain, remove and check the node's devices");
   device->require_subcommand(1);
   device->footer(
-      "Examples:\n  cairn device add /dev/nvme1n1      groups move to it until all are filled evenly\n"
-      "  cairn device drain /dev/sda        moves its data to the others, while clients go on\n"
-      "  cairn device remove /dev/sda       when it is empty; it is blank afterwards\n"
-      "  cairn device remove /dev/sda --lost   when it is dead, and with it the only copy of its data\n\n"
-      "A device is named by its path, its id, or the beginning of its id.");
+      "Examples:\n"
+      "  cairn device add /dev/nvme1n1         add a device and rebalance groups to it\n"
+      "  cairn device drain /dev/sda           move its data to the other devices, online\n"
+      "  cairn device remove /dev/sda          remove a drained device; it is blank afterwards\n"
+      "  cairn device remove /dev/sda --lost   remove a dead device that held the only copy of its data\n\n"
+      "Specify a device by its path, its id, or a prefix of its id.");
 
   auto* list = device->add_subcommand("list", "show each device: state, space, latency");
   list->callback(
@@ -223,34 +224,33 @@ void add_device_commands(CLI::App& app, Action& chosen) {
   const auto no_wait = std::make_shared<bool>(false);
   const auto add_named = [&](const char* command, const char* help) {
     auto* sub = device->add_subcommand(command, help);
-    sub->add_option("device", *name, "path, id, or how the id begins")->required()->type_name("DEVICE");
+    sub->add_option("device", *name, "the device's path, id or id prefix")->required()->type_name("DEVICE");
     return sub;
   };
 
   auto* add = device->add_subcommand("add", "format a blank block device or file and use it");
-  add->add_option("path", *name, "as the node sees it; a file that doesn't exist is made")
+  add->add_option("path", *name, "path on the node; a file that doesn't exist is created")
       ->required()
       ->type_name("PATH");
   add->callback([&chosen, name] {
     chosen = [name](Session& s) { return show(s, s.client.post("/v1/devices", {{"path", *name}}), &render_added); };
   });
 
-  auto* drained = add_named("drain", "move all its data to the other devices");
-  drained->add_flag("--no-wait", *no_wait, "return at once; it goes on, also after a restart");
-  drained->add_flag("--stop", *stop, "use the device again");
+  auto* drained = add_named("drain", "move all of a device's data to the other devices");
+  drained->add_flag("--no-wait", *no_wait, "return at once; the drain continues, even after a restart");
+  drained->add_flag("--stop", *stop, "stop the drain and use the device again");
   drained->callback([&chosen, name, stop, no_wait] {
     chosen = [name, stop, no_wait](Session& s) { return drain(s, *name, *stop, !*no_wait); };
   });
 
   const auto lost = std::make_shared<bool>(false);
-  auto* removed = add_named("remove", "let go of a device that was drained, or that is dead");
-  removed->add_flag("--lost", *lost, "also with data on it that can't be had any more: gives it up for ever");
+  auto* removed = add_named("remove", "remove a drained or dead device");
+  removed->add_flag("--lost", *lost, "remove it even though it holds unreadable data, which is lost permanently");
   removed->callback(
       [&chosen, name, lost] { chosen = [name, lost](Session& s) { return remove_device(s, *name, *lost); }; });
 
-  add_named("check", "read its header, and measure reads and flushed writes")->callback([&chosen, name] {
-    chosen = [name](Session& s) { return check(s, *name); };
-  });
+  add_named("check", "verify a device's header, and measure the latency of reads and flushed writes")
+      ->callback([&chosen, name] { chosen = [name](Session& s) { return check(s, *name); }; });
 }
 
 }  // namespace cairn::cli

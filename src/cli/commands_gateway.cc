@@ -10,7 +10,7 @@ namespace cairn::cli {
 using nlohmann::json;
 
 std::string render_gateway_list(const json& answer, const Style& style) {
-  Table table({{"GATEWAY", Table::Align::right}, {"STATE"}, {"NVME"}, {"ISCSI"}, {"BEST FOR"}, {"NODE"}});
+  Table table({{"GATEWAY", Table::Align::right}, {"STATE"}, {"NVME"}, {"ISCSI"}, {"OPTIMIZED FOR"}, {"NODE"}});
   for (const auto& gateway : list_of(answer, "gateways")) {
     const std::string state = text_of(gateway, "state");
     const std::string node = text_of(gateway, "node");
@@ -26,21 +26,21 @@ std::string render_gateway_list(const json& answer, const Style& style) {
 }
 
 void add_gateway_commands(CLI::App& app, Action& chosen) {
-  auto* gateway = app.add_subcommand("gateway", "processes by which hosts reach volumes");
+  auto* gateway = app.add_subcommand("gateway", "list and remove the gateways that serve volumes to hosts");
   gateway->require_subcommand(1);
   gateway->footer(
-      "The first node is gateway 1, and every node of a cluster is one. Another one is cairnd with its own --data and "
-      "--set gateway.node=NODE:7400, on the same "
-      "machine or another.\nHosts that know several use the best one for each volume, and another one when that goes.");
+      "The first node is gateway 1, and every node of a cluster is a gateway. To add a gateway without storage, run "
+      "cairnd with its own --data and --set gateway.node=NODE:7400, on any machine.\n"
+      "Hosts with multipath use the optimized gateway for each volume, and fail over to the others.");
 
-  gateway->add_subcommand("list", "list all gateways, also those that are away")->callback([&chosen] {
+  gateway->add_subcommand("list", "list all gateways, including those that are offline")->callback([&chosen] {
     chosen = [](Session& s) { return show(s, s.client.get("/v1/gateways"), &render_gateway_list); };
   });
 
   // Written by the parser after this function has returned.
   const auto number = std::make_shared<uint16_t>();
-  auto* remove = gateway->add_subcommand("remove", "forget one that won't come back; its number may be used again");
-  remove->add_option("number", *number, "its number")->required()->type_name("NUMBER");
+  auto* remove = gateway->add_subcommand("remove", "remove a gateway that is permanently offline, and free its number");
+  remove->add_option("number", *number, "the gateway's number")->required()->type_name("NUMBER");
   remove->callback([&chosen, number] {
     chosen = [number](Session& s) {
       return show(s, s.client.remove(fmt::format("/v1/gateways/{}", *number)), [](const json& answer, const Style&) {

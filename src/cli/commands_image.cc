@@ -49,9 +49,9 @@ std::expected<HostAndPort, Failure> find_iscsi(const Session& session) {
   if (!status) return std::unexpected(status.error());
   auto iscsi = find_service(*status, "iscsi", session.client.endpoint());
   if (iscsi) return *std::move(iscsi);
-  return std::unexpected(Failure{Exit::error, "unavailable",
-                                 "the node doesn't serve iSCSI, which images are copied by: cairn status shows what it "
-                                 "serves"});
+  return std::unexpected(
+      Failure{Exit::error, "unavailable",
+              "images are copied over iSCSI, which this node doesn't serve: cairn status shows its services"});
 }
 
 std::expected<std::string, Failure> find_url(const Session& session, const std::string& volume,
@@ -68,8 +68,8 @@ std::expected<void, Failure> fill_new_volume(const Session& session, const std::
   // The usual cure is to attach the volume, which is about to be removed.
   if (url.error().code == "permission_denied") {
     url.error().message = fmt::format(
-        "target default has a list of hosts, so qemu-img can't reach new volumes. Make this one on another target: "
-        "cairn volume create {} {} --target copying, and import with --overwrite",
+        "target default has a host access list, so qemu-img can't reach new volumes. Create the volume on another "
+        "target: cairn volume create {} {} --target copying, then import with --overwrite",
         volume, format_size_exact(image.bytes));
   }
   return std::unexpected(url.error());
@@ -93,7 +93,7 @@ AdminClient::Answer import_over(const Session& session, const json& volume, cons
   const std::string name = text_of(volume, "name");
   if (number_of(volume, "bytes") < image.bytes) {
     return std::unexpected(Failure{Exit::error, "no_space",
-                                   fmt::format("the disk in {} is larger than the volume: cairn volume resize {} {}",
+                                   fmt::format("the image {} is larger than the volume: cairn volume resize {} {}",
                                                image.path, name, format_size_exact(image.bytes))});
   }
   const auto url = find_url(session, name, iscsi);
@@ -105,9 +105,8 @@ AdminClient::Answer import_over(const Session& session, const json& volume, cons
 }
 
 Failure exists_already(const std::string& what) {
-  return {
-      Exit::conflict, "already_exists",
-      fmt::format("there is {} already: take another name, or say that what it has may be lost (--overwrite)", what)};
+  return {Exit::conflict, "already_exists",
+          fmt::format("{} already exists: choose another name, or pass --overwrite to replace its contents", what)};
 }
 
 Outcome import_image(const Session& session, const ImageOptions& options) {
@@ -117,18 +116,18 @@ Outcome import_image(const Session& session, const ImageOptions& options) {
   if (!iscsi) return std::unexpected(iscsi.error());
   const auto old = session.client.get(volume_path(options.volume));
   if (!old && old.error().exit != Exit::not_found) return std::unexpected(old.error());
-  if (old && !options.overwrite) return std::unexpected(exists_already(fmt::format("a volume '{}'", options.volume)));
+  if (old && !options.overwrite) return std::unexpected(exists_already(fmt::format("volume '{}'", options.volume)));
   if (const auto sound = check_image(*image); !sound) return std::unexpected(sound.error());
   const auto volume =
       old ? import_over(session, *old, *image, *iscsi) : import_to_new(session, options.volume, *image, *iscsi);
   if (!volume) return std::unexpected(volume.error());
   if (session.json) return volume->dump(2) + "\n";
   if (const uint64_t rest = number_of(*volume, "bytes") - image->bytes; rest > 0) {
-    return fmt::format("{} begins with the {} of {}; the {} beyond are as they were before\n", options.volume,
-                       format_size(image->bytes), options.file, format_size(rest));
+    return fmt::format("imported {2} into the first {1} of volume {0}; the remaining {3} are unchanged\n",
+                       options.volume, format_size(image->bytes), options.file, format_size(rest));
   }
-  return fmt::format("{} has what {} had: cairn volume show {} tells how to connect\n", options.volume, options.file,
-                     options.volume);
+  return fmt::format("imported {1} into volume {0}; cairn volume show {2} shows how to connect\n", options.volume,
+                     options.file, options.volume);
 }
 
 Outcome export_image(const Session& session, const ImageOptions& options) {
@@ -138,7 +137,7 @@ Outcome export_image(const Session& session, const ImageOptions& options) {
   if (!volume) return std::unexpected(volume.error());
   std::error_code ignored;  // what can't be looked at can't be written either, and qemu-img says why
   const bool existed = std::filesystem::exists(std::filesystem::symlink_status(options.file, ignored));
-  if (existed && !options.overwrite) return std::unexpected(exists_already(fmt::format("a file {}", options.file)));
+  if (existed && !options.overwrite) return std::unexpected(exists_already(fmt::format("file {}", options.file)));
   const auto url = find_url(session, options.volume, *iscsi);
   if (!url) return std::unexpected(url.error());
   const std::string format = options.format.empty() ? format_of(options.file) : options.format;
@@ -147,7 +146,7 @@ Outcome export_image(const Session& session, const ImageOptions& options) {
   if (!copied && !existed) std::filesystem::remove(options.file, ignored);
   if (!copied) return std::unexpected(copied.error());
   if (session.json) return volume->dump(2) + "\n";
-  return fmt::format("{} has what {} had ({})\n", options.file, options.volume, format);
+  return fmt::format("exported volume {1} to {0} ({2})\n", options.file, options.volume, format);
 }
 
 }  // namespace
@@ -157,30 +156,35 @@ void add_image_commands(CLI::App& volume, Action& chosen) {
   const auto add = [&](const char* command, const char* help, const char* format_help) {
     auto* sub = volume.add_subcommand(command, help);
     sub->add_option("volume", options->volume, "the volume's name")->required()->type_name("VOLUME");
-    sub->add_option("file", options->file, "the image")->required()->type_name("FILE");
+    sub->add_option("file", options->file, "the image file")->required()->type_name("FILE");
     sub->add_option("--format", options->format, format_help)->type_name("FORMAT");
     return sub;
   };
-  auto* in = add("import", "make a volume of a disk image, or fill one that exists",
-                 "raw, qcow2, vmdk, ...; else what the file looks like. Name it for files that you don't trust");
-  in->add_flag("--overwrite", options->overwrite,
-               "also if the volume exists: what it has is lost, up to the image's size");
+  auto* in = add("import", "import a disk image into a new or existing volume",
+                 "raw, qcow2, vmdk, ...; default: detected from the contents. Always specify it for untrusted files");
+  in->add_flag("--overwrite", options->overwrite, "allow overwriting an existing volume, up to the image's size");
   in->footer(
-      "Examples:\n  cairn volume import vm1 debian-12-genericcloud-amd64.qcow2\n"
+      "Examples:\n"
+      "  cairn volume import vm1 debian-12-genericcloud-amd64.qcow2\n"
       "  cairn volume import vm1 disk.img --format raw\n\n"
-      "Needs qemu-img with its iSCSI driver (Debian's packages qemu-utils and qemu-block-extra), on the node's own "
-      "machine or\nin one of volumes.open_networks. Nobody else may write to the volume meanwhile.");
+      "Needs qemu-img with its iSCSI driver (Debian's packages qemu-utils and qemu-block-extra). Run it on the node's "
+      "machine\n"
+      "or in one of volumes.open_networks. No host may write to the volume during the import.");
   in->callback([&chosen, options] { chosen = [options](Session& s) { return import_image(s, *options); }; });
 
-  auto* out =
-      add("export", "write a volume to a disk image", "raw, qcow2, vmdk, ...; else by the file's ending, or raw");
-  out->add_flag("--overwrite", options->overwrite, "also if the file exists: what it has is lost");
+  auto* out = add("export", "export a volume to a disk image",
+                  "raw, qcow2, vmdk, ...; default: from the file extension, else raw");
+  out->add_flag("--overwrite", options->overwrite, "allow overwriting an existing file");
   out->footer(
-      "Examples:\n  cairn volume export vm1 vm1.qcow2\n\n"
-      "A volume that is in use: take a snapshot, and export a clone of it:\n  cairn snapshot create vm1@now\n"
-      "  cairn volume create copy --from vm1@now\n  cairn volume export copy vm1.raw\n\n"
-      "Needs qemu-img with its iSCSI driver (Debian's packages qemu-utils and qemu-block-extra), on the node's own "
-      "machine or\nin one of volumes.open_networks.");
+      "Examples:\n"
+      "  cairn volume export vm1 vm1.qcow2\n\n"
+      "To export a volume that is in use, take a snapshot and export a clone of it:\n"
+      "  cairn snapshot create vm1@now\n"
+      "  cairn volume create copy --from vm1@now\n"
+      "  cairn volume export copy vm1.raw\n\n"
+      "Needs qemu-img with its iSCSI driver (Debian's packages qemu-utils and qemu-block-extra). Run it on the node's "
+      "machine\n"
+      "or in one of volumes.open_networks.");
   out->callback([&chosen, options] { chosen = [options](Session& s) { return export_image(s, *options); }; });
 }
 

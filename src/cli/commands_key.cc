@@ -13,13 +13,13 @@ using nlohmann::json;
 std::string render_new_key(const json& answer, const Style& style) {
   return fmt::format("access key  {}\nsecret key  {}\n\n{}\n", style(Tone::strong, text_of(answer, "access_key")),
                      style(Tone::strong, text_of(answer, "secret_key")),
-                     style(Tone::faint, "The secret is shown only now."));
+                     style(Tone::faint, "The secret is shown only once."));
 }
 
 }  // namespace
 
 std::string render_keys(const json& answer, const Style& style) {
-  if (list_of(answer, "keys").empty()) return "no access keys; make one with: cairn key create\n";
+  if (list_of(answer, "keys").empty()) return "no access keys; create one with: cairn key create\n";
   Table table({{"ACCESS KEY"}, {"CREATED"}, {"NOTE"}});
   for (const auto& key : list_of(answer, "keys")) {
     table.add({{text_of(key, "access_key"), Tone::strong},
@@ -46,11 +46,13 @@ void add_key_commands(CLI::App& app, Action& chosen) {
     std::string note;
   };
   const auto values = std::make_shared<Values>();
-  auto* create = key->add_subcommand("create", "create an access key; what isn't given is random");
+  auto* create = key->add_subcommand("create", "create an access key; the key and the secret are random unless given");
   create->add_option("--access-key", values->access_key, "the access key")->type_name("KEY");
-  create->add_option("--secret-key", values->secret_key, "the secret; note that other users see arguments")
+  create
+      ->add_option("--secret-key", values->secret_key,
+                   "the secret key; other local users can see command-line arguments")
       ->type_name("SECRET");
-  create->add_option("--note", values->note, "what it is for")->type_name("TEXT");
+  create->add_option("--note", values->note, "a description of the key's purpose")->type_name("TEXT");
   create->callback([&chosen, values] {
     chosen = [values](Session& s) {
       json body = json::object();

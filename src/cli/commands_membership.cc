@@ -59,8 +59,8 @@ std::expected<void, Failure> follow_departure(const Session& session, const std:
     const std::string obstacle = obstacle_of(*health);
     blocked_since = obstacle.empty() ? Time::never() : std::min(blocked_since, clock.now());
     if (clock.now() >= blocked_since + kBlockedTime) {
-      return std::unexpected(
-          Failure{Exit::error, "unavailable", fmt::format("{} replicas are left, and wait: {}", left, obstacle)});
+      return std::unexpected(Failure{Exit::error, "unavailable",
+                                     fmt::format("{} replicas are still waiting to move: {}", left, obstacle)});
     }
     first = std::max(first, left);
     std::string line = fmt::format("{}  {} replicas, {} left", bar(first - left, first, 30), left,
@@ -75,7 +75,7 @@ std::expected<void, Failure> follow_departure(const Session& session, const std:
 
 Outcome depart(const Session& session, const NodeArguments& given, bool removes) {
   if (given.node.empty()) {
-    return std::unexpected(Failure{Exit::usage, "invalid_argument", "name a node: cairn node list shows them"});
+    return std::unexpected(Failure{Exit::usage, "invalid_argument", "specify a node: cairn node list shows them"});
   }
   const std::string path = "/v1/nodes/" + percent_encode(given.node);
   auto answer = removes ? session.client.remove(path + (given.dead ? "?dead=true" : ""))
@@ -83,16 +83,16 @@ Outcome depart(const Session& session, const NodeArguments& given, bool removes)
   if (!answer) return std::unexpected(answer.error());
   const std::string id = text_of(*answer, "id");
   const std::string name = id.substr(0, 8);
-  std::string text = given.stop ? fmt::format("node {} takes replicas again\n", name)
-                                : fmt::format("node {} is being emptied: cairn node list shows how far it is\n", name);
+  std::string text = given.stop ? fmt::format("node {} accepts replicas again\n", name)
+                                : fmt::format("node {} is being drained: cairn node list shows the progress\n", name);
   if (!given.stop && !given.no_wait) {
     if (const auto done = follow_departure(session, id, removes); !done) return std::unexpected(done.error());
     (*answer)[removes ? "removed" : "drained"] = true;
-    text =
-        !removes ? fmt::format("node {0} is empty: cairn node remove {0}\n", name)
-        : given.dead
-            ? fmt::format("node {} is removed; cairn health shows the rebuild, or that it needs another node\n", name)
-            : fmt::format("node {} is removed, and stops by itself\n", name);
+    text = !removes ? fmt::format("node {0} is empty: cairn node remove {0}\n", name)
+           : given.dead
+               ? fmt::format("node {} was removed; cairn health shows the rebuild, and whether it needs another node\n",
+                             name)
+               : fmt::format("node {} was removed and stops automatically\n", name);
   }
   return session.json ? answer->dump(2) + "\n" : text;
 }
@@ -131,21 +131,20 @@ void add_membership_commands(CLI::App& app, Action& chosen) {
   const auto given = std::make_shared<NodeArguments>();
   auto* node = app.add_subcommand("node", "list, drain and remove the nodes of the cluster");
   node->require_subcommand(1);
-  node->add_subcommand("list", "show the nodes, their state and their share")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/nodes"), &render_nodes); };
-  });
+  node->add_subcommand("list", "list the nodes with their state and their replica and leader counts")
+      ->callback([&chosen] { chosen = [](Session& s) { return show(s, s.client.get("/v1/nodes"), &render_nodes); }; });
 
-  auto* drain = node->add_subcommand("drain", "move all replicas off a node, which stays a gateway");
+  auto* drain = node->add_subcommand("drain", "move all replicas off a node; it remains a gateway");
   auto* remove =
-      node->add_subcommand("remove", "move all replicas off a node, and take it out of the cluster for good");
+      node->add_subcommand("remove", "move all replicas off a node, and remove it from the cluster permanently");
   for (auto* command : {drain, remove}) {
-    command->add_option("node", given->node, "its name, id or address")->required();
-    command->add_flag("--no-wait", given->no_wait, "return at once; the work goes on");
+    command->add_option("node", given->node, "the node's name, id or address")->required();
+    command->add_flag("--no-wait", given->no_wait, "return at once; the drain continues in the background");
     command->callback([&chosen, given, removes = command == remove] {
       chosen = [given, removes](Session& s) { return depart(s, *given, removes); };
     });
   }
-  drain->add_flag("--stop", given->stop, "let the node take replicas again");
+  drain->add_flag("--stop", given->stop, "stop the drain, so that the node accepts replicas again");
   remove->add_flag("--dead", given->dead, "the node is lost: rebuild its replicas from the others");
 }
 

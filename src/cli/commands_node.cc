@@ -96,13 +96,14 @@ std::string render_lost(const json& answer, const Style& style) {
   std::string out = fmt::format("objects  {}\nlost     {}\n", number_of(answer, "objects"),
                                 style(lost == 0 ? Tone::good : Tone::bad, std::to_string(lost)));
   if (const uint64_t hidden = number_of(answer, "hidden_groups"); hidden > 0) {
-    out += style(Tone::bad, fmt::format("{} groups can't be listed, nor what is in their buckets\n", hidden));
+    out += style(Tone::bad,
+                 fmt::format("{} groups are unavailable, so their objects and buckets were not checked\n", hidden));
   }
   const auto& names = list_of(answer, "names");
   for (const auto& name : names) out += fmt::format("  {}/{}\n", text_of(name, "bucket"), text_of(name, "key"));
   if (names.size() < lost) out += fmt::format("  ... and {} more\n", lost - names.size());
   if (!answer.contains("volumes")) {
-    out += style(Tone::warning, "it isn't known yet which volumes there are: ask again for them") + "\n";
+    out += style(Tone::warning, "the volume catalog is not loaded yet: run this again to check the volumes") + "\n";
   }
   for (const auto& volume : list_of(answer, "volumes")) {
     if (volume.is_string()) out += fmt::format("volume {}: see cairn volume show\n", volume.get<std::string>());
@@ -116,16 +117,16 @@ void add_node_commands(CLI::App& app, Action& chosen) {
   status->callback(
       [&chosen] { chosen = [](Session& s) { return show(s, s.client.get("/v1/status"), &render_status); }; });
 
-  auto* config = app.add_subcommand("config", "show the node's settings and where each comes from");
+  auto* config = app.add_subcommand("config", "show the node's settings and the source of each value");
   config->footer(
       "Settings are changed in cairnd's config file or with --set, and take effect at its next start.\n"
       "cairnd --print-config explains each.");
   config->callback(
       [&chosen] { chosen = [](Session& s) { return show(s, s.client.get("/v1/config"), &render_config); }; });
 
-  auto* check = app.add_subcommand("check", "look for what shouldn't be there");
+  auto* check = app.add_subcommand("check", "check the stored data for corruption, loss and leaks");
   check->require_subcommand(1);
-  auto* orphans = check->add_subcommand("orphans", "compare stored chunks with the objects that use them");
+  auto* orphans = check->add_subcommand("orphans", "find stored chunks that no object references");
   orphans->footer("Reads all indexes; nothing is changed. The exit code is 1 when orphans were found.");
   orphans->callback([&chosen] {
     chosen = [](Session& s) -> std::expected<std::string, Failure> {
@@ -136,17 +137,18 @@ void add_node_commands(CLI::App& app, Action& chosen) {
     };
   });
 
-  auto* lost = check->add_subcommand("lost", "list objects whose data is gone with a device, or away with it");
+  auto* lost = check->add_subcommand("lost", "list objects whose data is on a lost or missing device");
   lost->footer(
-      "While a device is missing, these are the objects that giving it up would cost. Reads all indexes; nothing is\n"
-      "changed. At most 10,000 are named.");
+      "While a device is missing, this lists the objects that removing it with --lost would lose. Reads all indexes;\n"
+      "nothing is changed. At most 10,000 objects are listed.");
   lost->callback([&chosen] {
     chosen = [](Session& s) { return show(s, s.client.post("/v1/check/lost", json::object()), &render_lost); };
   });
 
   add_scrub_command(*check, chosen);
 
-  auto* checkpoint = app.add_subcommand("checkpoint", "write everything home now, so that the next start is quick");
+  auto* checkpoint =
+      app.add_subcommand("checkpoint", "write back all journaled data now, so that the next start is fast");
   checkpoint->callback([&chosen] {
     chosen = [](Session& s) {
       return show(s, s.client.post("/v1/checkpoint", json::object()),

@@ -59,7 +59,7 @@ AdminClient::Answer follow(Session& session, AdminClient::Answer answer) {
 
 std::string render_scrub(const json& answer, const Style& style) {
   const uint64_t damaged = number_of(answer, "damaged_pages");
-  std::string out = fmt::format("this pass  {}\npasses     {}\nrepaired   {} pages\ndamaged    {}\n", progress(answer),
+  std::string out = fmt::format("this pass  {}\npasses     {}\nrepaired   {} pages\ncorrupt    {}\n", progress(answer),
                                 number_of(answer, "passes"), number_of(answer, "repaired_pages"),
                                 style(damaged == 0 ? Tone::good : Tone::bad, fmt::format("{} pages", damaged)));
   const json& chunks = list_of(answer, "damaged");
@@ -72,18 +72,18 @@ std::string render_scrub(const json& answer, const Style& style) {
 }
 
 void add_scrub_command(CLI::App& check, Action& chosen) {
-  auto* scrub = check.add_subcommand("scrub", "read everything from the devices and compare it with its checksums");
+  auto* scrub = check.add_subcommand("scrub", "read all data on the devices and verify its checksums");
   scrub->footer(
-      "Starts a pass now and waits for its end, which shows progress on a terminal; interrupted, it goes on in the\n"
-      "node. Without this, a pass takes the time of engine.scrub_interval. The exit code is 1 when something is "
-      "damaged.");
+      "Starts a pass now and waits for it, showing progress on a terminal. If the command is interrupted, the pass\n"
+      "continues on the node. Background passes are spread over engine.scrub_interval. The exit code is 1 if data is "
+      "corrupt.");
   struct Options {
     bool status = false;
     bool background = false;
   };
   const auto options = std::make_shared<Options>();
-  scrub->add_flag("--status", options->status, "only show how far it is, and what is damaged");
-  scrub->add_flag("--background", options->background, "start it and return")->excludes("--status");
+  scrub->add_flag("--status", options->status, "only show the progress and the corrupt pages");
+  scrub->add_flag("--background", options->background, "start a pass and return at once")->excludes("--status");
   scrub->callback([&chosen, options] {
     chosen = [options](Session& s) -> std::expected<std::string, Failure> {
       if (options->status) return show(s, s.client.get("/v1/check/scrub"), &render_scrub);

@@ -28,7 +28,8 @@ std::expected<Snapshots, Failure> parse_snapshots(const std::string& text) {
     return std::unexpected(Failure{Exit::usage, "invalid_argument", std::move(why)});
   };
   const size_t at = text.find('@');
-  if (at == std::string::npos) return wrong(fmt::format("'{0}' names no snapshot: write for example {0}@monday", text));
+  if (at == std::string::npos)
+    return wrong(fmt::format("'{0}' is not a snapshot name: use VOLUME@SNAPSHOT, for example {0}@monday", text));
   Snapshots named{.volumes = {}, .name = text.substr(at + 1)};
   for (size_t begin = 0; begin < at;) {
     const size_t end = std::min(text.find(',', begin), at);
@@ -37,7 +38,7 @@ std::expected<Snapshots, Failure> parse_snapshots(const std::string& text) {
     if (!volume.empty()) named.volumes.push_back(std::move(volume));
     begin = end + 1;
   }
-  if (named.volumes.empty()) return wrong(fmt::format("'{}' names no volume: write VOLUME@SNAPSHOT", text));
+  if (named.volumes.empty()) return wrong(fmt::format("'{}' has an empty volume name: use VOLUME@SNAPSHOT", text));
   return named;
 }
 
@@ -105,13 +106,13 @@ Outcome roll_back(const Session& session, const std::string& text) {
   if (session.json) return as_json(*answers);
   std::string out;
   for (const json& volume : *answers) {
-    out += fmt::format("{0} is what it was at {0}@{1}, with {2}\n", text_of(volume, "name"), named->name,
+    out += fmt::format("rolled back volume {0} to snapshot {0}@{1} ({2})\n", text_of(volume, "name"), named->name,
                        format_size(number_of(volume, "bytes")));
   }
   return out +
          session.style(Tone::warning,
-                       "A host that had it mounted all the time has old data in its memory: unmount there before "
-                       "anything is written, and mount again") +
+                       "A host that kept the volume mounted has stale data in its cache: unmount it there before "
+                       "anything is written, then mount it again") +
          "\n";
 }
 
@@ -129,32 +130,33 @@ std::string render_snapshots(const json& answer, const Style& style) {
 }
 
 void add_snapshot_commands(CLI::App& app, Action& chosen) {
-  auto* snapshot = app.add_subcommand("snapshot", "moments of volumes: keep them, go back to them, clone them");
+  auto* snapshot = app.add_subcommand("snapshot", "create, list, remove and roll back volume snapshots");
   snapshot->require_subcommand(1);
   snapshot->footer(
-      "Examples:\n  cairn snapshot create vm1@monday             while it is in use; copies nothing\n"
-      "  cairn snapshot create data,log@monday        both at the same moment\n"
-      "  cairn volume create test --from vm1@monday   a clone to try things out on\n"
-      "  cairn snapshot rollback vm1@monday           unmount the volume first\n\n"
-      "A snapshot has what was written until then, as after a power cut. To have the rest, too, run sync or fsfreeze\n"
-      "on the host before.");
+      "Examples:\n"
+      "  cairn snapshot create vm1@monday             snapshot a volume in use; no data is copied\n"
+      "  cairn snapshot create data,log@monday        snapshot two volumes atomically\n"
+      "  cairn volume create test --from vm1@monday   clone a snapshot\n"
+      "  cairn snapshot rollback vm1@monday           roll back; unmount the volume first\n\n"
+      "A snapshot is crash-consistent. To include data that is still in the host's cache, run sync or fsfreeze on the\n"
+      "host first.");
 
   // Options are written by the parser after this function has returned, so their values live with the callbacks.
   const auto name = std::make_shared<std::string>();
   const auto add_named = [&](const char* command, const char* help) {
     auto* sub = snapshot->add_subcommand(command, help);
-    sub->add_option("snapshot", *name, "the volume's name, '@', the snapshot's")
+    sub->add_option("snapshot", *name, "the volume's name and the snapshot's name, joined by '@'")
         ->required()
         ->type_name("VOLUME@SNAPSHOT");
     return sub;
   };
 
-  add_named("create", "keep this moment of a volume, or of several: vol1,vol2@monday")->callback([&chosen, name] {
+  add_named("create", "snapshot a volume, or several atomically: vol1,vol2@monday")->callback([&chosen, name] {
     chosen = [name](Session& s) { return create(s, *name); };
   });
 
   auto* list = snapshot->add_subcommand("list", "list the snapshots of all volumes, or of one");
-  list->add_option("volume", *name, "only this one's")->type_name("VOLUME");
+  list->add_option("volume", *name, "list only this volume's snapshots")->type_name("VOLUME");
   list->callback([&chosen, name] {
     chosen = [name](Session& s) {
       const std::string query = name->empty() ? "" : "?volume=" + percent_encode(*name);
@@ -162,16 +164,16 @@ void add_snapshot_commands(CLI::App& app, Action& chosen) {
     };
   });
 
-  add_named("remove", "remove a snapshot, or several: vol1,vol2@monday; clones stay")->callback([&chosen, name] {
-    chosen = [name](Session& s) { return remove_snapshots(s, *name); };
-  });
+  add_named("remove", "remove a snapshot, or several: vol1,vol2@monday; clones are not affected")
+      ->callback([&chosen, name] { chosen = [name](Session& s) { return remove_snapshots(s, *name); }; });
 
-  auto* rollback = add_named("rollback", "make the volume what it was then; what was written since is lost");
+  auto* rollback = add_named("rollback", "roll a volume back to a snapshot; all later writes are lost");
   rollback->footer(
-      "No host may have the volume mounted meanwhile: its memory would have newer data than the disk, and damage\n"
-      "the file system. To keep what is there now, take another snapshot first.\n\n"
-      "The volume gets the size that it had then. Several (data,log@monday) go back one after the other, not at\n"
-      "one moment: use none of them until the command has succeeded.");
+      "Unmount the volume on all hosts first: stale data in a host's cache would corrupt the file system. To keep the\n"
+      "current contents, take another snapshot first.\n\n"
+      "The volume returns to the size of the snapshot. Several volumes (data,log@monday) are rolled back one by one, "
+      "not\n"
+      "atomically: use none of them until the command has succeeded.");
   rollback->callback([&chosen, name] { chosen = [name](Session& s) { return roll_back(s, *name); }; });
 }
 

@@ -28,17 +28,17 @@ std::string render_target(const json& target, const Style& style) {
   const json& hosts = list_of(target, "hosts");
   if (hosts.empty()) {
     return out + fmt::format(
-                     "hosts    all on the node's own machine; from others, those with a secret:\n"
+                     "hosts    any host on the node's machine; remote hosts need a secret:\n"
                      "         cairn target admit {} HOST --new-secret\n",
                      text_of(target, "name"));
   }
   for (const auto& host : hosts) {
     const bool by_tls = is_set(host, "has_tls_key");
-    out += fmt::format("host     {}{}{}{}\n", text_of(host, "name"), by_tls ? ", by TLS with a key" : "",
-                       is_set(host, "has_secret") ? ", proves a secret"
+    out += fmt::format("host     {}{}{}{}\n", text_of(host, "name"), by_tls ? ", TLS key" : "",
+                       is_set(host, "has_secret") ? ", host secret"
                        : by_tls                   ? ""
-                                                  : ", without a secret: only on the node's machine",
-                       is_set(host, "has_target_secret") ? ", and the target proves one" : "");
+                                                  : ", no secret (local access only)",
+                       is_set(host, "has_target_secret") ? ", target secret" : "");
   }
   return out;
 }
@@ -70,7 +70,7 @@ std::expected<std::string, Failure> admit_host(const Session& session, const Opt
   }
   auto shown = show(session, answer, &render_target);
   if (!shown || session.json || (!options.new_secret && !options.new_tls_key)) return shown;
-  return *shown + "\nWhat it proves, which isn't shown again. On the host:\n" +
+  return *shown + "\nHost secret (shown only once). Use it on the host:\n" +
          how_to_prove(options.host, secret, tls_key);
 }
 
@@ -78,7 +78,7 @@ std::expected<std::string, Failure> admit_host(const Session& session, const Opt
 
 std::string render_targets(const json& answer, const Style& style) {
   if (list_of(answer, "targets").empty())
-    return "no targets; the first volume makes one, or: cairn target create NAME\n";
+    return "no targets; one is created with the first volume, or with: cairn target create NAME\n";
   Table table({{"TARGET"}, {"HOSTS"}, {"VOLUMES"}});
   for (const auto& target : list_of(answer, "targets")) {
     const size_t hosts = list_of(target, "hosts").size();
@@ -90,17 +90,18 @@ std::string render_targets(const json& answer, const Style& style) {
 }
 
 void add_target_commands(CLI::App& app, Action& chosen) {
-  auto* target = app.add_subcommand("target", "which volumes hosts find under which name, and which hosts may");
+  auto* target = app.add_subcommand("target", "manage NVMe subsystems, iSCSI targets and their host access lists");
   target->require_subcommand(1);
   target->footer(
-      "A target is what a host connects to: an NVMe subsystem and an iSCSI target with any number of volumes.\n\n"
-      "Examples:\n  cairn target create db\n  cairn target attach db vol1\n"
-      "  cairn target admit db nqn.2014-08.org.nvmexpress:uuid:... --new-secret      only this host from now on\n"
-      "  cairn target admit db nqn.2014-08.org.nvmexpress:uuid:... --new-tls-key     the same, encrypted\n"
+      "A target exports any number of volumes, both as an NVMe subsystem and as an iSCSI target.\n\n"
+      "Examples:\n"
+      "  cairn target create db\n"
+      "  cairn target attach db vol1\n"
+      "  cairn target admit db nqn.2014-08.org.nvmexpress:uuid:... --new-secret      allow only this host\n"
+      "  cairn target admit db nqn.2014-08.org.nvmexpress:uuid:... --new-tls-key     the same, with TLS\n"
       "  cairn target admit db iqn.1993-08.org.debian:01:... --secret ...\n\n"
-      "Hosts on other machines than the node's need a secret or a TLS key, unless volumes.open_networks has their "
-      "network.\n"
-      "A host's name stands in /etc/nvme/hostnqn (NVMe) and /etc/iscsi/initiatorname.iscsi (iSCSI) there.");
+      "Remote hosts need a secret or a TLS key, unless their network is in volumes.open_networks.\n"
+      "A host's name is in its /etc/nvme/hostnqn (NVMe) or /etc/iscsi/initiatorname.iscsi (iSCSI).");
 
   // Options are written by the parser after this function has returned, so their values live with the callbacks.
   const auto options = std::make_shared<Options>();
@@ -113,7 +114,7 @@ void add_target_commands(CLI::App& app, Action& chosen) {
     sub->add_option("volume", options->volume, "the volume's name")->required()->type_name("VOLUME");
   };
   const auto add_host = [&](CLI::App* sub) {
-    sub->add_option("host", options->host, "its NQN or IQN")->required()->type_name("HOST");
+    sub->add_option("host", options->host, "the host's NQN or IQN")->required()->type_name("HOST");
   };
   // Asks for /v1/targets/TARGET/`what` and shows the target as it is then.
   const auto change = [&](CLI::App* sub, const char* what, json (*body)(const Options&)) {
@@ -128,13 +129,13 @@ void add_target_commands(CLI::App& app, Action& chosen) {
     chosen = [](Session& s) { return show(s, s.client.get("/v1/targets"), &render_targets); };
   });
 
-  add_named("create", "make a target")->callback([&chosen, options] {
+  add_named("create", "create a target")->callback([&chosen, options] {
     chosen = [options](Session& s) {
       return show(s, s.client.post("/v1/targets", {{"name", options->target}}), &render_target);
     };
   });
 
-  add_named("remove", "remove a target; its volumes stay")->callback([&chosen, options] {
+  add_named("remove", "remove a target; its volumes are kept")->callback([&chosen, options] {
     chosen = [options](Session& s) {
       return show(s, s.client.remove(path_of(options->target)), [](const json& answer, const Style&) {
         return fmt::format("removed target {}\n", text_of(answer, "deleted"));
@@ -142,41 +143,42 @@ void add_target_commands(CLI::App& app, Action& chosen) {
     };
   });
 
-  auto* attach = add_named("attach", "serve a volume there; it may be on several targets");
+  auto* attach = add_named("attach", "export a volume on a target; a volume may be on several targets");
   add_volume(attach);
-  attach->add_option("--number", options->number, "its NVMe namespace, and one more than its LUN; else the lowest free")
+  attach
+      ->add_option("--number", options->number,
+                   "the NVMe namespace ID, which is the LUN plus 1; default: the lowest free one")
       ->type_name("N");
   change(attach, "/attach", [](const Options& o) { return json{{"volume", o.volume}, {"number", o.number}}; });
 
-  auto* detach = add_named("detach", "serve a volume there no more; hosts lose it at once");
+  auto* detach = add_named("detach", "stop exporting a volume on a target; hosts lose access at once");
   add_volume(detach);
   change(detach, "/detach", [](const Options& o) { return json{{"volume", o.volume}}; });
 
-  auto* admit =
-      add_named("admit", "let a host use the target, or change its secrets; the first one closes it to others");
+  auto* admit = add_named(
+      "admit",
+      "allow a host to use a target, or change its secrets; once a host is listed, unlisted hosts are refused");
   add_host(admit);
-  auto* secret =
-      admit
-          ->add_option(
-              "--secret", options->secret,
-              "what the host must prove to know: 12 to 16 characters for iSCSI, for NVMe what nvme gen-dhchap-key "
-              "prints; note that other users see arguments")
-          ->type_name("SECRET");
-  admit->add_option("--target-secret", options->target_secret, "what the target proves to the host in turn")
+  auto* secret = admit
+                     ->add_option("--secret", options->secret,
+                                  "the host's secret: 12 to 16 characters for iSCSI CHAP, or the output of nvme "
+                                  "gen-dhchap-key for NVMe; other local users can see command-line arguments")
+                     ->type_name("SECRET");
+  admit->add_option("--target-secret", options->target_secret, "the target's secret, for mutual authentication")
       ->type_name("SECRET");
-  admit->add_flag("--new-secret", options->new_secret, "make the host's secret, and say what to do with it there")
+  admit
+      ->add_flag("--new-secret", options->new_secret, "generate the host's secret, and print how to use it on the host")
       ->excludes(secret);
   auto* tls_key = admit
                       ->add_option("--tls-key", options->tls_key,
-                                   "with which an NVMe host must come by TLS, as nvme gen-tls-key prints it; note that "
-                                   "other users see arguments")
+                                   "require TLS from this NVMe host, with a key from nvme gen-tls-key; other local "
+                                   "users can see command-line arguments")
                       ->type_name("KEY");
-  admit->add_flag("--new-tls-key", options->new_tls_key, "make such a key, and say what to do with it there")
+  admit->add_flag("--new-tls-key", options->new_tls_key, "generate a TLS key, and print how to use it on the host")
       ->excludes(tls_key);
   admit->callback([&chosen, options] { chosen = [options](Session& s) { return admit_host(s, *options); }; });
 
-  auto* expel =
-      add_named("expel", "take a host off the list; after the last one the target is as open as before the first");
+  auto* expel = add_named("expel", "revoke a host's access; a target with an empty access list is open again");
   add_host(expel);
   change(expel, "/expel", [](const Options& o) { return json{{"host", o.host}}; });
 }

@@ -31,7 +31,8 @@ Outcome show_with_connection(const Session& session, const AdminClient::Answer& 
   if (!status) return std::unexpected(status.error());
   std::string out = render_volume(*volume, session.style) + how_to_connect(*volume, *status, session.client.endpoint());
   if (list_of(*volume, "targets").empty()) {
-    out += fmt::format("\nNo target serves it: cairn target attach TARGET {}\n", text_of(*volume, "name"));
+    out += fmt::format("\nThe volume is not attached to a target: cairn target attach TARGET {}\n",
+                       text_of(*volume, "name"));
   }
   return out;
 }
@@ -43,7 +44,7 @@ std::string activity_since_start(const json& volume) {
     const json& counts = part_of(part_of(volume, "activity"), operation);
     const uint64_t operations = number_of(counts, "operations");
     if (operations == 0) continue;
-    out += fmt::format("{:<9}  {} since the node's start, {}, {} each", operation, operations,
+    out += fmt::format("{:<9}  {} since the node started, {}, mean latency {}", operation, operations,
                        format_size(number_of(counts, "bytes")),
                        format_duration(microseconds(static_cast<int64_t>(number_of(counts, "total_us") / operations))));
     if (const uint64_t errors = number_of(counts, "errors"); errors > 0) out += fmt::format("; {} failed", errors);
@@ -70,12 +71,15 @@ Outcome warning_of_new_target(const Session& session, const std::string& name) {
   const auto is_it = [&name](const json& target) { return text_of(target, "name") == name; };
   if (std::ranges::any_of(list_of(*targets, "targets"), is_it)) return "";
   return fmt::format(
-      "\n{0}\n  to close it:          cairn target admit {1} HOST --new-secret\n"
+      "\n"
+      "{0}\n"
+      "  to restrict access:   cairn target admit {1} HOST --new-secret\n"
       "  if you meant another: cairn target remove {1}, then cairn target attach TARGET VOLUME\n",
-      session.style(Tone::warning,
-                    fmt::format("Target {} is new, and open to all hosts on the node's own machine and in "
-                                "volumes.open_networks.",
-                                name)),
+      session.style(
+          Tone::warning,
+          fmt::format(
+              "Target {} was created, and is open to all hosts on the node's machine and in volumes.open_networks.",
+              name)),
       name);
 }
 
@@ -83,7 +87,7 @@ Outcome make_volume(const Session& session, const NewVolume& wanted) {
   if (wanted.size.empty() && wanted.source.empty()) {
     return std::unexpected(
         Failure{Exit::usage, "invalid_argument",
-                fmt::format("of which size? For example: cairn volume create {} 10GiB", wanted.name)});
+                fmt::format("the size is missing. For example: cairn volume create {} 10GiB", wanted.name)});
   }
   json body = {{"name", wanted.name}};
   if (!wanted.size.empty()) {
@@ -108,7 +112,7 @@ Outcome resize(const Session& session, const std::string& name, const std::strin
   auto answer = session.client.post(volume_path(name) + "/resize", {{"bytes", *bytes}, {"shrink", shrink}});
   if (!answer && answer.error().code == "condition_failed") answer.error().message += " (--shrink)";
   return show(session, answer, [](const json& volume, const Style&) {
-    return fmt::format("{} has {} now\n", text_of(volume, "name"), format_size(number_of(volume, "bytes")));
+    return fmt::format("resized volume {} to {}\n", text_of(volume, "name"), format_size(number_of(volume, "bytes")));
   });
 }
 
@@ -116,27 +120,31 @@ Outcome remove_volume(const Session& session, const std::string& name, bool with
   auto answer = session.client.remove(volume_path(name) + (with_snapshots ? "?snapshots=true" : ""));
   if (!answer && answer.error().code == "condition_failed") answer.error().message += " (--snapshots)";
   return show(session, answer, [](const json& removed, const Style&) {
-    return fmt::format("removed volume {}; its space becomes free in the background\n", text_of(removed, "deleted"));
+    return fmt::format("removed volume {}; its space is freed in the background\n", text_of(removed, "deleted"));
   });
 }
 
 void add_create(CLI::App& volume, Action& chosen) {
   const auto wanted = std::make_shared<NewVolume>();
-  auto* create_volume = volume.add_subcommand("create", "make a volume, and say how to connect to it");
-  create_volume->add_option("name", wanted->name, "its name")->required()->type_name("NAME");
-  create_volume->add_option("size", wanted->size, "its size, like 10GiB; it takes only what is written to it")
+  auto* create_volume = volume.add_subcommand("create", "create a volume, and print how to connect to it");
+  create_volume->add_option("name", wanted->name, "the volume's name")->required()->type_name("NAME");
+  create_volume->add_option("size", wanted->size, "the size, such as 10GiB; the volume is thin-provisioned")
       ->type_name("SIZE");
   auto* block = create_volume->add_option("--block", wanted->block_bytes, "block size: 512 (default) or 4096 bytes")
                     ->type_name("BYTES");
-  create_volume->add_option("--from", wanted->source, "begin as a clone of this snapshot, which copies nothing")
+  create_volume
+      ->add_option("--from", wanted->source, "create the volume as a clone of this snapshot; no data is copied")
       ->type_name("VOLUME@SNAPSHOT")
       ->excludes(block);
-  auto* target = create_volume->add_option("--target", wanted->target, "serve it there (default); made if it's new")
+  auto* target = create_volume
+                     ->add_option("--target", wanted->target,
+                                  "attach the volume to this target, which is created if necessary (default)")
                      ->type_name("TARGET");
-  create_volume->add_flag("--no-target", wanted->no_target, "don't serve it yet")->excludes(target);
+  create_volume->add_flag("--no-target", wanted->no_target, "don't attach the volume to a target")->excludes(target);
   create_volume->footer(
-      "Examples:\n  cairn volume create vm1 20GiB\n"
-      "  cairn volume create vm2 --from vm1@installed      as large as it was then\n"
+      "Examples:\n"
+      "  cairn volume create vm1 20GiB\n"
+      "  cairn volume create vm2 --from vm1@installed      a clone, with the snapshot's size\n"
       "  cairn volume create log 100GiB --block 4096 --target db");
   create_volume->callback([&chosen, wanted] { chosen = [wanted](Session& s) { return make_volume(s, *wanted); }; });
 }
@@ -144,7 +152,7 @@ void add_create(CLI::App& volume, Action& chosen) {
 }  // namespace
 
 std::string render_volumes(const json& answer, const Style& style) {
-  if (list_of(answer, "volumes").empty()) return "no volumes; make one with: cairn volume create NAME 10GiB\n";
+  if (list_of(answer, "volumes").empty()) return "no volumes; create one with: cairn volume create NAME 10GiB\n";
   Table table({{"VOLUME"}, {"SIZE", Align::right}, {"SNAPSHOTS", Align::right}, {"TARGET"}, {"CREATED"}, {"FROM"}});
   for (const auto& volume : list_of(answer, "volumes")) {
     table.add({{text_of(volume, "name"), Tone::strong},
@@ -164,11 +172,11 @@ std::string render_volume(const json& answer, const Style& style) {
   if (answer.contains("mapped_bytes")) {
     out += fmt::format("written    {}\n", format_size(number_of(answer, "mapped_bytes")));
   }
-  if (const auto source = text_of(answer, "source"); !source.empty()) out += fmt::format("made from  {}\n", source);
+  if (const auto source = text_of(answer, "source"); !source.empty()) out += fmt::format("clone of   {}\n", source);
   if (is_set(answer, "may_have_lost")) {
     out += fmt::format(
-        "lost       parts of it may have been on a device that was given up, and can't be read or changed.\n"
-        "           To go on with zeroes there: cairn volume accept-loss {}\n",
+        "lost       some ranges may have been on a lost device, and can't be read or written.\n"
+        "           To replace them with zeroes: cairn volume accept-loss {}\n",
         text_of(answer, "name"));
   }
   out += fmt::format("snapshots  {}\ntarget     {}\ncreated    {}\n", number_of(answer, "snapshots"),
@@ -178,15 +186,16 @@ std::string render_volume(const json& answer, const Style& style) {
 }
 
 void add_volume_commands(CLI::App& app, Action& chosen) {
-  auto* volume = app.add_subcommand("volume", "disks for virtual machines and databases, by NVMe over TCP and iSCSI");
+  auto* volume = app.add_subcommand("volume", "manage block volumes, served over NVMe-oF and iSCSI");
   volume->require_subcommand(1);
   volume->footer(
-      "Examples:\n  cairn volume create vm1 20GiB         prints the commands that connect a host to it\n"
-      "  cairn volume import vm2 disk.qcow2    a volume with what an image has\n"
-      "  cairn volume show vm1                 how much is written, and how to connect\n"
-      "  cairn volume resize vm1 40GiB         while it is in use\n"
-      "  cairn volume stats --watch            what all volumes do\n\n"
-      "Snapshots and clones: cairn snapshot --help. Who may connect: cairn target --help.");
+      "Examples:\n"
+      "  cairn volume create vm1 20GiB         create a volume and print how to connect\n"
+      "  cairn volume import vm2 disk.qcow2    create a volume from a disk image\n"
+      "  cairn volume show vm1                 show its space usage and how to connect\n"
+      "  cairn volume resize vm1 40GiB         resize it online\n"
+      "  cairn volume stats --watch            watch the I/O of all volumes\n\n"
+      "Snapshots and clones: cairn snapshot --help. Host access: cairn target --help.");
   add_create(*volume, chosen);
 
   volume->add_subcommand("list", "list all volumes")->callback([&chosen] {
@@ -203,43 +212,45 @@ void add_volume_commands(CLI::App& app, Action& chosen) {
     return sub;
   };
 
-  add_named("show", "show a volume, how much is written to it, and how to connect")->callback([&chosen, name] {
+  add_named("show", "show a volume, its space usage and how to connect")->callback([&chosen, name] {
     chosen = [name](Session& s) { return show_with_connection(s, s.client.get(volume_path(*name))); };
   });
 
   auto* resized = add_named("resize", "change a volume's size while it is in use");
-  resized->add_option("size", *value, "the new size, like 40GiB")->required()->type_name("SIZE");
-  resized->add_flag("--shrink", *force, "also to less: what is beyond the new size is lost");
-  resized->footer("Hosts see the new size by themselves; then the file system grows: resize2fs, xfs_growfs.");
+  resized->add_option("size", *value, "the new size, such as 40GiB")->required()->type_name("SIZE");
+  resized->add_flag("--shrink", *force, "allow shrinking; data beyond the new size is lost");
+  resized->footer("Hosts detect the new size automatically. Then grow the file system with resize2fs or xfs_growfs.");
   resized->callback([&chosen, name, value, force] {
     chosen = [name, value, force](Session& s) { return resize(s, *name, *value, *force); };
   });
 
-  auto* renamed = add_named("rename", "give a volume another name; hosts don't notice");
+  auto* renamed = add_named("rename", "rename a volume; connected hosts are not affected");
   renamed->add_option("new-name", *value, "the new name")->required()->type_name("NEW-NAME");
   renamed->callback([&chosen, name, value] {
     chosen = [name, value](Session& s) {
-      return show(
-          s, s.client.post(volume_path(*name) + "/rename", {{"name", *value}}),
-          [](const json& answer, const Style&) { return fmt::format("it is {} now\n", text_of(answer, "name")); });
+      return show(s, s.client.post(volume_path(*name) + "/rename", {{"name", *value}}),
+                  [](const json& answer, const Style&) {
+                    return fmt::format("renamed the volume to {}\n", text_of(answer, "name"));
+                  });
     };
   });
 
-  auto* accepted = add_named("accept-loss", "what was lost with a device reads as zeroes from now on");
+  auto* accepted = add_named("accept-loss", "make the ranges that were lost with a device read as zeroes");
   accepted->footer(
-      "It is lost in the volume's snapshots and clones, too. Rather remove the volume if you have a backup.");
+      "This also applies to the volume's snapshots and clones. If you have a backup, remove the volume and restore it "
+      "instead.");
   accepted->callback([&chosen, name] {
     chosen = [name](Session& s) {
       return show(s, s.client.post(volume_path(*name) + "/accept-loss", json::object()),
                   [](const json& answer, const Style&) {
-                    return fmt::format("{} reads as zeroes where something was lost; check what is on it\n",
+                    return fmt::format("the lost ranges of volume {} now read as zeroes; check its file system\n",
                                        text_of(answer, "name"));
                   });
     };
   });
 
-  auto* removed = add_named("remove", "remove a volume with all its data; clones of it stay");
-  removed->add_flag("--snapshots", *force, "with its snapshots");
+  auto* removed = add_named("remove", "remove a volume and all its data; clones of it are not affected");
+  removed->add_flag("--snapshots", *force, "also remove its snapshots");
   removed->callback(
       [&chosen, name, force] { chosen = [name, force](Session& s) { return remove_volume(s, *name, *force); }; });
 

@@ -27,10 +27,10 @@ std::expected<void, Failure> run(const std::vector<std::string>& arguments,
   if (end->exit_code == 0) return {};
   if (end->errors.find("Unknown protocol 'iscsi'") != std::string::npos) {
     return std::unexpected(
-        Failure{Exit::error, "not_found", fmt::format("qemu-img can't speak iSCSI here: {}", kPackages)});
+        Failure{Exit::error, "not_found", fmt::format("qemu-img has no iSCSI driver: {}", kPackages)});
   }
   std::string said = end->errors.substr(0, end->errors.find_last_not_of(" \r\n") + 1);
-  if (said.empty()) said = fmt::format("qemu-img ended with {}", end->exit_code);
+  if (said.empty()) said = fmt::format("qemu-img exited with status {}", end->exit_code);
   return std::unexpected(Failure{Exit::error, "io_error", std::move(said)});
 }
 
@@ -46,7 +46,7 @@ std::expected<DiskImage, Failure> inspect_image(const std::string& path, const s
   }
   const auto info = nlohmann::json::parse(text, nullptr, false);
   if (!info.is_object() || number_of(info, "virtual-size") == 0) {
-    return std::unexpected(Failure{Exit::error, "invalid_argument", fmt::format("{} holds no disk image", path)});
+    return std::unexpected(Failure{Exit::error, "invalid_argument", fmt::format("{} is not a disk image", path)});
   }
   return DiskImage{.path = path, .format = text_of(info, "format"), .bytes = number_of(info, "virtual-size")};
 }
@@ -61,8 +61,8 @@ std::expected<void, Failure> check_image(const DiskImage& image) {
   // There may be a line for each cluster.
   const std::string first = end->errors.substr(0, end->errors.find('\n'));
   return std::unexpected(Failure{Exit::error, "corrupt",
-                                 fmt::format("{} is damaged or incomplete, by qemu-img check{}: get it anew, or try "
-                                             "qemu-img check -r all on a copy",
+                                 fmt::format("{} is corrupt or incomplete according to qemu-img check{}: get a new "
+                                             "copy, or try qemu-img check -r all on a copy",
                                              image.path, first.empty() ? "" : " (" + first + ")")});
 }
 

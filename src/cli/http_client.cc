@@ -29,11 +29,13 @@ Failure failure_of(CURLcode code, const HttpRequest& request, const char* detail
   switch (code) {
     case CURLE_COULDNT_CONNECT:
     case CURLE_COULDNT_RESOLVE_HOST:
-      return {Exit::unreachable, "unavailable",
-              fmt::format("no node answers at {} ({}); is cairnd running? --endpoint and CAIRN_ENDPOINT name another",
-                          request.url, why)};
+      return {
+          Exit::unreachable, "unavailable",
+          fmt::format(
+              "no node responds at {} ({}); is cairnd running? Select another node with --endpoint or CAIRN_ENDPOINT",
+              request.url, why)};
     case CURLE_OPERATION_TIMEDOUT:
-      return {Exit::unreachable, "timed_out", fmt::format("{} did not answer in time ({})", request.url, why)};
+      return {Exit::unreachable, "timed_out", fmt::format("{} did not respond in time ({})", request.url, why)};
     case CURLE_GOT_NOTHING:
     case CURLE_RECV_ERROR:
     case CURLE_SEND_ERROR:
@@ -41,7 +43,7 @@ Failure failure_of(CURLcode code, const HttpRequest& request, const char* detail
     case CURLE_URL_MALFORMAT:
     case CURLE_UNSUPPORTED_PROTOCOL:
       return {Exit::usage, "invalid_argument",
-              fmt::format("'{}' is not an endpoint; write for example 127.0.0.1:7070", request.url)};
+              fmt::format("'{}' is not an endpoint; use for example 127.0.0.1:7070", request.url)};
     default:
       return {Exit::error, "unknown", fmt::format("{}: {}", request.url, why)};
   }
@@ -51,7 +53,7 @@ Failure failure_of(CURLcode code, const HttpRequest& request, const char* detail
 
 std::expected<HttpResponse, Failure> send(const HttpRequest& request) {
   const std::unique_ptr<CURL, CurlCleanup> curl(curl_easy_init());
-  if (!curl) return std::unexpected(Failure{Exit::error, "unknown", "libcurl can't start"});
+  if (!curl) return std::unexpected(Failure{Exit::error, "unknown", "can't initialize libcurl"});
   HttpResponse response;
   char detail[CURL_ERROR_SIZE] = "";
   const auto set = [&](CURLoption option, auto value) { curl_easy_setopt(curl.get(), option, value); };

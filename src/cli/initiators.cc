@@ -76,7 +76,7 @@ std::string how_to_connect(const json& volume, const json& status, std::string_v
       if (multipath) out += "  That is one path of several: use the device that multipath -ll shows.\n";
     }
   }
-  if (from_afar) out += "\nOn other machines, hosts need a secret first: cairn target admit TARGET HOST --new-secret\n";
+  if (from_afar) out += "\nRemote hosts need a secret first: cairn target admit TARGET HOST --new-secret\n";
   return out;
 }
 
@@ -89,11 +89,11 @@ std::expected<std::string, Failure> find_iscsi_url(const std::string& volume, co
       return fmt::format("iscsi://{}/{}/{}", iscsi.to_string(), text_of(target, "iqn"), number_of(member, "lun"));
     }
   }
-  return std::unexpected(Failure{
-      Exit::error, "permission_denied",
-      fmt::format("no target without a list of hosts has volume {0}. Make one for the time of the copy: cairn target "
-                  "create copying && cairn target attach copying {0}",
-                  volume)});
+  return std::unexpected(
+      Failure{Exit::error, "permission_denied",
+              fmt::format("volume {0} is not attached to any target without a host access list. Create a temporary one "
+                          "for the copy: cairn target create copying && cairn target attach copying {0}",
+                          volume)});
 }
 
 }  // namespace cairn::cli

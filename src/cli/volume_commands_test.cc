@@ -164,7 +164,7 @@ TEST(Rates, AreWhatHappenedBetweenTwoAnswers) {
 TEST(Render, LimitsAreNamed) {
   EXPECT_EQ(limits_of({{"limits", {{"iops", 0}, {"bytes_per_second", 0}}}}), "");
   EXPECT_EQ(limits_of({{"limits", {{"iops", 5000}, {"burst_iops", 10000}, {"bytes_per_second", 200 << 20}}}}),
-            "5000 operations/s (10000 for a second), 200 MiB/s");
+            "5000 operations/s (burst 10000), 200 MiB/s");
 }
 
 }  // namespace

@@ -38,13 +38,13 @@ void log_plan(const control::ClusterMap& before, const control::ClusterMap& afte
 Controller::Controller(const Context& context)
     : context_(context),
       epoch_gauge_(context.registry.gauge("cluster_map_epoch", "Epoch of this node's cluster map; 0 on a single node")),
-      unreachable_gauge_(context.registry.gauge("cluster_nodes_unreachable", "Nodes that do not answer this one")),
+      unreachable_gauge_(context.registry.gauge("cluster_nodes_unreachable", "Nodes that do not respond to this node")),
       etcd_gauge_(context.registry.gauge("cluster_etcd_up", "1 while this node reaches an etcd with a quorum")),
       controller_gauge_(context.registry.gauge("cluster_controller", "1 on the node that is the controller")),
-      degraded_gauge_(context.registry.gauge("cluster_groups_degraded",
-                                             "Groups with fewer replicas in sync than wanted; on the controller")),
+      degraded_gauge_(context.registry.gauge(
+          "cluster_groups_degraded", "Groups with fewer in-sync replicas than configured; reported by the controller")),
       unavailable_gauge_(
-          context.registry.gauge("cluster_groups_unavailable", "Groups without a leader; on the controller")),
+          context.registry.gauge("cluster_groups_unavailable", "Groups without a leader; reported by the controller")),
       founding_(context.reactor, 1),
       wanted_(context.reactor),
       scope_(context.reactor) {}
@@ -146,7 +146,8 @@ Task<bool> Controller::steer() {
       groups, [&](auto& group) { return group.leader && group.whole_replicas() < seen.wanted_replicas(); }));
   if (next.map) {
     const Result<void> changed = co_await change([&next](control::ClusterMap& map) -> Result<void> {
-      if (map.epoch != next.map->epoch) return Error(Errc::condition_failed, "the map has changed meanwhile");
+      if (map.epoch != next.map->epoch)
+        return Error(Errc::condition_failed, "the cluster map was changed concurrently");
       map = *next.map;
       return {};
     });

@@ -117,20 +117,20 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
     health.problems.emplace_back(
         "groups_unavailable", fmt::format("{} of {} groups have no quorum", health.unavailable_groups, health.groups),
         unavailable_for, "reads and writes of their data fail",
-        needed.empty() ? "wait for the election; if it lasts, check the network between the nodes"
+        needed.empty() ? "wait for the election; if this persists, check the network between the nodes"
                        : fmt::format("bring back these nodes or their devices: {}", fmt::join(needed, ", ")));
   }
   if (is_outage(survey, groups)) {
-    health.problems.emplace_back("rebuild_paused", "so many nodes are away that nothing is rebuilt", Duration{},
-                                 "the remaining replicas stay the only ones",
-                                 "bring the nodes back; for one that is lost: cairn node remove NODE --dead");
+    health.problems.emplace_back("rebuild_paused", "rebuilding is paused because too many nodes are down", Duration{},
+                                 "missing replicas are not replaced",
+                                 "bring the nodes back; if one is permanently lost: cairn node remove NODE --dead");
   }
   const auto staying = static_cast<size_t>(std::ranges::count(survey.map.nodes, false, &control::NodeEntry::removing));
   if (health.degraded_groups > 0) {
     const std::string cure =
         staying < health.replicas
             ? fmt::format("add {}: cairn cluster token", count_of(health.replicas - staying, "node"))
-        : absences                        ? "see to the nodes and devices named here"
+        : absences                        ? "repair the nodes and devices listed here"
         : health.groups_without_place > 0 ? "make room for the missing replicas"
                                           : "wait while the replicas catch up: cairn health --wait 1h";
     health.problems.emplace_back(
@@ -144,7 +144,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
   if (health.groups_without_place > 0 && staying >= health.replicas) {
     health.problems.emplace_back(
         "no_place", fmt::format("no node has room for a replica of {}", count_of(health.groups_without_place, "group")),
-        Duration{}, "rebuilding and draining wait", "add a node or a device, or delete data");
+        Duration{}, "rebuilding and draining are blocked", "add a node or a device, or delete data");
   }
 }
 
@@ -159,20 +159,20 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
     const std::string device = shard.place.device.to_string().substr(0, 8);
     health.problems.emplace_back(
         "device_failed", fmt::format("device {} of node {} has failed: {}", device, node.name, shard.problem),
-        shard.failed_for, "its replicas take no part",
+        shard.failed_for, "its replicas are offline",
         fmt::format("on that node, bring it back, or run cairn device add PATH and cairn device remove {}", device));
   }
   for (const ReplicaReport& replica : survey.nodes.at(node.id).report->replicas) {
     if (replica.problem.empty() || !failed.empty()) continue;
     health.problems.emplace_back(
         "replica_failed", fmt::format("group {} has failed on node {}: {}", replica.group, node.name, replica.problem),
-        replica.failed_for, "that replica takes no part", "see the node's log");
+        replica.failed_for, "that replica is offline", "see the node's log");
     break;
   }
   if (damaged > 0) {
     health.problems.emplace_back(
         "corruption", fmt::format("node {} has {}", node.name, count_of(damaged, "corrupt page")), Duration{},
-        "that data has a copy less until it is repaired", "on that node: cairn check scrub");
+        "that data has one copy fewer until it is repaired", "on that node: cairn check scrub");
   }
   if (full) {
     health.problems.emplace_back("nearly_full", fmt::format("a device of node {} is nearly full", node.name),
@@ -185,27 +185,28 @@ void explain_nodes(const Survey& survey, bool outage, Health& health) {
     const std::string& name = node.entry.name;
     if (node.state != NodeState::up) {
       health.problems.emplace_back(
-          "node_down", fmt::format("node {} at {} does not answer", name, node.entry.address), node.silent_for,
-          node.replicas == 0 ? "nothing: it holds no replicas"
-          : outage           ? fmt::format("{} lack its replica", count_of(node.replicas, "group"))
-                             : fmt::format("{} lack its replica; after {} they are rebuilt where there is a place",
-                                           count_of(node.replicas, "group"), format_duration(survey.rebuild_after)),
+          "node_down", fmt::format("node {} at {} does not respond", name, node.entry.address), node.silent_for,
+          node.replicas == 0 ? "none: it holds no replicas"
+          : outage
+              ? fmt::format("one replica is missing in {}", count_of(node.replicas, "group"))
+              : fmt::format("one replica is missing in {}; after {} it is rebuilt on another node, if one has room",
+                            count_of(node.replicas, "group"), format_duration(survey.rebuild_after)),
           fmt::format("start it or repair its network; if it is lost: cairn node remove {} --dead", name));
       continue;
     }
     explain_devices(survey, node.entry, health);
     if (survey.nodes.at(node.entry.id).report->etcd_failing) {
-      health.problems.emplace_back("etcd_member_failing", fmt::format("the etcd member of node {} has ended", name),
-                                   Duration{}, "etcd tolerates one failure less",
-                                   "if this lasts, see etcd/etcd.log in its data directory, and check that the nodes "
-                                   "reach each other's etcd ports; if its data is corrupt, stop "
-                                   "the node, delete that etcd folder, and start it");
+      health.problems.emplace_back(
+          "etcd_member_failing", fmt::format("the etcd member of node {} has exited", name), Duration{},
+          "etcd tolerates one failure fewer",
+          "if this persists, see etcd/etcd.log in its data directory, and check that the nodes reach each other's etcd "
+          "ports; if its data is corrupt, stop the node, delete that etcd directory, and start the node");
     }
     if (const NodeReport& report = *survey.nodes.at(node.entry.id).report; !report.volume_problem.empty()) {
       health.problems.emplace_back(
           "volumes_not_served", fmt::format("node {} serves no volumes: {}", name, report.volume_problem), Duration{},
           "NVMe and iSCSI hosts must use other nodes",
-          report.volumes_pending ? "wait; if it lasts, see the node's log" : "see cairn gateway list");
+          report.volumes_pending ? "wait; if this persists, see the node's log" : "see cairn gateway list");
     }
     const Duration offset = survey.nodes.at(node.entry.id).clock_offset;
     if (std::abs(offset.ns) <= kClockTolerance.ns) continue;

@@ -41,10 +41,9 @@ Result<void> check_room(const Survey& survey, const control::NodeEntry& node) {
     for (const ShardReport& shard : survey.nodes.at(other.id).report->shards) room += shard.free_bytes();
   }
   if (others < survey.wanted_replicas()) {
-    return Error(Errc::condition_failed,
-                 fmt::format("{} replicas need as many nodes, and without {} there are {} that can take data; add a "
-                             "node first: cairn cluster token",
-                             survey.wanted_replicas(), node.name, others));
+    return Error(Errc::condition_failed, fmt::format("{} replicas need as many nodes, but without {} only {} can store "
+                                                     "data; add a node first: cairn cluster token",
+                                                     survey.wanted_replicas(), node.name, others));
   }
   if (needed <= room) return {};
   return Error(Errc::no_space, fmt::format("node {} holds {}, and the others have room for {}; add a node or a device",
@@ -59,11 +58,10 @@ Result<control::NodeEntry> find_node(const control::ClusterMap& map, std::string
     if (node.name != name && node.address != name && (name.size() < 4 || !node.id.to_string().starts_with(name))) {
       continue;
     }
-    if (found != nullptr) return Error(Errc::invalid_argument, "several nodes match; give more of the id");
+    if (found != nullptr) return Error(Errc::invalid_argument, "several nodes match; give a longer prefix of the id");
     found = &node;
   }
-  if (found == nullptr)
-    return Error(Errc::not_found, "no such node: name it by its id or address as cairn node list shows them");
+  if (found == nullptr) return Error(Errc::not_found, "no such node: specify an id or address from cairn node list");
   return *found;
 }
 
@@ -73,7 +71,7 @@ Result<void> check_address(const control::ClusterMap& map, const control::NodeEn
     if (on_loopback(self) && !on_loopback(other)) {
       return Error(Errc::invalid_argument,
                    fmt::format("the other nodes can't reach this one at {}; set cluster.address to an IP address of "
-                               "this machine that they can",
+                               "this machine that they can reach",
                                self.address));
     }
     if (!on_loopback(self) && on_loopback(other)) {
@@ -136,7 +134,7 @@ Result<void> check_departure(const Survey& survey, const Id128& id, Departure ho
   if (how == Departure::remove && !up) {
     return Error(
         Errc::condition_failed,
-        fmt::format("node {0} does not answer; start it, or if it is lost: cairn node remove {0} --dead", node->name));
+        fmt::format("node {0} does not respond; start it, or if it is lost: cairn node remove {0} --dead", node->name));
   }
   if (how != Departure::remove_dead) return check_room(survey, *node);
   if (up) {

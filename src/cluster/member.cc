@@ -74,7 +74,7 @@ Task<Result<void>> Member::init(uint32_t replicas) {
   const Turn turn(founding_);
   if (local_.map().is_cluster()) {
     co_return Error(Errc::already_exists,
-                    "this node is part of a cluster already; to add a node, get a token with: cairn cluster token");
+                    "this node is already part of a cluster; to add a node, get a token with: cairn cluster token");
   }
   const NodeReport report = co_await local_.report();
   for (const ShardReport& shard : report.shards) {
@@ -88,7 +88,8 @@ Task<Result<void>> Member::init(uint32_t replicas) {
   const Result<void> founded = co_await controller_.found(*prepared.plane, std::move(map));
   co_await context_.founder.conclude();
   CO_TRY(founded);
-  if (!local_.map().is_cluster()) co_return Error(Errc::busy, "a device came or went meanwhile; try again");
+  if (!local_.map().is_cluster())
+    co_return Error(Errc::busy, "a device was added or removed during the request; try again");
   LOG(info, "this node has formed a cluster with {} replicas", replicas);
   start(prepared.plane);
   co_return Result<void>();
@@ -149,20 +150,21 @@ Task<Result<void>> Member::restore() {
   ControlPlane& plane = *plane_;
   CO_TRY(co_await founding_.take());
   const Turn turn(founding_);
-  if (co_await change(&no_change)) co_return Error(Errc::condition_failed, "etcd works; there is nothing to restore");
+  if (co_await change(&no_change))
+    co_return Error(Errc::condition_failed, "etcd is healthy; there is nothing to restore");
   const Survey survey = co_await controller_.survey();
   const auto up =
       static_cast<size_t>(std::ranges::count_if(survey.map.nodes, [&](auto& n) { return survey.is_up(n.id); }));
   // The others could have a working etcd, or found one as well.
   if (2 * up <= survey.map.nodes.size()) {
     co_return Error(Errc::condition_failed,
-                    fmt::format("only {} of {} nodes answer; start more than half of them, and run this again", up,
+                    fmt::format("only {} of {} nodes respond; start more than half of them, and run this again", up,
                                 survey.map.nodes.size()));
   }
   const bool is_newest = std::ranges::all_of(
       survey.nodes, [&](auto& item) { return !item.second.report || item.second.report->epoch <= survey.map.epoch; });
   if (!is_newest) co_return Error(Errc::busy, "another node has a newer cluster map; run this again in a moment");
-  LOG(warn, "founding etcd anew from epoch {} of the cluster map", survey.map.epoch);
+  LOG(warn, "recreating etcd from epoch {} of the cluster map", survey.map.epoch);
   co_return co_await controller_.found(plane, with_new_etcd(survey.map, *survey.map.find_node(context_.watch.node)));
 }
 

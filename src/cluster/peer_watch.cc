@@ -84,13 +84,14 @@ Task<void> PeerWatch::watch(std::shared_ptr<Peer> peer) {
     if (scope_.token().cancelled()) break;
     const bool was_failing = peer->failing_since != Time::never();
     if (pinged) {
-      if (was_failing) LOG(info, "node {} answers again", peer->entry.name);
+      if (was_failing) LOG(info, "node {} responds again", peer->entry.name);
       peer->failing_since = Time::never();
       // It has just turned out to need the map, or the map has changed meanwhile.
       const uint64_t epoch = context_.local.map().epoch;
       if (peer->epoch < epoch && (!knew_epoch || told < epoch)) continue;
     } else if (!was_failing) {
-      LOG(warn, "node {} at {} does not answer: {}", peer->entry.name, peer->entry.address, pinged.error().to_string());
+      LOG(warn, "node {} at {} does not respond: {}", peer->entry.name, peer->entry.address,
+          pinged.error().to_string());
       peer->failing_since = loop.now();
       peer->epoch = 0;
     }
@@ -109,7 +110,7 @@ Task<Result<void>> PeerWatch::ping(Peer* peer) {
   const Time sent = loop.now();
   CO_TRY(auto reply, co_await peer->channel->call<methods::Ping>(
                          std::move(request), {.deadline = sent + kPingTimeout, .cancel = scope_.token()}));
-  if (reply.meta.node != peer->entry.id) co_return Error(Errc::unavailable, "another node has its address");
+  if (reply.meta.node != peer->entry.id) co_return Error(Errc::unavailable, "a different node responds at its address");
   peer->epoch = reply.meta.epoch;
   // The error is at most half the round trip, so a slow one says little.
   if (const Duration took = loop.now() - sent; took < kPingTimeout) {

@@ -41,7 +41,7 @@ int run(const CommandLine& line) {
   const auto started = process.start();
   if (started) {
     signals.wait();
-    LOG(info, "stopping; a second signal ends it at once");
+    LOG(info, "stopping; a second signal exits immediately");
   } else {
     report(started.error(), line.settings.values());
   }
@@ -61,7 +61,7 @@ int main(int argc, char** argv) {
       fmt::print("{}", print_config(line.settings));
       return 0;
     case CommandLine::Action::check_config:
-      fmt::print("the settings are fine\n");
+      fmt::print("the settings are valid\n");
       return 0;
     case CommandLine::Action::run:
       set_up_log(line.settings.values());

@@ -53,19 +53,18 @@ Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& map
   CO_TRY(auto map, co_await maps.load());
   if (!map && !may_form) {
     co_return Error(Errc::corrupt,
-                    "the cluster map is missing from the store though this node has been used: restore the data "
-                    "directory from a backup");
+                    "the cluster map is missing from the metadata store although this node has been used: restore the "
+                    "data directory from a backup");
   }
   if (map && std::ranges::find(map->removed_nodes, identity.node_id) != map->removed_nodes.end()) {
     co_return Error(Errc::condition_failed,
                     "this node was removed from its cluster, and its data is out of date; to add it again, delete its "
-                    "data directory, clear the first MiB of its other devices, and start it with --join");
+                    "data directory, zero the first MiB of its other devices, and start it with --join");
   }
   if (map && (map->cluster != identity.cluster_id || map->find_node(identity.node_id) == nullptr)) {
-    co_return Error(
-        Errc::corrupt,
-        "the cluster map in the store is about another cluster or node: the data directory was put together "
-        "from two; restore all of it from the same time");
+    co_return Error(Errc::corrupt,
+                    "the cluster map in the metadata store belongs to another cluster or node: the data directory "
+                    "mixes files of two nodes; restore all of it from one backup");
   }
   co_return map;
 }
@@ -84,8 +83,8 @@ Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optiona
   for (const auto& device : devices) {
     if (map.find_device(device->info.device) != nullptr) continue;
     co_return Error(Errc::corrupt,
-                    "the cluster map in the store is about another device: store and device don't belong together; "
-                    "restore both from the same time");
+                    "the cluster map in the metadata store describes another device: the metadata store and the device "
+                    "don't belong together; restore both from the same point in time");
   }
   const auto node = std::ranges::find(map.nodes, self.id, &control::NodeEntry::id);
   if (*node == self) co_return map;

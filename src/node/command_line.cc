@@ -19,9 +19,9 @@ Examples:
   cairnd --data ./run --set reactors=2 --set device.size=20GiB
   cairnd --data ./n1 --set ports.base=9100          S3 at 9100, admin at 9101, SRPC at 9102
   cairnd --data /var/lib/cairn --set cluster.address=192.0.2.2 --join TOKEN
-  cairnd --print-config > cairn.toml                every setting with its default and what it means
+  cairnd --print-config > cairn.toml                write every setting with its default and description
 
-Signals: TERM and INT stop gracefully (a second one at once); HUP does nothing.
+Signals: TERM and INT stop gracefully (a second signal exits immediately); HUP is ignored.
 Exit codes: 0 stopped, 1 failed, 2 wrong usage or configuration.)";
 
 std::string toml_text(const Setting& setting, const std::string& value) {
@@ -68,20 +68,21 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   CLI::App app("cairnd: one node of a Cairn storage cluster", "cairnd");
   app.footer(kFooter);
   app.set_version_flag("--version", fmt::format("cairnd {}", kVersion));
-  app.add_option("--data", line.data_directory, "data directory; made at the first start")->type_name("DIR");
+  app.add_option("--data", line.data_directory, "data directory; created at the first start")->type_name("DIR");
   app.add_option("--config", config_file, "config file (TOML)")->type_name("FILE");
-  app.add_option("--ready-file", line.ready_file, "write endpoints and credentials here (JSON) when everything is up")
+  app.add_option("--ready-file", line.ready_file,
+                 "write the endpoints and credentials to this JSON file when the node is ready")
       ->type_name("FILE");
   std::string token;
   const auto* join =
-      app.add_option("--join", token, "join a cluster at the first start, with a token of cairn cluster token")
+      app.add_option("--join", token, "join a cluster at the first start, with a token from cairn cluster token")
           ->type_name("TOKEN|@FILE");
-  app.add_option("--set", assignments, "set one setting; stronger than the config file, may be repeated")
+  app.add_option("--set", assignments, "set a setting; overrides the config file; may be repeated")
       ->type_name("KEY=VALUE")
       ->expected(1)
       ->take_all();
   app.add_flag("--print-config", print, "print every setting, its value and where it comes from");
-  app.add_flag("--check-config", check, "check the settings and stop");
+  app.add_flag("--check-config", check, "check the settings and exit");
 
   line.action = CommandLine::Action::done;
   try {
@@ -117,7 +118,8 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   if (line.data_directory.empty()) return usage("--data DIR is missing; try cairnd --help");
   if (join->count() > 0) line.join = token;
   if (line.join && !line.settings.values().gateway_node.empty()) {
-    return usage("--join makes a storage node and gateway.node a gateway without storage; choose one");
+    return usage(
+        "--join (a storage node) and gateway.node (a gateway without storage) are mutually exclusive; use only one");
   }
   line.action = CommandLine::Action::run;
   line.exit_code = 0;

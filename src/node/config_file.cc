@@ -43,8 +43,7 @@ Result<void> apply_table(const toml::table& table, const std::string& prefix, co
     }
     const std::string place = fmt::format("{}:{}", path, key.source().begin.line);
     const auto text = text_of(node);
-    if (!text)
-      return Error(Errc::invalid_argument, fmt::format("{}: {}: no setting has values of this type", place, name));
+    if (!text) return Error(Errc::invalid_argument, fmt::format("{}: {}: unsupported value type", place, name));
     if (auto set = settings.set(name, *text, place); !set) return std::move(set.error()).with_context(place);
   }
   return {};

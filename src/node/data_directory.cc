@@ -21,9 +21,11 @@ namespace {
 using nlohmann::json;
 
 Error damaged(const std::string& path, std::string_view what) {
-  return Error(Errc::corrupt, fmt::format("{} {}; restore it from a backup, or start with an empty --data directory "
-                                          "(which makes a new, empty node)",
-                                          path, what));
+  return Error(
+      Errc::corrupt,
+      fmt::format(
+          "{} {}; restore it from a backup, or start with an empty --data directory (which creates a new, empty node)",
+          path, what));
 }
 
 // Missing or wrongly typed members become "", so that the caller's check finds them.
@@ -47,17 +49,17 @@ Result<std::string> load_or_create_line(const std::string& path, const std::stri
   }
   TRY(std::string text, read_small_file(path));
   while (!text.empty() && (text.back() == '\n' || text.back() == '\r' || text.back() == ' ')) text.pop_back();
-  if (text.size() < 16) return damaged(path, "holds no secret");
+  if (text.size() < 16) return damaged(path, "contains no secret");
   return text;
 }
 
 // A folder that a script made beforehand usually has the umask's mode.
 Result<void> close_to_others(const std::string& path) {
   struct stat info{};
-  if (::stat(path.c_str(), &info) != 0) return file_error(errno, "look at the data directory", path);
+  if (::stat(path.c_str(), &info) != 0) return file_error(errno, "access the data directory", path);
   if (!S_ISDIR(info.st_mode)) return Error(Errc::invalid_argument, fmt::format("--data {} is not a directory", path));
   if ((info.st_mode & 077) != 0 && ::chmod(path.c_str(), 0700) != 0) {
-    return file_error(errno, "close to others (chmod 700)", path);
+    return file_error(errno, "restrict the permissions (chmod 700) of", path);
   }
   return {};
 }
@@ -133,9 +135,10 @@ Result<void> DataDirectory::load_or_create_identity(Rng& rng, const WallClock& c
   const auto format = document.find("format");
   if (format == document.end() || !format->is_number_unsigned()) return damaged(path, "has no format number");
   if (format->get<uint64_t>() > kNodeFormat) {
-    return Error(Errc::unsupported,
-                 fmt::format("{} was written by a newer release (format {}, this one reads up to {}); upgrade cairnd",
-                             path, format->get<uint64_t>(), kNodeFormat));
+    return Error(
+        Errc::unsupported,
+        fmt::format("{} was written by a newer release (format {}; this release supports up to {}); upgrade cairnd",
+                    path, format->get<uint64_t>(), kNodeFormat));
   }
   const auto cluster = Id128::parse(text_member(document, "cluster_id"));
   const auto node = Id128::parse(text_member(document, "node_id"));
@@ -174,7 +177,8 @@ Result<void> DataDirectory::load_or_create_secrets(Rng& rng) {
   }
   TRY(const json document, read_json(path));
   credentials_ = {text_member(document, "access_key"), text_member(document, "secret_key")};
-  if (credentials_.access_key.empty() || credentials_.secret_key.empty()) return damaged(path, "holds no access key");
+  if (credentials_.access_key.empty() || credentials_.secret_key.empty())
+    return damaged(path, "contains no access key");
   return {};
 }
 

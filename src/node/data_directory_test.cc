@@ -118,7 +118,8 @@ TEST_F(DataDirectoryTest, NewerFormatIsRefused) {
   overwrite("node.json", R"({"format": 2, "future": true})");
   const auto opened = open();
   ASSERT_EQ(opened.code(), Errc::unsupported);
-  EXPECT_THAT(opened.error().message(), HasSubstr("newer release (format 2, this one reads up to 1); upgrade cairnd"));
+  EXPECT_THAT(opened.error().message(),
+              HasSubstr("newer release (format 2; this release supports up to 1); upgrade cairnd"));
 }
 
 TEST_F(DataDirectoryTest, DamageIsNamed) {
@@ -136,10 +137,10 @@ TEST_F(DataDirectoryTest, DamageIsNamed) {
   EXPECT_THAT(error(), HasSubstr("device without an id"));
   overwrite("node.json", good);
   overwrite("credentials.json", R"({"access_key": ["x"]})");
-  EXPECT_THAT(error(), HasSubstr("credentials.json holds no access key"));
+  EXPECT_THAT(error(), HasSubstr("credentials.json contains no access key"));
   remove_file(path_ + "/credentials.json");
   overwrite("cluster_key", "0123456789abcdef0123");
-  EXPECT_THAT(error(), HasSubstr("cluster_key has no key in line 1"));
+  EXPECT_THAT(error(), HasSubstr("cluster_key has an invalid key in line 1"));
   overwrite("cluster_key", "# while they are changed\n" + std::string(64, 'a') + "\n" + std::string(64, 'b') + "\n");
   overwrite("admin_token", "0123456789abcdef0123");
   overwrite("credentials.json", R"({"access_key": "a", "secret_key": "s"})");
@@ -149,7 +150,7 @@ TEST_F(DataDirectoryTest, DamageIsNamed) {
     EXPECT_EQ(changing->cluster_keys().size(), 2u);
   }
   overwrite("admin_token", "\n");
-  EXPECT_THAT(error(), HasSubstr("admin_token holds no secret"));
+  EXPECT_THAT(error(), HasSubstr("admin_token contains no secret"));
 }
 
 TEST_F(DataDirectoryTest, ALostIdentityIsNotAFreshStart) {

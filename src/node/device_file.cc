@@ -20,7 +20,8 @@ Result<void> create(const std::string& path, const NodeSettings& settings) {
     return Error(Errc::not_found, fmt::format("device.path={}: there is no such device", path));
   }
   struct statvfs space{};
-  if (::statvfs(folder.c_str(), &space) != 0) return file_error(errno, "look at the folder of device.path,", folder);
+  if (::statvfs(folder.c_str(), &space) != 0)
+    return file_error(errno, "access the parent directory of device.path,", folder);
   TRY(const uint64_t size, resolve_device_size(settings, uint64_t{space.f_bavail} * space.f_frsize));
 
   const std::string temporary = path + ".new";

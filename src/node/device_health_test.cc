@@ -88,7 +88,7 @@ TEST_F(Latency, AgainstItsOwnPast) {
   run(2, 50'000);
   EXPECT_FALSE(latency_.slow({})) << "a moment is not enough";
   run(20, 50'000);
-  EXPECT_THAT(latency_.slow({}).value_or(""), HasSubstr("usually"));
+  EXPECT_THAT(latency_.slow({}).value_or(""), HasSubstr("its usual"));
   run(30, 1'000);
   EXPECT_FALSE(latency_.slow({})) << "it has recovered";
 }
@@ -96,7 +96,8 @@ TEST_F(Latency, AgainstItsOwnPast) {
 TEST_F(Latency, AgainstItsPeers) {
   run(50, 60'000);
   EXPECT_FALSE(latency_.slow({})) << "it was never quicker";
-  EXPECT_THAT(latency_.slow(std::array{900.0, 1'100.0, 50'000.0}).value_or(""), HasSubstr("other devices 1.1 ms"));
+  EXPECT_THAT(latency_.slow(std::array{900.0, 1'100.0, 50'000.0}).value_or(""),
+              HasSubstr("1.1 ms on the other devices"));
   EXPECT_FALSE(latency_.slow(std::array{40'000.0, 50'000.0})) << "all are under the same load";
   EXPECT_FALSE(latency_.slow(std::array{0.0, 0.0})) << "idle ones say nothing";
 }
@@ -126,7 +127,7 @@ TEST_F(Latency, WhatIsQuickEnoughIsNotSlow) {
 TEST_F(Latency, AFlashDiskIsSlowAtMillisecondsAndASpinningOneIsNot) {
   run(100, 60);
   run(30, 6'000);
-  EXPECT_THAT(latency_.slow({}).value_or(""), HasSubstr("usually 6"));
+  EXPECT_THAT(latency_.slow({}).value_or(""), HasSubstr("its usual 6"));
   DeviceLatency spinning;
   DeviceLatency::Totals totals;
   for (int i = 0; i < 200; ++i) {

@@ -41,7 +41,7 @@ Task<Result<void>> DeviceKeeper::start() {
       continue;
     }
     LOG(error,
-        "device {} ({}) is missing: {}; its {} groups aren't served until it is back. To give up what is on it: cairn "
+        "device {} ({}) is missing: {}; its {} groups are unavailable until it returns. To discard its data: cairn "
         "device remove {} --lost",
         gone->device.path, gone->device.id.to_string(), gone->device.why.message(), groups_on(gone->device.id),
         gone->device.path);
@@ -102,7 +102,7 @@ Task<Result<void>> DeviceKeeper::set_draining(Id128 device, bool on) {
 Task<Result<std::unique_ptr<OwnDevice>>> DeviceKeeper::prepare(std::string path) {
   for (const auto& own : devices_) {
     if (engine::same_device(own->disk.path(), path)) {
-      co_return Error(Errc::already_exists, fmt::format("{} is a device of this node already", path));
+      co_return Error(Errc::already_exists, fmt::format("{} is already a device of this node", path));
     }
   }
   CO_TRY(auto disk,
@@ -111,8 +111,8 @@ Task<Result<std::unique_ptr<OwnDevice>>> DeviceKeeper::prepare(std::string path)
   const DeviceSetup with = setup();
   CO_TRY(const auto found, co_await recognise_device(with, own->disk));
   if (found && mover_.map().find_device(found->device) != nullptr) {
-    co_return Error(Errc::already_exists,
-                    fmt::format("{} is device {} of this cluster, by another name", path, found->device.to_string()));
+    co_return Error(Errc::already_exists, fmt::format("{} is already device {} of this cluster, under another path",
+                                                      path, found->device.to_string()));
   }
   CO_TRY(own->info, co_await format_device(with, own->disk, found.has_value()));
   own->first_shard = mover_.map().next_shard(context_.directory.identity().node_id);
@@ -158,7 +158,7 @@ Task<Result<void>> DeviceKeeper::open_on_parts(const OwnDevice* device) {
 
 Task<Result<admin::DeviceAdded>> DeviceKeeper::add(std::string path) {
   if (path.empty() || path.front() != '/') {
-    co_return Error(Errc::invalid_argument, fmt::format("'{}' is not a whole path: it must begin with /", path));
+    co_return Error(Errc::invalid_argument, fmt::format("'{}' is not an absolute path: it must begin with /", path));
   }
   CO_TRY(co_await changing_.take(1, scope_.token()));
   const Turn turn(changing_);
@@ -189,7 +189,7 @@ Task<Result<admin::DeviceAdded>> DeviceKeeper::add(std::string path) {
     co_return std::move(joined).error().with_context(fmt::format("device {}", path));
   }
   const auto warning = warning_of(measured);
-  LOG(info, "device {} ({}) joins with {} shards", device->disk.path(), id.to_string(), shards);
+  LOG(info, "added device {} ({}) with {} shards", device->disk.path(), id.to_string(), shards);
   if (warning) LOG(warn, "device {}: {}", device->disk.path(), *warning);
   rebalancer_.wake();
   co_return admin::DeviceAdded{.id = id, .shards = shards, .warning = warning.value_or("")};
@@ -205,11 +205,11 @@ Task<Result<void>> DeviceKeeper::drain(Id128 device, bool on) {
   });
   // A node never has two replicas of a group, so one that moves within its node needs a copy on another meanwhile.
   if (on && map().is_cluster() && map().nodes.size() == 1) {
-    co_return Error(Errc::invalid_argument, "in a cluster, data moves by way of other nodes: add one first");
+    co_return Error(Errc::invalid_argument, "in a cluster, a device is drained to other nodes: add a node first");
   }
   const bool spare_node = map().is_cluster() && map().nodes.size() > map().replicas;
   if (on && others == 0 && !spare_node) {
-    co_return Error(Errc::invalid_argument, "there is no other device that its data could move to: add one first");
+    co_return Error(Errc::invalid_argument, "there is no other device to move its data to: add one first");
   }
   CO_TRY(co_await set_draining(device, on));
   rebalancer_.wake();
@@ -230,7 +230,7 @@ Task<Result<admin::DeviceRemoved>> DeviceKeeper::remove(Id128 device, bool lost)
   if (!map().is_cluster() && (groups > 0 || (own != nullptr && !entry.draining))) {
     CO_TRY(co_await check_loss(device, path, lost));
     CO_TRY(co_await give_up_groups(device));
-    LOG(error, "device {} is given up, and with it all data in {} groups", path, groups);
+    LOG(error, "device {} is removed as lost; all data of its {} groups is discarded", path, groups);
   } else {
     CO_TRY(co_await change_map([&](control::ClusterMap& map) {
       std::erase_if(map.devices, [&](const control::DeviceEntry& other) { return other.id == device; });
@@ -239,16 +239,17 @@ Task<Result<admin::DeviceRemoved>> DeviceKeeper::remove(Id128 device, bool lost)
   // From here on it is gone, whatever else fails.
   co_await close_on_parts(device);
   const Result<void> cleared = co_await clear_store(entry.first_shard, entry.shards);
-  if (!cleared) LOG(warn, "device {}: its part of the store stays: {}", path, cleared.error().message());
+  if (!cleared)
+    LOG(warn, "device {}: can't delete its records from the metadata store: {}", path, cleared.error().message());
   (void)co_await CompleteKeys(*control_store_).withdraw({device});
   const Result<void> blank = own == nullptr ? Result<void>() : co_await erase(own);
-  if (!blank) LOG(warn, "device {} can't be made blank: {}", path, blank.error().message());
+  if (!blank) LOG(warn, "can't erase device {}: {}", path, blank.error().message());
   const Result<void> forgotten =
       co_await offload(context_.helpers, reactor(), [&] { return context_.directory.forget_device(device); });
   if (!forgotten) LOG(warn, "device {}: {}", path, forgotten.error().message());
   std::erase_if(devices_, [&](const auto& other) { return other.get() == own; });
   std::erase_if(missing_, [&](const auto& other) { return other.get() == gone; });
-  LOG(info, "device {} has left", path);
+  LOG(info, "device {} was removed", path);
   rebalancer_.wake();
   co_return admin::DeviceRemoved{.blank = own != nullptr && blank.has_value(), .lost_groups = groups};
 }
@@ -279,7 +280,7 @@ Task<Result<admin::DeviceCheck>> DeviceKeeper::check(Id128 device) {
   const Turn turn(changing_);
   if (const Missing* gone = find_missing(device)) {
     co_return admin::DeviceCheck{
-        .id = device, .path = gone->device.path, .problems = {"it is missing: " + gone->device.why.message()}};
+        .id = device, .path = gone->device.path, .problems = {"the device is missing: " + gone->device.why.message()}};
   }
   CO_TRY(const OwnDevice* own, find(device));
   admin::DeviceCheck check{.id = device, .path = own->disk.path()};
@@ -287,11 +288,12 @@ Task<Result<admin::DeviceCheck>> DeviceKeeper::check(Id128 device) {
   if (!header) {
     check.problems.push_back(header.error().message());
   } else if (!*header || (*header)->device != device) {
-    check.problems.emplace_back("its header is gone or another one's: somebody has written to the device");
+    check.problems.emplace_back(
+        "the device header is missing or belongs to another device: something has overwritten it");
   }
   const auto measured = co_await probe_device(setup(), own->disk);
   if (!measured) {
-    check.problems.push_back("reading or writing it fails: " + measured.error().to_string());
+    check.problems.push_back("device I/O fails: " + measured.error().to_string());
     co_return check;
   }
   check.read_us = static_cast<uint64_t>(measured->read.us());

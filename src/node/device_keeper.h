@@ -93,7 +93,7 @@ class DeviceKeeper final : private Reactors {
     Gauge& flush_gauge;
   };
 
-  static constexpr const char* kMissingHelp = "1 while a device of this node is gone or can't be opened";
+  static constexpr const char* kMissingHelp = "1 while a device of this node is missing or can't be opened";
   static std::string label_of(Id128 device);
 
   struct Missing {

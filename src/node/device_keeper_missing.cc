@@ -106,7 +106,7 @@ Task<Result<std::optional<admin::DeviceAdded>>> DeviceKeeper::take_back_from(std
     if (!found) continue;
     CO_TRY(co_await take_back(*std::move(found)));
     co_return admin::DeviceAdded{
-        .id = there.id, .shards = there.shards, .warning = "it was missing, and is back with everything on it"};
+        .id = there.id, .shards = there.shards, .warning = "the device was missing, and is back with all its data"};
   }
   co_return std::optional<admin::DeviceAdded>();
 }
@@ -173,26 +173,26 @@ Task<Result<void>> DeviceKeeper::check_loss(Id128 device, std::string path, bool
   }
   const uint32_t groups = groups_on(device);
   if (!condition.trouble) {
-    co_return Error(
-        Errc::condition_failed,
-        fmt::format("device {} works and holds {} groups of data: drain it first, and wait until it is empty", path,
-                    groups));
+    co_return Error(Errc::condition_failed,
+                    fmt::format("device {} is working and holds {} groups: drain it first, and wait until it is empty",
+                                path, groups));
   }
   // They would go on taking writes while they are given up; and nobody needs to lose them.
   if (condition.working_groups > 0) {
-    co_return Error(Errc::condition_failed,
-                    fmt::format("{} of the {} groups on device {} work: drain it first, and give up what stays",
-                                condition.working_groups, groups, path));
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format("{} of the {} groups on device {} are still working: drain it first, then remove it with --lost",
+                    condition.working_groups, groups, path));
   }
   if (lost || groups == 0) co_return Result<void>{};
   const std::string bytes = condition.used_bytes ? "about " + format_size(*condition.used_bytes) : "an unknown amount";
-  const std::string_view cure =
-      find_missing(device) != nullptr ? "bring it back" : "drain it first, which saves what can still be read";
-  co_return Error(
-      Errc::condition_failed,
-      fmt::format("device {} holds {} groups with {} of data, of which there is no other copy: {}. To give them up "
-                  "for ever: cairn device remove {} --lost",
-                  path, groups, bytes, cure, path));
+  const std::string_view cure = find_missing(device) != nullptr
+                                    ? "reattach the device"
+                                    : "drain it first, to save the data that is still readable";
+  co_return Error(Errc::condition_failed,
+                  fmt::format("device {} holds {} groups with {} of data that has no other copy: {}. To discard the "
+                              "data permanently: cairn device remove {} --lost",
+                              path, groups, bytes, cure, path));
 }
 
 Task<Result<void>> DeviceKeeper::give_up_replicas(Id128 device, std::string path) {

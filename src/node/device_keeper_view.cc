@@ -32,12 +32,13 @@ std::string DeviceKeeper::label_of(Id128 device) {
 DeviceKeeper::Watch::Watch(Id128 device)
     : registry(std::make_unique<Registry>()),
       missing_gauge(registry->gauge("node_device_missing", kMissingHelp, label_of(device))),
-      slow_gauge(registry->gauge("node_device_slow",
-                                 "1 while a device takes much longer than it used to, or than its peers",
-                                 label_of(device))),
-      read_gauge(registry->gauge("node_device_read_microseconds", "Moving mean of a read's time", label_of(device))),
+      slow_gauge(registry->gauge(
+          "node_device_slow", "1 while a device's latency is far above its own baseline or that of the other devices",
+          label_of(device))),
+      read_gauge(
+          registry->gauge("node_device_read_microseconds", "Moving average of the read latency", label_of(device))),
       flush_gauge(
-          registry->gauge("node_device_flush_microseconds", "Moving mean of a flush's time", label_of(device))) {}
+          registry->gauge("node_device_flush_microseconds", "Moving average of the flush latency", label_of(device))) {}
 
 Task<void> DeviceKeeper::watch() {
   do {
@@ -69,7 +70,7 @@ void DeviceKeeper::look_at_latencies() {
     if (const auto why = watch.durable_writes.slow(durable_writes)) slow = "a durable write " + *why;
     if (const auto why = watch.flushes.slow(flushes)) slow = "a flush " + *why;
     if (slow && !watch.slow) LOG(warn, "device {} is slow: {}", device.to_string(), *slow);
-    if (!slow && watch.slow) LOG(info, "device {} is as quick as before", device.to_string());
+    if (!slow && watch.slow) LOG(info, "device {} is no longer slow", device.to_string());
     watch.slow = std::move(slow);
     watch.slow_gauge.set(watch.slow ? 1 : 0);
   }

@@ -46,14 +46,15 @@ bool DeviceLatency::stays_slow(double normal) const {
 }
 
 std::optional<std::string> DeviceLatency::slow(std::span<const double> peers) const {
-  if (stays_slow(usual_)) return fmt::format("takes {}, and usually {}", latency_text(recent_), latency_text(usual_));
+  if (stays_slow(usual_))
+    return fmt::format("takes {}, compared with its usual {}", latency_text(recent_), latency_text(usual_));
   std::vector<double> others(peers.begin(), peers.end());
   std::erase(others, 0.0);  // idle ones say nothing
   if (others.empty()) return std::nullopt;
   const auto middle = others.begin() + static_cast<ptrdiff_t>(others.size() / 2);
   std::ranges::nth_element(others, middle);
   if (!stays_slow(*middle)) return std::nullopt;
-  return fmt::format("takes {}, and the other devices {}", latency_text(recent_), latency_text(*middle));
+  return fmt::format("takes {}, compared with {} on the other devices", latency_text(recent_), latency_text(*middle));
 }
 
 }  // namespace cairn::node

@@ -21,26 +21,24 @@ Error in_words(Error error, const std::string& path) {
 // The remembered path, for people.
 std::string known_path(const DataDirectory& directory, Id128 device) {
   const auto known = std::ranges::find(directory.devices(), device, &KnownDevice::id);
-  return known == directory.devices().end() ? "its former path" : known->path;
+  return known == directory.devices().end() ? "its previous path" : known->path;
 }
 
-Error nothing_there() { return {Errc::not_found, "nothing is there"}; }
+Error nothing_there() { return {Errc::not_found, "the path does not exist"}; }
 
-Error another_one() { return {Errc::not_found, "what is there now is blank, half formatted or another one"}; }
+Error another_one() { return {Errc::not_found, "the path now holds a blank, partly formatted or different device"}; }
 
 // Why a start can't go on: what is at `path` is no device of ours, and `missing` is needed.
 Error instead_of(const DeviceSetup& setup, const std::string& path, const Error& error, Id128 missing) {
   if (error.code() != Errc::not_found) return error;
-  return Error(
-      Errc::corrupt,
-      fmt::format(
-          "device {} is blank, half formatted or another one, but this node keeps data on device {} ({}): attach the "
-          "right one, or set device.path to where it is now",
-          path, missing.to_string(), known_path(setup.directory, missing)));
+  return Error(Errc::corrupt,
+               fmt::format("device {} is blank, partly formatted or a different device, but this node stores its data "
+                           "on device {} ({}): attach that device, or set device.path to its current path",
+                           path, missing.to_string(), known_path(setup.directory, missing)));
 }
 
 Error twice(const std::string& path, const std::string& other) {
-  return Error(Errc::invalid_argument, fmt::format("{} and {} are one device: name it once", path, other));
+  return Error(Errc::invalid_argument, fmt::format("{} and {} are the same device: list it only once", path, other));
 }
 
 void log_device(const OwnDevice& device) {
@@ -68,7 +66,7 @@ Task<Result<std::optional<engine::DeviceInfo>>> recognise_device(const DeviceSet
   if (opened->cluster != cluster) {
     co_return Error(Errc::condition_failed,
                     fmt::format("device {} belongs to another cluster ({}), not to that of {} ({}): use its own data "
-                                "directory, or clear its first MiB to give up what is on it",
+                                "directory, or zero its first MiB to discard its data",
                                 disk.path(), opened->cluster.to_string(), setup.directory.path(), cluster.to_string()));
   }
   co_return std::optional(*std::move(opened));
@@ -101,10 +99,9 @@ Task<Result<OwnDevices>> make_devices(const DeviceSetup& setup) {
     CO_TRY(auto disk, find_or_create_device(path, setup.settings));
     CO_TRY(auto info, co_await recognise_device(setup, disk));
     if (info && setup.blank_only) {
-      co_return Error(Errc::condition_failed,
-                      fmt::format("device {} holds data of another node of this cluster; clear its first MiB to give "
-                                  "that up, or use another device",
-                                  path));
+      co_return Error(Errc::condition_failed, fmt::format("device {} holds data of another node of this cluster; zero "
+                                                          "its first MiB to discard that data, or use another device",
+                                                          path));
     }
     if (!info) {
       CO_TRY(info, co_await format_device(setup, disk, false));
@@ -171,10 +168,9 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
                              .why = obstacle == obstacles.end() ? nothing_there() : obstacle->second});
   }
   if (!found.devices.empty()) co_return found;
-  co_return Error(Errc::not_found,
-                  fmt::format("device {} ({}) is missing: this node keeps its data there; bring it back, or set "
-                              "device.path to where it is now",
-                              found.missing.front().path, found.missing.front().id.to_string()));
+  co_return Error(Errc::not_found, fmt::format("device {} ({}) is missing, and this node stores its data there; "
+                                               "reattach it, or set device.path to its current path",
+                                               found.missing.front().path, found.missing.front().id.to_string()));
 }
 
 Task<Result<std::unique_ptr<OwnDevice>>> find_again(const DeviceSetup& setup, OffloadPool& helpers,

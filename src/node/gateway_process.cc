@@ -80,20 +80,21 @@ Result<void> GatewayProcess::start() {
   TRY(directory_, DataDirectory::open(line_.data_directory, rng_, wall_clock_));
   if (!directory_->devices().empty()) {
     return Error(Errc::invalid_argument,
-                 fmt::format("{} is the data directory of a storage node; a gateway needs one of its own (--data)",
+                 fmt::format("{} is the data directory of a storage node; a gateway needs its own (--data)",
                              directory_->path()));
   }
   auto node = Address::parse(settings().gateway_node);
   if (!node) {
     return Error(Errc::invalid_argument,
-                 fmt::format("gateway.node: '{}' is not an IP address with a port; write for example 192.0.2.1:7400",
+                 fmt::format("gateway.node: '{}' is not an IP address with a port; use for example 192.0.2.1:7400",
                              settings().gateway_node));
   }
   node_ = *node;
   TRY(check_srpc_settings(settings(), Address::loopback(0)));
   if (settings().srpc_tls != "required" && !node_.is_loopback()) {
     LOG(warn,
-        "the node tells this gateway the secrets of hosts, and srpc.tls isn't required: whoever listens has them");
+        "the node sends host secrets to this gateway unencrypted; set srpc.tls=required to protect them from "
+        "eavesdropping");
   }
   TRY(take_ports());
   TRY(find_place());

@@ -137,9 +137,9 @@ Task<Result<void>> GroupMover::change_map(std::function<void(control::ClusterMap
       result = std::move(replaced);
       break;
     }
-    LOG(error, "the cluster map can't be made durable, trying again: {}", replaced.error().to_string());
+    LOG(error, "can't persist the cluster map; retrying: {}", replaced.error().to_string());
     if (stored && *stored) next.epoch = (*stored)->epoch + 1;
-    if (!co_await loop_.sleep(kStorePause, cancel)) result = Error(Errc::closed, "the node stops");
+    if (!co_await loop_.sleep(kStorePause, cancel)) result = Error(Errc::closed, "the node is stopping");
   }
   if (result) {
     // Who no longer has a group must know before who has it now: a reader with the old map must not find old data
@@ -178,7 +178,7 @@ Task<Result<void>> GroupMover::move(control::Move move, Progress* progress, Canc
   Way way{.move = move, .source = from->poll_group, .target = to->poll_group, .progress = *progress, .cancel = cancel};
   Result<void> result = co_await copy(&way);
   if (result) {
-    LOG(debug, "group {} is copied, {} bytes", move.group.value, progress->copied_bytes);
+    LOG(debug, "copied group {} ({} bytes)", move.group.value, progress->copied_bytes);
     result = co_await change_map(
         [move](control::ClusterMap& map) {
           control::GroupEntry& group = map.groups[move.group.value];
@@ -193,7 +193,7 @@ Task<Result<void>> GroupMover::move(control::Move move, Progress* progress, Canc
   const engine::GroupId group = move.group;
   (void)co_await reactors_.on(way.source, [group](StorageNode& node) { return MoveSteps::thaw(&node, group); });
   (void)co_await reactors_.on(way.target, [group](StorageNode& node) { return MoveSteps::drop(&node, group); });
-  co_return std::move(result).error().with_context(fmt::format("group {} stays where it is", group.value));
+  co_return std::move(result).error().with_context(fmt::format("group {} was not moved", group.value));
 }
 
 Task<Result<void>> GroupMover::copy(Way* way) {

@@ -77,7 +77,7 @@ Task<Result<void>> LostGroups::begin_anew(Id128 lost, const std::vector<control:
     const control::Move& home = homes[filled];
     result = co_await fill(home, first_shard + map.locate(home.group)->shard);
     if (!result) {
-      result = std::move(result).error().with_context(fmt::format("group {} can't begin anew", home.group.value));
+      result = std::move(result).error().with_context(fmt::format("can't recreate group {}", home.group.value));
       break;
     }
   }

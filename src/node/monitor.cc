@@ -19,7 +19,7 @@ Task<void> Monitor::handle(http::Request& request, http::ResponseWriter& respons
     }
   } else if (request.path() != "/healthz") {
     status = 404;
-    body = "a gateway has /healthz, /readyz and /metrics; everything else is at its node\n";
+    body = "a gateway serves only /healthz, /readyz and /metrics; send other requests to its node\n";
   }
   response.set_status(status);
   response.set_header("Content-Type", "text/plain; charset=utf-8");

@@ -15,11 +15,12 @@ std::unique_ptr<NvmfRdma> NvmfRdma::open(const NodeSettings& settings, const Add
   // A machine without RDMA has nothing to say.
   if (!found || found->empty()) return nullptr;
   if (at.is_loopback()) {
-    LOG(info, "nvmf isn't served over RDMA: no device has {}; listen.nvmf names another address", at.to_string());
+    LOG(info, "nvmf: RDMA is disabled because no RDMA device has the address {}; set listen.nvmf to the address of one",
+        at.to_string());
     return nullptr;
   }
   srpc::rdma::Rails rails = srpc::rdma::open_rails(verbs, {}, {&memory, 1}, {.client = false, .server = true});
-  for (const std::string& problem : rails.problems) LOG(warn, "nvmf: hosts can't come over one rail: {}", problem);
+  for (const std::string& problem : rails.problems) LOG(warn, "nvmf: skipping an RDMA rail: {}", problem);
   if (rails.devices.empty()) return nullptr;
   std::unique_ptr<NvmfRdma> self(new NvmfRdma);
   self->manager_ = srpc::rdma::system_connection_manager();
@@ -29,13 +30,13 @@ std::unique_ptr<NvmfRdma> NvmfRdma::open(const NodeSettings& settings, const Add
 
 void NvmfRdmaPart::open() {
   if (auto opened = group_.open(); !opened) {
-    LOG(warn, "nvmf: hosts can't come over RDMA to one of the reactors: {}", opened.error().message());
+    LOG(warn, "nvmf: RDMA is unavailable on one of the reactors: {}", opened.error().message());
   }
 }
 
 void NvmfRdmaPart::listen(const Address& at) {
   if (auto listening = listener_.open(at); !listening) {
-    LOG(warn, "nvmf: hosts can't come over RDMA to {}: {}", at.to_string(), listening.error().message());
+    LOG(warn, "nvmf: can't accept RDMA connections at {}: {}", at.to_string(), listening.error().message());
     return;
   }
   LOG(info, "nvmf over RDMA at {}", at.to_string());

@@ -249,7 +249,7 @@ Task<Result<bool>> Part::ensure_access_key() {
   if (clustered && !keys) co_return true;
   // They lie on a missing device. What works must not wait for it.
   if (keys.code() == Errc::device_fenced) {
-    LOG(error, "S3 can't serve: bucket names and access keys can't be read: {}", keys.error().message());
+    LOG(error, "can't serve S3: can't read the bucket names and access keys: {}", keys.error().message());
     co_return true;
   }
   if (!keys) co_return std::move(keys.error()).with_context("reading the access keys");
@@ -262,7 +262,7 @@ Task<Result<bool>> Part::ensure_access_key() {
                                                          .created_unix_ns = shared_.wall_clock.unix_ns(),
                                                          .note = "made at the first start"},
                                                         context);
-  if (!put) co_return std::move(put.error()).with_context("keeping the first access key");
+  if (!put) co_return std::move(put.error()).with_context("storing the first access key");
   co_return true;
 }
 

@@ -43,8 +43,8 @@ Result<Address> listen_at(const NodeSettings& settings, Service service) {
   const auto parsed = Address::parse(address, 0);
   if (!parsed) {
     return Error(Errc::invalid_argument,
-                 fmt::format("listen.{}: '{}' is not an IP address; write for example 127.0.0.1, 0.0.0.0 or ::",
-                             row.name, address));
+                 fmt::format("listen.{}: '{}' is not an IP address; use for example 127.0.0.1, 0.0.0.0 or ::", row.name,
+                             address));
   }
   Address at = *parsed;
   if (row.port != nullptr && (settings.*row.port).has_value()) {
@@ -71,10 +71,10 @@ Result<Address> public_address(const NodeSettings& settings, const Address& port
   if (settings.volumes_public_address.empty()) return Address();
   auto at = Address::parse(settings.volumes_public_address, port.port());
   if (at) return at;
-  return Error(Errc::invalid_argument,
-               fmt::format("volumes.public_address: '{}' is not an IP address; write for example 192.0.2.1, without a "
-                           "port",
-                           settings.volumes_public_address));
+  return Error(
+      Errc::invalid_argument,
+      fmt::format("volumes.public_address: '{}' is not an IP address; use for example 192.0.2.1, without a port",
+                  settings.volumes_public_address));
 }
 
 bool stands_for_all(const Address& address) {

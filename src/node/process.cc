@@ -143,9 +143,11 @@ Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& map
   for (const auto& device : devices_) {
     const control::DeviceEntry* entry = map_.find_device(device->info.device);
     if (entry == nullptr) {
-      return Error(Errc::condition_failed, fmt::format("the cluster does not know device {}; start with the devices "
-                                                       "that this node began to join with",
-                                                       device->disk.path()));
+      return Error(
+          Errc::condition_failed,
+          fmt::format(
+              "device {} is not in the cluster map; start this node with the devices that it had when the join began",
+              device->disk.path()));
     }
     device->first_shard = entry->first_shard;
   }
@@ -306,7 +308,7 @@ Result<void> Process::open_parts() {
 }
 
 void Process::fence_device(Id128 device, const Error& why) {
-  LOG(error, "device {} has failed and takes no more writes: {}", device.to_string(), why.message());
+  LOG(error, "device {} has failed and refuses writes: {}", device.to_string(), why.message());
   for (const auto& part : parts_) {
     part->worker().reactor().post_from_any_thread([one = part.get(), device, why] { one->fence(device, why); });
   }

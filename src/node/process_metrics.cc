@@ -32,13 +32,14 @@ int64_t open_files() {
 }  // namespace
 
 ProcessMetrics::ProcessMetrics(const std::string& labels)
-    : uptime_(registry_.gauge("node_uptime_seconds", "Since the start")),
-      ready_(registry_.gauge("node_ready", "1 while the node serves")),
-      resident_(registry_.gauge("node_resident_memory_bytes", "Memory of the process")),
-      open_files_(registry_.gauge("node_open_files", "Files and sockets of the process")),
-      store_memory_(registry_.gauge("node_store_memory_bytes", "Ordered store: caches and memory tables")),
-      store_disk_(registry_.gauge("node_store_disk_bytes", "Ordered store: on disk")) {
-  registry_.gauge("node_info", "1, with what this node is as labels", labels).set(1);
+    : uptime_(registry_.gauge("node_uptime_seconds", "Time since the process started")),
+      ready_(registry_.gauge("node_ready", "1 while the node is ready to serve requests")),
+      resident_(registry_.gauge("node_resident_memory_bytes", "Resident memory of the process")),
+      open_files_(registry_.gauge("node_open_files", "Open file descriptors of the process")),
+      store_memory_(
+          registry_.gauge("node_store_memory_bytes", "Memory used by the metadata store's caches and memtables")),
+      store_disk_(registry_.gauge("node_store_disk_bytes", "Disk space used by the metadata store")) {
+  registry_.gauge("node_info", "Always 1; the labels describe this node", labels).set(1);
 }
 
 const Registry& ProcessMetrics::update(const Values& values) {

@@ -20,7 +20,7 @@ Result<std::unique_ptr<Reactor>> make_reactor(const NodeSettings& settings, uint
   TRY(auto reactor, Reactor::create({.index = index, .mode = mode_of(settings), .rng = rng, .registry = registry}));
   const auto registered = reactor->ring().register_memory(memory);
   if (!registered) {
-    LOG(info, "disk requests cost a little more than they need to: {} (LimitMEMLOCK=infinity in the unit allows it)",
+    LOG(info, "disk I/O uses slightly more CPU without registered buffers: {} (set LimitMEMLOCK=infinity in the unit)",
         registered.error().to_string());
   }
   return reactor;

@@ -33,7 +33,7 @@ class ReceivedCopy final : private replica::ChunkReader {
   replica::CopyTarget::Context context() { return {node_.loop(), node_.pool(), *this, node_.stopping()}; }
   Result<replica::Group*> find() {
     replica::Group* copy = node_.groups().received(group_);
-    if (copy == nullptr) return Error(Errc::unavailable, "the copy is gone");
+    if (copy == nullptr) return Error(Errc::unavailable, "the group's copy no longer exists");
     return copy;
   }
   Task<Result<mem::BufChain>> read(engine::ChunkId chunk, uint32_t offset, uint32_t length,

@@ -76,12 +76,12 @@ Result<Resources> resolve_resources(const NodeSettings& settings, const Machine&
     r.arena_bytes = *settings.memory_arena;
     if (r.arena_bytes < least) {
       return Error(Errc::invalid_argument,
-                   fmt::format("memory.arena={} is too small for {} reactors: at least {}",
+                   fmt::format("memory.arena={} is too small for {} reactors: the minimum is {}",
                                format_size_exact(r.arena_bytes), r.reactors, format_size_exact(least)));
     }
     if (r.arena_bytes > machine.memory_bytes) {
       return Error(Errc::invalid_argument,
-                   fmt::format("memory.arena={} is more than the memory this process may use, {}",
+                   fmt::format("memory.arena={} exceeds this process's memory limit of {}",
                                format_size_exact(r.arena_bytes), format_size(machine.memory_bytes)));
     }
   } else {
@@ -110,10 +110,9 @@ Result<uint64_t> resolve_device_size(const NodeSettings& settings, uint64_t free
                              format_size_exact(size), format_size(free_bytes)));
   }
   if (free_bytes < kGiB) {
-    return Error(Errc::no_space,
-                 fmt::format("a device of 1 GiB, the smallest default, doesn't fit: the file system has {} free; make "
-                             "room, or set device.size or another device.path",
-                             format_size(free_bytes)));
+    return Error(Errc::no_space, fmt::format("the smallest default device (1 GiB) doesn't fit: the file system has {} "
+                                             "free; make room, or set device.size or another device.path",
+                                             format_size(free_bytes)));
   }
   return round_down(std::clamp(free_bytes / 4, kGiB, kTiB), kMiB);
 }

@@ -37,7 +37,7 @@ Result<uint64_t> parse_number(std::string_view text, Unit unit) {
   uint64_t value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   if (text.empty() || error != std::errc() || end != text.data() + text.size()) {
-    return Error(Errc::invalid_argument, fmt::format("'{}' is not a whole number", text));
+    return Error(Errc::invalid_argument, fmt::format("'{}' is not an integer", text));
   }
   return value;
 }

@@ -68,10 +68,10 @@ TEST(Settings, MistakesNameTheCureAndChangeNothing) {
       {"reactors", "key=value"},
       {"=3", "key=value"},
       {"reactors=0", "reactors: 0 is out of range: it must be 1 to 64"},
-      {"reactors=two", "'two' is not a whole number"},
-      {"reactors=", "'' is not a whole number"},
+      {"reactors=two", "'two' is not an integer"},
+      {"reactors=", "'' is not an integer"},
       {"memory.arena=1MiB", "it must be 32MiB to 1TiB"},
-      {"stop.timeout=10", "'10' is not a duration; write for example"},
+      {"stop.timeout=10", "'10' is not a duration; use for example"},
       {"mode=fast", "'fast' is not one of performance, economy, automatic"},
       {"ports.s3=65536", "it must be 0 to 65535"},
   };
@@ -111,8 +111,8 @@ TEST(ConfigFile, ErrorsHaveFileAndLine) {
               HasSubstr("c.toml:3: unknown setting 'memory.arean'; did you"));
   EXPECT_THAT(error("reactors = \n"), HasSubstr("c.toml:1: "));
   EXPECT_THAT(error("\nreactors = 2000\n"), HasSubstr("c.toml:2: reactors: 2000 is out of range"));
-  EXPECT_THAT(error("reactors = 2020-01-01\n"), HasSubstr("no setting has values of this type"));
-  EXPECT_THAT(error("[s3]\ndomains = [[1]]\n"), HasSubstr("no setting has values of this type"));
+  EXPECT_THAT(error("reactors = 2020-01-01\n"), HasSubstr("unsupported value type"));
+  EXPECT_THAT(error("[s3]\ndomains = [[1]]\n"), HasSubstr("unsupported value type"));
   Settings settings;
   EXPECT_EQ(apply_config_file("/nonexistent/c.toml", settings).code(), Errc::not_found);
 }

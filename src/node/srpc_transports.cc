@@ -24,15 +24,14 @@ Result<void> check_srpc_settings(const NodeSettings& settings, const Address& at
   // SRPC gives access to everything.
   if (!at.is_loopback()) {
     return Error(Errc::invalid_argument,
-                 fmt::format("srpc can't listen on {} without keys, since everybody who reaches it may do everything: "
-                             "set srpc.keys=required, or listen.srpc=127.0.0.1",
+                 fmt::format("srpc can't listen on {} without authentication, because anyone who reaches it would have "
+                             "full access: set srpc.keys=required, or listen.srpc=127.0.0.1",
                              at.to_string()));
   }
   if (tls_of(settings) != srpc::Tls::off) {
-    return Error(Errc::invalid_argument,
-                 fmt::format("srpc.tls={} needs the cluster's keys, from which its secrets are made: set "
-                             "srpc.keys=required, too, or srpc.tls=off",
-                             settings.srpc_tls));
+    return Error(Errc::invalid_argument, fmt::format("srpc.tls={} derives its pre-shared keys from the cluster keys: "
+                                                     "also set srpc.keys=required, or set srpc.tls=off",
+                                                     settings.srpc_tls));
   }
   return {};
 }
@@ -62,8 +61,8 @@ void SrpcTransports::open_rdma() {
   tcp_.allow_upgrades(*upgrades_);
   // Said once for the process: its other reactors find the same. A machine without RDMA has nothing to say.
   if (!rails.devices.empty() && context_.poll_group == 0) {
-    for (const std::string& problem : rails.problems) LOG(warn, "srpc: without one rail: {}", problem);
-    for (const auto& device : rails.devices) LOG(info, "srpc: RDMA by {}", device->name());
+    for (const std::string& problem : rails.problems) LOG(warn, "srpc: skipping an RDMA rail: {}", problem);
+    for (const auto& device : rails.devices) LOG(info, "srpc: using RDMA device {}", device->name());
   }
   if (rails.devices.empty()) return upgrades_->close(fmt::format("{}", fmt::join(rails.problems, "; ")));
   std::vector<srpc::rdma::Device*> devices;
@@ -91,7 +90,7 @@ Task<Result<void>> SrpcTransports::open(srpc::inproc::Hub& hub, srpc::ReactorPla
   if (near) {
     shm_listener_ = *std::move(near);
   } else {
-    LOG(warn, "srpc: clients of this machine come over TCP: {}", near.error().to_string());
+    LOG(warn, "srpc: shared memory is unavailable, so local clients use TCP: {}", near.error().to_string());
   }
   co_return Result<void>();
 }

@@ -74,10 +74,10 @@ Task<Result<void>> VolumeKeeper::start_alone() {
   auto started = co_await manager_->start({.deadline = storage_->loop().now() + seconds(30)});
   // What works must not wait for a missing device. The manager goes on trying.
   if (client::out_of_service(started.code())) {
-    LOG(error, "volumes can't be served yet: their records can't be read: {}", started.error().message());
+    LOG(error, "can't serve volumes yet: can't read the volume catalog: {}", started.error().message());
     co_return Result<void>();
   }
-  if (!started) co_return std::move(started).error().with_context("reading the records of volumes");
+  if (!started) co_return std::move(started).error().with_context("reading the volume catalog");
   co_return started;
 }
 
@@ -105,7 +105,7 @@ Task<void> VolumeKeeper::open_fronts(uint16_t number) {
     const auto opened = co_await part->worker().ask(home, &release_front, part.get(), number);
     if (!opened) LOG(error, "hosts can't connect to reactor {}: {}", part->index(), opened.error().to_string());
   }
-  LOG(info, "volumes are served, as gateway {}", number);
+  LOG(info, "serving volumes as gateway {}", number);
 }
 
 Task<Result<void>> VolumeKeeper::cancel() {

@@ -149,7 +149,7 @@ class BitRot(suite.NodeTest):
             self.node.start()
             for key, data in objects.items():
                 self.assertIn(self.fetch(key), (None, data), f"{key}: wrong bytes were served")
-            self.assertIn("damaged", self.node.cli("status").stdout)
+            self.assertIn("corrupt", self.node.cli("status").stdout)
             self.node.kill()
         except nodes.NodeError as refused:
             self.assertRegex(str(refused), r"(?i)corrupt|checksum|damaged")

@@ -127,7 +127,7 @@ class Joining(unittest.TestCase):
     def test_wrong_settings(self):
         token = self.cluster.token
         self.refused(self.node(token, cluster_address="203.0.113.9"), "not an address of this machine")
-        self.refused(self.node(token, cluster_address="0.0.0.0"), "not one IP address")
+        self.refused(self.node(token, cluster_address="0.0.0.0"), "not a single IP address")
         self.refused(self.node(token, cluster_etcd="/no/etcd"), "apt-get install etcd-server")
         self.refused(self.node(token, ports_etcd=self.first.settings["ports.base"] + 7), "in use")
         self.refused(self.node(token, device_size="1000TiB"), "doesn't fit")

@@ -67,7 +67,7 @@ class Healing(unittest.TestCase):
         second.ready_path.unlink()
         log = suite.run(second.arguments(), timeout=120).stdout
         self.assertIn("removed from the cluster", log)
-        self.assertNotIn("volumes are served", log)
+        self.assertNotIn("serving volumes as gateway", log)
         self.assertIn("removed from its cluster", suite.run(second.arguments(), check=False).stdout)
         third.kill()
         self.check(fifth)

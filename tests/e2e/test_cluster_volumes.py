@@ -202,7 +202,7 @@ class ClusterTest(suite.unittest.TestCase):
         """Only a machine so overloaded that a node stalled for seconds is an excuse, and then the node says so."""
         for node in nodes:
             if any(node in writer.failures for writer in writers):
-                self.assertIn("disconnects its hosts", node.log(), "hosts have lost a healthy node")
+                self.assertIn("is disconnecting its hosts", node.log(), "hosts have lost a healthy node")
 
 
 class RunningCluster(ClusterTest):

@@ -87,7 +87,7 @@ class DeadDevice(Devices):
                 served.add((bucket, key))
             else:
                 self.assertIn(got.status, (500, 503), got)
-                self.assertRegex(got.body, b"device|damaged")
+                self.assertRegex(got.body, b"device|corrupt")
         return served
 
     def put_some(self, node, tag, tries=1):
@@ -103,7 +103,7 @@ class DeadDevice(Devices):
                         break
         return taken
 
-    def assert_missing(self, node, path, why="nothing is there"):
+    def assert_missing(self, node, path, why="the path does not exist"):
         device = self.devices(node)[str(path)]
         self.assertEqual(device["state"], "missing")
         self.assertRegex(device["health"], why)
@@ -125,7 +125,7 @@ class DeadDevice(Devices):
         node.kill()
         kill_by_moving(gone, self.folder)
         node.start()
-        self.assert_missing(node, gone, "nothing is there")
+        self.assert_missing(node, gone, "the path does not exist")
         served = self.read_all(node)
         self.assertGreater(len(served), 0)
         self.assertLess(len(served), len(self.objects))
@@ -159,7 +159,7 @@ class DeadDevice(Devices):
         self.assertEqual(node.stop(), 0)
         kill_by_moving(gone, self.folder)
         node.start()
-        self.assertIn("with everything on it", self.cli(node, "device", "add", str(self.folder / "elsewhere")))
+        self.assertIn("with all its data", self.cli(node, "device", "add", str(self.folder / "elsewhere")))
         self.assertEqual(self.read_all(node), set(self.objects))
         node.settings.pop("device.path")
         node.restart()
@@ -191,7 +191,7 @@ class DeadDevice(Devices):
         self.assertEqual(refused.returncode, 5, refused.stderr)
         self.assertRegex(refused.stderr, r"holds \d+ groups with about \d.* of data")
         self.assertIn("--lost", refused.stderr)
-        self.assertIn("began anew without their data", self.cli(node, "device", "remove", str(gone), "--lost"))
+        self.assertIn("were recreated empty", self.cli(node, "device", "remove", str(gone), "--lost"))
         self.assertEqual(self.status(node)["health"], "ok")
         self.assertNotIn(str(gone), self.devices(node))
         self.assertEqual(len(self.status(node)["groups"]), 16)
@@ -219,7 +219,7 @@ class DeadDevice(Devices):
         self.assertEqual(self.status(node)["health"], "ok")
 
     def test_every_kind_of_death(self):
-        for kill, why in ((kill_by_cutting, "it was cut"), (kill_by_garbage, "isn't Cairn's"),
+        for kill, why in ((kill_by_cutting, "it was truncated"), (kill_by_garbage, "isn't Cairn's"),
                           (kill_by_rotten_shards, "superblock")):
             with self.subTest(kill.__name__):
                 for path in self.folder.iterdir():
@@ -277,7 +277,7 @@ class DeadDevice(Devices):
         served = self.read_all(node)
         refused = node.cli("device", "remove", str(half), "--lost")
         self.assertEqual(refused.returncode, 5, refused.stderr)
-        self.assertIn("drain it first, and give up what stays", refused.stderr)
+        self.assertIn("drain it first, then remove it with --lost", refused.stderr)
         self.cli(node, "device", "drain", "--no-wait", str(half))
         self.wait_for("saving what works", lambda: node.cli("device", "remove", str(half), "--lost").returncode == 0, 120)
         self.assertEqual(self.status(node)["health"], "ok")

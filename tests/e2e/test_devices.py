@@ -160,7 +160,7 @@ class Start(Devices):
             file.truncate(512 * MIB)
         (self.folder / "link").symlink_to(device)
         node = self.make_node(settings={"device.path": f"{device},{self.folder / 'link'}"})
-        with self.assertRaisesRegex(nodes.NodeError, "are one device: name it once"):
+        with self.assertRaisesRegex(nodes.NodeError, "are the same device: list it only once"):
             node.start()
 
     def test_a_device_that_another_node_has(self):
@@ -181,7 +181,7 @@ class Running(Devices):
         self.assertNotEqual(refused.returncode, 0)
         self.assertIn("no other device", refused.stderr)
         added = self.cli(node, "device", "add", new)
-        self.assertIn("joined with 4 shards", added)
+        self.assertIn("with 4 shards", added)
         self.wait_for_groups(node, new)
         self.assertIn(new, self.cli(node, "device", "list"))
         check = json.loads(self.cli(node, "--json", "device", "check", new))
@@ -253,7 +253,7 @@ class Running(Devices):
         full = node.cli("device", "drain", str(node.data / "device0"), timeout=300)
         self.assertEqual(full.returncode, 1, full.stdout)
         self.assertIn("fits on no shard of the other devices", full.stderr)
-        self.assertIn("doesn't go on", self.cli(node, "device", "list"))
+        self.assertIn("is stalled", self.cli(node, "device", "list"))
         self.check_objects(node, objects)
         self.cli(node, "device", "drain", "--stop", str(node.data / "device0"))
         self.assertEqual(self.devices(node)[str(node.data / "device0")]["state"], "active")
@@ -294,7 +294,7 @@ class Running(Devices):
         (self.folder / "link").symlink_to(node.data / "device0")
         for path, why in [(precious, "isn't Cairn's"), (other.data / "device0", "in use by another process"),
                           (node.data / "device0", "already"), (self.folder / "link", "already"),
-                          ("relative", "whole path"), ("/dev/cairn-no-such-device", "no such device")]:
+                          ("relative", "absolute path"), ("/dev/cairn-no-such-device", "no such device")]:
             done = node.cli("device", "add", str(path))
             self.assertNotEqual(done.returncode, 0, path)
             self.assertIn(why, done.stderr)
@@ -373,7 +373,7 @@ class BlockDevices(Devices):
         # What can be read can be saved.
         refused = node.cli("device", "remove", device)
         self.assertEqual(refused.returncode, 5, refused.stderr)
-        self.assertIn("drain it first, which saves what can still be read", refused.stderr)
+        self.assertIn("drain it first, to save the data that is still readable", refused.stderr)
         self.assertIn("is empty", self.cli(node, "device", "drain", device))
         self.cli(node, "device", "remove", device)
         self.assertEqual(self.status(node)["health"], "ok")
@@ -385,7 +385,7 @@ class BlockDevices(Devices):
         self.let_it_fail(node, device, buckets)
         refused = node.cli("device", "remove", str(node.data / "device0"), "--lost")
         self.assertEqual(refused.returncode, 5, "what works is drained, and never given up")
-        self.assertIn("began anew", self.cli(node, "device", "remove", device, "--lost"))
+        self.assertIn("were recreated empty", self.cli(node, "device", "remove", device, "--lost"))
         self.assertEqual(self.status(node)["health"], "ok")
         client = node.s3()
         for again in (False, True):

@@ -4,6 +4,7 @@
 import os
 import pathlib
 import random
+import re
 import sys
 import time
 
@@ -72,7 +73,7 @@ class Paths(Gateways):
             relay.heal()
         self.until("the paths once more", lambda: relay.told_again)
         self.settle()
-        said = [line.partition(" is lost: ")[2] for line in deaf.log()[logged:].splitlines() if " is lost: " in line]
+        said = re.findall(r"lost the connection to the node at \S+: (.*)", deaf.log()[logged:])
         # After a cut SRPC may repeat the call by itself.
         self.assertTrue(said or fault == "cut", f"{fault}: the gateway hasn't noticed")
         print(f"{fault} at {'failback' if comes else 'failover'}: over in {time.monotonic() - began:.1f} s, "

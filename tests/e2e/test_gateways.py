@@ -240,7 +240,7 @@ class Use(Gateways):
         self.start(0)
         self.node.stop()
         self.node.settings["gateway.node"] = "127.0.0.1:1"
-        with self.assertRaisesRegex(nodes.NodeError, "a gateway needs one of its own"):
+        with self.assertRaisesRegex(nodes.NodeError, "a gateway needs its own"):
             self.node.start()
         del self.node.settings["gateway.node"]
         self.node.start()

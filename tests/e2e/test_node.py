@@ -150,7 +150,7 @@ class Refusals(unittest.TestCase):
     def test_device_too_small(self):
         node = nodes.Node(device_size="1MiB")
         try:
-            self.refused(node, r"(?i)small|at least|least")
+            self.refused(node, r"(?i)small|minimum")
         finally:
             node.close()
 

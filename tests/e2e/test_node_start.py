@@ -201,12 +201,12 @@ class Refusals(Alone):
         node = self.make_node().start()
         self.assertEqual(node.stop(), 0)
         change_headers(node.data / "device0", 60, 1)  # the state: formatting
-        self.assert_refused(self.cairnd(data=node.data), "half formatted", "device.path")
+        self.assert_refused(self.cairnd(data=node.data), "partly formatted", "device.path")
         # For a node without data it is as good as a blank one, and its log says why it is formatted again.
         (node.data / "device0").rename(self.folder / "half")
         fresh = self.make_node(settings={"device.path": self.folder / "half"})
         fresh.start()
-        self.assertIn("formatting the device was interrupted", fresh.log())
+        self.assertIn("format of the device was interrupted", fresh.log())
 
     def test_store_gone(self):
         node = self.make_node().start()

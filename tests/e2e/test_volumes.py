@@ -84,8 +84,8 @@ class Volumes(VolumeTest):
         self.assertEqual(self.json("snapshot", "list")["snapshots"], [])
 
     def test_a_target_that_is_made_on_the_way_is_told_of(self):
-        self.assertIn("Target typo is new, and open to all hosts", self.cairn("volume", "create", "a", "1GiB", "--target", "typo"))
-        self.assertNotIn("is new", self.cairn("volume", "create", "b", "1GiB", "--target", "typo"))
+        self.assertIn("Target typo was created, and is open to all", self.cairn("volume", "create", "a", "1GiB", "--target", "typo"))
+        self.assertNotIn("was created", self.cairn("volume", "create", "b", "1GiB", "--target", "typo"))
 
     def test_sizes_change(self):
         self.cairn("volume", "create", "vm", "1GiB")
@@ -105,14 +105,14 @@ class Volumes(VolumeTest):
         self.assertEqual([(v["name"], v["lun"]) for v in db["volumes"]], [("vm", 4)])
         self.assertEqual(db["hosts"], [{"name": "iqn.1993-08.org.debian:01:a", "has_secret": True, "has_target_secret": False,
                                         "has_tls_key": False}])
-        self.assertIn("own machine", self.cairn("target", "expel", "db", "iqn.1993-08.org.debian:01:a"))
+        self.assertIn("any host on the node's machine", self.cairn("target", "expel", "db", "iqn.1993-08.org.debian:01:a"))
         self.cairn("target", "detach", "db", "vm")
         self.cairn("target", "remove", "db")
         self.assertEqual([t["name"] for t in self.json("volume", "show", "vm")["targets"]], ["default"])
 
     def test_what_volumes_do_and_may(self):
         self.cairn("volume", "create", "vm", "64MiB")
-        self.assertIn("no volume has been used", self.cairn("volume", "stats", "--interval", "0.1"))
+        self.assertIn("no volume has had I/O", self.cairn("volume", "stats", "--interval", "0.1"))
         raw = self.tmp / "disk.raw"
         raw.write_bytes(payload.make(1, 8 * MIB))
         self.cairn("volume", "import", "vm", str(raw), "--overwrite")
@@ -133,15 +133,15 @@ class Volumes(VolumeTest):
         self.cairn("volume", "create", "vm", "1GiB")
         self.cairn("snapshot", "create", "vm@s")
         for code, what, arguments in (
-                (2, "of which size", ("volume", "create", "x")),
+                (2, "size is missing", ("volume", "create", "x")),
                 (2, "is not a size", ("volume", "create", "x", "10GiBs")),
-                (1, "multiple of 512 bytes, and 1000 isn't: the next is 1024", ("volume", "create", "x", "1000")),
+                (1, "multiple of 512 bytes, and 1000 is not; the next multiple is 1024", ("volume", "create", "x", "1000")),
                 (1, "can't be 0", ("volume", "resize", "vm", "0")),
-                (1, "at most 1 PiB", ("volume", "create", "x", "2PiB")),
+                (1, "size is 1 PiB", ("volume", "create", "x", "2PiB")),
                 (2, "named twice", ("snapshot", "create", "vm,vm@t")),
                 (2, "named twice", ("snapshot", "remove", "vm,vm@s")),
-                (2, "names no volume", ("snapshot", "rollback", "@s")),
-                (1, "can't be the name", ("volume", "create", "a b", "1GiB")),
+                (2, "empty volume name", ("snapshot", "rollback", "@s")),
+                (1, "not a valid volume name", ("volume", "create", "a b", "1GiB")),
                 (5, "already", ("volume", "create", "vm", "1GiB")),
                 (4, "no snapshot", ("volume", "create", "x", "--from", "vm@t")),
                 (4, "no volume 'x'", ("volume", "show", "x")),
@@ -150,7 +150,7 @@ class Volumes(VolumeTest):
                 (4, "no volume 'x'", ("snapshot", "create", "vm,x@t")),
                 (4, "no volume 'x'", ("snapshot", "list", "x")),
                 (4, "no target 'x'", ("target", "attach", "x", "vm")),
-                (2, "to what?", ("volume", "limit", "vm")),
+                (2, "no limit given", ("volume", "limit", "vm")),
                 (1, "from 10 to", ("volume", "limit", "vm", "--iops", "1")),
                 (1, "hostnqn", ("target", "admit", "default", "me")),
                 (1, "No such file", ("volume", "import", "x", "/nowhere.qcow2"))):
@@ -198,13 +198,13 @@ class Volumes(VolumeTest):
     def test_images_overwrite_only_when_told(self):
         old, new = payload.make(1, 2 * MIB), payload.make(2, MIB)
         small, out = self.image("small.raw", new), self.image("kept.raw", b"precious")
-        self.assertIn("has what", self.cairn("volume", "import", "vm", self.image("large.raw", old)))
+        self.assertIn("into volume vm", self.cairn("volume", "import", "vm", self.image("large.raw", old)))
         self.assertIn("--overwrite", self.cairn("volume", "import", "vm", small, code=5))
         self.assertIn("--overwrite", self.cairn("volume", "export", "vm", out, code=5))
         self.assertEqual(pathlib.Path(out).read_bytes(), b"precious")
         self.cairn("volume", "export", "vm", out, "--overwrite")
         self.assertTrue(pathlib.Path(out).read_bytes() == old)
-        self.assertIn("the 1.00 MiB beyond are as they were", self.cairn("volume", "import", "vm", small, "--overwrite"))
+        self.assertIn("the remaining 1.00 MiB are unchanged", self.cairn("volume", "import", "vm", small, "--overwrite"))
         self.cairn("volume", "export", "vm", out, "--overwrite")
         self.assertTrue(pathlib.Path(out).read_bytes() == new + old[MIB:])
 
@@ -212,7 +212,7 @@ class Volumes(VolumeTest):
         raw = self.image("whole.raw", payload.make(1, MIB))
         suite.run(["qemu-img", "convert", "-O", "qcow2", raw, self.tmp / "whole.qcow2"])
         cut = self.image("cut.qcow2", (self.tmp / "whole.qcow2").read_bytes()[:300000])
-        self.assertIn("damaged", self.cairn("volume", "import", "vm", cut, code=1))
+        self.assertIn("corrupt", self.cairn("volume", "import", "vm", cut, code=1))
         self.cairn("target", "create", "default")
         self.cairn("target", "admit", "default", "iqn.1993-08.org.debian:01:a")
         self.assertIn("cairn volume create vm 1MiB --target copying", self.cairn("volume", "import", "vm", raw, code=1))

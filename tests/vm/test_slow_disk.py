@@ -17,7 +17,7 @@ class SlowDiskTest(unittest.TestCase):
         machine = guest.Guest(modules=["dm_delay"], nvme=["1G"])
         status, output = machine.run(["env", f"CAIRN_BIN={node.bin_folder()}", sys.executable, HERE / "slow_disk_guest.py"], SECONDS)
         self.assertEqual(status, 0, output)
-        self.assertRegex(output, r"(?s)before: 0.*slow: .*a durable write takes .* and usually .*quick: ")
+        self.assertRegex(output, r"(?s)before: 0.*slow: .*a durable write takes .* its usual .*quick: ")
         self.assertNotIn("durable write", output.partition("quick: ")[2])
 
 

@@ -72,7 +72,8 @@ Result<Certificate> make_certificate(const char* name, const CertificateExtensio
   if (done) return Certificate{contents_of(certificate_text.get()), contents_of(key_text.get())};
   const char* reason = ERR_reason_error_string(ERR_peek_last_error());
   ERR_clear_error();
-  return Error(Errc::invalid_argument, std::string("can't make a certificate: ") + (reason != nullptr ? reason : "?"));
+  return Error(Errc::invalid_argument,
+               std::string("can't create a certificate: ") + (reason != nullptr ? reason : "?"));
 }
 
 }  // namespace
@@ -90,7 +91,7 @@ Result<Certificate> issue_certificate(const Certificate& authority, const std::s
   const Owned<EVP_PKEY> key(PEM_read_bio_PrivateKey(reader_of(authority.key).get(), nullptr, nullptr, nullptr));
   if (!issuer || !key || X509_check_private_key(issuer.get(), key.get()) != 1) {
     ERR_clear_error();
-    return Error(Errc::corrupt, "the cluster's certificate authority is damaged");
+    return Error(Errc::corrupt, "the cluster's certificate authority is corrupt");
   }
   return make_certificate("Cairn node",
                           {{NID_basic_constraints, "critical,CA:FALSE"},

@@ -107,7 +107,7 @@ void EtcdClient::set_endpoints(std::vector<std::string> endpoints) {
 }
 
 Result<json> EtcdClient::post(const std::string& url, const std::string& body) {
-  if (!curl_) return Error(Errc::unavailable, "libcurl can't start");
+  if (!curl_) return Error(Errc::unavailable, "can't initialize libcurl");
   std::string text;
   curl_easy_setopt(curl_.get(), CURLOPT_URL, url.c_str());
   curl_easy_setopt(curl_.get(), CURLOPT_POSTFIELDS, body.c_str());
@@ -127,7 +127,7 @@ Result<json> EtcdClient::post(const std::string& url, const std::string& body) {
 
 Result<json> EtcdClient::call(const char* path, const json& request) {
   const std::string body = request.dump();
-  Error last(Errc::unavailable, "no member to ask");
+  Error last(Errc::unavailable, "no etcd member is known");
   for (size_t tries = 0; tries < endpoints_.size() && !interrupted_; ++tries) {
     const std::string& endpoint = endpoints_[current_];
     auto reply = post(fmt::format("{}{}/v3/{}", kHttps, endpoint, path), body);

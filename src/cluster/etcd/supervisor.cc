@@ -81,7 +81,7 @@ Result<void> EtcdSupervisor::restart(const control::ClusterMap& map) {
   if (generation_ != map.etcd_generation) switch_generation(map.etcd_generation);
   if (process_.running() || !has_data() || clock_.now() < next_start_) return {};
   if (next_start_ != Time{} && map.find_node(options_.node)->runs_etcd) {
-    if (!failing()) LOG(warn, "etcd has ended and is started again; see {}", log_path());
+    if (!failing()) LOG(warn, "etcd exited and is being restarted; see {}", log_path());
     failing_until_ = clock_.now() + kEtcdRestartPause * 5;
   }
   return start(map, {}, false);
@@ -118,7 +118,7 @@ Result<void> EtcdSupervisor::join(const control::ClusterMap& map) {
   TRY(std::vector<EtcdMember> members, client_.members());
   const EtcdMember* own = member_at(members, peer);
   if (own != nullptr && (!own->learner || !own->name.empty())) {
-    LOG(warn, "this node's etcd member has lost its data and joins anew");
+    LOG(warn, "this node's etcd member has lost its data and is rejoining");
     TRY(client_.remove(own->id));
     own = nullptr;
   }
@@ -141,7 +141,7 @@ Result<void> EtcdSupervisor::start(const control::ClusterMap& map, const std::ve
   const std::string& folder = options_.directory;
   std::error_code failed;
   fs::create_directories(folder, failed);
-  if (failed) return Error(Errc::io_error, fmt::format("can't make {}: {}", folder, failed.message()));
+  if (failed) return Error(Errc::io_error, fmt::format("can't create {}: {}", folder, failed.message()));
   TRY(write_private(folder + "/authority.crt", options_.authority_certificate));
   TRY(write_private(folder + "/node.crt", options_.own.certificate));
   TRY(write_private(folder + "/node.key", options_.own.key));

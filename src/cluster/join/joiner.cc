@@ -45,11 +45,11 @@ Result<Invitation> fetch_invitation(const JoinToken& token, bool tls) {
     const Error& error = invitation.error();
     failures.push_back(fmt::format("{}: {}", address,
                                    error.code() == Errc::unauthenticated ? "not a node of the token's cluster"
-                                   : error.code() == Errc::timed_out     ? "no answer"
+                                   : error.code() == Errc::timed_out     ? "no response"
                                                                          : error.message()));
   }
   return Error(Errc::unavailable,
-               fmt::format("can't join through any address in the token ({}); check that the cluster runs and is "
+               fmt::format("can't join through any address in the token ({}); check that the cluster is running and "
                            "reachable, or get a new token with: cairn cluster token",
                            fmt::join(failures, "; ")));
 }

@@ -129,7 +129,7 @@ Result<JoinToken> JoinToken::parse(std::string_view text) {
   if (begin == std::string::npos) {
     return Error(
         Errc::invalid_argument,
-        fmt::format("this is not a join token: one begins with {}; get it with: cairn cluster token", kTokenPrefix));
+        fmt::format("this is not a join token, which begins with {}; get one with: cairn cluster token", kTokenPrefix));
   }
   const auto message = unseal_wrapped(std::string_view(plain).substr(begin + kTokenPrefix.size()));
   if (!message) return damaged_token();

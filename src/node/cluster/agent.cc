@@ -79,13 +79,13 @@ Task<Result<void>> ClusterAgent::adopt(control::ClusterMap next) {
   if (removed_ || next.epoch <= now.epoch || next.etcd_generation < now.etcd_generation) co_return Result<void>();
   if (next.cluster != now.cluster || !next.is_cluster() || next.group_count() != now.group_count() ||
       context_.enrolment.plane() == nullptr) {
-    co_return Error(Errc::invalid_argument, "the map of another cluster");
+    co_return Error(Errc::invalid_argument, "the cluster map belongs to another cluster");
   }
   const Id128 self = context_.directory.identity().node_id;
   if (next.find_node(self) != nullptr) co_return co_await devices_->adopt(std::move(next));
   // The reactors never see this map, so what is on the devices stays. The next start finds it, and refuses.
   removed_ = true;
-  LOG(warn, "this node was removed from the cluster, and stops");
+  LOG(warn, "this node was removed from the cluster and is stopping");
   const Result<void> stored = co_await devices_->store_only(std::move(next));
   ::kill(::getpid(), SIGTERM);
   co_return stored;

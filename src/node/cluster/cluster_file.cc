@@ -34,7 +34,7 @@ Result<std::optional<ClusterFile>> ClusterFile::load(const std::string& director
                    .authority = {text("authority_certificate"), text("authority_key")}};
   if (file.cluster.is_zero() || stage == kStageNames.end() || !Address::parse(file.address) ||
       !Address::parse(file.etcd_client) || !Address::parse(file.etcd_peer)) {
-    return Error(Errc::corrupt, fmt::format("{} is damaged; restore it from a backup, or remove this node from the "
+    return Error(Errc::corrupt, fmt::format("{} is corrupt; restore it from a backup, or remove this node from the "
                                             "cluster and join again with an empty data directory",
                                             path));
   }

@@ -77,8 +77,8 @@ Result<void> Enrolment::derive_settings() {
     const auto address = Address::parse(values.cluster_address, 0);
     if (!address || stands_for_all(*address)) {
       return Error(Errc::invalid_argument,
-                   fmt::format("cluster.address: '{}' is not one IP address; write the one by which other nodes reach "
-                               "this machine, such as 192.0.2.1, without a port",
+                   fmt::format("cluster.address: '{}' is not a single IP address; use the address at which other nodes "
+                               "reach this machine, such as 192.0.2.1, without a port",
                                values.cluster_address));
     }
     if (const auto held = HeldPort::take(*address); !held) {
@@ -200,7 +200,7 @@ Result<control::ClusterMap> Enrolment::register_with_etcd(const std::optional<co
                                                           const std::vector<control::DeviceEntry>& devices) {
   plane_->use_endpoints(stored ? cluster::etcd_endpoints(*stored, self.id) : file_->seeds);
   if (stored) {
-    LOG(info, "this node's address or number of reactors has changed; telling the cluster");
+    LOG(info, "this node's address or number of reactors has changed; updating the cluster map");
     const control::NodeEntry& known = *stored->find_node(self.id);
     const bool same_member = known.etcd_peer == self.etcd_peer && known.etcd_client == self.etcd_client;
     if (!same_member && known.runs_etcd && cluster::etcd_endpoints(*stored, self.id).size() == 1) {
@@ -220,7 +220,7 @@ Result<control::ClusterMap> Enrolment::register_with_etcd(const std::optional<co
           Errc::unavailable,
           fmt::format("can't reach the cluster's etcd ({}); {}", map.error().message(),
                       stored ? "start the other nodes, or this one with its earlier address, ports and reactors"
-                             : "start this node again when it can, and the join goes on"));
+                             : "restart this node when etcd is reachable, and the join will continue"));
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }
