@@ -61,6 +61,7 @@ Task<void> SrpcClient::close() {
 SrpcClient::OwnCall::OwnCall(SrpcClient& client, const CallContext& context)
     : client_(client), deadline_(client.context_.loop, client.deadline_of(context), context.cancel) {
   ++client.own_calls_;
+  client.context_.own_groups->client_load().count_request();
   client.metrics_.own_chunks.add();
 }
 

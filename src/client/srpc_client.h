@@ -36,7 +36,7 @@ class SrpcClient final : public Client {
     mem::Pool& pool;
     Connectors& connectors;
     Id128 client_id;
-    const replica::GroupHost* own_groups = nullptr;  // of this reactor
+    replica::GroupHost* own_groups = nullptr;  // of this reactor
   };
   struct Options {
     Duration call_timeout = seconds(30);  // of calls that name no deadline

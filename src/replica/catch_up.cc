@@ -31,11 +31,22 @@ Task<Result<mem::BufChain>> CatchUp::read(engine::ChunkId chunk, uint32_t offset
   request.meta.chunk = chunk;
   request.meta.offset = offset;
   request.meta.length = length;
+  const Time began = context_.loop.now();
   CO_TRY(auto reply, co_await ask<methods::ReplicaRead>(std::move(request)));
+  context_.rate.note_read_latency(context_.loop.now() - began);
+  if (reply.meta.has_clients != 0) context_.rate.note_clients();
   if (reply.data.size() > length)
     co_return Error(Errc::protocol_error, "replica_read: the response has more bytes than requested");
   note_seen(reply.meta.applied);
   co_return std::move(reply.data);
+}
+
+// Changed pages don't yield like this: the leader's change log would overflow, and whole chunks would be copied.
+Task<Result<uint32_t>> CatchUp::next_piece(CancelToken cancel) {
+  if (!paced_ || !context_.rate.yields()) co_return kChunkPieceBytes;
+  pace_.set_rests(false);
+  CO_TRY(co_await context_.rate.wait_for_gap(cancel));
+  co_return CopyRate::kYieldingPieceBytes;
 }
 
 // Also before anything is changed: a leader that didn't know of these changes would take a chunk that is half copied

@@ -69,6 +69,7 @@ class CatchUp final : private ChunkReader {
   Task<Result<srpc::Message<typename M::Reply>>> ask(srpc::Message<typename M::Request> request);
   Task<Result<mem::BufChain>> read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                    CancelToken cancel) override;
+  Task<Result<uint32_t>> next_piece(CancelToken cancel) override;
 
   void note_seen(uint64_t applied) { progress_.seen = std::max(progress_.seen, raft::Index(applied)); }
   Task<Result<void>> save_progress();

@@ -16,7 +16,6 @@ namespace {
 
 constexpr size_t kListed = 1000;
 constexpr uint64_t kBytesPerList = uint64_t{16} << 20;  // to copy before the source is asked again
-constexpr uint32_t kPieceBytes = 1 << 20;
 constexpr size_t kChunksAtOnce = 4;
 constexpr size_t kPiecesAtOnce = 32;
 constexpr uint64_t kPieceBytesAtOnce = uint64_t{4} << 20;
@@ -237,8 +236,9 @@ Task<Result<void>> CopyTarget::delete_missing(const ChunkList& list) {
 Task<Result<void>> CopyTarget::take_chunk(ListedChunk chunk) {
   CO_TRY(const bool is_there, co_await begin_chunk(chunk));
   const auto put = is_there ? &CopyTarget::write_what_differs : &CopyTarget::write;
-  for (uint32_t at = 0; at < chunk.size; at += kPieceBytes) {
-    const uint32_t length = std::min(kPieceBytes, chunk.size - at);
+  for (uint32_t at = 0, length = 0; at < chunk.size; at += length) {
+    CO_TRY(length, co_await context_.source.next_piece(context_.stopping));
+    length = std::min(length, chunk.size - at);
     auto data = co_await context_.source.read(chunk.id, at, length, context_.stopping);
     // Deleted since it was listed: the next round will see that.
     if (data.code() == Errc::not_found) co_return Result<void>{};

@@ -70,6 +70,11 @@ class ChunkReader {
   virtual ~ChunkReader() = default;
   virtual Task<Result<mem::BufChain>> read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                            CancelToken cancel) = 0;
+  // Waits until the next piece of a whole chunk may be read, and says how large it may be.
+  virtual Task<Result<uint32_t>> next_piece(CancelToken /*cancel*/) { co_return kChunkPieceBytes; }
+
+ protected:
+  static constexpr uint32_t kChunkPieceBytes = 1 << 20;
 };
 
 // Where it goes: a group that nobody uses yet.

@@ -97,6 +97,8 @@ void GroupHost::tick(void* self) {
     // Not before its shard's other groups are open.
     if (copy.group->raft()->must_copy() && host.find_shard(copy.place) != nullptr) host.catch_ups_->begin(*copy.group);
   }
+  host.client_load_.sample(host.loop_.now());
+  if (replicated && host.client_load_.is_busy(host.loop_.now())) host.catch_ups_->note_clients();
   if (replicated || host.settle_at_ != Time::never()) host.loop_.arm_in(host.ticker_, kTick);
   if (host.settle_at_ <= host.loop_.now()) {
     host.settle_at_ = Time::never();

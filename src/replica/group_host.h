@@ -11,6 +11,7 @@
 
 #include "control/cluster_map.h"
 #include "reactor/scope.h"
+#include "replica/client_load.h"
 #include "replica/group.h"
 #include "replica/leftovers.h"
 #include "replica/peers.h"
@@ -81,6 +82,7 @@ class GroupHost {
   std::vector<Group*> groups() const;
   // States that are being copied to replicas here.
   CopyStatus copies() const;
+  ClientLoad& client_load() { return client_load_; }
 
  private:
   struct Copy {
@@ -111,6 +113,7 @@ class GroupHost {
   Loop& loop_;
   const Clock* clock_;
   GroupMetrics metrics_;
+  ClientLoad client_load_;
   control::ClusterMap map_;
   std::vector<ShardRef> shards_;
   std::unique_ptr<Peers> peers_;

@@ -24,7 +24,8 @@ struct ReplicaReadRequest {
   Le64 term;  // for a copy of the state: see copy_methods.h
 };
 struct ReplicaReadReply {
-  Le64 applied;  // the group's log
+  Le64 applied;      // the group's log
+  Le64 has_clients;  // 1: clients are active on this reactor
 };
 struct ReplicaRead {
   static constexpr srpc::MethodId kId{0x0521};

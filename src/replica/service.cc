@@ -93,6 +93,7 @@ Error Service::add_hint(Le32 group, const Error& refusal) const {
 }
 
 Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
+  host_.client_load().count_request();
   Result<Group*> found = host_.find(engine::GroupId(group), context.map_epoch);
   // Without it the client asks the map's store.
   if (found.code() == Errc::stale_epoch) set_error_data(context, host_.map().encode());

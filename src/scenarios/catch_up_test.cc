@@ -150,6 +150,25 @@ TEST_F(CatchUpTest, KeepsToTheRebuildRateAndFollowsItsChanges) {
   expect_equal_replicas();
 }
 
+TEST_F(CatchUpTest, RunsAtFullSpeedWithoutClients) {
+  fill_chunks(24);
+  world.sim.run_for(seconds(4));
+  add_replica_on_fourth_machine();
+  world.sim.run_for(milliseconds(100));
+  EXPECT_GE(machine(3).node().groups().copies().done_bytes, 12 * kMiB);
+}
+
+TEST_F(CatchUpTest, YieldsToClientsOfTheLeaderAndStillEnds) {
+  fill_chunks(24);
+  background.spawn(&CatchUpTest::write_pages, this, 1U);
+  world.sim.run_for(seconds(4));
+  add_replica_on_fourth_machine();
+  world.sim.run_for(milliseconds(100));
+  EXPECT_LE(machine(3).node().groups().copies().done_bytes, 8 * kMiB);
+  (void)wait_for_copy(machine(3), seconds(1));
+  expect_equal_replicas();
+}
+
 TEST_F(CatchUpTest, FollowersGetPayloadWithoutACopy) {
   const auto copied = [&] {
     uint64_t sum = 0;
