@@ -14,7 +14,7 @@ include(module)
 
 enable_testing()
 
-# From the bottom of the map to the top (docs/architecture.md). A module may name only modules above its own line here;
+# From the bottom of the map to the top (docs/internals/architecture.md). A module may name only modules above its own line here;
 # scripts/check-layers checks the #includes.
 foreach(module base reactor mem kv raft engine srpc srpc/verbs tools/srpc tools/doctor tools/inspect control replica client
         cluster object block gateway/http gateway/s3 gateway/nvmf gateway/iscsi tools/bench admin sim

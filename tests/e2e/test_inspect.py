@@ -205,7 +205,7 @@ class Inspect(OnADevice):
 
 
 class AnotherReader(OnADevice):
-    """docs/on-disk-format.md is enough to read a device: disk_format.py knows nothing else."""
+    """docs/internals/on-disk-format.md is enough to read a device: disk_format.py knows nothing else."""
 
     def read(self):
         device = disk_format.Device(self.device)

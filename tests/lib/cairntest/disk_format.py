@@ -1,4 +1,4 @@
-"""A second reader of Cairn's devices, written from docs/on-disk-format.md and nothing else: as long as it agrees with
+"""A second reader of Cairn's devices, written from docs/internals/on-disk-format.md and nothing else: as long as it agrees with
 cairn-inspect, that page is enough to get data back without Cairn. What is missing there is to be added there first."""
 
 import dataclasses

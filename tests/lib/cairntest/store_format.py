@@ -1,4 +1,4 @@
-"""What Cairn keeps in RocksDB, read with RocksDB's own tool and docs/on-disk-format.md: see disk_format.py."""
+"""What Cairn keeps in RocksDB, read with RocksDB's own tool and docs/internals/on-disk-format.md: see disk_format.py."""
 
 import dataclasses
 import struct
