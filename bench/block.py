@@ -17,8 +17,6 @@ from storage import KIB, MIB
 
 DEVICE_MIB, SPAN_MIB = 2048, 256
 CACHED_SPAN = 16 * MIB
-# NVMe/TCP to a disk in memory, both sides polling, on two cores of such a machine; Debian has no SPDK to measure beside.
-SPDK_RATE, SPDK_CPU_US = 234_000, 4.3
 CASES = (("read", 4 * KIB, 1), ("read", 4 * KIB, 32), ("read", 128 * KIB, 8), ("write", 4 * KIB, 1), ("write", 4 * KIB, 32), ("write", 128 * KIB, 8))
 RUNS, SECONDS = 5, 0.5
 # What is added is the small difference of two times that drift, so at depth 1 each turn is cut into so many.
@@ -56,7 +54,7 @@ def added(name, found, ours):
 
 
 def in_memory_beside_tgt(ctx, cairn, runs, seconds):
-    """Both take each page from their file: Cairn from its mapping, as SPDK does from memory, and tgt by system calls."""
+    """Both take each page from their file: Cairn from its mapping, and tgt by system calls."""
     with storage.memory_file(SPAN_MIB) as file:
         if file is None or not lib.have("tgtd"):
             return []
@@ -72,8 +70,7 @@ def in_memory_beside_tgt(ctx, cairn, runs, seconds):
 
 
 def in_memory(ctx):
-    """A node whose disk is a file in memory: what the way there and the node itself cost. Reads find it in the node's cache, as those of SPDK
-    find it in the target's memory."""
+    """A node whose disk is a file in memory: what the way there and the node itself cost. Reads find it in the node's cache."""
     seconds, runs = (0.2, 1) if ctx.quick else (SECONDS, min(ctx.runs, RUNS))
     cases = []
 
@@ -106,9 +103,8 @@ def in_memory(ctx):
                 name = f"in memory NVMe/TCP {op} 4 KiB"
                 add(f"{name} depth 1, p50", "us", "lower", *beside_bare(op, 4 * KIB, 1, "p50_us"), "bare ping-pong, polling")
                 found = samples(ours(op), (op, 4 * KIB, 32), runs, seconds)["ours"]
-                for suffix, unit, better, key, theirs in (("", "op/s", "higher", "iops", SPDK_RATE), (", CPU of the server", "us/op", "lower", "server_cpu_us", SPDK_CPU_US),
-                                                          (", CPU of the client", "us/op", "lower", "client_cpu_us", SPDK_CPU_US)):
-                    add(f"{name} depth 32{suffix}", unit, better, [run[key] for run in found], [theirs], "SPDK 23.01", "theirs isn't measured here")
+                for suffix, unit, better, key in METRICS:
+                    add(f"{name} depth 32{suffix}", unit, better, [run[key] for run in found])
             if not ctx.quick:
                 cases += in_memory_beside_tgt(ctx, cairn, runs, seconds)
         finally:

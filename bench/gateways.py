@@ -1,5 +1,5 @@
 """Two hosts that write one disk over iSCSI: each by a gateway of its own, beside both by the same one. Nothing may be handed to and fro
-between the gateways, so the second should cost no more than its processes do (P16 a).
+between the gateways, so the second should cost no more than its processes do.
 
 CAIRN_GATEWAY_SECONDS=600: for so long the hosts write by a gateway each; the turns by one gateway come on top."""
 

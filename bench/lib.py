@@ -71,16 +71,19 @@ class Context:
         return made
 
 
-def make_case(case, unit, better, ours, theirs, peer, note=""):
-    """A case as DESIGN's front door describes it, of two lists of samples."""
+def make_case(case, unit, better, ours, theirs=None, peer="", note=""):
+    """One row of a benchmark's results, from lists of samples. The peer's samples must come from the same run.
+    A figure without a peer has None for "theirs" and "ratio"."""
     assert better in ("lower", "higher"), better
-    mine, other = statistics.median(ours), statistics.median(theirs)
+    mine, other = statistics.median(ours), statistics.median(theirs) if theirs else None
     return {"case": case, "unit": unit, "better": better, "ours": mine, "peer": peer, "theirs": other,
             "ratio": mine / other if other else None, "runs": len(ours), "note": note,
-            "spread": {"ours": [min(ours), max(ours)], "theirs": [min(theirs), max(theirs)]}}
+            "spread": {"ours": [min(ours), max(ours)], "theirs": [min(theirs), max(theirs)] if theirs else None}}
 
 
 def _number(value):
+    if value is None:
+        return "-"
     return f"{value:,.0f}" if abs(value) >= 1000 else f"{value:.4g}"
 
 

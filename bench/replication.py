@@ -60,8 +60,8 @@ def pause_cases(cairn: Cairn, ceph: Ceph) -> list[Case]:
 
 def measure(ctx: lib.Context, stack: contextlib.ExitStack, devices: list[pathlib.Path]) -> list[Case]:
     cairn, single = Cairn(ctx, devices[:3], stack), Cairn(ctx, devices[3:4], stack)
-    cases = [case("idle node", "% core", "lower", cairn.idle_percent(1 if ctx.quick else IDLE_SECONDS), [1.0],
-                  "the limit", "etcd aside")]
+    cases = [case("idle node", "% core", "lower", cairn.idle_percent(1 if ctx.quick else IDLE_SECONDS), None, "",
+                  "without etcd")]
     bare_devices = stack.enter_context(fast_devices(3, 4))
     ceph = None
     if bluestore.installed() and not ctx.quick:

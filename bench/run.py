@@ -26,7 +26,8 @@ def markdown(cases):
              "|---|---|---|---|---|---|---|---|"]
     for c in cases:
         ratio = "-" if c["ratio"] is None else f"{c['ratio']:.2f}"
-        lines.append(f"| {c['case']} | {c['ours']:.4g} | {c['theirs']:.4g} | {c['unit']} | {ratio} | {c['better']} | {c['peer']} "
+        theirs = "-" if c["theirs"] is None else f"{c['theirs']:.4g}"
+        lines.append(f"| {c['case']} | {c['ours']:.4g} | {theirs} | {c['unit']} | {ratio} | {c['better']} | {c['peer']} "
                      f"| {c['runs']} |")
     return "\n".join(lines) + "\n"
 

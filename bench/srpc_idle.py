@@ -1,15 +1,15 @@
-"""An idle SRPC server with 1,000 connections over TCP, in automatic and in economy mode: its processor time while nobody calls
-(clients send a ping every 10 s), and by how much the first call after a pause of 100 ms takes longer than one of a busy connection. The
-aims are 1 % of a core, and 200 us. Waking a thread costs what it costs: the last case sets the second figure beside what the barest
-server, a thread in recv(), takes more after a pause in the same run."""
+"""An idle SRPC server with 1,000 TCP connections, in automatic and in economy mode. It measures the server's CPU time
+while clients only send a ping every 10 s, and how much longer the first call takes after a pause of 100 ms than on a
+busy connection. The peer for that delay is a thread that blocks in recv(), measured in the same run."""
 
 import resource
 import subprocess
 
+import lib
+
 CONNECTIONS = 1000
 MODES = ("automatic", "economy")
-AIM_CPU_PERCENT = 1
-AIM_FIRST_US = 200
+RUNS = 3
 
 
 def measure(ctx, mode):
@@ -30,19 +30,14 @@ def measure(ctx, mode):
 def run(ctx):
     cases = []
     for mode in MODES:
-        cpu, first, wake = (f"idle, {CONNECTIONS} connections, {mode}: {what}" for what in (
-            "cpu", "first call after a pause", "its wake-up"))
-        last = {}
-
-        def ours(mode=mode, cpu=cpu, first=first, wake=wake, last=last):
-            found = measure(ctx, mode)
-            more = found["first_us"] - found["busy_us"]
-            last["bare"] = found["bare_first_us"] - found["bare_busy_us"]
-            return {cpu: found["cpu_percent"], first: more, wake: more}
-
-        def theirs(cpu=cpu, first=first, wake=wake, last=last):
-            return {cpu: AIM_CPU_PERCENT, first: AIM_FIRST_US, wake: last["bare"]}
-
-        cases += ctx.compare_many([(cpu, "% core", "lower"), (first, "us more", "lower"), (wake, "us more", "lower")], ours, theirs,
-                                  peer="aim; its wake-up: a bare recv()", note="medians of 40 first calls and of 2,000 busy ones", runs=3)
+        # The first of several runs warms up.
+        runs = [measure(ctx, mode)] if ctx.quick else [measure(ctx, mode) for _ in range(RUNS + 1)][1:]
+        name = f"idle, {CONNECTIONS} connections, {mode}"
+        made = [lib.make_case(f"{name}: cpu", "% core", "lower", [found["cpu_percent"] for found in runs]),
+                lib.make_case(f"{name}: first call after a pause", "us more", "lower",
+                              [found["first_us"] - found["busy_us"] for found in runs],
+                              [found["bare_first_us"] - found["bare_busy_us"] for found in runs],
+                              "a bare recv()", "medians of 40 first calls and of 2,000 busy ones")]
+        print(*map(lib.row, made), sep="\n", flush=True)
+        cases += made
     return cases
