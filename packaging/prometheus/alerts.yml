@@ -1,0 +1,136 @@
+# Alert rules for Cairn. They select the scrape job "cairn", because other exporters use some of the same metric names.
+# critical: data is unavailable or lost, or writes are about to be refused. warning: redundancy or speed is reduced.
+groups:
+  - name: cairn-nodes
+    rules:
+      - alert: CairnNodeDown
+        expr: up{job="cairn"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus can't scrape {{ $labels.instance }}."
+          description: "Run 'systemctl status cairn' on that machine. Beyond loopback, scrapes need the admin token."
+      - alert: CairnNodeNotReady
+        expr: node_ready{job="cairn"} == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is running but does not serve requests."
+          description: "Read its log: 'journalctl -u cairn'."
+      - alert: CairnMemoryCorruption
+        expr: sum by (instance) (increase(engine_spoiled_memory_pages_total{job="cairn"}[1d])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Cached pages were corrupted in the memory of {{ $labels.instance }}."
+          description: "The node read them from the device again. If this recurs, test the machine's RAM."
+
+  - name: cairn-cluster
+    rules:
+      # Only the controller counts groups. Grouping by cluster keeps the alert when another node takes that role.
+      - alert: CairnGroupsUnavailable
+        expr: >-
+          max by (cluster) (cluster_groups_unavailable{job="cairn"}
+          * on (instance) group_left (cluster) node_info{job="cairn"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} placement groups of cluster {{ $labels.cluster }} have no leader."
+          description: "Their data can't be read or written. 'cairn health' names the nodes to bring back."
+      - alert: CairnGroupsDegraded
+        expr: >-
+          max by (cluster) (cluster_groups_degraded{job="cairn"}
+          * on (instance) group_left (cluster) node_info{job="cairn"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} placement groups of cluster {{ $labels.cluster }} have too few replicas in sync."
+          description: "'cairn health' gives the cause and says whether a rebuild is running."
+      - alert: CairnPeersUnreachable
+        expr: max by (instance) (cluster_nodes_unreachable{job="cairn"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gets no response from {{ $value }} of the other nodes."
+          description: "'cairn health' on this node names them. If they are running, check the network and firewalls."
+      # A single node has no etcd; its map epoch is 0.
+      - alert: CairnEtcdUnavailable
+        expr: max by (instance) (cluster_etcd_up{job="cairn"} == 0 and cluster_map_epoch{job="cairn"} > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no etcd with a quorum."
+          description: "I/O continues, but joins, drains and rebuilds wait. Run 'cairn health'."
+
+  - name: cairn-devices
+    rules:
+      - alert: CairnDeviceMissing
+        expr: node_device_missing{job="cairn"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Device {{ $labels.device }} of {{ $labels.instance }} is missing or can't be opened."
+          description: "This node does not serve the device's data. Run 'cairn device list' there."
+      - alert: CairnDeviceFailed
+        expr: max by (instance, device) (engine_fenced{job="cairn"} + engine_damaged{job="cairn"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Device {{ $labels.device }} of {{ $labels.instance }} failed a write or has an unreadable journal."
+          description: "'cairn status' on that node gives the cause. Drain the device and replace it."
+      - alert: CairnDeviceErrors
+        expr: sum by (instance, device) (increase(engine_device_errors_total{job="cairn"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Device {{ $labels.device }} of {{ $labels.instance }} returned I/O errors in the last hour."
+          description: "Read the kernel's log and the device's SMART data, and run 'cairn device check'."
+      - alert: CairnDeviceSlow
+        expr: node_device_slow{job="cairn"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Device {{ $labels.device }} of {{ $labels.instance }} is much slower than before, or than the others."
+          description: "'cairn device list' on that node shows its latency."
+      - alert: CairnDataCorrupt
+        expr: sum by (instance, device) (engine_damaged_pages{job="cairn"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} corrupt pages on device {{ $labels.device }} of {{ $labels.instance }} are not repaired."
+          description: "'cairn check scrub --status' on that node names the chunks."
+      - alert: CairnCheckpointsFailing
+        expr: sum by (instance, device) (increase(engine_checkpoint_failures_total{job="cairn"}[5m])) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Checkpoints of device {{ $labels.device }} of {{ $labels.instance }} keep failing."
+          description: "Writes stop when the journal is full. Run 'cairn status', and check the data directory's free space."
+      - alert: CairnSpaceLow
+        expr: max by (instance, device) (engine_space_alarm_percent{job="cairn"}) >= 80 < 95
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A shard of device {{ $labels.device }} of {{ $labels.instance }} is over {{ $value }} % full."
+          description: "Add a device or a node, or delete data."
+      - alert: CairnSpaceCritical
+        expr: max by (instance, device) (engine_space_alarm_percent{job="cairn"}) >= 95
+        labels: {severity: critical}
+        annotations:
+          summary: "A shard of device {{ $labels.device }} of {{ $labels.instance }} is over 95 % full."
+          description: "Writes are refused when it is full. Add a device or a node, or delete data."
+
+  - name: cairn-clients
+    rules:
+      - alert: CairnS3Errors
+        expr: >-
+          sum by (instance) (rate(http_requests_total{job="cairn", listener="s3", status="5xx"}[5m]))
+          / sum by (instance) (rate(http_requests_total{job="cairn", listener="s3"}[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the S3 requests to {{ $labels.instance }} fail with status 5xx."
+          description: "Run 'cairn status' and 'cairn health'."
+      - alert: CairnVolumeErrors
+        expr: sum by (instance, volume) (increase(volume_errors_total{job="cairn"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "I/O to volume {{ $labels.volume }} through {{ $labels.instance }} failed in the last 10 minutes."
+          description: "Run 'cairn status' and 'cairn health', and check the file systems on the volume."
