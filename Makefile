@@ -17,7 +17,7 @@ PROGRAMS := $(if $(TUNE),build/tuned,$(BUILD))
 
 # Packages are installed before CMake looks for them. Ninja and ctest use all cores by themselves.
 .NOTPARALLEL:
-.PHONY: help setup setup-build setup-test setup-bench configure build tuned run cluster test test-full unit asan tsan check format bench sim crash fuzz soak install install-srpc clean
+.PHONY: help setup setup-build setup-deb setup-test setup-bench configure build tuned run cluster test test-full unit asan tsan check format bench sim crash fuzz soak install install-srpc deb clean
 
 help:
 	@echo "Targets:"
@@ -27,6 +27,8 @@ setup:
 	@scripts/setup.sh
 setup-build:
 	@scripts/setup.sh --build
+setup-deb:
+	@scripts/setup.sh --deb
 setup-test:
 	@scripts/setup.sh --test
 setup-bench:
@@ -51,7 +53,7 @@ cluster: setup-build $(TUNE) configure
 build: setup-test configure
 	@cmake --build $(BUILD)
 
-## make tuned               a faster cairnd, compiled by a profile of its work; run, install and bench take it with TUNED=1
+## make tuned               a faster cairnd, compiled by a profile of its work; run, install, deb and bench take it with TUNED=1
 tuned: setup configure
 	@cmake --build $(BUILD) --target cairnd cairn cairn-bench bench_http_load bench_iscsi_bare_host peer_iscsi_load
 	@scripts/tune
@@ -125,6 +127,11 @@ install-srpc: setup-build configure
 	@cmake --build $(BUILD) --target cairn_srpc srpc-ping srpc-perf srpc-doctor
 	@DESTDIR="$(DESTDIR)" cmake --install $(BUILD) --component srpc --prefix "$(PREFIX)" >/dev/null
 	@echo "installed SRPC into $(DESTDIR)$(PREFIX): find_package(srpc), srpc-ping, srpc-perf, srpc-doctor"
+
+## make deb                 install what is missing, build, and make a Debian package in build/
+deb: setup-deb $(TUNE) configure
+	@cmake --build $(BUILD) --target cairnd cairn cairn-inspect cairn-bench srpc-ping srpc-perf srpc-doctor
+	@packaging/build-deb --bin $(BUILD) --cairnd $(PROGRAMS)/cairnd --out build
 
 ## make clean               remove what was built (not ./run, which holds data)
 clean:

@@ -3,7 +3,8 @@
 # what is missing, so a second run costs milliseconds. Works as root and with sudo.
 #
 #   scripts/setup.sh --build    what building and running need
-#   scripts/setup.sh --test     also what `make test` needs
+#   scripts/setup.sh --deb      also what `make deb` needs
+#   scripts/setup.sh --test     what building, running and `make test` need
 #   scripts/setup.sh            also what `make test-full` needs
 #   scripts/setup.sh --bench    also what the benchmarks compare with
 #
@@ -16,8 +17,10 @@ BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build cca
   libjemalloc-dev robin-map-dev python3 etcd-server"
 TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 mypy git
   awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin"
+DEB_PACKAGES="debhelper"
 FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
-  libiscsi-dev open-iscsi e2fsprogs zstd nftables"
+  libiscsi-dev open-iscsi e2fsprogs zstd nftables
+  $DEB_PACKAGES lintian debootstrap prometheus"
 NODE_PACKAGES="nodejs npm"
 # nginx starts a server on port 80, and all of them are large: only for those who ask for them.
 BENCH_PACKAGES="nginx-light ucx-utils libgrpc++-dev libcapnp-dev capnproto ceph-mon ceph-osd ceph-common tgt"
@@ -30,10 +33,11 @@ fi
 kernels="kernel newer-kernel"
 case "${1:-}" in
   --build) wanted="$BUILD_PACKAGES" kernels="" ;;
+  --deb) wanted="$BUILD_PACKAGES $DEB_PACKAGES" kernels="" ;;
   --test) wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES" kernels="" ;;
   "") wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES $FULL_PACKAGES" ;;
   --bench) wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES $FULL_PACKAGES $BENCH_PACKAGES" ;;
-  *) sed -n '2,10s/^# \{0,1\}//p' "$0"; exit 2 ;;
+  *) sed -n '2,11s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac
 
 missing=""
@@ -58,19 +62,25 @@ else
   exit 1
 fi
 
-# Debian's etcd-server enables and starts a system service. cairnd runs an etcd of its own and needs only the program,
-# so that service is stopped and disabled again, unless the machine had one by that name before.
-has_etcd_service() {
-  [ -e /etc/init.d/etcd ] || [ -e /etc/systemd/system/etcd.service ] || [ -e /lib/systemd/system/etcd.service ] ||
-    [ -e /usr/local/lib/systemd/system/etcd.service ]
+# Debian's etcd-server and prometheus enable and start a system service each. cairnd runs an etcd of its own and the
+# tests a Prometheus of their own, so these services are stopped and disabled again, unless the machine had one by
+# that name before.
+has_service() {
+  [ -e "/etc/init.d/$1" ] || [ -e "/etc/systemd/system/$1.service" ] || [ -e "/lib/systemd/system/$1.service" ] ||
+    [ -e "/usr/local/lib/systemd/system/$1.service" ]
 }
-had_etcd_service=""
-if has_etcd_service; then had_etcd_service=yes; fi
+unwanted_services=""
+for service in etcd prometheus; do
+  has_service "$service" || unwanted_services="$unwanted_services $service"
+done
 finish() {
-  if [ -z "$had_etcd_service" ] && has_etcd_service; then
-    $as_root /usr/sbin/invoke-rc.d etcd stop >"$log" 2>&1 || echo "setup: could not stop the etcd service: systemctl stop etcd" >&2
-    $as_root /usr/sbin/update-rc.d etcd disable >"$log" 2>&1 || echo "setup: could not disable the etcd service: systemctl disable etcd" >&2
-  fi
+  for service in $unwanted_services; do
+    has_service "$service" || continue
+    $as_root /usr/sbin/invoke-rc.d "$service" stop >"$log" 2>&1 ||
+      echo "setup: could not stop the $service service: systemctl stop $service" >&2
+    $as_root /usr/sbin/update-rc.d "$service" disable >"$log" 2>&1 ||
+      echo "setup: could not disable the $service service: systemctl disable $service" >&2
+  done
   rm -f "$log"
 }
 log=$(mktemp)
