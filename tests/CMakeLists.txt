@@ -12,7 +12,7 @@ set(full_only
   srpc_package srpc_perf srpc_syscalls srpc_soak srpc_soak_selftest
   bench_smoke bench_training
   check_headers check_tidy
-  cluster_.* vm_.* fuzz)
+  cluster_.* package_.* vm_.* fuzz)
 
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 file(GLOB suites CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/e2e/test_*.py")
@@ -50,6 +50,14 @@ if(TARGET cairnd)
     add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${suite})
     set_tests_properties(${name} PROPERTIES LABELS cluster TIMEOUT 3600 RUN_SERIAL ON ENVIRONMENT "${environment}")
   endforeach()
+
+  # The Debian package in bare systems under systemd, and its alert rules and dashboard. A sanitizer's programs aren't packaged.
+  if(NOT CAIRN_SANITIZE)
+    foreach(suite install monitoring)
+      add_test(NAME package_${suite} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/test_${suite}.py)
+      set_tests_properties(package_${suite} PROPERTIES LABELS package TIMEOUT 1800 ENVIRONMENT "${environment}")
+    endforeach()
+  endif()
 
   add_test(NAME bench_smoke COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/bench/run.py --quick --build ${PROJECT_BINARY_DIR}
            --out ${PROJECT_BINARY_DIR}/bench-smoke)
