@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "base/json_text.h"
+#include "base/printable.h"
 
 namespace cairn::log {
 namespace {
@@ -45,29 +46,6 @@ spdlog::level::level_enum to_spdlog(Level level) {
       return spdlog::level::off;
   }
   return spdlog::level::err;
-}
-
-// One message is one line: names that clients choose are in it, and shall neither make lines of their own nor speak to
-// the terminal.
-std::string printable(std::string_view text) {
-  std::string out;
-  out.reserve(text.size());
-  uint8_t before = 0;
-  for (const char c : text) {
-    const auto byte = static_cast<uint8_t>(c);
-    // U+0080 to U+009F are control characters, too: some terminals take them for the escape sequences they stand for.
-    const bool is_second_set = before == 0xc2 && byte < 0xa0;
-    if (is_second_set) {
-      out.pop_back();
-      out += fmt::format("\\xc2\\x{:02x}", byte);
-    } else if (byte < 0x20 || byte == 0x7f) {
-      out += fmt::format("\\x{:02x}", byte);
-    } else {
-      out += c;
-    }
-    before = byte;
-  }
-  return out;
 }
 
 }  // namespace

@@ -6,6 +6,9 @@
 #include <charconv>
 #include <cmath>
 #include <optional>
+#include <utility>
+
+#include "base/typed_text.h"
 
 namespace cairn {
 namespace {
@@ -35,15 +38,7 @@ constexpr std::array<Unit, 7> kTimeUnits = {{{"d", 86'400'000'000'000},
                                              {"us", 1'000},
                                              {"ns", 1}}};
 
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-
-bool equal_ignoring_case(std::string_view a, std::string_view b) {
-  if (a.size() != b.size()) return false;
-  for (size_t i = 0; i < a.size(); ++i) {
-    if (lower(a[i]) != lower(b[i])) return false;
-  }
-  return true;
-}
+bool equal_ignoring_case(std::string_view a, std::string_view b) { return lower_case(a) == lower_case(b); }
 
 std::optional<uint64_t> size_factor(std::string_view suffix) {
   if (suffix.empty()) return 1;
@@ -60,8 +55,15 @@ std::optional<uint64_t> size_factor(std::string_view suffix) {
 }
 
 std::optional<uint64_t> time_factor(std::string_view suffix) {
+  constexpr std::pair<std::string_view, std::string_view> kSpellings[] = {
+      {"day", "d"},    {"hour", "h"}, {"hr", "h"},    {"minute", "m"}, {"min", "m"},
+      {"second", "s"}, {"sec", "s"},  {"msec", "ms"}, {"usec", "us"},  {"\u00b5s", "us"}};
+  std::string name = lower_case(suffix);
+  for (const auto& [spelling, unit] : kSpellings) {
+    if (name == spelling || name == std::string(spelling) + "s") name = unit;
+  }
   for (const auto& unit : kTimeUnits) {
-    if (suffix == unit.name) return unit.factor;
+    if (name == unit.name) return unit.factor;
   }
   return std::nullopt;
 }
@@ -77,6 +79,7 @@ std::optional<Quantity> split(std::string_view text) {
     while (at < text.size() && text[at] >= '0' && text[at] <= '9') ++at;
     return at;
   };
+  text = trim_blanks(text);
   Quantity q;
   size_t at = digits_from(0);
   q.integer = text.substr(0, at);
@@ -87,8 +90,7 @@ std::optional<Quantity> split(std::string_view text) {
     if (q.fraction.empty() || q.fraction.size() > 9) return std::nullopt;
     at = end;
   }
-  while (at < text.size() && text[at] == ' ') ++at;
-  q.suffix = text.substr(at);
+  q.suffix = trim_blanks(text.substr(at));
   return q;
 }
 
@@ -146,17 +148,59 @@ std::string format_size(uint64_t bytes) {
   return fmt::format("{} B", bytes);
 }
 
-Result<Duration> parse_duration(std::string_view text) {
-  if (text == "0") return Duration{0};
-  const auto quantity = split(text);
-  const auto factor = quantity ? time_factor(quantity->suffix) : std::nullopt;
-  if (!factor) {
-    return Error(Errc::invalid_argument,
-                 fmt::format("'{}' is not a duration; use for example 250ms, 30s, 5m or 12h", text));
+Result<uint64_t> parse_rate(std::string_view text) {
+  std::string_view size = trim_blanks(text);
+  for (const std::string_view per_second : {"/s", "/S", "/sec", "ps"}) {
+    if (size.ends_with(per_second)) size.remove_suffix(per_second.size());
   }
-  const auto value = scale(*quantity, *factor);
-  if (!value || *value > INT64_MAX) return Error(Errc::invalid_argument, fmt::format("'{}' is too long", text));
-  return Duration{static_cast<int64_t>(*value)};
+  // "Mb/s" and "Gbps" are bits to a network engineer: a factor of eight is too much to guess.
+  const bool may_be_bits = size.size() < trim_blanks(text).size() && size.ends_with('b') &&
+                           (size != lower_case(size) || text.contains("bps"));
+  const auto bytes = parse_size(size);
+  if (bytes && !may_be_bits) return *bytes;
+  return Error(Errc::invalid_argument,
+               fmt::format("'{}' is not a rate in bytes per second; use for example 200MB/s or 1GiB/s", text));
+}
+
+Result<uint64_t> parse_count(std::string_view text) {
+  std::string digits(trim_blanks(text));
+  // A separator stands before a group of three digits. Anywhere else a comma may be a decimal point.
+  for (size_t at = digits.size(); at > 4 && std::string_view(",_'").contains(digits[at - 4]);) {
+    at -= 4;
+    digits.erase(at, 1);
+  }
+  if (const auto quantity = split(digits)) {
+    const std::string suffix = lower_case(quantity->suffix);
+    const bool is_whole = suffix.empty() && quantity->fraction.empty();
+    if (is_whole || suffix == "k" || suffix == "m") {
+      if (const auto value = scale(*quantity, is_whole ? 1 : suffix == "k" ? kK : kK * kK)) return *value;
+    }
+  }
+  return Error(Errc::invalid_argument, fmt::format("'{}' is not an integer; use for example 5000 or 5k", text));
+}
+
+Result<Duration> parse_duration(std::string_view text) {
+  uint64_t total = 0;
+  uint64_t last_factor = UINT64_MAX;
+  std::string_view rest = text;
+  do {
+    const auto quantity = split(rest);
+    const std::string_view after = quantity ? quantity->suffix : "";
+    const std::string_view unit = trim_blanks(after.substr(0, after.find_first_of("0123456789")));
+    const bool is_bare = after.empty() && last_factor == UINT64_MAX;
+    const auto factor = quantity ? time_factor(is_bare ? "s" : unit) : std::nullopt;
+    if (!factor || *factor >= last_factor) {
+      return Error(Errc::invalid_argument,
+                   fmt::format("'{}' is not a duration; use for example 250ms, 30s, 5m or 12h", text));
+    }
+    const auto value = scale(*quantity, *factor);
+    if (!value || *value > INT64_MAX - total)
+      return Error(Errc::invalid_argument, fmt::format("'{}' is too long", text));
+    total += *value;
+    last_factor = *factor;
+    rest = after.substr(unit.size());
+  } while (!rest.empty());
+  return Duration{static_cast<int64_t>(total)};
 }
 
 std::string format_duration_exact(Duration duration) {

@@ -25,8 +25,13 @@ std::string format_size_exact(uint64_t bytes);
 // For eyes: three significant digits, "1.46 TiB".
 std::string format_size(uint64_t bytes);
 
-// A number with an optional fraction and ns, us, ms, s, m, h or d. A suffix is required, 0 apart: a bare "30" means
-// seconds to some and milliseconds to others.
+// Bytes per second: a size, optionally followed by "/s". Rates that may mean bits ("100Mb/s", "1Gbps") are refused.
+Result<uint64_t> parse_rate(std::string_view text);
+// "5000", "5,000", "5k" or "1.5M".
+Result<uint64_t> parse_count(std::string_view text);
+
+// A number with an optional fraction and ns, us, ms, s, m, h or d (also "min", "hours", ...), or several in descending
+// order: "1h 30m". A bare number means seconds.
 Result<Duration> parse_duration(std::string_view text);
 // The shortest text that parse_duration gives the same duration for.
 std::string format_duration_exact(Duration duration);

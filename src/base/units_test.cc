@@ -72,7 +72,25 @@ TEST(Units, DurationsNeedAUnit) {
   EXPECT_EQ(parse_duration("1.5s")->ns, 1'500'000'000);
   EXPECT_EQ(parse_duration("2d")->ns, 2 * 86'400'000'000'000);
   EXPECT_EQ(parse_duration("0")->ns, 0);
-  for (const char* text : {"30", "", "s", "1S", "-1s", "1 s 2", "107000d"}) EXPECT_FALSE(parse_duration(text)) << text;
+  for (const char* text : {"90", " 90S\n", "1.5 min", "90 seconds", "1m30s", "1m 30s"}) {
+    EXPECT_EQ(parse_duration(text).value_or(Duration{}), seconds(90)) << text;
+  }
+  for (const char* text : {"", "s", "-1s", "1 s 2", "1 2", "30s 1m", "1m 1m", "107000d", "106751d 24h"}) {
+    EXPECT_FALSE(parse_duration(text)) << text;
+  }
+}
+
+TEST(Units, RatesAndCountsAsPeopleTypeThem) {
+  for (const char* text : {"200MB/s", "200 MB/s", "200mb/s", "200MBps", "200MB", "0.2GB/sec", "200\u00a0MB/s\r\n"}) {
+    EXPECT_EQ(parse_rate(text).value_or(0), 200'000'000U) << text;
+  }
+  EXPECT_EQ(parse_rate("200MiB/s").value_or(0), 200 * kMiB);
+  for (const char* text : {"100Mb/s", "1Gbps", "100mbps", "/s", "200MB/h"}) EXPECT_FALSE(parse_rate(text)) << text;
+  for (const char* text : {"1500000", "1,500,000", "1_500_000", "1500k", "1.5M"}) {
+    EXPECT_EQ(parse_count(text).value_or(0), 1'500'000U) << text;
+  }
+  for (const char* text : {"", "1,5", "1.5", "-1", ",000", "5x", "99999999999999999999"})
+    EXPECT_FALSE(parse_count(text)) << text;
 }
 
 TEST(Units, DurationsForEyes) {

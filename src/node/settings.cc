@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/assert.h"
+#include "base/typed_text.h"
 #include "base/units.h"
 
 namespace cairn::node {
@@ -34,12 +34,7 @@ Result<uint64_t> parse_number(std::string_view text, Unit unit) {
     case Unit::none:
       break;
   }
-  uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (text.empty() || error != std::errc() || end != text.data() + text.size()) {
-    return Error(Errc::invalid_argument, fmt::format("'{}' is not an integer", text));
-  }
-  return value;
+  return parse_count(text);
 }
 
 Result<uint64_t> parse_in_range(const Setting& setting, std::string_view text) {
@@ -56,9 +51,7 @@ std::vector<std::string> split(std::string_view text, char separator) {
   std::vector<std::string> parts;
   while (!text.empty()) {
     const size_t at = text.find(separator);
-    std::string_view part = text.substr(0, at);
-    while (part.starts_with(' ')) part.remove_prefix(1);
-    while (part.ends_with(' ')) part.remove_suffix(1);
+    const std::string_view part = trim_blanks(text.substr(0, at));
     if (!part.empty()) parts.emplace_back(part);
     text = at == std::string_view::npos ? "" : text.substr(at + 1);
   }
@@ -76,7 +69,7 @@ struct Parse {
     return {};
   }
   Result<void> operator()(std::optional<uint64_t> NodeSettings::* member) const {
-    if (text == "auto") {
+    if (lower_case(text) == "auto") {
       (values.*member).reset();
       return {};
     }
@@ -89,13 +82,17 @@ struct Parse {
     return {};
   }
   Result<void> operator()(std::string NodeSettings::* member) const {
-    if (!setting.choices.empty()) {
-      const auto choices = split(setting.choices, '|');
-      if (std::find(choices.begin(), choices.end(), text) == choices.end()) {
-        return Error(Errc::invalid_argument, fmt::format("'{}' is not one of {}", text, fmt::join(choices, ", ")));
-      }
+    if (setting.choices.empty()) {
+      values.*member = text;
+      return {};
     }
-    values.*member = text;
+    const auto choices = split(setting.choices, '|');
+    std::string choice = lower_case(text);
+    if (choice == "false" || choice == "no") choice = "off";
+    if (std::find(choices.begin(), choices.end(), choice) == choices.end()) {
+      return Error(Errc::invalid_argument, fmt::format("'{}' is not one of {}", text, fmt::join(choices, ", ")));
+    }
+    values.*member = choice;
     return {};
   }
   Result<void> operator()(std::vector<std::string> NodeSettings::* member) const {
@@ -118,22 +115,6 @@ struct Format {
     return fmt::format("{}", fmt::join(values.*member, ","));
   }
 };
-
-// Edits (insert, delete, replace) that turn one into the other.
-size_t edit_distance(std::string_view a, std::string_view b) {
-  std::vector<size_t> row(b.size() + 1);
-  for (size_t j = 0; j <= b.size(); ++j) row[j] = j;
-  for (size_t i = 1; i <= a.size(); ++i) {
-    size_t diagonal = row[0];
-    row[0] = i;
-    for (size_t j = 1; j <= b.size(); ++j) {
-      const size_t replaced = diagonal + (a[i - 1] == b[j - 1] ? 0 : 1);
-      diagonal = row[j];
-      row[j] = std::min({row[j] + 1, row[j - 1] + 1, replaced});
-    }
-  }
-  return row[b.size()];
-}
 
 }  // namespace
 
@@ -179,7 +160,7 @@ Result<void> Settings::set(std::string_view name, std::string_view text, std::st
                  near.empty() ? fmt::format("unknown setting '{}'; cairnd --print-config lists all", name)
                               : fmt::format("unknown setting '{}'; did you mean {}?", name, near));
   }
-  if (auto parsed = std::visit(Parse{values_, *found, text}, found->member); !parsed) {
+  if (auto parsed = std::visit(Parse{values_, *found, trim_blanks(text)}, found->member); !parsed) {
     return std::move(parsed.error()).with_context(name);
   }
   origins_[static_cast<size_t>(found - table.begin())] = origin;
@@ -191,7 +172,7 @@ Result<void> Settings::set_assignment(std::string_view assignment, std::string_v
   if (equals == std::string_view::npos || equals == 0) {
     return Error(Errc::invalid_argument, fmt::format("'{}' is not of the form key=value", assignment));
   }
-  return set(assignment.substr(0, equals), assignment.substr(equals + 1), origin);
+  return set(trim_blanks(assignment.substr(0, equals)), assignment.substr(equals + 1), origin);
 }
 
 std::vector<Settings::Row> Settings::rows() const {
