@@ -7,6 +7,11 @@
 #include "base/assert.h"
 
 namespace cairn::http {
+namespace {
+
+constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
+
+}  // namespace
 
 bool Writer::must_close() const {
   if (close_ || !setup_.head->keep_alive || setup_.stopping || framing_ == Framing::until_close) return true;
@@ -25,6 +30,9 @@ void Writer::make_head(Framing framing, uint64_t content_length) {
   left_ = content_length;
   close_ = must_close();
   pending_.reserve(256 + fields_.size());
+  // RFC 9110 lets a server omit it for an empty body. But botocore then hands this response to the next request on the
+  // connection, which hangs.
+  if (setup_.head->expects_continue && !continued_ && body_ != nullptr && body_->complete()) pending_ += kContinue;
   auto out = std::back_inserter(pending_);
   fmt::format_to(out, "HTTP/1.1 {} {}\r\nServer: {}\r\nDate: {}\r\n", status_, reason_phrase(status_),
                  setup_.server_name, setup_.date);
@@ -50,7 +58,7 @@ Task<Result<void>> Writer::put(std::string_view text, const mem::BufChain& chain
 Task<Result<void>> Writer::on_first_use() {
   if (!setup_.head->expects_continue || continued_ || started()) co_return Result<void>();
   continued_ = true;
-  co_return co_await put("HTTP/1.1 100 Continue\r\n\r\n", {});
+  co_return co_await put(kContinue, {});
 }
 
 Task<Result<void>> Writer::send(std::string body) {

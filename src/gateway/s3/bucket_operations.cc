@@ -1,5 +1,6 @@
 #include "gateway/s3/bucket_operations.h"
 
+#include "base/log.h"
 #include "gateway/s3/list_parameters.h"
 #include "gateway/s3/names.h"
 #include "gateway/s3/payload.h"
@@ -33,11 +34,11 @@ Answer list_buckets(Call& call) {
 
 Answer create_bucket(Call& call) {
   CO_TRY(check_bucket_name(call.bucket));
-  CO_TRY(check_unsupported_headers(call.request.headers()));
+  CO_TRY(check_unsupported_headers(call.headers()));
   CO_TRY(auto body, co_await read_document(call, kMaxConfigurationBody, {.etag = false}));
   // Any region's name is taken: there is one place here, and clients insist on sending the one they are configured for.
   CO_TRY(parse_create_bucket(body));
-  if (call.request.headers().value("x-amz-bucket-object-lock-enabled") == "true") {
+  if (http::equals_ignoring_case(call.headers().value("x-amz-bucket-object-lock-enabled"), "true")) {
     co_return S3Error(Code::NotImplemented, "Object lock is not implemented by this server.");
   }
   auto created = co_await call.store().create_bucket(call.bucket, call.owner(), call.context());
@@ -47,6 +48,7 @@ Answer create_bucket(Call& call) {
     const bool own = existing.has_value() && existing->owner == call.owner();
     co_return own ? Code::BucketAlreadyOwnedByYou : Code::BucketAlreadyExists;
   }
+  LOG(info, "s3: access key {} at {} created bucket {}", call.owner(), call.request.peer(), call.bucket);
   call.response.set_header("Location", "/" + call.bucket);
   co_return co_await send_nothing(call, 200);
 }
@@ -59,11 +61,13 @@ Answer head_bucket(Call& call) {
 }
 
 Answer delete_bucket(Call& call) {
+  CO_TRY(check_unsupported_headers(call.headers()));
   auto removed = co_await call.store().remove_bucket(call.bucket, call.context());
   if (!removed) {
     if (removed.code() == Errc::condition_failed) co_return Code::BucketNotEmpty;
     co_return to_s3_error(removed.error());
   }
+  LOG(info, "s3: access key {} at {} deleted bucket {}", call.owner(), call.request.peer(), call.bucket);
   co_return co_await send_nothing(call);
 }
 

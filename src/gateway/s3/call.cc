@@ -44,7 +44,7 @@ S3Result<void> address_of(Call& call) {
 }
 
 Answer check_bucket_owner(Call& call, const std::string& bucket, std::string_view header) {
-  const auto expected = call.request.headers().get(header);
+  const auto expected = call.headers().get(header);
   if (!expected) co_return S3Result<void>{};
   const auto info = co_await call.store().head_bucket(bucket, call.context());
   if (info && info->owner != *expected) co_return Code::AccessDenied;
@@ -61,6 +61,10 @@ S3Error to_s3_error(const Error& error) {
     case Errc::condition_failed:
       return S3Error(Code::PreconditionFailed);
     case Errc::no_space:
+      if (error.message().contains("data directory")) {
+        return S3Error(Code::InsufficientStorage,
+                       "The file system of a node's data directory is full; 'cairn status' says which.");
+      }
       return S3Error(Code::InsufficientStorage);
     case Errc::busy:
       return S3Error(Code::SlowDown);

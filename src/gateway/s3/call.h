@@ -11,6 +11,7 @@
 #include "gateway/http/request.h"
 #include "gateway/http/response.h"
 #include "gateway/s3/error.h"
+#include "gateway/s3/query_headers.h"
 #include "gateway/s3/sigv4.h"
 #include "gateway/s3/uri.h"
 #include "object/object_store.h"
@@ -54,10 +55,14 @@ struct Call {
   // Set by the authenticator; nothing runs without.
   Authorization authorization{};
   Sha256 signing_key{};
+  QueryHeaders query_headers{};  // once the signature is verified
   Time deadline = Time::never();
   Trace trace{};
 
   object::ObjectStore& store() { return environment.store; }
+  const http::Headers& headers() const {
+    return query_headers.merged() != nullptr ? *query_headers.merged() : request.headers();
+  }
   const std::string& owner() const { return authorization.access_key; }
   object::CallContext context() const { return {deadline, request.cancel(), trace}; }
   std::string resource() const { return key.empty() ? "/" + bucket : "/" + bucket + "/" + key; }

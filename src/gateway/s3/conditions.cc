@@ -78,7 +78,7 @@ S3Result<object::WriteConditions> write_conditions(const http::Headers& headers)
 bool range_applies(const http::Headers& headers, std::string_view etag, int64_t modified_unix_ns) {
   const auto condition = headers.get("if-range");
   if (!condition) return true;
-  if (const auto since = http::parse_http_date(*condition)) return modified_unix_ns / 1'000'000'000 <= *since;
+  if (const auto since = http::parse_http_date(*condition)) return modified_unix_ns / 1'000'000'000 == *since;
   return !condition->starts_with("W/") && unquote(*condition) == etag;
 }
 

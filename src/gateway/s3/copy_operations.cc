@@ -54,9 +54,16 @@ struct Opened {
 };
 
 Task<S3Result<Opened>> open_source(Call& call, bool with_range) {
-  CO_TRY(auto source, parse_copy_source(call.request.headers().value("x-amz-copy-source")));
+  if (!with_range && call.headers().has("x-amz-copy-source-range")) {
+    co_return S3Error(Code::InvalidArgument, "Only UploadPartCopy accepts x-amz-copy-source-range.");
+  }
+  // An empty body in aws-chunked coding has a length, too.
+  if (call.request.content_length().value_or(0) > 0 && call.headers().value("x-amz-decoded-content-length") != "0") {
+    co_return S3Error(Code::InvalidRequest, "A request with x-amz-copy-source must not have a body.");
+  }
+  CO_TRY(auto source, parse_copy_source(call.headers().value("x-amz-copy-source")));
   CO_TRY(co_await check_bucket_owner(call, source.bucket, "x-amz-source-expected-bucket-owner"));
-  SourceChooser chooser(call.request.headers(), with_range);
+  SourceChooser chooser(call.headers(), with_range);
   auto reader = co_await call.store().open(source.bucket, source.key, &chooser, stream_context(call));
   if (reader) co_return Opened{std::move(source), *std::move(reader)};
   if (chooser.refusal()) co_return *chooser.refusal();
@@ -65,7 +72,7 @@ Task<S3Result<Opened>> open_source(Call& call, bool with_range) {
 
 S3Result<std::optional<ChecksumKind>> requested_checksum(const Call& call, const object::ObjectInfo& source) {
   std::optional<ChecksumKind> kind;
-  if (const auto named = call.request.headers().get("x-amz-checksum-algorithm")) {
+  if (const auto named = call.headers().get("x-amz-checksum-algorithm")) {
     kind = checksum_by_name(*named);
     if (!kind) return S3Error(Code::InvalidRequest, "Checksum algorithm provided is unsupported.");
   } else if (source.checksum) {
@@ -77,7 +84,7 @@ S3Result<std::optional<ChecksumKind>> requested_checksum(const Call& call, const
 
 // COPY, the default, or REPLACE.
 S3Result<bool> replaces_metadata(const Call& call) {
-  const std::string_view directive = call.request.headers().value("x-amz-metadata-directive");
+  const std::string_view directive = call.headers().value("x-amz-metadata-directive");
   if (directive.empty() || directive == "COPY") return false;
   if (directive == "REPLACE") return true;
   return S3Error(Code::InvalidArgument, "Unknown metadata directive.");
@@ -116,21 +123,24 @@ Task<S3Result<std::string>> run_copy(Copying* work) {
 
 Answer copy_object(Call& call) {
   CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.request.headers()));
+  CO_TRY(check_unsupported_headers(call.headers()));
   CO_TRY(const bool replace, replaces_metadata(call));
   object::Writer::Commit commit;
-  CO_TRY(commit.conditions, write_conditions(call.request.headers()));
+  CO_TRY(commit.conditions, write_conditions(call.headers()));
   if (replace) {
-    CO_TRY(commit.attributes, attributes_of(call.request.headers()));
+    CO_TRY(commit.attributes, attributes_of(call.headers()));
   }
   CO_TRY(auto from, co_await open_source(call, false));
-  if (!replace && !changes_something_else(call.request.headers()) && from.source.bucket == call.bucket &&
+  if (!replace && !changes_something_else(call.headers()) && from.source.bucket == call.bucket &&
       from.source.key == call.key) {
     co_return S3Error(Code::InvalidRequest,
                       "This copy request is illegal because it is trying to copy an object to itself without changing "
                       "the object's metadata, storage class, website redirect location or encryption attributes.");
   }
   if (!replace) commit.attributes = from.reader->info().attributes;
+  if (const auto redirect = call.headers().get("x-amz-website-redirect-location")) {
+    commit.attributes.headers["x-amz-website-redirect-location"] = *redirect;
+  }
   CO_TRY(const auto kind, requested_checksum(call, from.reader->info()));
   auto writer = co_await call.store().put(call.bucket, call.key, stream_context(call));
   if (!writer) co_return to_s3_error(writer.error());
@@ -140,7 +150,7 @@ Answer copy_object(Call& call) {
 
 Answer upload_part_copy(Call& call) {
   CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.request.headers()));
+  CO_TRY(check_unsupported_headers(call.headers()));
   CO_TRY(const auto number, part_number_of(call.query));
   if (!number) co_return S3Error(Code::InvalidArgument, "UploadPartCopy needs a partNumber.");
   const std::string upload_id(parameter(call.query, "uploadId"));

@@ -53,14 +53,15 @@ Task<void> delete_next(Batch* batch) {
 Answer delete_object(Call& call) {
   CO_TRY(check_key(call.key));
   CO_TRY(check_version_id(parameter(call.query, "versionId")));
-  CO_TRY(check_unsupported_headers(call.request.headers()));
-  CO_TRY(auto conditions, write_conditions(call.request.headers()));
+  CO_TRY(check_unsupported_headers(call.headers()));
+  CO_TRY(auto conditions, write_conditions(call.headers()));
   auto removed = co_await call.store().remove(call.bucket, call.key, std::move(conditions), call.context());
   if (!removed) co_return to_s3_error(removed.error());
   co_return co_await send_nothing(call);
 }
 
 Answer delete_objects(Call& call) {
+  CO_TRY(check_unsupported_headers(call.headers()));
   CO_TRY(auto body, co_await read_document(call, kMaxXmlBody, {.etag = false, .needs_integrity = true}));
   CO_TRY(auto request, parse_delete(body));
   auto bucket = co_await call.store().head_bucket(call.bucket, call.context());

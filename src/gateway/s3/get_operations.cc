@@ -34,7 +34,7 @@ Answer get_object(Call& call) {
   CO_TRY(check_key(call.key));
   CO_TRY(check_version_id(parameter(call.query, "versionId")));
   CO_TRY(const auto part, part_number_of(call.query));
-  Selection selection(call.request.headers(), part);
+  Selection selection(call.headers(), part);
   auto opened = co_await call.store().open(call.bucket, call.key, &selection, stream_context(call));
   if (!opened) {
     if (selection.refused()) co_return co_await answer_refusal(call, selection);
@@ -75,7 +75,7 @@ Answer head_object(Call& call) {
   CO_TRY(const auto part, part_number_of(call.query));
   const auto info = co_await call.store().head(call.bucket, call.key, call.context());
   if (!info) co_return to_s3_error(info.error());
-  Selection selection(call.request.headers(), part);
+  Selection selection(call.headers(), part);
   if (!selection.judge(*info)) co_return co_await answer_refusal(call, selection);
   selection.describe(call.response, *info, call.query);
   (void)co_await call.response.send_head_only(selection.length());

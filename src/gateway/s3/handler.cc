@@ -127,12 +127,13 @@ std::string Handler::new_request_id() { return fmt::format("{:016X}", environmen
 
 Task<S3Result<Operation>> Handler::admit(Call& call) {
   CO_TRY(address_of(call));
+  // Who asks comes before what for: an unknown client learns nothing about what is there or possible.
+  CO_TRY(co_await authenticator_.authenticate(call));
+  CO_TRY(call.query_headers.merge(call.request.headers(), call.query));
   const Target target{.method = call.request.head().method_text,
                       .has_bucket = !call.bucket.empty(),
                       .has_key = !call.key.empty(),
-                      .has_copy_source = call.request.headers().has("x-amz-copy-source")};
-  // Who asks comes before what for: an unknown client learns nothing about what is there or possible.
-  CO_TRY(co_await authenticator_.authenticate(call));
+                      .has_copy_source = call.headers().has("x-amz-copy-source")};
   auto operation = route(target, call.query);
   if (!operation && operation.error().code() == Code::MethodNotAllowed) {
     call.response.set_header("Allow", allowed_methods(target));

@@ -128,7 +128,7 @@ Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string 
   CO_TRY(auto named, parse_complete_upload(body));
   CO_TRY(check_order(named));
   object::ObjectStore::Completion completion;
-  CO_TRY(completion.conditions, write_conditions(call.request.headers()));
+  CO_TRY(completion.conditions, write_conditions(call.headers()));
   std::vector<std::string> etags;
   etags.reserve(named.size());
   for (const auto& part : named) etags.push_back(part.etag);
@@ -152,7 +152,7 @@ Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string 
   }
   CO_TRY(check_against_stored(named, *stored));
   CO_TRY(completion.checksum, whole_checksum(*options, named, *stored));
-  CO_TRY(check_expectations(call.request.headers(), completion.checksum, named, *stored));
+  CO_TRY(check_expectations(call.headers(), completion.checksum, named, *stored));
   co_return completion;
 }
 
@@ -191,9 +191,9 @@ std::optional<std::string> multipart_etag(const std::vector<std::string>& part_e
 
 Answer create_upload(Call& call) {
   CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.request.headers()));
+  CO_TRY(check_unsupported_headers(call.headers()));
   object::ObjectStore::UploadOptions options;
-  const http::Headers& headers = call.request.headers();
+  const http::Headers& headers = call.headers();
   CO_TRY(options.attributes, attributes_of(headers));
   const std::string_view algorithm = headers.value("x-amz-checksum-algorithm");
   std::string type(headers.value("x-amz-checksum-type"));
@@ -230,6 +230,7 @@ Answer create_upload(Call& call) {
 
 Answer complete_upload(Call& call) {
   CO_TRY(check_key(call.key));
+  CO_TRY(check_unsupported_headers(call.headers()));
   const std::string upload_id = upload_id_of(call);
   CO_TRY(auto completion, co_await prepare(call, upload_id));
   Completing work{call, upload_id, std::move(completion)};
@@ -238,6 +239,7 @@ Answer complete_upload(Call& call) {
 
 Answer abort_upload(Call& call) {
   CO_TRY(check_key(call.key));
+  CO_TRY(check_unsupported_headers(call.headers()));
   auto aborted = co_await call.store().abort_upload(call.bucket, call.key, upload_id_of(call), call.context());
   if (!aborted) co_return to_s3_error(aborted.error());
   co_return co_await send_nothing(call);

@@ -49,7 +49,7 @@ S3Result<CopySource> parse_copy_source(std::string_view header) {
     }
     if (rest.starts_with("versionId=")) header = header.substr(0, question);
   }
-  auto source = uri_decode(header, false);
+  auto source = uri_decode(header, true);
   const auto bad = [] {
     return S3Error(Code::InvalidArgument, "Copy Source must mention the source bucket and key: sourcebucket/sourcekey");
   };

@@ -64,6 +64,7 @@ constexpr std::string_view kSubresources[] = {"abac",
                                               "accelerate",
                                               "acl",
                                               "analytics",
+                                              "annotation",
                                               "append",
                                               "attributes",
                                               "cors",
@@ -140,6 +141,27 @@ S3Result<void> check_parameters(Operation operation, const QueryParameters& quer
   return {};
 }
 
+// S3 gains sub-resources over time. One that we don't know must not turn a request about it into one that replaces or
+// deletes the object, so requests that change something accept only what is known. Names that begin with "x-" are
+// headers (query_headers.h) or the client's own.
+S3Result<void> check_all_known(const Row& row, const QueryParameters& query) {
+  if (row.method == "GET" || row.method == "HEAD") return {};
+  for (const auto& [name, value] : query) {
+    if (name.starts_with("x-") || name.starts_with("X-")) continue;
+    const bool known = (name == row.subresource && !name.empty()) ||
+                       (name == "partNumber" && row.operation == Operation::upload_part) ||
+                       (name == "versionId" && row.operation == Operation::delete_object);
+    if (!known) {
+      return S3Error(Code::NotImplemented, std::string(row.method) + " with the query parameter '" +
+                                               uri_encode(name, false) + "' is not implemented by this server.");
+    }
+    if (parameter(query, name) != value) {
+      return S3Error(Code::InvalidArgument, "The query parameter " + name + " is given twice.");
+    }
+  }
+  return {};
+}
+
 Level level_of(const Target& target) {
   if (!target.has_bucket) return Level::service;
   return target.has_key ? Level::object : Level::bucket;
@@ -174,6 +196,7 @@ S3Result<Operation> route(const Target& target, const QueryParameters& query) {
     }
     const Operation operation = target.has_copy_source ? turned_into_copy(row.operation) : row.operation;
     TRY(check_parameters(operation, query));
+    TRY(check_all_known(row, query));
     return operation;
   }
   if (!subresource.empty()) {

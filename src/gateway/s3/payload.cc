@@ -68,7 +68,7 @@ S3Result<std::unique_ptr<Payload>> Payload::of_call(Call& call, Wants wants) {
 }
 
 S3Result<void> Payload::choose_coding() {
-  const http::Headers& headers = call_.request.headers();
+  const http::Headers& headers = call_.headers();
   const std::string& hash = call_.authorization.payload_hash;
   const auto streaming = std::ranges::find(kStreaming, hash, &Streaming::value);
   const bool coded =
@@ -137,7 +137,7 @@ S3Result<void> Payload::expect_checksum(std::string_view header, std::string_vie
 }
 
 S3Result<void> Payload::choose_checks() {
-  for (const auto& field : call_.request.headers()) {
+  for (const auto& field : call_.headers()) {
     if (!wants_.checksum_headers || !field.name.starts_with(kChecksumPrefix)) continue;
     if (field.name == "x-amz-checksum-algorithm" || field.name == "x-amz-checksum-type" ||
         field.name == "x-amz-checksum-mode") {
@@ -149,7 +149,7 @@ S3Result<void> Payload::choose_checks() {
     TRY(expect_checksum(field.name, field.value));
   }
   if (!checksum_trailer_.empty()) kind_ = checksum_by_header(checksum_trailer_);
-  if (const auto named = call_.request.headers().get("x-amz-sdk-checksum-algorithm")) {
+  if (const auto named = call_.headers().get("x-amz-sdk-checksum-algorithm")) {
     const auto kind = checksum_by_name(*named);
     if (!kind) return S3Error(Code::InvalidRequest, "Checksum algorithm provided is unsupported.");
     if (kind_ && *kind != *kind_) {
@@ -165,7 +165,7 @@ S3Result<void> Payload::choose_checks() {
     }
     kind_ = wants_.checksum;
   }
-  if (const auto md5 = call_.request.headers().get("content-md5")) {
+  if (const auto md5 = call_.headers().get("content-md5")) {
     expected_md5_ = from_base64(*md5);
     if (!expected_md5_ || expected_md5_->size() != 16) return S3Error(Code::InvalidDigest);
   }

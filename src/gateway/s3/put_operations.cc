@@ -54,10 +54,10 @@ Answer store_payload(Call& call, Payload& payload, object::Writer& writer, objec
 
 Answer put_object(Call& call) {
   CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.request.headers()));
+  CO_TRY(check_unsupported_headers(call.headers()));
   object::Writer::Commit commit;
-  CO_TRY(commit.attributes, attributes_of(call.request.headers()));
-  CO_TRY(commit.conditions, write_conditions(call.request.headers()));
+  CO_TRY(commit.attributes, attributes_of(call.headers()));
+  CO_TRY(commit.conditions, write_conditions(call.headers()));
   CO_TRY(auto payload, Payload::of_call(call, {.max_bytes = kMaxPutBytes}));
   CO_TRY(co_await check_early(call, commit.conditions));
   auto writer = co_await call.store().put(call.bucket, call.key, stream_context(call));
@@ -67,7 +67,7 @@ Answer put_object(Call& call) {
 
 Answer upload_part(Call& call) {
   CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.request.headers()));
+  CO_TRY(check_unsupported_headers(call.headers()));
   CO_TRY(const auto number, part_number_of(call.query));
   if (!number) co_return S3Error(Code::InvalidArgument, "UploadPart needs a partNumber.");
   const std::string upload_id(parameter(call.query, "uploadId"));

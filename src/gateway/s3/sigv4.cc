@@ -287,6 +287,12 @@ S3Result<std::optional<Authorization>> parse_authorization(const AuthRequest& re
     TRY(auto authorization, parse_presigned(request, *parameters));
     return std::optional(std::move(authorization));
   }
+  const auto is_version_2 = [](const auto& parameter) { return parameter.first == "AWSAccessKeyId"; };
+  if (!header && std::ranges::any_of(*parameters, is_version_2)) {
+    return S3Error(Code::InvalidRequest,
+                   "This link uses Signature Version 2, which is not supported. Please use AWS4-HMAC-SHA256; in boto3, "
+                   "pass Config(signature_version='s3v4') to the client.");
+  }
   if (!header) return std::optional<Authorization>();
   if (!header->starts_with(kAlgorithm)) {
     if (header->starts_with("AWS ")) {

@@ -31,6 +31,10 @@ constexpr Unsupported kUnsupported[] = {
      Code::InvalidStorageClass},
     {"x-amz-write-offset-bytes", {}, "Appending to objects"},
     {"x-amz-if-match-", {}, "Conditional deletion by size or time"},
+    {"if-unmodified-since", {}, "Writing or deleting under a condition on time"},
+    {"x-amz-rename-source", {}, "Renaming objects"},
+    // The part would become the whole object (RFC 9110 section 14.5).
+    {"content-range", {}, "Writing a part of an object", Code::InvalidRequest},
 };
 
 bool names(const Unsupported& entry, std::string_view header) {
@@ -41,6 +45,8 @@ bool names(const Unsupported& entry, std::string_view header) {
 
 S3Result<void> check_unsupported_headers(const http::Headers& headers) {
   for (const auto& field : headers) {
+    // If-Match overrides it (RFC 9110 section 13.1.4).
+    if (field.name == "if-unmodified-since" && headers.has("if-match")) continue;
     for (const Unsupported& entry : kUnsupported) {
       if (!names(entry, field.name) || field.value.empty()) continue;
       if (std::ranges::find(entry.harmless, field.value) != std::end(entry.harmless)) continue;

@@ -130,6 +130,8 @@ S3Result<DeleteBody::Item> parse_item(const pugi::xml_node& object) {
     } else if (name == "LastModifiedTime" || name == "Size") {
       // Conditions: deleting without looking at them would delete what the client wants to keep.
       return S3Error(Code::NotImplemented, "Conditional deletion by size or time is not implemented by this server.");
+    } else {
+      return malformed_xml("unexpected element");
     }
   }
   if (!has_key) return malformed_xml("each <Object> needs one <Key>");
@@ -201,10 +203,16 @@ S3Result<std::string> parse_create_bucket(std::string_view body) {
   if (body.empty()) return std::string();
   pugi::xml_document document;
   TRY(load_document(body, "CreateBucketConfiguration", document));
+  std::string location;
   for (const pugi::xml_node& child : document.document_element().children()) {
-    if (local_name(child) == "LocationConstraint") return text_of(child);
+    if (local_name(child) == "LocationConstraint") {
+      TRY(location, text_of(child));
+    } else if (child.type() == pugi::node_element && !child.first_child().empty()) {
+      return S3Error(Code::NotImplemented,
+                     "<" + std::string(local_name(child)) + "> of a new bucket is not implemented by this server.");
+    }
   }
-  return std::string();
+  return location;
 }
 
 }  // namespace cairn::s3

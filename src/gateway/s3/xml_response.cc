@@ -9,6 +9,9 @@
 namespace cairn::s3 {
 namespace {
 
+// In whole seconds, as the header Last-Modified has it: clients compare the two.
+std::string format_last_modified(int64_t unix_ns) { return http::format_iso8601_ms(unix_ns - unix_ns % 1'000'000'000); }
+
 std::string quoted(std::string_view etag) { return fmt::format("\"{}\"", etag); }
 
 // Keys and what is derived from them, in the encoding that the client asked for.
@@ -42,7 +45,7 @@ void write_object(XmlWriter& xml, const ListView& view, const object::ObjectInfo
     xml.element("VersionId", "null");
     xml.element("IsLatest", true);
   }
-  xml.element("LastModified", http::format_iso8601_ms(info.modified_unix_ns));
+  xml.element("LastModified", format_last_modified(info.modified_unix_ns));
   xml.element("ETag", quoted(info.etag));
   if (info.checksum) {
     xml.element("ChecksumAlgorithm", info.checksum->algorithm);
@@ -185,7 +188,7 @@ std::string render_complete_upload(std::string_view location, std::string_view b
 std::string render_copy(std::string_view root, std::string_view etag, int64_t modified_unix_ns,
                         const std::optional<object::Checksum>& checksum) {
   XmlWriter xml(root);
-  xml.element("LastModified", http::format_iso8601_ms(modified_unix_ns));
+  xml.element("LastModified", format_last_modified(modified_unix_ns));
   xml.element("ETag", quoted(etag));
   write_checksum(xml, checksum);
   return std::move(xml).finish();
@@ -210,7 +213,7 @@ std::string render_parts(const PartsView& view, const object::ObjectStore::PartL
   for (const auto& part : parts.parts) {
     xml.open("Part");
     xml.element("PartNumber", uint64_t{part.number});
-    xml.element("LastModified", http::format_iso8601_ms(part.modified_unix_ns));
+    xml.element("LastModified", format_last_modified(part.modified_unix_ns));
     xml.element("ETag", quoted(part.etag));
     xml.element("Size", part.size);
     if (part.checksum) xml.element("Checksum" + part.checksum->algorithm, part.checksum->value);

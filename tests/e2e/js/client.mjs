@@ -115,6 +115,9 @@ async function presigned() {
   assert.equal((await fetch(put, { method: "PUT", body: "presigned" })).status, 200);
   const get = await getSignedUrl(s3, new GetObjectCommand({ Bucket: bucket, Key: "js/presigned + ü" }), { expiresIn: 60 });
   assert.equal(await (await fetch(get)).text(), "presigned");
+  const tagged = await getSignedUrl(s3, new PutObjectCommand({ Bucket: bucket, Key: "js/presigned + ü", Metadata: { colour: "green" } }));
+  assert.equal((await fetch(tagged, { method: "PUT", body: "with metadata" })).status, 200);
+  assert.equal((await fetch(get)).headers.get("x-amz-meta-colour"), "green");
 }
 
 for (const step of [buffersAndDefaultChecksum, streamWithTrailer, everyAlgorithm, parallelUpload, fullObjectChecksumOfMultipart,

@@ -1,0 +1,26 @@
+// QueryHeaders: a request's headers, together with the x-amz-* parameters of its signed query. Presigners move such
+// headers there, since whoever follows a link sends none.
+#pragma once
+
+#include <forward_list>
+#include <string>
+
+#include "gateway/http/headers.h"
+#include "gateway/s3/error.h"
+#include "gateway/s3/uri.h"
+
+namespace cairn::s3 {
+
+class QueryHeaders {
+ public:
+  // Both outlive it. Errors: InvalidArgument, for a parameter that can't be a header or that contradicts one.
+  S3Result<void> merge(const http::Headers& headers, const QueryParameters& query);
+  // Null: the query has none.
+  const http::Headers* merged() const { return merged_.size() == 0 ? nullptr : &merged_; }
+
+ private:
+  std::forward_list<std::string> names_;  // in lower case
+  http::Headers merged_;
+};
+
+}  // namespace cairn::s3

@@ -1,0 +1,90 @@
+#!/usr/bin/env python3
+"""No part of an S3 request is ignored, and the details that clients rely on are as in AWS."""
+
+import base64
+import datetime
+import email.utils
+import pathlib
+import sys
+import zlib
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import raw, s3, suite  # noqa: E402
+
+
+def crc32_of(data):
+    return base64.b64encode(zlib.crc32(data).to_bytes(4, "big")).decode()
+
+
+class Requests(suite.NodeTest):
+    device_size = "512MiB"
+
+    def follow_link(self, method, key, query, body=b"", **headers):
+        link = self.s3.presigned(method, self.bucket, key, query, headers=headers)
+        return self.s3.send(method, link, {"host": self.s3.netloc, "content-length": str(len(body)), **headers}, body)
+
+    def test_a_change_with_an_unknown_part_leaves_the_object_alone(self):
+        self.s3.put(self.bucket, "k", b"kept")
+        self.s3.put(self.bucket, "other", b"other")
+        for method in ("PUT", "DELETE"):
+            for query in ([("annotation", ""), ("annotationName", "n")], [("anythingUnknown", "")]):
+                self.assert_code(self.s3.request(method, self.bucket, "k", query, body=b"new"), 501, "NotImplemented")
+            condition = {"if-unmodified-since": "Sat, 01 Jan 2000 00:00:00 GMT"}
+            self.assert_code(self.s3.request(method, self.bucket, "k", headers=condition), 501, "NotImplemented")
+        copy = {"x-amz-copy-source": f"{self.bucket}/other"}
+        for headers, body in (({"content-range": "bytes 0-2/4"}, b"new"), (copy, b"new"),
+                              ({**copy, "x-amz-copy-source-range": "bytes=0-1"}, b"")):
+            self.assert_code(self.s3.request("PUT", self.bucket, "k", headers=headers, body=body), 400)
+        self.assert_code(self.follow_link("PUT", "k", [("x-amz-server-side-encryption", "AES256")], b"new"), 501)
+        self.assertEqual(self.s3.get(self.bucket, "k").body, b"kept")
+        self.s3.put(self.bucket, "k", b"new", query=[("x-id", "PutObject"), ("x-customer", "7")])
+        self.assertEqual(self.s3.get(self.bucket, "k").body, b"new")
+
+    def test_signed_parameters_count_as_headers(self):
+        self.assert_code(self.follow_link("PUT", "k", [("X-Amz-Meta-Colour", "light green")], b"body"), 200)
+        self.assertEqual(self.s3.head(self.bucket, "k").headers["x-amz-meta-colour"], "light green")
+        self.assert_code(self.follow_link("PUT", "copy", [("x-amz-copy-source", f"{self.bucket}/k")]), 200)
+        self.assertEqual(self.s3.get(self.bucket, "copy").body, b"body")
+        for parameter in (("x-amz-meta-a", "1\r\nSet-Cookie: a"), ("x-amz-meta-a\r\nb", "1")):
+            self.assert_code(self.follow_link("PUT", "bad", [parameter]), 400, "InvalidArgument")
+        self.assert_code(self.follow_link("PUT", "bad", [("x-amz-meta-a", "1")], **{"x-amz-meta-a": "2"}), 400)
+
+    def test_a_presigned_checksum_is_checked_unless_it_is_that_of_no_body(self):
+        def upload(checked):
+            query = [("x-amz-checksum-crc32", crc32_of(checked)), ("x-amz-sdk-checksum-algorithm", "CRC32")]
+            return self.follow_link("PUT", "k", query, b"body")
+        self.assert_code(upload(b""), 200)
+        self.assert_code(upload(b"body"), 200)
+        self.assert_code(upload(b"other"), 400, "BadDigest")
+
+    def test_a_plus_in_a_copy_source_is_a_space(self):
+        for key in ("a b", "a+b"):
+            self.s3.put(self.bucket, key, key.encode())
+        for source, body in (("a+b", b"a b"), ("a%20b", b"a b"), ("a%2Bb", b"a+b")):
+            self.s3.put(self.bucket, "copy", headers={"x-amz-copy-source": f"{self.bucket}/{source}"})
+            self.assertEqual(self.s3.get(self.bucket, "copy").body, body)
+
+    def test_an_empty_body_gets_its_100_continue(self):
+        with raw.Connection(self.node.address) as connection:
+            for path, status in ((f"/{self.bucket}/k", 200), ("/no-such-bucket/k", 404), (f"/{self.bucket}/l", 200)):
+                headers = {"host": self.s3.netloc, "content-length": "0", "expect": "100-continue"}
+                connection.send(raw.head("PUT", path, self.s3.signer.headers("PUT", path, (), headers, s3.EMPTY_SHA256)))
+                self.assertEqual(connection.status_line(), b"HTTP/1.1 100 Continue")
+                self.assertEqual(connection.response().status, status)
+
+    def test_listings_and_headers_agree_on_the_time(self):
+        self.s3.put(self.bucket, "k", b"body")
+        copied = self.s3.copy(self.bucket, "copy", self.bucket, "k").xml.findtext("LastModified")
+        listed = self.s3.list_page(self.bucket).findtext("Contents/LastModified")
+        header = email.utils.parsedate_to_datetime(self.s3.head(self.bucket, "copy").headers["last-modified"])
+        self.assertEqual({datetime.datetime.fromisoformat(text) for text in (copied, listed)}, {header})
+
+    def test_a_link_of_signature_version_2_is_told_the_cause(self):
+        link = f"/{self.bucket}/k?AWSAccessKeyId={self.node.access_key}&Signature=c2ln&Expires=1900000000"
+        response = self.s3.send("GET", link, {"host": self.s3.netloc})
+        self.assert_code(response, 400, "InvalidRequest")
+        self.assertIn("s3v4", response.xml.findtext("Message"))
+
+
+if __name__ == "__main__":
+    suite.main()
