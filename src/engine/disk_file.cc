@@ -15,6 +15,7 @@
 
 #include "base/log.h"
 #include "engine/block_device.h"
+#include "reactor/offload.h"
 
 namespace cairn::engine {
 namespace {
@@ -74,6 +75,7 @@ Result<DiskFile> DiskFile::open(const std::string& path) {
     return error_from_errno(errno, "lock device '" + path + "'");
   }
   TRY(file.look());
+  if (file.block_device_ && file.discard_) file.discard_helper_ = std::make_shared<OffloadPool>("cairn-discard", 1);
   if (file.in_memory_ && !file.discard_) {
     // An optimisation only.
     if (auto mapped = MappedFile::map(file.fd(), file.size_)) file.mapped_ = *std::move(mapped);

@@ -11,6 +11,10 @@
 #include "base/status.h"
 #include "engine/mapped_file.h"
 
+namespace cairn {
+class OffloadPool;
+}  // namespace cairn
+
 namespace cairn::engine {
 
 class DiskFile {
@@ -31,6 +35,8 @@ class DiskFile {
   // A block device that says so, or a sparse file. A file whose space was allocated keeps it: giving it up would let
   // later writes fail for lack of it.
   bool supports_discard() const { return discard_; }
+  // The thread for discards of a block device that supports them; else null.
+  OffloadPool* discard_helper() const { return discard_helper_.get(); }
   // False on a file system without O_DIRECT: slower, and as durable, because a flush reaches the disk all the same.
   bool direct() const { return direct_; }
 
@@ -60,6 +66,7 @@ class DiskFile {
   bool durable_writes_ = false;
   bool in_memory_ = false;
   std::unique_ptr<MappedFile> mapped_;
+  std::shared_ptr<OffloadPool> discard_helper_;
   // The one word that its reactors share: looked at once per flush, written once in the file's life. A message between
   // reactors would come too late for a flush that ends at the same moment.
   // cairn-allow(lock): as above

@@ -1,4 +1,4 @@
-// Where things lie on a device and in a shard. docs/on-disk-format.md describes the same byte by byte.
+// Where things lie on a device and in a shard. docs/internals/on-disk-format.md describes the same byte by byte.
 //
 //   device   | header, 1 MiB | shard 0 | shard 1 | ...                         all shards are of one size
 //   shard    | 4 superblocks, 64 KiB | journal ring | data area: units of 64 KiB |

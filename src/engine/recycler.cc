@@ -86,8 +86,10 @@ Task<uint32_t> Recycler::discard_some() {
     group.add_discard(state_.layout.unit_offset(run.first), uint64_t{run.count} * kUnitBytes);
     units += run.count;
   }
-  state_.metrics.discarded_bytes.add(uint64_t{units} * kUnitBytes);
-  (void)co_await group;
+  // A device that turns out to have no discard says so from then on.
+  if (co_await group == Errc::ok && state_.context.device.supports_discard()) {
+    state_.metrics.discarded_bytes.add(uint64_t{units} * kUnitBytes);
+  }
   for (const UnitRun run : lent) state_.space.give_back(run);
   listener_.on_units_freed();
   co_return units;

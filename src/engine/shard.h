@@ -1,5 +1,5 @@
 // Shard: one part of a device, owned by one reactor: a journal that is also the log of all groups on the shard, an
-// allocator, the chunk map and its checkpoints. docs/on-disk-format.md has the layout byte by byte.
+// allocator, the chunk map and its checkpoints. docs/internals/on-disk-format.md has the layout byte by byte.
 //
 //   CO_TRY(auto permit, co_await shard.admit(entry, purpose, token));   // refused here or never
 //   entry.index = next_index++;

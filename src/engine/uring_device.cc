@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "engine/block_discard.h"
 #include "reactor/ring.h"
 
 namespace cairn::engine {
@@ -104,6 +105,10 @@ void UringDevice::Slot::submit() {
   const int fd = device->fixed_file_ >= 0 ? device->fixed_file_ : device->file_.fd();
   const std::span<const iovec> parts(io.iovecs, std::min<uint32_t>(io.iovec_count, IOV_MAX));
   if (device->file_.in_memory()) return run_here(parts);
+  if (OffloadPool* helper = device->file_.discard_helper(); helper != nullptr && io.op == IoRequest::Op::discard) {
+    const auto done = [](void* slot, int32_t result) { on_complete(*static_cast<Slot*>(slot), result, 0); };
+    return BlockDiscard::start(*helper, device->reactor_, {device->file_.fd(), io.offset, io.length}, done, this);
+  }
   Ring& ring = device->reactor_.ring();
   ring.submit(this, [&](io_uring_sqe& sqe) {
     switch (flushing ? IoRequest::Op::flush : io.op) {
@@ -202,7 +207,10 @@ void UringDevice::Slot::advance(uint64_t n) {
 
 Errc UringDevice::map_error(const IoRequest& request, int error) {
   // A device that can't discard after all keeps the data, which is as good.
-  if (request.op == IoRequest::Op::discard && error == EOPNOTSUPP) return Errc::ok;
+  if (request.op == IoRequest::Op::discard && error == EOPNOTSUPP) {
+    discard_refused_ = true;
+    return Errc::ok;
+  }
   static constexpr const char* kNames[] = {"read", "write", "flush", "discard"};
   LOG(error, "device '{}': {} of {} bytes at {} failed: {}", file_.path(), kNames[static_cast<size_t>(request.op)],
       request.length, request.offset, strerrordesc_np(error));
@@ -241,7 +249,7 @@ void UringDevice::finish(Slot& slot, Errc result) {
       flush_time_.record_us(us);
       break;
     case IoRequest::Op::discard:
-      discards_.add();
+      if (result == Errc::ok && supports_discard()) discards_.add();
       break;
   }
   in_flight_.add(-1);

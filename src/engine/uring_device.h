@@ -29,7 +29,7 @@ class UringDevice final : public BlockDevice {
 
   void submit(IoRequest& request) override;
   uint64_t size_bytes() const override { return file_.size_bytes(); }
-  bool supports_discard() const override { return file_.supports_discard(); }
+  bool supports_discard() const override { return file_.supports_discard() && !discard_refused_; }
   Loop& loop() override { return reactor_; }
 
  private:
@@ -46,6 +46,7 @@ class UringDevice final : public BlockDevice {
   std::unique_ptr<Slot[]> slots_;
   Slot* free_slots_ = nullptr;
   uint32_t under_way_ = 0;
+  bool discard_refused_ = false;
   // Requests that wait for a slot, linked by scratch[0].
   IoRequest* waiting_head_ = nullptr;
   IoRequest* waiting_tail_ = nullptr;

@@ -262,6 +262,30 @@ TEST_F(DiskFileTest, DrivesBlockDevices) {
   reactor->run_task(&write_flush_read, &device, &pool);
 }
 
+Task<void> discard_a_mebibyte(BlockDevice* device) { EXPECT_TRUE(co_await discard(*device, kMiB, kMiB)); }
+
+TEST_F(DiskFileTest, DiscardsOfABlockDeviceAreNoWrites) {
+  ASSERT_TRUE(DiskFile::create(folder / "image", 8 * kMiB));
+  const LoopDevice loop_device(folder / "image");
+  if (loop_device.path.empty()) GTEST_SKIP() << "no right to make a loop device here";
+  const auto file = DiskFile::open(loop_device.path);
+  ASSERT_TRUE(file && file->supports_discard());
+  // The kernel's counts of sectors: Documentation/block/stat.rst.
+  const auto written_and_discarded = [&] {
+    std::ifstream stat("/sys/block" + loop_device.path.substr(loop_device.path.rfind('/')) + "/stat");
+    std::array<uint64_t, 14> fields{};
+    for (uint64_t& field : fields) stat >> field;
+    return std::pair(fields[6], fields[13]);
+  };
+  const auto [written, discarded] = written_and_discarded();
+  SeededRng rng(1);
+  Registry registry;
+  auto reactor = *Reactor::create({.mode = Mode::economy, .rng = rng, .registry = registry});
+  UringDevice device(*reactor, *file, registry);
+  reactor->run_task(&discard_a_mebibyte, &device);
+  EXPECT_EQ(written_and_discarded(), std::pair(written, discarded + kMiB / 512));
+}
+
 TEST_F(DiskFileTest, TooLargeAFileSaysNoSpaceAndLeavesNothing) {
   auto created = DiskFile::create(folder / "huge", uint64_t{1} << 50);
   EXPECT_TRUE(created.code() == Errc::no_space || created.code() == Errc::too_large) << created.error().to_string();
