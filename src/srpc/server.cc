@@ -57,10 +57,14 @@ ServerConnection& Server::add_connection(std::unique_ptr<Endpoint> endpoint) {
   return *connections_.emplace(number, std::move(connection)).first->second;
 }
 
-void Server::accept(std::unique_ptr<Endpoint> endpoint) {
+void Server::accept(std::unique_ptr<Endpoint> endpoint) { accept_from_user(std::move(endpoint), std::nullopt); }
+
+void Server::accept_from_user(std::unique_ptr<Endpoint> endpoint, std::optional<uid_t> user) {
   metrics_->accepted.add();
   if (is_full() || (draining_ && !handing_over_)) return refuse(std::move(endpoint));
-  add_connection(std::move(endpoint)).start();
+  ServerConnection& connection = add_connection(std::move(endpoint));
+  connection.set_user(user);
+  connection.start();
 }
 
 void Server::adopt(std::unique_ptr<Endpoint> endpoint, const Introduction& introduction) {

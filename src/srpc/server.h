@@ -25,6 +25,8 @@
 // (requests wait in order, for half of their time at most: then Errc::busy).
 #pragma once
 
+#include <sys/types.h>
+
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -79,12 +81,16 @@ struct ServerOptions {
   // Of the cluster; null: an open server. Outlives the server, and may be changed at any time (key_ring.h).
   const KeyRing* keys = nullptr;
   Protocol protocol = {};
+  // Makes keys optional while `keys` is disabled. A client without one may call methods only if it is a local process
+  // of this user or of root; any other may only ping. A client with a key is authenticated as usual.
+  std::optional<uid_t> owner = {};
 };
 
 // What a client has said, and proved, before it is served.
 struct Introduction {
   HelloBody hello;
   std::optional<SessionKey> session;  // without a key: none
+  std::optional<uid_t> user = {};     // of a client on this machine, if its transport tells
 };
 
 // Moves a connection to the poll group that its client named, or that has the fewest connections.
@@ -140,6 +146,8 @@ class Server {
 
   // Takes over a new connection, or refuses it with a goodbye.
   void accept(std::unique_ptr<Endpoint> endpoint);
+  // The same for a listener that knows the client's user: see ServerOptions::owner.
+  void accept_from_user(std::unique_ptr<Endpoint> endpoint, std::optional<uid_t> user);
   // Goes on with a connection that another poll group accepted, whose client it has heard and recognised.
   void adopt(std::unique_ptr<Endpoint> endpoint, const Introduction& introduction);
   // Without one, a hello that names another poll group is refused, and everybody else is served here.

@@ -121,7 +121,12 @@ void ServerConnection::on_request(Incoming& message) {
   const auto extensions = extensions_of(message);
   if (!extensions) return;
   MethodEntry* method = find_method(header.method);
-  if (method == nullptr) {
+  if (!may_call_) {
+    reject(header,
+           Error(Errc::permission_denied,
+                 "this server needs the cluster key from clients that don't run as its own user or as root"),
+           {});
+  } else if (method == nullptr) {
     server_.metrics_->unknown_method.add();
     reject(header, Error(Errc::unsupported, fmt::format("this server has no method {:#06x}", header.method.value)), {});
   } else if (extensions->sequence && executed_before(header, *extensions->sequence, *method)) {
@@ -260,7 +265,7 @@ void ServerConnection::on_notice(Incoming& message) {
 }
 
 MethodEntry* ServerConnection::find_method(MethodId id) {
-  MethodEntry* method = server_.methods_.find(id);
+  MethodEntry* method = may_call_ ? server_.methods_.find(id) : nullptr;
   return method != nullptr && guest_ && !method->options.guests ? nullptr : method;
 }
 

@@ -29,6 +29,7 @@ class ServerConnection final : private EndpointEvents {
   ServerConnection(Server& server, uint64_t number, std::unique_ptr<Endpoint> endpoint);
   ~ServerConnection();
 
+  void set_user(std::optional<uid_t> user) { user_ = user; }
   void start();
   void start_placed(const Introduction& introduction);
   // Says goodbye and ends it.
@@ -105,6 +106,8 @@ class ServerConnection final : private EndpointEvents {
   bool served_ = false;
   bool authenticated_ = false;
   bool guest_ = false;
+  std::optional<uid_t> user_;
+  bool may_call_ = true;  // false: it has no key, and its user isn't the server's
   bool paused_ = false;
   uint8_t version_ = kVersionMin;
   uint64_t features_ = 0;

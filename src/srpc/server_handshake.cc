@@ -30,7 +30,9 @@ void ServerConnection::on_hello(const Incoming& message) {
     return close({CloseReason::bad_sequence, fmt::format("the hello has an invalid size of {} bytes", bytes.size())});
   }
   const auto hello = body_of<HelloBody>(bytes);
-  const bool open = !KeyRing::in_use(server_.options_.keys);
+  const ServerOptions& options = server_.options_;
+  const bool offers_key = options.owner && options.keys != nullptr && hello.auth != static_cast<uint8_t>(Auth::none);
+  const bool open = !KeyRing::in_use(options.keys) && !offers_key;
   const auto wanted = static_cast<uint8_t>(open ? Auth::none : Auth::hmac_sha256);
   if (hello.auth != wanted) {
     return turn_away(wanted == 0 ? "the client has a key, this server has none"
@@ -38,7 +40,7 @@ void ServerConnection::on_hello(const Incoming& message) {
                          ? "the client has no key"
                          : fmt::format("the client requested unsupported authentication method {}", hello.auth));
   }
-  if (open) return take({hello, std::nullopt});
+  if (open) return take({hello, std::nullopt, user_});
   if (bytes.size() < sizeof hello)
     return turn_away(fmt::format("the authenticating hello has an invalid size of {} bytes", bytes.size()));
   challenge(hello, bytes);
@@ -114,6 +116,8 @@ void ServerConnection::welcome(const Introduction& introduction) {
   if (!introduction.session && KeyRing::in_use(options.keys)) return turn_away("the client has no key");
   authenticated_ = introduction.session.has_value();
   guest_ = authenticated_ && introduction.session->guest();
+  may_call_ = !options.owner || authenticated_ || endpoint_->caps().by_reference || introduction.user == 0U ||
+              introduction.user == options.owner;
   state_ = State::open;
   served_ = true;
   server_.count_served(1);

@@ -1,4 +1,4 @@
-// The bytes of SRPC. docs/srpc.md shows them one by one.
+// The bytes of SRPC. docs/srpc/wire-format.md shows them one by one.
 //
 //   message:  header 48 | metadata | CRC32C of metadata 4 | CRC32C per 4 KiB of data 4 x n | padding | data
 //

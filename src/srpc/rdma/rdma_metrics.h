@@ -1,4 +1,4 @@
-// What a poll group counts; docs/srpc.md has the names.
+// What a poll group counts; docs/srpc/tuning.md has the names.
 #pragma once
 
 #include <array>

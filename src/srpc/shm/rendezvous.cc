@@ -168,6 +168,8 @@ Result<Fd> connect_to(const std::string& name) {
   return socket;
 }
 
+uid_t user_of(const Fd& socket) { return credentials_of(socket).uid; }
+
 std::string peer_of(const Fd& socket) { return "shm:" + std::to_string(credentials_of(socket).pid); }
 
 Task<Result<Met>> introduce(Reactor& reactor, Fd socket, const Fd& memory, uint32_t ring_bytes, CancelToken token) {

@@ -35,6 +35,7 @@ Result<Fd> listen_at(const std::string& name);
 Result<Fd> connect_to(const std::string& name);
 // The process at the other end: "shm:1234", its pid.
 std::string peer_of(const Fd& socket);
+uid_t user_of(const Fd& socket);
 
 struct Met {
   Fd socket;

@@ -57,16 +57,18 @@ Task<void> ShmListener::accept() {
 Task<void> ShmListener::meet(Fd socket) {
   Deadline deadline(group_.reactor(), group_.reactor().now() + kMeetingTime, scope_.token());
   std::string peer = peer_of(socket);
+  const uid_t user = user_of(socket);
   auto met = co_await receive_introduction(group_.reactor(), memories_, std::move(socket), deadline.token());
   if (!met) {
     LOG(debug, "connection from {}: {}", peer, met.error().to_string());
     co_return;
   }
-  server_.accept(group_.make_endpoint({.socket = std::move(met->socket),
-                                       .segment = std::move(met->segment),
-                                       .side = stream::Role::server,
-                                       .peer = std::move(peer),
-                                       .peer_memory = std::move(met->peer_memory)}));
+  server_.accept_from_user(group_.make_endpoint({.socket = std::move(met->socket),
+                                                 .segment = std::move(met->segment),
+                                                 .side = stream::Role::server,
+                                                 .peer = std::move(peer),
+                                                 .peer_memory = std::move(met->peer_memory)}),
+                           user);
 }
 
 Task<void> ShmListener::close() {

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "reactor/socket.h"
+#include "srpc/tcp/local_user.h"
 #include "srpc/tls/tls_context.h"
 #include "srpc/tls/tls_session.h"
 
@@ -45,7 +46,8 @@ Task<void> TcpListener::accept() {
       continue;
     }
     std::string peer = socket->peer().to_string();
-    server_.accept(make_endpoint(socket->release(), std::move(peer)));
+    const auto user = server_.options().owner ? local_user_of(socket->peer(), socket->local()) : std::nullopt;
+    server_.accept_from_user(make_endpoint(socket->release(), std::move(peer)), user);
   }
 }
 

@@ -124,6 +124,7 @@ VerbResult<void> FakeQp::post(const SendRequest& request) {
   const std::lock_guard lock(fabric.mutex_);
   if (const int error = opened_.host.fault(Verb::post_send, &opened_.device)) return failed(Verb::post_send, error);
   if (state_ != State::rts && state_ != State::error) return failed(Verb::post_send, EINVAL);
+  if (request.released_key && opened_.device.spec.refuses_invalidation) return failed(Verb::post_send, EINVAL);
   if (sends_used_ == depths_.sends) {
     fabric.blame("more was posted than the send queue holds");
     return failed(Verb::post_send, ENOMEM);

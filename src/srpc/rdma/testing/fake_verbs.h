@@ -61,6 +61,8 @@ struct FakeDeviceSpec {
   uint8_t ports = 1;
   // Its queue pairs are connected by FakeConnectionManager alone, and its GIDs aren't addresses.
   bool iwarp = false;
+  // Whatever `limits` promises.
+  bool refuses_invalidation = false;
 };
 
 struct FakeDevice {
