@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "admin/api_routes.h"
+#include "base/units.h"
 #include "base/version.h"
 
 namespace cairn::admin {
@@ -86,9 +87,10 @@ json problems_of(const NodeStatus& status) {
 json warnings_of(const NodeStatus& status) {
   json warnings = json::array();
   if (status.store.nearly_full) {
-    warnings.push_back(
-        "the file system of the data directory is nearly full: until space is freed there, each small object takes 64 "
-        "KiB on a device");
+    warnings.push_back(fmt::format(
+        "the file system of the data directory {} is nearly full ({} free): free space there. Until then, each small "
+        "object takes 64 KiB on a device; if it stays full, writes fail",
+        status.store.directory, format_size(status.store.available_bytes)));
   }
   for (const auto& device : status.devices) {
     uint64_t used = 0;
@@ -147,7 +149,11 @@ json to_json(const NodeStatus& status) {
           {"problems", std::move(problems)},
           {"warnings", warnings_of(status)},
           {"pools", json::array({pool_of(status)})},
-          {"store", {{"disk_bytes", status.store.disk_bytes}, {"nearly_full", status.store.nearly_full}}},
+          {"store",
+           {{"disk_bytes", status.store.disk_bytes},
+            {"nearly_full", status.store.nearly_full},
+            {"available_bytes", status.store.available_bytes},
+            {"directory", status.store.directory}}},
           {"devices", std::move(devices)},
           {"reactors", std::move(reactors)},
           {"groups", std::move(groups)},

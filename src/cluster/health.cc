@@ -178,6 +178,12 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
     health.problems.emplace_back("nearly_full", fmt::format("a device of node {} is nearly full", node.name),
                                  Duration{}, "writes will be refused", "delete data, or add a device or a node");
   }
+  if (const std::string& directory = survey.nodes.at(node.id).report->full_directory; !directory.empty()) {
+    health.problems.emplace_back(
+        "data_directory_full",
+        fmt::format("the file system of the data directory {} on node {} is nearly full", directory, node.name),
+        Duration{}, "when it is full, that node's replicas and its etcd member stop", "free space on that file system");
+  }
 }
 
 void explain_nodes(const Survey& survey, bool outage, Health& health) {

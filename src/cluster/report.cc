@@ -53,6 +53,7 @@ std::string NodeReport::encode() const {
   message.set_etcd_failing(etcd_failing);
   message.set_volume_problem(volume_problem);
   message.set_volumes_pending(volumes_pending);
+  message.set_full_directory(full_directory);
   for (const ShardReport& shard : shards) {
     proto::Shard& out = *message.add_shards();
     out.set_device(control::id_bytes(shard.place.device));
@@ -88,7 +89,8 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                     .copying_for = duration_of(message.copying_ms()),
                     .etcd_failing = message.etcd_failing(),
                     .volume_problem = message.volume_problem(),
-                    .volumes_pending = message.volumes_pending()};
+                    .volumes_pending = message.volumes_pending(),
+                    .full_directory = message.full_directory()};
   for (const proto::Shard& shard : message.shards()) {
     TRY(const Id128 device, control::parse_id(shard.device(), kWhat));
     report.shards.push_back({.place = {.device = device, .shard = shard.shard()},

@@ -59,6 +59,7 @@ struct NodeReport {
   // Why hosts can't use the node's volumes, or "". Not pending: it waits for the operator.
   std::string volume_problem{};
   bool volumes_pending = false;
+  std::string full_directory{};  // the data directory, if its file system is nearly full
 
   bool operator==(const NodeReport&) const = default;
 

@@ -21,6 +21,7 @@ class DiskWatch final : public rocksdb::EventListener {
 
   void look();
   bool nearly_full() const { return nearly_full_.load(std::memory_order_relaxed); }
+  uint64_t available_bytes() const { return available_bytes_.load(std::memory_order_relaxed); }
 
   void OnFlushCompleted(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*info*/) override { look(); }
   void OnCompactionCompleted(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& /*info*/) override { look(); }
@@ -28,6 +29,7 @@ class DiskWatch final : public rocksdb::EventListener {
  private:
   const std::string path_;
   std::atomic<bool> nearly_full_{false};
+  std::atomic<uint64_t> available_bytes_{0};
 };
 
 }  // namespace cairn::kv

@@ -75,7 +75,7 @@ Task<Result<void>> KvMachine::load_applied() {
 Task<Result<KvMachine::Admission>> KvMachine::admit(Batch batch, CancelToken cancel) {
   CO_TRY(room());
   if (batch.brings_data && store_.nearly_full()) {
-    co_return Error(Errc::no_space, "the disk of the key-value store is nearly full");
+    co_return Error(Errc::no_space, "the file system of the data directory is nearly full");
   }
   // First, because it needs no wait.
   CO_TRY(auto body, encode_batch(batch.mutations));

@@ -72,7 +72,8 @@ Error rocks_error(const rocksdb::Status& status, std::string_view what) {
     if (status.IsNotFound()) return Errc::not_found;
     return Errc::io_error;
   }();
-  return {code, fmt::format("{}: {}", what, status.ToString())};
+  const std::string_view cause = code == Errc::no_space ? "the file system of the data directory is full: " : "";
+  return {code, fmt::format("{}: {}{}", what, cause, status.ToString())};
 }
 
 }  // namespace cairn::kv

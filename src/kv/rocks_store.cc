@@ -11,6 +11,7 @@
 #include "base/endian.h"
 #include "kv/rocks_database.h"
 #include "kv/rocks_view.h"
+#include "kv/space_reserve.h"
 
 namespace cairn::kv {
 namespace {
@@ -113,8 +114,17 @@ Result<std::unique_ptr<RocksStore>> RocksStore::open(Options options) {
   database->disk = std::make_shared<DiskWatch>(options.path);
   database->disk->look();
   rocks.listeners.push_back(database->disk);
+  std::shared_ptr<SpaceReserve> reserve;
+  if (options.reserve_bytes > 0 && !options.read_only) {
+    reserve = std::make_shared<SpaceReserve>(options.path, options.reserve_bytes);
+    rocks.listeners.push_back(reserve);
+    // The manifest would take 4 MiB of a reserve that is lent, and keep them.
+    rocks.manifest_preallocation_size = 64 << 10;
+    reserve->begin_job();
+  }
   const auto status = options.read_only ? rocksdb::DB::OpenForReadOnly(rocks, options.path, &db)
                                         : rocksdb::DB::Open(rocks, options.path, &db);
+  if (reserve != nullptr) reserve->end_job();
   if (!status.ok()) return open_error(status, options.path);
   database->db.reset(db);
   TRY(check_mark(*database, options.read_only));
@@ -133,7 +143,10 @@ size_t RocksStore::memory_bytes() const {
   return database_->cache->GetUsage() + tables;
 }
 
-bool RocksStore::nearly_full() const { return database_->disk->nearly_full(); }
+RocksStore::DiskSpace RocksStore::disk_space() const {
+  database_->disk->look();
+  return {database_->disk->available_bytes(), database_->disk->nearly_full()};
+}
 
 size_t RocksStore::disk_bytes() const {
   uint64_t bytes = 0;

@@ -44,6 +44,7 @@ class RocksStore {
     size_t cache_bytes = 64 << 20;  // blocks, indexes and filters; memory tables count against it, too
     size_t write_buffer_bytes = 32 << 20;
     int background_threads = 2;
+    uint64_t reserve_bytes = 0;  // see SpaceReserve; 0: none
   };
 
   // Errors, with the path and a cure: unavailable (another process has it open), not_found (`create` is off), corrupt,
@@ -62,8 +63,12 @@ class RocksStore {
   // Memory in use by caches and memory tables, and bytes on disk.
   size_t memory_bytes() const;
   size_t disk_bytes() const;
-  // See OrderedStore. From any thread.
-  bool nearly_full() const;
+  // Looks at the file system now. From any thread.
+  struct DiskSpace {
+    uint64_t available_bytes = 0;
+    bool nearly_full = false;  // see OrderedStore
+  };
+  DiskSpace disk_space() const;
 
  private:
   explicit RocksStore(std::shared_ptr<RocksDatabase> database);

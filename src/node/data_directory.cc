@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 #include <nlohmann/json.hpp>
 
 #include "admin/secrets.h"
@@ -214,6 +215,12 @@ Result<void> DataDirectory::forget_device(Id128 device) {
   auto saved = save_identity();
   if (!saved) devices_ = std::move(before);
   return saved;
+}
+
+std::string DataDirectory::absolute_path() const {
+  std::error_code error;
+  const auto absolute = std::filesystem::canonical(path_, error);
+  return error ? path_ : absolute.string();
 }
 
 }  // namespace cairn::node

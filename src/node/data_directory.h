@@ -60,6 +60,8 @@ class DataDirectory {
                               const Credentials& credentials);
 
   const std::string& path() const { return path_; }
+  // For messages that are read elsewhere.
+  std::string absolute_path() const;
   const Identity& identity() const { return identity_; }
   const Credentials& credentials() const { return credentials_; }
   const std::string& admin_token() const { return admin_token_; }

@@ -1,7 +1,8 @@
 // How quick a device is, measured when it joins and when somebody asks: a few direct reads all over it, and a few small
 // writes with a flush each, which is what every acknowledged write of a client waits for.
 //
-// The writes put zeroes where the device header has zeroes (docs/on-disk-format.md), so they are safe at any time.
+// The writes put zeroes where the device header has zeroes (docs/internals/on-disk-format.md), so they are safe at any
+// time.
 #pragma once
 
 #include <cstdint>

@@ -1,9 +1,12 @@
 #include "node/memory_limit.h"
 
+#include <sys/resource.h>
+
 #include <algorithm>
 #include <charconv>
 #include <sstream>
 
+#include "base/units.h"
 #include "node/files.h"
 
 namespace cairn::node {
@@ -57,6 +60,20 @@ uint64_t group_memory_limit(const std::string& root) {
     }
   }
   return limit;
+}
+
+uint64_t address_space_limit(uint64_t cores) {
+  // The allocator keeps address space that it has given back to the kernel, so it needs more than it uses.
+  constexpr uint64_t kProgramBytes = 128 * kMiB;
+  constexpr uint64_t kHelperThreads = 12;
+  const auto limit_of = [](auto resource, uint64_t unlimited) -> uint64_t {
+    rlimit limit{};
+    return ::getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY ? limit.rlim_cur : unlimited;
+  };
+  const uint64_t limit = std::min(limit_of(RLIMIT_AS, UINT64_MAX), limit_of(RLIMIT_DATA, UINT64_MAX));
+  if (limit == UINT64_MAX) return limit;
+  const uint64_t fixed = kProgramBytes + ((cores + kHelperThreads) * limit_of(RLIMIT_STACK, 8 * kMiB));
+  return limit - std::min(limit, fixed);
 }
 
 }  // namespace cairn::node

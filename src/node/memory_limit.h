@@ -11,4 +11,8 @@ namespace cairn::node {
 // memory. UINT64_MAX: none. `root` stands before /proc and /sys, for tests.
 uint64_t group_memory_limit(const std::string& root = "");
 
+// What `ulimit -v` and `ulimit -d` leave for buffers, caches and the heap, after the program, its libraries and the
+// stacks of its threads on so many cores. UINT64_MAX: no limit.
+uint64_t address_space_limit(uint64_t cores);
+
 }  // namespace cairn::node

@@ -1,10 +1,12 @@
 #include "node/part.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 
 #include "base/log.h"
+#include "base/units.h"
 #include "cluster/join/token.h"
 #include "node/listen_error.h"
 #include "node/reactor_settings.h"
@@ -49,7 +51,8 @@ StorageNode::Options storage_options(const Part::Shared& shared, uint32_t index,
                     .checkpoint_interval = shared.settings.engine_checkpoint_interval,
                     .discard = shared.settings.engine_discard == "auto",
                     .scrub_interval = shared.settings.engine_scrub_interval},
-          .keys = keys};
+          .keys = keys,
+          .owner = shared.settings.srpc_keys == "auto" ? std::optional(::geteuid()) : std::nullopt};
 }
 
 s3::Settings s3_settings(const NodeSettings& settings) {
@@ -195,12 +198,21 @@ Task<Result<void>> Part::start_background() {
 // A shard that sees a write or flush fail takes no more by itself; the shards beside it on the device learn of it here.
 Task<void> Part::watch_health() {
   while (co_await reactor().sleep(kHealthInterval, background_.token())) {
+    if (index_ == 0) watch_data_directory();
     for (const auto& own : storage_.shards()) {
       const auto health = own.shard->health();
       if (health.code() != Errc::device_fenced || !failed_devices_.insert(own.device).second) continue;
       shared_.on_device_failed(own.device, health.error());
     }
   }
+}
+
+// Other programs fill the file system, too, and the metadata store only looks when it has written something.
+void Part::watch_data_directory() {
+  const auto space = shared_.store.disk_space();
+  if (std::exchange(data_directory_is_full_, space.nearly_full) || !space.nearly_full) return;
+  LOG(warn, "the file system of the data directory {} is nearly full ({} free): free space there",
+      shared_.directory.absolute_path(), format_size(space.available_bytes));
 }
 
 void Part::fence(Id128 device, const Error& why) {

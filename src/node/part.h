@@ -81,6 +81,8 @@ class Part final : private block::CatalogKeeper {
   srpc::Server& server() { return storage_.server(); }
   replica::Connectors& connectors() { return transports_; }
   const srpc::KeyRing& keys() const { return keys_; }
+  // Nearly so. Known to part 0 only.
+  bool data_directory_is_full() const { return data_directory_is_full_; }
   uint32_t index() const { return index_; }
 
   // The other parts' servers. Before any of them runs.
@@ -155,6 +157,7 @@ class Part final : private block::CatalogKeeper {
        std::unique_ptr<Registry> registry, std::unique_ptr<Reactor> reactor);
   Reactor& reactor() { return worker_.reactor(); }
   Task<void> watch_health();
+  void watch_data_directory();
   Task<Result<void>> reserve(Id128 volume, block::ReservationCommand command, client::CallContext context) override;
   Task<Result<void>> join_family(Id128 volume, Id128 relative, client::CallContext context) override;
 
@@ -179,6 +182,7 @@ class Part final : private block::CatalogKeeper {
   Semaphore shards_in_use_;         // none goes while somebody waits for it
   // Of this reactor, so that it could be changed here.
   srpc::KeyRing keys_;
+  bool data_directory_is_full_ = false;
   SrpcTransports transports_;
   BootClock lease_clock_;
   StorageNode storage_;

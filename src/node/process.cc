@@ -100,7 +100,8 @@ Result<void> Process::set_up() {
   TRY(store_, kv::RocksStore::open({.path = directory_->store_path(),
                                     .create = first_start,
                                     .cache_bytes = store_cache,
-                                    .write_buffer_bytes = line_.settings.values().store_write_buffer}));
+                                    .write_buffer_bytes = line_.settings.values().store_write_buffer,
+                                    .reserve_bytes = 2 * line_.settings.values().store_write_buffer}));
   const auto view = store_->view(kControlPrefix, *helpers_, setup->worker().reactor(), setup->registry(), "");
   control::EmbeddedMapStore maps(setup->worker().reactor(), *view);
   if (Result<void> ready = set_up_devices(*setup, maps); !ready) {

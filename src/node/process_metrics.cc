@@ -38,7 +38,9 @@ ProcessMetrics::ProcessMetrics(const std::string& labels)
       open_files_(registry_.gauge("node_open_files", "Open file descriptors of the process")),
       store_memory_(
           registry_.gauge("node_store_memory_bytes", "Memory used by the metadata store's caches and memtables")),
-      store_disk_(registry_.gauge("node_store_disk_bytes", "Disk space used by the metadata store")) {
+      store_disk_(registry_.gauge("node_store_disk_bytes", "Disk space used by the metadata store")),
+      store_available_(
+          registry_.gauge("node_store_available_bytes", "Free space on the file system of the data directory")) {
   registry_.gauge("node_info", "Always 1; the labels describe this node", labels).set(1);
 }
 
@@ -49,6 +51,7 @@ const Registry& ProcessMetrics::update(const Values& values) {
   open_files_.set(open_files());
   store_memory_.set(static_cast<int64_t>(values.store_memory_bytes));
   store_disk_.set(static_cast<int64_t>(values.store_disk_bytes));
+  store_available_.set(static_cast<int64_t>(values.store_available_bytes));
   return registry_;
 }
 

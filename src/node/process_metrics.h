@@ -18,6 +18,7 @@ class ProcessMetrics {
     bool ready = false;
     uint64_t store_memory_bytes = 0;
     uint64_t store_disk_bytes = 0;
+    uint64_t store_available_bytes = 0;
   };
   // Adds what the kernel says about this process.
   const Registry& update(const Values& values);
@@ -30,6 +31,7 @@ class ProcessMetrics {
   Gauge& open_files_;
   Gauge& store_memory_;
   Gauge& store_disk_;
+  Gauge& store_available_;
 };
 
 }  // namespace cairn::node

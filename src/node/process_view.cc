@@ -11,7 +11,11 @@ Task<Result<admin::NodeStatus>> Process::status() {
   status.node_id = directory_->identity().node_id;
   status.uptime_seconds = uptime_seconds();
   status.cluster = co_await agent_->operations().health();
-  status.store = {.disk_bytes = store_->disk_bytes(), .nearly_full = store_->nearly_full()};
+  const auto space = store_->disk_space();
+  status.store = {.disk_bytes = store_->disk_bytes(),
+                  .nearly_full = space.nearly_full,
+                  .available_bytes = space.available_bytes,
+                  .directory = directory_->absolute_path()};
   status.devices = keeper_->status();
   Reactor& home = parts_.front()->worker().reactor();
   for (const auto& part : parts_) {
@@ -50,11 +54,13 @@ std::vector<admin::ConfigRow> Process::config() const {
 }
 
 std::string Process::metrics() {
-  std::vector<Registry::Source> sources = {{&metrics_->update({.uptime_seconds = uptime_seconds(),
-                                                               .ready = serving_.load(),
-                                                               .store_memory_bytes = store_->memory_bytes(),
-                                                               .store_disk_bytes = store_->disk_bytes()}),
-                                            ""}};
+  std::vector<Registry::Source> sources = {
+      {&metrics_->update({.uptime_seconds = uptime_seconds(),
+                          .ready = serving_.load(),
+                          .store_memory_bytes = store_->memory_bytes(),
+                          .store_disk_bytes = store_->disk_bytes(),
+                          .store_available_bytes = store_->disk_space().available_bytes}),
+       ""}};
   for (const auto& part : parts_) {
     sources.push_back({&part->registry(), "reactor=\"" + std::to_string(part->index()) + "\""});
   }

@@ -20,6 +20,8 @@ constexpr uint64_t kBytesPerShard = 2 * kGiB;
 constexpr uint64_t kArenaPerReactor = 256 * kMiB;
 // Below this a reactor can't hold a few 4 MiB objects in flight and its reserves.
 constexpr uint64_t kMinArenaPerReactor = 32 * kMiB;
+// Connections, requests in flight and the catalog.
+constexpr uint64_t kMinHeapBytes = 32 * kMiB;
 
 uint64_t usable_cores() {
   cpu_set_t set;
@@ -43,7 +45,9 @@ uint64_t round_down(uint64_t value, uint64_t unit) { return value - value % unit
 }  // namespace
 
 Machine Machine::probe() {
-  return {.cores = usable_cores(), .memory_bytes = std::min(physical_memory(), group_memory_limit())};
+  const uint64_t cores = usable_cores();
+  const uint64_t address_space = address_space_limit(std::min(cores, kMaxAutoReactors));
+  return {.cores = cores, .memory_bytes = std::min({physical_memory(), group_memory_limit(), address_space})};
 }
 
 uint32_t resolve_shards(const NodeSettings& settings, const Machine& machine, uint64_t device_bytes) {
@@ -97,6 +101,17 @@ Result<Resources> resolve_resources(const NodeSettings& settings, const Machine&
   }
   r.engine_map_bytes = settings.engine_map.value_or(machine.memory_bytes / 8);
   r.store_cache_bytes = resolve_store_cache(settings, machine);
+  // Caches fill slowly: a node that is over its limit would start, and abort hours later. The size of the
+  // devices bounds the maps, too, so a large engine.map need not be reached.
+  const uint64_t needed = r.arena_bytes + std::max(r.store_cache_bytes, settings.store_write_buffer) +
+                          std::min(r.engine_map_bytes, machine.memory_bytes / 8) + kMinHeapBytes;
+  if (needed > machine.memory_bytes) {
+    return Error(
+        Errc::invalid_argument,
+        fmt::format("this node needs {} of memory, but may use only {}: add memory or raise the limit (ulimit -v, "
+                    "ulimit -d, or the container's), or lower memory.arena or store.cache",
+                    format_size(needed), format_size(machine.memory_bytes)));
+  }
   return r;
 }
 

@@ -13,7 +13,7 @@ struct Machine {
   uint64_t cores = 1;
   uint64_t memory_bytes = 0;
 
-  // From the affinity mask, the physical memory and the limits of the process's control groups.
+  // From the affinity mask, the physical memory, and the limits of the process and its control groups.
   static Machine probe();
 };
 

@@ -1,5 +1,5 @@
 // Settings of a node: one table (settings_table.cc) says for each its name, type, default, range and help; from it come
-// the parser, the errors, `cairnd --print-config`, `cairn config` and docs/operations.md.
+// the parser, the errors, `cairnd --print-config`, `cairn config` and docs/reference/settings.md.
 //
 // Precedence, weakest first: default, config file, --set. A value's origin is kept for those who ask where it came
 // from.

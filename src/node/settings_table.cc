@@ -200,10 +200,11 @@ const Setting kTable[] = {
 
     {.name = "srpc.keys",
      .member = &S::srpc_keys,
-     .default_text = "off",
-     .choices = "off|required",
+     .default_text = "auto",
+     .choices = "auto|off|required",
      .help = "required: SRPC clients must authenticate with a key from the file cluster_key in the data directory; "
-             "off: anyone who reaches the port has full access. Always required in a cluster"},
+             "auto: the same, except for local processes of the node's own user or root; off: anyone who reaches the "
+             "port has full access. Always required in a cluster"},
     {.name = "srpc.tls",
      .member = &S::srpc_tls,
      .default_text = "off",

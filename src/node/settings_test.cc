@@ -186,7 +186,9 @@ TEST(Resources, FitTheMachine) {
   EXPECT_EQ(resolve({"reactors=5", "device.shards=4"}, {8, 8 * kGiB}).code(), Errc::invalid_argument);
   EXPECT_EQ(resolve({}, {4, 64 * kGiB})->arena_bytes, 768 * kMiB);
   EXPECT_EQ(resolve({}, {4, 1 * kGiB})->arena_bytes, 256 * kMiB);
-  EXPECT_EQ(resolve({}, {4, 64 * kMiB})->arena_bytes, 96 * kMiB);
+  EXPECT_EQ(resolve({}, {4, 256 * kMiB})->arena_bytes, 96 * kMiB);
+  EXPECT_THAT(resolve({}, {4, 64 * kMiB}).error().message(), HasSubstr("may use only 64.0 MiB"));
+  EXPECT_EQ(resolve({"store.cache=1GiB"}, {2, kGiB}).code(), Errc::invalid_argument);
   EXPECT_EQ(resolve({"reactors=2", "memory.arena=32MiB"}, {8, 8 * kGiB}).code(), Errc::invalid_argument);
   EXPECT_EQ(resolve({"memory.arena=9GiB"}, {8, 8 * kGiB}).code(), Errc::invalid_argument);
   EXPECT_EQ(resolve({"engine.cache=1GiB"}, {2, 8 * kGiB}).code(), Errc::invalid_argument);

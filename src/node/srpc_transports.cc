@@ -24,8 +24,8 @@ Result<void> check_srpc_settings(const NodeSettings& settings, const Address& at
   // SRPC gives access to everything.
   if (!at.is_loopback()) {
     return Error(Errc::invalid_argument,
-                 fmt::format("srpc can't listen on {} without authentication, because anyone who reaches it would have "
-                             "full access: set srpc.keys=required, or listen.srpc=127.0.0.1",
+                 fmt::format("srpc can't listen on {} unless all clients must authenticate: set srpc.keys=required, or "
+                             "listen.srpc=127.0.0.1",
                              at.to_string()));
   }
   if (tls_of(settings) != srpc::Tls::off) {

@@ -17,6 +17,7 @@ srpc::ServerOptions server_options(const StorageNode::Options& options) {
   server.poll_groups = self->poll_groups;
   server.server_id = options.life;
   server.keys = options.keys;
+  server.owner = options.owner;
   return server;
 }
 

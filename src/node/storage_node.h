@@ -59,6 +59,7 @@ class StorageNode {
     // What its server asks clients for, and its client proves. null: nothing. Outlives the node.
     const srpc::KeyRing* keys = nullptr;
     raft::PlantedBug bug = raft::PlantedBug::none;  // set by the simulator alone
+    std::optional<uid_t> owner{};                   // see srpc::ServerOptions
   };
   // A shard of this reactor with its own part of a store. Both outlive the node.
   struct Seat {

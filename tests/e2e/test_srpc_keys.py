@@ -81,9 +81,27 @@ class Keys(unittest.TestCase):
         node.s3().create_bucket("bucket")
         self.assert_serves(node, payload.make(3, 100_000))
 
-    def test_open_by_default(self):
+    def test_by_default_other_users_need_the_key(self):
+        def refused(node, user, transport, *arguments):
+            """A node has none of srpc-perf's methods, but says so only to those who may call any."""
+            # By descriptor: that user may not enter the directories.
+            with open(nodes.bin_folder() / "srpc-perf", "rb") as program, open(node.folder / "key", "w+") as key:
+                key.write((node.data / "cluster_key").read_text())
+                key.flush()
+                command = [f"/proc/self/fd/{program.fileno()}", "client", node.endpoint("srpc"), "--transport", transport,
+                           *(argument.format(key=f"/proc/self/fd/{key.fileno()}") for argument in arguments)]
+                done = subprocess.run(command, user=user, pass_fds=(program.fileno(), key.fileno()), capture_output=True,
+                                      text=True, timeout=60, check=False)
+            self.assertEqual(done.returncode, 1 if "needs the cluster key" in done.stderr else 4, done.stderr)
+            return done.returncode == 1
+        nobody = 65534
         node = self.start()
         self.assertEqual(self.ping(node).returncode, 0)
+        for transport in ("tcp", "shm"):
+            self.assertTrue(refused(node, nobody, transport))
+            self.assertFalse(refused(node, nobody, transport, "--key-file", "{key}"))
+            self.assertFalse(refused(node, 0, transport))
+        self.assertFalse(refused(self.start(**{"srpc.keys": "off"}), nobody, "tcp"))
 
     def test_damaged_keys_end_the_start(self):
         node = self.start()

@@ -106,6 +106,7 @@ Task<cluster::NodeReport> ClusterAgent::report() {
     report.volumes_pending = volumes.code() != Errc::no_space;
   }
   report.etcd_failing = member_.etcd_member_failing();
+  if (context_.parts.front()->data_directory_is_full()) report.full_directory = context_.directory.absolute_path();
   add_failure_times(report);
   co_return report;
 }

@@ -1,0 +1,84 @@
+#!/usr/bin/env python3
+"""A node with little address space, and one whose data directory has no space left."""
+
+import concurrent.futures
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import sys
+import tempfile
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import node as nodes  # noqa: E402
+from cairntest import payload, suite  # noqa: E402
+
+MIB = 1 << 20
+
+
+class AddressSpace(unittest.TestCase):
+    def limited(self, limit, **settings):
+        command = [suite.need("prlimit"), f"--as={limit}", str(nodes.bin_folder() / "cairnd")]
+        node = nodes.Node(device_size="512MiB", settings=settings, command=command)
+        self.addCleanup(node.close)
+        return node
+
+    def test_what_cannot_fit_is_refused_at_the_start(self):
+        for node in (self.limited(256 * MIB), self.limited(1024 * MIB, **{"store.cache": "1GiB"})):
+            with self.assertRaisesRegex(nodes.NodeError, "ulimit -v"):
+                node.start()
+
+    @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "writes a gigabyte")
+    def test_the_caches_fit(self):
+        node = self.limited(1024 * MIB).start()
+        client = node.s3()
+        client.create_bucket("bucket")
+        body = os.urandom(16_000)
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            list(pool.map(lambda n: client.put("bucket", str(n), body).status, range(60_000)))
+            self.assertTrue(all(pool.map(lambda n: client.get("bucket", str(n)).body == body, range(60_000))))
+
+
+class FullDataDirectory(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="full-", dir=nodes.scratch_folder()))
+        self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
+        self.disk = self.folder / "disk"
+        self.disk.mkdir()
+        suite.run(["mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", self.disk])
+        self.addCleanup(suite.run, ["umount", "--lazy", self.disk])
+
+    def fill(self):
+        with open(self.disk / "filler", "ab", buffering=0) as filler, contextlib.suppress(OSError):
+            while True:
+                filler.write(bytes(1 << 16))
+        self.assertEqual(shutil.disk_usage(self.disk).free, 0)
+
+    def test_it_is_named_at_once_and_deletes_go_on(self):
+        node = nodes.Node(device_size="512MiB", settings={"device.path": self.folder / "device"})
+        node.data = self.disk / "data"
+        self.addCleanup(node.close)
+        client = node.start().s3()
+        client.create_bucket("bucket")
+        for n in range(100):
+            client.put("bucket", str(n), payload.make(n, 3000))
+        self.fill()
+        warning, = json.loads(node.cli("--json", "status").stdout)["warnings"]
+        self.assertIn(f"data directory {node.data} is nearly full (0 B free)", warning)
+        self.assertEqual(node.metric("node_store_available_bytes"), 0)
+        for n in range(90):
+            client.delete("bucket", str(n))
+            if n % 10 == 0:
+                self.assertEqual(node.cli("checkpoint").stderr, "")
+                self.fill()
+        node.kill()
+        self.fill()
+        client = node.start().s3()
+        client.delete("bucket", "90")
+        self.assertEqual(list(client.list_keys("bucket")), [str(n) for n in range(91, 100)])
+
+
+if __name__ == "__main__":
+    suite.main()
