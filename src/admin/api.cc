@@ -5,7 +5,10 @@
 #include <algorithm>
 
 #include "admin/api_routes.h"
+#include "admin/audit.h"
 #include "admin/secrets.h"
+#include "base/log.h"
+#include "base/units.h"
 #include "gateway/s3/uri.h"
 
 namespace cairn::admin {
@@ -22,45 +25,46 @@ const Api::Route Api::kRoutes[] = {
     {"GET", "/v1/check/scrub", Access::token, &Api::show_scrub},
     {"POST", "/v1/check/scrub", Access::token, &Api::start_scrub},
     {"GET", "/v1/devices", Access::token, &Api::list_devices},
-    {"POST", "/v1/devices", Access::token, &Api::add_device},
-    {"DELETE", "/v1/devices/{}", Access::token, &Api::remove_device},
-    {"POST", "/v1/devices/{}/drain", Access::token, &Api::drain_device},
+    {"POST", "/v1/devices", Access::token, &Api::add_device, Input::body},
+    {"DELETE", "/v1/devices/{}", Access::token, &Api::remove_device, Input::query},
+    {"POST", "/v1/devices/{}/drain", Access::token, &Api::drain_device, Input::body},
     {"POST", "/v1/devices/{}/check", Access::token, &Api::check_device},
     {"GET", "/v1/health", Access::token, &Api::health},
-    {"POST", "/v1/cluster/init", Access::token, &Api::init_cluster},
-    {"POST", "/v1/cluster/token", Access::token, &Api::issue_token},
+    {"POST", "/v1/cluster/init", Access::token, &Api::init_cluster, Input::body},
+    {"POST", "/v1/cluster/token", Access::token, &Api::issue_token, Input::body},
     {"POST", "/v1/cluster/restore", Access::token, &Api::restore_cluster},
-    {"POST", "/v1/cluster/rebuild-rate", Access::token, &Api::limit_rebuild},
+    {"POST", "/v1/cluster/rebuild-rate", Access::token, &Api::limit_rebuild, Input::body},
     {"GET", "/v1/nodes", Access::token, &Api::list_nodes},
-    {"POST", "/v1/nodes/{}/drain", Access::token, &Api::drain_node},
-    {"DELETE", "/v1/nodes/{}", Access::token, &Api::remove_node},
+    {"POST", "/v1/nodes/{}/drain", Access::token, &Api::drain_node, Input::body},
+    {"DELETE", "/v1/nodes/{}", Access::token, &Api::remove_node, Input::query},
     {"GET", "/v1/buckets", Access::token, &Api::list_buckets},
-    {"POST", "/v1/buckets", Access::token, &Api::create_bucket},
+    {"POST", "/v1/buckets", Access::token, &Api::create_bucket, Input::body},
     {"GET", "/v1/buckets/{}", Access::token, &Api::show_bucket},
     {"DELETE", "/v1/buckets/{}", Access::token, &Api::delete_bucket},
     {"GET", "/v1/keys", Access::token, &Api::list_keys},
-    {"POST", "/v1/keys", Access::token, &Api::create_key},
+    {"POST", "/v1/keys", Access::token, &Api::create_key, Input::body},
     {"DELETE", "/v1/keys/{}", Access::token, &Api::delete_key},
     {"GET", "/v1/volumes", Access::volumes, &Api::list_volumes},
-    {"POST", "/v1/volumes", Access::volumes, &Api::create_volume},
+    {"POST", "/v1/volumes", Access::volumes, &Api::create_volume, Input::body},
     {"GET", "/v1/volumes/{}", Access::volumes, &Api::show_volume},
-    {"DELETE", "/v1/volumes/{}", Access::volumes, &Api::delete_volume},
-    {"POST", "/v1/volumes/{}/resize", Access::volumes, &Api::resize_volume},
-    {"POST", "/v1/volumes/{}/rename", Access::volumes, &Api::rename_volume},
-    {"POST", "/v1/volumes/{}/rollback", Access::volumes, &Api::roll_back_volume},
+    {"DELETE", "/v1/volumes/{}", Access::volumes, &Api::delete_volume, Input::query},
+    {"POST", "/v1/volumes/{}/resize", Access::volumes, &Api::resize_volume, Input::body},
+    {"POST", "/v1/volumes/{}/rename", Access::volumes, &Api::rename_volume, Input::body},
+    {"POST", "/v1/volumes/{}/rollback", Access::volumes, &Api::roll_back_volume, Input::body},
     {"POST", "/v1/volumes/{}/accept-loss", Access::volumes, &Api::accept_loss_of_volume},
-    {"POST", "/v1/volumes/{}/limit", Access::volumes, &Api::limit_volume},
+    {"POST", "/v1/volumes/{}/limit", Access::volumes, &Api::limit_volume, Input::body},
     {"GET", "/v1/activity/volumes", Access::volumes, &Api::volume_activity},
     {"GET", "/v1/snapshots", Access::volumes, &Api::list_snapshots},
-    {"POST", "/v1/snapshots", Access::volumes, &Api::create_snapshots},
+    {"POST", "/v1/snapshots", Access::volumes, &Api::create_snapshots, Input::body},
     {"DELETE", "/v1/snapshots/{}", Access::volumes, &Api::delete_snapshot},
     {"GET", "/v1/targets", Access::volumes, &Api::list_targets},
-    {"POST", "/v1/targets", Access::volumes, &Api::create_target},
+    {"POST", "/v1/targets", Access::volumes, &Api::create_target, Input::body},
+    {"GET", "/v1/targets/{}", Access::volumes, &Api::show_target},
     {"DELETE", "/v1/targets/{}", Access::volumes, &Api::delete_target},
-    {"POST", "/v1/targets/{}/attach", Access::volumes, &Api::attach_volume},
-    {"POST", "/v1/targets/{}/detach", Access::volumes, &Api::detach_volume},
-    {"POST", "/v1/targets/{}/admit", Access::volumes, &Api::admit_host},
-    {"POST", "/v1/targets/{}/expel", Access::volumes, &Api::expel_host},
+    {"POST", "/v1/targets/{}/attach", Access::volumes, &Api::attach_volume, Input::body},
+    {"POST", "/v1/targets/{}/detach", Access::volumes, &Api::detach_volume, Input::body},
+    {"POST", "/v1/targets/{}/admit", Access::volumes, &Api::admit_host, Input::body},
+    {"POST", "/v1/targets/{}/expel", Access::volumes, &Api::expel_host, Input::body},
     {"GET", "/v1/gateways", Access::volumes, &Api::list_gateways},
     {"DELETE", "/v1/gateways/{}", Access::volumes, &Api::delete_gateway},
 };
@@ -81,6 +85,24 @@ std::optional<std::string_view> match(std::string_view pattern, std::string_view
   return argument;
 }
 
+Result<void> check_input(const Request& request, Input input) {
+  if (input != Input::query && !request.query.empty()) {
+    return Error(Errc::invalid_argument, "this path accepts no query parameters");
+  }
+  if (input != Input::body && !parse_body(request, {}))
+    return Error(Errc::invalid_argument, "this path accepts no body");
+  return {};
+}
+
+Result<uint64_t> typed_member(const nlohmann::json& body, const char* name, uint64_t missing,
+                              Result<uint64_t> (*parse)(std::string_view)) {
+  const auto found = body.find(name);
+  if (found == body.end() || !found->is_string()) return number_member(body, name, missing);
+  auto value = parse(found->get_ref<const std::string&>());
+  if (!value) return std::move(value).error().with_context(fmt::format("'{}'", name));
+  return value;
+}
+
 }  // namespace
 
 bool Api::authorized(const Request& request) const {
@@ -92,6 +114,24 @@ bool Api::authorized(const Request& request) const {
 object::CallContext Api::call_context() const { return {.deadline = context_.clock.now() + kCallTime, .cancel = {}}; }
 
 client::CallContext Api::volume_context() const { return {.deadline = context_.clock.now() + kCallTime, .cancel = {}}; }
+
+Task<Response> Api::serve(const Route* route, const Request* request, std::string_view argument) {
+  if (request->method != "GET") {
+    if (const auto understood = check_input(*request, route->input); !understood)
+      co_return error_response(understood.error());
+  }
+  if (route->access == Access::volumes) {
+    const bool forwards = context_.forwarder != nullptr && context_.forwarder->forwards();
+    if (forwards && !request->forwarded) co_return co_await forward(request);
+    if (const auto& known = context_.node.volumes().known(); !known) co_return error_response(known.error());
+  }
+  // "vol@snap" may come as "vol%40snap".
+  const auto decoded = s3::uri_decode(argument, false);
+  if (!decoded)
+    co_return error_response(Error(Errc::invalid_argument, "the path contains a malformed percent-encoding"));
+  const Call call{*request, *decoded};
+  co_return co_await (this->*route->handler)(call);
+}
 
 Task<Response> Api::handle(Request request) {
   // HEAD is GET without the body, which the HTTP layer leaves out.
@@ -110,17 +150,9 @@ Task<Response> Api::handle(Request request) {
                                      "the admin token is missing or wrong: send 'Authorization: Bearer TOKEN'; the "
                                      "token is in the file admin_token in the data directory"));
     }
-    if (route.access == Access::volumes) {
-      const bool forwards = context_.forwarder != nullptr && context_.forwarder->forwards();
-      if (forwards && !request.forwarded) co_return co_await forward(&request);
-      if (const auto& known = context_.node.volumes().known(); !known) co_return error_response(known.error());
-    }
-    // "vol@snap" may come as "vol%40snap".
-    const auto decoded = s3::uri_decode(*argument, false);
-    if (!decoded)
-      co_return error_response(Error(Errc::invalid_argument, "the path contains a malformed percent-encoding"));
-    const Call call{request, *decoded};
-    co_return co_await (this->*route.handler)(call);
+    Response response = co_await serve(&route, &request, *argument);
+    if (request.method != "GET" && !request.forwarded) LOG(info, "admin: {}", describe_change(request, response));
+    co_return response;
   }
   // Who has no token learns nothing about which paths exist.
   if (request.path.starts_with("/v1/") && !authorized(request)) {
@@ -170,6 +202,14 @@ Result<uint64_t> number_member(const nlohmann::json& body, const char* name, uin
     return Error(Errc::invalid_argument, fmt::format("'{}' must be a non-negative integer", name));
   }
   return found->get<uint64_t>();
+}
+
+Result<uint64_t> size_member(const nlohmann::json& body, const char* name, uint64_t missing) {
+  return typed_member(body, name, missing, &parse_size);
+}
+
+Result<uint64_t> rate_member(const nlohmann::json& body, const char* name, uint64_t missing) {
+  return typed_member(body, name, missing, &parse_rate);
 }
 
 Result<bool> flag_member(const nlohmann::json& body, const char* name) {

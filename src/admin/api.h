@@ -1,4 +1,4 @@
-// The admin API, version 1: what each path does. docs/admin-api.md describes it for those who call it.
+// The admin API, version 1: what each path does. docs/reference/admin-api.md describes it for those who call it.
 //
 // One instance per node, on the reactor that has the admin listener.
 #pragma once
@@ -44,6 +44,8 @@ class Api {
   bool authorized(const Request& request) const;
   object::CallContext call_context() const;
   client::CallContext volume_context() const;
+  // An authorized request.
+  Task<Response> serve(const Route* route, const Request* request, std::string_view argument);
   Task<Response> forward(const Request* request);
 
   Task<Response> healthz(const Call& call);
@@ -91,6 +93,7 @@ class Api {
   Task<Response> delete_snapshot(const Call& call);
   Task<Response> list_targets(const Call& call);
   Task<Response> create_target(const Call& call);
+  Task<Response> show_target(const Call& call);
   Task<Response> delete_target(const Call& call);
   Task<Response> attach_volume(const Call& call);
   Task<Response> detach_volume(const Call& call);

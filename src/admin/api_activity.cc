@@ -9,6 +9,21 @@ namespace cairn::admin {
 
 using nlohmann::json;
 
+namespace {
+
+// What the body doesn't name stays, but a burst goes with its rate. An empty body removes all limits.
+Result<block::Limits> change_limits(block::Limits limits, const json& body) {
+  if (body.empty()) return block::Limits{};
+  TRY(limits.iops, number_member(body, "iops", limits.iops));
+  TRY(limits.burst_iops, number_member(body, "burst_iops", limits.iops == 0 ? 0 : limits.burst_iops));
+  TRY(limits.bytes_per_second, rate_member(body, "bytes_per_second", limits.bytes_per_second));
+  const uint64_t burst = limits.bytes_per_second == 0 ? 0 : limits.burst_bytes_per_second;
+  TRY(limits.burst_bytes_per_second, rate_member(body, "burst_bytes_per_second", burst));
+  return limits;
+}
+
+}  // namespace
+
 json describe(const block::Limits& limits) {
   return {{"iops", limits.iops},
           {"burst_iops", limits.burst_iops},
@@ -44,9 +59,9 @@ Task<Response> Api::volume_activity(const Call& call) {
   json list = json::array();
   for (const auto& [name, volume] : catalog.volumes) {
     if (!only->empty() && name != *only) continue;
-    const auto at = activities.find(volume.id);
-    if (at == activities.end() && only->empty()) continue;
-    json one = describe(at == activities.end() ? block::Activity{} : at->second);
+    const auto at = activities.volumes.find(volume.id);
+    if (at == activities.volumes.end() && only->empty()) continue;
+    json one = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
     one["name"] = name;
     list.push_back(std::move(one));
   }
@@ -56,17 +71,14 @@ Task<Response> Api::volume_activity(const Call& call) {
 Task<Response> Api::limit_volume(const Call& call) {
   const auto body = parse_body(call.request, {"iops", "burst_iops", "bytes_per_second", "burst_bytes_per_second"});
   if (!body) co_return error_response(body.error());
-  block::Limits limits;
-  for (const auto& [name, value] : {std::pair("iops", &limits.iops),
-                                    {"burst_iops", &limits.burst_iops},
-                                    {"bytes_per_second", &limits.bytes_per_second},
-                                    {"burst_bytes_per_second", &limits.burst_bytes_per_second}}) {
-    const auto number = number_member(*body, name, 0);
-    if (!number) co_return error_response(number.error());
-    *value = *number;
-  }
   const std::string name(call.argument);
-  const auto limited = co_await context_.node.volumes().limit(name, limits, volume_context());
+  block::Limits limits;
+  const auto revise = [&](block::Limits before) {
+    auto changed = change_limits(before, *body);
+    limits = changed.value_or(before);
+    return changed;
+  };
+  const auto limited = co_await context_.node.volumes().limit(name, revise, volume_context());
   if (!limited) co_return error_response(limited.error());
   co_return json_response({{"name", name}, {"limits", describe(limits)}});
 }

@@ -66,10 +66,10 @@ json health_json(const cluster::Health& health) {
 }
 
 // The body's one member, a number from `least` to `most`.
-Result<uint64_t> sole_number(const Request& request, const char* name, uint64_t missing, uint64_t least,
-                             uint64_t most) {
+Result<uint64_t> sole_number(const Request& request, const char* name, uint64_t missing, uint64_t least, uint64_t most,
+                             decltype(&number_member) member = &number_member) {
   TRY(const json body, parse_body(request, {name}));
-  TRY(const uint64_t number, number_member(body, name, missing));
+  TRY(const uint64_t number, member(body, name, missing));
   if (number >= least && number <= most) return number;
   return Error(Errc::invalid_argument, fmt::format("'{}' must be from {} to {}", name, least, most));
 }
@@ -113,7 +113,7 @@ Task<Response> Api::restore_cluster(const Call& call) {
 }
 
 Task<Response> Api::limit_rebuild(const Call& call) {
-  const auto rate = sole_number(call.request, "bytes_per_second", 0, 0, kTiB);
+  const auto rate = sole_number(call.request, "bytes_per_second", 0, 0, kTiB, &rate_member);
   if (!rate) co_return error_response(rate.error());
   if (*rate != 0 && *rate < kMinRebuildRate) {
     co_return error_response(

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "admin/api.h"
 
@@ -17,6 +18,8 @@ enum class Access {
   volumes,  // the token; and there is no answer until it is known which volumes there are
 };
 
+enum class Input { none, body, query };
+
 // A routed request.
 struct Api::Call {
   const Request& request;
@@ -28,6 +31,8 @@ struct Api::Route {
   std::string_view path;  // may have "{}", which matches one segment
   Access access;
   Task<Response> (Api::*handler)(const Call& call);
+  // Of a route that changes something: what its handler reads. Anything else is refused rather than ignored.
+  Input input = Input::none;
 };
 
 inline Response json_response(const nlohmann::json& body, int status = 200) {
@@ -40,6 +45,9 @@ nlohmann::json to_json(const DeviceStatus& device);
 // What a target is called, and the numbers of a volume in it.
 nlohmann::json names_of(const block::TargetRecord& target);
 nlohmann::json numbers_of(uint32_t number);
+// Those that are connected to this target. `number`: of the volume in question, or 0.
+void add_sessions(nlohmann::json& list, const std::vector<block::HostSession>& sessions, std::string_view target,
+                  uint32_t number);
 
 // Longer ones are refused before anybody looks at them. NQNs and IQNs have at most 223.
 inline constexpr size_t kMaxNameBytes = 223;
@@ -50,6 +58,10 @@ Result<nlohmann::json> parse_body(const Request& request, std::initializer_list<
 Result<std::string> text_member(const nlohmann::json& body, const char* name, size_t limit);
 // A whole number from 0, or `missing`.
 Result<uint64_t> number_member(const nlohmann::json& body, const char* name, uint64_t missing);
+// The same, or a text such as "500MB".
+Result<uint64_t> size_member(const nlohmann::json& body, const char* name, uint64_t missing);
+// The same, or a text such as "200MB/s".
+Result<uint64_t> rate_member(const nlohmann::json& body, const char* name, uint64_t missing);
 // false when missing.
 Result<bool> flag_member(const nlohmann::json& body, const char* name);
 // "true"/"1" or absent for the one query parameter `name`; everything else is invalid_argument.

@@ -2,8 +2,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "admin/api_routes.h"
+#include "base/typed_text.h"
 #include "gateway/nvmf/dhchap.h"
 #include "gateway/nvmf/tls_key.h"
 
@@ -12,16 +14,49 @@ namespace cairn::admin {
 using nlohmann::json;
 
 json names_of(const block::TargetRecord& target) {
-  const block::Target named{.id = target.id, .name = target.name};
+  const block::Target named{.id = target.id, .name = target.name, .name_tag = target.name_tag};
   return {{"name", target.name}, {"nqn", named.nqn()}, {"iqn", named.iqn()}};
 }
 
-json numbers_of(uint32_t number) { return {{"number", number}, {"namespace", number}, {"lun", number - 1}}; }
+json numbers_of(uint32_t number) {
+  // From LUN 256 on, SCSI sets the bit for flat addressing, and Linux, libiscsi and QEMU count it as part of the
+  // number.
+  const uint32_t lun = number <= 256 ? number - 1 : 0x4000 | (number - 1);
+  return {{"number", number}, {"namespace", number}, {"lun", lun}};
+}
+
+void add_sessions(json& list, const std::vector<block::HostSession>& sessions, std::string_view target,
+                  uint32_t number) {
+  for (const block::HostSession& session : sessions) {
+    if (session.target != target) continue;
+    list.push_back({{"host", session.host},
+                    {"address", session.address},
+                    {"target", session.target},
+                    {"gateway", session.gateway}});
+    if (std::ranges::count(session.stale_numbers, number) > 0) list.back()["must_reconnect"] = true;
+  }
+}
 
 namespace {
 
 constexpr size_t kMinChapBytes = 12;
 constexpr size_t kMaxSecretBytes = 255;
+
+// Whoever restricts a target believes that its volumes are protected.
+json open_elsewhere(const block::TargetRecord& target, const block::Catalog& catalog) {
+  json list = json::array();
+  if (target.hosts.empty()) return list;
+  std::set<Id128> members;
+  for (const auto& [number, volume] : target.members) members.insert(volume);
+  for (const auto& [name, other] : catalog.targets) {
+    if (!other.hosts.empty()) continue;
+    for (const auto& [number, volume] : other.members) {
+      const block::VolumeRecord* record = members.contains(volume) ? catalog.find(volume) : nullptr;
+      if (record != nullptr) list.push_back({{"volume", record->name}, {"target", name}});
+    }
+  }
+  return list;
+}
 
 json target_json(const block::TargetRecord& target, const block::Catalog& catalog) {
   json volumes = json::array();
@@ -43,6 +78,7 @@ json target_json(const block::TargetRecord& target, const block::Catalog& catalo
   out["id"] = target.id.to_string();
   out["volumes"] = std::move(volumes);
   out["hosts"] = std::move(hosts);
+  if (json open = open_elsewhere(target, catalog); !open.empty()) out["open_elsewhere"] = std::move(open);
   return out;
 }
 
@@ -90,7 +126,44 @@ Result<void> check_tls_key(std::string_view host, std::string_view key) {
   return {};
 }
 
+// Also as the line of /etc/iscsi/initiatorname.iscsi.
+Result<std::string> host_member(const json& body) {
+  constexpr std::string_view kPrefix = "InitiatorName=";
+  TRY(const std::string text, text_member(body, "host", 2 * kMaxNameBytes));
+  std::string_view name = trim_blanks(text);
+  if (name.starts_with(kPrefix)) name.remove_prefix(kPrefix.size());
+  if (name.size() <= kMaxNameBytes) return std::string(name);
+  return Error(Errc::invalid_argument, fmt::format("'host' is longer than {} bytes", kMaxNameBytes));
+}
+
+// A secret that the request doesn't name stays; an empty one is removed.
+Result<block::HostEntry> change_host(block::HostEntry host, const json& body) {
+  for (const auto& [member, value] :
+       {std::pair("secret", &host.secret), {"target_secret", &host.target_secret}, {"tls_key", &host.tls_key}}) {
+    if (!body.contains(member)) continue;
+    TRY(*value, text_member(body, member, kMaxSecretBytes));
+    // These are base64, often pasted with their line end. A CHAP secret may contain anything.
+    if (host.name.starts_with("nqn.")) *value = std::string(trim_blanks(*value));
+  }
+  if (host.secret.empty() && !body.contains("target_secret")) host.target_secret.clear();
+  TRY(check_secrets(host.name, host.secret, host.target_secret));
+  TRY(check_tls_key(host.name, host.tls_key));
+  return host;
+}
+
 }  // namespace
+
+Task<Response> Api::show_target(const Call& call) {
+  const block::Activities activities = co_await context_.node.volumes().activity();
+  const block::Catalog& catalog = context_.node.volumes().catalog();
+  const auto target = catalog.targets.find(call.argument);
+  if (target == catalog.targets.end()) {
+    co_return error_response(Error(Errc::not_found, fmt::format("there is no target '{}'", call.argument)));
+  }
+  json answer = target_json(target->second, catalog);
+  add_sessions(answer["connected"] = json::array(), activities.sessions, call.argument, 0);
+  co_return json_response(answer);
+}
 
 Task<Response> Api::list_targets(const Call&) {
   const block::Catalog& catalog = context_.node.volumes().catalog();
@@ -143,30 +216,18 @@ Task<Response> Api::detach_volume(const Call& call) {
 Task<Response> Api::admit_host(const Call& call) {
   const auto body = parse_body(call.request, {"host", "secret", "target_secret", "tls_key"});
   if (!body) co_return error_response(body.error());
-  auto host = text_member(*body, "host", kMaxNameBytes);
+  const auto host = host_member(*body);
   if (!host) co_return error_response(host.error());
-  auto secret = text_member(*body, "secret", kMaxSecretBytes);
-  if (!secret) co_return error_response(secret.error());
-  auto target_secret = text_member(*body, "target_secret", kMaxSecretBytes);
-  if (!target_secret) co_return error_response(target_secret.error());
-  if (auto checked = check_secrets(*host, *secret, *target_secret); !checked) co_return error_response(checked.error());
-  auto tls_key = text_member(*body, "tls_key", kMaxSecretBytes);
-  if (!tls_key) co_return error_response(tls_key.error());
-  if (auto checked = check_tls_key(*host, *tls_key); !checked) co_return error_response(checked.error());
   block::VolumeManager& volumes = context_.node.volumes();
-  const auto admitted = co_await volumes.admit_host(std::string(call.argument),
-                                                    {.name = *std::move(host),
-                                                     .secret = *std::move(secret),
-                                                     .target_secret = *std::move(target_secret),
-                                                     .tls_key = *std::move(tls_key)},
-                                                    volume_context());
+  const auto revise = [&body](block::HostEntry before) { return change_host(std::move(before), *body); };
+  const auto admitted = co_await volumes.admit_host(std::string(call.argument), *host, revise, volume_context());
   co_return respond_with_target(admitted, volumes.catalog(), call.argument);
 }
 
 Task<Response> Api::expel_host(const Call& call) {
   const auto body = parse_body(call.request, {"host"});
   if (!body) co_return error_response(body.error());
-  const auto host = text_member(*body, "host", kMaxNameBytes);
+  const auto host = host_member(*body);
   if (!host) co_return error_response(host.error());
   block::VolumeManager& volumes = context_.node.volumes();
   const auto expelled = co_await volumes.expel_host(std::string(call.argument), *host, volume_context());

@@ -58,8 +58,8 @@ Result<block::VolumeManager::NewVolume> parse_new_volume(const Request& request)
   TRY(const json body, parse_body(request, {"name", "bytes", "block_bytes", "source", "target"}));
   block::VolumeManager::NewVolume wanted;
   TRY(wanted.name, text_member(body, "name", kMaxNameBytes));
-  TRY(wanted.bytes, number_member(body, "bytes", 0));
-  TRY(const uint64_t block_bytes, number_member(body, "block_bytes", wanted.block_bytes));
+  TRY(wanted.bytes, size_member(body, "bytes", 0));
+  TRY(const uint64_t block_bytes, size_member(body, "block_bytes", wanted.block_bytes));
   wanted.block_bytes = static_cast<uint32_t>(std::min<uint64_t>(block_bytes, UINT32_MAX));
   TRY(const std::string source, text_member(body, "source", kMaxNameBytes));
   if (!source.empty()) {
@@ -105,6 +105,19 @@ Result<json> find_volume(const block::VolumeManager& volumes, const std::string&
   return record_json(volume->second, volumes);
 }
 
+// Sizes that can't be right are left for the manager to refuse.
+uint64_t in_whole_blocks(uint64_t bytes, uint32_t block_bytes) {
+  if (block_bytes == 0 || bytes > block::kMaxVolumeBytes) return bytes;
+  return (bytes + block_bytes - 1) / block_bytes * block_bytes;
+}
+
+// The volume, and the size that was asked for if that was rounded up.
+Result<json> find_sized_volume(const block::VolumeManager& volumes, const std::string& name, uint64_t requested) {
+  TRY(json volume, find_volume(volumes, name));
+  if (requested != 0 && volume["bytes"] != requested) volume["requested_bytes"] = requested;
+  return volume;
+}
+
 Response respond(const Result<json>& found, int status = 200) {
   return found ? json_response(*found, status) : error_response(found.error());
 }
@@ -122,9 +135,11 @@ Task<Response> Api::create_volume(const Call& call) {
   auto wanted = parse_new_volume(call.request);
   if (!wanted) co_return error_response(wanted.error());
   const std::string name = wanted->name;
+  const uint64_t requested = wanted->bytes;
+  if (wanted->source_volume.empty()) wanted->bytes = in_whole_blocks(requested, wanted->block_bytes);
   const auto created = co_await context_.node.volumes().create(*std::move(wanted), volume_context());
   if (!created) co_return error_response(created.error());
-  co_return respond(find_volume(context_.node.volumes(), name), 201);
+  co_return respond(find_sized_volume(context_.node.volumes(), name, requested), 201);
 }
 
 Task<Response> Api::show_volume(const Call& call) {
@@ -136,8 +151,12 @@ Task<Response> Api::show_volume(const Call& call) {
   auto volume = find_volume(context_.node.volumes(), name);
   if (volume && mapped) (*volume)["mapped_bytes"] = *mapped;
   if (volume) {
-    const auto at = activities.find(catalog.volumes.find(name)->second.id);
-    (*volume)["activity"] = describe(at == activities.end() ? block::Activity{} : at->second);
+    const Id128 id = catalog.volumes.find(name)->second.id;
+    const auto at = activities.volumes.find(id);
+    (*volume)["activity"] = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
+    json& connected = (*volume)["connected"] = json::array();
+    for (const auto& [target, number] : catalog.places_of(id))
+      add_sessions(connected, activities.sessions, target, number);
   }
   co_return respond(volume);
 }
@@ -154,14 +173,17 @@ Task<Response> Api::delete_volume(const Call& call) {
 Task<Response> Api::resize_volume(const Call& call) {
   const auto body = parse_body(call.request, {"bytes", "shrink"});
   if (!body) co_return error_response(body.error());
-  const auto bytes = number_member(*body, "bytes", 0);
+  const auto bytes = size_member(*body, "bytes", 0);
   if (!bytes) co_return error_response(bytes.error());
   const auto shrink = flag_member(*body, "shrink");
   if (!shrink) co_return error_response(shrink.error());
   const std::string name(call.argument);
-  const auto resized = co_await context_.node.volumes().resize(name, *bytes, *shrink, volume_context());
+  const auto& all = context_.node.volumes().catalog().volumes;
+  const auto before = all.find(name);
+  const uint64_t rounded = before == all.end() ? *bytes : in_whole_blocks(*bytes, before->second.block_bytes);
+  const auto resized = co_await context_.node.volumes().resize(name, rounded, *shrink, volume_context());
   if (!resized) co_return error_response(resized.error());
-  co_return respond(find_volume(context_.node.volumes(), name));
+  co_return respond(find_sized_volume(context_.node.volumes(), name, *bytes));
 }
 
 Task<Response> Api::rename_volume(const Call& call) {

@@ -26,11 +26,11 @@ TEST_F(VolumeApiTest, AVolumeTellsWhereItIsServed) {
   EXPECT_GT(volume["created_unix_ns"], 0);
   volume.erase("id");
   volume.erase("created_unix_ns");
+  for (const char* name : {"nqn", "iqn"}) volume["targets"][0].erase(name);
   EXPECT_EQ(volume, json::parse(R"({"name": "vm", "bytes": 8388608, "block_bytes": 4096, "source": "", "snapshots": 0,
       "limits": {"iops": 0, "burst_iops": 0, "bytes_per_second": 0, "burst_bytes_per_second": 0},
       "may_have_lost": false,
-      "targets": [{"name": "default", "nqn": "nqn.2026-12.io.cairn:default", "iqn": "iqn.2026-12.io.cairn:default",
-                   "number": 2, "namespace": 2, "lun": 1}]})"));
+      "targets": [{"name": "default", "number": 2, "namespace": 2, "lun": 1}]})"));
   ASSERT_TRUE(world_.write("vm", 0, std::string(4096, 'a')));
   EXPECT_EQ(get("/v1/volumes/vm")["mapped_bytes"], 4 << 20);
   world_.client.set_missing({engine::GroupId(1)});
@@ -135,8 +135,11 @@ TEST_F(VolumeApiTest, TargetsNeverTellSecrets) {
   const auto text = call("GET", "/v1/targets").body;
   EXPECT_THAT(text, Not(HasSubstr("sesame")));
   json target = json::parse(text)["targets"][0];
-  target.erase("id");
-  EXPECT_EQ(target, json::parse(R"({"name": "db", "nqn": "nqn.2026-12.io.cairn:db", "iqn": "iqn.2026-12.io.cairn:db",
+  const std::string tag = target["id"].get<std::string>().substr(0, 12);
+  EXPECT_EQ(target["nqn"], "nqn.2026-12.io.cairn:" + tag + ":db");
+  EXPECT_EQ(target["iqn"], "iqn.2026-12.io.cairn:" + tag + ":db");
+  for (const char* name : {"id", "nqn", "iqn"}) target.erase(name);
+  EXPECT_EQ(target, json::parse(R"({"name": "db", "open_elsewhere": [{"volume": "vm", "target": "default"}],
       "volumes": [{"name": "vm", "number": 7, "namespace": 7, "lun": 6}],
       "hosts": [{"name": "iqn.host", "has_secret": true, "has_target_secret": false, "has_tls_key": false}]})"));
   EXPECT_EQ(world_.hosts[0]->targets().at("db")->find_host("iqn.host")->secret, "open sesame!");
@@ -186,6 +189,39 @@ TEST_F(VolumeApiTest, TlsKeysAreCheckedAndKept) {
   world_.stop();
   ASSERT_TRUE(world_.try_to_start());
   EXPECT_EQ(world_.hosts[0]->targets().at("default")->find_host("nqn.host")->tls_key, key);
+}
+
+TEST_F(VolumeApiTest, WhatAChangeDoesNotNameStays) {
+  ASSERT_TRUE(world_.create("vm", 1 << 20));
+  const auto limit = [&](const json& body) {
+    EXPECT_EQ(post("/v1/volumes/vm/limit", body), "200 ");
+    const json limits = get("/v1/volumes/vm")["limits"];
+    return json{limits["iops"], limits["burst_iops"], limits["bytes_per_second"]};
+  };
+  EXPECT_EQ(limit({{"bytes_per_second", "200MB/s"}}), (json{0, 0, 200'000'000}));
+  EXPECT_EQ(limit({{"iops", 100}, {"burst_iops", 200}}), (json{100, 200, 200'000'000}));
+  EXPECT_EQ(limit({{"iops", 150}}), (json{150, 200, 200'000'000}));
+  EXPECT_EQ(limit({{"iops", 0}}), (json{0, 0, 200'000'000}));
+
+  const auto admit = [&](const json& body) {
+    EXPECT_EQ(post("/v1/targets/default/admit", body), "200 ");
+    const auto& hosts = world_.hosts[0]->targets().at("default")->hosts;
+    return hosts.size() == 1 ? hosts[0].secret + "/" + hosts[0].target_secret : "several";
+  };
+  EXPECT_EQ(admit({{"host", "iqn.Host"}, {"secret", "open sesame!"}}), "open sesame!/");
+  EXPECT_EQ(admit({{"host", "InitiatorName=iqn.host\n"}, {"target_secret", "close sesame"}}),
+            "open sesame!/close sesame");
+  EXPECT_EQ(admit({{"host", "iqn.host"}, {"secret", ""}}), "/");
+}
+
+TEST_F(VolumeApiTest, NoPartOfAChangeIsIgnored) {
+  ASSERT_TRUE(world_.create("vm", 1 << 20));
+  EXPECT_EQ(outcome(call("DELETE", "/v1/volumes/vm?dry-run=true")), "400 invalid_argument");
+  EXPECT_EQ(outcome(call("DELETE", "/v1/volumes/vm", R"({"dry_run": true})")), "400 invalid_argument");
+  EXPECT_EQ(outcome(call("DELETE", "/v1/targets/default?dry-run=true")), "400 invalid_argument");
+  EXPECT_EQ(outcome(call("POST", "/v1/volumes?target=db", R"({"name": "x", "bytes": 512})")), "400 invalid_argument");
+  EXPECT_EQ(get("/v1/volumes")["volumes"].size(), 1U);
+  EXPECT_EQ(get("/v1/targets/default")["volumes"].size(), 1U);
 }
 
 TEST_F(VolumeApiTest, BadBodiesAreRefused) {

@@ -28,7 +28,9 @@ Task<void> HttpHandler::handle(http::Request& request, http::ResponseWriter& res
                .query = std::string(request.query()),
                .authorization = std::string(request.headers().value("Authorization")),
                .body = "",
-               .from_loopback = is_loopback(request.peer())};
+               .from_loopback = is_loopback(request.peer()),
+               .peer = std::string(request.peer()),
+               .user = std::string(request.headers().value("X-Cairn-User"))};
   if (request.has_body()) {
     auto body = co_await request.read_all(Api::kMaxBodyBytes);
     if (!body) {

@@ -16,6 +16,8 @@ struct Request {
   std::string body = "";
   bool from_loopback = false;
   bool forwarded = false;  // by another node, to the one that manages volumes
+  std::string peer = "";   // address
+  std::string user = "";   // as the client says, for the log; the token is what authenticates
 };
 
 struct Response {

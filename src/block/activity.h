@@ -7,9 +7,11 @@
 #include <cstdint>
 #include <map>
 #include <string_view>
+#include <vector>
 
 #include "base/id.h"
 #include "base/time.h"
+#include "block/host_session.h"
 
 namespace cairn::block {
 
@@ -43,7 +45,9 @@ struct Activity {
   Activity& operator+=(const Activity& other);
 };
 
-// Those that haven't been used aren't in it.
-using Activities = std::map<Id128, Activity>;
+struct Activities {
+  std::map<Id128, Activity> volumes;  // those that haven't been used aren't in it
+  std::vector<HostSession> sessions;  // at this moment
+};
 
 }  // namespace cairn::block

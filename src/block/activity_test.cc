@@ -13,7 +13,13 @@ namespace {
 using testing::HasSubstr;
 using testing::Not;
 
-Activities activity_of(BlockWorld& world) { return world.loop.run(&VolumeManager::activity, world.manager.get()); }
+VolumeManager::Revise<Limits> replace_with(Limits limits) {
+  return [limits](Limits) -> Result<Limits> { return limits; };
+}
+
+std::map<Id128, Activity> activity_of(BlockWorld& world) {
+  return world.loop.run(&VolumeManager::activity, world.manager.get()).volumes;
+}
 
 TEST(OperationCounts, SortsByDuration) {
   OperationCounts counts;
@@ -45,7 +51,7 @@ TEST(Activity, IsTheSumOfAllReactors) {
                      world.payload(std::string(512, 'x')), world.payload(std::string(512, 'y')), client::CallContext{});
   EXPECT_EQ(compared.code(), Errc::condition_failed);
 
-  const Activities all = activity_of(world);
+  const auto all = activity_of(world);
   ASSERT_EQ(all.size(), 1U);
   const Activity& used = all.at(world.volume("used")->info().id);
   EXPECT_EQ(used.of(Operation::write).operations(), 3U);
@@ -66,7 +72,7 @@ TEST(Activity, HasABoundedPageOfMetrics) {
   for (const char* name : {"new", "old"}) ASSERT_TRUE(world.write(name, 0, std::string(512, 'a')));
   const auto page = [&world](size_t most) {
     return world.loop.run(&expose, std::ref(static_cast<Loop&>(world.loop)), std::cref(world.manager->catalog()),
-                          activity_of(world), most);
+                          Activities{.volumes = activity_of(world), .sessions = {}}, most);
   };
   const std::string all = page(10);
   EXPECT_THAT(all, HasSubstr("volume_bytes_total{volume=\"old\",operation=\"write\"} 512\n"));
@@ -82,9 +88,10 @@ TEST(Activity, HasABoundedPageOfMetrics) {
 TEST(Activity, LimitsAreKeptAndCountForAllReactors) {
   BlockWorld world;
   ASSERT_TRUE(world.create("v", 1 << 20));
-  EXPECT_EQ(world.run(&VolumeManager::limit, std::string("v"), Limits{.iops = 1}).code(), Errc::invalid_argument);
-  EXPECT_EQ(world.run(&VolumeManager::limit, std::string("w"), Limits{.iops = 10}).code(), Errc::not_found);
-  ASSERT_TRUE(world.run(&VolumeManager::limit, std::string("v"), Limits{.iops = 10}));
+  EXPECT_EQ(world.run(&VolumeManager::limit, std::string("v"), replace_with({.iops = 1})).code(),
+            Errc::invalid_argument);
+  EXPECT_EQ(world.run(&VolumeManager::limit, std::string("w"), replace_with({.iops = 10})).code(), Errc::not_found);
+  ASSERT_TRUE(world.run(&VolumeManager::limit, std::string("v"), replace_with({.iops = 10})));
   world.stop();
   world.start();
   // At a limit of 10, 21 operations take two seconds, wherever they come from.
@@ -96,7 +103,7 @@ TEST(Activity, LimitsAreKeptAndCountForAllReactors) {
   }
   EXPECT_NEAR((world.loop.now() - begin).seconds(), 2, 0.06);
   EXPECT_GT(activity_of(world).at(world.volume("v")->info().id).waits, 10U);
-  ASSERT_TRUE(world.run(&VolumeManager::limit, std::string("v"), Limits{}));
+  ASSERT_TRUE(world.run(&VolumeManager::limit, std::string("v"), replace_with({})));
   for (int i = 0; i < 1000; ++i) ASSERT_TRUE(world.volume("v")->try_turn(1 << 20));
 }
 

@@ -4,11 +4,27 @@
 
 #include <algorithm>
 
+#include "block/target_names.h"
+
 namespace cairn::block {
 
 const HostEntry* Target::find_host(std::string_view host) const {
-  const auto at = std::ranges::find(hosts, host, &HostEntry::name);
+  // A list from an earlier release may have one name in two spellings.
+  auto at = std::ranges::find(hosts, host, &HostEntry::name);
+  if (at == hosts.end())
+    at = std::ranges::find_if(hosts, [host](const auto& one) { return is_same_name(one.name, host); });
   return at == hosts.end() ? nullptr : &*at;
+}
+
+std::string Target::nqn() const { return qualified_name("nqn", name_tag, name); }
+std::string Target::iqn() const { return qualified_name("iqn", name_tag, name); }
+
+bool Target::has_nqn(std::string_view nqn) const {
+  return nqn == this->nqn() || nqn == qualified_name("nqn", "", name);
+}
+
+bool Target::has_iqn(std::string_view iqn) const {
+  return is_same_name(this->iqn(), iqn) || is_same_name(qualified_name("iqn", "", name), iqn);
 }
 
 bool Target::needs_tls(std::string_view host) const {
@@ -29,7 +45,7 @@ bool Target::keeps(std::string_view host, Origin from, const Target& before) con
     const HostEntry* entry = target.find_host(host);
     return entry != nullptr && !entry->secret.empty();
   };
-  return admits(host, from) && (!has_secret(*this) || has_secret(before));
+  return id == before.id && admits(host, from) && (!has_secret(*this) || has_secret(before));
 }
 
 std::string Target::refusal(std::string_view host, Origin from) const {

@@ -1,8 +1,7 @@
 // Exports: which volumes are served under which names, and to whom; one reactor's view of it, always complete.
 //
-// A target is a set of volumes that hosts connect to as one: an NVMe subsystem nqn.2026-12.io.cairn:NAME with the
-// volumes' numbers as namespace identifiers, and an iSCSI target iqn.2026-12.io.cairn:NAME, where volume n is LUN n
-// - 1.
+// A target is a set of volumes that hosts connect to as one: an NVMe subsystem with the volumes' numbers as
+// namespace identifiers, and an iSCSI target, where volume n is LUN n - 1. target_names.h has their names.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +13,7 @@
 #include <vector>
 
 #include "base/id.h"
+#include "block/host_session.h"
 #include "block/origin.h"
 #include "block/paths.h"
 #include "block/volume.h"
@@ -35,6 +35,7 @@ struct Target {
   std::string name{};                                     // [a-z0-9.-], at most 64 characters
   std::map<uint32_t, std::shared_ptr<Volume>> volumes{};  // by number, from 1
   std::vector<HostEntry> hosts{};                         // empty: every host that is trusted
+  std::string name_tag{};
 
   // `host` as it calls itself. Foreign ones must have a secret, whatever the list says.
   bool admits(std::string_view host, Origin from) const;
@@ -47,8 +48,12 @@ struct Target {
   std::string refusal(std::string_view host, Origin from) const;
   // Null: not in the list.
   const HostEntry* find_host(std::string_view host) const;
-  std::string nqn() const { return "nqn.2026-12.io.cairn:" + name; }
-  std::string iqn() const { return "iqn.2026-12.io.cairn:" + name; }
+  // What it announces.
+  std::string nqn() const;
+  std::string iqn() const;
+  // That name, or the short one.
+  bool has_nqn(std::string_view nqn) const;
+  bool has_iqn(std::string_view iqn) const;
 };
 
 class Exports {
@@ -70,6 +75,8 @@ class Exports {
     // To the hosts that are named. `volume` is its id.
     virtual void reservation_changed(Id128 volume, const std::vector<ReservationNotice>& notices) = 0;
     virtual void paths_changed() = 0;
+    // A gateway adds the hosts that are connected to it.
+    virtual void list_sessions(std::vector<HostSession>& /*sessions*/) const {}
   };
   // Until removed; the listener outlives that.
   virtual void add(Listener& listener) = 0;

@@ -1,5 +1,5 @@
-// What gateways in processes of their own and the node that keeps the volumes' catalog say to each other. docs/srpc.md
-// has the frame around it; texts and bytes are those of gateway_wire.h.
+// What gateways in processes of their own and the node that keeps the volumes' catalog say to each other.
+// docs/srpc/wire-format.md has the frame around it; texts and bytes are those of gateway_wire.h.
 //
 //   method           request: struct | data          reply: struct      | data
 //   gateway_number   id                              number             | the cluster map

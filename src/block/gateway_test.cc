@@ -166,7 +166,7 @@ TEST_F(GatewayTest, ServesWhatTheNodeHasAndHearsOfChanges) {
   ASSERT_TRUE(world.run(&VolumeManager::remove, std::string("old"), true));
   EXPECT_EQ(gateway.host.find(id), nullptr);
   Activities activities = world.loop.run(&VolumeManager::activity, world.manager.get());
-  EXPECT_EQ(activities[world.manager->catalog().volumes.at("v").id].of(Operation::write).operations(), 2u);
+  EXPECT_EQ(activities.volumes[world.manager->catalog().volumes.at("v").id].of(Operation::write).operations(), 2u);
 }
 
 TEST_F(GatewayTest, AllHaveTheSamePathsAndEachGroupHasOneThatIsBest) {

@@ -223,7 +223,7 @@ Result<VolumeReservation> decode_reservation(std::string_view bytes) {
 
 std::string encode_activities(const Activities& activities) {
   proto::Activities out;
-  for (const auto& [volume, activity] : activities) {
+  for (const auto& [volume, activity] : activities.volumes) {
     proto::Activity& one = *out.add_activities();
     one.set_volume(id_bytes(volume));
     one.set_waits(activity.waits);
@@ -235,6 +235,14 @@ std::string encode_activities(const Activities& activities) {
       of.set_bytes(counts.bytes);
       of.set_errors(counts.errors);
     }
+  }
+  for (const HostSession& session : activities.sessions) {
+    proto::HostSession& one = *out.add_sessions();
+    one.set_target(session.target);
+    one.set_host(session.host);
+    one.set_address(session.address);
+    one.set_gateway(session.gateway);
+    one.mutable_stale_numbers()->Add(session.stale_numbers.begin(), session.stale_numbers.end());
   }
   return out.SerializeAsString();
 }
@@ -254,7 +262,14 @@ Result<void> decode_activities(std::string_view bytes, Activities& to) {
       counts.bytes = of.bytes();
       counts.errors = of.errors();
     }
-    to[volume] += activity;
+    to.volumes[volume] += activity;
+  }
+  for (const proto::HostSession& one : in.sessions()) {
+    to.sessions.push_back({one.target(),
+                           one.host(),
+                           one.address(),
+                           static_cast<uint16_t>(one.gateway()),
+                           {one.stale_numbers().begin(), one.stale_numbers().end()}});
   }
   return {};
 }

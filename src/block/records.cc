@@ -138,6 +138,12 @@ std::string TargetRecord::encode() const {
     host.set_target_secret(entry.target_secret);
     host.set_tls_key(entry.tls_key);
   }
+  out.set_name_tag(name_tag);
+  for (const RetiredNumber& one : retired) {
+    proto::Member& member = *out.add_retired();
+    member.set_number(one.number);
+    member.set_volume(id_bytes(one.volume));
+  }
   return seal(RecordType::target, out);
 }
 
@@ -153,6 +159,11 @@ Result<TargetRecord> TargetRecord::decode(std::string_view bytes) {
   }
   for (const proto::Host& host : in.hosts()) {
     out.hosts.push_back({host.name(), host.secret(), host.target_secret(), host.tls_key()});
+  }
+  out.name_tag = in.name_tag();
+  for (const proto::Member& member : in.retired()) {
+    TRY(const Id128 volume, parse_id(member.volume(), kWhat));
+    out.retired.push_back({member.number(), volume});
   }
   return out;
 }

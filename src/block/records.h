@@ -70,11 +70,21 @@ struct LayerRecord {
   static Result<LayerRecord> decode(std::string_view bytes);
 };
 
+// A number that a volume had in a target: see member_numbers.h.
+struct RetiredNumber {
+  uint32_t number = 0;
+  Id128 volume{};
+
+  bool operator==(const RetiredNumber&) const = default;
+};
+
 struct TargetRecord {
   Id128 id{};
   std::string name{};
   std::map<uint32_t, Id128> members{};  // volumes by number, from 1
   std::vector<HostEntry> hosts{};
+  std::string name_tag{};                // see target_names.h
+  std::vector<RetiredNumber> retired{};  // oldest first; none of them is a member's
 
   bool operator==(const TargetRecord&) const = default;
   std::string key() const { return "vt/" + name; }

@@ -4,7 +4,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/typed_text.h"
 #include "block/mapped_chunks.h"
+#include "block/member_numbers.h"
+#include "block/target_names.h"
 #include "block/volume_manager.h"
 
 namespace cairn::block {
@@ -13,7 +16,6 @@ namespace {
 constexpr size_t kMaxName = 64;
 // Each lengthens the way to what was written before them all.
 constexpr size_t kMaxLayers = 1000;
-constexpr size_t kMaxMembers = 1024;
 
 Result<void> check_name(std::string_view what, std::string_view name) {
   const auto fits = [](char c) {
@@ -83,24 +85,10 @@ Result<LayerId> add_layer(CatalogEdit& edit, uint64_t family, uint32_t parent) {
   return id;
 }
 
-Result<void> add_member(CatalogEdit& edit, const std::string& name, Id128 volume, uint32_t number) {
+Result<void> add_member(CatalogEdit& edit, const std::string& name, Id128 volume, uint32_t number,
+                        const std::set<uint32_t>& stale) {
   TRY(TargetRecord target, find_target(edit.next(), name));
-  for (const auto& [taken, member] : target.members) {
-    if (member == volume) {
-      return Error(Errc::already_exists,
-                   fmt::format("the volume is already attached to target '{}', as namespace {}", name, taken));
-    }
-  }
-  if (number == 0) {
-    number = 1;
-    while (target.members.contains(number)) ++number;
-  }
-  if (number > kMaxMembers) {
-    return Error(Errc::invalid_argument, fmt::format("the namespace number must be from 1 to {}", kMaxMembers));
-  }
-  if (!target.members.emplace(number, volume).second) {
-    return Error(Errc::already_exists, fmt::format("namespace {} of target '{}' is already in use", number, name));
-  }
+  TRY(attach_member(target, volume, number, stale));
   edit.put(std::move(target));
   return {};
 }
@@ -110,18 +98,30 @@ Result<void> add_target(CatalogEdit& edit, Id128 id, const std::string& name) {
   if (edit.next().targets.contains(name)) {
     return Error(Errc::already_exists, fmt::format("target '{}' already exists", name));
   }
-  edit.put(TargetRecord{.id = id, .name = name});
+  edit.put(TargetRecord{.id = id, .name = name, .name_tag = name_tag_of(id)});
   return {};
 }
 
 }  // namespace
 
+Task<std::set<uint32_t>> VolumeManager::stale_numbers(std::string target) {
+  std::set<uint32_t> stale;
+  const auto found = catalog_.targets.find(target);
+  if (found == catalog_.targets.end() || !may_reuse_numbers(found->second)) co_return stale;
+  const Activities activities = co_await activity();
+  for (const HostSession& session : activities.sessions) {
+    if (session.target == target) stale.insert(session.stale_numbers.begin(), session.stale_numbers.end());
+  }
+  co_return stale;
+}
+
 Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) {
+  const std::set<uint32_t> stale = co_await stale_numbers(wanted.target.value_or(""));
   const Id128 id = Id128::random(context_.loop.rng());
   const Id128 target_id = Id128::random(context_.loop.rng());
   const uint64_t family = context_.loop.rng().next() & kMaxFamily;
   const int64_t now = context_.wall.unix_ns();
-  return change(
+  co_return co_await change(
       [=, wanted = std::move(wanted)](CatalogEdit& edit) -> Result<void> {
         TRY(check_name("volume", wanted.name));
         if (edit.next().volumes.contains(wanted.name)) {
@@ -150,7 +150,7 @@ Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) 
         edit.put(std::move(volume));
         if (!wanted.target) return {};
         if (!edit.next().targets.contains(*wanted.target)) TRY(add_target(edit, target_id, *wanted.target));
-        return add_member(edit, *wanted.target, id, 0);
+        return add_member(edit, *wanted.target, id, 0, stale);
       },
       context);
 }
@@ -247,12 +247,12 @@ Task<Result<void>> VolumeManager::rename(std::string name, std::string to, CallC
       context);
 }
 
-Task<Result<void>> VolumeManager::limit(std::string name, Limits limits, CallContext context) {
+Task<Result<void>> VolumeManager::limit(std::string name, Revise<Limits> revise, CallContext context) {
   return change(
-      [name = std::move(name), limits](CatalogEdit& edit) -> Result<void> {
-        TRY(check(limits));
+      [name = std::move(name), revise = std::move(revise)](CatalogEdit& edit) -> Result<void> {
         TRY(VolumeRecord volume, find_volume(edit.next(), name));
-        volume.limits = limits;
+        TRY(volume.limits, revise(volume.limits));
+        TRY(check(volume.limits));
         edit.put(std::move(volume));
         return {};
       },
@@ -273,7 +273,7 @@ Task<Result<void>> VolumeManager::remove(std::string name, bool with_snapshots, 
         for (const SnapshotRecord* snapshot : snapshots) edit.erase(*snapshot);
         for (const auto& [target_name, number] : edit.next().places_of(id)) {
           TRY(TargetRecord target, find_target(edit.next(), target_name));
-          target.members.erase(number);
+          detach_member(target, id);
           edit.put(std::move(target));
         }
         if (const auto at = edit.next().reservations.find(id); at != edit.next().reservations.end()) {
@@ -376,10 +376,11 @@ Task<Result<void>> VolumeManager::remove_target(std::string name, CallContext co
 }
 
 Task<Result<void>> VolumeManager::attach(std::string target, std::string volume, uint32_t number, CallContext context) {
-  return change(
+  const std::set<uint32_t> stale = co_await stale_numbers(target);
+  co_return co_await change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(const VolumeRecord member, find_volume(edit.next(), volume));
-        return add_member(edit, target, member.id, number);
+        return add_member(edit, target, member.id, number, stale);
       },
       context);
 }
@@ -389,7 +390,7 @@ Task<Result<void>> VolumeManager::detach(std::string target, std::string volume,
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(TargetRecord from, find_target(edit.next(), target));
         TRY(const VolumeRecord member, find_volume(edit.next(), volume));
-        if (std::erase_if(from.members, [&](const auto& item) { return item.second == member.id; }) == 0) {
+        if (!detach_member(from, member.id)) {
           return Error(Errc::not_found, fmt::format("volume '{1}' is not attached to target '{0}'", target, volume));
         }
         edit.put(std::move(from));
@@ -398,20 +399,26 @@ Task<Result<void>> VolumeManager::detach(std::string target, std::string volume,
       context);
 }
 
-Task<Result<void>> VolumeManager::admit_host(std::string target, HostEntry host, CallContext context) {
+Task<Result<void>> VolumeManager::admit_host(std::string target, std::string name, Revise<HostEntry> revise,
+                                             CallContext context) {
   return change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(TargetRecord of, find_target(edit.next(), target));
+        const auto known =
+            std::ranges::find_if(of.hosts, [&](const HostEntry& one) { return is_same_name(one.name, name); });
+        HostEntry before = known == of.hosts.end() ? HostEntry{} : *known;
+        before.name = name;
+        TRY(const HostEntry host, revise(std::move(before)));
         const auto is_printable = [](char c) { return c > ' ' && c < 0x7f; };
         if (!std::ranges::all_of(host.name, is_printable)) {
           return Error(Errc::invalid_argument, "a host name must not contain spaces or special characters");
         }
-        if (!host.name.starts_with("nqn.") && !host.name.starts_with("iqn.") && !host.name.starts_with("eui.") &&
-            !host.name.starts_with("naa.")) {
+        const std::string kind = lower_case(host.name.substr(0, 4));
+        if (!host.name.starts_with("nqn.") && kind != "iqn." && kind != "eui." && kind != "naa.") {
           return Error(Errc::invalid_argument,
                        "the host name must be an NQN (/etc/nvme/hostnqn) or an IQN (/etc/iscsi/initiatorname.iscsi)");
         }
-        std::erase_if(of.hosts, [&](const HostEntry& entry) { return entry.name == host.name; });
+        std::erase_if(of.hosts, [&](const HostEntry& entry) { return is_same_name(entry.name, host.name); });
         of.hosts.push_back(host);
         edit.put(std::move(of));
         return {};
@@ -423,7 +430,7 @@ Task<Result<void>> VolumeManager::expel_host(std::string target, std::string hos
   return change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(TargetRecord of, find_target(edit.next(), target));
-        if (std::erase_if(of.hosts, [&](const HostEntry& entry) { return entry.name == host; }) == 0) {
+        if (std::erase_if(of.hosts, [&](const HostEntry& entry) { return is_same_name(entry.name, host); }) == 0) {
           return Error(Errc::not_found,
                        fmt::format("host '{1}' is not on the access list of target '{0}'", target, host));
         }

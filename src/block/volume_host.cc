@@ -91,7 +91,7 @@ void VolumeHost::set(const HostUpdate::OneVolume& volume) {
 }
 
 void VolumeHost::set(const TargetRecord& target) {
-  Target next{.id = target.id, .name = target.name, .hosts = target.hosts};
+  Target next{.id = target.id, .name = target.name, .hosts = target.hosts, .name_tag = target.name_tag};
   for (const auto& [number, id] : target.members) {
     if (const auto volume = volumes_.find(id); volume != volumes_.end()) next.volumes.emplace(number, volume->second);
   }
@@ -107,8 +107,9 @@ void VolumeHost::set(const Paths& paths) {
 
 Task<Result<void>> VolumeHost::add_activity(Activities* to) {
   for (const auto& [id, volume] : volumes_) {
-    if (const Activity* activity = volume->activity()) (*to)[id] += *activity;
+    if (const Activity* activity = volume->activity()) to->volumes[id] += *activity;
   }
+  for (const Listener* listener : listeners_) listener->list_sessions(to->sessions);
   co_return Result<void>{};
 }
 

@@ -305,6 +305,7 @@ Task<void> VolumeManager::remove_gateway(uint16_t number, const HostControl* hos
   if (found != gateways_.end()) {
     // What it has counted stays.
     (void)co_await found->second->add_activity(&past_activities_);
+    past_activities_.sessions.clear();
     gateways_.erase(found);
   }
   paths_.remove(number);

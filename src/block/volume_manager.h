@@ -114,8 +114,11 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   Task<Result<void>> remove(std::string name, bool with_snapshots, CallContext context);
   // What the volume has data for, its own and what it shares with snapshots and clones, in whole chunks.
   Task<Result<uint64_t>> mapped_bytes(std::string name, CallContext context);
-  // What all its users together may do from now on; replaces all limits that it had.
-  Task<Result<void>> limit(std::string name, Limits limits, CallContext context);
+  // Makes the new value of the one that the catalog has when it is this change's turn, so that no other change is lost.
+  template <typename T>
+  using Revise = std::function<Result<T>(T)>;
+  // What all its users together may do from now on.
+  Task<Result<void>> limit(std::string name, Revise<Limits> revise, CallContext context);
   // What has been done with each volume since the node started, on all reactors together.
   Task<Activities> activity();
   // The same for Prometheus: see volume_metrics.h.
@@ -138,7 +141,7 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   Task<Result<void>> attach(std::string target, std::string volume, uint32_t number, CallContext context);
   Task<Result<void>> detach(std::string target, std::string volume, CallContext context);
   // Adds the host or replaces what is known of it; and back. The first one closes the target to all others.
-  Task<Result<void>> admit_host(std::string target, HostEntry host, CallContext context);
+  Task<Result<void>> admit_host(std::string target, std::string name, Revise<HostEntry> revise, CallContext context);
   Task<Result<void>> expel_host(std::string target, std::string host, CallContext context);
 
   Task<Result<void>> reserve(Id128 volume, ReservationCommand command, CallContext context) override;
@@ -159,6 +162,8 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   Task<Result<void>> forget_gateway(uint16_t number, CallContext context);
 
  private:
+  // Of the hosts that are connected to the target, if that matters: see member_numbers.h.
+  Task<std::set<uint32_t>> stale_numbers(std::string target);
   Task<Result<void>> try_to_start(CallContext context);
   Task<void> start_later();
   static Task<Result<void>> wait_for_turn(Loop& loop, Semaphore* turns, CallContext context);

@@ -23,8 +23,8 @@ struct Used {
 std::vector<Used> used_volumes(const Catalog& catalog, const Activities& activities) {
   std::vector<Used> used;
   for (const auto& [name, volume] : catalog.volumes) {
-    const auto at = activities.find(volume.id);
-    if (at != activities.end()) used.push_back({name, volume.created_unix_ns, &at->second});
+    const auto at = activities.volumes.find(volume.id);
+    if (at != activities.volumes.end()) used.push_back({name, volume.created_unix_ns, &at->second});
   }
   std::ranges::sort(used, {}, [](const Used& one) { return std::tie(one.created_unix_ns, one.name); });
   return used;

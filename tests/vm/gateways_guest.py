@@ -5,10 +5,10 @@ import json
 import pathlib
 import time
 
-from initiator import arguments, ask_host, cairn, end_of, fio, run, sh, until
+from initiator import announced, arguments, ask_host, cairn, end_of, fio, run, sh, until
 
 ARGS = arguments(__doc__)
-SUBSYSTEM = "nqn.2026-12.io.cairn:default"
+SUBSYSTEM = announced("nqn")
 DISCOVERY = "nqn.2014-08.org.nvmexpress.discovery"
 NAMESPACES = 8
 PATHS = 4

@@ -3,6 +3,7 @@ host (volume_node.py)."""
 
 import argparse
 import contextlib
+import json
 import os
 import pathlib
 import re
@@ -34,6 +35,11 @@ def sh(command, check=True):
 
 def cairn(command):
     return sh(f"{os.environ['CAIRN_BIN']}/cairn {command}")
+
+
+def announced(kind):
+    """The default target's "nqn" or "iqn" in discovery. Hosts may also connect by its short name."""
+    return json.loads(cairn("--json target show default"))[kind]
 
 
 def ask_host(request):

@@ -4,11 +4,11 @@
 import pathlib
 import re
 
-from initiator import (arguments, ask_host, cairn, files_survive, node_is_killed, run, sh, size_of, snapshot_while_mounted, survives,
+from initiator import (announced, arguments, ask_host, cairn, files_survive, node_is_killed, run, sh, size_of, snapshot_while_mounted, survives,
                        until, verified_writes, writing)
 
 ARGS = arguments(__doc__)
-TARGET = "iqn.2026-12.io.cairn:default"
+TARGET = announced("iqn")
 MULTIPATH = "/dev/mapper/paths"
 
 

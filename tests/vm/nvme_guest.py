@@ -7,7 +7,7 @@ import pathlib
 import re
 import struct
 
-from initiator import (arguments, ask_host, cairn, end_of, files_survive, fio, node_is_killed, run, sh, size_of, snapshot_while_mounted,
+from initiator import (announced, arguments, ask_host, cairn, end_of, files_survive, fio, node_is_killed, run, sh, size_of, snapshot_while_mounted,
                        survives, until, verified_writes, writing)
 from over_rdma import over_rdma
 
@@ -42,7 +42,7 @@ class Connected:
 def discovery():
     records = nvme(f"discover -t tcp -a {ARGS.address} -s {ARGS.port}")["records"]
     places = {record["subnqn"]: (record["traddr"].strip(), record["trsvcid"].strip()) for record in records}
-    assert places.get(SUBSYSTEM) == (ARGS.address, ARGS.port), records
+    assert places.get(announced("nqn")) == (ARGS.address, ARGS.port), records
 
 
 def namespaces_in_ana_log():
@@ -85,7 +85,7 @@ def access():
     sh(command, check=False)
     assert "is not allowed, hostnqn" in sh("dmesg"), sh("dmesg | tail -5")
     records = nvme(f"discover -t tcp -a {ARGS.address} -s {ARGS.port}")["records"]
-    assert SUBSYSTEM not in [record["subnqn"] for record in records], records
+    assert announced("nqn") not in [record["subnqn"] for record in records], records
     cairn("target expel default nqn.2014-08.org.nvmexpress:uuid:somebody-else")
     sh(command)
     sh("nvme disconnect-all")

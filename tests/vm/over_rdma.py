@@ -84,7 +84,7 @@ def over_rdma():
         cairn(served, "volume create one 512MiB")
         at, other = (f"-t rdma -a {address} -s {port}" for address in ADDRESSES)
         records = json.loads(sh(f"nvme discover {at} -o json 2>/dev/null"))["records"]
-        assert [record["trtype"] for record in records if record["subnqn"] == SUBSYSTEM] == ["rdma"], records
+        assert [record["trtype"] for record in records if record["subnqn"].endswith(":default")] == ["rdma"], records
         first = connect(at, 2)
         disk = until(lambda: find_disk(1), "the disk")
         file_systems(served, disk)

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/typed_text.h"
 #include "gateway/iscsi/text.h"
 
 namespace cairn::iscsi {
@@ -134,7 +135,7 @@ Task<Result<void>> Connection::handle_login() {
   }
   if (answer.done && login_->target() != nullptr) {
     // Named first, so that of two that come at once at most one stays.
-    name_ = {login_->parameters().initiator_port(), login_->parameters().target};
+    name_ = {lower_case(login_->parameters().initiator_port()), login_->parameters().target};
     co_await server_.replace_sessions(*name_, this, receiving_);
     if (reason_) co_return Result<void>{};
   }

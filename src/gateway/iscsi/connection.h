@@ -27,6 +27,7 @@ class Connection {
   // Begins the end. The first reason counts.
   void end(CloseReason reason);
 
+  const std::string& peer() const { return peer_; }
   bool is_ending() const { return reason_.has_value(); }
 
   // Null until it has logged in.

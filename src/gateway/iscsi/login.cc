@@ -132,9 +132,10 @@ Login::Outcome Login::identify(const std::vector<KeyValue>& pairs, const LoginPd
   if (!name) return Failure{LoginStatus::missing_parameter, "TargetName is missing"};
   parameters_.target = *name;
   const auto& targets = exports_.targets();
-  const auto at = std::ranges::find_if(targets, [&](const auto& one) { return one.second->iqn() == *name; });
+  const auto at = std::ranges::find_if(targets, [&](const auto& one) { return one.second->has_iqn(*name); });
   if (at == targets.end()) return Failure{LoginStatus::not_found, fmt::format("there is no target {}", *name)};
   target_ = at->second;
+  named_target_ = std::exchange(parameters_.target, target_->iqn());
   if (!target_->admits(*initiator, parameters_.from)) {
     return Failure{LoginStatus::not_allowed, target_->refusal(*initiator, parameters_.from)};
   }
@@ -216,7 +217,7 @@ Login::Outcome Login::check_response(const std::vector<KeyValue>& pairs, std::st
     return Failure{LoginStatus::authentication_failed,
                    "the initiator requests mutual CHAP, but the host has no target secret configured"};
   }
-  append_text(text, "CHAP_N", target_->iqn());
+  append_text(text, "CHAP_N", named_target_);
   const auto proof = chap_response(digest_, static_cast<uint8_t>(*id), host_->target_secret, *challenge);
   append_text(text, "CHAP_R", hex_constant(proof));
   return std::nullopt;

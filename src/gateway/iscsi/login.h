@@ -87,6 +87,7 @@ class Login {
   uint16_t portal_group_;
   SessionParameters parameters_;
   std::shared_ptr<const block::Target> target_;
+  std::string named_target_;                // as the initiator calls it, which it expects as our name in mutual CHAP
   const block::HostEntry* host_ = nullptr;  // of target_
   std::optional<LoginPdu> request_;         // the last one
   bool identified_ = false;

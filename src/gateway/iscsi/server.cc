@@ -115,6 +115,15 @@ void Server::paths_changed() {
   paths_ = context_.exports.paths();
 }
 
+void Server::list_sessions(std::vector<block::HostSession>& sessions) const {
+  for (Connection* one : connections_) {
+    Session* session = one->session();
+    if (session == nullptr || session->nexus() == nullptr || one->is_ending()) continue;
+    sessions.push_back({session->nexus()->target().name, session->agreed().initiator, one->peer(),
+                        options_.portal_group, session->nexus()->stale_numbers()});
+  }
+}
+
 Task<void> Server::stop(Duration grace) {
   stopping_ = true;
   accept_.cancel();

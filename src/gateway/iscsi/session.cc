@@ -327,10 +327,10 @@ Result<void> Session::answer_text(const std::string& request) {
 std::string Session::targets(std::string_view which) const {
   std::string answer;
   for (const auto& [name, target] : context_.server.context_.exports.targets()) {
-    const bool asked = agreed_.discovery ? which == "All" || which == target->iqn()
-                                         : target->iqn() == (which.empty() ? std::string_view(agreed_.target) : which);
+    const bool asked = agreed_.discovery ? which == "All" || target->has_iqn(which)
+                                         : target->has_iqn(which.empty() ? std::string_view(agreed_.target) : which);
     if (!asked || !target->admits(agreed_.initiator, agreed_.from)) continue;
-    append_text(answer, "TargetName", target->iqn());
+    append_text(answer, "TargetName", target->has_iqn(which) ? std::string(which) : target->iqn());
     const uint16_t own = context_.server.options_.portal_group;
     if (!context_.address.empty()) append_text(answer, "TargetAddress", fmt::format("{},{}", context_.address, own));
     const auto is_local = [](const std::string& text) {

@@ -84,7 +84,7 @@ TEST_F(AdminCommands, NamespacesTellWhichSizesAreGood) {
     EXPECT_EQ(bytes_at(66), 4096U);                                 // NPWA
     EXPECT_EQ(bytes_at(68), 4096U);                                 // NPDG
     EXPECT_EQ(bytes_at(70), 4096U);                                 // NPDA
-    EXPECT_EQ(bytes_at(72), 65536U);                                // NOWS, on purpose: docs/conformance.md
+    EXPECT_EQ(bytes_at(72), 65536U);                                // NOWS, on purpose: docs/reference/conformance.md
   }
 }
 
@@ -103,6 +103,43 @@ TEST_F(AdminCommands, UnknownThingsAreRefused) {
   EXPECT_EQ(rig.call(*queues.admin, property_set(0x1c, 1)).status, status::invalid_field.code());
   EXPECT_EQ(rig.call(*queues.admin, admin_command(Admin::identify, 1), {.wanted = 512}).status,
             status::invalid_sgl_length.code());
+}
+
+TEST_F(AdminCommands, InvalidNamespacesAreRefusedAndInactiveOnesAreEmpty) {
+  for (const uint8_t structure : {uint8_t{0x00}, uint8_t{0x05}, uint8_t{0x08}}) {
+    for (const uint32_t nsid : {0U, kHighestNamespace + 1, kAllNamespaces}) {
+      EXPECT_EQ(identify(structure, nsid).status, status::invalid_namespace.code()) << nsid;
+    }
+    EXPECT_EQ(identify(structure, kHighestNamespace).data, Bytes(4096));
+  }
+}
+
+TEST_F(AdminCommands, FeaturesReadAsTheyWereSet) {
+  const auto admin = rig.host();
+  const auto controller =
+      static_cast<uint16_t>(rig.run(&TestHost::connect_and_enable, admin.get(), std::string(Rig::kNqn)).result);
+  const auto ask = [&](uint8_t opcode, uint8_t feature, uint32_t value) {
+    return rig.call(*admin, admin_command(opcode, feature, 0, value)).result;
+  };
+  EXPECT_EQ(ask(Admin::set_features, Feature::queue_count, 0x00030003), 0x00030003U);
+  EXPECT_EQ(ask(Admin::get_features, Feature::queue_count, 0), 0x00030003U);
+  EXPECT_EQ(ask(Admin::set_features, Feature::queue_count, 0x00070007), 0x00030003U);
+  EXPECT_NE(rig.run(&TestHost::connect, rig.host().get(), std::string(Rig::kNqn), uint16_t{5}, controller).status, 0);
+  ask(Admin::set_features, Feature::temperature_threshold, 350);
+  ask(Admin::set_features, Feature::temperature_threshold, 0x100000 | 270);
+  EXPECT_EQ(ask(Admin::get_features, Feature::temperature_threshold, 0), 350U);
+}
+
+TEST_F(AdminCommands, TheListsOfLogPagesAndFeaturesAreTrue) {
+  const Bytes logs = log_page(*queues.admin, LogPage::supported, 1024).data;
+  const Bytes features = log_page(*queues.admin, LogPage::feature_effects, 1024).data;
+  ASSERT_EQ(logs.size() + features.size(), 2048U);
+  for (uint32_t id = 0; id < 256; ++id) {
+    const auto listed = [id](const Bytes& page) { return (read_at<Le32>(page, size_t{4} * id) & 1) != 0; };
+    EXPECT_EQ(listed(logs), log_page(*queues.admin, static_cast<uint8_t>(id), 64).status == 0) << id;
+    const auto got = rig.call(*queues.admin, admin_command(Admin::get_features, id, 1), {.wanted = 4096});
+    EXPECT_EQ(listed(features), got.status == 0) << id;
+  }
 }
 
 TEST_F(AdminCommands, NamespacesThatChangeAreTold) {

@@ -96,7 +96,8 @@ struct Nvm {
   static constexpr uint8_t reservation_report = 0x0e;
   static constexpr uint8_t reservation_acquire = 0x11;
   static constexpr uint8_t reservation_release = 0x15;
-  // Our own (docs/conformance.md). From the stripe that has block SLBA on, a bit for each: this queue's reactor has it.
+  // Our own (docs/reference/conformance.md). From the stripe that has block SLBA on, a bit for each: this queue's
+  // reactor has it.
   static constexpr uint8_t near_stripes = 0x82;
   static constexpr uint32_t kNearStripesBytes = 512;
 };

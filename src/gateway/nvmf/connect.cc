@@ -27,9 +27,10 @@ std::optional<std::string> read_nqn(const char (&field)[256]) {
   return std::string(text.substr(0, end));
 }
 
-Result<Dhchap::Parties> parties_of(const block::Target& target, const block::HostEntry& entry,
+// `subsystem`: as the host has named it, which is what it computes its response with.
+Result<Dhchap::Parties> parties_of(const std::string& subsystem, const block::HostEntry& entry,
                                    const std::string& host) {
-  Dhchap::Parties parties{.host = host, .subsystem = target.nqn()};
+  Dhchap::Parties parties{.host = host, .subsystem = subsystem};
   TRY(parties.host_key, DhchapKey::parse(entry.secret));
   if (!entry.target_secret.empty()) {
     TRY(parties.our_key, DhchapKey::parse(entry.target_secret));
@@ -94,13 +95,17 @@ JoinAnswer Connection::connect_admin(const ConnectData& data, Host host, uint32_
   if (data.controller_id != kAnyController) return invalid_data(offsetof(ConnectData, controller_id));
   const auto nqn = read_nqn(data.subsystem_nqn);
   if (!nqn) return invalid_data(offsetof(ConnectData, subsystem_nqn));
-  Controller::Identity identity{
-      .nqn = *nqn, .host = std::move(host), .transport = way_.transport, .from = way_.from, .connection = number_};
+  Controller::Identity identity{.nqn = *nqn,
+                                .host = std::move(host),
+                                .transport = way_.transport,
+                                .from = way_.from,
+                                .connection = number_,
+                                .peer = way_.peer};
   if (*nqn != kDiscoveryNqn) {
     const auto& targets = server_.context_.exports.targets();
-    const auto at = std::ranges::find_if(targets, [&](const auto& entry) { return entry.second->nqn() == *nqn; });
+    const auto at = std::ranges::find_if(targets, [&](const auto& entry) { return entry.second->has_nqn(*nqn); });
     if (at == targets.end()) return invalid_data(offsetof(ConnectData, subsystem_nqn));
-    if (auto admitted = admit(*at->second, identity.host); !admitted) {
+    if (auto admitted = admit(*at->second, *nqn, identity.host); !admitted) {
       return {.status = status::connect_invalid_host, .why = admitted.error().message()};
     }
     identity.target = at->first;
@@ -137,8 +142,8 @@ Task<JoinAnswer> Connection::connect_io(ConnectData data, Host host, uint16_t qu
   if (!answer.status.ok()) co_return answer;
   const auto& targets = server_.context_.exports.targets();
   const auto target = targets.find(answer.target);
-  const Result<void> admitted =
-      target == targets.end() ? Error(Errc::not_found, "the target has been removed") : admit(*target->second, host);
+  const Result<void> admitted = target == targets.end() ? Error(Errc::not_found, "the target has been removed")
+                                                        : admit(*target->second, *nqn, host);
   if (!admitted) {
     server_.leave(data.controller_id, queue_id, number_);
     co_return JoinAnswer{.status = status::connect_invalid_host, .why = admitted.error().message()};
@@ -148,20 +153,22 @@ Task<JoinAnswer> Connection::connect_io(ConnectData data, Host host, uint16_t qu
                                                        .queue_id = queue_id,
                                                        .connection = number_,
                                                        .target = answer.target,
-                                                       .host = std::move(host)},
+                                                       .host = std::move(host),
+                                                       .known = std::move(answer.known)},
                                      counts, *this);
+  retry_delays_ = answer.retry_delays;
   become_io_queue();
   co_return answer;
 }
 
-Result<void> Connection::admit(const block::Target& target, const Host& host) {
+Result<void> Connection::admit(const block::Target& target, const std::string& nqn, const Host& host) {
   if (options_.tls_required && way_.from != block::Origin::keyed) {
     return Error(Errc::permission_denied, "the host connected without TLS, which volumes.nvme_tls requires");
   }
   if (!target.admits(host.nqn, way_.from)) return Error(Errc::permission_denied, target.refusal(host.nqn, way_.from));
   const block::HostEntry* entry = target.find_host(host.nqn);
   if (entry == nullptr || entry->secret.empty()) return {};
-  TRY(auto parties, parties_of(target, *entry, host.nqn));
+  TRY(auto parties, parties_of(nqn, *entry, host.nqn));
   authenticator_ = std::make_unique<Dhchap>(loop_.rng(), std::move(parties), server_.dh_queue_.has_value());
   return {};
 }
@@ -226,9 +233,9 @@ Status Connection::give_authentication(Answer& answer) {
 void Connection::renew_secrets() {
   const Dhchap::Parties& old = authenticator_->parties();
   for (const auto& [id, target] : exports().targets()) {
-    const block::HostEntry* entry = target->nqn() == old.subsystem ? target->find_host(old.host) : nullptr;
+    const block::HostEntry* entry = target->has_nqn(old.subsystem) ? target->find_host(old.host) : nullptr;
     if (entry == nullptr) continue;
-    if (auto parties = parties_of(*target, *entry, old.host)) authenticator_->renew(*std::move(parties));
+    if (auto parties = parties_of(old.subsystem, *entry, old.host)) authenticator_->renew(*std::move(parties));
     return;
   }
 }

@@ -134,6 +134,8 @@ void Connection::answer(Answer answer) {
   completion.result = answer.result;
   completion.sq_head = static_cast<uint16_t>(flow_control_ ? answered_ % entries_ : 0xffff);
   completion.cid = answer.cid;
+  // NVMe Base 2.0 allows Command Interrupted, and a retry delay, only for hosts that have enabled them.
+  if (answer.status == status::interrupted && !retry_delays_) answer.status = status::not_ready;
   completion.status = answer.status.wire();
   send(std::move(answer), completion);
 }

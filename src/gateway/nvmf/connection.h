@@ -113,7 +113,7 @@ class Connection : public HostMemory {
   JoinAnswer connect_admin(const ConnectData& data, Host host, uint32_t keep_alive_ms);
   Task<JoinAnswer> connect_io(ConnectData data, Host host, uint16_t queue_id);
   // Whether the host may use the target; sets authenticator_ if it has a secret. The error is for the log.
-  Result<void> admit(const block::Target& target, const Host& host);
+  Result<void> admit(const block::Target& target, const std::string& nqn, const Host& host);
   Task<Answer> authenticate(Request request);
   // Its two commands.
   Task<Status> take_authentication(Request& request);
@@ -145,6 +145,7 @@ class Connection : public HostMemory {
   uint32_t entries_ = 1;  // of the queue
   uint32_t answered_ = 0;
   bool flow_control_ = true;
+  bool retry_delays_ = false;  // of an I/O queue: its host has enabled advanced command retry
   bool draining_ = false;
   size_t running_ = 0;
   Abortables abortables_;

@@ -43,10 +43,11 @@ Controller::Controller(Server& server, Identity identity)
       registrant_(identity_.host.registrant()),
       since_(server.context_.loop.now()),
       events_(server.context_.loop),
-      seen_(namespaces()),
       path_states_(path_states()),
       silence_([](void* self) { static_cast<Controller*>(self)->on_silence(); }, this) {
   if (!is_discovery()) looked_at_ = server_.context_.exports.targets().at(identity_.target);
+  visible_ = known_.visible_part(looked_at_);
+  seen_ = namespaces();
   server_.controllers_.emplace(identity_.id, this);
   server_.metrics_->controllers.add(1);
   arm_keep_alive();
@@ -63,10 +64,12 @@ Controller::~Controller() {
   }
 }
 
-const block::Target* Controller::target() const {
-  const auto& targets = server_.context_.exports.targets();
-  const auto at = targets.find(identity_.target);
-  return is_discovery() || at == targets.end() ? nullptr : at->second.get();
+uint32_t Controller::queue_count() const { return queue_count_.value_or(server_.options_.limits.io_queues - 1U); }
+
+std::optional<block::HostSession> Controller::session() const {
+  if (visible_ == nullptr) return std::nullopt;
+  return block::HostSession{identity_.target, identity_.host.nqn, identity_.peer, server_.options_.gateway,
+                            known_.stale_numbers(*visible_)};
 }
 
 ControllerView Controller::view() const {
@@ -133,6 +136,7 @@ Answer Controller::property_set(const Command& command) {
   } else if ((before & kEnable) != 0 && (configuration_ & kEnable) == 0) {
     end_io_queues();
     status_ = 0;
+    queue_count_.reset();
   }
   if (rises(kShutdown)) {
     end_io_queues();
@@ -148,11 +152,11 @@ JoinAnswer Controller::join(const JoinRequest& request) {
   if (is_discovery() || !ready()) return {status::sequence_error};
   if (request.nqn != identity_.nqn) return invalid(offsetof(ConnectData, subsystem_nqn) | 1U << 16);
   if (request.host != identity_.host) return invalid(offsetof(ConnectData, host_nqn) | 1U << 16);
-  if (request.queue_id > server_.options_.limits.io_queues) return invalid(42);
+  if (request.queue_id > queue_count() + 1) return invalid(42);
   const auto [at, is_new] =
       io_queues_.try_emplace(request.queue_id, IoQueue{request.server, request.connection, request.counts});
   if (!is_new) return {status::sequence_error};
-  return {.result = identity_.id, .target = identity_.target};
+  return {.result = identity_.id, .target = identity_.target, .known = known_, .retry_delays = retry_delays_};
 }
 
 void Controller::left(uint16_t queue_id, size_t server, uint64_t connection) {
@@ -206,10 +210,14 @@ bool Controller::look_at_exports() {
   }
   const auto& targets = server_.context_.exports.targets();
   const auto at = targets.find(identity_.target);
-  if (at == targets.end() || !at->second->keeps(identity_.host.nqn, identity_.from, *looked_at_)) return false;
+  if (at == targets.end() || !at->second->keeps(identity_.host.nqn, identity_.from, *looked_at_)) {
+    visible_ = nullptr;
+    return false;
+  }
   // Mostly it was another one's.
   if (at->second == looked_at_) return true;
   looked_at_ = at->second;
+  visible_ = known_.visible_part(looked_at_);
   auto next = namespaces();
   for (const auto& [nsid, seen] : next) {
     const auto old = seen_.find(nsid);

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/metrics.h"
+#include "block/known_volumes.h"
 #include "gateway/nvmf/events.h"
 #include "gateway/nvmf/log_pages.h"
 #include "gateway/nvmf/queue.h"
@@ -48,8 +49,10 @@ struct JoinRequest {
 struct JoinAnswer {
   Status status{};
   uint32_t result = 0;
-  std::string target{};  // the controller's
-  std::string why{};     // it was refused, for the log; empty: the status says it
+  std::string target{};         // the controller's
+  std::string why{};            // it was refused, for the log; empty: the status says it
+  block::KnownVolumes known{};  // to the controller
+  bool retry_delays = false;
 };
 
 class Controller {
@@ -64,6 +67,7 @@ class Controller {
     Duration keep_alive{};  // zero: not wanted
     std::vector<Address> addresses{};
     uint64_t connection = 0;  // of the admin queue
+    std::string peer{};
 
     bool from_loopback() const { return addresses.empty() || addresses.front().is_loopback(); }
   };
@@ -76,6 +80,8 @@ class Controller {
   bool ready() const { return (status_ & 1) != 0; }
   bool is_discovery() const { return identity_.target.empty(); }
   ControllerView view() const;
+  // None: it serves no target.
+  std::optional<block::HostSession> session() const;
 
   Answer property_get(const Command& command) const;
   Answer property_set(const Command& command);
@@ -118,13 +124,15 @@ class Controller {
     bool operator==(const Seen&) const = default;
   };
 
-  const block::Target* target() const;
+  const block::Target* target() const { return visible_.get(); }
   std::map<uint32_t, Seen> namespaces() const;
   std::array<block::PathState, block::Paths::kGroups> path_states() const;
   // Where hosts find what this server serves.
   std::vector<Port> ports() const;
   void arm_keep_alive();
   void on_silence();
+  // Less one.
+  uint32_t queue_count() const;
   Page log_page(uint8_t log, const Command& command);
   static IoTotals totals_with(IoTotals totals, const QueueCounts& counts);
 
@@ -135,12 +143,15 @@ class Controller {
   uint32_t configuration_ = 0;  // CC
   uint32_t status_ = 0;         // CSTS
   std::map<uint16_t, IoQueue> io_queues_;
+  std::optional<uint32_t> queue_count_;          // less one, as Set Features has allocated them
   IoTotals past_;                                // of queues that have ended
-  std::map<uint8_t, uint32_t> features_;         // those that only have to be remembered
+  std::map<uint32_t, uint32_t> features_;        // those that only have to be remembered
   std::map<uint32_t, uint32_t> masked_notices_;  // of reservations, by namespace
   bool retry_delays_ = false;                    // the host wants them
   AsyncEvents events_;
   std::shared_ptr<const block::Target> looked_at_;  // null only for discovery
+  block::KnownVolumes known_;
+  std::shared_ptr<const block::Target> visible_;  // of that; also null when the target has been removed
   std::map<uint32_t, Seen> seen_;
   std::set<uint32_t> changed_;
   std::array<block::PathState, block::Paths::kGroups> path_states_;

@@ -17,6 +17,11 @@ constexpr bool is_remembered(uint8_t feature) {
          feature == Feature::write_atomicity;
 }
 
+// The upper and the lower temperature threshold are two values.
+constexpr uint32_t key_of(uint8_t feature, uint32_t cdw11) {
+  return feature | (feature == Feature::temperature_threshold ? cdw11 & 0x300000 : 0);
+}
+
 }  // namespace
 
 // --- Log pages ---
@@ -65,6 +70,9 @@ std::vector<Port> Controller::ports() const {
 }
 
 Page Controller::log_page(uint8_t log, const Command& command) {
+  if (log == LogPage::supported) return supported_logs_page(is_discovery());
+  if (log == LogPage::feature_effects) return feature_effects_page(is_discovery());
+  if (log == LogPage::management_effects) return Page(4096);  // there are no NVMe-MI commands
   if (log == LogPage::discovery) {
     if (!is_discovery()) return {};
     return discovery_page(server_.context_.exports.targets(),
@@ -110,7 +118,7 @@ Answer Controller::get_features(const Command& command) const {
   Answer answer = answer_to(command, status::success);
   switch (feature) {
     case Feature::queue_count: {
-      const uint32_t count = server_.options_.limits.io_queues - 1U;
+      const uint32_t count = queue_count();
       answer.result = count | count << 16;
       return answer;
     }
@@ -143,7 +151,7 @@ Answer Controller::get_features(const Command& command) const {
       break;
   }
   if (!is_remembered(feature)) return answer_to(command, status::invalid_field);
-  if (const auto at = features_.find(feature); at != features_.end()) answer.result = at->second;
+  if (const auto at = features_.find(key_of(feature, command.cdw11)); at != features_.end()) answer.result = at->second;
   return answer;
 }
 
@@ -158,8 +166,9 @@ Answer Controller::set_features(const Command& command, const std::vector<std::b
     case Feature::queue_count: {
       if (!io_queues_.empty()) return answer_to(command, status::sequence_error);
       if ((value & 0xffff) == 0xffff || value >> 16 == 0xffff) return answer_to(command, status::invalid_field);
-      const uint32_t most = server_.options_.limits.io_queues - 1U;
-      const uint32_t count = std::min({value & 0xffff, value >> 16, most});
+      // The first allocation holds until the controller is reset.
+      if (!queue_count_) queue_count_ = std::min({value & 0xffff, value >> 16, queue_count()});
+      const uint32_t count = queue_count();
       return answer_to(command, status::success, count | count << 16);
     }
     case Feature::async_events:
@@ -188,7 +197,12 @@ Answer Controller::set_features(const Command& command, const std::vector<std::b
       break;
   }
   if (!is_remembered(feature)) return answer_to(command, status::invalid_field);
-  features_[feature] = value;
+  // There is one power state, and no temperature sensor beside the composite one.
+  if ((feature == Feature::power_management && (value & 0x1f) != 0) ||
+      (feature == Feature::temperature_threshold && (value >> 16 & 0xf) % 0xf != 0)) {
+    return answer_to(command, status::invalid_field);
+  }
+  features_[key_of(feature, value)] = value;
   return answer_to(command, status::success);
 }
 

@@ -11,7 +11,7 @@ std::optional<srpc::tls::PreSharedKey> HostKeys::find(std::string_view identity)
   if (!wanted) return std::nullopt;
   for (const auto& [name, target] : exports_.targets()) {
     if (!target->needs_tls(wanted->host)) continue;
-    if (wanted->subsystem != kDiscoveryNqn && wanted->subsystem != target->nqn()) continue;
+    if (wanted->subsystem != kDiscoveryNqn && !target->has_nqn(wanted->subsystem)) continue;
     const auto key = TlsKey::parse(target->find_host(wanted->host)->tls_key);
     if (!key) continue;
     for (const auto rule : {TlsKey::Rule::standard, TlsKey::Rule::without_lengths}) {

@@ -57,7 +57,7 @@ IdentifyResult controller_page(const ControllerView& controller, const IdentifyR
   page.log_page_attributes |= 0x02;  // effects of commands
   page.firmware_updates = 0x03;      // one slot, read-only
   page.ana_transition_seconds = 10;
-  page.ana_capabilities = 0x47;  // optimized, non-optimized, inaccessible; a namespace stays in its group
+  page.ana_capabilities = 0x57;  // optimized, non-optimized, inaccessible, change; a namespace stays in its group
   page.ana_group_max = page.ana_groups = block::Paths::kGroups;
   page.sqes = 0x66;
   page.cqes = 0x44;
@@ -79,6 +79,13 @@ const Volume* find_volume(const ControllerView& controller, uint32_t nsid) {
   return at == controller.target->volumes.end() ? nullptr : at->second.get();
 }
 
+// An inactive namespace is all zeroes, an invalid ID is an error. So is FFFFFFFFh: the namespaces' block sizes differ,
+// so there is nothing that all have in common.
+IdentifyResult without_volume(uint32_t nsid) {
+  if (nsid == 0 || nsid > kHighestNamespace) return {How::no_such_namespace, {}};
+  return {How::ok, Page(kPageBytes)};
+}
+
 std::array<uint8_t, 8> eui64_of(const Id128& id) {
   std::array<uint8_t, 8> half{};
   for (size_t i = 0; i < half.size(); ++i) half[i] = id.bytes[i] ^ id.bytes[i + 8];
@@ -88,9 +95,7 @@ std::array<uint8_t, 8> eui64_of(const Id128& id) {
 IdentifyResult namespace_page(const ControllerView& controller, const IdentifyRequest& request) {
   IdentifyNamespace page{};
   const Volume* volume = find_volume(controller, request.nsid);
-  // All that namespaces have in common: our block sizes differ.
-  if (request.nsid == kAllNamespaces) return {How::no_such_namespace, {}};
-  if (volume == nullptr) return {How::ok, to_bytes(page)};
+  if (volume == nullptr) return without_volume(request.nsid);
   const block::VolumeInfo& info = volume->info();
   page.size = page.capacity = page.used = info.blocks();
   page.features = 0x01 | 0x02 | 0x10;  // thin, atomic units of its own, optimal sizes
@@ -153,7 +158,7 @@ constexpr uint32_t kMaxDiscardBlocks = 1U << 24;  // of a range
 IdentifyResult command_set_page(const ControllerView& controller, const IdentifyRequest& request) {
   if (request.command_set != 0) return {How::unknown_structure, {}};
   if (request.structure == 0x05 && find_volume(controller, request.nsid) == nullptr) {
-    return {How::no_such_namespace, {}};
+    return without_volume(request.nsid);
   }
   Page page(kPageBytes);
   if (request.structure == 0x06) {
@@ -171,7 +176,7 @@ IdentifyResult list_of_command_set(const ControllerView& controller, const Ident
 // Independent of the command set (NVMe Base 2.0 figure 280).
 IdentifyResult independent_page(const ControllerView& controller, const IdentifyRequest& request) {
   const Volume* volume = find_volume(controller, request.nsid);
-  if (volume == nullptr) return {How::no_such_namespace, {}};
+  if (volume == nullptr) return without_volume(request.nsid);
   Page page(kPageBytes);
   page[1] = std::byte{0x01};                                                    // NMIC
   page[2] = std::byte{0xff};                                                    // RESCAP

@@ -57,6 +57,7 @@ IoQueue::IoQueue(Server& server, Identity identity, std::shared_ptr<QueueCounts>
       registrant_(identity_.host.registrant()),
       counts_(std::move(counts)),
       host_(host),
+      known_(identity_.known),
       comparing_(server.context_.loop, 1) {
   server_.context_.exports.add(*this);
   targets_changed();
@@ -70,7 +71,7 @@ IoQueue::~IoQueue() {
 void IoQueue::targets_changed() {
   const auto& targets = server_.context_.exports.targets();
   const auto found = targets.find(identity_.target);
-  target_ = found == targets.end() ? nullptr : found->second;
+  target_ = found == targets.end() ? nullptr : known_.visible_part(found->second);
 }
 
 Time IoQueue::now() const { return server_.context_.loop.now(); }

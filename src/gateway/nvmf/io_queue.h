@@ -27,6 +27,7 @@ class IoQueue final : public Queue, private block::Exports::Listener {
     uint64_t connection = 0;
     std::string target{};
     Host host{};
+    block::KnownVolumes known{};  // to its controller when it joined
   };
   // `host` outlives it.
   IoQueue(Server& server, Identity identity, std::shared_ptr<QueueCounts> counts, HostMemory& host);
@@ -99,6 +100,7 @@ class IoQueue final : public Queue, private block::Exports::Listener {
   const std::string registrant_;
   const std::shared_ptr<QueueCounts> counts_;
   HostMemory& host_;
+  block::KnownVolumes known_;
   std::shared_ptr<const block::Target> target_;  // null: it has been removed
   // How often Preempt and Abort has hit this host, and which of these times was the last for a volume.
   uint64_t preemptions_ = 0;

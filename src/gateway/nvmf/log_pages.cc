@@ -10,6 +10,7 @@
 #include "base/endian.h"
 #include "base/version.h"
 #include "gateway/nvmf/command.h"
+#include "gateway/nvmf/features.h"
 #include "gateway/nvmf/wire_bytes.h"
 
 namespace cairn::nvmf {
@@ -140,6 +141,32 @@ DiscoveryEntry entry_of(Transport transport, const Address& address, uint16_t po
 }
 
 }  // namespace
+
+Page supported_logs_page(bool of_discovery) {
+  Le32 logs[256] = {};
+  for (const uint8_t log : {LogPage::supported, LogPage::feature_effects, LogPage::management_effects}) logs[log] = 1;
+  logs[LogPage::discovery] = of_discovery ? 1 : 0;
+  for (const uint8_t log : {LogPage::errors, LogPage::health, LogPage::firmware, LogPage::changed_namespaces,
+                            LogPage::effects, LogPage::asymmetric_access, LogPage::reservations}) {
+    logs[log] = of_discovery ? 0 : 1;
+  }
+  return to_bytes(logs);
+}
+
+Page feature_effects_page(bool of_discovery) {
+  constexpr uint32_t kOfNamespace = 1 | 1U << 20;
+  constexpr uint32_t kOfController = 1 | 1U << 21;
+  Le32 features[256] = {};
+  features[Feature::async_events] = features[Feature::keep_alive] = kOfController;
+  if (of_discovery) return to_bytes(features);
+  for (const uint8_t feature :
+       {Feature::arbitration, Feature::power_management, Feature::temperature_threshold, Feature::error_recovery,
+        Feature::queue_count, Feature::write_atomicity, Feature::host_behavior, Feature::host_id}) {
+    features[feature] = kOfController;
+  }
+  features[Feature::reservation_notices] = features[Feature::reservation_persistence] = kOfNamespace;
+  return to_bytes(features);
+}
 
 Page health_page(const IoTotals& totals, uint64_t hours_on) {
   HealthPage page{};

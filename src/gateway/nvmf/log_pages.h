@@ -15,12 +15,15 @@
 namespace cairn::nvmf {
 
 struct LogPage {
+  static constexpr uint8_t supported = 0x00;
   static constexpr uint8_t errors = 0x01;
   static constexpr uint8_t health = 0x02;
   static constexpr uint8_t firmware = 0x03;
   static constexpr uint8_t changed_namespaces = 0x04;
   static constexpr uint8_t effects = 0x05;
   static constexpr uint8_t asymmetric_access = 0x0c;
+  static constexpr uint8_t feature_effects = 0x12;
+  static constexpr uint8_t management_effects = 0x13;
   static constexpr uint8_t discovery = 0x70;
   static constexpr uint8_t reservations = 0x80;
 };
@@ -32,6 +35,8 @@ struct IoTotals {
   uint64_t bytes_written = 0;
 };
 
+Page supported_logs_page(bool of_discovery);
+Page feature_effects_page(bool of_discovery);
 Page health_page(const IoTotals& totals, uint64_t hours_on);
 Page firmware_page();
 Page effects_page();

@@ -203,6 +203,12 @@ void Server::paths_changed() {
   for (const auto& [number, connection] : connections_) connection->end(CloseReason::no_node);
 }
 
+void Server::list_sessions(std::vector<block::HostSession>& sessions) const {
+  for (const auto& [id, controller] : controllers_) {
+    if (auto session = controller->session()) sessions.push_back(*std::move(session));
+  }
+}
+
 void Server::reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) {
   for (const auto& [id, controller] : controllers_) controller->on_reservation(volume, notices);
 }

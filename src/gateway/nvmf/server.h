@@ -135,6 +135,7 @@ class Server final : private block::Exports::Listener {
   void targets_changed() override;
   void reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) override;
   void paths_changed() override;
+  void list_sessions(std::vector<block::HostSession>& sessions) const override;
 
   Context context_;
   Options options_;

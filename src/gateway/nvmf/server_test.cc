@@ -235,11 +235,39 @@ TEST(NvmfServer, ACommandThatHasStalledIsSentToAnotherPath) {
     const auto response = rig.run(&TestHost::next, queues.io.get());
     return response ? response->as<CapsuleResp>().completion.status.get() : uint16_t{0};
   };
-  EXPECT_EQ(stalled_read(), status::interrupted.wire()) << "there is no other path";
+  EXPECT_EQ(stalled_read(), status::not_ready.wire()) << "there is no other path";
   std::array<uint16_t, block::Paths::kGroups> best{};
   best.fill(1);
   rig.exports.set_paths(block::Paths({{1, {.number = 1}}, {2, {.number = 2}}}, best));
   EXPECT_EQ(stalled_read(), status::path_in_transition.wire());
+}
+
+TEST(NvmfServer, OnlyAHostThatEnabledRetryDelaysGetsCommandInterrupted) {
+  Rig rig;
+  auto queues = rig.connect();
+  Bytes behavior(512);
+  behavior[0] = std::byte{1};
+  ASSERT_EQ(rig.call(*queues.admin, admin_command(Admin::set_features, 0x16), {.out = behavior}).status, 0);
+  const auto io = rig.host();
+  ASSERT_EQ(rig.run(&TestHost::connect, io.get(), std::string(Rig::kNqn), uint16_t{2}, queues.controller_id).status, 0);
+  rig.volume(1).fail_next(Error(Errc::busy));
+  EXPECT_EQ(rig.call(*io, nvm_command(Nvm::read, 1, 0, 1), {.wanted = 512}).status, status::interrupted.code());
+}
+
+TEST(NvmfServer, AControllerNeverReachesAnotherVolumeUnderAnIdThatItKnew) {
+  Rig rig;
+  auto queues = rig.connect();
+  rig.add_volume(1, 512);
+  rig.exports.set(rig.target);
+  const auto late = rig.host();
+  ASSERT_EQ(rig.run(&TestHost::connect, late.get(), std::string(Rig::kNqn), uint16_t{2}, queues.controller_id).status,
+            0);
+  const auto write = [&](TestHost& io) {
+    return rig.call(io, nvm_command(Nvm::write, 1, 0, 1), {.out = Bytes(512)}).status;
+  };
+  EXPECT_EQ(write(*queues.io), status::invalid_namespace.code());
+  EXPECT_EQ(write(*late), status::invalid_namespace.code());
+  EXPECT_EQ(write(*rig.connect().io), 0);
 }
 
 TEST(NvmfServer, ErrorsOfVolumesReachTheHost) {
@@ -250,7 +278,7 @@ TEST(NvmfServer, ErrorsOfVolumesReachTheHost) {
     return rig.call(*queues.io, nvm_command(Nvm::read, 1, 0, 1), {.wanted = 512}).status;
   };
   EXPECT_EQ(read_with(Errc::corrupt), status::unrecovered_read.code());
-  EXPECT_EQ(read_with(Errc::busy), status::interrupted.code());
+  EXPECT_EQ(read_with(Errc::busy), status::not_ready.code());
   EXPECT_EQ(read_with(Errc::io_error), status::internal_error.code());
   rig.volume(1).fail_next(Error(Errc::no_space));
   EXPECT_EQ(rig.call(*queues.io, nvm_command(Nvm::write, 1, 0, 1), {.out = Bytes(512)}).status,

@@ -51,6 +51,7 @@ inline constexpr Status interrupted{0x021, Status::Retry::later};
 inline constexpr Status transport_error{0x022, Status::Retry::at_once};
 inline constexpr Status beyond_end{0x080};
 inline constexpr Status no_space{0x081};
+inline constexpr Status not_ready{0x082, Status::Retry::at_once};
 inline constexpr Status reservation_conflict{0x083};
 // Of one command.
 inline constexpr Status too_many_aborts{0x103};

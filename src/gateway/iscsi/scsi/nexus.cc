@@ -33,7 +33,7 @@ uint64_t encode_lun(uint32_t lun) { return uint64_t{lun < 256 ? lun : 0x4000 | l
 Nexus::Nexus(Names names, std::shared_ptr<const block::Target> target, const block::Paths& paths)
     : names_(std::move(names)),
       registrant_(fmt::format("iscsi:{},t,{:#06x}", names_.initiator_port, names_.target_port)),
-      target_(std::move(target)),
+      target_(known_.visible_part(std::move(target))),
       paths_(paths) {
   for (const auto& [number, volume] : target_->volumes) {
     units_[lun_of(number)] = {.seen = volume->info(), .attentions = {kPowerOn}};
@@ -46,7 +46,7 @@ std::shared_ptr<block::Volume> Nexus::volume(uint32_t lun) const {
 }
 
 void Nexus::update(std::shared_ptr<const block::Target> target) {
-  target_ = std::move(target);
+  target_ = known_.visible_part(std::move(target));
   std::map<uint32_t, Unit> units;
   bool other_luns = units_.size() != target_->volumes.size();
   for (const auto& [number, volume] : target_->volumes) {
@@ -57,7 +57,7 @@ void Nexus::update(std::shared_ptr<const block::Target> target) {
     } else {
       unit.attentions = std::move(old->second.attentions);
       const block::VolumeInfo& before = old->second.seen;
-      if (before.id != unit.seen.id || before.read_only != unit.seen.read_only) {
+      if (before.read_only != unit.seen.read_only) {
         add_once(unit.attentions, kInquiryDataChanged);
       }
       if (before.blocks() != unit.seen.blocks() || before.block_bytes != unit.seen.block_bytes) {

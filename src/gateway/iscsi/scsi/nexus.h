@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "block/exports.h"
+#include "block/known_volumes.h"
 #include "gateway/iscsi/scsi/sense.h"
 
 namespace cairn::scsi {
@@ -32,6 +33,7 @@ class Nexus {
 
   const Names& names() const { return names_; }
   const block::Target& target() const { return *target_; }
+  std::vector<uint32_t> stale_numbers() const { return known_.stale_numbers(*target_); }
   const block::Paths& paths() const { return paths_; }
   // As reservations know it.
   const std::string& registrant() const { return registrant_; }
@@ -86,6 +88,7 @@ class Nexus {
 
   Names names_;
   std::string registrant_;
+  block::KnownVolumes known_;
   std::shared_ptr<const block::Target> target_;
   const block::Paths& paths_;
   std::map<uint32_t, Unit> units_;  // by LUN

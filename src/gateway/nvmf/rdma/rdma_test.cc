@@ -177,6 +177,19 @@ TEST_F(NvmfRdma, AKeyIsTakenBackWithTheAnswer) {
   EXPECT_EQ(read(2), std::nullopt);  // the memory isn't open any more
 }
 
+TEST_F(NvmfRdma, AProviderThatRefusesSendWithInvalidateGetsPlainSends) {
+  target_device->spec.refuses_invalidation = true;
+  const Queues queues = connect();
+  for (uint16_t id = 1; id <= 3; ++id) {
+    Command command = nvm_command(Nvm::read, 2, 0, 1);
+    command.cid = id;
+    command.data = queues.io->describe(id, 4096);
+    command.data.type = SglDescriptor::keyed_invalidate;
+    call([&] { queues.io->send(command); });
+    EXPECT_TRUE(run(&RdmaHost::next, queues.io)) << id;
+  }
+}
+
 TEST_F(NvmfRdma, AServerThatStopsAnswersFirst) {
   const Queues queues = connect();
   call([&] {

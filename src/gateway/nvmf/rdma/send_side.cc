@@ -52,7 +52,7 @@ bool SendSide::post_response() {
   if (!post({.kind = SendRequest::Kind::send,
              .local = slot,
              .local_key = pair_.slots_key(),
-             .released_key = next.response.released_key,
+             .released_key = invalidates_ ? next.response.released_key : std::nullopt,
              .signaled = true,
              .inlined = slot.size() <= pair_.verbs().inline_bytes()})) {
     return false;
@@ -91,7 +91,15 @@ bool SendSide::post_step(SendRequest::Kind kind, Walk& walk, bool signaled) {
 }
 
 bool SendSide::post(const SendRequest& request) {
-  const auto posted = sends_.post(pair_.verbs(), request, id_base_);
+  auto posted = sends_.post(pair_.verbs(), request, id_base_);
+  // Some providers refuse SEND with invalidate although the device's flags promise it, as older bnxt_re do. It only
+  // saves the host an invalidation of its own.
+  if (!posted && request.released_key) {
+    invalidates_ = false;
+    SendRequest plain = request;
+    plain.released_key.reset();
+    posted = sends_.post(pair_.verbs(), plain, id_base_);
+  }
   if (posted) return true;
   failed_ = true;
   owner_.on_post_failed(posted.error());

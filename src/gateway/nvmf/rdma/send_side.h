@@ -108,6 +108,7 @@ class SendSide final : private srpc::rdma::SendQueue::Retired {
   size_t fetches_posted_ = 0;  // the same
   uint32_t reads_under_way_ = 0;
   bool failed_ = false;
+  bool invalidates_ = true;
 };
 
 }  // namespace cairn::nvmf

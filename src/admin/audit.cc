@@ -1,0 +1,42 @@
+#include "admin/audit.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <nlohmann/json.hpp>
+#include <string_view>
+
+namespace cairn::admin {
+namespace {
+
+constexpr size_t kMaxLoggedBytes = 1024;
+constexpr size_t kMaxLoggedUserBytes = 128;
+constexpr std::array<std::string_view, 4> kSecretMembers = {"secret", "secret_key", "target_secret", "tls_key"};
+
+// Only for a request that has succeeded: its members are known then, so no secret hides under a misspelled name.
+std::string loggable_body(const Request& request, const Response& response) {
+  nlohmann::json body = nlohmann::json::parse(request.body, nullptr, false);
+  if (!body.is_object()) body = nlohmann::json::object();
+  for (const auto& [name, value] : body.items()) {
+    if (std::ranges::count(kSecretMembers, name) > 0 && value != "") value = "(hidden)";
+  }
+  // A key that was generated has its name only in the response.
+  const nlohmann::json answer = nlohmann::json::parse(response.body, nullptr, false);
+  if (answer.is_object() && answer.contains("access_key")) body["access_key"] = answer["access_key"];
+  return body.empty() ? "" : " " + body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+}  // namespace
+
+std::string describe_change(const Request& request, const Response& response) {
+  const bool done = response.status < 300;
+  std::string what = fmt::format("{} {}{}{}{}", request.method, request.path, request.query.empty() ? "" : "?",
+                                 request.query, done ? loggable_body(request, response) : "");
+  if (what.size() > kMaxLoggedBytes) what = what.substr(0, kMaxLoggedBytes) + "...";
+  return fmt::format("{} at {}: {}: {} ({})",
+                     request.user.empty() ? "a client" : request.user.substr(0, kMaxLoggedUserBytes), request.peer,
+                     what, done ? "done" : "failed", response.status);
+}
+
+}  // namespace cairn::admin
