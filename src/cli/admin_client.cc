@@ -2,35 +2,10 @@
 
 #include <fmt/format.h>
 
-#include <fstream>
-#include <sstream>
-
 #include "cli/http_client.h"
 
 namespace cairn::cli {
 namespace {
-
-constexpr std::string_view kDefaultEndpoint = "127.0.0.1:7070";
-
-std::string read_file(const std::string& path) {
-  const std::ifstream file(path);
-  std::ostringstream content;
-  content << file.rdbuf();
-  return content.str();
-}
-
-std::string first_line(std::string text) {
-  text.resize(std::min(text.size(), text.find_first_of("\r\n")));
-  return text;
-}
-
-std::string endpoint_of_data_directory(const std::string& directory) {
-  const auto document = nlohmann::json::parse(read_file(directory + "/endpoints.json"), nullptr, false);
-  const auto endpoints = document.is_object() ? document.find("endpoints") : document.end();
-  if (endpoints == document.end() || !endpoints->is_object()) return "";
-  const auto admin = endpoints->find("admin");
-  return admin != endpoints->end() && admin->is_string() ? admin->get<std::string>() : "";
-}
 
 Exit exit_of(long status) {
   switch (status) {
@@ -48,34 +23,20 @@ Exit exit_of(long status) {
 
 }  // namespace
 
-TargetOptions with_environment(TargetOptions options, Environment get) {
-  if (options.endpoint.empty()) options.endpoint = get("CAIRN_ENDPOINT");
-  if (options.token.empty()) options.token = get("CAIRN_TOKEN");
-  if (options.data_directory.empty()) options.data_directory = get("CAIRN_DATA");
-  if (options.data_directory.empty()) options.data_directory = "run";
-  return options;
-}
-
-Target find_target(const TargetOptions& options) {
-  Target target{options.endpoint, options.token};
-  if (target.endpoint.empty()) target.endpoint = endpoint_of_data_directory(options.data_directory);
-  if (target.endpoint.empty()) target.endpoint = kDefaultEndpoint;
-  if (target.endpoint.find("://") == std::string::npos) target.endpoint = "http://" + target.endpoint;
-  while (target.endpoint.ends_with('/')) target.endpoint.pop_back();
-  if (target.token.empty()) target.token = first_line(read_file(options.data_directory + "/admin_token"));
-  return target;
-}
-
 AdminClient::Answer AdminClient::call(std::string_view method, std::string_view path, std::string body) const {
+  const auto target = locate_();
+  if (!target) return std::unexpected(target.error());
   const auto response = send({.method = std::string(method),
-                              .url = target_.endpoint + std::string(path),
-                              .bearer_token = target_.token,
+                              .url = target->endpoint + std::string(path),
+                              .bearer_token = target->token,
                               .json_body = std::move(body),
+                              .user = target->user,
                               .timeout = timeout_});
   if (!response) return std::unexpected(response.error());
   auto answer = interpret(response->status, response->body);
-  if (!answer && answer.error().exit == Exit::unauthorized) {
-    answer.error().message = target_.token.empty()
+  // 403 is what the node itself was refused, such as a device.
+  if (!answer && response->status == 401) {
+    answer.error().message = target->token.empty()
                                  ? "no admin token: set CAIRN_TOKEN, or name the node's data directory with --data"
                                  : "the node refused the admin token: does CAIRN_TOKEN or --data belong to this node?";
   }

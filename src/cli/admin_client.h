@@ -2,39 +2,25 @@
 #pragma once
 
 #include <expected>
+#include <functional>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <string_view>
 
 #include "base/time.h"
+#include "cli/node_location.h"
 #include "cli/outcome.h"
 
 namespace cairn::cli {
 
-// Where the node is and what proves that we may ask. What the user said is stronger than the environment, and that is
-// stronger than the data directory.
-struct Target {
-  std::string endpoint;  // "http://127.0.0.1:7070"
-  std::string token;     // may be empty: the node will say what is missing
-};
-
-struct TargetOptions {
-  std::string endpoint;        // --endpoint, else CAIRN_ENDPOINT
-  std::string token;           // CAIRN_TOKEN
-  std::string data_directory;  // --data, else CAIRN_DATA, else ./run: holds admin_token and endpoints.json
-};
-
-// Takes the environment as a function, so that a test can hand in its own.
-using Environment = std::string (*)(const char* name);
-TargetOptions with_environment(TargetOptions options, Environment get);
-// The endpoint is options.endpoint, else what a node wrote into the data directory, else the default port.
-Target find_target(const TargetOptions& options);
-
 class AdminClient {
  public:
-  AdminClient(Target target, Duration timeout) : target_(std::move(target)), timeout_(timeout) {}
+  // `locate` is asked for each call, so that a command that waits finds a node that is still starting.
+  using Locate = std::function<std::expected<Target, Failure>()>;
+  AdminClient(Locate locate, Duration timeout) : locate_(std::move(locate)), timeout_(timeout) {}
 
-  const std::string& endpoint() const { return target_.endpoint; }
+  // "": there is no node.
+  std::string endpoint() const { return locate_().value_or(Target{}).endpoint; }
 
   using Answer = std::expected<nlohmann::json, Failure>;
   Answer get(std::string_view path) const { return call("GET", path, ""); }
@@ -44,7 +30,7 @@ class AdminClient {
  private:
   Answer call(std::string_view method, std::string_view path, std::string body) const;
 
-  Target target_;
+  Locate locate_;
   Duration timeout_;
 };
 

@@ -1,13 +1,16 @@
 // cairn: the command line of a Cairn cluster.
 #include <curl/curl.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
 
+#include "base/printable.h"
 #include "base/units.h"
 #include "base/version.h"
+#include "cli/command_words.h"
 #include "cli/commands.h"
 
 namespace cairn::cli {
@@ -26,7 +29,7 @@ Examples:
   cairn --data /var/lib/cairn status  select a node by its data directory
   eval "$(cairn completion bash)"     enable completion in this shell
 
-The node is selected by --endpoint, CAIRN_ENDPOINT, or the data directory (--data, CAIRN_DATA, ./run); the admin token
+The node is selected by --endpoint, CAIRN_ENDPOINT, or the data directory (--data, CAIRN_DATA, ./run, /var/lib/cairn); the admin token
 comes from CAIRN_TOKEN or the data directory.
 
 Exit codes: 0 ok, 1 error, 2 wrong usage, 3 no node reachable, 4 not found, 5 already exists or not empty, 6 token
@@ -42,7 +45,7 @@ void report(const Failure& failure, bool json) {
     const nlohmann::json document = {{"error", {{"code", failure.code}, {"message", failure.message}}}};
     fmt::print(stderr, "{}\n", document.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
   } else {
-    fmt::print(stderr, "cairn: {}\n", failure.message);
+    fmt::print(stderr, "cairn: {}\n", failure.rendered ? failure.message : printable(failure.message));
   }
 }
 
@@ -56,12 +59,14 @@ int run(int argc, char** argv) {
 
   TargetOptions options;
   bool json = false;
+  bool yes = false;
   std::string timeout_text = "60s";
   app.add_option("--endpoint", options.endpoint, "admin endpoint of the node (CAIRN_ENDPOINT)")->type_name("HOST:PORT");
   app.add_option("--data", options.data_directory,
-                 "data directory of the node, for its token and address (CAIRN_DATA, ./run)")
+                 "data directory of the node, for its token and address (CAIRN_DATA, ./run, /var/lib/cairn)")
       ->type_name("DIR");
   app.add_flag("--json", json, "print the response as JSON");
+  app.add_flag("-y,--yes", yes, "don't ask before destroying data that a connected host may be using");
   app.add_option("--timeout", timeout_text, "how long to wait for a response (60s)")->type_name("TIME");
 
   Action chosen;
@@ -76,6 +81,8 @@ int run(int argc, char** argv) {
   add_snapshot_commands(app, chosen);
   add_target_commands(app, chosen);
   add_gateway_commands(app, chosen);
+  add_show_commands(app, chosen);
+  add_verb_aliases(app);
   auto* completions = app.add_subcommand("completion", "print a completion script for a shell");
   completions->require_subcommand(1);
   completions->add_subcommand("bash", "for bash")->callback([&completion] { completion = true; });
@@ -83,6 +90,12 @@ int run(int argc, char** argv) {
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
+    const std::string wrong_word = error.get_exit_code() == 0 ? "" : explain_wrong_word(app);
+    const bool is_about_words = error.get_name() == "RequiredError" || error.get_name() == "ExtrasError";
+    if (is_about_words && !wrong_word.empty()) {
+      report({Exit::usage, "invalid_argument", wrong_word}, json);
+      return static_cast<int>(Exit::usage);
+    }
     return app.exit(error) == 0 ? 0 : static_cast<int>(Exit::usage);
   }
   if (completion) {
@@ -94,8 +107,9 @@ int run(int argc, char** argv) {
     report({Exit::usage, "invalid_argument", "--timeout: " + timeout.error().message()}, json);
     return static_cast<int>(Exit::usage);
   }
-  Session session{AdminClient(find_target(with_environment(options, &environment)), *timeout), json,
-                  Style::for_standard_output()};
+  const auto locate = [options = with_environment(options, &environment)] { return find_target(options); };
+  Session session{AdminClient(locate, *timeout), json, Style::for_standard_output()};
+  session.asks = !yes && !json && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
   const auto text = chosen(session);
   if (!text) {
     report(text.error(), json);

@@ -90,29 +90,37 @@ TEST_F(TargetTest, WhatTheUserSaidWins) {
   write("endpoints.json", R"({"endpoints": {"admin": "127.0.0.1:1234"}})");
   TargetOptions options;
   options.data_directory = directory_;
-  auto target = find_target(with_environment(options, &no_environment));
+  auto target = find_target(with_environment(options, &no_environment)).value();
   EXPECT_EQ(target.endpoint, "http://127.0.0.1:1234");
   EXPECT_EQ(target.token, "from-file");
 
-  target = find_target(with_environment(options, &full_environment));
+  target = find_target(with_environment(options, &full_environment)).value();
   EXPECT_EQ(target.endpoint, "http://env-CAIRN_ENDPOINT");
   EXPECT_EQ(target.token, "env-CAIRN_TOKEN");
 
   options.endpoint = "https://node:7070/";
-  target = find_target(with_environment(options, &full_environment));
+  target = find_target(with_environment(options, &full_environment)).value();
   EXPECT_EQ(target.endpoint, "https://node:7070");
 }
 
-TEST_F(TargetTest, WithoutANodeTheDefaultsStand) {
-  TargetOptions options;
-  options.data_directory = directory_;
+TEST_F(TargetTest, ADirectoryWithoutANodeNeverLeadsToTheDefaultPort) {
+  const auto failure = [](const TargetOptions& options) {
+    const auto target = find_target(options);
+    return target ? "found " + target->endpoint : target.error().message;
+  };
+  EXPECT_TRUE(failure({.data_directory = directory_ + "/typo"}).contains("typo does not exist"));
+  EXPECT_TRUE(failure({.endpoint = "node:1", .data_directory = directory_ + "/typo"}).contains("does not exist"));
+  EXPECT_TRUE(failure({.data_directory = directory_}).contains("does not belong to a Cairn node"));
+  EXPECT_EQ(failure({.usual_directories = {directory_}}), "found http://127.0.0.1:7070");
+  write("admin_token", "from-file\n");
   for (const char* broken : {"", "{", "[]", R"({"endpoints": 7})", R"({"endpoints": {"admin": 7}})"}) {
     write("endpoints.json", broken);
-    const auto target = find_target(with_environment(options, &no_environment));
-    EXPECT_EQ(target.endpoint, "http://127.0.0.1:7070") << broken;
-    EXPECT_EQ(target.token, "");
+    EXPECT_TRUE(failure({.token = "t", .data_directory = directory_}).contains("has no running node")) << broken;
+    EXPECT_TRUE(failure({.usual_directories = {directory_}}).contains("has no running node")) << broken;
   }
-  EXPECT_EQ(with_environment({}, &no_environment).data_directory, "run");
+  EXPECT_EQ(failure({.token = "t", .usual_directories = {directory_}}), "found http://127.0.0.1:7070");
+  write("endpoints.json", R"({"endpoints": {"admin": "127.0.0.1:1234"}})");
+  EXPECT_EQ(failure({.usual_directories = {directory_ + "/none", directory_}}), "found http://127.0.0.1:1234");
   EXPECT_EQ(with_environment({}, &full_environment).data_directory, "env-CAIRN_DATA");
 }
 

@@ -2,19 +2,30 @@
 
 #include <fmt/format.h>
 
+#include "base/printable.h"
 #include "base/units.h"
 
 namespace cairn::cli {
+namespace {
+
+nlohmann::json with_printable_texts(nlohmann::json value) {
+  if (value.is_string()) return printable(value.get_ref<const std::string&>());
+  if (!value.is_structured()) return value;
+  for (nlohmann::json& part : value) part = with_printable_texts(std::move(part));
+  return value;
+}
+
+}  // namespace
 
 std::expected<std::string, Failure> show(const Session& session, const AdminClient::Answer& answer,
                                          std::string (*render)(const nlohmann::json&, const Style&)) {
   if (!answer) return std::unexpected(answer.error());
-  return session.json ? answer->dump(2) + "\n" : render(*answer, session.style);
+  return session.json ? answer->dump(2) + "\n" : render(with_printable_texts(*answer), session.style);
 }
 
 std::string text_of(const nlohmann::json& object, const char* name) {
   const auto found = object.find(name);
-  return found != object.end() && found->is_string() ? found->get<std::string>() : "";
+  return found != object.end() && found->is_string() ? printable(found->get_ref<const std::string&>()) : "";
 }
 
 uint64_t number_of(const nlohmann::json& object, const char* name) {

@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "base/status.h"
 #include "cli/admin_client.h"
 #include "cli/outcome.h"
 #include "cli/output.h"
@@ -18,6 +19,7 @@ struct Session {
   bool json = false;
   Style style;
   Exit exit = Exit::ok;  // of a command that prints its answer, and the answer is "no"
+  bool asks = false;     // somebody at a terminal can answer questions, and hasn't said --yes
 };
 
 // Does the command and returns what to print.
@@ -34,6 +36,8 @@ void add_volume_commands(CLI::App& app, Action& chosen);
 void add_snapshot_commands(CLI::App& app, Action& chosen);
 void add_target_commands(CLI::App& app, Action& chosen);
 void add_gateway_commands(CLI::App& app, Action& chosen);
+// "show" for the nouns whose list says all there is. After the others.
+void add_show_commands(CLI::App& app, Action& chosen);
 // "check scrub", below "check".
 void add_scrub_command(CLI::App& check, Action& chosen);
 // "volume stats" and "volume limit", below "volume".
@@ -46,6 +50,7 @@ std::expected<std::string, Failure> show(const Session& session, const AdminClie
                                          std::string (*render)(const nlohmann::json&, const Style&));
 
 // Members of an answer; what is missing or of another type (a newer node) reads as "" and 0 and never throws.
+// Texts come as printable() makes them, since users and hosts choose many of them.
 std::string text_of(const nlohmann::json& object, const char* name);
 uint64_t number_of(const nlohmann::json& object, const char* name);
 double real_of(const nlohmann::json& object, const char* name);
@@ -59,6 +64,15 @@ const nlohmann::json& part_of(const nlohmann::json& object, const char* name);
 std::string volume_path(std::string_view name);
 // A size that somebody has typed; else a failure that says what one looks like.
 std::expected<uint64_t, Failure> size_of(std::string_view text);
+// What was parsed from an option, or a failure that names the option.
+template <typename T>
+std::expected<T, Failure> option_value(std::string_view option, const Result<T>& parsed) {
+  if (parsed) return *parsed;
+  return std::unexpected(
+      Failure{Exit::usage, "invalid_argument", std::string(option) + ": " + parsed.error().message()});
+}
+// The one device that a path, an id or the beginning of an id stands for.
+std::expected<nlohmann::json, Failure> find_device(const Session& session, const std::string& name);
 
 // For tests: what people see of answers.
 std::string render_status(const nlohmann::json& answer, const Style& style);

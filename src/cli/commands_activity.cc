@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <memory>
 #include <thread>
+#include <tuple>
 
 #include "base/units.h"
 #include "cli/commands.h"
@@ -65,16 +66,21 @@ std::string time_of(const json& rates, const char* name) {
 struct Watch {
   std::string volume;
   bool forever = false;
-  double interval_s = 1;
+  std::string interval = "1s";
 };
 
 Outcome watch(const Session& session, const Watch& wanted) {
   const std::string path =
       wanted.volume.empty() ? kPath : fmt::format("{}?volume={}", kPath, percent_encode(wanted.volume));
+  const auto interval = option_value("--interval", parse_duration(wanted.interval));
+  if (!interval) return std::unexpected(interval.error());
+  if (*interval < milliseconds(100) || *interval > seconds(3600)) {
+    return std::unexpected(Failure{Exit::usage, "invalid_argument", "--interval: it must be from 100ms to 1h"});
+  }
   auto before = session.client.get(path);
   for (;;) {
     if (!before) return std::unexpected(before.error());
-    std::this_thread::sleep_for(std::chrono::duration<double>(wanted.interval_s));
+    std::this_thread::sleep_for(std::chrono::nanoseconds(interval->ns));
     auto after = session.client.get(path);
     if (!after) return std::unexpected(after.error());
     const json rates = rates_between(*before, *after);
@@ -91,27 +97,30 @@ Outcome watch(const Session& session, const Watch& wanted) {
 
 struct Limits {
   std::string volume;
-  uint64_t iops = 0;
-  uint64_t burst_iops = 0;
+  std::string iops;
+  std::string burst_iops;
   std::string bandwidth;
   std::string burst_bandwidth;
   bool none = false;
 };
 
 Outcome limit(const Session& session, const Limits& wanted) {
-  if (!wanted.none && wanted.iops == 0 && wanted.bandwidth.empty()) {
+  json body = json::object();
+  for (const auto& [option, member, text, parse] :
+       {std::tuple("--iops", "iops", &wanted.iops, &parse_count),
+        std::tuple("--burst-iops", "burst_iops", &wanted.burst_iops, &parse_count),
+        std::tuple("--bandwidth", "bytes_per_second", &wanted.bandwidth, &parse_rate),
+        std::tuple("--burst-bandwidth", "burst_bytes_per_second", &wanted.burst_bandwidth, &parse_rate)}) {
+    if (text->empty() && !wanted.none) continue;
+    const auto value = option_value(option, parse(wanted.none || *text == "none" ? "0" : *text));
+    if (!value) return std::unexpected(value.error());
+    body[member] = *value;
+  }
+  if (body.empty()) {
     return std::unexpected(Failure{Exit::usage, "invalid_argument",
                                    fmt::format("no limit given. For example: cairn volume limit {} --iops 5000 "
                                                "--bandwidth 200MiB; --none removes all limits",
                                                wanted.volume)});
-  }
-  json body = {{"iops", wanted.iops}, {"burst_iops", wanted.burst_iops}};
-  for (const auto& [name, text] :
-       {std::pair("bytes_per_second", &wanted.bandwidth), {"burst_bytes_per_second", &wanted.burst_bandwidth}}) {
-    if (text->empty()) continue;
-    const auto bytes = size_of(*text);
-    if (!bytes) return std::unexpected(bytes.error());
-    body[name] = *bytes;
   }
   const auto answer = session.client.post(volume_path(wanted.volume) + "/limit", body);
   return show(session, answer, [](const json& volume, const Style&) {
@@ -198,9 +207,7 @@ void add_activity_commands(CLI::App& volume, Action& chosen) {
   stats->add_option("name", watched->volume, "show only this volume; default: all volumes that have had I/O")
       ->type_name("NAME");
   stats->add_flag("--watch", watched->forever, "repeat until interrupted");
-  stats->add_option("--interval", watched->interval_s, "sampling interval in seconds (1)")
-      ->type_name("SECONDS")
-      ->check(CLI::Range(0.1, 3600.0));
+  stats->add_option("--interval", watched->interval, "sampling interval (1s)")->type_name("TIME");
   stats->callback([&chosen, watched] { chosen = [watched](Session& s) { return watch(s, *watched); }; });
 
   const auto limits = std::make_shared<Limits>();
@@ -222,7 +229,8 @@ void add_activity_commands(CLI::App& volume, Action& chosen) {
       ->type_name("SIZE")
       ->excludes(none);
   limited->footer(
-      "A limit that is not given is removed. Requests over a limit are delayed; they don't fail.\n\n"
+      "Limits that are not given stay as they are; 0 removes one. Requests over a limit are delayed; they don't "
+      "fail.\n\n"
       "Examples:\n"
       "  cairn volume limit vm1 --iops 5000 --burst-iops 10000 --bandwidth 200MiB\n"
       "  cairn volume limit vm1 --none");

@@ -34,10 +34,10 @@ std::string render_bucket(const json& answer, const Style& style) {
 }
 
 void add_bucket_commands(CLI::App& app, Action& chosen) {
-  auto* bucket = app.add_subcommand("bucket", "list, create, delete and inspect buckets");
+  auto* bucket = app.add_subcommand("bucket", "create, list, show and remove buckets");
   bucket->require_subcommand(1);
   bucket->footer(
-      "Examples:\n  cairn bucket create photos\n  cairn bucket info photos --count\n  cairn bucket delete photos");
+      "Examples:\n  cairn bucket create photos\n  cairn bucket show photos --count\n  cairn bucket remove photos");
 
   bucket->add_subcommand("list", "list all buckets")->callback([&chosen] {
     chosen = [](Session& s) { return show(s, s.client.get("/v1/buckets"), &render_buckets); };
@@ -59,14 +59,14 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
       });
     };
   });
-  add_named("delete", "delete an empty bucket")->callback([&chosen, name] {
+  add_named("remove", "remove an empty bucket")->callback([&chosen, name] {
     chosen = [name](Session& s) {
       return show(s, s.client.remove("/v1/buckets/" + percent_encode(*name)), [](const json& answer, const Style&) {
         return fmt::format("deleted bucket {}\n", text_of(answer, "deleted"));
       });
     };
   });
-  auto* info = add_named("info", "show a bucket");
+  auto* info = add_named("show", "show a bucket");
   info->add_flag("--count", *count, "also count its objects and bytes, which reads the whole index");
   info->callback([&chosen, name, count] {
     chosen = [name, count](Session& s) {

@@ -19,14 +19,6 @@ constexpr auto kHealthPause = std::chrono::milliseconds(250);
 
 std::string seconds_text(uint64_t count) { return format_duration(seconds(static_cast<int64_t>(count))); }
 
-// A bare number means seconds.
-std::expected<Duration, Failure> duration_option(const std::string& option, std::string text) {
-  if (!text.empty() && text.find_first_not_of("0123456789.") == std::string::npos) text += 's';
-  const auto time = parse_duration(text);
-  if (time) return *time;
-  return std::unexpected(Failure{Exit::usage, "invalid_argument", option + ": " + time.error().message()});
-}
-
 std::string render_token(const json& answer, const Style& style) {
   const std::string token = text_of(answer, "join_token");
   const std::string until = local_time(seconds(static_cast<int64_t>(number_of(answer, "expires_unix_s"))).ns);
@@ -65,7 +57,7 @@ std::string waiting_text(const json& health) {
 }
 
 Outcome check_health(Session& session, const std::string& wait_text) {
-  const auto wait = duration_option("--wait", wait_text);
+  const auto wait = option_value("--wait", parse_duration(wait_text));
   if (!wait) return std::unexpected(wait.error());
   const SystemClock clock;
   const Time until = clock.now() + *wait;
@@ -84,15 +76,14 @@ Outcome check_health(Session& session, const std::string& wait_text) {
 }
 
 Outcome new_token(const Session& session, const std::string& valid_text) {
-  const auto valid = duration_option("--valid", valid_text);
+  const auto valid = option_value("--valid", parse_duration(valid_text));
   if (!valid) return std::unexpected(valid.error());
   const json body = {{"valid_seconds", (valid->ms() + 999) / 1000}};
   return show(session, session.client.post("/v1/cluster/token", body), &render_token);
 }
 
-Outcome set_rebuild_rate(const Session& session, std::string text) {
-  if (text.ends_with("/s")) text.resize(text.size() - 2);
-  const auto rate = size_of(text == "auto" ? "0" : text);
+Outcome set_rebuild_rate(const Session& session, const std::string& text) {
+  const auto rate = option_value("rate", parse_rate(text == "auto" ? "0" : text));
   if (!rate) return std::unexpected(rate.error());
   return show(session, session.client.post("/v1/cluster/rebuild-rate", {{"bytes_per_second", *rate}}),
               [](const json& answer, const Style&) -> std::string {

@@ -4,11 +4,13 @@
 
 #include <chrono>
 #include <cstdio>
+#include <filesystem>
 #include <memory>
 #include <thread>
 
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/initiators.h"
 
 namespace cairn::cli {
 namespace {
@@ -31,34 +33,12 @@ Tone tone_of(const std::string& state) {
   return state == "active" ? Tone::good : state == "draining" ? Tone::warning : Tone::bad;
 }
 
-// The one device that people mean: its path, its id, or how that begins.
-std::expected<json, Failure> find_device(const Session& session, const std::string& name) {
-  const auto answer = session.client.get("/v1/devices");
-  if (!answer) return std::unexpected(answer.error());
-  const json* found = nullptr;
-  for (const auto& device : list_of(*answer, "devices")) {
-    if (text_of(device, "path") == name) {
-      // A new one may stand where a missing one was.
-      if (found != nullptr) {
-        return std::unexpected(
-            Failure{Exit::usage, "invalid_argument",
-                    fmt::format("the path {} matches two devices: specify one by its id, {} ({}) or {} ({})", name,
-                                text_of(*found, "id").substr(0, 8), text_of(*found, "state"),
-                                text_of(device, "id").substr(0, 8), text_of(device, "state"))});
-      }
-      found = &device;
-      continue;
-    }
-    if (name.size() < 4 || !text_of(device, "id").starts_with(name)) continue;
-    if (found != nullptr) {
-      return std::unexpected(
-          Failure{Exit::usage, "invalid_argument", fmt::format("several device ids begin with '{}'", name)});
-    }
-    found = &device;
-  }
-  if (found != nullptr) return *found;
-  return std::unexpected(
-      Failure{Exit::not_found, "not_found", fmt::format("no device '{}': cairn device list shows them", name)});
+// A relative path means something only if the node is on this machine. Otherwise the node refuses it.
+std::string path_on_node(const Session& session, const std::string& path) {
+  if (path.starts_with('/') || !is_on_this_machine(session.client.endpoint())) return path;
+  std::error_code error;
+  const auto absolute = std::filesystem::absolute(path, error);
+  return error ? path : absolute.lexically_normal().string();
 }
 
 std::string progress_line(const json& device, uint64_t first_left) {
@@ -149,6 +129,36 @@ Outcome check(const Session& session, const std::string& name) {
 
 }  // namespace
 
+std::expected<json, Failure> find_device(const Session& session, const std::string& name) {
+  const auto answer = session.client.get("/v1/devices");
+  if (!answer) return std::unexpected(answer.error());
+  const std::string path = path_on_node(session, name);
+  const json* found = nullptr;
+  for (const auto& device : list_of(*answer, "devices")) {
+    if (text_of(device, "path") == name || text_of(device, "path") == path) {
+      // A new one may stand where a missing one was.
+      if (found != nullptr) {
+        return std::unexpected(
+            Failure{Exit::usage, "invalid_argument",
+                    fmt::format("the path {} matches two devices: specify one by its id, {} ({}) or {} ({})", name,
+                                text_of(*found, "id").substr(0, 8), text_of(*found, "state"),
+                                text_of(device, "id").substr(0, 8), text_of(device, "state"))});
+      }
+      found = &device;
+      continue;
+    }
+    if (name.size() < 4 || !text_of(device, "id").starts_with(name)) continue;
+    if (found != nullptr) {
+      return std::unexpected(
+          Failure{Exit::usage, "invalid_argument", fmt::format("several device ids begin with '{}'", name)});
+    }
+    found = &device;
+  }
+  if (found != nullptr) return *found;
+  return std::unexpected(
+      Failure{Exit::not_found, "not_found", fmt::format("no device '{}': cairn device list shows them", name)});
+}
+
 std::string render_devices(const json& answer, const Style& style) {
   Table table({{"DEVICE"},
                {"ID"},
@@ -233,7 +243,9 @@ void add_device_commands(CLI::App& app, Action& chosen) {
       ->required()
       ->type_name("PATH");
   add->callback([&chosen, name] {
-    chosen = [name](Session& s) { return show(s, s.client.post("/v1/devices", {{"path", *name}}), &render_added); };
+    chosen = [name](Session& s) {
+      return show(s, s.client.post("/v1/devices", {{"path", path_on_node(s, *name)}}), &render_added);
+    };
   });
 
   auto* drained = add_named("drain", "move all of a device's data to the other devices");

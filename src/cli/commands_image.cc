@@ -6,10 +6,13 @@
 #include <filesystem>
 #include <memory>
 
+#include "base/printable.h"
 #include "base/time.h"
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/connected_hosts.h"
 #include "cli/disk_image.h"
+#include "cli/image_checks.h"
 #include "cli/initiators.h"
 
 namespace cairn::cli {
@@ -23,6 +26,7 @@ struct ImageOptions {
   std::string file;
   std::string format;
   bool overwrite = false;
+  bool backing_files = false;
 };
 
 // On a terminal a bar, which goes to standard error, like everything that isn't the answer.
@@ -96,6 +100,8 @@ AdminClient::Answer import_over(const Session& session, const json& volume, cons
                                    fmt::format("the image {} is larger than the volume: cairn volume resize {} {}",
                                                image.path, name, format_size_exact(image.bytes))});
   }
+  const auto sure = confirm_if_in_use(session, {volume_path(name)}, fmt::format("Overwrite volume {}?", name));
+  if (!sure) return std::unexpected(sure.error());
   const auto url = find_url(session, name, iscsi);
   if (!url) return std::unexpected(url.error());
   auto copied = copy_with_progress(import_arguments(image, *url, false));
@@ -110,7 +116,8 @@ Failure exists_already(const std::string& what) {
 }
 
 Outcome import_image(const Session& session, const ImageOptions& options) {
-  const auto image = inspect_image(options.file, options.format);
+  const auto image =
+      inspect_image(options.file, options.format, options.backing_files ? OtherFiles::allowed : OtherFiles::refused);
   if (!image) return std::unexpected(image.error());
   const auto iscsi = find_iscsi(session);
   if (!iscsi) return std::unexpected(iscsi.error());
@@ -124,13 +131,20 @@ Outcome import_image(const Session& session, const ImageOptions& options) {
   if (session.json) return volume->dump(2) + "\n";
   if (const uint64_t rest = number_of(*volume, "bytes") - image->bytes; rest > 0) {
     return fmt::format("imported {2} into the first {1} of volume {0}; the remaining {3} are unchanged\n",
-                       options.volume, format_size(image->bytes), options.file, format_size(rest));
+                       options.volume, format_size(image->bytes), printable(options.file), format_size(rest));
   }
-  return fmt::format("imported {1} into volume {0}; cairn volume show {2} shows how to connect\n", options.volume,
-                     options.file, options.volume);
+  return fmt::format("imported {1} into volume {0} ({2}, {3}); cairn volume show {0} shows how to connect\n",
+                     options.volume, printable(options.file), format_size(image->bytes), image->format);
 }
 
 Outcome export_image(const Session& session, const ImageOptions& options) {
+  if (has_packed_name(options.file)) {
+    return std::unexpected(Failure{
+        Exit::usage, "invalid_argument",
+        fmt::format(
+            "export doesn't compress, as the name {} suggests: export to a .raw or .qcow2 file, and compress that",
+            options.file)});
+  }
   const auto iscsi = find_iscsi(session);
   if (!iscsi) return std::unexpected(iscsi.error());
   const auto volume = session.client.get(volume_path(options.volume));
@@ -146,7 +160,7 @@ Outcome export_image(const Session& session, const ImageOptions& options) {
   if (!copied && !existed) std::filesystem::remove(options.file, ignored);
   if (!copied) return std::unexpected(copied.error());
   if (session.json) return volume->dump(2) + "\n";
-  return fmt::format("exported volume {1} to {0} ({2})\n", options.file, options.volume, format);
+  return fmt::format("exported volume {1} to {0} ({2})\n", printable(options.file), options.volume, format);
 }
 
 }  // namespace
@@ -160,9 +174,12 @@ void add_image_commands(CLI::App& volume, Action& chosen) {
     sub->add_option("--format", options->format, format_help)->type_name("FORMAT");
     return sub;
   };
-  auto* in = add("import", "import a disk image into a new or existing volume",
-                 "raw, qcow2, vmdk, ...; default: detected from the contents. Always specify it for untrusted files");
+  auto* in =
+      add("import", "import a disk image into a new or existing volume",
+          "raw, qcow2, vmdk, ...; default: raw for .raw and .iso files and block devices, else as the contents say");
   in->add_flag("--overwrite", options->overwrite, "allow overwriting an existing volume, up to the image's size");
+  in->add_flag("--allow-backing-files", options->backing_files,
+               "read the backing files, data files and extents that the image names");
   in->footer(
       "Examples:\n"
       "  cairn volume import vm1 debian-12-genericcloud-amd64.qcow2\n"

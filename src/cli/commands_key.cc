@@ -30,11 +30,11 @@ std::string render_keys(const json& answer, const Style& style) {
 }
 
 void add_key_commands(CLI::App& app, Action& chosen) {
-  auto* key = app.add_subcommand("key", "list, create and delete access keys for S3 clients");
+  auto* key = app.add_subcommand("key", "create, list and remove access keys for S3 clients");
   key->require_subcommand(1);
   key->footer(
       "Examples:\n  cairn key create --note 'backups of host a'\n  cairn --json key create | jq -r .secret_key\n"
-      "  cairn key delete CAXXXXXXXXXXXXXXXXXX");
+      "  cairn key remove CAXXXXXXXXXXXXXXXXXX");
 
   key->add_subcommand("list", "list all access keys, without their secrets")->callback([&chosen] {
     chosen = [](Session& s) { return show(s, s.client.get("/v1/keys"), &render_keys); };
@@ -64,7 +64,7 @@ void add_key_commands(CLI::App& app, Action& chosen) {
   });
 
   const auto name = std::make_shared<std::string>();
-  auto* remove = key->add_subcommand("delete", "delete an access key; requests signed with it fail within seconds");
+  auto* remove = key->add_subcommand("remove", "remove an access key; requests signed with it fail within seconds");
   remove->add_option("key", *name, "the access key")->required()->type_name("KEY");
   remove->callback([&chosen, name] {
     chosen = [name](Session& s) {

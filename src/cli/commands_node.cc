@@ -132,7 +132,8 @@ void add_node_commands(CLI::App& app, Action& chosen) {
     chosen = [](Session& s) -> std::expected<std::string, Failure> {
       const auto answer = s.client.post("/v1/check/orphans", json::object());
       auto text = show(s, answer, &render_orphans);
-      if (text && number_of(*answer, "orphans") > 0) return std::unexpected(Failure{Exit::error, "orphans", *text});
+      if (text && number_of(*answer, "orphans") > 0)
+        return std::unexpected(Failure{Exit::error, "orphans", *text, true});
       return text;
     };
   });

@@ -43,6 +43,18 @@ bool is_under_way(const json& answer) {
   return asked != answer.end() && asked->is_boolean() && asked->get<bool>();
 }
 
+std::string state_of_scrub(const json& answer) {
+  if (is_set(answer, "finished"))
+    return fmt::format("finished   {} verified\n", format_size(number_of(answer, "checked_bytes")));
+  if (is_under_way(answer)) return fmt::format("this pass  {}\n", progress(answer));
+  std::string out = number_of(answer, "passes") > 0 ? "last pass  finished\n" : "last pass  none yet\n";
+  if (const uint64_t left = number_of(answer, "seconds_left"); left > 0) {
+    out += fmt::format("next pass  runs slowly in the background, and ends in {}\n",
+                       format_duration(seconds(static_cast<int64_t>(left))));
+  }
+  return out;
+}
+
 // Until no pass that was asked for is under way. On a terminal the progress is shown meanwhile.
 AdminClient::Answer follow(Session& session, AdminClient::Answer answer) {
   const bool show = isatty(STDERR_FILENO) == 1;
@@ -52,6 +64,9 @@ AdminClient::Answer follow(Session& session, AdminClient::Answer answer) {
     answer = session.client.get("/v1/check/scrub");
   }
   if (show) fmt::print(stderr, "\r\x1b[K");
+  // By now the node reports on the next background pass.
+  if (answer)
+    answer->update({{"finished", true}, {"checked_bytes", number_of(*answer, "total_bytes")}, {"seconds_left", 0}});
   return answer;
 }
 
@@ -59,8 +74,9 @@ AdminClient::Answer follow(Session& session, AdminClient::Answer answer) {
 
 std::string render_scrub(const json& answer, const Style& style) {
   const uint64_t damaged = number_of(answer, "damaged_pages");
-  std::string out = fmt::format("this pass  {}\npasses     {}\nrepaired   {} pages\ncorrupt    {}\n", progress(answer),
-                                number_of(answer, "passes"), number_of(answer, "repaired_pages"),
+  std::string out = state_of_scrub(answer) +
+                    fmt::format("passes     {}\nrepaired   {} pages\ncorrupt    {}\n", number_of(answer, "passes"),
+                                number_of(answer, "repaired_pages"),
                                 style(damaged == 0 ? Tone::good : Tone::bad, fmt::format("{} pages", damaged)));
   const json& chunks = list_of(answer, "damaged");
   if (chunks.empty()) return out;
@@ -92,7 +108,7 @@ void add_scrub_command(CLI::App& check, Action& chosen) {
       answer = follow(s, std::move(answer));
       auto text = show(s, answer, &render_scrub);
       if (text && number_of(*answer, "damaged_pages") > 0) {
-        return std::unexpected(Failure{Exit::error, "damaged", *text});
+        return std::unexpected(Failure{Exit::error, "damaged", *text, true});
       }
       return text;
     };

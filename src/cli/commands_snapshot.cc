@@ -9,6 +9,7 @@
 
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/connected_hosts.h"
 
 namespace cairn::cli {
 namespace {
@@ -99,6 +100,10 @@ Outcome remove_snapshots(const Session& session, const std::string& text) {
 Outcome roll_back(const Session& session, const std::string& text) {
   const auto named = parse_snapshots(text);
   if (!named) return std::unexpected(named.error());
+  std::vector<std::string> paths(named->volumes.size());
+  std::ranges::transform(named->volumes, paths.begin(), &volume_path);
+  const auto sure = confirm_if_in_use(session, paths, fmt::format("Roll back to {}, and lose all later writes?", text));
+  if (!sure) return std::unexpected(sure.error());
   const auto answers = for_each_volume(session, *named, [&](const std::string& volume) {
     return session.client.post(volume_path(volume) + "/rollback", {{"snapshot", named->name}});
   });

@@ -1,9 +1,12 @@
-// target create, list, remove, attach, detach, admit, expel.
+// target create, list, show, remove, attach, detach, admit, expel.
 #include <fmt/format.h>
 
 #include <memory>
+#include <optional>
 
+#include "base/typed_text.h"
 #include "cli/commands.h"
+#include "cli/connected_hosts.h"
 #include "cli/host_secret.h"
 
 namespace cairn::cli {
@@ -25,6 +28,7 @@ std::string render_target(const json& target, const Style& style) {
   std::string out =
       fmt::format("target   {}\nNVMe     {}\niSCSI    {}\nvolumes  {}\n", style(Tone::strong, text_of(target, "name")),
                   text_of(target, "nqn"), text_of(target, "iqn"), volumes_of(target));
+  out += render_connected(target, "session  ");
   const json& hosts = list_of(target, "hosts");
   if (hosts.empty()) {
     return out + fmt::format(
@@ -40,6 +44,13 @@ std::string render_target(const json& target, const Style& style) {
                                                   : ", no secret (local access only)",
                        is_set(host, "has_target_secret") ? ", target secret" : "");
   }
+  for (const auto& open : list_of(target, "open_elsewhere")) {
+    out += style(Tone::warning,
+                 fmt::format("warning  volume {0} is still reachable through target {1}, which has no access list: "
+                             "cairn target detach {1} {0}",
+                             text_of(open, "volume"), text_of(open, "target"))) +
+           "\n";
+  }
   return out;
 }
 
@@ -48,30 +59,51 @@ struct Options {
   std::string volume;
   uint32_t number = 0;
   std::string host;
-  std::string secret;
-  std::string target_secret;
-  std::string tls_key;
+  // Not given: it stays as it is.
+  std::optional<std::string> secret;
+  std::optional<std::string> target_secret;
+  std::optional<std::string> tls_key;
   bool new_secret = false;
   bool new_tls_key = false;
 };
 
+// The printed command can't contain them: the node never tells a secret.
+std::string note_of_kept_secrets(const json& target, const std::string& name, const Options& options) {
+  for (const auto& host : list_of(target, "hosts")) {
+    if (text_of(host, "name") != name) continue;
+    if (is_set(host, "has_secret") && !options.new_secret)
+      return "\nThe host also needs its secret: add --dhchap-secret below.\n";
+    if (is_set(host, "has_tls_key") && !options.new_tls_key)
+      return "\nThe host also needs its TLS key: keep its TLS options.\n";
+  }
+  return "";
+}
+
 std::expected<std::string, Failure> admit_host(const Session& session, const Options& options) {
   SystemRng rng;
-  const std::string secret = options.new_secret ? new_host_secret(options.host, rng) : "";
+  const std::string host(trim_blanks(options.host));
+  const std::string secret = options.new_secret ? new_host_secret(host, rng) : "";
   const std::string tls_key = options.new_tls_key ? new_tls_key(rng) : "";
-  auto answer = session.client.post(path_of(options.target) + "/admit",
-                                    {{"host", options.host},
-                                     {"secret", options.new_secret ? secret : options.secret},
-                                     {"target_secret", options.target_secret},
-                                     {"tls_key", options.new_tls_key ? tls_key : options.tls_key}});
+  json body = {{"host", host}};
+  if (options.new_secret || options.secret) body["secret"] = options.secret.value_or(secret);
+  if (options.target_secret) body["target_secret"] = *options.target_secret;
+  if (options.new_tls_key || options.tls_key) body["tls_key"] = options.tls_key.value_or(tls_key);
+  auto answer = session.client.post(path_of(options.target) + "/admit", body);
   if (answer && session.json) {
     if (options.new_secret) (*answer)["secret"] = secret;
     if (options.new_tls_key) (*answer)["tls_key"] = tls_key;
   }
   auto shown = show(session, answer, &render_target);
   if (!shown || session.json || (!options.new_secret && !options.new_tls_key)) return shown;
-  return *shown + "\nHost secret (shown only once). Use it on the host:\n" +
-         how_to_prove(options.host, secret, tls_key);
+  return *shown + note_of_kept_secrets(*answer, host, options) +
+         "\nHost secret (shown only once). Use it on the host:\n" + how_to_prove(host, secret, tls_key);
+}
+
+std::expected<std::string, Failure> detach_volume(const Session& session, const Options& options) {
+  const std::string path = path_of(options.target);
+  const auto sure = confirm_if_in_use(session, {path}, fmt::format("Take volume {} away from them?", options.volume));
+  if (!sure) return std::unexpected(sure.error());
+  return show(session, session.client.post(path + "/detach", {{"volume", options.volume}}), &render_target);
 }
 
 }  // namespace
@@ -135,8 +167,15 @@ void add_target_commands(CLI::App& app, Action& chosen) {
     };
   });
 
+  add_named("show", "show a target, its access list and the connected hosts")->callback([&chosen, options] {
+    chosen = [options](Session& s) { return show(s, s.client.get(path_of(options->target)), &render_target); };
+  });
+
   add_named("remove", "remove a target; its volumes are kept")->callback([&chosen, options] {
-    chosen = [options](Session& s) {
+    chosen = [options](Session& s) -> std::expected<std::string, Failure> {
+      const auto sure =
+          confirm_if_in_use(s, {path_of(options->target)}, fmt::format("Remove target {}?", options->target));
+      if (!sure) return std::unexpected(sure.error());
       return show(s, s.client.remove(path_of(options->target)), [](const json& answer, const Style&) {
         return fmt::format("removed target {}\n", text_of(answer, "deleted"));
       });
@@ -147,32 +186,41 @@ void add_target_commands(CLI::App& app, Action& chosen) {
   add_volume(attach);
   attach
       ->add_option("--number", options->number,
-                   "the NVMe namespace ID, which is the LUN plus 1; default: the lowest free one")
+                   "the NVMe namespace ID, from 1 (LUN 0) to 1024; default: the lowest that no volume has had recently")
       ->type_name("N");
   change(attach, "/attach", [](const Options& o) { return json{{"volume", o.volume}, {"number", o.number}}; });
 
   auto* detach = add_named("detach", "stop exporting a volume on a target; hosts lose access at once");
   add_volume(detach);
-  change(detach, "/detach", [](const Options& o) { return json{{"volume", o.volume}}; });
+  detach->callback([&chosen, options] { chosen = [options](Session& s) { return detach_volume(s, *options); }; });
 
   auto* admit = add_named(
       "admit",
       "allow a host to use a target, or change its secrets; once a host is listed, unlisted hosts are refused");
   add_host(admit);
+  admit->footer("Secrets and keys that are not given stay as they are. An empty one, as in --secret '', is removed.");
+  // The parser would take an empty text for an option that is missing.
+  const auto keep_in = [options](std::optional<std::string> Options::* member) {
+    return [options, member](const std::string& text) { (*options).*member = text; };
+  };
   auto* secret = admit
-                     ->add_option("--secret", options->secret,
-                                  "the host's secret: 12 to 16 characters for iSCSI CHAP, or the output of nvme "
-                                  "gen-dhchap-key for NVMe; other local users can see command-line arguments")
+                     ->add_option_function<std::string>(
+                         "--secret", keep_in(&Options::secret),
+                         "the host's secret: 12 to 16 characters for iSCSI CHAP, or the output of nvme "
+                         "gen-dhchap-key for NVMe; other local users can see command-line arguments")
                      ->type_name("SECRET");
-  admit->add_option("--target-secret", options->target_secret, "the target's secret, for mutual authentication")
+  admit
+      ->add_option_function<std::string>("--target-secret", keep_in(&Options::target_secret),
+                                         "the target's secret, for mutual authentication")
       ->type_name("SECRET");
   admit
       ->add_flag("--new-secret", options->new_secret, "generate the host's secret, and print how to use it on the host")
       ->excludes(secret);
   auto* tls_key = admit
-                      ->add_option("--tls-key", options->tls_key,
-                                   "require TLS from this NVMe host, with a key from nvme gen-tls-key; other local "
-                                   "users can see command-line arguments")
+                      ->add_option_function<std::string>(
+                          "--tls-key", keep_in(&Options::tls_key),
+                          "require TLS from this NVMe host, with a key from nvme gen-tls-key; other local "
+                          "users can see command-line arguments")
                       ->type_name("KEY");
   admit->add_flag("--new-tls-key", options->new_tls_key, "generate a TLS key, and print how to use it on the host")
       ->excludes(tls_key);

@@ -4,8 +4,10 @@
 #include <algorithm>
 #include <memory>
 
+#include "base/typed_text.h"
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/connected_hosts.h"
 #include "cli/initiators.h"
 
 namespace cairn::cli {
@@ -53,10 +55,17 @@ std::string activity_since_start(const json& volume) {
   return out;
 }
 
+// "": the size is what was asked for.
+std::string note_of_rounding(const json& volume) {
+  if (!volume.contains("requested_bytes")) return "";
+  return fmt::format("rounded up from {} to {} bytes, a whole number of blocks\n", number_of(volume, "requested_bytes"),
+                     number_of(volume, "bytes"));
+}
+
 struct NewVolume {
   std::string name;
   std::string size;
-  uint32_t block_bytes = 0;
+  std::string block;
   std::string source;
   std::string target;
   bool no_target = false;
@@ -95,7 +104,12 @@ Outcome make_volume(const Session& session, const NewVolume& wanted) {
     if (!bytes) return std::unexpected(bytes.error());
     body["bytes"] = *bytes;
   }
-  if (wanted.block_bytes != 0) body["block_bytes"] = wanted.block_bytes;
+  if (!wanted.block.empty()) {
+    const auto bytes = option_value("--block", parse_size(wanted.block));
+    if (!bytes) return std::unexpected(bytes.error());
+    // No block has 4000 bytes, so "4KB" means 4096.
+    if (*bytes != 0) body["block_bytes"] = lower_case(wanted.block).contains("kb") ? *bytes / 1000 * kKiB : *bytes;
+  }
   if (!wanted.source.empty()) body["source"] = wanted.source;
   if (!wanted.target.empty()) body["target"] = wanted.target;
   if (wanted.no_target) body["target"] = nullptr;
@@ -109,14 +123,24 @@ Outcome make_volume(const Session& session, const NewVolume& wanted) {
 Outcome resize(const Session& session, const std::string& name, const std::string& size, bool shrink) {
   const auto bytes = size_of(size);
   if (!bytes) return std::unexpected(bytes.error());
+  if (shrink) {
+    const auto sure =
+        confirm_if_in_use(session, {volume_path(name)},
+                          fmt::format("Discard the data of volume {} beyond {}?", name, format_size(*bytes)));
+    if (!sure) return std::unexpected(sure.error());
+  }
   auto answer = session.client.post(volume_path(name) + "/resize", {{"bytes", *bytes}, {"shrink", shrink}});
   if (!answer && answer.error().code == "condition_failed") answer.error().message += " (--shrink)";
   return show(session, answer, [](const json& volume, const Style&) {
-    return fmt::format("resized volume {} to {}\n", text_of(volume, "name"), format_size(number_of(volume, "bytes")));
+    return fmt::format("resized volume {} to {}\n", text_of(volume, "name"), format_size(number_of(volume, "bytes"))) +
+           note_of_rounding(volume);
   });
 }
 
 Outcome remove_volume(const Session& session, const std::string& name, bool with_snapshots) {
+  const auto sure =
+      confirm_if_in_use(session, {volume_path(name)}, fmt::format("Remove volume {} and all its data?", name));
+  if (!sure) return std::unexpected(sure.error());
   auto answer = session.client.remove(volume_path(name) + (with_snapshots ? "?snapshots=true" : ""));
   if (!answer && answer.error().code == "condition_failed") answer.error().message += " (--snapshots)";
   return show(session, answer, [](const json& removed, const Style&) {
@@ -130,8 +154,8 @@ void add_create(CLI::App& volume, Action& chosen) {
   create_volume->add_option("name", wanted->name, "the volume's name")->required()->type_name("NAME");
   create_volume->add_option("size", wanted->size, "the size, such as 10GiB; the volume is thin-provisioned")
       ->type_name("SIZE");
-  auto* block = create_volume->add_option("--block", wanted->block_bytes, "block size: 512 (default) or 4096 bytes")
-                    ->type_name("BYTES");
+  auto* block =
+      create_volume->add_option("--block", wanted->block, "block size: 512 (default) or 4k")->type_name("SIZE");
   create_volume
       ->add_option("--from", wanted->source, "create the volume as a clone of this snapshot; no data is copied")
       ->type_name("VOLUME@SNAPSHOT")
@@ -169,6 +193,7 @@ std::string render_volume(const json& answer, const Style& style) {
   std::string out =
       fmt::format("volume     {}\nsize       {}, blocks of {} bytes\n", style(Tone::strong, text_of(answer, "name")),
                   format_size(number_of(answer, "bytes")), number_of(answer, "block_bytes"));
+  if (const auto note = note_of_rounding(answer); !note.empty()) out += "           " + note;
   if (answer.contains("mapped_bytes")) {
     out += fmt::format("written    {}\n", format_size(number_of(answer, "mapped_bytes")));
   }
@@ -182,7 +207,8 @@ std::string render_volume(const json& answer, const Style& style) {
   out += fmt::format("snapshots  {}\ntarget     {}\ncreated    {}\n", number_of(answer, "snapshots"),
                      targets_of(answer), created_of(answer));
   if (const auto limits = limits_of(answer); !limits.empty()) out += fmt::format("limits     {}\n", limits);
-  return out + activity_since_start(answer);
+  if (answer.contains("connected") && list_of(answer, "connected").empty()) out += "connected  no hosts\n";
+  return out + render_connected(answer, "connected  ") + activity_since_start(answer);
 }
 
 void add_volume_commands(CLI::App& app, Action& chosen) {

@@ -5,7 +5,9 @@
 #include <charconv>
 #include <nlohmann/json.hpp>
 
+#include "base/typed_text.h"
 #include "cli/commands.h"
+#include "cli/image_checks.h"
 #include "cli/program.h"
 
 namespace cairn::cli {
@@ -36,9 +38,21 @@ std::expected<void, Failure> run(const std::vector<std::string>& arguments,
 
 }  // namespace
 
-std::expected<DiskImage, Failure> inspect_image(const std::string& path, const std::string& format) {
+std::expected<DiskImage, Failure> inspect_image(const std::string& path, const std::string& format,
+                                                OtherFiles other_files) {
+  const auto chosen = choose_import_format(path, format);
+  if (!chosen) return std::unexpected(chosen.error());
+  const auto needs = [&path](const std::string& what) {
+    return std::unexpected(Failure{
+        Exit::error, "invalid_argument",
+        fmt::format("{} takes a part of its disk from {}. If you trust the image, pass --allow-backing-files; if it is "
+                    "a raw image, pass --format raw",
+                    path, what)});
+  };
+  const bool stands_alone = other_files == OtherFiles::refused;
+  if (stands_alone && *chosen != "raw" && has_external_data_file(path)) return needs("an external data file");
   std::vector<std::string> arguments{"qemu-img", "info", "--output=json"};
-  if (!format.empty()) arguments.insert(arguments.end(), {"-f", format});
+  if (!chosen->empty()) arguments.insert(arguments.end(), {"-f", *chosen});
   arguments.push_back(plain_file(path));
   std::string text;
   if (auto done = run(arguments, [&text](std::string_view piece) { text += piece; }); !done) {
@@ -48,6 +62,8 @@ std::expected<DiskImage, Failure> inspect_image(const std::string& path, const s
   if (!info.is_object() || number_of(info, "virtual-size") == 0) {
     return std::unexpected(Failure{Exit::error, "invalid_argument", fmt::format("{} is not a disk image", path)});
   }
+  if (const std::string other = find_other_file(info); stands_alone && !other.empty())
+    return needs("the file " + other);
   return DiskImage{.path = path, .format = text_of(info, "format"), .bytes = number_of(info, "virtual-size")};
 }
 
@@ -68,7 +84,7 @@ std::expected<void, Failure> check_image(const DiskImage& image) {
 
 std::string format_of(std::string_view path) {
   for (const char* format : {"qcow2", "vmdk", "vhdx", "vdi"}) {
-    if (path.ends_with(std::string(".") + format)) return format;
+    if (lower_case(path).ends_with(std::string(".") + format)) return format;
   }
   return "raw";
 }

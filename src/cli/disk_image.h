@@ -20,8 +20,12 @@ struct DiskImage {
   uint64_t bytes = 0;  // of the disk, not of the file
 };
 
-// An empty format: what the file looks like. Failures name the packages when something isn't installed.
-std::expected<DiskImage, Failure> inspect_image(const std::string& path, const std::string& format);
+// Backing files, external data files and extents that an image names.
+enum class OtherFiles : uint8_t { refused, allowed };
+
+// An empty format: see choose_import_format(). Failures name the packages when something isn't installed.
+std::expected<DiskImage, Failure> inspect_image(const std::string& path, const std::string& format,
+                                                OtherFiles other_files);
 // Fails if the image's own tables show damage. A copy wouldn't: what is missing of a file that was cut reads as zeroes.
 // Formats that can't be checked pass.
 std::expected<void, Failure> check_image(const DiskImage& image);

@@ -5,6 +5,8 @@
 
 #include <memory>
 
+#include "base/printable.h"
+
 namespace cairn::cli {
 namespace {
 
@@ -74,6 +76,7 @@ std::expected<HttpResponse, Failure> send(const HttpRequest& request) {
     headers.reset(curl_slist_append(headers.release(), header.c_str()));
   };
   if (!request.bearer_token.empty()) add_header("Authorization: Bearer " + request.bearer_token);
+  if (!request.user.empty()) add_header("X-Cairn-User: " + printable(request.user));
   if (!request.json_body.empty()) {
     add_header("Content-Type: application/json");
     set(CURLOPT_POSTFIELDS, request.json_body.c_str());

@@ -15,6 +15,7 @@ struct HttpRequest {
   std::string url;
   std::string bearer_token = "";
   std::string json_body = "";  // sent with its content type when not empty
+  std::string user = "";       // for the node's log
   Duration timeout = seconds(60);
 };
 

@@ -36,6 +36,11 @@ std::string HostAndPort::to_string() const {
   return host.find(':') == std::string::npos ? host + ":" + port : "[" + host + "]:" + port;
 }
 
+bool is_on_this_machine(std::string_view endpoint) {
+  const std::string host = host_and_port_of(endpoint).host;
+  return is_loopback(host) || is_any(host);
+}
+
 std::optional<HostAndPort> find_service(const json& status, std::string_view service, std::string_view admin_endpoint) {
   for (const auto& gateway : list_of(status, "gateways")) {
     if (text_of(gateway, "service") != service) continue;

@@ -23,6 +23,9 @@ struct HostAndPort {
 std::optional<HostAndPort> find_service(const nlohmann::json& status, std::string_view service,
                                         std::string_view admin_endpoint);
 
+// Whether an endpoint is a loopback address.
+bool is_on_this_machine(std::string_view endpoint);
+
 // The commands for each way the node serves the volume, and the device that appears; "" when there is none.
 std::string how_to_connect(const nlohmann::json& volume, const nlohmann::json& status, std::string_view admin_endpoint);
 

@@ -20,8 +20,9 @@ enum class Exit : int {
 
 struct Failure {
   Exit exit = Exit::error;
-  std::string code;     // the API's error code, such as "not_found"
-  std::string message;  // one sentence, with the cure where there is one
+  std::string code;       // the API's error code, such as "not_found"
+  std::string message;    // one sentence, with the cure where there is one
+  bool rendered = false;  // the message is a command's whole output, already safe for a terminal
 };
 
 }  // namespace cairn::cli

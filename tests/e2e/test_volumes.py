@@ -11,28 +11,9 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
 from cairntest import iscsi, payload, suite  # noqa: E402
+from cairntest.volume_suite import VolumeTest  # noqa: E402
 
 MIB, GIB = 1 << 20, 1 << 30
-
-
-class VolumeTest(suite.NodeTest):
-    needs_process = True
-    device_size = "512MiB"
-    settings = {"reactors": 2}
-
-    def cairn(self, *arguments, code=0):
-        done = self.node.cli(*arguments)
-        self.assertEqual(done.returncode, code, f"{arguments}\n{done.stdout}{done.stderr}")
-        return done.stdout if code == 0 else done.stderr
-
-    def json(self, *arguments):
-        return json.loads(self.cairn("--json", *arguments))
-
-    def tearDown(self):
-        for volume in self.json("volume", "list")["volumes"]:
-            self.cairn("volume", "remove", volume["name"], "--snapshots")
-        for target in self.json("target", "list")["targets"]:
-            self.cairn("target", "remove", target["name"])
 
 
 class Volumes(VolumeTest):
@@ -44,8 +25,8 @@ class Volumes(VolumeTest):
         volume = self.json("volume", "show", "vm1")
         self.assertEqual((volume["bytes"], volume["block_bytes"], volume["mapped_bytes"]), (10 * GIB, 512, 0))
         target, = volume["targets"]
-        self.assertEqual(target, {"name": "default", "number": 1, "namespace": 1, "lun": 0, "nqn": "nqn.2026-12.io.cairn:default",
-                                  "iqn": "iqn.2026-12.io.cairn:default"})
+        name = f"2026-12.io.cairn:{self.json('target', 'show', 'default')['id'][:12]}:default"
+        self.assertEqual(target, {"name": "default", "number": 1, "namespace": 1, "lun": 0, "nqn": f"nqn.{name}", "iqn": f"iqn.{name}"})
         self.assertIn("default (1)", self.cairn("volume", "list"))
         self.assertIn("target attach", self.cairn("volume", "create", "vm2", "1GiB", "--no-target"))
 

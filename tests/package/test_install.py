@@ -220,7 +220,7 @@ class Package(unittest.TestCase):
         number = os.stat(loop).st_rdev
         system.run("mknod", "--mode=660", "/dev/sdb", "b", os.major(number), os.minor(number))
         system.run("chown", "root:disk", "/dev/sdb")
-        self.assertNotEqual(system.run("cairn", "device", "add", "/dev/sdb", check=False).returncode, 0)
+        self.assertRegex(system.run("cairn", "device", "add", "/dev/sdb", check=False).stdout, "/dev/sdb.*[Pp]ermission denied")
         # A container has no udev to apply the rule.
         system.run("chown", "cairn", "/dev/sdb")
         system.run("cairn", "device", "add", "/dev/sdb")

@@ -1,0 +1,43 @@
+#include "cli/connected_hosts.h"
+
+#include <fmt/format.h>
+
+#include <cstdio>
+#include <iostream>
+
+#include "base/printable.h"
+#include "base/typed_text.h"
+
+namespace cairn::cli {
+
+std::string render_connected(const nlohmann::json& answer, std::string_view label) {
+  std::string out;
+  for (const auto& session : list_of(answer, "connected")) {
+    out += fmt::format("{}{} from {}, target {}, gateway {}{}\n", label, text_of(session, "host"),
+                       text_of(session, "address"), text_of(session, "target"), number_of(session, "gateway"),
+                       is_set(session, "must_reconnect")
+                           ? "; it knew another volume under this number, and sees this one only after reconnecting"
+                           : "");
+  }
+  return out;
+}
+
+std::expected<void, Failure> confirm_if_in_use(const Session& session, const std::vector<std::string>& paths,
+                                               std::string_view question) {
+  if (!session.asks) return {};
+  std::string hosts;
+  for (const std::string& path : paths) {
+    const auto answer = session.client.get(path);
+    if (!answer) return std::unexpected(answer.error());
+    hosts += render_connected(*answer, "  ");
+  }
+  if (hosts.empty()) return {};
+  fmt::print(stderr, "These hosts are connected:\n{}{} [y/N] ", hosts, printable(question));
+  std::string line;
+  std::getline(std::cin, line);
+  const std::string reply = lower_case(trim_blanks(line));
+  if (reply == "y" || reply == "yes") return {};
+  return std::unexpected(Failure{.exit = Exit::error, .code = "cancelled", .message = "nothing was changed"});
+}
+
+}  // namespace cairn::cli
