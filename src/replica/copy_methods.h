@@ -1,7 +1,7 @@
-// What a replica asks its group's leader for when it copies the state. docs/srpc.md has the frame around it. Chunks
-// are read by replica_read (peer_repair.h). `seen` is an entry of the group's log that some of the copy is as new as: a
-// leader that hasn't applied it yet answers busy. Each request names the term in which the caller follows this leader,
-// and is refused in any other: a deposed leader may have other entries at `seen`.
+// What a replica asks its group's leader for when it copies the state. docs/srpc/wire-format.md has the frame around
+// it. Chunks are read by replica_read (peer_repair.h). `seen` is an entry of the group's log that some of the copy is
+// as new as: a leader that hasn't applied it yet answers busy. Each request names the term in which the caller follows
+// this leader, and is refused in any other: a deposed leader may have other entries at `seen`.
 //
 //   method        request: struct                      reply: struct | tail      | data
 //   copy_list     after, since                         CopyListReply             | a ListedFrame for each chunk

@@ -1,5 +1,6 @@
-// The methods of a storage node with their metadata; tagged_methods.h has those for replicated groups. docs/srpc.md has
-// the frame around it. Numbers and structures are on the wire: what must change gets a new number.
+// The methods of a storage node with their metadata; tagged_methods.h has those for replicated groups.
+// docs/srpc/wire-format.md has the frame around it. Numbers and structures are on the wire: what must change gets a new
+// number.
 //
 //   method        request: struct | tail           | data        reply: struct | tail   | data
 //   chunk_write   ChunkWrite                       | payload     -

@@ -5,7 +5,7 @@
 //   each raft_append  RaftAppend      | an EntryFrame for each entry, | payload in whole pages,  RaftTaken
 //                                | bodies if they fit            | bodies otherwise
 //
-// Small questions of all groups between two reactors share a message. docs/srpc.md has the frame around it.
+// Small questions of all groups between two reactors share a message. docs/srpc/wire-format.md has the frame around it.
 #pragma once
 
 #include <string_view>

@@ -180,7 +180,7 @@ uint64_t NodeWorld::used_bytes() const {
 }
 
 uint64_t NodeWorld::small_objects() const {
-  // Behind a shard's and a group's prefix; see docs/on-disk-format.md.
+  // Behind a shard's and a group's prefix; see docs/internals/on-disk-format.md.
   constexpr size_t kGroupBytes = 5;
   return static_cast<uint64_t>(std::ranges::count_if(store.contents(), [](const auto& item) {
     const std::string_view key = std::string_view(item.first).substr(item.first.find('/') + 1);

@@ -60,7 +60,7 @@ class ThreeNodes(unittest.TestCase):
         self.each_node(cut, network.NetworkCluster.reconnect, CUT_SECONDS)
 
     def test_a_node_that_can_call_but_not_be_called_is_reported_and_corrupts_nothing(self):
-        """It keeps its leadership, so clients wait until it is stopped: see the limits in docs/cluster.md."""
+        """It keeps its leadership, so clients wait until it is stopped: see the limits in docs/operating/cluster.md."""
         with self.loaded() as (cluster, load):
             node = cluster.nodes[0]
             node.machine.drop(incoming=f"ip saddr {cluster.PEERS} iifname eth0 tcp dport 9002")

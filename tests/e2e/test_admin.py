@@ -73,7 +73,7 @@ class Admin(suite.NodeTest):
         self.assertTrue(grown, sorted(n for n in after if "s3" in n))
 
     def test_every_metric_is_documented(self):
-        page = (nodes.ROOT / "docs/metrics.md").read_text()
+        page = (nodes.ROOT / "docs/reference/metrics.md").read_text()
         names = {line.split()[2] for line in self.node.metrics_text().splitlines() if line.startswith("# TYPE ")}
         self.assertEqual([n for n in sorted(names) if f"`{n}" not in page], [])
         documented = set(re.findall(r"`((?:node|reactor|mem|http|s3|object|client|srpc|replica|engine|kv)_[a-z_]+)", page))
