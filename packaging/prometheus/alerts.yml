@@ -23,6 +23,14 @@ groups:
         annotations:
           summary: "Cached pages were corrupted in the memory of {{ $labels.instance }}."
           description: "The node read them from the device again. If this recurs, test the machine's RAM."
+      # 'cairn status' warns earlier, from 4 GiB, but that depends on the size of the file system, which no metric gives.
+      - alert: CairnDataDirectoryFull
+        expr: node_store_available_bytes{job="cairn"} < 2 ^ 30
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The data directory of {{ $labels.instance }} has only {{ $value | humanize1024 }}B of free space."
+          description: "Writes fail when its file system is full. Free space there; 'cairn status' shows the path."
 
   - name: cairn-cluster
     rules:

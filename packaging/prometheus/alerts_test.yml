@@ -8,6 +8,7 @@ tests:
       - {series: 'up{job="cairn", instance="a"}', values: 1x30}
       - {series: 'node_ready{job="cairn", instance="a"}', values: 1x30}
       - {series: 'node_info{job="cairn", instance="a", cluster="c"}', values: 1x30}
+      - {series: 'node_store_available_bytes{job="cairn", instance="a"}', values: 1073741824x30}
       - {series: 'cluster_etcd_up{job="cairn", instance="a"}', values: 0x30}
       - {series: 'cluster_map_epoch{job="cairn", instance="a"}', values: 0x30}
       - {series: 'cluster_nodes_unreachable{job="cairn", instance="a"}', values: 0x30}
@@ -123,6 +124,21 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="CairnSpaceCritical", device="d"}', value: 1}
+
+  - name: a data directory that stays nearly full fires, and a short dip does not
+    interval: 1m
+    input_series:
+      - {series: 'node_store_available_bytes{job="cairn", instance="a"}', values: 5e9 524288000x9}
+      - {series: 'node_store_available_bytes{job="cairn", instance="b"}', values: 5e9x2 0x2 5e9x4}
+    alert_rule_test:
+      - {alertname: CairnDataDirectoryFull, eval_time: 5m, exp_alerts: []}
+      - alertname: CairnDataDirectoryFull
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cairn, instance: a}
+            exp_annotations:
+              summary: The data directory of a has only 500MiB of free space.
+              description: "Writes fail when its file system is full. Free space there; 'cairn status' shows the path."
 
   - name: errors that clients see, and corrupt memory
     interval: 1m
