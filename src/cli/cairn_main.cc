@@ -90,9 +90,9 @@ int run(int argc, char** argv) {
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
-    const std::string wrong_word = error.get_exit_code() == 0 ? "" : explain_wrong_word(app);
-    const bool is_about_words = error.get_name() == "RequiredError" || error.get_name() == "ExtrasError";
-    if (is_about_words && !wrong_word.empty()) {
+    const auto code = static_cast<CLI::ExitCodes>(error.get_exit_code());
+    const bool is_about_words = code == CLI::ExitCodes::RequiredError || code == CLI::ExitCodes::ExtrasError;
+    if (const std::string wrong_word = is_about_words ? explain_wrong_word(app) : ""; !wrong_word.empty()) {
       report({Exit::usage, "invalid_argument", wrong_word}, json);
       return static_cast<int>(Exit::usage);
     }

@@ -49,7 +49,8 @@ class CommandLine(VolumeTest):
                 self.assertIn(name, self.cairn(noun, listing))
             key = self.json("key", create)["access_key"]
             self.assertEqual(self.json("key", show, key)["access_key"], key)
-            for noun, name in (("bucket", "photos"), ("target", "db"), ("snapshot", "ls@s"), ("volume", "ls"), ("key", key)):
+            for noun, name in (("bucket", "photos"), ("target", "db"), ("snapshot", "ls@s"), ("volume", "ls"),
+                               ("key", key)):
                 self.cairn(noun, remove, name)
                 self.cairn(noun, show, name, code=4)
         for noun, member in (("device", "path"), ("node", "name"), ("gateway", "number")):

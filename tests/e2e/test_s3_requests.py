@@ -68,7 +68,8 @@ class Requests(suite.NodeTest):
         with raw.Connection(self.node.address) as connection:
             for path, status in ((f"/{self.bucket}/k", 200), ("/no-such-bucket/k", 404), (f"/{self.bucket}/l", 200)):
                 headers = {"host": self.s3.netloc, "content-length": "0", "expect": "100-continue"}
-                connection.send(raw.head("PUT", path, self.s3.signer.headers("PUT", path, (), headers, s3.EMPTY_SHA256)))
+                signed = self.s3.signer.headers("PUT", path, (), headers, s3.EMPTY_SHA256)
+                connection.send(raw.head("PUT", path, signed))
                 self.assertEqual(connection.status_line(), b"HTTP/1.1 100 Continue")
                 self.assertEqual(connection.response().status, status)
 

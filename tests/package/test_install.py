@@ -220,7 +220,8 @@ class Package(unittest.TestCase):
         number = os.stat(loop).st_rdev
         system.run("mknod", "--mode=660", "/dev/sdb", "b", os.major(number), os.minor(number))
         system.run("chown", "root:disk", "/dev/sdb")
-        self.assertRegex(system.run("cairn", "device", "add", "/dev/sdb", check=False).stdout, "/dev/sdb.*[Pp]ermission denied")
+        refused = system.run("cairn", "device", "add", "/dev/sdb", check=False)
+        self.assertRegex(refused.stdout, "/dev/sdb.*[Pp]ermission denied")
         # A container has no udev to apply the rule.
         system.run("chown", "cairn", "/dev/sdb")
         system.run("cairn", "device", "add", "/dev/sdb")
