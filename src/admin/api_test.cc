@@ -87,8 +87,9 @@ TEST_F(ApiTest, WarnsBeforeItIsFull) {
   EXPECT_EQ(body["health"], "ok");
   node_.used = 10;
   node_.store.nearly_full = true;
+  node_.store.directory = "/data";
   const auto warning = json::parse(call("GET", "/v1/status").body)["warnings"][0].get<std::string>();
-  EXPECT_TRUE(warning.starts_with("the file system of the data directory is nearly full")) << warning;
+  EXPECT_TRUE(warning.starts_with("the file system of the data directory /data is nearly full")) << warning;
 }
 
 TEST_F(ApiTest, ScrubsWhenAsked) {

@@ -190,8 +190,8 @@ TEST(Completion, KnowsTheCommands) {
   Action chosen;
   add_bucket_commands(app, chosen);
   const auto script = bash_completion(app);
-  EXPECT_THAT(script, HasSubstr("'cairn bucket') words='list create delete info"));
-  EXPECT_THAT(script, HasSubstr("'cairn bucket info') words='--help --count'"));
+  EXPECT_THAT(script, HasSubstr("'cairn bucket') words='list create remove show"));
+  EXPECT_THAT(script, HasSubstr("'cairn bucket show') words='--help --count'"));
 }
 
 }  // namespace

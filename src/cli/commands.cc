@@ -77,7 +77,11 @@ std::string words_of(const CLI::App& app) {
 
 void append_cases(const CLI::App& app, const std::string& path, std::string& cases) {
   cases += fmt::format("    '{}') words='{}' ;;\n", path, words_of(app));
-  for (const auto* command : app.get_subcommands({})) append_cases(*command, path + " " + command->get_name(), cases);
+  for (const auto* command : app.get_subcommands({})) {
+    append_cases(*command, path + " " + command->get_name(), cases);
+    for (const std::string& alias : command->get_aliases())
+      append_cases(*command, fmt::format("{} {}", path, alias), cases);
+  }
 }
 
 }  // namespace

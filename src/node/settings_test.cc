@@ -71,7 +71,7 @@ TEST(Settings, MistakesNameTheCureAndChangeNothing) {
       {"reactors=two", "'two' is not an integer"},
       {"reactors=", "'' is not an integer"},
       {"memory.arena=1MiB", "it must be 32MiB to 1TiB"},
-      {"stop.timeout=10", "'10' is not a duration; use for example"},
+      {"stop.timeout=soon", "'soon' is not a duration; use for example"},
       {"mode=fast", "'fast' is not one of performance, economy, automatic"},
       {"ports.s3=65536", "it must be 0 to 65535"},
   };

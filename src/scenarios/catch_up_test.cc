@@ -154,8 +154,8 @@ TEST_F(CatchUpTest, RunsAtFullSpeedWithoutClients) {
   fill_chunks(24);
   world.sim.run_for(seconds(4));
   add_replica_on_fourth_machine();
-  world.sim.run_for(milliseconds(100));
-  EXPECT_GE(machine(3).node().groups().copies().done_bytes, 12 * kMiB);
+  (void)wait_for_copy(machine(3), milliseconds(100));
+  expect_equal_replicas();
 }
 
 TEST_F(CatchUpTest, YieldsToClientsOfTheLeaderAndStillEnds) {
@@ -164,6 +164,7 @@ TEST_F(CatchUpTest, YieldsToClientsOfTheLeaderAndStillEnds) {
   world.sim.run_for(seconds(4));
   add_replica_on_fourth_machine();
   world.sim.run_for(milliseconds(100));
+  EXPECT_TRUE(machine(3).log(kGroup)->must_copy());
   EXPECT_LE(machine(3).node().groups().copies().done_bytes, 8 * kMiB);
   (void)wait_for_copy(machine(3), seconds(1));
   expect_equal_replicas();

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What NVMe hosts are told by gateways that listen on IPv4 and on IPv6 (P15)."""
 
+import json
 import pathlib
 import socket
 import sys
@@ -42,7 +43,7 @@ class Discovery(Gateways):
         """The page's generation, once it has discovery and the host's two subsystems at each of `named`, and nothing else."""
         numbers = {one["iscsi"]: number for number, one in self.listed().items()}
         subsystems = [(CURRENT_DISCOVERY, DUPRETINFO | EPCSD, nvme.DISCOVERY),
-                      *((NVM, 0, f"nqn.2026-12.io.cairn:t{number}") for number in ALLOWED)]
+                      *((NVM, 0, json.loads(self.node.cli("--json", "target", "show", f"t{number}").stdout)["nqn"]) for number in ALLOWED)]
         expected = [nvme.DiscoveryEntry(TCP, FAMILIES[address], subtype, numbers[one.endpoint("iscsi")], 0xFFFF, flags, port_of(one), nqn, address)
                     for one in named for subtype, flags, nqn in subsystems]
         generation, entries = nvme.discover(f"[{address}]:{port_of(asked)}", HOST)

@@ -116,7 +116,7 @@ class Volumes(VolumeTest):
         for code, what, arguments in (
                 (2, "size is missing", ("volume", "create", "x")),
                 (2, "is not a size", ("volume", "create", "x", "10GiBs")),
-                (1, "multiple of 512 bytes, and 1000 is not; the next multiple is 1024", ("volume", "create", "x", "1000")),
+                (1, "must be 512 or 4096", ("volume", "create", "x", "1GiB", "--block", "1k")),
                 (1, "can't be 0", ("volume", "resize", "vm", "0")),
                 (1, "size is 1 PiB", ("volume", "create", "x", "2PiB")),
                 (2, "named twice", ("snapshot", "create", "vm,vm@t")),

@@ -145,7 +145,7 @@ class Ping(srpc.ProgramTest):
         self.assert_fails(self.run_program("--key-file", folder / "none"), 2, "No such file")
 
     def test_wrong_usage(self):
-        for arguments in (("--count", "0"), ("--count", "x"), ("--timeout", "5"), ("--timeout", "0"),
+        for arguments in (("--count", "0"), ("--count", "x"), ("--timeout", "soon"), ("--timeout", "0"),
                           ("--interval", "-1s"), ("--transport", "ib"), ("--poll-group", "65535"), ("--no-such",),
                           ("a", "b")):
             done = self.run_program(*arguments)

@@ -270,8 +270,8 @@ TEST_F(ServerTest, AnswersMalformedHeadsWithTheReasonAndCloses) {
         {"GET / HTTP/1.1\r\n\r\n", 400, "Host"},
         {"PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n", 400,
          "Transfer-Encoding"},
-        {"GET / HTTP/1.1\r\nHost: h\r\nX: " + std::string(8192, 'a'), 431, "too long"},
-        {std::string(8192, 'a'), 431, "too long"},
+        {"GET / HTTP/1.1\r\nHost: h\r\nX: " + std::string(8192, 'a'), 431, "too large"},
+        {std::string(8192, 'a'), 431, "too large"},
     };
     for (const auto& c : cases) {
       auto k = co_await t->client();

@@ -36,6 +36,7 @@ class Connection : public HostMemory {
   Connection& operator=(const Connection&) = delete;
   virtual ~Connection();
 
+  void set_retry_delays(bool enabled) { retry_delays_ = enabled; }
   uint64_t number() const { return number_; }
   // What its host asks for on the admin queue.
   void abort(uint16_t command_id, Abortables::Answer answer) { abortables_.abort(command_id, std::move(answer)); }

@@ -181,6 +181,8 @@ Answer Controller::set_features(const Command& command, const std::vector<std::b
     case Feature::host_behavior:
       if (data.size() < 512) return answer_to(command, status::invalid_sgl_length);
       retry_delays_ = data[0] != std::byte{};
+      for (const auto& [id, queue] : io_queues_)
+        server_.set_retry_delays(queue.server, queue.connection, retry_delays_);
       return answer_to(command, status::success);
     case Feature::host_id:  // said in Connect
       return answer_to(command, status::sequence_error);

@@ -161,6 +161,14 @@ void Server::end_connection(size_t server, uint64_t connection) {
   });
 }
 
+void Server::set_retry_delays(size_t server, uint64_t connection, bool enabled) {
+  group_.post(server, [connection, enabled](Server* there) {
+    if (there == nullptr) return;
+    const auto at = there->connections_.find(connection);
+    if (at != there->connections_.end()) at->second->set_retry_delays(enabled);
+  });
+}
+
 Task<bool> Server::abort(size_t server, uint64_t connection, uint16_t command_id) {
   bool aborted = false;
   Event answered(context_.loop);

@@ -129,6 +129,7 @@ class Server final : private block::Exports::Listener {
   Task<JoinAnswer> join(JoinRequest request);
   void leave(uint16_t controller_id, uint16_t queue_id, uint64_t connection);
   void end_connection(size_t server, uint64_t connection);
+  void set_retry_delays(size_t server, uint64_t connection, bool enabled);
   // Whether the command ends because of this; then it has.
   Task<bool> abort(size_t server, uint64_t connection, uint16_t command_id);
 

@@ -250,8 +250,10 @@ TEST(NvmfServer, OnlyAHostThatEnabledRetryDelaysGetsCommandInterrupted) {
   ASSERT_EQ(rig.call(*queues.admin, admin_command(Admin::set_features, 0x16), {.out = behavior}).status, 0);
   const auto io = rig.host();
   ASSERT_EQ(rig.run(&TestHost::connect, io.get(), std::string(Rig::kNqn), uint16_t{2}, queues.controller_id).status, 0);
-  rig.volume(1).fail_next(Error(Errc::busy));
-  EXPECT_EQ(rig.call(*io, nvm_command(Nvm::read, 1, 0, 1), {.wanted = 512}).status, status::interrupted.code());
+  for (TestHost* queue : {queues.io.get(), io.get()}) {
+    rig.volume(1).fail_next(Error(Errc::busy));
+    EXPECT_EQ(rig.call(*queue, nvm_command(Nvm::read, 1, 0, 1), {.wanted = 512}).status, status::interrupted.code());
+  }
 }
 
 TEST(NvmfServer, AControllerNeverReachesAnotherVolumeUnderAnIdThatItKnew) {

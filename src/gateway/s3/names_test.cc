@@ -32,7 +32,7 @@ TEST(Names, KeysAreBytesOfUtf8) {
 TEST(Names, CopySources) {
   const std::tuple<const char*, const char*, const char*> good[] = {
       {"b/k", "b", "k"},       {"/b/k", "b", "k"},  {"b/a%20b%2Bc", "b", "a b+c"},
-      {"b/a+b", "b", "a+b"},   {"b//k", "b", "/k"}, {"b/k?versionId=null", "b", "k"},
+      {"b/a+b", "b", "a b"},   {"b//k", "b", "/k"}, {"b/k?versionId=null", "b", "k"},
       {"b/k%3Fx", "b", "k?x"}, {"b%2Fk", "b", "k"}};
   for (const auto& [header, bucket, key] : good) {
     const auto source = parse_copy_source(header);
