@@ -241,7 +241,8 @@ class RunningCluster(ClusterTest):
     def test_hosts_find_and_use_every_node(self):
         create(self.nodes[1], "paths")
         _, entries = nvme.discover(self.nodes[2].endpoint("nvmf"), 1)
-        found = {f"{entry.address}:{entry.service}": entry.port_id for entry in entries if entry.nqn == NQN + "paths"}
+        target = self.nodes[0].answer("target", "show", "paths")
+        found = {f"{entry.address}:{entry.service}": entry.port_id for entry in entries if entry.nqn == target["nqn"]}
         self.assertEqual(set(found), {node.endpoint("nvmf") for node in self.nodes})
         self.assertEqual(len(set(found.values())), len(self.nodes))
         with contextlib.ExitStack() as stack:
@@ -249,6 +250,8 @@ class RunningCluster(ClusterTest):
             self.assertEqual(len({queue.connect(NQN + "paths", 1) for queue in queues}), len(self.nodes))
             hosts = [stack.enter_context(connect(node, "paths"))
                      for node in self.nodes for connect in (by_nvme, by_iscsi)]
+            connected = self.nodes[0].answer("target", "show", "paths")["connected"]
+            self.assertEqual(len({session["gateway"] for session in connected}), len(self.nodes))
             states = [host.ana_log()[1] for host in hosts[::2]]
             for group in range(1, 17):
                 self.assertEqual(sum(state[group] == nvme.OPTIMIZED for state in states), 1)
