@@ -91,6 +91,7 @@ struct GroupStatus {
 struct StoreStatus {
   uint64_t disk_bytes = 0;
   bool nearly_full = false;  // the disk below it
+  bool full = false;
   uint64_t available_bytes = 0;
   std::string directory{};
 };

@@ -11,6 +11,7 @@ void DiskWatch::look() {
   const auto space = std::filesystem::space(path_, error);
   if (error) return;  // as before
   available_bytes_.store(space.available, std::memory_order_relaxed);
+  full_.store(space.available < std::min<uint64_t>(space.capacity / kLastShare, kLastBytes), std::memory_order_relaxed);
   nearly_full_.store(space.available < std::min<uint64_t>(space.capacity / kKeptShare, kKeptBytes),
                      std::memory_order_relaxed);
 }

@@ -72,6 +72,11 @@ Task<Result<void>> KvMachine::load_applied() {
   co_return Result<void>{};
 }
 
+Result<void> KvMachine::room_to_grow() const {
+  if (!store_.full()) return {};
+  return Error(Errc::no_space, "the file system of the data directory is full: free space there");
+}
+
 Task<Result<KvMachine::Admission>> KvMachine::admit(Batch batch, CancelToken cancel) {
   CO_TRY(room());
   if (batch.brings_data && store_.nearly_full()) {

@@ -85,6 +85,8 @@ class KvMachine {
   void wait_for_room() { waits_for_room_ = true; }
   // Nobody will wait for that: what waits ends with the error, and the log has the entry.
   void give_up_waiting() { waits_for_room_ = false; }
+  // For what clients add. Errors: no_space.
+  Result<void> room_to_grow() const;
   // no_space while there is none.
   Result<void> room() const {
     if (no_room_) return *no_room_;

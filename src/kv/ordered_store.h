@@ -59,6 +59,8 @@ class OrderedStore {
   virtual Task<uint64_t> approximate_bytes(std::string /*begin*/, std::string /*end*/) { co_return 0; }
   // Little is left of its disk: what can as well stand elsewhere should.
   virtual bool nearly_full() const { return false; }
+  // What is left is needed for deletes and checkpoints.
+  virtual bool full() const { return false; }
 };
 
 }  // namespace cairn::kv

@@ -23,6 +23,7 @@ class PrefixStore final : public OrderedStore {
   Task<Result<void>> flush() override { return base_.flush(); }
   Task<uint64_t> approximate_bytes(std::string begin, std::string end) override;
   bool nearly_full() const override { return base_.nearly_full(); }
+  bool full() const override { return base_.full(); }
 
  private:
   OrderedStore& base_;

@@ -14,10 +14,13 @@
 
 namespace cairn::kv {
 
+class SpaceReserve;
+
 // Shared by the store, its views and their operations in flight. RocksDB is safe to use from many threads.
 struct RocksDatabase {
   std::string path;
   std::shared_ptr<DiskWatch> disk;
+  std::shared_ptr<SpaceReserve> reserve;  // may be null
   std::shared_ptr<rocksdb::Cache> cache;
   std::unique_ptr<rocksdb::DB> db;
 };

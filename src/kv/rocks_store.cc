@@ -16,6 +16,8 @@
 namespace cairn::kv {
 namespace {
 
+constexpr uint64_t kLeftAtStart = uint64_t{64} << 10;
+
 // Says who made the database and in which version. View prefixes never begin with a zero byte.
 constexpr std::string_view kMarkKey("\0cairn", 6);
 struct Mark {
@@ -114,13 +116,14 @@ Result<std::unique_ptr<RocksStore>> RocksStore::open(Options options) {
   database->disk = std::make_shared<DiskWatch>(options.path);
   database->disk->look();
   rocks.listeners.push_back(database->disk);
-  std::shared_ptr<SpaceReserve> reserve;
+  std::shared_ptr<SpaceReserve>& reserve = database->reserve;
   if (options.reserve_bytes > 0 && !options.read_only) {
     reserve = std::make_shared<SpaceReserve>(options.path, options.reserve_bytes);
     rocks.listeners.push_back(reserve);
-    // The manifest would take 4 MiB of a reserve that is lent, and keep them.
-    rocks.manifest_preallocation_size = 64 << 10;
-    reserve->begin_job();
+    // The manifest and the unused write-ahead log would preallocate what is lent, and keep it.
+    rocks.allow_fallocate = false;
+    reserve->leave_free(kLeftAtStart);
+    reserve->begin_job(UINT64_MAX);
   }
   const auto status = options.read_only ? rocksdb::DB::OpenForReadOnly(rocks, options.path, &db)
                                         : rocksdb::DB::Open(rocks, options.path, &db);
@@ -143,9 +146,13 @@ size_t RocksStore::memory_bytes() const {
   return database_->cache->GetUsage() + tables;
 }
 
+void RocksStore::finish_start() {
+  if (database_->reserve != nullptr) database_->reserve->leave_free(0);
+}
+
 RocksStore::DiskSpace RocksStore::disk_space() const {
   database_->disk->look();
-  return {database_->disk->available_bytes(), database_->disk->nearly_full()};
+  return {database_->disk->available_bytes(), database_->disk->nearly_full(), database_->disk->full()};
 }
 
 size_t RocksStore::disk_bytes() const {

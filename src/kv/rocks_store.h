@@ -67,8 +67,11 @@ class RocksStore {
   struct DiskSpace {
     uint64_t available_bytes = 0;
     bool nearly_full = false;  // see OrderedStore
+    bool full = false;
   };
   DiskSpace disk_space() const;
+  // Until then, the reserve leaves room on a full file system for the small files that a node writes when it starts.
+  void finish_start();
 
  private:
   explicit RocksStore(std::shared_ptr<RocksDatabase> database);

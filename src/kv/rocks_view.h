@@ -24,6 +24,7 @@ class RocksView final : public OrderedStore {
   Task<Result<void>> flush() override;
   Task<uint64_t> approximate_bytes(std::string begin, std::string end) override;
   bool nearly_full() const override { return database_->disk->nearly_full(); }
+  bool full() const override { return database_->disk->full(); }
 
  private:
   // Coroutines copy the pointer before they wait: the view may be gone when they go on.

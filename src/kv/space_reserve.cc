@@ -1,6 +1,7 @@
 #include "kv/space_reserve.h"
 
 #include <fcntl.h>
+#include <rocksdb/db.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -10,8 +11,8 @@
 namespace cairn::kv {
 namespace {
 
-// Left for the node's other small files.
-constexpr uint64_t kReserveSlack = uint64_t{256} << 10;
+// A job's index, filter and entry in the manifest.
+constexpr uint64_t kJobOverheadBytes = uint64_t{64} << 10;
 
 }  // namespace
 
@@ -29,23 +30,53 @@ uint64_t SpaceReserve::available_bytes() const {
   return ::fstatvfs(file_.get(), &system) == 0 ? system.f_bavail * system.f_frsize : 0;
 }
 
-void SpaceReserve::begin_job() {
+void SpaceReserve::OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo& /*info*/) {
+  uint64_t bytes = 0;
+  db->GetIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &bytes);
+  begin_job(bytes + kJobOverheadBytes);
+}
+
+void SpaceReserve::OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) {
+  uint64_t bytes = kJobOverheadBytes;
+  for (const std::string& path : info.input_files) {
+    struct stat status{};
+    if (::stat(path.c_str(), &status) == 0) bytes += static_cast<uint64_t>(status.st_size);
+  }
+  // One that can't finish would only waste the loan, and flushes need the other half.
+  begin_job(bytes <= wanted_bytes_ / 2 ? bytes : 0);
+}
+
+void SpaceReserve::OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& /*info*/) {
+  begin_job(0);
+  end_job();
+}
+
+void SpaceReserve::begin_job(uint64_t bytes) {
   const std::lock_guard lock(mutex_);
   ++jobs_;
-  if (held_bytes_ > 0 && available_bytes() < wanted_bytes_ && ::ftruncate(file_.get(), 0) == 0) held_bytes_ = 0;
+  needed_bytes_ += std::min(bytes, wanted_bytes_);
+  const uint64_t loan = std::min(held_bytes_, needed_bytes_ - std::min(needed_bytes_, available_bytes()));
+  if (loan > 0 && ::ftruncate(file_.get(), static_cast<off_t>(held_bytes_ - loan)) == 0) held_bytes_ -= loan;
+}
+
+void SpaceReserve::leave_free(uint64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  left_bytes_ = bytes;
 }
 
 void SpaceReserve::end_job() {
   const std::lock_guard lock(mutex_);
-  jobs_ -= std::min(jobs_, 1U);
-  if (held_bytes_ >= wanted_bytes_) return;
   const uint64_t available = available_bytes();
-  if (jobs_ > 0 && available < 2 * wanted_bytes_) return;
-  const uint64_t bytes = std::min(wanted_bytes_, held_bytes_ + available - std::min(available, kReserveSlack));
-  if (bytes == held_bytes_) return;
-  // One that fails may keep a part, which is lent like the whole.
+  const bool has_space = available >= needed_bytes_ + wanted_bytes_;
+  jobs_ = has_space ? 0 : jobs_ - std::min(jobs_, 1U);
+  if (jobs_ > 0) return;
+  needed_bytes_ = 0;
+  const uint64_t bytes = std::min(wanted_bytes_, held_bytes_ + available - std::min(available, left_bytes_));
+  if (bytes <= held_bytes_) return;
+  // One that fails may keep a part.
   (void)::fallocate(file_.get(), 0, 0, static_cast<off_t>(bytes));
-  held_bytes_ = bytes;
+  struct stat status{};
+  if (::fstat(file_.get(), &status) == 0) held_bytes_ = static_cast<uint64_t>(status.st_size);
 }
 
 }  // namespace cairn::kv

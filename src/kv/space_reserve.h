@@ -1,6 +1,6 @@
-// SpaceReserve: a preallocated file beside a RocksDB database. When something else has filled the file system, the
-// file's space is lent to flushes and compactions, so that checkpoints and deletes go on; it is taken back afterwards,
-// before the other writer gets it.
+// SpaceReserve: a preallocated file beside a RocksDB database. When something else has filled the file system, each
+// flush and compaction borrows what it needs from the file, so that checkpoints and deletes go on. What it doesn't keep
+// is taken back afterwards, before the other writer gets it.
 #pragma once
 
 #include <rocksdb/listener.h>
@@ -19,14 +19,18 @@ class SpaceReserve final : public rocksdb::EventListener {
   // reserve.
   SpaceReserve(const std::string& directory, uint64_t bytes);
 
-  // Around anything that writes to the directory. From any thread.
-  void begin_job();
+  // Around anything that writes up to so many bytes to the directory. From any thread.
+  void begin_job(uint64_t bytes);
   void end_job();
+  // From now on, so many bytes of a full file system are not taken back.
+  void leave_free(uint64_t bytes);
 
-  void OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*info*/) override { begin_job(); }
+  void OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo& info) override;
   void OnFlushCompleted(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*info*/) override { end_job(); }
-  void OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& /*info*/) override { begin_job(); }
+  void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
   void OnCompactionCompleted(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& /*info*/) override { end_job(); }
+  // A compaction deletes its inputs after it has completed.
+  void OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& info) override;
 
  private:
   uint64_t available_bytes() const;
@@ -34,9 +38,11 @@ class SpaceReserve final : public rocksdb::EventListener {
   Fd file_;
   uint64_t wanted_bytes_ = 0;
   std::mutex mutex_;
-  // A flush that fails is never reported as completed, so this may stay too high. That matters only on a full disk.
+  // A flush that fails is never reported as completed, so these may stay too high until there is space again.
   uint32_t jobs_ = 0;
+  uint64_t needed_bytes_ = 0;  // by all of them
   uint64_t held_bytes_ = 0;
+  uint64_t left_bytes_ = 0;
 };
 
 }  // namespace cairn::kv

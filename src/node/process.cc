@@ -341,6 +341,7 @@ Result<void> Process::announce(bool access_key_valid) {
   if (!line_.ready_file.empty()) {
     TRY(write_ready_file(line_.ready_file, endpoints_, *directory_, access_key_valid));
   }
+  store_->finish_start();
   serving_.store(true);
   LOG(info, "cairnd {} is up, cluster {}", kVersion, directory_->identity().cluster_id.to_string());
   return {};

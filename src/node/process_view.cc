@@ -14,6 +14,7 @@ Task<Result<admin::NodeStatus>> Process::status() {
   const auto space = store_->disk_space();
   status.store = {.disk_bytes = store_->disk_bytes(),
                   .nearly_full = space.nearly_full,
+                  .full = space.full,
                   .available_bytes = space.available_bytes,
                   .directory = directory_->absolute_path()};
   status.devices = keeper_->status();

@@ -270,6 +270,7 @@ Task<Result<void>> Group::kv_batch(kv::Batch batch, mem::Purpose purpose, WriteC
   write.tenure = tenure();
   const bool changes = !batch.mutations.empty();
   if (batch.brings_data) CO_TRY(room_for_data());
+  if (changes && purpose == mem::Purpose::client) CO_TRY(kv_->room_to_grow());
   CO_TRY(kv::KvMachine::Admission admission,
          checked(co_await kv_->admit(std::move(batch), write.cancel), write.tenure));
   if (!changes) co_return Result<void>{};

@@ -235,7 +235,7 @@ class FullFileSystem(unittest.TestCase):
                 break
         self.assertEqual(refused, 5)
         self.assertEqual(client.get("bucket", "old 7").body, payload.make(7, 3000), "reads go on")
-        self.assertIn("No space left on device", node.cli("status").stdout)
+        self.assertIn(f"data directory {node.data} is full", node.cli("status").stdout)
 
         (self.disk / "filler").unlink()
         deadline = time.monotonic() + GIVE_BACK_SECONDS
@@ -243,7 +243,7 @@ class FullFileSystem(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, "writes don't resume although there is room")
             time.sleep(0.5)
         client.delete("bucket", "old 8")
-        self.assertNotIn("No space left", node.cli("status").stdout)
+        self.assertNotIn("is full", node.cli("status").stdout)
         node.kill()
         client = node.start().s3()
         listed = set(client.list_keys("bucket"))

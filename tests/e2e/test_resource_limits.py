@@ -68,6 +68,8 @@ class FullDataDirectory(unittest.TestCase):
         warning, = json.loads(node.cli("--json", "status").stdout)["warnings"]
         self.assertIn(f"data directory {node.data} is nearly full (0 B free)", warning)
         self.assertEqual(node.metric("node_store_available_bytes"), 0)
+        refused = client.request("PUT", "bucket", "new", body=b"new")
+        self.assertEqual((refused.status, b"data directory" in refused.body), (507, True))
         for n in range(90):
             client.delete("bucket", str(n))
             if n % 10 == 0:
