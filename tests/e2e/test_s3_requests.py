@@ -49,6 +49,13 @@ class Requests(suite.NodeTest):
             self.assert_code(self.follow_link("PUT", "bad", [parameter]), 400, "InvalidArgument")
         self.assert_code(self.follow_link("PUT", "bad", [("x-amz-meta-a", "1")], **{"x-amz-meta-a": "2"}), 400)
 
+    def test_standard_headers_in_a_signed_query(self):
+        query = [("Content-Type", "image/png"), ("Cache-Control", "no-cache")]
+        self.assert_code(self.follow_link("PUT", "k", query, b"body"), 200)
+        headers = self.s3.head(self.bucket, "k").headers
+        self.assertEqual((headers["content-type"], headers["cache-control"]), ("image/png", "no-cache"))
+        self.assert_code(self.follow_link("PUT", "k", [("Content-MD5", "A" * 22 + "==")], b"body"), 400, "BadDigest")
+
     def test_a_presigned_checksum_is_checked_unless_it_is_that_of_no_body(self):
         def upload(checked):
             query = [("x-amz-checksum-crc32", crc32_of(checked)), ("x-amz-sdk-checksum-algorithm", "CRC32")]

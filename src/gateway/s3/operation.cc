@@ -4,6 +4,7 @@
 #include <array>
 
 #include "gateway/s3/list_parameters.h"
+#include "gateway/s3/query_headers.h"
 
 namespace cairn::s3 {
 namespace {
@@ -147,7 +148,7 @@ S3Result<void> check_parameters(Operation operation, const QueryParameters& quer
 S3Result<void> check_all_known(const Row& row, const QueryParameters& query) {
   if (row.method == "GET" || row.method == "HEAD") return {};
   for (const auto& [name, value] : query) {
-    if (name.starts_with("x-") || name.starts_with("X-")) continue;
+    if (name.starts_with("x-") || name.starts_with("X-") || is_standard_query_header(name)) continue;
     const bool known = (name == row.subresource && !name.empty()) ||
                        (name == "partNumber" && row.operation == Operation::upload_part) ||
                        (name == "versionId" && row.operation == Operation::delete_object);

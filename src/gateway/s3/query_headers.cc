@@ -29,9 +29,15 @@ bool is_checksum_of_nothing(const std::pair<std::string, std::string>& parameter
 
 }  // namespace
 
+bool is_standard_query_header(std::string_view name) {
+  return http::equals_ignoring_case(name, "content-type") || http::equals_ignoring_case(name, "content-md5") ||
+         http::equals_ignoring_case(name, "cache-control");
+}
+
 S3Result<void> QueryHeaders::merge(const http::Headers& headers, const QueryParameters& query) {
   for (const auto& parameter : query) {
-    if (!http::equals_ignoring_case(std::string_view(parameter.first).substr(0, 6), "x-amz-")) continue;
+    const bool is_standard = is_standard_query_header(parameter.first);
+    if (!is_standard && !http::equals_ignoring_case(std::string_view(parameter.first).substr(0, 6), "x-amz-")) continue;
     std::string name = http::to_lower(parameter.first);
     const std::string_view value = http::trim(parameter.second);
     if (std::ranges::count(kSignatureParameters, name) > 0 || is_checksum_of_nothing(parameter)) continue;
@@ -41,7 +47,8 @@ S3Result<void> QueryHeaders::merge(const http::Headers& headers, const QueryPara
                                                 " stands for a header, and contains characters that no header may.");
     }
     if (const auto sent = headers.get(name)) {
-      if (*sent == value) continue;
+      // Browsers add a type and a cache directive of their own. The digest is what the signer insists on.
+      if (*sent == value || (is_standard && name != "content-md5")) continue;
       return S3Error(Code::InvalidArgument, "The header " + name + " differs from the query parameter of that name.");
     }
     if (merged_.size() == 0) merged_ = headers;

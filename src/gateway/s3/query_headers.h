@@ -4,12 +4,16 @@
 
 #include <forward_list>
 #include <string>
+#include <string_view>
 
 #include "gateway/http/headers.h"
 #include "gateway/s3/error.h"
 #include "gateway/s3/uri.h"
 
 namespace cairn::s3 {
+
+// Content-Type, Content-MD5 and Cache-Control, which version 2 of the JavaScript SDK moves there too.
+bool is_standard_query_header(std::string_view name);
 
 class QueryHeaders {
  public:

@@ -291,7 +291,8 @@ S3Result<std::optional<Authorization>> parse_authorization(const AuthRequest& re
   if (!header && std::ranges::any_of(*parameters, is_version_2)) {
     return S3Error(Code::InvalidRequest,
                    "This link uses Signature Version 2, which is not supported. Please use AWS4-HMAC-SHA256; in boto3, "
-                   "pass Config(signature_version='s3v4') to the client.");
+                   "pass Config(signature_version='s3v4') to the client; for the AWS CLI, run: aws configure set "
+                   "s3.signature_version s3v4");
   }
   if (!header) return std::optional<Authorization>();
   if (!header->starts_with(kAlgorithm)) {
