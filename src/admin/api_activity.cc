@@ -11,13 +11,16 @@ using nlohmann::json;
 
 namespace {
 
-// What the body doesn't name stays, but a burst goes with its rate. An empty body removes all limits.
+// A burst goes with its rate, and when the rate is raised beyond it.
+uint64_t kept_burst(uint64_t rate, uint64_t burst) { return rate == 0 || rate > burst ? 0 : burst; }
+
+// What the body doesn't name stays. An empty body removes all limits.
 Result<block::Limits> change_limits(block::Limits limits, const json& body) {
   if (body.empty()) return block::Limits{};
   TRY(limits.iops, number_member(body, "iops", limits.iops));
-  TRY(limits.burst_iops, number_member(body, "burst_iops", limits.iops == 0 ? 0 : limits.burst_iops));
+  TRY(limits.burst_iops, number_member(body, "burst_iops", kept_burst(limits.iops, limits.burst_iops)));
   TRY(limits.bytes_per_second, rate_member(body, "bytes_per_second", limits.bytes_per_second));
-  const uint64_t burst = limits.bytes_per_second == 0 ? 0 : limits.burst_bytes_per_second;
+  const uint64_t burst = kept_burst(limits.bytes_per_second, limits.burst_bytes_per_second);
   TRY(limits.burst_bytes_per_second, rate_member(body, "burst_bytes_per_second", burst));
   return limits;
 }

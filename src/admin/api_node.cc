@@ -48,6 +48,11 @@ json problems_of(const NodeStatus& status) {
   if (status.cluster.is_cluster) {
     for (const auto& problem : status.cluster.problems) problems.push_back(problem.what + "; see cairn health");
   }
+  if (status.store.full) {
+    problems.push_back(fmt::format(
+        "the file system of the data directory {} is full: new objects are refused until space is freed there",
+        status.store.directory));
+  }
   const auto is_missing = [&](const Id128& id) {
     const auto device = std::ranges::find(status.devices, id, &DeviceStatus::id);
     return device != status.devices.end() && !device->missing.empty();
@@ -89,7 +94,7 @@ json warnings_of(const NodeStatus& status) {
   if (status.store.nearly_full) {
     warnings.push_back(fmt::format(
         "the file system of the data directory {} is nearly full ({} free): free space there. Until then, each small "
-        "object takes 64 KiB on a device; if it stays full, writes fail",
+        "object takes 64 KiB on a device; when it is full, new objects are refused",
         status.store.directory, format_size(status.store.available_bytes)));
   }
   for (const auto& device : status.devices) {
@@ -182,7 +187,17 @@ Task<Response> Api::metrics(const Call&) {
 Task<Response> Api::status(const Call&) {
   const auto status = co_await context_.node.status();
   if (!status) co_return error_response(status.error());
-  co_return json_response(to_json(*status));
+  json answer = to_json(*status);
+  const block::VolumeManager& volumes = context_.node.volumes();
+  const auto lost = std::ranges::count_if(volumes.catalog().volumes,
+                                          [&](const auto& entry) { return volumes.may_have_lost(entry.second); });
+  if (lost > 0) {
+    answer["warnings"].push_back(
+        fmt::format("a lost device may have held parts of {} of the volumes, and I/O to those parts fails: see cairn "
+                    "check lost and cairn volume accept-loss",
+                    lost));
+  }
+  co_return json_response(answer);
 }
 
 Task<Response> Api::config(const Call&) {
@@ -227,9 +242,15 @@ Task<Response> Api::find_lost(const Call&) {
   // As long as the volumes aren't known, an empty list would say that none has lost anything.
   const block::VolumeManager& volumes = context_.node.volumes();
   if (volumes.known()) {
+    const auto status = co_await context_.node.status();
+    if (!status) co_return error_response(status.error());
+    // Every volume is spread over all groups.
+    const bool missing = !status->cluster.is_cluster && std::ranges::any_of(status->devices, [](const auto& device) {
+      return !device.missing.empty() && device.groups > 0;
+    });
     json lost = json::array();
     for (const auto& [name, volume] : volumes.catalog().volumes) {
-      if (volumes.may_have_lost(volume)) lost.push_back(name);
+      if (missing || volumes.may_have_lost(volume)) lost.push_back(name);
     }
     answer["volumes"] = std::move(lost);
   }

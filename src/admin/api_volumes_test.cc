@@ -201,6 +201,8 @@ TEST_F(VolumeApiTest, WhatAChangeDoesNotNameStays) {
   EXPECT_EQ(limit({{"bytes_per_second", "200MB/s"}}), (json{0, 0, 200'000'000}));
   EXPECT_EQ(limit({{"iops", 100}, {"burst_iops", 200}}), (json{100, 200, 200'000'000}));
   EXPECT_EQ(limit({{"iops", 150}}), (json{150, 200, 200'000'000}));
+  EXPECT_EQ(limit({{"iops", 300}}), (json{300, 0, 200'000'000}));
+  EXPECT_EQ(limit({{"burst_iops", 400}}), (json{300, 400, 200'000'000}));
   EXPECT_EQ(limit({{"iops", 0}}), (json{0, 0, 200'000'000}));
 
   const auto admit = [&](const json& body) {

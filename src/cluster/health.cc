@@ -113,7 +113,11 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
       if (!group.leader) needed.insert(survey.map.find_node(replica.node)->name);
     }
   }
-  if (health.unavailable_groups > 0) {
+  if (health.unavailable_groups > 0 && !health.is_cluster) {
+    health.problems.emplace_back(
+        "groups_unavailable", fmt::format("{} of {} groups are unavailable", health.unavailable_groups, health.groups),
+        unavailable_for, "reads and writes of their data fail", "see cairn status");
+  } else if (health.unavailable_groups > 0) {
     health.problems.emplace_back(
         "groups_unavailable", fmt::format("{} of {} groups have no quorum", health.unavailable_groups, health.groups),
         unavailable_for, "reads and writes of their data fail",
@@ -160,7 +164,10 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
     health.problems.emplace_back(
         "device_failed", fmt::format("device {} of node {} has failed: {}", device, node.name, shard.problem),
         shard.failed_for, "its replicas are offline",
-        fmt::format("on that node, bring it back, or run cairn device add PATH and cairn device remove {}", device));
+        !health.is_cluster
+            ? "reattach or repair it; see cairn status"
+            : fmt::format("on that node, bring it back, or run cairn device add PATH and cairn device remove {}",
+                          device));
   }
   for (const ReplicaReport& replica : survey.nodes.at(node.id).report->replicas) {
     if (replica.problem.empty() || !failed.empty()) continue;

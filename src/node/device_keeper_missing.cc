@@ -190,7 +190,8 @@ Task<Result<void>> DeviceKeeper::check_loss(Id128 device, std::string path, bool
                                     ? "reattach the device"
                                     : "drain it first, to save the data that is still readable";
   co_return Error(Errc::condition_failed,
-                  fmt::format("device {} holds {} groups with {} of data that has no other copy: {}. To discard the "
+                  fmt::format("device {} holds {} groups with {} of data that has no other copy: {}. cairn check lost "
+                              "names the objects and volumes. To discard the "
                               "data permanently: cairn device remove {} --lost",
                               path, groups, bytes, cure, path));
 }
