@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "base/log.h"
+#include "base/printable.h"
 #include "node/command_line.h"
 #include "node/gateway_process.h"
 #include "node/process.h"
@@ -30,7 +31,7 @@ void report(const Error& error, const NodeSettings& settings) {
   if (settings.log_format == "json") {
     LOG(error, "{}", error.message());
   } else {
-    fmt::print(stderr, "cairnd: {}\n", error.message().empty() ? errc_name(error.code()) : error.message());
+    fmt::print(stderr, "cairnd: {}\n", printable(error.message().empty() ? errc_name(error.code()) : error.message()));
   }
 }
 

@@ -6,7 +6,10 @@
 #include <cstdio>
 #include <vector>
 
+#include "base/printable.h"
+#include "base/usage_error.h"
 #include "base/version.h"
+#include "node/config_check.h"
 #include "node/config_file.h"
 #include "node/resources.h"
 
@@ -67,6 +70,7 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
 
   CLI::App app("cairnd: one node of a Cairn storage cluster", "cairnd");
   app.footer(kFooter);
+  app.failure_message(kUsageError);
   app.set_version_flag("--version", fmt::format("cairnd {}", kVersion));
   app.add_option("--data", line.data_directory, "data directory; created at the first start")->type_name("DIR");
   app.add_option("--config", config_file, "config file (TOML)")->type_name("FILE");
@@ -93,7 +97,7 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
     return line;
   }
   const auto usage = [&](const std::string& message) {
-    fmt::print(stderr, "cairnd: {}\n", message);
+    fmt::print(stderr, "cairnd: {}\n", printable(message));
     line.exit_code = kExitUsage;
     return line;
   };
@@ -112,6 +116,8 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
     return usage(resources.error().message());
   }
   if (check) {
+    if (auto valid = check_config(line.settings.values(), line.data_directory); !valid)
+      return usage(valid.error().message());
     line.action = CommandLine::Action::check_config;
     return line;
   }

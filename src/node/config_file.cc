@@ -54,8 +54,13 @@ Result<void> apply_table(const toml::table& table, const std::string& prefix, co
 Result<void> apply_config_text(std::string_view text, const std::string& path, Settings& settings) {
   const toml::parse_result parsed = toml::parse(text, path);
   if (!parsed) {
+    const std::string_view why = parsed.error().description();
+    const bool is_about_value = why.contains("parsing value") || why.contains("integer") ||
+                                why.contains("floating-point") || why.contains("boolean") ||
+                                why.contains("parsing key-value pair");
     return Error(Errc::invalid_argument,
-                 fmt::format("{}:{}: {}", path, parsed.error().source().begin.line, parsed.error().description()));
+                 fmt::format("{}:{}: {}{}", path, parsed.error().source().begin.line, why,
+                             is_about_value ? R"(; write name = "value", with straight quotes)" : ""));
   }
   return apply_table(parsed.table(), "", path, settings);
 }

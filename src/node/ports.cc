@@ -38,13 +38,14 @@ std::string_view service_name(Service service) { return kRows[static_cast<size_t
 Result<Address> listen_at(const NodeSettings& settings, Service service) {
   const auto index = static_cast<size_t>(service);
   const Row& row = kRows[index];
-  const std::string& address =
-      row.address == nullptr || (settings.*row.address).empty() ? settings.listen_default : settings.*row.address;
+  const bool by_default = row.address == nullptr || (settings.*row.address).empty();
+  const std::string& address = by_default ? settings.listen_default : settings.*row.address;
   const auto parsed = Address::parse(address, 0);
   if (!parsed) {
-    return Error(Errc::invalid_argument,
-                 fmt::format("listen.{}: '{}' is not an IP address; use for example 127.0.0.1, 0.0.0.0 or ::", row.name,
-                             address));
+    return Error(
+        Errc::invalid_argument,
+        fmt::format("listen.{}: '{}' is not an IP address; use for example 127.0.0.1, 0.0.0.0 or ::, without a port",
+                    by_default ? "default" : row.name, address));
   }
   Address at = *parsed;
   if (row.port != nullptr && (settings.*row.port).has_value()) {
@@ -75,6 +76,15 @@ Result<Address> public_address(const NodeSettings& settings, const Address& port
       Errc::invalid_argument,
       fmt::format("volumes.public_address: '{}' is not an IP address; use for example 192.0.2.1, without a port",
                   settings.volumes_public_address));
+}
+
+Result<void> check_cluster_address(const NodeSettings& settings) {
+  const auto address = Address::parse(settings.cluster_address, 0);
+  if (settings.cluster_address.empty() || (address && !stands_for_all(*address))) return {};
+  return Error(Errc::invalid_argument,
+               fmt::format("cluster.address: '{}' is not a single IP address; use the address at which other nodes "
+                           "reach this machine, such as 192.0.2.1, without a port",
+                           settings.cluster_address));
 }
 
 bool stands_for_all(const Address& address) {

@@ -31,6 +31,9 @@ Result<HeldPort> take_port(const NodeSettings& settings, Service service);
 // set. Errors: invalid_argument.
 Result<Address> public_address(const NodeSettings& settings, const Address& port);
 
+// cluster.address is empty or one IP address. Errors: invalid_argument.
+Result<void> check_cluster_address(const NodeSettings& settings);
+
 // 0.0.0.0 and ::, on which one listens, but which nobody can reach.
 bool stands_for_all(const Address& address);
 // The address that this machine has on the way there, without a port; not valid: there is no way.

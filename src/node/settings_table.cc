@@ -43,7 +43,8 @@ const Setting kTable[] = {
      .default_text = "auto",
      .min = 1 * kMiB,
      .max = 1024 * kTiB,
-     .help = "size of a new device file, which is preallocated; auto: a quarter of the free space, 1 GiB to 1 TiB. An "
+     .help = "size of a new device file, at least 256 MiB, which is preallocated; auto: a quarter of the free space, 1 "
+             "GiB to 1 TiB. An "
              "existing device keeps its size"},
     {.name = "device.shards",
      .member = &S::device_shards,
@@ -129,7 +130,7 @@ const Setting kTable[] = {
      .member = &S::ports_base,
      .default_text = "auto",
      .max = 65529,
-     .help = "N assigns consecutive ports: S3 N, admin N+1, SRPC N+2, NVMe N+3, iSCSI N+4, NFS N+5, SMB N+6; 0: any "
+     .help = "N assigns consecutive ports: S3 N, admin N+1, SRPC N+2, NVMe N+3, iSCSI N+4, etcd N+7 and N+8; 0: any "
              "free port for each; auto: the well-known ports"},
     {.name = "ports.s3",
      .member = &S::ports_s3,

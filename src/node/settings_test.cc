@@ -234,6 +234,15 @@ TEST(CommandLine, ActionsAndUsage) {
     EXPECT_EQ(line.action, Action::done);
     EXPECT_EQ(line.exit_code, kExitUsage);
   }
+  for (const char* bad :
+       {"listen.default=localhost", "listen.s3=:9000", "listen.srpc=0.0.0.0", "cluster.address=0.0.0.0",
+        "volumes.open_networks=10.1.0.0/33", "device.size=100MiB", "device.path=a,./a", "s3.public_hosts=https://a"}) {
+    EXPECT_EQ(parse({"--check-config", "--set", bad}).action, Action::done) << bad;
+  }
+  EXPECT_EQ(parse({"--check-config", "--set", "listen.srpc=0.0.0.0", "--set", "cluster.address=192.0.2.1", "--set",
+                   "log.level=warning"})
+                .action,
+            Action::check_config);
 }
 
 TEST(Version, IsTheProjects) { EXPECT_EQ(kVersion, CAIRN_PROJECT_VERSION); }

@@ -74,13 +74,8 @@ Result<void> Enrolment::derive_settings() {
     TRY(settings.set("cluster.address", host_of(file_->address), kClusterOrigin));
   }
   if (!values.cluster_address.empty()) {
+    TRY(check_cluster_address(values));
     const auto address = Address::parse(values.cluster_address, 0);
-    if (!address || stands_for_all(*address)) {
-      return Error(Errc::invalid_argument,
-                   fmt::format("cluster.address: '{}' is not a single IP address; use the address at which other nodes "
-                               "reach this machine, such as 192.0.2.1, without a port",
-                               values.cluster_address));
-    }
     if (const auto held = HeldPort::take(*address); !held) {
       return Error(Errc::invalid_argument, fmt::format("cluster.address: {} is not an address of this machine ({})",
                                                        values.cluster_address, held.error().message()));

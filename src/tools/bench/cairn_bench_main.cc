@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/units.h"
+#include "base/usage_error.h"
 #include "base/version.h"
 #include "tools/bench/command_support.h"
 #include "tools/bench/local_load.h"
@@ -238,6 +239,7 @@ int run(int argc, char** argv) {
   log::setup(log::Level::warn, log::Format::text);
   CLI::App app("cairn-bench: measure the performance of NVMe/TCP targets", "cairn-bench");
   app.footer(kFooter);
+  app.failure_message(kUsageError);
   app.set_version_flag("--version", fmt::format("cairn-bench {}", kVersion));
   app.require_subcommand(1);
   Words words;

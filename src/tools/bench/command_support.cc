@@ -4,6 +4,7 @@
 
 #include <cstdio>
 
+#include "base/printable.h"
 #include "reactor/resolve.h"
 
 namespace cairn::bench {
@@ -14,7 +15,7 @@ constexpr uint16_t kNvmePort = 4420;
 }  // namespace
 
 int fail(Exit exit, const Error& error) {
-  fmt::print(stderr, "cairn-bench: {}\n", error.message().empty() ? error.to_string() : error.message());
+  fmt::print(stderr, "cairn-bench: {}\n", printable(error.message().empty() ? error.to_string() : error.message()));
   return static_cast<int>(exit);
 }
 

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "base/usage_error.h"
 #include "base/version.h"
 #include "tools/doctor/checks.h"
 
@@ -56,6 +57,7 @@ void print_json(const Findings& findings, bool only_problems) {
 int run(int argc, char** argv) {
   CLI::App app("srpc-doctor: check this machine's configuration for SRPC and suggest fixes", "srpc-doctor");
   app.footer(kFooter);
+  app.failure_message(kUsageError);
   app.set_version_flag("--version", fmt::format("srpc-doctor {}", kVersion));
   bool json = false;
   bool only_problems = false;

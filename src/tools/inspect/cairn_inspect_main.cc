@@ -8,8 +8,10 @@
 #include <string>
 
 #include "base/log.h"
+#include "base/printable.h"
 #include "base/time.h"
 #include "base/units.h"
+#include "base/usage_error.h"
 #include "base/version.h"
 #include "tools/inspect/show.h"
 
@@ -75,7 +77,7 @@ class ProgressLine {
 };
 
 int fail(const Error& error) {
-  fmt::print(stderr, "cairn-inspect: {}\n", error.to_string());
+  fmt::print(stderr, "cairn-inspect: {}\n", printable(error.to_string()));
   return kExitCannot;
 }
 
@@ -111,7 +113,8 @@ bool has_shard(const Inspection& inspection, uint32_t shard) {
 
 std::optional<Id128> parse_id(const std::string& text) {
   const auto id = Id128::parse(text);
-  if (!id) fmt::print(stderr, "cairn-inspect: '{}' is not a chunk id, which has 32 hexadecimal digits\n", text);
+  if (!id)
+    fmt::print(stderr, "cairn-inspect: '{}' is not a chunk id, which has 32 hexadecimal digits\n", printable(text));
   return id;
 }
 
@@ -175,6 +178,7 @@ int run(int argc, char** argv) {
   Command command;
   CLI::App app("cairn-inspect: examine a Cairn device without changing it", "cairn-inspect");
   app.footer(kFooter);
+  app.failure_message(kUsageError);
   app.set_version_flag("--version", fmt::format("cairn-inspect {}", kVersion));
   app.add_option("DEVICE", command.device, "block device or device file")->required();
   app.add_option("--store", command.store, "directory of the metadata store, which holds the chunk maps");

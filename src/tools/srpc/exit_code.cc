@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "base/json_text.h"
+#include "base/printable.h"
 
 namespace cairn::srpc::tools {
 
@@ -13,7 +14,7 @@ int report(const char* program, const Failure& failure, bool json) {
     fmt::print(stderr, "{{\"error\": {{\"code\": \"{}\", \"message\": \"{}\"}}}}\n", failure.code,
                json_escape(failure.message));
   } else {
-    fmt::print(stderr, "{}: {}\n", program, failure.message);
+    fmt::print(stderr, "{}: {}\n", program, printable(failure.message));
   }
   return static_cast<int>(failure.exit);
 }

@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/printable.h"
 #include "base/units.h"
+#include "base/usage_error.h"
 #include "base/version.h"
 #include "tools/srpc/perf_commands.h"
 #include "tools/srpc/target.h"
@@ -143,7 +145,7 @@ Result<ClientPlan> plan_of(const Words& words) {
 }
 
 int wrong_usage(const Error& error) {
-  fmt::print(stderr, "srpc-perf: {}; try srpc-perf --help\n", error.message());
+  fmt::print(stderr, "srpc-perf: {}; try srpc-perf --help\n", printable(error.message()));
   return static_cast<int>(Exit::usage);
 }
 
@@ -245,6 +247,7 @@ int load_at_rates(LoadPlan plan, const ClientPlan& client, const std::vector<std
 int run(int argc, char** argv) {
   CLI::App app("srpc-perf: measure the latency, rate, bandwidth and CPU time of SRPC", "srpc-perf");
   app.footer(kFooter);
+  app.failure_message(kUsageError);
   app.set_version_flag("--version", fmt::format("srpc-perf {}", kVersion));
   app.require_subcommand(1);
 

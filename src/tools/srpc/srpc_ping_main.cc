@@ -11,7 +11,9 @@
 
 #include "base/id.h"
 #include "base/log.h"
+#include "base/printable.h"
 #include "base/units.h"
+#include "base/usage_error.h"
 #include "base/version.h"
 #include "reactor/deadline.h"
 #include "srpc/channel.h"
@@ -171,13 +173,14 @@ int run_plan(const Plan& plan) {
 }
 
 int wrong_usage(const Error& error) {
-  fmt::print(stderr, "srpc-ping: {}; try srpc-ping --help\n", error.message());
+  fmt::print(stderr, "srpc-ping: {}; try srpc-ping --help\n", printable(error.message()));
   return static_cast<int>(Exit::usage);
 }
 
 int run(int argc, char** argv) {
   CLI::App app("srpc-ping: check an SRPC server, and show its limits and round-trip time", "srpc-ping");
   app.footer(kFooter);
+  app.failure_message(kUsageError);
   app.set_version_flag("--version", fmt::format("srpc-ping {}", kVersion));
   Plan plan;
   std::string way = "near";
