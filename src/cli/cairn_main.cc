@@ -9,6 +9,7 @@
 
 #include "base/printable.h"
 #include "base/units.h"
+#include "base/usage_error.h"
 #include "base/version.h"
 #include "cli/command_words.h"
 #include "cli/commands.h"
@@ -52,6 +53,7 @@ void report(const Failure& failure, bool json) {
 int run(int argc, char** argv) {
   CLI::App app("cairn: manage a Cairn cluster", "cairn");
   app.footer(kFooter);
+  app.failure_message(kUsageError);
   app.set_version_flag("--version", fmt::format("cairn {}", kVersion));
   app.require_subcommand(1);
   // Options of the whole program may stand behind the command, too: cairn status --json.

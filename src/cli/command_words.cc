@@ -83,7 +83,9 @@ std::string explain_wrong_word(const CLI::App& app) {
     spellings.emplace_back(next->get_name(), next->get_name());
     for (const std::string& alias : next->get_aliases()) spellings.emplace_back(alias, next->get_name());
   }
-  if (names.empty()) return "";
+  if (word == "help") return fmt::format("for help, run {} --help, or add --help to any command", path);
+  if (names.empty() && word.empty()) return "";
+  if (names.empty()) return fmt::format("'{0}' does not take the argument '{1}'; see {0} --help", path, word);
   const std::string all = fmt::format("{}", fmt::join(names, ", "));
   if (word.empty()) return fmt::format("'{}' needs a command: {}", path, all);
   const std::string hint = suggestion(word, spellings);

@@ -107,7 +107,8 @@ std::string render_removed(const json& answer, const Style& style) {
   std::string out = blank != answer.end() && *blank == true ? "removed; the device is blank now\n" : "removed\n";
   if (const uint64_t groups = number_of(answer, "lost_groups"); groups > 0) {
     out += style(Tone::warning,
-                 fmt::format("{} groups were recreated empty: their objects are still listed, but reading them fails\n",
+                 fmt::format("{} groups were recreated empty: their objects are still listed, but reading them fails.\n"
+                             "Volumes are affected too; cairn check lost names both\n",
                              groups));
   }
   return out;

@@ -138,6 +138,12 @@ Outcome import_image(const Session& session, const ImageOptions& options) {
 }
 
 Outcome export_image(const Session& session, const ImageOptions& options) {
+  if (options.volume.contains('@')) {
+    return std::unexpected(
+        Failure{Exit::not_found, "not_found",
+                fmt::format("{0} names a snapshot; export a clone of it: cairn volume create NAME --from {0}",
+                            options.volume)});
+  }
   if (has_packed_name(options.file)) {
     return std::unexpected(Failure{
         Exit::usage, "invalid_argument",
@@ -160,7 +166,9 @@ Outcome export_image(const Session& session, const ImageOptions& options) {
   if (!copied && !existed) std::filesystem::remove(options.file, ignored);
   if (!copied) return std::unexpected(copied.error());
   if (session.json) return volume->dump(2) + "\n";
-  return fmt::format("exported volume {1} to {0} ({2})\n", printable(options.file), options.volume, format);
+  const bool needs_format = format == "raw" && !is_raw_by_name(options.file);
+  return fmt::format("exported volume {1} to {0} ({2}){3}\n", printable(options.file), options.volume, format,
+                     needs_format ? "; import it with --format raw" : "");
 }
 
 }  // namespace

@@ -106,7 +106,8 @@ std::string render_lost(const json& answer, const Style& style) {
     out += style(Tone::warning, "the volume catalog is not loaded yet: run this again to check the volumes") + "\n";
   }
   for (const auto& volume : list_of(answer, "volumes")) {
-    if (volume.is_string()) out += fmt::format("volume {}: see cairn volume show\n", volume.get<std::string>());
+    if (volume.is_string())
+      out += fmt::format("volume {}: any part may have been on a lost or missing device\n", volume.get<std::string>());
   }
   return out;
 }
@@ -138,7 +139,7 @@ void add_node_commands(CLI::App& app, Action& chosen) {
     };
   });
 
-  auto* lost = check->add_subcommand("lost", "list objects whose data is on a lost or missing device");
+  auto* lost = check->add_subcommand("lost", "list objects and volumes whose data is on a lost or missing device");
   lost->footer(
       "While a device is missing, this lists the objects that removing it with --lost would lose. Reads all indexes;\n"
       "nothing is changed. At most 10,000 objects are listed.");

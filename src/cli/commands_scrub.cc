@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <memory>
@@ -46,6 +47,7 @@ bool is_under_way(const json& answer) {
 std::string state_of_scrub(const json& answer) {
   if (is_set(answer, "finished"))
     return fmt::format("finished   {} verified\n", format_size(number_of(answer, "checked_bytes")));
+  if (answer.contains("finished")) return "not finished: some devices were not read completely; see cairn status\n";
   if (is_under_way(answer)) return fmt::format("this pass  {}\n", progress(answer));
   std::string out = number_of(answer, "passes") > 0 ? "last pass  finished\n" : "last pass  none yet\n";
   if (const uint64_t left = number_of(answer, "seconds_left"); left > 0) {
@@ -58,15 +60,23 @@ std::string state_of_scrub(const json& answer) {
 // Until no pass that was asked for is under way. On a terminal the progress is shown meanwhile.
 AdminClient::Answer follow(Session& session, AdminClient::Answer answer) {
   const bool show = isatty(STDERR_FILENO) == 1;
+  const uint64_t passes = answer ? number_of(*answer, "passes") : 0;
   while (answer && is_under_way(*answer)) {
     if (show) fmt::print(stderr, "\r\x1b[K{}", progress(*answer));
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
     answer = session.client.get("/v1/check/scrub");
   }
   if (show) fmt::print(stderr, "\r\x1b[K");
+  if (!answer) return answer;
+  const auto status = session.client.get("/v1/status");
+  if (!status) return status;
+  // A shard that has failed, or whose device is missing, reads nothing.
+  const auto works = [](const json& device) { return text_of(device, "health") == "ok"; };
+  const bool finished =
+      number_of(*answer, "passes") > passes && std::ranges::all_of(list_of(*status, "devices"), works);
   // By now the node reports on the next background pass.
-  if (answer)
-    answer->update({{"finished", true}, {"checked_bytes", number_of(*answer, "total_bytes")}, {"seconds_left", 0}});
+  answer->update({{"finished", finished}, {"seconds_left", 0}});
+  if (finished) (*answer)["checked_bytes"] = number_of(*answer, "total_bytes");
   return answer;
 }
 
@@ -92,7 +102,7 @@ void add_scrub_command(CLI::App& check, Action& chosen) {
   scrub->footer(
       "Starts a pass now and waits for it, showing progress on a terminal. If the command is interrupted, the pass\n"
       "continues on the node. Background passes are spread over engine.scrub_interval. The exit code is 1 if data is "
-      "corrupt.");
+      "corrupt, or could not be read.");
   struct Options {
     bool status = false;
     bool background = false;
@@ -110,6 +120,8 @@ void add_scrub_command(CLI::App& check, Action& chosen) {
       if (text && number_of(*answer, "damaged_pages") > 0) {
         return std::unexpected(Failure{Exit::error, "damaged", *text, true});
       }
+      if (text && !is_set(*answer, "finished"))
+        return std::unexpected(Failure{Exit::error, "unavailable", *text, true});
       return text;
     };
   });

@@ -32,6 +32,8 @@ std::expected<void, Failure> run(const std::vector<std::string>& arguments,
         Failure{Exit::error, "not_found", fmt::format("qemu-img has no iSCSI driver: {}", kPackages)});
   }
   std::string said = end->errors.substr(0, end->errors.find_last_not_of(" \r\n") + 1);
+  // There may be a line for each request. The last one says what qemu-img gave up on.
+  said.erase(0, said.rfind('\n') + 1);
   if (said.empty()) said = fmt::format("qemu-img exited with status {}", end->exit_code);
   return std::unexpected(Failure{Exit::error, "io_error", std::move(said)});
 }
@@ -49,6 +51,12 @@ std::expected<DiskImage, Failure> inspect_image(const std::string& path, const s
                     "a raw image, pass --format raw",
                     path, what)});
   };
+  if (*chosen != "raw" && is_differencing_vhd(path)) {
+    return std::unexpected(Failure{Exit::error, "invalid_argument",
+                                   fmt::format("{} is a differencing VHD, which holds only the changes to its parent: "
+                                               "merge them first (Merge-VHD, or VBoxManage clonemedium)",
+                                               path)});
+  }
   const bool stands_alone = other_files == OtherFiles::refused;
   if (stands_alone && *chosen != "raw" && has_external_data_file(path)) return needs("an external data file");
   std::vector<std::string> arguments{"qemu-img", "info", "--output=json"};
@@ -86,7 +94,7 @@ std::string format_of(std::string_view path) {
   for (const char* format : {"qcow2", "vmdk", "vhdx", "vdi"}) {
     if (lower_case(path).ends_with(std::string(".") + format)) return format;
   }
-  return "raw";
+  return lower_case(path).ends_with(".vhd") ? "vpc" : "raw";
 }
 
 std::vector<std::string> import_arguments(const DiskImage& image, const std::string& volume_url, bool blank) {
@@ -99,7 +107,11 @@ std::vector<std::string> import_arguments(const DiskImage& image, const std::str
 
 std::vector<std::string> export_arguments(const std::string& volume_url, const std::string& path,
                                           const std::string& format) {
-  return {"qemu-img", "convert", "-p", "-f", "raw", "-O", format, volume_url, plain_file(path)};
+  std::vector<std::string> arguments{"qemu-img", "convert", "-p", "-f", "raw", "-O", format};
+  // Otherwise the size is rounded to a geometry of cylinders and heads.
+  if (format == "vpc") arguments.insert(arguments.end(), {"-o", "force_size=on"});
+  arguments.insert(arguments.end(), {volume_url, plain_file(path)});
+  return arguments;
 }
 
 std::optional<double> find_percent(std::string_view output) {
@@ -115,9 +127,12 @@ std::optional<double> find_percent(std::string_view output) {
 
 std::expected<void, Failure> copy_image(const std::vector<std::string>& arguments,
                                         const std::function<void(double)>& progress) {
-  return run(arguments, [&progress](std::string_view piece) {
+  auto copied = run(arguments, [&progress](std::string_view piece) {
     if (const auto percent = find_percent(piece)) progress(*percent);
   });
+  if (!copied && copied.error().code == "io_error")
+    copied.error().message += "; cairn status shows the node's problems";
+  return copied;
 }
 
 }  // namespace cairn::cli

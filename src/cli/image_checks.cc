@@ -53,11 +53,15 @@ bool has_packed_name(const std::string& path) {
   return std::ranges::any_of(kPackings, [&](const Packing& one) { return name.ends_with(one.extension); });
 }
 
-std::expected<std::string, Failure> choose_import_format(const std::string& path, const std::string& named) {
+bool is_raw_by_name(const std::string& path) {
   const std::string name = lower_case(path);
   std::error_code ignored;
-  const bool is_raw = name.ends_with(".raw") || name.ends_with(".iso") || std::filesystem::is_block_file(path, ignored);
-  std::string format = named.empty() && is_raw ? "raw" : lower_case(named);
+  return name.ends_with(".raw") || name.ends_with(".iso") || std::filesystem::is_block_file(path, ignored);
+}
+
+std::expected<std::string, Failure> choose_import_format(const std::string& path, const std::string& named) {
+  const std::string name = lower_case(path);
+  std::string format = named.empty() && is_raw_by_name(path) ? "raw" : lower_case(named);
   // With "--format raw disk.img.gz", people mean what is inside.
   if (!format.empty() && !has_packed_name(path)) return format;
   const std::string head = first_sector(path);
@@ -80,6 +84,12 @@ bool has_external_data_file(const std::string& path) {
   constexpr size_t kIncompatibleFeatures = 79;
   const std::string head = first_sector(path);
   return head.starts_with("QFI\xfb") && head[kVersion] >= 3 && (head[kIncompatibleFeatures] & 4) != 0;
+}
+
+bool is_differencing_vhd(const std::string& path) {
+  constexpr size_t kDiskType = 63;  // the low byte
+  const std::string head = first_sector(path);
+  return head.starts_with("conectix") && head[kDiskType] == 4;
 }
 
 std::string find_other_file(const nlohmann::json& info) {

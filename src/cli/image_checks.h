@@ -20,6 +20,12 @@ bool has_packed_name(const std::string& path);
 // By the header of a qcow2 file. `qemu-img info` already opens such a file.
 bool has_external_data_file(const std::string& path);
 
+// A VHD that holds only the changes to a parent. QEMU reads the rest as zeroes, and names no backing file.
+bool is_differencing_vhd(const std::string& path);
+
+// Whether an import without --format reads the file as raw.
+bool is_raw_by_name(const std::string& path);
+
 // The first file beside the image itself that `qemu-img info` says belongs to the disk, or "".
 std::string find_other_file(const nlohmann::json& info);
 

@@ -135,7 +135,8 @@ Result<void> DiskFile::look() {
                                         std::to_string(kBlockBytes) + " are supported");
   }
   size_ = bytes / kBlockBytes * kBlockBytes;
-  if (size_ == 0) return Error(Errc::invalid_argument, what + " is empty");
+  if (size_ == 0)
+    return Error(Errc::invalid_argument, what + " is too small: it has " + std::to_string(bytes) + " bytes");
   return {};
 }
 

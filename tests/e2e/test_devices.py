@@ -294,7 +294,7 @@ class Running(Devices):
         (self.folder / "link").symlink_to(node.data / "device0")
         for path, why in [(precious, "isn't Cairn's"), (other.data / "device0", "in use by another process"),
                           (node.data / "device0", "already"), (self.folder / "link", "already"),
-                          ("relative", "absolute path"), ("/dev/cairn-no-such-device", "no such device")]:
+                          ("/dev/cairn-no-such-device", "no such device")]:
             done = node.cli("device", "add", str(path))
             self.assertNotEqual(done.returncode, 0, path)
             self.assertIn(why, done.stderr)

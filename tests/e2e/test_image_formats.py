@@ -65,6 +65,16 @@ class ImageFormats(VolumeTest):
         suite.run(["qemu-img", "convert", "-O", "vmdk", base, self.tmp / "whole.vmdk"])
         self.assertTrue(self.imported(self.tmp / "whole.vmdk") == DISK)
 
+    def test_vhd(self):
+        self.cairn("volume", "import", "v", self.file("disk.raw"))
+        self.assertIn("(vpc)", self.cairn("volume", "export", "v", self.tmp / "out.vhd"))
+        self.assertIn("--format raw", self.cairn("volume", "export", "v", self.tmp / "out.img"))
+        self.cairn("volume", "remove", "v")
+        self.assertTrue(self.imported(self.tmp / "out.vhd") == DISK)
+        image = bytearray((self.tmp / "out.vhd").read_bytes())
+        image[63] = 4  # the disk type
+        self.assertIn("differencing", self.refused(self.file("changes.vhd", image), "--allow-backing-files"))
+
     def test_luns_beyond_255_are_those_that_initiators_use(self):
         self.cairn("volume", "create", "high", "1MiB", "--no-target")
         self.cairn("target", "create", "many")

@@ -181,7 +181,12 @@ class VolumeDevices(Devices):
         missing = self.read_all(node)
         self.assertIn(None, missing)
         self.assertEqual([a or b for a, b in zip(missing, whole)], whole)
+        self.assertEqual(json.loads(self.cli(node, "--json", "check", "lost"))["volumes"], ["vm"])
+        scrub = node.cli("check", "scrub")
+        self.assertEqual((scrub.returncode, "not finished" in scrub.stderr), (1, True))
+        self.assertNotIn("quorum", node.cli("health").stdout)
         self.cli(node, "device", "remove", gone, "--lost")
+        self.assertIn("accept-loss", self.cli(node, "status"))
         for _ in range(2):
             self.assertEqual(self.read_all(node), missing, "neither zeroes nor what a snapshot has")
             self.assertEqual(json.loads(self.cli(node, "--json", "check", "lost"))["volumes"], ["vm"])
