@@ -1,2 +1,4 @@
 cairn_module(srpc DEPS cairn_base cairn_reactor cairn_mem OpenSSL::SSL)
-set_tests_properties(srpc PROPERTIES COST 150)
+if(TEST srpc)
+  set_tests_properties(srpc PROPERTIES COST 150)
+endif()
