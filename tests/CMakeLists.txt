@@ -114,13 +114,18 @@ if(fuzzers)
   set_tests_properties(fuzz PROPERTIES LABELS fuzz TIMEOUT 3600 PROCESSORS 2 COST 200)
 endif()
 
+# `make run` installs no test library.
+add_test(NAME configure_without_gtest COMMAND ${CMAKE_COMMAND} --preset release --fresh -B ${PROJECT_BINARY_DIR}/without-gtest
+         -DCMAKE_DISABLE_FIND_PACKAGE_GTest=ON WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+set_tests_properties(configure_without_gtest PROPERTIES LABELS checks TIMEOUT 300)
+
 # The checks' own tests: each plants violations and sees them found.
 foreach(check format layers names bans hygiene docs sizes python headers tidy)
   add_test(NAME check_${check}_selftest COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-${check} --self-test)
   set_tests_properties(check_${check}_selftest PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
-# The checks, over the tree. clang-tidy on every file takes a quarter of an hour, so `make test` looks at the new files.
+# The checks, over the tree. clang-tidy on every file takes most of an hour, so `make test` looks at the new files.
 set(check_environment "CAIRN_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
 foreach(check format layers names bans hygiene docs sizes python headers tidy)
   add_test(NAME check_${check} COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-${check})
