@@ -28,7 +28,10 @@ struct Node {
                                                             {{.id = {{2}}, .node = {{1}}, .shards = 1}}, 4)
                            ->encode();
                      },
-                 .serve_until = [this](Id128 client, Time until) { return serve_until(client, until); },
+                 .serve_until = [this](Id128 client, Time until) -> Task<void> {
+                   server.serve_until(client, until);
+                   co_return;
+                 },
                  .expel = [this](Id128 client) { return expel(client); }}) {
     service.register_with(server);
     service.open(*world.manager);
@@ -36,10 +39,6 @@ struct Node {
   ~Node() {
     world.loop.run(&GatewayService::close, &service);
     world.loop.run(&srpc::Server::drain, &server, world.loop.now());
-  }
-  Task<void> serve_until(Id128 client, Time until) {
-    server.serve_until(client, until);
-    co_return;
   }
   Task<void> expel(Id128 client) {
     expelled.push_back(client);
@@ -69,7 +68,7 @@ class TestGateway final : private GatewayReactors, private CatalogKeeper, privat
     place = *node.world.loop.run(&GatewayLink::find_place, &link, id_, Time::never());
     link.start(id_, {.number = place.number, .nvmf = "10.0.0." + std::to_string(id) + ":4420"});
   }
-  ~TestGateway() override {
+  ~TestGateway() {
     node_.world.loop.run(&GatewayLink::close, &link);
     host.close();
   }

@@ -180,7 +180,7 @@ Task<Result<void>> StoredVolume::write(uint64_t offset, mem::BufChain data, Call
   while (left.length > 0) {
     const auto [chunk, extent] = first_piece(left);
     skip(left, extent.length);
-    mem::BufChain part = left.length == 0 ? std::exchange(data, {}) : data.split_front(extent.length);
+    mem::BufChain part = left.length == 0 ? std::move(data) : data.split_front(extent.length);
     const auto own = data_.known_own_chunk(chunk);
     Result<void> written = own ? co_await write_to(*own, extent.offset, std::move(part), context)
                                : co_await write_chunk(chunk, extent.offset, std::move(part), context);

@@ -84,7 +84,8 @@ Outcome watch(const Session& session, const Watch& wanted) {
     auto after = session.client.get(path);
     if (!after) return std::unexpected(after.error());
     const json rates = rates_between(*before, *after);
-    std::string text = session.json ? rates.dump(wanted.forever ? -1 : 2) + "\n" : render_rates(rates, session.style);
+    const std::string text =
+        session.json ? rates.dump(wanted.forever ? -1 : 2) + "\n" : render_rates(rates, session.style);
     if (!wanted.forever) return text;
     // A screen that stays where it is; a line after the other for whoever reads it from a pipe.
     const bool screen = !session.json && ::isatty(STDOUT_FILENO) == 1;

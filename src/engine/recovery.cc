@@ -171,7 +171,7 @@ Task<Result<void>> Recovery::load_chunks() {
   scope.spawn(&Recovery::scan, this, options, &next);
   for (;;) {
     co_await scope.join();
-    CO_TRY(const kv::ScanResult page, std::exchange(next, kv::ScanResult{}));
+    CO_TRY(const kv::ScanResult page, std::move(next));
     if (page.more) {
       options.begin = page.items.back().key + '\0';
       scope.spawn(&Recovery::scan, this, options, &next);

@@ -55,7 +55,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   };
 
   RaftLog(const Context& context, engine::GroupId group, Options options);
-  ~RaftLog() override;
+  ~RaftLog();
 
   // Takes up what the shard remembers. Once, before everything else, and before the shard forgets what it recovered.
   Task<Result<void>> recover();

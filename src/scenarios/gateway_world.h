@@ -25,7 +25,7 @@ class SimGateway final : private block::GatewayReactors,
                          private block::Exports::Listener {
  public:
   SimGateway(ReplicaWorld& world, uint32_t number, std::span<std::byte> memory);
-  ~SimGateway() override;
+  ~SimGateway();
 
   void start();
   void stop();

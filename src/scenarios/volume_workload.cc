@@ -326,7 +326,6 @@ Task<void> VolumeWorkload::remove_snapshot(SnapshotName name) {
 Task<void> VolumeWorkload::check_everything() {
   // Snapshots are read as what they are made into.
   std::vector<SnapshotName> names;
-  names.reserve(snapshots_.size());
   for (const auto& [name, content] : snapshots_) names.push_back(name);
   for (const SnapshotName& name : names) co_await clone(name);
   for (const auto& [name, content] : volumes_) {

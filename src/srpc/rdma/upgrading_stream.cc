@@ -21,7 +21,8 @@ constexpr Proof make_proof() {
   for (size_t i = 0; i < kProofBytes; ++i) proof[i] = static_cast<std::byte>(i * 131 + i / 256);
   return proof;
 }
-constexpr Proof kProof = make_proof();
+// Not const: an iovec's bytes never are.
+Proof the_proof = make_proof();
 
 std::span<const std::byte> text_bytes(std::string_view text) {
   return std::as_bytes(std::span(text.substr(0, kMaxMetadata)));
@@ -264,7 +265,7 @@ void UpgradingStream::move_proof() {
 
 bool UpgradingStream::send_proof() {
   while (proof_sent_ < kProofBytes) {
-    iovec rest{const_cast<std::byte*>(kProof.data()) + proof_sent_, kProofBytes - proof_sent_};
+    iovec rest{the_proof.data() + proof_sent_, kProofBytes - proof_sent_};
     const Moved moved = rdma_->send({&rest, 1});
     if (moved.how == Moved::How::would_block) return false;
     if (moved.how != Moved::How::some) {
@@ -287,7 +288,7 @@ bool UpgradingStream::receive_proof() {
       return false;
     }
     if (!std::equal(room.begin(), room.begin() + static_cast<ptrdiff_t>(moved.bytes),
-                    kProof.begin() + static_cast<ptrdiff_t>(proof_received_))) {
+                    the_proof.begin() + static_cast<ptrdiff_t>(proof_received_))) {
       link_failed("the peer's first RDMA message is not the expected probe");
       return false;
     }
