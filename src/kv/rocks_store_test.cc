@@ -1,7 +1,6 @@
 #include "kv/rocks_store.h"
 
 #include <fcntl.h>
-#include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
 #include <signal.h>
