@@ -8,7 +8,6 @@ import time
 from initiator import announced, arguments, ask_host, cairn, end_of, fio, run, sh, until
 
 ARGS = arguments(__doc__)
-SUBSYSTEM = announced("nqn")
 DISCOVERY = "nqn.2014-08.org.nvmexpress.discovery"
 NAMESPACES = 8
 PATHS = 4
@@ -70,4 +69,5 @@ def gateways_come_and_go():
 
 for each in range(NAMESPACES):
     cairn(f"volume create v{each} 64MiB")
+SUBSYSTEM = announced("nqn")  # the target comes with its first volume
 run((connect, gateways_come_and_go), ARGS.checks)

@@ -8,7 +8,6 @@ from initiator import (announced, arguments, ask_host, cairn, files_survive, nod
                        until, verified_writes, writing)
 
 ARGS = arguments(__doc__)
-TARGET = announced("iqn")
 MULTIPATH = "/dev/mapper/paths"
 
 
@@ -89,4 +88,5 @@ def two_paths():
 
 cairn("volume create one 1GiB")
 cairn("volume create two 1GiB --block 4096")
+TARGET = announced("iqn")  # the target comes with its first volume
 run((discovery, file_systems, random_writes, resize, node_goes_away, two_paths), ARGS.checks)
