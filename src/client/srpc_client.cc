@@ -176,6 +176,7 @@ Task<Result<kv::ScanResult>> SrpcClient::kv_scan(engine::GroupId group, kv::Scan
   request.meta.max_bytes = static_cast<uint32_t>(std::min<size_t>(options.max_bytes, UINT32_MAX));
   request.meta.begin_bytes = static_cast<uint16_t>(options.begin.size());
   request.meta.keys_only = options.keys_only ? 1 : 0;
+  request.meta.reverse = options.reverse ? 1 : 0;
   request.tail = std::move(options.begin) + options.end;
   CO_TRY(auto reply, co_await call<methods::KvScan>(group, &request, Repeat::always, context));
   const std::string bytes = replica::take_small_or_data(reply);

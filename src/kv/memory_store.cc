@@ -1,5 +1,7 @@
 #include "kv/memory_store.h"
 
+#include "kv/map_scan.h"
+
 #include <algorithm>
 
 #include "base/assert.h"
@@ -56,20 +58,7 @@ Task<Result<std::optional<std::string>>> MemoryStore::get(std::string_view key) 
 Task<Result<ScanResult>> MemoryStore::scan(ScanOptions options) {
   if (const Errc fault = begin(Operation::scan); fault != Errc::ok) co_return Error(fault, "memory store: scan");
   CO_TRY(co_await take_time(latency_.read_max));
-  ScanResult result;
-  size_t bytes = 0;
-  for (auto at = map_.lower_bound(options.begin); at != map_.end(); ++at) {
-    if (!options.end.empty() && at->first >= options.end) break;
-    const size_t size = at->first.size() + (options.keys_only ? 0 : at->second.size());
-    const bool full = result.items.size() >= options.max_items || bytes + size > options.max_bytes;
-    if (full && !result.items.empty()) {
-      result.more = true;
-      break;
-    }
-    bytes += size;
-    result.items.push_back({at->first, options.keys_only ? std::string() : at->second});
-  }
-  co_return result;
+  co_return scan_map(map_, options);
 }
 
 Task<uint64_t> MemoryStore::approximate_bytes(std::string begin, std::string end) {

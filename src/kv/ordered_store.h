@@ -37,10 +37,11 @@ struct ScanOptions {
   size_t max_items = 1000;
   size_t max_bytes = size_t{1} << 20;  // keys (a view may count its prefix) and values; at least one item is returned
   bool keys_only = false;              // values come back empty
+  bool reverse = false;                // from the end of the range: items descend
 };
 
 struct ScanResult {
-  std::vector<KeyValue> items;  // ascending bytewise
+  std::vector<KeyValue> items;  // ascending bytewise, unless reversed
   bool more = false;            // items beyond the last one exist in the range
 };
 

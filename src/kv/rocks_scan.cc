@@ -7,11 +7,17 @@
 namespace cairn::kv {
 namespace {
 
+void seek_edge(rocksdb::Iterator& it, const ScanOptions& options, bool last) {
+  last ? it.SeekToLast() : it.Seek(options.begin);
+}
+
+void step(rocksdb::Iterator& it, bool backward) { backward ? it.Prev() : it.Next(); }
+
 // If there is more, the iterator stays at the first key behind the page.
-rocksdb::Status read_forward(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size, size_t item_limit,
-                             ScanResult& result) {
+rocksdb::Status read_page(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size, size_t item_limit,
+                          ScanResult& result) {
   size_t bytes = 0;
-  for (it.Seek(options.begin); it.Valid(); it.Next()) {
+  for (seek_edge(it, options, options.reverse); it.Valid(); step(it, options.reverse)) {
     const std::string_view key = it.key().ToStringView().substr(prefix_size);
     const size_t size = key.size() + (options.keys_only ? 0 : it.value().size());
     const bool full = result.items.size() >= options.max_items || bytes + size > options.max_bytes;
@@ -31,21 +37,21 @@ rocksdb::Status disagreement(const rocksdb::Iterator& it) {
   return rocksdb::Status::Corruption("a forward and a backward scan of one snapshot disagree");
 }
 
-rocksdb::Status confirm_backward(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size,
-                                 const ScanResult& result) {
+rocksdb::Status confirm_page(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size,
+                             const ScanResult& result) {
   if (result.more) {
-    // A seek positions all levels again, including one that the forward pass has dropped.
+    // A seek positions all levels again, including one that the first pass has dropped.
     const std::string next = it.key().ToString();
-    it.SeekForPrev(next);
+    options.reverse ? it.Seek(next) : it.SeekForPrev(next);
     if (!it.Valid() || it.key() != next) return disagreement(it);
-    it.Prev();
+    step(it, !options.reverse);
   } else {
-    it.SeekToLast();
+    seek_edge(it, options, !options.reverse);
   }
   for (const KeyValue& item : std::views::reverse(result.items)) {
     if (!it.Valid() || it.key().ToStringView().substr(prefix_size) != item.key) return disagreement(it);
     if (!options.keys_only && it.value() != item.value) return disagreement(it);
-    it.Prev();
+    step(it, !options.reverse);
   }
   return it.Valid() ? disagreement(it) : it.status();
 }
@@ -55,8 +61,8 @@ rocksdb::Status confirm_backward(rocksdb::Iterator& it, const ScanOptions& optio
 rocksdb::Status read_confirmed_page(rocksdb::Iterator& it, const ScanOptions& options, size_t prefix_size,
                                     size_t item_limit, ScanResult& result) {
   result = {};
-  const rocksdb::Status status = read_forward(it, options, prefix_size, item_limit, result);
-  return status.ok() ? confirm_backward(it, options, prefix_size, result) : status;
+  const rocksdb::Status status = read_page(it, options, prefix_size, item_limit, result);
+  return status.ok() ? confirm_page(it, options, prefix_size, result) : status;
 }
 
 }  // namespace cairn::kv

@@ -1,4 +1,4 @@
-// One page of a scan, read forward and then confirmed backward.
+// One page of a scan, read in one direction and then confirmed in the other.
 //
 // Callers free space, drop replicas and remove buckets because a scan did not return a key, so a key that an iterator
 // skips without an error destroys data. Both directions use one iterator and therefore one snapshot, but RocksDB merges

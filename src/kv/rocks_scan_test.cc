@@ -123,6 +123,7 @@ ScanOptions random_scan(Rng& rng) {
   options.max_items = 1 + rng.below(rng.chance(1, 2) ? 60 : 1000);
   if (rng.chance(1, 4)) options.max_bytes = rng.below(20'000);
   options.keys_only = rng.chance(1, 4);
+  options.reverse = rng.chance(1, 3);
   return options;
 }
 

@@ -168,7 +168,7 @@ struct KvScanRequest {
   Le32 max_bytes;
   Le16 begin_bytes;  // of the tail; the rest is the end
   uint8_t keys_only = 0;
-  uint8_t reserved = 0;
+  uint8_t reverse = 0;
 };
 struct KvItemsReply {
   Le32 count;

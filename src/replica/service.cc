@@ -221,7 +221,7 @@ Service::Reply<methods::KvGet> Service::kv_get(srpc::CallContext& context, Reque
 }
 
 Service::Reply<methods::KvScan> Service::kv_scan(srpc::CallContext& context, Request<methods::KvScan> request) {
-  if (request.meta.reserved != 0 || request.meta.keys_only > 1) co_return reserved_not_zero();
+  if (request.meta.reverse > 1 || request.meta.keys_only > 1) co_return reserved_not_zero();
   if (request.meta.begin_bytes > request.tail.size()) {
     co_return Error(Errc::invalid_argument, "the start key of the range is longer than the message");
   }
@@ -230,7 +230,8 @@ Service::Reply<methods::KvScan> Service::kv_scan(srpc::CallContext& context, Req
                           .end = request.tail.substr(request.meta.begin_bytes),
                           .max_items = std::clamp<size_t>(request.meta.max_items, 1, kMaxScanItems),
                           .max_bytes = std::min<size_t>(request.meta.max_bytes, kMaxScanBytes),
-                          .keys_only = request.meta.keys_only != 0};
+                          .keys_only = request.meta.keys_only != 0,
+                          .reverse = request.meta.reverse != 0};
   CO_TRY(const kv::ScanResult result,
          hinted(request.meta.group, co_await group->kv_scan(std::move(options), context.cancel)));
   srpc::Message<methods::KvItemsReply> reply;

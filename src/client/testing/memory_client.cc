@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "control/placement.h"
+#include "kv/map_scan.h"
 
 namespace cairn::client {
 namespace {
@@ -251,19 +252,7 @@ Task<Result<kv::ScanResult>> MemoryClient::kv_scan(engine::GroupId group, kv::Sc
                                                    CallContext context) {
   Passage passage;
   CO_TRY(co_await before(Operation::kv_scan, group, passage, context));
-  const Map& map = groups_[group.value].map;
-  kv::ScanResult result;
-  size_t bytes = 0;
-  for (auto at = map.lower_bound(options.begin); at != map.end(); ++at) {
-    if (!options.end.empty() && at->first >= options.end) break;
-    const size_t size = at->first.size() + (options.keys_only ? 0 : at->second.size());
-    if (result.items.size() >= options.max_items || (!result.items.empty() && bytes + size > options.max_bytes)) {
-      result.more = true;
-      break;
-    }
-    bytes += size;
-    result.items.push_back({at->first, options.keys_only ? std::string() : at->second});
-  }
+  kv::ScanResult result = kv::scan_map(groups_[group.value].map, options);
   if (scan_hook_) scan_hook_(options, result);
   CO_TRY(co_await after(passage));
   co_return result;
