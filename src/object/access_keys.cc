@@ -9,7 +9,6 @@
 namespace cairn::object {
 namespace {
 
-constexpr Duration kKeyCacheTime = seconds(5);
 constexpr size_t kCachedKeys = 10'000;
 // Longer names can't be stored, so they aren't looked for either: they come from whoever sends a request.
 constexpr size_t kMaxAccessKey = 256;
@@ -40,7 +39,7 @@ Task<Result<ObjectStore::AccessKey>> AccessKeys::get(std::string access_key, Cal
   const auto cached = cache_.find(access_key);
   if (cached != cache_.end() && cached->second.until > core_.loop.now()) co_return cached->second.key;
   // From before the read, so that a slow response doesn't prolong the use of a key that another node has revoked.
-  const Time until = core_.loop.now() + kKeyCacheTime;
+  const Time until = core_.loop.now() + kCacheLease;
   std::optional<std::string> bytes;
   if (access_key.size() <= kMaxAccessKey) {
     CO_TRY(bytes, co_await core_.client.kv_get(core_.client.system_group(), keys::access_key(access_key),
@@ -66,6 +65,7 @@ Task<Result<void>> AccessKeys::remove(std::string access_key, CallContext contex
          co_await commit.run_repeatable(core_, core_.client.system_group(), mem::Purpose::internal, context.deadline));
   cache_.erase(access_key);
   if (blocked) co_return Error(Errc::not_found, "access key");
+  co_await core_.settle();
   co_return Result<void>{};
 }
 

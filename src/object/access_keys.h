@@ -1,5 +1,4 @@
-// AccessKeys: kept in the system group. Every request needs one, so found keys are cached for a few seconds; a removed
-// key may work that much longer on other reactors.
+// AccessKeys: kept in the system group. Every request needs one, so found keys are cached (kCacheLease).
 #pragma once
 
 #include <map>

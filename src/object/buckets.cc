@@ -1,6 +1,7 @@
 #include "object/buckets.h"
 
 #include "kv/prefix_store.h"
+#include "object/config/config_record.h"
 #include "object/freeze.h"
 #include "object/keys.h"
 #include "object/retry_budget.h"
@@ -9,17 +10,10 @@ namespace cairn::object {
 namespace {
 
 constexpr Duration kBucketCacheTime = seconds(10);
-constexpr size_t kCachedBuckets = 10'000;
 
 Error no_bucket() { return {Errc::not_found, "bucket"}; }
 
 }  // namespace
-
-void Buckets::remember(const std::string& name, Ref ref) {
-  // Rarely full; forgetting everything then costs one read per bucket in use.
-  if (cache_.size() >= kCachedBuckets) cache_.clear();
-  cache_.insert_or_assign(name, Cached{.ref = ref, .until = core_.loop.now() + kBucketCacheTime});
-}
 
 Task<Result<std::optional<Buckets::Found>>> Buckets::find(std::string name, CallContext context) {
   CO_TRY(auto bytes,
@@ -50,58 +44,68 @@ Task<Result<void>> Buckets::drop_entry(std::string name, std::string bytes, Call
 }
 
 Task<Result<Buckets::Ref>> Buckets::resolve(std::string name, CallContext context) {
-  const auto cached = cache_.find(name);
-  if (cached != cache_.end() && cached->second.until > core_.loop.now()) co_return cached->second.ref;
-  CO_TRY(const auto found, co_await find(name, context));
-  if (!found) {
-    forget(name);
-    co_return no_bucket();
+  std::optional<Ref> ref;
+  if (const auto cached = cache_.find(name); cached != cache_.end()) {
+    const Cached& entry = cached->second;
+    const bool wanted = context.bucket.is_zero() || context.bucket == entry.ref.id;
+    if (wanted && entry.state_until > core_.loop.now()) co_return entry.ref;
+    if (wanted && entry.until > core_.loop.now()) {
+      CO_TRY(ref, co_await load(name, entry.ref.id, entry.until, context));
+    }
   }
-  const Ref ref = ref_of(found->record);
-  remember(name, ref);
-  co_return ref;
+  if (!ref) CO_TRY(co_await refresh(std::move(name), ref.emplace(), context));
+  co_return *std::move(ref);
 }
 
 Task<Result<bool>> Buckets::refresh(std::string name, Ref& ref, CallContext context) {
-  CO_TRY(const auto found, co_await find_whole(name, context));
-  if (!found) {
-    forget(name);
-    co_return no_bucket();
+  CO_TRY(auto found, co_await find(name, context));
+  std::optional<Ref> now;
+  if (found) {
+    CO_TRY(now, co_await load(name, found->record.id, core_.loop.now() + kBucketCacheTime, context));
   }
-  const Ref now = ref_of(found->record);
-  remember(name, now);
-  const bool changed = now.id != ref.id;
-  ref = now;
+  if (!now) forget(name);
+  if (found && !now) CO_TRY(co_await drop_entry(std::move(name), std::move(found->bytes), context));
+  if (!now || (!context.bucket.is_zero() && now->id != context.bucket)) co_return no_bucket();
+  const bool changed = now->id != ref.id;
+  ref = *std::move(now);
   co_return changed;
 }
 
-Task<Result<BucketInfo>> Buckets::create(std::string name, std::string owner, CallContext context) {
+Task<Result<BucketInfo>> Buckets::create(BucketInfo info, BucketConfig config, CallContext context) {
+  const std::string name = info.name;
+  CO_TRY(make_bucket({}, info, config));
+  CO_TRY(check_config_change({}, config));
+  CO_TRY(const std::string config_bytes, (ConfigRecord{.revision = 1, .config = std::move(config)}.encode()));
   const engine::GroupId system = core_.client.system_group();
   RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     CO_TRY(const auto found, co_await find_whole(name, context));
     if (found) co_return Error(Errc::already_exists, "bucket");
-    const BucketRecord record{.id = Id128::random(core_.loop.rng()),
-                              .info = {.name = name, .owner = owner, .created_unix_ns = core_.wall.unix_ns()}};
+    Commit entry;
+    CO_TRY(co_await guard_container_name(entry, info, context));
+    info.created_unix_ns = core_.wall.unix_ns();
+    const BucketRecord record{.id = Id128::random(core_.loop.rng()), .info = info};
     const Ref ref = ref_of(record);
     Commit state;
-    state.put(keys::bucket_state(ref.id), record.encode());
+    state.put(keys::bucket_state(ref.id),
+              BucketRecord{.id = ref.id, .info = info, .revision = 1, .counted = true}.encode());
+    state.put(keys::config(ref.id), config_bytes);
     const auto stored = co_await state.run(core_.client, ref.group, mem::Purpose::client, budget.deadline());
     // With another id, so that a lost attempt that applies late can't bring a removed bucket's state back.
     if (!stored && budget.take(stored.code())) continue;
     if (!stored) co_return stored.error();
 
-    Commit entry;
     entry.require_absent(Guard::record, keys::bucket_entry(name));
     entry.put(keys::bucket_entry(name), record.encode());
     const auto blocked = co_await entry.run_repeatable(core_, system, mem::Purpose::client, context.deadline);
     if (blocked && !*blocked) {
-      remember(name, ref);
+      CO_TRY(co_await load(name, ref.id, core_.loop.now() + kBucketCacheTime, context));
       co_return record.info;
     }
     if (!blocked && client::outcome_unknown(blocked.code())) co_return blocked.error();
     Commit undo;
     undo.erase(keys::bucket_state(ref.id));
+    undo.erase(keys::config(ref.id));
     (void)co_await undo.run_repeatable(core_, ref.group, mem::Purpose::internal, context.deadline);
     if (!blocked) co_return blocked.error();
     CO_TRY(co_await core_.pause(attempt, context.cancel));
@@ -110,20 +114,20 @@ Task<Result<BucketInfo>> Buckets::create(std::string name, std::string owner, Ca
 }
 
 Task<Result<BucketInfo>> Buckets::head(std::string name, CallContext context) {
-  CO_TRY(auto found, co_await find_whole(name, context));
-  if (!found) {
-    forget(name);
-    co_return no_bucket();
-  }
-  remember(name, ref_of(found->record));
-  co_return std::move(found->record.info);
+  Ref ref;
+  CO_TRY(co_await refresh(std::move(name), ref, context));
+  co_return ref.state->record.info;
 }
 
 Task<Result<bool>> Buckets::is_empty(Ref ref, CallContext context) {
-  const std::string begin = keys::object(ref.id, "");
-  kv::ScanOptions options{.begin = begin, .end = kv::prefix_end(begin), .max_items = 1, .keys_only = true};
-  CO_TRY(const auto found, co_await core_.client.kv_scan(ref.group, std::move(options), core_.call(context)));
-  co_return found.items.empty();
+  // In this order: a version moves only from the first to the second.
+  const std::string spaces[] = {keys::object(ref.id, ""), keys::version_prefix(ref.id, "")};
+  for (const std::string& begin : spaces) {
+    kv::ScanOptions options{.begin = begin, .end = kv::prefix_end(begin), .max_items = 1, .keys_only = true};
+    CO_TRY(const auto found, co_await core_.client.kv_scan(ref.group, std::move(options), core_.call(context)));
+    if (!found.items.empty()) co_return false;
+  }
+  co_return true;
 }
 
 Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
@@ -134,6 +138,7 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
       co_return no_bucket();
     }
     const Ref ref = ref_of(found->record);
+    if (!context.bucket.is_zero() && ref.id != context.bucket) co_return no_bucket();
     // Cheap, and right in nearly all cases: a full bucket is not frozen first.
     CO_TRY(const bool looks_empty, co_await is_empty(ref, context));
     if (!looks_empty) co_return Error(Errc::condition_failed, "bucket");
@@ -149,6 +154,7 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
     }
     Commit decide;
     decide.erase(keys::bucket_state(ref.id));
+    decide.erase(keys::config(ref.id));
     freeze.end_with(decide);
     GarbageRecord garbage;
     garbage.bucket = ref.id;
@@ -161,7 +167,9 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
       continue;
     }
     forget(name);
-    co_return co_await drop_entry(std::move(name), std::move(found->bytes), context);
+    CO_TRY(co_await drop_entry(std::move(name), std::move(found->bytes), context));
+    co_await core_.settle();
+    co_return Result<void>{};
   }
   co_return Error(Errc::busy, "bucket");
 }

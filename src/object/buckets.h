@@ -10,11 +10,15 @@
 //
 // A removed bucket's name may come back with another id. Writers notice by the condition on b/; readers that find
 // nothing under a cached id ask again before they say so.
+//
+// The configuration stands beside b/, in c/, and b/ has its revision. Commits require b/ to be what they have read, so
+// each follows the configuration at the moment when it takes effect.
 #pragma once
 
 #include <map>
 #include <string>
 
+#include "object/commit.h"
 #include "object/core.h"
 #include "object/records.h"
 
@@ -24,9 +28,17 @@ class Buckets {
  public:
   explicit Buckets(Core& core) : core_(core) {}
 
+  struct State {
+    BucketRecord record;
+    std::string bytes;  // of the record
+    BucketPtr bucket;
+  };
   struct Ref {
     Id128 id;
     engine::GroupId group;
+    std::shared_ptr<const State> state{};
+
+    const BucketConfig& config() const { return state->bucket->config; }
   };
   // From the cache, or as fresh(). not_found "bucket".
   Task<Result<Ref>> resolve(std::string name, CallContext context);
@@ -34,7 +46,10 @@ class Buckets {
   Task<Result<bool>> refresh(std::string name, Ref& ref, CallContext context);
   void forget(const std::string& name) { cache_.erase(name); }
 
-  Task<Result<BucketInfo>> create(std::string name, std::string owner, CallContext context);
+  Task<Result<BucketInfo>> create(BucketInfo info, BucketConfig config, CallContext context);
+  // See ObjectStore::update_bucket. Errors also: unavailable "uncounted", when versioning is to begin and the usage
+  // doesn't cover all keys yet.
+  Task<Result<BucketPtr>> update(std::string name, ObjectStore::BucketEdit edit, CallContext context);
   Task<Result<BucketInfo>> head(std::string name, CallContext context);
   Task<Result<void>> remove(std::string name, CallContext context);
   Task<Result<std::vector<BucketInfo>>> list(CallContext context);
@@ -42,19 +57,24 @@ class Buckets {
  private:
   struct Cached {
     Ref ref;
-    Time until;
+    Time until;  // of the name
+    Time state_until;
   };
   struct Found {
     BucketRecord record;
     std::string bytes;
   };
+  // Reads the state in the bucket's group. None: the bucket has been removed.
+  Task<Result<std::optional<Ref>>> load(std::string name, Id128 id, Time name_until, CallContext context);
+  // Adds the condition that keeps a user from having two buckets that Swift would call by one name.
+  Task<Result<void>> guard_container_name(Commit& commit, const BucketInfo& info, CallContext context);
+  Task<Result<void>> publish_user(Ref ref, CallContext context);
   Task<Result<std::optional<Found>>> find(std::string name, CallContext context);
   // Also sees that the bucket's own state is there, and removes the entry if it isn't.
   Task<Result<std::optional<Found>>> find_whole(std::string name, CallContext context);
   Task<Result<void>> drop_entry(std::string name, std::string bytes, CallContext context);
   Task<Result<bool>> is_empty(Ref ref, CallContext context);
   Ref ref_of(const BucketRecord& record) const { return {record.id, core_.client.group_of_key(record.id)}; }
-  void remember(const std::string& name, Ref ref);
 
   Core& core_;
   std::map<std::string, Cached> cache_;

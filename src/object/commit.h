@@ -21,11 +21,12 @@
 namespace cairn::object {
 
 enum class Guard : uint8_t {
-  bucket,   // the bucket exists
+  bucket,   // the bucket exists, and its configuration is the one that was read
   frozen,   // it, or the upload, isn't about to go
   session,  // this writer's session hasn't been declared dead
   upload,   // the upload exists
   record,   // what is replaced is still what was read
+  usage,    // the usage record that is rewritten hasn't been merged into another
 };
 
 // Neither blocked nor an error: committed.
@@ -52,6 +53,10 @@ class Commit {
     batch_.brings_data = true;
   }
   void erase(std::string key) { batch_.mutations.push_back({std::move(key), std::nullopt}); }
+  bool empty() const { return batch_.mutations.empty(); }
+  // For Session::commit: a full device must take it, because it frees space.
+  void set_frees_space() { purpose_ = mem::Purpose::internal; }
+  mem::Purpose purpose() const { return purpose_; }
 
   // Once. None: committed. A guard: it failed and nothing has changed. An error: see client::outcome_unknown. The
   // caller's cancellation is not passed on, so that a client that hangs up doesn't leave the outcome open.
@@ -72,6 +77,7 @@ class Commit {
 
   std::vector<Guard> guards_;  // of batch_.conditions
   kv::Batch batch_;
+  mem::Purpose purpose_ = mem::Purpose::client;
 };
 
 }  // namespace cairn::object

@@ -44,6 +44,8 @@ struct Core : Base {
 
   // A short random pause, longer with each attempt, so that those who collided don't collide again.
   Task<Result<void>> pause(uint32_t attempt, CancelToken cancel) const;
+  // After a change of something that gateways cache: see kCacheLease.
+  Task<void> settle() const { (void)co_await loop.sleep(kSettleTime); }
 };
 
 // Commits that collide are tried again this often, then Errc::busy.

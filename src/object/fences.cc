@@ -48,7 +48,7 @@ Task<CommitOutcome> Fences::commit(Commit commit, engine::GroupId group, RetryBu
   }
   Slot slot = take_slot(state);
   std::string value = add_slot_change(commit, slot);
-  const auto blocked = co_await commit.run(core_.client, group, mem::Purpose::client, budget.deadline());
+  const auto blocked = co_await commit.run(core_.client, group, commit.purpose(), budget.deadline());
   if (blocked || !client::outcome_unknown(blocked.code())) {
     if (blocked && !*blocked) slot.value = std::move(value);
     state.idle_slots.push_back(std::move(slot));

@@ -42,6 +42,31 @@ std::string tagged(std::string_view tag, const Id128& id) {
   return out;
 }
 
+Id128 id_at(std::string_view stored, size_t offset) {
+  Id128 id;
+  // cairn-allow(memcpy): an identifier
+  std::ranges::copy(stored.substr(offset, kId), id.bytes.begin());
+  return id;
+}
+
+// The escaped key between the bucket and a suffix of the given size.
+std::optional<std::string> unescaped_key(std::string_view stored, size_t suffix) {
+  if (stored.size() < kTag + kId + 2 + suffix) return std::nullopt;
+  std::string_view escaped = stored.substr(kTag + kId, stored.size() - kTag - kId - suffix);
+  if (escaped[escaped.size() - 2] != kZero || escaped.back() != kEnd) return std::nullopt;
+  escaped.remove_suffix(2);
+  std::string key;
+  while (!escaped.empty()) {
+    const char c = escaped.front();
+    escaped.remove_prefix(1);
+    key += c;
+    if (c != kZero) continue;
+    if (!escaped.starts_with(kEscaped)) return std::nullopt;
+    escaped.remove_prefix(1);
+  }
+  return key;
+}
+
 }  // namespace
 
 std::string bucket_entry(std::string_view name) { return std::string(kBuckets).append(name); }
@@ -120,24 +145,57 @@ std::string_view key_of_object(std::string_view stored) {
 }
 
 std::optional<UploadKey> parse_upload(std::string_view stored) {
-  if (stored.size() < kTag + kId + 2 + kId || !stored.starts_with("u/")) return std::nullopt;
-  const std::string_view id = stored.substr(stored.size() - kId);
-  std::string_view escaped = stored.substr(kTag + kId, stored.size() - kTag - 2 * kId);
-  if (escaped[escaped.size() - 2] != kZero || escaped.back() != kEnd) return std::nullopt;
-  escaped.remove_suffix(2);
-  UploadKey out;
-  while (!escaped.empty()) {
-    const char c = escaped.front();
-    escaped.remove_prefix(1);
-    out.key += c;
-    if (c != kZero) continue;
-    if (!escaped.starts_with(kEscaped)) return std::nullopt;
-    escaped.remove_prefix(1);
-  }
-  // cairn-allow(memcpy): an identifier
-  std::ranges::copy(id, out.upload.bytes.begin());
+  std::optional<std::string> key = stored.starts_with("u/") ? unescaped_key(stored, kId) : std::nullopt;
+  if (!key) return std::nullopt;
+  return UploadKey{.key = *std::move(key), .upload = id_at(stored, stored.size() - kId)};
+}
+
+std::string config(Id128 bucket) { return tagged("c/", bucket); }
+std::string usage_prefix(Id128 bucket) { return tagged("n/", bucket); }
+std::string usage(Id128 bucket, Id128 unique) { return tagged(usage_prefix(bucket), unique); }
+std::string history(Id128 bucket, std::string_view key) { return tagged("h/", bucket).append(key); }
+
+std::string version_prefix(Id128 bucket, std::string_view key_prefix) {
+  std::string out = tagged(kVersions, bucket);
+  append_escaped(out, key_prefix);
   return out;
 }
+
+std::string version_key_prefix(Id128 bucket, std::string_view key) {
+  return version_prefix(bucket, key) + kZero + kEnd;
+}
+
+std::string version(Id128 bucket, std::string_view key, uint64_t sequence) {
+  std::string out = version_key_prefix(bucket, key);
+  append_big_endian(out, ~sequence);
+  return out;
+}
+
+std::optional<std::string> key_of_version(std::string_view stored) {
+  return stored.starts_with(kVersions) ? unescaped_key(stored, sizeof(uint64_t)) : std::nullopt;
+}
+
+std::string expiry(int64_t unix_s, Id128 bucket, std::string_view key) {
+  std::string out(kExpiries);
+  append_big_endian(out, static_cast<uint64_t>(unix_s));
+  return tagged(out, bucket).append(key);
+}
+
+std::optional<ExpiryKey> parse_expiry(std::string_view stored) {
+  constexpr size_t kBucketAt = kTag + sizeof(uint64_t);
+  if (stored.size() <= kBucketAt + kId) return std::nullopt;
+  return ExpiryKey{.bucket = id_at(stored, kBucketAt), .key = std::string(stored.substr(kBucketAt + kId))};
+}
+
+std::string event_prefix(std::string_view webhook) { return std::string(kEvents).append(webhook) + kZero; }
+
+std::string event(std::string_view webhook, int64_t unix_ns, Id128 unique) {
+  std::string out = event_prefix(webhook);
+  append_big_endian(out, static_cast<uint64_t>(unix_ns));
+  return tagged(out, unique);
+}
+
+std::string_view webhook_of_event(std::string_view stored) { return stored.substr(kTag, stored.find(kZero) - kTag); }
 
 std::optional<uint32_t> part_number(std::string_view stored) {
   if (stored.size() != kTag + 2 * kId + 4) return std::nullopt;

@@ -3,12 +3,21 @@
 //   system group
 //     B/ name                               BucketRecord: the directory of buckets
 //     K/ access key                         access key
+//     M/ name                               named encryption key; the managed key's name is empty
 //     N/                                    the last session number
 //     S/ session                            SessionRecord
+//     U/ name                               User
+//     W/ name                               Webhook
 //   a bucket's group
 //     b/ bucket                             BucketRecord: the bucket exists (every commit's condition)
+//     c/ bucket                             ConfigRecord
+//     n/ bucket unique                      UsageRecord: a summand of the bucket's usage
 //     z/ bucket or upload                   frozen: about to be removed or completed (commits wait)
-//     o/ bucket key                         ObjectRecord
+//     o/ bucket key                         ObjectRecord: the current version, unless that is a delete marker
+//     h/ bucket key                         HistoryRecord: the key has been changed under versioning
+//     v/ bucket escaped-key 00 01 ~sequence ObjectRecord: all versions of such a key, the newest first
+//     x/ time bucket key                    the bucket's name: the current version is to be deleted then
+//     w/ webhook 00 time unique             EventRecord: not delivered yet
 //     d/ bucket data                        the bytes of a small object, as they are
 //     t/ bucket data                        PartTable
 //     u/ bucket escaped-key 00 01 upload    UploadRecord
@@ -20,7 +29,7 @@
 //     q/ time unique                        GarbageRecord: the delete queue
 //
 // Identifiers have 16 bytes (bucket, upload, unique) or 12 (data), numbers are big-endian: 4 bytes (session, slot,
-// number) or 8 (time). Keys of objects are the last component or escaped, so that byte order is key order.
+// number) or 8 (time, sequence). Keys of objects are the last component or escaped, so that byte order is key order.
 #pragma once
 
 #include <cstdint>
@@ -44,6 +53,12 @@ inline constexpr std::string_view kTables = "t/";
 inline constexpr std::string_view kParts = "p/";
 inline constexpr std::string_view kFenceEpoch = "e/";
 inline constexpr std::string_view kGarbage = "q/";
+inline constexpr std::string_view kEncryptionKeys = "M/";
+inline constexpr std::string_view kUsers = "U/";
+inline constexpr std::string_view kWebhooks = "W/";
+inline constexpr std::string_view kVersions = "v/";
+inline constexpr std::string_view kExpiries = "x/";
+inline constexpr std::string_view kEvents = "w/";
 
 // The longest key of an object: with its escaped form and an upload's id it must fit client::Client::kMaxKeyBytes for
 // all keys that hold no zero bytes.
@@ -70,6 +85,19 @@ std::string upload(Id128 bucket, std::string_view key, Id128 upload);
 std::string part_prefix(Id128 bucket, Id128 upload);
 std::string part(Id128 bucket, Id128 upload, uint32_t number);
 std::string garbage(int64_t unix_ns, Id128 unique);
+std::string config(Id128 bucket);
+std::string usage_prefix(Id128 bucket);
+std::string usage(Id128 bucket, Id128 unique);
+std::string history(Id128 bucket, std::string_view key);
+// All versions of the bucket whose key begins with `key_prefix`.
+std::string version_prefix(Id128 bucket, std::string_view key_prefix);
+// All versions of exactly this key.
+std::string version_key_prefix(Id128 bucket, std::string_view key);
+std::string version(Id128 bucket, std::string_view key, uint64_t sequence);
+// With no bucket and no key: less than all entries of that second.
+std::string expiry(int64_t unix_s, Id128 bucket, std::string_view key);
+std::string event_prefix(std::string_view webhook);
+std::string event(std::string_view webhook, int64_t unix_ns, Id128 unique);
 
 // What comes after the bucket in an object's key.
 std::string_view key_of_object(std::string_view stored);
@@ -79,6 +107,14 @@ struct UploadKey {
 };
 // None: not the key of an upload.
 std::optional<UploadKey> parse_upload(std::string_view stored);
+// None: not the key of a version.
+std::optional<std::string> key_of_version(std::string_view stored);
+struct ExpiryKey {
+  Id128 bucket;
+  std::string key;
+};
+std::optional<ExpiryKey> parse_expiry(std::string_view stored);
+std::string_view webhook_of_event(std::string_view stored);
 std::optional<uint32_t> part_number(std::string_view stored);
 
 }  // namespace cairn::object::keys

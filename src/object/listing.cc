@@ -32,34 +32,39 @@ struct Walk {
   std::string delimiter;
   std::string begin;  // stored key to begin at, if that is beyond the prefix's first
   size_t limit = 0;
+  std::string end{};  // stored key to end before, if that is before the prefix's end
+  bool reverse = false;
 };
 
 // Adds up to walk.limit keys and common prefixes. True when there are more.
 Task<Result<bool>> walk_keys(Core& core, Walk walk, Space& space, CallContext context) {
   if (walk.limit == 0) co_return false;
   std::string begin = std::max(space.stored_prefix(walk.prefix), walk.begin);
-  const std::string end = kv::prefix_end(space.stored_prefix(walk.prefix));
+  std::string end = kv::prefix_end(space.stored_prefix(walk.prefix));
+  if (!walk.end.empty()) end = std::min(end, walk.end);
   size_t count = 0;
   size_t page_items = std::min(walk.limit + 1, kFirstPage);
   while (begin < end) {
-    kv::ScanOptions options{.begin = begin, .end = end, .max_items = page_items};
+    kv::ScanOptions options{.begin = begin, .end = end, .max_items = page_items, .reverse = walk.reverse};
     CO_TRY(const auto page, co_await core.client.kv_scan(walk.group, std::move(options), core.call(context)));
     bool jumped = false;
     for (const kv::KeyValue& item : page.items) {
-      if (item.key < begin) continue;  // under a prefix that was jumped over within this page
+      if (item.key < begin || item.key >= end) continue;  // under a prefix that was jumped over within this page
       CO_TRY(std::string key, space.user_key(item));
       if (count == walk.limit) co_return true;
       const size_t at = walk.delimiter.empty() ? std::string::npos : key.find(walk.delimiter, walk.prefix.size());
       ++count;
-      if (at == std::string::npos) {
-        CO_TRY(space.add(std::move(key), item));
-        begin = item.key + '\0';
-        jumped = false;
+      jumped = at != std::string::npos;
+      if (jumped) key.resize(at + walk.delimiter.size());
+      if (walk.reverse) {
+        end = jumped ? space.stored_prefix(key) : item.key;
       } else {
-        key.resize(at + walk.delimiter.size());
-        begin = kv::prefix_end(space.stored_prefix(key));
+        begin = jumped ? kv::prefix_end(space.stored_prefix(key)) : item.key + '\0';
+      }
+      if (jumped) {
         space.add_prefix(std::move(key));
-        jumped = true;
+      } else {
+        CO_TRY(space.add(std::move(key), item));
       }
     }
     if (!page.more) co_return false;
@@ -84,9 +89,10 @@ class ObjectSpace final : public Space {
                             .size = record.data.size,
                             .etag = std::move(record.etag),
                             .modified_unix_ns = record.modified_unix_ns,
-                            .attributes = {},
+                            .attributes = std::move(record.attributes),
                             .checksum = std::move(record.checksum),
-                            .parts = {}});
+                            .parts = {},
+                            .version = record.version()});
     return {};
   }
   void add_prefix(std::string prefix) override {
@@ -116,7 +122,8 @@ class UploadSpace final : public Space {
     out_.next_upload_id_marker = keys::parse_upload(item.key)->upload.to_string();
     out_.uploads.push_back({.key = std::move(key),
                             .upload_id = out_.next_upload_id_marker,
-                            .initiated_unix_ns = record.initiated_unix_ns});
+                            .initiated_unix_ns = record.initiated_unix_ns,
+                            .owner = record.options.attributes.owner});
     return {};
   }
   void add_prefix(std::string prefix) override {
@@ -146,7 +153,9 @@ Task<Result<ListResult>> list_objects(Core& core, Buckets::Ref bucket, ListQuery
             .prefix = std::move(query.prefix),
             .delimiter = std::move(query.delimiter),
             .begin = {},
-            .limit = query.max_keys};
+            .limit = query.max_keys,
+            .end = query.end_before.empty() ? "" : space.stored_prefix(query.end_before),
+            .reverse = query.reverse};
   if (query.start_after_is_prefix) {
     walk.begin = kv::prefix_end(space.stored_prefix(query.start_after));
   } else if (!query.start_after.empty()) {

@@ -42,7 +42,8 @@ Task<Result<LostReport>> LostObjects::find() {
     CO_TRY(range_, co_await ChunkRange::list(base_, after_, last_chunk(), range_chunks_,
                                              ChunkRange::Missing::has_no_chunks, context_));
     for (const engine::GroupId group : base_.client.all_groups()) {
-      const Result<void> done = co_await look_at_group(group);
+      Result<void> done = co_await look_at_group(group, keys::kObjects);
+      if (done) done = co_await look_at_group(group, keys::kVersions);
       if (client::out_of_service(done.code())) {
         if (is_first_range()) ++report_.hidden_groups;
       } else if (!done) {
@@ -54,8 +55,8 @@ Task<Result<LostReport>> LostObjects::find() {
   co_return std::move(report_);
 }
 
-Task<Result<void>> LostObjects::look_at_group(engine::GroupId group) {
-  std::string begin(keys::kObjects);
+Task<Result<void>> LostObjects::look_at_group(engine::GroupId group, std::string_view space) {
+  std::string begin(space);
   const std::string end = kv::prefix_end(begin);
   for (bool more = true; more;) {
     kv::ScanOptions options{.begin = begin, .end = end};
@@ -63,7 +64,6 @@ Task<Result<void>> LostObjects::look_at_group(engine::GroupId group) {
     more = page.more;
     if (more) begin = page.items.back().key + '\0';
     for (kv::KeyValue& item : page.items) {
-      if (is_first_range()) ++report_.objects;
       CO_TRY(co_await look_at(group, std::move(item.key), std::move(item.value)));
     }
     co_await base_.loop.yield();
@@ -120,8 +120,16 @@ Task<Result<bool>> LostObjects::is_lost(engine::GroupId group, Id128 bucket, con
 
 Task<Result<void>> LostObjects::look_at(engine::GroupId group, std::string stored_key, std::string value) {
   CO_TRY(const auto record, ObjectRecord::decode(value));
-  if (known_.contains(record.data.id)) co_return Result<void>{};
   const Id128 bucket = bucket_of(stored_key);
+  const std::optional<std::string> version_of = keys::key_of_version(stored_key);
+  if (record.delete_marker) co_return Result<void>{};
+  if (version_of) {
+    // The current version stands in both places.
+    CO_TRY(const auto current, co_await base_.client.kv_get(group, keys::object(bucket, *version_of), context_));
+    if (current == value) co_return Result<void>{};
+  }
+  if (is_first_range()) ++report_.objects;
+  if (known_.contains(record.data.id)) co_return Result<void>{};
   CO_TRY(const bool lost, co_await is_lost(group, bucket, record));
   if (!lost) co_return Result<void>{};
   CO_TRY(const auto now, co_await base_.client.kv_get(group, stored_key, context_));
@@ -131,7 +139,8 @@ Task<Result<void>> LostObjects::look_at(engine::GroupId group, std::string store
   if (report_.names.size() < LostReport::kMaxNames) {
     const auto name = buckets_.find(bucket);
     report_.names.push_back({.bucket = name == buckets_.end() ? bucket.to_string() : name->second,
-                             .key = std::string(keys::key_of_object(stored_key))});
+                             .key = version_of.value_or(std::string(keys::key_of_object(stored_key))),
+                             .version = version_of ? format_version(record.version()) : ""});
   }
   co_return Result<void>{};
 }

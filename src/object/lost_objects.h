@@ -23,6 +23,7 @@ struct LostReport {
   struct Name {
     std::string bucket;
     std::string key;
+    std::string version{};  // empty: the current one
   };
   uint64_t objects = 0;        // looked at
   uint64_t lost = 0;           // of which at least a part can't be read
@@ -42,7 +43,7 @@ class LostObjects {
 
  private:
   Task<Result<void>> list_buckets();
-  Task<Result<void>> look_at_group(engine::GroupId group);
+  Task<Result<void>> look_at_group(engine::GroupId group, std::string_view space);
   Task<Result<void>> look_at(engine::GroupId group, std::string stored_key, std::string value);
   Task<Result<bool>> is_lost(engine::GroupId group, Id128 bucket, const ObjectRecord& record);
   Task<Result<bool>> is_small_lost(engine::GroupId group, Id128 bucket, const ObjectRecord& record);

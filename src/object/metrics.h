@@ -11,13 +11,23 @@ struct Metrics {
         conflicts(registry.counter("object_commit_conflicts_total", "Commits retried after a conflict")),
         discarded(registry.counter("object_discarded_total", "Uncommitted writes whose data was freed")),
         unknown_outcomes(registry.counter("object_unknown_outcomes_total", "Commits with an unknown outcome")),
-        leases(registry.counter("object_reader_leases_total", "Lease renewals by long-running readers")) {}
+        leases(registry.counter("object_reader_leases_total", "Lease renewals by long-running readers")),
+        expired(registry.counter("object_expired_total",
+                                 "Versions and uploads removed by lifecycle rules or at their time of deletion")),
+        events_sent(registry.counter("object_events_sent_total", "Events that a webhook has accepted")),
+        events_dropped(registry.counter("object_events_dropped_total",
+                                        "Events dropped after seven days, or because their webhook was removed")),
+        webhook_failures(registry.counter("object_webhook_failures_total", "Requests to webhooks that failed")) {}
 
   Counter& commits;
   Counter& conflicts;
   Counter& discarded;
   Counter& unknown_outcomes;
   Counter& leases;
+  Counter& expired;
+  Counter& events_sent;
+  Counter& events_dropped;
+  Counter& webhook_failures;
 };
 
 struct JanitorMetrics {

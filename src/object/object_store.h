@@ -6,7 +6,7 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,37 +17,53 @@
 #include "base/time.h"
 #include "base/trace.h"
 #include "mem/buf_chain.h"
+#include "object/config/bucket.h"
+#include "object/object_attributes.h"
 #include "reactor/cancel.h"
 #include "reactor/task.h"
 
 namespace cairn::object {
 
+class Directory;
+
+// Who asks for a change, for event notifications.
+struct Origin {
+  std::string_view user{};
+  std::string_view address{};
+  std::string_view request_id{};
+};
+
 struct CallContext {
   Time deadline = Time::never();
   CancelToken cancel{};
   Trace trace{};  // of the request that this is done for
+  // The bucket that the request was authorized for. If its name has gone to another one since: not_found "bucket".
+  Id128 bucket{};
+  const Origin* origin = nullptr;  // outlives the call, and a Writer that it returns
 };
 
-struct BucketInfo {
-  std::string name{};
-  std::string owner{};  // access key that made it
-  int64_t created_unix_ns = 0;
+// A key's current version, or the one that is named.
+struct ObjectName {
+  // NOLINTNEXTLINE(google-explicit-constructor): most callers have only a key
+  ObjectName(std::string name, std::optional<VersionId> named = std::nullopt) : key(std::move(name)), version(named) {}
+  // NOLINTNEXTLINE(google-explicit-constructor)
+  ObjectName(const char* name) : key(name) {}
+  std::string key;
+  std::optional<VersionId> version;
 };
+
+// What not_found says when the version that was looked for is a delete marker, and which one that is.
+inline Error found_delete_marker(VersionId version) { return {Errc::not_found, "marker " + format_version(version)}; }
+inline std::optional<VersionId> delete_marker_of(const Error& error) {
+  const std::string_view text = error.message();
+  return error.code() == Errc::not_found && text.starts_with("marker ") ? parse_version(text.substr(7)) : std::nullopt;
+}
 
 // A checksum that the client sent or asked for, kept and returned.
 struct Checksum {
   std::string algorithm{};  // "CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"
   std::string value{};      // base64, for composite ones with "-N"
   bool full_object = true;
-};
-
-// What travels with an object besides its bytes.
-struct Attributes {
-  std::string content_type{};
-  // Other headers returned as they came: cache-control, content-disposition, content-encoding, content-language,
-  // expires, in lower case.
-  std::map<std::string, std::string> headers{};
-  std::map<std::string, std::string> user_metadata{};  // without "x-amz-meta-", names in lower case
 };
 
 struct PartInfo {
@@ -66,12 +82,39 @@ struct ObjectInfo {
   Attributes attributes{};
   std::optional<Checksum> checksum{};
   std::vector<PartInfo> parts{};  // of a multipart object, for GET ?partNumber
+  VersionId version = kNullVersion;
+  Encryption encryption{};
+  bool delete_marker = false;
+  bool latest = true;
+  bool sole_version = false;  // in conditions of a removal by version: the key has no other
 };
 
 // Conditions on the object that stands under the key, checked atomically with the change.
 struct WriteConditions {
   bool if_none_match_any = false;         // "If-None-Match: *" -> Errc::already_exists
   std::optional<std::string> if_match{};  // an ETag or "*"; else Errc::condition_failed, or not_found if none is there
+  // Any other: its error is returned as it is. Null: there is no such object. May be called more than once.
+  std::function<Result<void>(const ObjectInfo*)> check = nullptr;
+  bool bypass_governance = false;
+  bool by_lifecycle = false;    // for event notifications
+  bool only_if_stored = false;  // no delete marker is made for a key without a current version, expired or not
+};
+
+inline bool is_quota_error(const Error& error) {
+  return error.code() == Errc::no_space && error.message().starts_with("quota");
+}
+
+struct Removed {
+  std::optional<VersionId> version{};  // the delete marker that was made, or the version that was named
+  bool delete_marker = false;
+  bool existed = false;
+};
+
+// A change of an object's attributes and time of modification, which keeps its bytes and its version.
+struct ObjectEdit {
+  std::function<Result<void>(ObjectInfo&)> apply;  // may be called more than once
+  bool bypass_governance = false;
+  std::optional<EventKind> event{};
 };
 
 struct ListQuery {
@@ -81,10 +124,14 @@ struct ListQuery {
   // Set when start_after is a common prefix that was already returned: everything below it is skipped.
   bool start_after_is_prefix = false;
   size_t max_keys = 1000;
+  std::string end_before{};  // keys less than this; empty: no bound
+  bool reverse = false;      // the same range, from its end
+  // Of list_versions: the older versions of start_after come first; in reverse, the newer ones of end_before.
+  std::optional<VersionId> after_version{};
 };
 
 struct ListResult {
-  std::vector<ObjectInfo> objects{};  // key, size, etag, modified and checksum only
+  std::vector<ObjectInfo> objects{};  // without parts
   std::vector<std::string> common_prefixes{};
   bool truncated = false;
   std::string next{};  // the last key or common prefix returned
@@ -95,6 +142,7 @@ struct UploadInfo {
   std::string key{};
   std::string upload_id{};
   int64_t initiated_unix_ns = 0;
+  std::string owner{};  // empty: the bucket's
 };
 
 // Receives an object's or a part's bytes. Nothing is visible before commit; destroying without commit discards what was
@@ -106,13 +154,17 @@ class Writer {
   // slices, so that it goes to the disk without a copy; wait for the result before the next call. Returns once the
   // pipeline has room; errors of earlier writes surface here or at commit.
   virtual Task<Result<void>> write(mem::BufChain data) = 0;
+  // Before the first write: in place of the bucket's default. A part needs it only for a customer's key. Errors:
+  // not_found "encryption key"; permission_denied "customer key", if that isn't the upload's.
+  virtual Task<Result<void>> encrypt(EncryptionChoice choice) = 0;
   struct Commit {
     std::string etag{};
     Attributes attributes{};
     std::optional<Checksum> checksum{};
     WriteConditions conditions{};
+    EventKind event = EventKind::put;
   };
-  // Durable and visible when it returns ok. Call once.
+  // Durable and visible when it returns ok. Call once. Errors also: see is_quota_error().
   virtual Task<Result<ObjectInfo>> commit(Commit commit) = 0;
   // Gives the space back now instead of later.
   virtual Task<void> abort() = 0;
@@ -123,6 +175,8 @@ class Reader {
  public:
   virtual ~Reader() = default;
   virtual const ObjectInfo& info() const = 0;
+  // Before next(), for an object that is encrypted with a customer's key. Errors: permission_denied "customer key".
+  virtual Result<void> unlock(std::string_view /*customer_key*/) { return {}; }
   // The next bytes of the range it was opened on, at most one chunk; empty at the end.
   virtual Task<Result<mem::BufChain>> next() = 0;
 };
@@ -146,27 +200,50 @@ class ObjectStore {
 
   // Buckets. create: already_exists; remove: not_found, or condition_failed when it isn't empty (uploads in progress
   // don't count and are aborted).
-  virtual Task<Result<BucketInfo>> create_bucket(std::string name, std::string owner, CallContext context) = 0;
+  virtual Task<Result<BucketInfo>> add_bucket(BucketInfo info, BucketConfig config, CallContext context) = 0;
+  // The administrator's, with the default configuration.
+  Task<Result<BucketInfo>> create_bucket(std::string name, std::string owner, CallContext context) {
+    return add_bucket({.name = std::move(name), .owner = std::move(owner)}, {}, context);
+  }
+  // Cached, and yet with every change that was acknowledged before the call (kCacheLease).
+  virtual Task<Result<BucketPtr>> find_bucket(std::string name, CallContext context) = 0;
+  // Atomically; `edit` may be called more than once, and may change the user. Errors: its own; invalid_argument, as
+  // make_bucket(); condition_failed, for a change that breaks an invariant of BucketConfig.
+  using BucketEdit = std::function<Result<void>(BucketInfo&, BucketConfig&)>;
+  virtual Task<Result<BucketPtr>> update_bucket(std::string name, BucketEdit edit, CallContext context) = 0;
+  // Exact. The first call for a bucket of the first release reads its whole index.
+  virtual Task<Result<Usage>> usage(std::string name, CallContext context) = 0;
+  // Whether the commit of an object of this size would exceed a quota now. Errors: as Writer::commit.
+  virtual Task<Result<void>> check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) = 0;
   virtual Task<Result<BucketInfo>> head_bucket(std::string name, CallContext context) = 0;
   virtual Task<Result<void>> remove_bucket(std::string name, CallContext context) = 0;
   virtual Task<Result<std::vector<BucketInfo>>> list_buckets(CallContext context) = 0;
 
-  // Objects. not_found with message "bucket" when the bucket is missing, "key" when the key is.
+  // Objects. not_found with message "bucket" when the bucket is missing, "key" when the key is,
+  // "version" when the named version is, or as found_delete_marker().
   virtual Task<Result<std::unique_ptr<Writer>>> put(std::string bucket, std::string key, CallContext context) = 0;
-  virtual Task<Result<ObjectInfo>> head(std::string bucket, std::string key, CallContext context) = 0;
+  virtual Task<Result<ObjectInfo>> head(std::string bucket, ObjectName name, CallContext context) = 0;
   // `chooser` outlives the call; none: the whole object.
-  virtual Task<Result<std::unique_ptr<Reader>>> open(std::string bucket, std::string key, RangeChooser* chooser,
+  virtual Task<Result<std::unique_ptr<Reader>>> open(std::string bucket, ObjectName name, RangeChooser* chooser,
                                                      CallContext context) = 0;
-  // Deleting what isn't there is ok (conditions apart).
-  virtual Task<Result<void>> remove(std::string bucket, std::string key, WriteConditions conditions,
-                                    CallContext context) = 0;
+  // Deleting what isn't there is ok (conditions apart). With versioning and no version named, a delete marker is made.
+  // Errors also: permission_denied "object lock".
+  virtual Task<Result<Removed>> remove(std::string bucket, ObjectName name, WriteConditions conditions,
+                                       CallContext context) = 0;
   virtual Task<Result<ListResult>> list(std::string bucket, ListQuery query, CallContext context) = 0;
+  // By key, and each key's newest first; with delete markers.
+  virtual Task<Result<ListResult>> list_versions(std::string bucket, ListQuery query, CallContext context) = 0;
+  // Errors also: permission_denied "object lock", for an edit that weakens a retention in force.
+  virtual Task<Result<ObjectInfo>> update_object(std::string bucket, ObjectName name, ObjectEdit edit,
+                                                 CallContext context) = 0;
 
   // Multipart uploads. not_found with message "upload" when the id is unknown for this key.
   struct UploadOptions {
     Attributes attributes{};
     std::string checksum_algorithm{};  // empty: none asked for
     std::string checksum_type{};       // "COMPOSITE", "FULL_OBJECT" or empty
+    EncryptionChoice encrypt{};        // for create_upload; none: the bucket's default
+    Encryption encryption{};           // from head_upload
   };
   virtual Task<Result<std::string>> create_upload(std::string bucket, std::string key, UploadOptions options,
                                                   CallContext context) = 0;
@@ -210,17 +287,23 @@ class ObjectStore {
   };
   virtual Task<Result<UploadList>> list_uploads(std::string bucket, UploadQuery query, CallContext context) = 0;
 
-  // Access keys, kept in the system group. get_secret is cached for a few seconds.
+  // Access keys, kept in the system group. get_access_key is cached as find_bucket is.
   struct AccessKey {
     std::string access_key{};
     std::string secret_key{};
     int64_t created_unix_ns = 0;
     std::string note{};
+    std::string user{access::kAdministrator};
+    Id128 user_id{};          // so that a later user of the same name doesn't inherit the key
+    bool restricted = false;  // see access::Principal
   };
   virtual Task<Result<void>> put_access_key(AccessKey key, CallContext context) = 0;  // already_exists
   virtual Task<Result<AccessKey>> get_access_key(std::string access_key, CallContext context) = 0;
   virtual Task<Result<void>> remove_access_key(std::string access_key, CallContext context) = 0;
   virtual Task<Result<std::vector<AccessKey>>> list_access_keys(CallContext context) = 0;
+
+  // Users, named encryption keys and webhooks.
+  virtual Directory& directory() = 0;
 };
 
 }  // namespace cairn::object

@@ -1,72 +1,106 @@
 #include "object/objects.h"
 
+#include "object/background/events.h"
 #include "object/freeze.h"
 #include "object/keys.h"
 #include "object/small_data.h"
+#include "object/versions/object_lock.h"
 
 namespace cairn::object {
 namespace {
 
 Error no_key() { return {Errc::not_found, "key"}; }
 
-Result<void> check(const WriteConditions& conditions, const std::optional<ObjectRecord>& stored) {
-  if (conditions.if_none_match_any && stored) return Error(Errc::already_exists, "key");
-  if (!conditions.if_match) return {};
-  if (!stored) return no_key();
-  if (*conditions.if_match != "*" && stored->etag != *conditions.if_match) return Error(Errc::condition_failed, "key");
-  return {};
-}
-
 }  // namespace
 
-Task<Result<Objects::Stored>> Objects::read(Buckets::Ref bucket, std::string key, CallContext context) {
-  Stored stored;
-  CO_TRY(stored.bytes, co_await core_.client.kv_get(bucket.group, keys::object(bucket.id, key), core_.call(context)));
-  if (stored.bytes) {
-    CO_TRY(stored.record, ObjectRecord::decode(*stored.bytes));
-  }
-  co_return stored;
+Task<Result<KeyState>> Objects::read(Buckets::Ref& ref, const ObjectName& name, CallContext context) {
+  Result<KeyState> state = co_await KeyState::read(core_, ref, name.key, name.version, context);
+  if (state.code() != Errc::stale_epoch) co_return state;
+  CO_TRY(co_await buckets_.refresh(ref.state->record.info.name, ref, context));
+  co_return co_await KeyState::read(core_, ref, name.key, name.version, context);
 }
 
-Task<Result<Objects::Found>> Objects::find(std::string bucket, std::string key, CallContext context) {
-  if (key.size() > keys::kMaxObjectKey) co_return no_key();
+bool Objects::has_expired(const ObjectRecord& record) const {
+  const int64_t at = record.attributes.delete_at_unix_s;
+  return at != 0 && at <= core_.wall.unix_ns() / 1'000'000'000;
+}
+
+Task<Result<std::optional<ObjectRecord>>> Objects::read_current(Buckets::Ref ref, const std::string& key,
+                                                                CallContext context) {
+  CO_TRY(const auto bytes, co_await core_.client.kv_get(ref.group, keys::object(ref.id, key), core_.call(context)));
+  if (!bytes) co_return std::optional<ObjectRecord>();
+  CO_TRY(ObjectRecord record, ObjectRecord::decode(*bytes));
+  co_return has_expired(record) ? std::nullopt : std::optional(std::move(record));
+}
+
+Result<ObjectInfo> Objects::visible(const KeyState& state, const ObjectName& name) const {
+  const ObjectRecord* const target = state.target();
+  if (target == nullptr) return Error(Errc::not_found, name.version ? "version" : "key");
+  if (target->delete_marker) return found_delete_marker(target->version());
+  if (!name.version && has_expired(*target)) return no_key();
+  return state.target_info();
+}
+
+Result<void> Objects::check(const WriteConditions& conditions, const KeyState& state, const ObjectName& name) const {
+  if (!conditions.if_none_match_any && !conditions.if_match && !conditions.check) return {};
+  // A delete marker that is named can be removed under a condition.
+  const Result<ObjectInfo> info =
+      name.version && state.target() != nullptr ? state.target_info() : visible(state, name);
+  if (conditions.if_none_match_any && info) return Error(Errc::already_exists, "key");
+  if (conditions.if_match && !info) return no_key();
+  if (conditions.if_match && *conditions.if_match != "*" && info->etag != *conditions.if_match)
+    return Error(Errc::condition_failed, "key");
+  return conditions.check ? conditions.check(info ? &*info : nullptr) : Result<void>();
+}
+
+Task<Result<Objects::Found>> Objects::find(std::string bucket, ObjectName name, CallContext context) {
+  if (name.key.size() > keys::kMaxObjectKey) co_return no_key();
   CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
-    const Time looked_up = core_.loop.now();
-    CO_TRY(Stored stored, co_await read(ref, key, context));
-    if (!stored.record) {
+    Found found{.bucket = ref, .record = {}, .info = {}, .parts = {}, .bytes = {}, .looked_up = core_.loop.now()};
+    std::optional<ObjectRecord> current;
+    if (!name.version) {
+      CO_TRY(current, co_await read_current(ref, name.key, context));
+    }
+    if (current) {
+      found.record = *std::move(current);
+      found.info = found.record.to_info(name.key);
+    } else if (!name.version && ref.config().versioning == Versioning::off) {
       CO_TRY(const bool changed, co_await buckets_.refresh(bucket, ref, context));
       if (changed) continue;
       co_return no_key();
-    }
-    Found found{.bucket = ref,
-                .record = *std::move(stored.record),
-                .info = {},
-                .parts = {},
-                .bytes = {},
-                .looked_up = looked_up};
-    found.info = found.record.to_info(key);
-    if (found.record.part_count > 0) {
-      CO_TRY(const auto bytes,
-             co_await core_.client.kv_get(ref.group, keys::table(ref.id, found.record.data.id), core_.call(context)));
-      if (!bytes) {  // replaced, and its data deleted, in between
-        CO_TRY(co_await core_.pause(attempt, context.cancel));
-        continue;
+    } else {
+      CO_TRY(const KeyState state, co_await read(ref, name, context));
+      if (state.target() == nullptr) {
+        CO_TRY(const bool changed, co_await buckets_.refresh(bucket, ref, context));
+        if (changed) continue;
       }
-      CO_TRY(found.parts, PartTable::decode(*bytes));
-      for (const TablePart& part : found.parts->parts) {
-        found.info.parts.push_back(part.to_info(found.record.modified_unix_ns));
-      }
+      CO_TRY(found.info, visible(state, name));
+      found.record = *state.target();
     }
-    co_return found;
+    if (found.record.part_count == 0) co_return found;
+    Result<Found> whole = co_await with_parts(std::move(found), context);
+    if (whole.code() != Errc::not_found) co_return whole;
+    CO_TRY(co_await core_.pause(attempt, context.cancel));  // replaced, and its data deleted, in between
   }
   co_return Error(Errc::busy, "the object changes too often to be read");
 }
 
-Task<Result<Objects::Found>> Objects::find_to_read(std::string bucket, std::string key, CallContext context) {
+Task<Result<Objects::Found>> Objects::with_parts(Found found, CallContext context) {
+  const Buckets::Ref& ref = found.bucket;
+  CO_TRY(const auto bytes,
+         co_await core_.client.kv_get(ref.group, keys::table(ref.id, found.record.data.id), core_.call(context)));
+  if (!bytes) co_return no_key();
+  CO_TRY(found.parts, PartTable::decode(*bytes));
+  for (const TablePart& part : found.parts->parts)
+    found.info.parts.push_back(part.to_info(found.record.modified_unix_ns));
+  co_return found;
+}
+
+Task<Result<Objects::Found>> Objects::find_to_read(std::string bucket, ObjectName name, CallContext context) {
   std::optional<DataId> missed;
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
-    CO_TRY(Found found, co_await find(bucket, key, context));
+    CO_TRY(Found found, co_await find(bucket, name, context));
     if (!found.record.beside_crc) co_return found;
     const DataId data = found.record.data.id;
     CO_TRY(found.bytes, co_await core_.client.kv_get(found.bucket.group, keys::small_data(found.bucket.id, data),
@@ -83,62 +117,81 @@ Task<Result<Objects::Found>> Objects::find_to_read(std::string bucket, std::stri
   co_return Error(Errc::busy, "the object changes too often to be read");
 }
 
-void Objects::discard(Commit& commit, Buckets::Ref bucket, const ObjectRecord& record) const {
-  if (record.beside_crc) {
-    commit.erase(keys::small_data(bucket.id, record.data.id));
-    return;
+Task<Objects::Outcome> Objects::run(Buckets::Ref bucket, std::string_view key, Change change, RetryBudget& budget,
+                                    CallContext context) {
+  Commit& commit = change.commit;
+  if (!change.data && !change.repeatable) {
+    // It has no data, but needs the session to take effect at most once.
+    const Result<DataId> data = co_await session_.new_data(context);
+    if (!data) co_return Outcome{.error = data.error()};
+    change.data = *data;
   }
-  GarbageRecord garbage;
-  if (record.part_count > 0) {
-    garbage.bucket = bucket.id;
-    garbage.table = record.data.id;
-  } else if (record.data.size > 0) {
-    garbage.data.push_back(record.data);
-  } else {
-    return;
-  }
-  commit.put(keys::garbage(core_.wall.unix_ns(), record.data.id.lease()), garbage.encode());
-}
-
-Commit Objects::commit_of(Buckets::Ref bucket, const Replacement& replacement, const Stored& old) const {
-  const std::string key = keys::object(bucket.id, replacement.key);
-  Commit commit;
-  commit.require_present(Guard::bucket, keys::bucket_state(bucket.id));
+  commit.require_unchanged(Guard::bucket, keys::bucket_state(bucket.id), bucket.state->bytes);
   require_not_frozen(commit, bucket.id);
-  commit.require_unchanged(Guard::record, key, old.bytes);
-  commit.put(key, replacement.record.encode());
-  if (replacement.table) commit.put(keys::table(bucket.id, replacement.record.data.id), *replacement.table);
-  if (replacement.bytes) {
-    commit.put_data(keys::small_data(bucket.id, replacement.record.data.id), *replacement.bytes);
+  std::optional<UsageCounters::Pending> counter;
+  if (change.usage != Usage() && bucket.state->record.counts(key))
+    counter = usage_.add_to(commit, bucket.id, change.usage);
+  Outcome outcome;
+  bool repeated = false;
+  if (change.repeatable) {
+    const auto blocked =
+        co_await commit.run_repeatable(core_, bucket.group, commit.purpose(), budget.deadline(), &repeated);
+    outcome = blocked ? Outcome{.blocked = *blocked} : Outcome{.error = blocked.error()};
+    // The lost attempt may have applied, and this request must not delete a later object as well.
+    if (outcome.blocked && repeated)
+      outcome = {.error = Error(Errc::closed, "a response was lost, and the object has been replaced since")};
+  } else {
+    outcome = co_await session_.commit(std::move(commit), *change.data, bucket.group, budget);
   }
-  if (old.record) discard(commit, bucket, *old.record);
-  if (replacement.add) replacement.add(commit);
-  return commit;
+  if (counter && !outcome.error && !repeated) usage_.finish(*std::move(counter), outcome.blocked);
+  if (outcome.blocked == Guard::usage) outcome.blocked = Guard::record;
+  if (outcome.blocked == Guard::record) core_.metrics.conflicts.add();
+  if (!outcome.blocked && !outcome.error) core_.metrics.commits.add();
+  co_return outcome;
 }
 
-Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, const Replacement& replacement, CallContext context) {
+Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replacement, CallContext context) {
   const auto fail = [](Error error) { return Outcome{.error = std::move(error)}; };
   RetryBudget budget(core_.loop, context.deadline);
+  const ObjectName name(replacement.key);
+  ObjectRecord& record = replacement.record;
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     context.deadline = budget.deadline();
-    const Result<Stored> old = co_await read(bucket, replacement.key, context);
+    const Result<KeyState> old = co_await KeyState::read(core_, bucket, name.key, std::nullopt, context);
+    if (old.code() == Errc::stale_epoch) co_return Outcome{.blocked = Guard::bucket};
     if (!old) co_return fail(old.error());
-    if (const Result<void> checked = check(replacement.conditions, old->record); !checked) {
-      co_return fail(checked.error());
-    }
-    if (replacement.sink != nullptr) {
-      if (const Result<void> flushed = co_await replacement.sink->flush(); !flushed) co_return fail(flushed.error());
-    }
-    Outcome outcome = co_await session_.commit(commit_of(bucket, replacement, *old), replacement.record.data.id,
-                                               bucket.group, budget);
-    if (!outcome.blocked && !outcome.error) core_.metrics.commits.add();
+    Result<void> ready = check(replacement.conditions, *old, name);
+    if (ready) ready = apply_lock_settings(bucket.config(), record.attributes, core_.wall.unix_ns());
+    if (ready && replacement.sink != nullptr) ready = co_await replacement.sink->flush();
+    if (!ready) co_return fail(ready.error());
+    Change change{.data = record.data.id};
+    change.usage = old->add(change.commit, record);
+    if (Quotas::may_apply(*bucket.state->bucket)) ready = co_await quotas_.admit(bucket, change.usage, true, context);
+    if (!ready) co_return fail(ready.error());
+    if (replacement.table) change.commit.put(keys::table(bucket.id, record.data.id), *replacement.table);
+    if (replacement.bytes) change.commit.put_data(keys::small_data(bucket.id, record.data.id), *replacement.bytes);
+    if (replacement.add) replacement.add(change.commit);
+    add_events(change.commit, core_, *bucket.state->bucket,
+               {replacement.event, name.key, record.data.size, record.etag, record.version()}, context.origin);
+    Outcome outcome = co_await run(bucket, name.key, std::move(change), budget, context);
     if (outcome.blocked != Guard::record) co_return outcome;
-    core_.metrics.conflicts.add();
     if (const Result<void> paused = co_await core_.pause(attempt, context.cancel); !paused) {
       co_return fail(paused.error());
     }
   }
   co_return fail(Error(Errc::busy, "too many concurrent changes to the object; try again later"));
+}
+
+Task<Result<void>> Objects::check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) {
+  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(std::move(bucket), context));
+  const Bucket& state = *ref.state->bucket;
+  CO_TRY(const Quota of_owner, co_await quotas_.of_owner(state, context));
+  if (!of_owner.is_set() && !state.config.quota.is_set() && !state.container_quota.is_set()) co_return Result<void>{};
+  const ObjectName name(std::move(key));
+  CO_TRY(const KeyState old, co_await read(ref, name, context));
+  Commit unused;
+  ObjectRecord record{.data = {.size = size}};
+  co_return co_await quotas_.admit(ref, old.add(unused, record), false, context);
 }
 
 Task<Result<void>> Objects::clear_way(Guard guard, std::string bucket, Buckets::Ref& ref, CallContext context) {
@@ -151,6 +204,7 @@ Task<Result<void>> Objects::clear_way(Guard guard, std::string bucket, Buckets::
     case Guard::session:
     case Guard::upload:
     case Guard::record:
+    case Guard::usage:
       break;
   }
   co_return Error(Errc::unavailable, "this gateway's write session was fenced; try again");
@@ -158,6 +212,7 @@ Task<Result<void>> Objects::clear_way(Guard guard, std::string bucket, Buckets::
 
 Objects::Replacement Objects::replacement_of(std::string key, DataSink& sink, Writer::Commit commit) const {
   Replacement replacement{.key = std::move(key), .record = {}, .conditions = std::move(commit.conditions)};
+  replacement.event = commit.event;
   replacement.record.data = sink.data();
   replacement.record.etag = std::move(commit.etag);
   replacement.record.modified_unix_ns = core_.wall.unix_ns();
@@ -173,15 +228,16 @@ Objects::Replacement Objects::replacement_of(std::string key, DataSink& sink, Wr
 }
 
 Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, std::string key, DataSink& sink, Writer::Commit commit,
-                                             CallContext context) {
+                                             Encryption encryption, CallContext context) {
   Replacement replacement = replacement_of(key, sink, std::move(commit));
+  replacement.record.encryption = std::move(encryption);
   CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     Outcome outcome = co_await replace(ref, replacement, context);
     if (outcome.error) {
       if (outcome.unknown) {
         sink.abandon();
-      } else if (outcome.error->code() == Errc::no_space && replacement.bytes) {
+      } else if (outcome.error->code() == Errc::no_space && !is_quota_error(*outcome.error) && replacement.bytes) {
         // There may be room in chunks, on this device or another.
         replacement.bytes.reset();
         replacement.record.beside_crc.reset();
@@ -197,38 +253,6 @@ Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, std::string key
     CO_TRY(co_await clear_way(*outcome.blocked, bucket, ref, context));
   }
   co_return Error(Errc::busy, "bucket");
-}
-
-Task<Result<void>> Objects::remove(std::string bucket, std::string key, WriteConditions conditions,
-                                   CallContext context) {
-  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
-  if (key.size() > keys::kMaxObjectKey) co_return Result<void>{};
-  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
-    CO_TRY(Stored old, co_await read(ref, key, context));
-    if (!old.record) {
-      CO_TRY(const bool changed, co_await buckets_.refresh(bucket, ref, context));
-      if (changed) continue;
-      co_return check(conditions, old.record);
-    }
-    CO_TRY(check(conditions, old.record));
-    Commit commit;
-    commit.require_unchanged(Guard::record, keys::object(ref.id, key), std::move(old.bytes));
-    commit.erase(keys::object(ref.id, key));
-    discard(commit, ref, *old.record);
-    // Repeating it after a lost answer is harmless: the condition names the very record.
-    bool repeated = false;
-    CO_TRY(const auto blocked,
-           co_await commit.run_repeatable(core_, ref.group, mem::Purpose::internal, context.deadline, &repeated));
-    if (!blocked) {
-      core_.metrics.commits.add();
-      co_return Result<void>{};
-    }
-    // The lost attempt may have applied, and this request must not delete a later object as well.
-    if (repeated) co_return Error(Errc::closed, "a response was lost, and the object has been replaced since");
-    core_.metrics.conflicts.add();
-    CO_TRY(co_await core_.pause(attempt, context.cancel));
-  }
-  co_return Error(Errc::busy, "too many concurrent changes to the object; try again later");
 }
 
 }  // namespace cairn::object

@@ -2,7 +2,7 @@
 //
 // A replacement is one batch in the bucket's group: the new record, the old one's data into the delete queue, under the
 // condition that the old record is still the one that was read. Who loses the race reads again and, conditions of the
-// user permitting, tries again.
+// user permitting, tries again. The same batch counts the change in the bucket's usage, and stores its events.
 #pragma once
 
 #include <functional>
@@ -10,18 +10,21 @@
 #include <optional>
 #include <string>
 
+#include "object/accounts/quotas.h"
 #include "object/buckets.h"
 #include "object/commit.h"
 #include "object/core.h"
 #include "object/data_sink.h"
 #include "object/records.h"
 #include "object/session.h"
+#include "object/versions/key_state.h"
 
 namespace cairn::object {
 
 class Objects {
  public:
-  Objects(Core& core, Buckets& buckets, Session& session) : core_(core), buckets_(buckets), session_(session) {}
+  Objects(Core& core, Buckets& buckets, Session& session, UsageCounters& usage, Quotas& quotas)
+      : core_(core), buckets_(buckets), session_(session), usage_(usage), quotas_(quotas) {}
 
   struct Found {
     Buckets::Ref bucket;
@@ -31,10 +34,10 @@ class Objects {
     std::optional<std::string> bytes;  // all of the object, if they stand beside its record and were asked for
     Time looked_up;                    // not later than the moment the record was read
   };
-  // not_found "bucket" or "key".
-  Task<Result<Found>> find(std::string bucket, std::string key, CallContext context);
+  // Errors: as ObjectStore::head.
+  Task<Result<Found>> find(std::string bucket, ObjectName name, CallContext context);
   // With `bytes`. Errors also: corrupt.
-  Task<Result<Found>> find_to_read(std::string bucket, std::string key, CallContext context);
+  Task<Result<Found>> find_to_read(std::string bucket, ObjectName name, CallContext context);
 
   struct Replacement {
     std::string key;
@@ -44,33 +47,54 @@ class Objects {
     WriteConditions conditions{};
     DataSink* sink = nullptr;                    // flushed before the batch
     std::function<void(Commit&)> add = nullptr;  // more conditions and mutations
+    EventKind event = EventKind::put;
   };
   // Blocked, by anything but the record: clear_way() and try again. Errors: already_exists, condition_failed, not_found
-  // "key" (the user's conditions), busy (too many at once), the client's.
+  // "key" (the user's conditions), busy (too many at once), no_space (a quota), the client's. Sets the record's version
+  // and default retention.
   using Outcome = CommitOutcome;
-  Task<Outcome> replace(Buckets::Ref bucket, const Replacement& replacement, CallContext context);
+  Task<Outcome> replace(Buckets::Ref bucket, Replacement& replacement, CallContext context);
   // Does what is needed before a commit that `guard` stopped can be tried again; an error when it can't.
   Task<Result<void>> clear_way(Guard guard, std::string bucket, Buckets::Ref& ref, CallContext context);
 
   // Takes the data's ownership from the sink, or gives it up, as the outcome demands.
   Task<Result<ObjectInfo>> commit_put(std::string bucket, std::string key, DataSink& sink, Writer::Commit commit,
-                                      CallContext context);
-  Task<Result<void>> remove(std::string bucket, std::string key, WriteConditions conditions, CallContext context);
+                                      Encryption encryption, CallContext context);
+  Task<Result<Removed>> remove(std::string bucket, ObjectName name, WriteConditions conditions, CallContext context);
+  Task<Result<ObjectInfo>> update(std::string bucket, ObjectName name, ObjectEdit edit, CallContext context);
+  Task<Result<void>> check_quota(std::string bucket, std::string key, uint64_t size, CallContext context);
 
  private:
-  struct Stored {
-    std::optional<std::string> bytes;
-    std::optional<ObjectRecord> record;
-  };
-  Commit commit_of(Buckets::Ref bucket, const Replacement& replacement, const Stored& old) const;
-  Task<Result<Stored>> read(Buckets::Ref bucket, std::string key, CallContext context);
+  // Also reads the bucket again if the key shows that `ref` is outdated.
+  Task<Result<KeyState>> read(Buckets::Ref& ref, const ObjectName& name, CallContext context);
+  // The current version. None also if it has expired.
+  Task<Result<std::optional<ObjectRecord>>> read_current(Buckets::Ref ref, const std::string& key, CallContext context);
+  Task<Result<Found>> with_parts(Found found, CallContext context);
+  bool has_expired(const ObjectRecord& record) const;
+  // The version that a request is about, or why there is none.
+  Result<ObjectInfo> visible(const KeyState& state, const ObjectName& name) const;
+  Result<void> check(const WriteConditions& conditions, const KeyState& state, const ObjectName& name) const;
   Replacement replacement_of(std::string key, DataSink& sink, Writer::Commit commit) const;
-  // Deletes what stands beside the record, and puts its chunks into the group's delete queue.
-  void discard(Commit& commit, Buckets::Ref bucket, const ObjectRecord& record) const;
+
+  struct Change {
+    Commit commit{};
+    Usage usage{};
+    std::optional<DataId> data{};  // that it refers to for the first time
+    bool repeatable = false;       // see Commit::run_repeatable
+  };
+  // Adds the bucket's conditions and its usage, and commits.
+  Task<Outcome> run(Buckets::Ref bucket, std::string_view key, Change change, RetryBudget& budget, CallContext context);
+  // True: committed. False: read again and retry.
+  Task<Result<bool>> run_or_clear_way(Buckets::Ref& ref, std::string_view key, Change change, uint32_t attempt,
+                                      RetryBudget& budget, CallContext context);
+  Result<Removed> plan_removal(Change& change, const Buckets::Ref& ref, const KeyState& state, const ObjectName& name,
+                               const WriteConditions& conditions, const Origin* origin) const;
 
   Core& core_;
   Buckets& buckets_;
   Session& session_;
+  UsageCounters& usage_;
+  Quotas& quotas_;
 };
 
 }  // namespace cairn::object

@@ -141,7 +141,10 @@ Task<Result<void>> Reaper::delete_garbage(const GarbageRecord& garbage) {
   for (const DataRef& data : garbage.data) CO_TRY(co_await delete_data(data));
   if (garbage.table) CO_TRY(co_await delete_table(garbage.bucket, *garbage.table));
   if (!garbage.upload.is_zero()) CO_TRY(co_await delete_parts(garbage.bucket, garbage.upload, garbage.upload_data));
-  if (garbage.bucket_uploads) CO_TRY(co_await abort_uploads(garbage.bucket));
+  if (garbage.bucket_uploads) {
+    CO_TRY(co_await abort_uploads(garbage.bucket));
+    CO_TRY(co_await erase_prefix(keys::usage_prefix(garbage.bucket)));
+  }
   co_return Result<void>{};
 }
 
@@ -199,6 +202,18 @@ Task<Result<void>> Reaper::abort_uploads(Id128 bucket) {
     if (!batch.mutations.empty()) {
       CO_TRY(co_await base_.client.kv_batch(group_, std::move(batch), mem::Purpose::internal, base_.background_call()));
     }
+    more = page.more;
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Reaper::erase_prefix(std::string prefix) {
+  for (bool more = true; more;) {
+    kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix), .keys_only = true};
+    CO_TRY(auto page, co_await base_.client.kv_scan(group_, std::move(options), base_.background_call()));
+    std::vector<std::string> found;
+    for (kv::KeyValue& item : page.items) found.push_back(std::move(item.key));
+    CO_TRY(co_await erase(std::move(found)));
     more = page.more;
   }
   co_return Result<void>{};

@@ -55,6 +55,7 @@ class Reaper {
   Task<Result<void>> delete_table(Id128 bucket, DataId table);
   Task<Result<void>> delete_parts(Id128 bucket, Id128 upload, bool with_data);
   Task<Result<void>> abort_uploads(Id128 bucket);
+  Task<Result<void>> erase_prefix(std::string prefix);
   Task<Result<void>> erase(std::vector<std::string> keys);
 
   Base base_;

@@ -8,35 +8,15 @@
 #include "base/endian.h"
 #include "base/hex.h"
 #include "control/sealed_message.h"
-#include "object/records.pb.h"
+#include "object/record_fields.h"
 
 namespace cairn::object {
 namespace {
 
-enum class Type : uint8_t {
-  bucket = 1,
-  object = 2,
-  part_table = 3,
-  upload = 4,
-  part = 5,
-  garbage = 6,
-  session = 7,
-  access_key = 8,
-  session_counter = 9,
-};
-constexpr uint8_t kRecordVersion = 1;
+using Type = RecordType;
 // Of an object's record whose bytes stand beside it: a release that doesn't know this would look for chunks.
 constexpr uint8_t kBesideVersion = 2;
 constexpr size_t kMd5Bytes = 16;
-
-std::string seal(Type type, const google::protobuf::MessageLite& message, uint8_t version = kRecordVersion) {
-  return control::seal_message(type, version, message);
-}
-
-template <typename Message>
-Result<Message> unseal(Type type, std::string_view what, std::string_view bytes, uint8_t newest = kRecordVersion) {
-  return control::unseal_message<Message>(type, newest, what, bytes);
-}
 
 template <size_t N>
 std::span<std::byte> writable(std::array<uint8_t, N>& bytes) {
@@ -78,27 +58,6 @@ Checksum get_checksum(const proto::Checksum& in) {
   return {.algorithm = in.algorithm(), .value = in.value(), .full_object = in.full_object()};
 }
 
-void set_attributes(proto::Attributes& out, const Attributes& attributes) {
-  out.set_content_type(attributes.content_type);
-  for (const auto& [name, value] : attributes.headers) {
-    proto::Pair& pair = *out.add_headers();
-    pair.set_name(name);
-    pair.set_value(value);
-  }
-  for (const auto& [name, value] : attributes.user_metadata) {
-    proto::Pair& pair = *out.add_user_metadata();
-    pair.set_name(name);
-    pair.set_value(value);
-  }
-}
-
-Attributes get_attributes(const proto::Attributes& in) {
-  Attributes out{.content_type = in.content_type(), .headers = {}, .user_metadata = {}};
-  for (const proto::Pair& pair : in.headers()) out.headers.emplace(pair.name(), pair.value());
-  for (const proto::Pair& pair : in.user_metadata()) out.user_metadata.emplace(pair.name(), pair.value());
-  return out;
-}
-
 bool is_md5_hex(std::string_view etag) {
   return etag.size() == 2 * kMd5Bytes &&
          std::ranges::all_of(etag, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
@@ -112,14 +71,23 @@ std::string BucketRecord::encode() const {
   message.set_name(info.name);
   message.set_owner(info.owner);
   message.set_created_unix_ns(info.created_unix_ns);
-  return seal(Type::bucket, message);
+  if (info.user != access::kAdministrator) message.set_user(info.user);
+  message.set_revision(revision);
+  message.set_counted(counted);
+  message.set_counted_below(counted_below);
+  const bool extended = !message.user().empty() || revision > 0 || counted || !counted_below.empty();
+  return seal(Type::bucket, message, extended ? kExtendedVersion : kRecordVersion);
 }
 
 Result<BucketRecord> BucketRecord::decode(std::string_view bytes) {
-  TRY(const auto message, unseal<proto::Bucket>(Type::bucket, "bucket record", bytes));
+  TRY(const auto message, unseal<proto::Bucket>(Type::bucket, "bucket record", bytes, kExtendedVersion));
   BucketRecord record;
   TRY(record.id, parse_id<Id128>(message.id(), "bucket record"));
   record.info = {.name = message.name(), .owner = message.owner(), .created_unix_ns = message.created_unix_ns()};
+  if (!message.user().empty()) record.info.user = message.user();
+  record.revision = message.revision();
+  record.counted = message.counted();
+  record.counted_below = message.counted_below();
   return record;
 }
 
@@ -130,7 +98,10 @@ ObjectInfo ObjectRecord::to_info(std::string key) const {
           .modified_unix_ns = modified_unix_ns,
           .attributes = attributes,
           .checksum = checksum,
-          .parts = {}};
+          .parts = {},
+          .version = version(),
+          .encryption = encryption,
+          .delete_marker = delete_marker};
 }
 
 std::string ObjectRecord::encode() const {
@@ -143,18 +114,27 @@ std::string ObjectRecord::encode() const {
   message.set_part_count(part_count);
   if (!upload.is_zero()) message.set_upload(std::string(view(upload)));
   if (beside_crc) message.set_beside_crc32c(*beside_crc);
-  return seal(Type::object, message, beside_crc ? kBesideVersion : kRecordVersion);
+  message.set_sequence(sequence);
+  message.set_versioned(versioned);
+  message.set_delete_marker(delete_marker);
+  if (encryption.mode != EncryptionMode::none) set_encryption(*message.mutable_encryption(), encryption);
+  const bool extended = sequence > 0 || message.has_encryption() || is_extended(attributes);
+  return seal(Type::object, message, extended ? kExtendedVersion : beside_crc ? kBesideVersion : kRecordVersion);
 }
 
 Result<ObjectRecord> ObjectRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "object record";
-  TRY(const auto message, unseal<proto::Object>(Type::object, kWhat, bytes, kBesideVersion));
+  TRY(const auto message, unseal<proto::Object>(Type::object, kWhat, bytes, kExtendedVersion));
   ObjectRecord record;
   TRY(record.data, get_data(message.data(), kWhat));
   TRY(record.upload, parse_id<Id128>(message.upload(), kWhat));
   record.etag = message.etag();
   record.modified_unix_ns = message.modified_unix_ns();
-  record.attributes = get_attributes(message.attributes());
+  TRY(record.attributes, get_attributes(message.attributes()));
+  TRY(record.encryption, get_encryption(message.encryption()));
+  record.sequence = message.sequence();
+  record.versioned = message.versioned();
+  record.delete_marker = message.delete_marker();
   if (message.has_checksum()) record.checksum = get_checksum(message.checksum());
   record.part_count = message.part_count();
   if (message.has_beside_crc32c()) record.beside_crc = message.beside_crc32c();
@@ -251,15 +231,18 @@ std::string UploadRecord::encode() const {
   message.set_checksum_algorithm(options.checksum_algorithm);
   message.set_checksum_type(options.checksum_type);
   message.set_initiated_unix_ns(initiated_unix_ns);
-  return seal(Type::upload, message);
+  if (options.encryption.mode != EncryptionMode::none)
+    set_encryption(*message.mutable_encryption(), options.encryption);
+  const bool extended = message.has_encryption() || is_extended(options.attributes);
+  return seal(Type::upload, message, extended ? kExtendedVersion : kRecordVersion);
 }
 
 Result<UploadRecord> UploadRecord::decode(std::string_view bytes) {
-  TRY(const auto message, unseal<proto::Upload>(Type::upload, "upload record", bytes));
+  TRY(const auto message, unseal<proto::Upload>(Type::upload, "upload record", bytes, kExtendedVersion));
   UploadRecord record;
-  record.options = {.attributes = get_attributes(message.attributes()),
-                    .checksum_algorithm = message.checksum_algorithm(),
-                    .checksum_type = message.checksum_type()};
+  record.options = {.checksum_algorithm = message.checksum_algorithm(), .checksum_type = message.checksum_type()};
+  TRY(record.options.attributes, get_attributes(message.attributes()));
+  TRY(record.options.encryption, get_encryption(message.encryption()));
   record.initiated_unix_ns = message.initiated_unix_ns();
   return record;
 }
@@ -335,15 +318,22 @@ std::string encode_access_key(const ObjectStore::AccessKey& key) {
   message.set_secret_key(key.secret_key);
   message.set_created_unix_ns(key.created_unix_ns);
   message.set_note(key.note);
-  return seal(Type::access_key, message);
+  if (key.user != access::kAdministrator) message.set_user(key.user);
+  if (!key.user_id.is_zero()) message.set_user_id(std::string(view(key.user_id)));
+  message.set_restricted(key.restricted);
+  return seal(Type::access_key, message, message.user().empty() && !key.restricted ? kRecordVersion : kExtendedVersion);
 }
 
 Result<ObjectStore::AccessKey> decode_access_key(std::string_view bytes) {
-  TRY(const auto message, unseal<proto::AccessKey>(Type::access_key, "access key record", bytes));
+  TRY(const auto message, unseal<proto::AccessKey>(Type::access_key, "access key record", bytes, kExtendedVersion));
+  TRY(const Id128 user_id, parse_id<Id128>(message.user_id(), "access key record"));
   return ObjectStore::AccessKey{.access_key = message.access_key(),
                                 .secret_key = message.secret_key(),
                                 .created_unix_ns = message.created_unix_ns(),
-                                .note = message.note()};
+                                .note = message.note(),
+                                .user = message.user().empty() ? std::string(access::kAdministrator) : message.user(),
+                                .user_id = user_id,
+                                .restricted = message.restricted()};
 }
 
 std::string encode_session_counter(uint32_t last) {

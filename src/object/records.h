@@ -18,7 +18,12 @@ namespace cairn::object {
 struct BucketRecord {
   Id128 id{};
   BucketInfo info{};
+  // The rest only in the bucket's own group.
+  uint64_t revision = 0;  // of its ConfigRecord; 0: it has none
+  bool counted = false;   // its usage covers all keys, and not only those below the following
+  std::string counted_below{};
 
+  bool counts(std::string_view key) const { return counted || key < counted_below; }
   std::string encode() const;
   static Result<BucketRecord> decode(std::string_view bytes);
 };
@@ -33,7 +38,12 @@ struct ObjectRecord {
   Id128 upload{};
   // Of the object's bytes, when they stand beside the record (small_data.h); none: they are in chunks.
   std::optional<uint32_t> beside_crc{};
+  uint64_t sequence = 0;   // orders the versions of a key; 0: written without versioning
+  bool versioned = false;  // the sequence is its version; otherwise it is the null version
+  bool delete_marker = false;
+  Encryption encryption{};
 
+  VersionId version() const { return versioned ? sequence : kNullVersion; }
   // Without the parts.
   ObjectInfo to_info(std::string key) const;
   std::string encode() const;

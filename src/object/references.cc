@@ -44,6 +44,7 @@ struct ReferringSpace {
 constexpr ReferringSpace kSpaces[] = {{keys::kParts, &see_part},
                                       {keys::kTables, &see_table},
                                       {keys::kObjects, &see_object},
+                                      {keys::kVersions, &see_object},
                                       {keys::kGarbage, &see_garbage}};
 
 // A prime, so that the pages of the two passes begin at different keys.

@@ -2,9 +2,9 @@
 // groups, a page at a time.
 //
 // The order of the walk matters, because records change under it: a reference moves only from a part to a part table,
-// and from there or from an object into the delete queue, always within one group. Within each group the walk looks at
-// parts, tables, objects and then the queue, so a reference that moves is seen where it was or where it went. Data that
-// left the queue is deleted already.
+// from an object to a version, and from any of these into the delete queue, always within one group. Within each group
+// the walk looks at parts, tables, objects, versions and then the queue, so a reference that moves is seen where it was
+// or where it went. Data that left the queue is deleted already.
 #pragma once
 
 #include <cstdint>

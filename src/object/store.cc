@@ -2,10 +2,12 @@
 
 #include <fmt/core.h>
 
+#include "object/encryption/decrypting_reader.h"
 #include "object/keys.h"
 #include "object/listing.h"
 #include "object/small_data.h"
 #include "object/stored_reader.h"
+#include "object/versions/version_listing.h"
 #include "object/writers.h"
 
 namespace cairn::object {
@@ -27,7 +29,10 @@ Store::Store(Context context, Identity identity)
             identity},
       buckets_(core_),
       session_(core_),
-      objects_(core_, buckets_, session_),
+      directory_(core_),
+      usage_(core_, buckets_),
+      quotas_(core_, buckets_, usage_, directory_),
+      objects_(core_, buckets_, session_, usage_, quotas_),
       uploads_(core_, buckets_, session_, objects_),
       access_keys_(core_) {}
 
@@ -36,8 +41,26 @@ Task<void> Store::close() {
   co_await session_.close();
 }
 
-Task<Result<BucketInfo>> Store::create_bucket(std::string name, std::string owner, CallContext context) {
-  return buckets_.create(std::move(name), std::move(owner), context);
+Task<Result<BucketInfo>> Store::add_bucket(BucketInfo info, BucketConfig config, CallContext context) {
+  return buckets_.create(std::move(info), std::move(config), context);
+}
+Task<Result<BucketPtr>> Store::find_bucket(std::string name, CallContext context) {
+  CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(std::move(name), context));
+  co_return ref.state->bucket;
+}
+Task<Result<BucketPtr>> Store::update_bucket(std::string name, BucketEdit edit, CallContext context) {
+  Result<BucketPtr> updated = co_await buckets_.update(name, edit, context);
+  if (updated.code() != Errc::unavailable || updated.error().message() != "uncounted") co_return updated;
+  // The first count reads only current versions, so it must end before there are others.
+  CO_TRY(co_await usage(name, context));
+  co_return co_await buckets_.update(std::move(name), std::move(edit), context);
+}
+Task<Result<Usage>> Store::usage(std::string name, CallContext context) {
+  CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(std::move(name), context));
+  co_return co_await usage_.read(ref, context);
+}
+Task<Result<void>> Store::check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) {
+  return objects_.check_quota(std::move(bucket), std::move(key), size, context);
 }
 Task<Result<BucketInfo>> Store::head_bucket(std::string name, CallContext context) {
   return buckets_.head(std::move(name), context);
@@ -49,19 +72,22 @@ Task<Result<std::vector<BucketInfo>>> Store::list_buckets(CallContext context) {
 
 Task<Result<std::unique_ptr<Writer>>> Store::put(std::string bucket, std::string key, CallContext context) {
   CO_TRY(check_key(key));
-  CO_TRY(co_await buckets_.resolve(bucket, context));
+  CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
   CO_TRY(const DataId data, co_await session_.new_data(context));
-  co_return std::make_unique<ObjectWriter>(core_, session_, objects_, data, std::move(bucket), std::move(key), context);
+  auto writer = std::make_unique<ObjectWriter>(core_, session_, objects_, directory_, data, std::move(bucket),
+                                               std::move(key), context);
+  if (ref.config().encryption.mode != EncryptionMode::none) CO_TRY(co_await writer->encrypt(ref.config().encryption));
+  co_return writer;
 }
 
-Task<Result<ObjectInfo>> Store::head(std::string bucket, std::string key, CallContext context) {
-  CO_TRY(auto found, co_await objects_.find(std::move(bucket), std::move(key), context));
+Task<Result<ObjectInfo>> Store::head(std::string bucket, ObjectName name, CallContext context) {
+  CO_TRY(auto found, co_await objects_.find(std::move(bucket), std::move(name), context));
   co_return std::move(found.info);
 }
 
-Task<Result<std::unique_ptr<Reader>>> Store::open(std::string bucket, std::string key, RangeChooser* chooser,
+Task<Result<std::unique_ptr<Reader>>> Store::open(std::string bucket, ObjectName name, RangeChooser* chooser,
                                                   CallContext context) {
-  CO_TRY(auto found, co_await objects_.find_to_read(bucket, key, context));
+  CO_TRY(auto found, co_await objects_.find_to_read(bucket, name, context));
   ByteRange range{.offset = 0, .length = found.info.size};
   if (chooser != nullptr) {
     CO_TRY(range, chooser->choose(found.info));
@@ -69,6 +95,21 @@ Task<Result<std::unique_ptr<Reader>>> Store::open(std::string bucket, std::strin
       co_return Error(Errc::invalid_argument, "the range extends beyond the end of the object");
     }
   }
+  if (found.info.encryption.mode == EncryptionMode::none) {
+    co_return co_await read_stored(std::move(bucket), std::move(name), std::move(found), range, context);
+  }
+  std::string key;
+  if (found.info.encryption.mode != EncryptionMode::customer) {
+    CO_TRY(key, co_await recover_object_key(directory_, found.info.encryption, context));
+  }
+  Layout layout = found.parts ? Layout(*found.parts) : Layout(found.record.data);
+  CO_TRY(auto stored, co_await read_stored(std::move(bucket), std::move(name), std::move(found), range, context));
+  co_return std::make_unique<DecryptingReader>(std::move(stored), std::move(layout), range.offset, key, core_.pool,
+                                               context.cancel);
+}
+
+Task<Result<std::unique_ptr<Reader>>> Store::read_stored(std::string bucket, ObjectName name, Objects::Found found,
+                                                         ByteRange range, CallContext context) {
   if (found.bytes) {
     co_return co_await SmallReader::open(&core_.pool, std::move(found.info), *std::move(found.bytes), range,
                                          context.cancel);
@@ -78,13 +119,25 @@ Task<Result<std::unique_ptr<Reader>>> Store::open(std::string bucket, std::strin
   const Result<void> begun = co_await reader->begin();
   if (begun) co_return reader;
   if (begun.code() != Errc::not_found) co_return begun.error();
-  CO_TRY(const auto now, co_await objects_.find(std::move(bucket), std::move(key), context));
+  CO_TRY(const auto now, co_await objects_.find(std::move(bucket), std::move(name), context));
   if (now.record.data.id != data) co_return Error(Errc::unavailable, "the object was replaced while it was being read");
   co_return Error(Errc::corrupt, "lost");
 }
 
-Task<Result<void>> Store::remove(std::string bucket, std::string key, WriteConditions conditions, CallContext context) {
-  return objects_.remove(std::move(bucket), std::move(key), std::move(conditions), context);
+Task<Result<Removed>> Store::remove(std::string bucket, ObjectName name, WriteConditions conditions,
+                                    CallContext context) {
+  return objects_.remove(std::move(bucket), std::move(name), std::move(conditions), context);
+}
+
+Task<Result<ObjectInfo>> Store::update_object(std::string bucket, ObjectName name, ObjectEdit edit,
+                                              CallContext context) {
+  return objects_.update(std::move(bucket), std::move(name), std::move(edit), context);
+}
+
+Task<Result<ListResult>> Store::list_versions(std::string bucket, ListQuery query, CallContext context) {
+  Buckets::Ref ref;
+  CO_TRY(co_await buckets_.refresh(std::move(bucket), ref, context));
+  co_return co_await object::list_versions(core_, ref, std::move(query), context);
 }
 
 Task<Result<ListResult>> Store::list(std::string bucket, ListQuery query, CallContext context) {
@@ -101,6 +154,11 @@ Task<Result<ListResult>> Store::list(std::string bucket, ListQuery query, CallCo
 Task<Result<std::string>> Store::create_upload(std::string bucket, std::string key, UploadOptions options,
                                                CallContext context) {
   CO_TRY(check_key(key));
+  CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
+  if (options.encrypt.mode == EncryptionMode::none) options.encrypt = ref.config().encryption;
+  CO_TRY(const ObjectKey made,
+         co_await make_object_key(core_, directory_, std::exchange(options.encrypt, {}), context));
+  options.encryption = made.stored;
   co_return co_await uploads_.create(std::move(bucket), std::move(key), std::move(options), context);
 }
 
@@ -117,8 +175,14 @@ Task<Result<std::unique_ptr<Writer>>> Store::put_part(std::string bucket, std::s
   }
   CO_TRY(auto found, co_await uploads_.find(std::move(bucket), key, std::move(upload_id), context));
   CO_TRY(const DataId data, co_await session_.new_data(context));
-  co_return std::make_unique<PartWriter>(core_, session_, uploads_, data, std::move(found), std::move(key), number,
-                                         context);
+  ObjectKey upload_key{.stored = found.record.options.encryption};
+  if (upload_key.stored.mode != EncryptionMode::none && upload_key.stored.mode != EncryptionMode::customer) {
+    CO_TRY(upload_key.key, co_await recover_object_key(directory_, upload_key.stored, context));
+  }
+  auto writer =
+      std::make_unique<PartWriter>(core_, session_, uploads_, data, std::move(found), std::move(key), number, context);
+  writer->set_key(upload_key);
+  co_return writer;
 }
 
 Task<Result<ObjectStore::PartList>> Store::list_parts(std::string bucket, std::string key, std::string upload_id,

@@ -11,10 +11,13 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "object/access_keys.h"
+#include "object/accounts/directory.h"
+#include "object/background/bucket_worker.h"
 #include "object/buckets.h"
 #include "object/core.h"
 #include "object/object_store.h"
@@ -43,21 +46,32 @@ class Store final : public ObjectStore {
   // Closed before.
   ~Store() override = default;
 
+  // Lifecycle rules, expiry and events, for the groups that this reactor leads. Once.
+  void start_worker(BucketWorker::Options options) {
+    worker_.emplace(core_, *this, buckets_, usage_, std::move(options));
+  }
   // Ends background work (what it had to delete is left to a sweep) and the write session.
   Task<void> close();
 
-  Task<Result<BucketInfo>> create_bucket(std::string name, std::string owner, CallContext context) override;
+  Task<Result<BucketInfo>> add_bucket(BucketInfo info, BucketConfig config, CallContext context) override;
+  Task<Result<BucketPtr>> find_bucket(std::string name, CallContext context) override;
+  Task<Result<BucketPtr>> update_bucket(std::string name, BucketEdit edit, CallContext context) override;
+  Task<Result<Usage>> usage(std::string name, CallContext context) override;
+  Task<Result<void>> check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) override;
   Task<Result<BucketInfo>> head_bucket(std::string name, CallContext context) override;
   Task<Result<void>> remove_bucket(std::string name, CallContext context) override;
   Task<Result<std::vector<BucketInfo>>> list_buckets(CallContext context) override;
 
   Task<Result<std::unique_ptr<Writer>>> put(std::string bucket, std::string key, CallContext context) override;
-  Task<Result<ObjectInfo>> head(std::string bucket, std::string key, CallContext context) override;
-  Task<Result<std::unique_ptr<Reader>>> open(std::string bucket, std::string key, RangeChooser* chooser,
+  Task<Result<ObjectInfo>> head(std::string bucket, ObjectName name, CallContext context) override;
+  Task<Result<std::unique_ptr<Reader>>> open(std::string bucket, ObjectName name, RangeChooser* chooser,
                                              CallContext context) override;
-  Task<Result<void>> remove(std::string bucket, std::string key, WriteConditions conditions,
-                            CallContext context) override;
+  Task<Result<Removed>> remove(std::string bucket, ObjectName name, WriteConditions conditions,
+                               CallContext context) override;
   Task<Result<ListResult>> list(std::string bucket, ListQuery query, CallContext context) override;
+  Task<Result<ListResult>> list_versions(std::string bucket, ListQuery query, CallContext context) override;
+  Task<Result<ObjectInfo>> update_object(std::string bucket, ObjectName name, ObjectEdit edit,
+                                         CallContext context) override;
 
   Task<Result<std::string>> create_upload(std::string bucket, std::string key, UploadOptions options,
                                           CallContext context) override;
@@ -77,16 +91,24 @@ class Store final : public ObjectStore {
   Task<Result<AccessKey>> get_access_key(std::string access_key, CallContext context) override;
   Task<Result<void>> remove_access_key(std::string access_key, CallContext context) override;
   Task<Result<std::vector<AccessKey>>> list_access_keys(CallContext context) override;
+  Directory& directory() override { return directory_; }
 
  private:
+  Task<Result<std::unique_ptr<Reader>>> read_stored(std::string bucket, ObjectName name, Objects::Found found,
+                                                    ByteRange range, CallContext context);
+
   Metrics metrics_;
   Scope background_;
   Core core_;
   Buckets buckets_;
   Session session_;
+  Directory directory_;
+  UsageCounters usage_;
+  Quotas quotas_;
   Objects objects_;
   Uploads uploads_;
   AccessKeys access_keys_;
+  std::optional<BucketWorker> worker_;
 };
 
 }  // namespace cairn::object

@@ -113,7 +113,8 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
                            .modified_unix_ns = record.modified_unix_ns,
                            .attributes = {},
                            .checksum = record.checksum,
-                           .parts = {}};
+                           .parts = {},
+                           .encryption = upload.record.options.encryption};
     }
     switch (*outcome.blocked) {
       case Guard::upload:
@@ -125,6 +126,7 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
         break;
       case Guard::bucket:
       case Guard::record:
+      case Guard::usage:
         break;
     }
     core_.metrics.conflicts.add();
@@ -247,6 +249,8 @@ Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::stri
   replacement.record.checksum = completion.checksum;
   replacement.record.part_count = static_cast<uint32_t>(assembly.table.parts.size());
   replacement.record.upload = upload.id;
+  replacement.record.encryption = upload.record.options.encryption;
+  replacement.event = EventKind::complete_upload;
   CO_TRY(replacement.table, assembly.table.encode());
 
   GarbageRecord garbage;

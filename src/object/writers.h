@@ -1,63 +1,101 @@
 // The two kinds of Writer: of an object, of a part.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "object/encryption/cipher.h"
+#include "object/encryption/object_keys.h"
 #include "object/objects.h"
 #include "object/small_data.h"
 #include "object/uploads.h"
 
 namespace cairn::object {
 
-class ObjectWriter final : public Writer {
+// What both do with their bytes.
+class SinkWriter : public Writer {
  public:
-  ObjectWriter(Core& core, Session& session, Objects& objects, DataId data, std::string bucket, std::string key,
-               CallContext context)
-      : objects_(objects),
-        sink_(core, session, data, context, kSmallObjectBytes),
-        bucket_(std::move(bucket)),
-        key_(std::move(key)),
-        context_(context) {}
+  SinkWriter(Core& core, Session& session, DataId data, CallContext context, size_t hold_bytes)
+      : core_(core), sink_(core, session, data, context, hold_bytes), context_(context) {}
 
-  Task<Result<void>> write(mem::BufChain data) override { return sink_.write(std::move(data)); }
-  Task<Result<ObjectInfo>> commit(Commit commit) override {
-    return objects_.commit_put(bucket_, key_, sink_, std::move(commit), context_);
+  void set_key(const ObjectKey& key) {
+    ASSERT(sink_.data().size == 0);
+    encryption_ = key.stored;
+    key.key.empty() ? cipher_.reset() : void(cipher_.emplace(key.key));
+  }
+  Task<Result<void>> write(mem::BufChain data) override {
+    return encryption_.mode == EncryptionMode::none ? sink_.write(std::move(data)) : write_encrypted(std::move(data));
   }
   Task<void> abort() override { return sink_.discard(); }
+
+ protected:
+  Core& core_;
+  DataSink sink_;
+  CallContext context_;
+  Encryption encryption_;
+
+ private:
+  Task<Result<void>> write_encrypted(mem::BufChain data) {
+    if (!cipher_) co_return Error(Errc::permission_denied, "customer key");
+    CO_TRY(data,
+           co_await cipher_->apply(core_.pool, sink_.data().id, sink_.data().size, std::move(data), context_.cancel));
+    co_return co_await sink_.write(std::move(data));
+  }
+
+  std::optional<Cipher> cipher_;
+};
+
+class ObjectWriter final : public SinkWriter {
+ public:
+  ObjectWriter(Core& core, Session& session, Objects& objects, Directory& directory, DataId data, std::string bucket,
+               std::string key, CallContext context)
+      : SinkWriter(core, session, data, context, kSmallObjectBytes),
+        objects_(objects),
+        directory_(directory),
+        bucket_(std::move(bucket)),
+        key_(std::move(key)) {}
+
+  Task<Result<void>> encrypt(EncryptionChoice choice) override {
+    CO_TRY(const ObjectKey key, co_await make_object_key(core_, directory_, std::move(choice), context_));
+    set_key(key);
+    co_return Result<void>{};
+  }
+  Task<Result<ObjectInfo>> commit(Commit commit) override {
+    return objects_.commit_put(bucket_, key_, sink_, std::move(commit), encryption_, context_);
+  }
 
  private:
   Objects& objects_;
-  DataSink sink_;
+  Directory& directory_;
   std::string bucket_;
   std::string key_;
-  CallContext context_;
 };
 
-class PartWriter final : public Writer {
+class PartWriter final : public SinkWriter {
  public:
   PartWriter(Core& core, Session& session, Uploads& uploads, DataId data, Uploads::Found upload, std::string key,
              uint32_t number, CallContext context)
-      : uploads_(uploads),
-        sink_(core, session, data, context),
+      : SinkWriter(core, session, data, context, 0),
+        uploads_(uploads),
         upload_(std::move(upload)),
         key_(std::move(key)),
-        number_(number),
-        context_(context) {}
+        number_(number) {}
 
-  Task<Result<void>> write(mem::BufChain data) override { return sink_.write(std::move(data)); }
+  Task<Result<void>> encrypt(EncryptionChoice choice) override {
+    CO_TRY(std::string key, unwrap_key(choice.key, encryption_.wrapped_key));
+    set_key({.stored = encryption_, .key = std::move(key)});
+    co_return Result<void>{};
+  }
   Task<Result<ObjectInfo>> commit(Commit commit) override {
     return uploads_.commit_part(upload_, key_, number_, sink_, std::move(commit), context_);
   }
-  Task<void> abort() override { return sink_.discard(); }
 
  private:
   Uploads& uploads_;
-  DataSink sink_;
   Uploads::Found upload_;
   std::string key_;
   uint32_t number_;
-  CallContext context_;
 };
 
 }  // namespace cairn::object

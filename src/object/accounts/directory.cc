@@ -1,0 +1,240 @@
+#include "object/accounts/directory.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "kv/prefix_store.h"
+#include "object/commit.h"
+#include "object/keys.h"
+#include "object/record_fields.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr size_t kMaxDirectoryName = 64;
+constexpr size_t kMaxCachedRecords = 10'000;
+
+Error no_user() { return {Errc::not_found, "user"}; }
+Error no_secret(SecretKind kind) {
+  return {Errc::not_found, kind == SecretKind::webhook ? "webhook" : "encryption key"};
+}
+std::string user_key(std::string_view name) { return std::string(keys::kUsers).append(name); }
+std::string_view secret_prefix(SecretKind kind) {
+  return kind == SecretKind::webhook ? keys::kWebhooks : keys::kEncryptionKeys;
+}
+std::string secret_key(SecretKind kind, std::string_view name) { return std::string(secret_prefix(kind)).append(name); }
+
+Result<void> derive(User& user) {
+  user.parsed_policy.reset();
+  if (!user.policy.empty()) {
+    TRY(access::Policy policy, access::Policy::parse(user.policy, access::Policy::Kind::identity));
+    user.parsed_policy = std::make_shared<access::Policy>(std::move(policy));
+  }
+  const auto acl = user.account_headers.find("x-account-access-control");
+  TRY(user.account_acl, access::AccountAcl::parse(acl == user.account_headers.end() ? "" : acl->second));
+  return {};
+}
+
+Result<std::string> encode_user(User& user) {
+  TRY(derive(user));
+  if (user.name == access::kAdministrator && (user.disabled || !user.policy.empty() || user.quota.is_set())) {
+    return Error(Errc::invalid_argument,
+                 "the built-in administrator can't be disabled, and has no policy and no quota");
+  }
+  proto::User message;
+  message.set_id(control::id_bytes(user.id));
+  message.set_name(user.name);
+  message.set_created_unix_ns(user.created_unix_ns);
+  message.set_display_name(user.display_name);
+  message.set_email(user.email);
+  message.set_disabled(user.disabled);
+  message.set_policy(user.policy);
+  set_quota(*message.mutable_quota(), user.quota);
+  set_pairs(*message.mutable_account_headers(), user.account_headers);
+  return seal(RecordType::user, message);
+}
+
+// Empty: the administrator, as long as nothing has been set on it.
+Result<User> decode_user(std::string_view bytes) {
+  if (bytes.empty()) return User{.name = std::string(access::kAdministrator)};
+  TRY(const auto in, unseal<proto::User>(RecordType::user, "user record", bytes));
+  TRY(const Id128 id, control::parse_id(in.id(), "user record"));
+  User user{id,
+            in.name(),
+            in.created_unix_ns(),
+            in.display_name(),
+            in.email(),
+            in.disabled(),
+            in.policy(),
+            get_quota(in.quota()),
+            get_pairs(in.account_headers())};
+  TRY(derive(user));
+  return user;
+}
+
+Result<Secret> decode_secret(std::string_view bytes) {
+  TRY(const auto in, unseal<proto::Secret>(RecordType::secret, "key or webhook record", bytes));
+  return Secret{in.name(), in.created_unix_ns(), in.secret(), in.url()};
+}
+
+}  // namespace
+
+Result<void> check_directory_name(std::string_view what, std::string_view name) {
+  const auto is_plain = [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+  };
+  const auto allowed = [&](char c) { return is_plain(c) || std::string_view("-_.@+=").contains(c); };
+  if (!name.empty() && name.size() <= kMaxDirectoryName && is_plain(name.front()) && std::ranges::all_of(name, allowed))
+    return {};
+  return Error(
+      Errc::invalid_argument,
+      fmt::format(
+          "the name of {} has 1 to {} letters, digits and characters of -_.@+=, and begins with a letter or a digit",
+          what, kMaxDirectoryName));
+}
+
+Task<Result<Directory::Cached*>> Directory::read(std::string key, CallContext context) {
+  if (const auto cached = cache_.find(key); cached != cache_.end() && cached->second.until > core_.loop.now()) {
+    co_return &cached->second;
+  }
+  // Names come from whoever sends a request.
+  if (key.size() > keys::kUsers.size() + kMaxDirectoryName) co_return nullptr;
+  const Time until = core_.loop.now() + kCacheLease;
+  CO_TRY(auto bytes, co_await core_.client.kv_get(core_.client.system_group(), key, core_.call(context)));
+  if (!bytes && key == user_key(access::kAdministrator)) bytes.emplace();
+  if (!bytes) {
+    cache_.erase(key);
+    co_return nullptr;
+  }
+  if (cache_.size() >= kMaxCachedRecords) cache_.clear();
+  Cached& entry = cache_[key];
+  if (entry.bytes != *bytes) entry = {.bytes = *std::move(bytes), .until = until};
+  entry.until = until;
+  co_return &entry;
+}
+
+Task<Result<std::vector<std::string>>> Directory::read_all(std::string_view prefix, CallContext context) {
+  std::vector<std::string> values;
+  kv::ScanOptions options{.begin = std::string(prefix), .end = kv::prefix_end(prefix)};
+  for (bool more = true; more;) {
+    CO_TRY(auto page, co_await core_.client.kv_scan(core_.client.system_group(), options, core_.call(context)));
+    more = page.more;
+    if (more) options.begin = page.items.back().key + '\0';
+    for (kv::KeyValue& item : page.items) values.push_back(std::move(item.value));
+  }
+  co_return values;
+}
+
+Task<Result<bool>> Directory::swap(std::string key, std::optional<std::string> before, std::optional<std::string> after,
+                                   CallContext context) {
+  const bool may_be_cached = before || key == user_key(access::kAdministrator);
+  Commit commit;
+  commit.require_unchanged(Guard::record, key, std::move(before));
+  after ? commit.put(key, *std::move(after)) : commit.erase(key);
+  // Not sent again: a lost attempt that applied late could undo a later change, such as a revocation.
+  CO_TRY(const auto blocked,
+         co_await commit.run(core_.client, core_.client.system_group(), mem::Purpose::internal, context.deadline));
+  if (!blocked && may_be_cached) co_await core_.settle();
+  co_return !blocked;
+}
+
+Task<Result<void>> Directory::erase(std::string key, Error if_missing, CallContext context) {
+  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    cache_.erase(key);
+    CO_TRY(const Cached* const found, co_await read(key, context));
+    if (found == nullptr) co_return if_missing;
+    CO_TRY(const bool erased, co_await swap(key, found->bytes, std::nullopt, context));
+    if (erased) co_return Result<void>{};
+  }
+  co_return Error(Errc::busy, "too many concurrent changes; try again later");
+}
+
+Task<Result<UserPtr>> Directory::find_user(std::string name, CallContext context) {
+  CO_TRY(Cached* const found, co_await read(user_key(name), context));
+  if (found == nullptr) co_return no_user();
+  if (!found->user) {
+    CO_TRY(User user, decode_user(found->bytes));
+    found->user = std::make_shared<User>(std::move(user));
+  }
+  co_return found->user;
+}
+
+Task<Result<std::vector<User>>> Directory::list_users(CallContext context) {
+  CO_TRY(const auto values, co_await read_all(keys::kUsers, context));
+  std::vector<User> users;
+  for (const std::string& bytes : values) {
+    CO_TRY(users.emplace_back(), decode_user(bytes));
+  }
+  if (std::ranges::count(users, access::kAdministrator, &User::name) == 0) users.push_back(*decode_user(""));
+  std::ranges::sort(users, {}, &User::name);
+  co_return users;
+}
+
+Task<Result<User>> Directory::add_user(User user, CallContext context) {
+  CO_TRY(check_directory_name("a user", user.name));
+  user.id = Id128::random(core_.loop.rng());
+  user.created_unix_ns = core_.wall.unix_ns();
+  if (user.name == access::kAdministrator) co_return Error(Errc::already_exists, "user");
+  CO_TRY(std::string bytes, encode_user(user));
+  CO_TRY(const bool added, co_await swap(user_key(user.name), std::nullopt, std::move(bytes), context));
+  if (!added) co_return Error(Errc::already_exists, "user");
+  co_return user;
+}
+
+Task<Result<User>> Directory::update_user(std::string name, std::function<Result<void>(User&)> edit,
+                                          CallContext context) {
+  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    cache_.erase(user_key(name));
+    CO_TRY(const Cached* const found, co_await read(user_key(name), context));
+    if (found == nullptr) co_return no_user();
+    std::optional<std::string> before = found->bytes.empty() ? std::nullopt : std::optional(found->bytes);
+    CO_TRY(User user, decode_user(found->bytes));
+    CO_TRY(edit(user));
+    CO_TRY(std::string after, encode_user(user));
+    CO_TRY(const bool swapped, co_await swap(user_key(name), std::move(before), std::move(after), context));
+    if (swapped) co_return user;
+    CO_TRY(co_await core_.pause(attempt, context.cancel));
+  }
+  co_return Error(Errc::busy, "too many concurrent changes to the user; try again later");
+}
+
+Task<Result<void>> Directory::remove_user(std::string name, CallContext context) {
+  if (name == access::kAdministrator)
+    co_return Error(Errc::invalid_argument, "the built-in administrator can't be removed");
+  co_return co_await erase(user_key(name), no_user(), context);
+}
+
+Task<Result<Secret>> Directory::find_secret(SecretKind kind, std::string name, CallContext context) {
+  CO_TRY(const Cached* const found, co_await read(secret_key(kind, name), context));
+  if (found == nullptr) co_return no_secret(kind);
+  co_return decode_secret(found->bytes);
+}
+
+Task<Result<std::vector<Secret>>> Directory::list_secrets(SecretKind kind, CallContext context) {
+  CO_TRY(const auto values, co_await read_all(secret_prefix(kind), context));
+  std::vector<Secret> secrets;
+  for (const std::string& bytes : values) {
+    CO_TRY(secrets.emplace_back(), decode_secret(bytes));
+  }
+  co_return secrets;
+}
+
+Task<Result<void>> Directory::add_secret(SecretKind kind, Secret secret, CallContext context) {
+  proto::Secret message;
+  message.set_name(secret.name);
+  message.set_created_unix_ns(core_.wall.unix_ns());
+  message.set_secret(secret.secret);
+  message.set_url(secret.url);
+  CO_TRY(const bool added,
+         co_await swap(secret_key(kind, secret.name), std::nullopt, seal(RecordType::secret, message), context));
+  if (!added) co_return Error(Errc::already_exists, no_secret(kind).message());
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Directory::remove_secret(SecretKind kind, std::string name, CallContext context) {
+  return erase(secret_key(kind, name), no_secret(kind), context);
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,89 @@
+// Directory: users, named encryption keys and webhooks, kept in the system group. Reads are cached, and see every
+// change that was acknowledged before (kCacheLease).
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "access/policy.h"
+#include "access/swift_acl.h"
+#include "object/object_store.h"
+
+namespace cairn::object {
+
+struct Core;
+
+struct User {
+  Id128 id{};  // zero for the administrator
+  std::string name{};
+  int64_t created_unix_ns = 0;
+  std::string display_name{};
+  std::string email{};
+  bool disabled = false;
+  std::string policy{};
+  Quota quota{};
+  std::map<std::string, std::string> account_headers{};  // Swift's, in lower case
+
+  // Derived from the above when the user is read.
+  std::shared_ptr<const access::Policy> parsed_policy{};
+  access::AccountAcl account_acl{};
+};
+using UserPtr = std::shared_ptr<const User>;
+
+// An encryption key, or a webhook with its bearer token.
+struct Secret {
+  std::string name{};
+  int64_t created_unix_ns = 0;
+  std::string secret{};
+  std::string url{};
+};
+enum class SecretKind : uint8_t { encryption_key, webhook };
+
+// Of users, keys and webhooks: 1 to 64 letters, digits and "-_.@+=". Errors: invalid_argument.
+Result<void> check_directory_name(std::string_view what, std::string_view name);
+
+class Directory {
+ public:
+  explicit Directory(Core& core) : core_(core) {}
+
+  // The administrator always exists. Errors: not_found "user".
+  Task<Result<UserPtr>> find_user(std::string name, CallContext context);
+  Task<Result<std::vector<User>>> list_users(CallContext context);
+  // Gives it an id and a time. Errors: already_exists, invalid_argument.
+  Task<Result<User>> add_user(User user, CallContext context);
+  // Atomically; `edit` may be called more than once. Errors: its own, not_found "user", invalid_argument.
+  Task<Result<User>> update_user(std::string name, std::function<Result<void>(User&)> edit, CallContext context);
+  // Its access keys stop working with it. Errors: not_found "user", invalid_argument.
+  Task<Result<void>> remove_user(std::string name, CallContext context);
+
+  // Errors: not_found "encryption key" or "webhook".
+  Task<Result<Secret>> find_secret(SecretKind kind, std::string name, CallContext context);
+  Task<Result<std::vector<Secret>>> list_secrets(SecretKind kind, CallContext context);
+  // Errors: already_exists.
+  Task<Result<void>> add_secret(SecretKind kind, Secret secret, CallContext context);
+  Task<Result<void>> remove_secret(SecretKind kind, std::string name, CallContext context);
+
+ private:
+  struct Cached {
+    std::string bytes;
+    Time until;
+    UserPtr user{};  // parsed from the bytes, once that is needed
+  };
+  // Null: there is no such record. Valid until the next suspension.
+  Task<Result<Cached*>> read(std::string key, CallContext context);
+  Task<Result<std::vector<std::string>>> read_all(std::string_view prefix, CallContext context);
+  // False: the record isn't `before` any more.
+  Task<Result<bool>> swap(std::string key, std::optional<std::string> before, std::optional<std::string> after,
+                          CallContext context);
+  Task<Result<void>> erase(std::string key, Error if_missing, CallContext context);
+
+  Core& core_;
+  std::map<std::string, Cached> cache_;
+};
+
+}  // namespace cairn::object

@@ -1,0 +1,81 @@
+#include "object/accounts/quotas.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/units.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr Duration kUserUsageTime = seconds(1);
+constexpr size_t kMaxUsersWithUsage = 10'000;
+
+Result<void> check_limits(const Quota& quota, const Usage& used, const Usage& growth, std::string_view whose) {
+  const auto exceeds = [](std::optional<uint64_t> limit, int64_t now, int64_t more) {
+    return limit && more > 0 && static_cast<uint64_t>(std::max<int64_t>(now, 0)) + static_cast<uint64_t>(more) > *limit;
+  };
+  if (exceeds(quota.bytes, used.version_bytes, growth.version_bytes)) {
+    return Error(Errc::no_space, fmt::format("quota exceeded: the {} may store {}", whose, format_size(*quota.bytes)));
+  }
+  if (exceeds(quota.objects, used.versions, growth.versions)) {
+    return Error(Errc::no_space, fmt::format("quota exceeded: the {} may store {} objects", whose, *quota.objects));
+  }
+  return {};
+}
+
+}  // namespace
+
+bool Quotas::may_apply(const Bucket& bucket) {
+  return bucket.config.quota.is_set() || bucket.container_quota.is_set() || bucket.info.user != access::kAdministrator;
+}
+
+Task<Result<Quota>> Quotas::of_owner(const Bucket& bucket, CallContext context) {
+  if (bucket.info.user == access::kAdministrator) co_return Quota{};
+  const Result<UserPtr> user = co_await directory_.find_user(bucket.info.user, context);
+  if (user.code() == Errc::not_found) co_return Quota{};
+  if (!user) co_return user.error();
+  co_return (*user)->quota;
+}
+
+Task<Result<Usage>> Quotas::usage_of_user(std::string user, CallContext context) {
+  context.bucket = {};
+  CO_TRY(const auto all, co_await buckets_.list(context));
+  Usage sum;
+  for (const BucketInfo& info : all) {
+    if (info.user != user) continue;
+    const Result<Buckets::Ref> ref = co_await buckets_.resolve(info.name, context);
+    if (ref.code() == Errc::not_found) continue;
+    if (!ref) co_return ref.error();
+    CO_TRY(const Usage used, co_await usage_.read(*ref, context));
+    sum += used;
+  }
+  co_return sum;
+}
+
+Task<Result<void>> Quotas::admit(Buckets::Ref bucket, Usage growth, bool commits, CallContext context) {
+  const Bucket& state = *bucket.state->bucket;
+  if (growth.versions <= 0 && growth.version_bytes <= 0) co_return Result<void>{};
+  if (state.config.quota.is_set() || state.container_quota.is_set()) {
+    CO_TRY(const Usage used, co_await usage_.read(bucket, context));
+    CO_TRY(check_limits(state.config.quota, used, growth, "bucket"));
+    CO_TRY(check_limits(state.container_quota, used, growth, "bucket"));
+  }
+  CO_TRY(const Quota quota, co_await of_owner(state, context));
+  if (!quota.is_set()) co_return Result<void>{};
+  const std::string& user = state.info.user;
+  // A refusal never rests on the kept sum: the user may have just deleted something.
+  const auto kept = users_.find(user);
+  if (kept == users_.end() || kept->second.until <= core_.loop.now() ||
+      !check_limits(quota, kept->second.usage, growth, "")) {
+    CO_TRY(const Usage used, co_await usage_of_user(user, context));
+    if (users_.size() >= kMaxUsersWithUsage) users_.clear();
+    users_[user] = {.usage = used, .until = core_.loop.now() + kUserUsageTime};
+    CO_TRY(check_limits(quota, used, growth, "bucket's owner"));
+  }
+  if (commits) users_[user].usage += growth;
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,42 @@
+// Quotas: whether a bucket, and its owner, may grow. Commits that are in flight together don't see each other, so
+// together they may exceed a quota.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "object/accounts/directory.h"
+#include "object/accounts/usage.h"
+
+namespace cairn::object {
+
+class Quotas {
+ public:
+  Quotas(Core& core, Buckets& buckets, UsageCounters& usage, Directory& directory)
+      : core_(core), buckets_(buckets), usage_(usage), directory_(directory) {}
+
+  // False where admit() has nothing to look up.
+  static bool may_apply(const Bucket& bucket);
+  // The limits of the bucket's owner.
+  Task<Result<Quota>> of_owner(const Bucket& bucket, CallContext context);
+  // `commits`: the growth is about to be committed. Errors: no_space, with a message that begins with "quota".
+  Task<Result<void>> admit(Buckets::Ref bucket, Usage growth, bool commits, CallContext context);
+
+ private:
+  Task<Result<Usage>> usage_of_user(std::string user, CallContext context);
+
+  // Adding up a user's buckets is too slow for each write, so the sum is kept for a moment, with what this reactor
+  // adds.
+  struct UserUsage {
+    Usage usage;
+    Time until;
+  };
+
+  Core& core_;
+  Buckets& buckets_;
+  UsageCounters& usage_;
+  Directory& directory_;
+  std::map<std::string, UserUsage> users_;
+};
+
+}  // namespace cairn::object

@@ -1,0 +1,167 @@
+#include "object/accounts/usage.h"
+
+#include <utility>
+
+#include "kv/prefix_store.h"
+#include "object/freeze.h"
+#include "object/keys.h"
+#include "object/record_fields.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr size_t kMaxBucketsWithCounters = 10'000;
+constexpr int64_t kIdleCounterNs = seconds(60).ns;
+// Between two pages of the first count, for the writers that the freeze has held back.
+constexpr Duration kCountingPause = milliseconds(5);
+
+std::string encode_usage(const Usage& usage, int64_t unix_ns) {
+  proto::Usage message;
+  message.set_objects(usage.objects);
+  message.set_bytes(usage.bytes);
+  message.set_versions(usage.versions);
+  message.set_version_bytes(usage.version_bytes);
+  message.set_written_unix_ns(unix_ns);
+  return seal(RecordType::usage, message);
+}
+
+struct StoredUsage {
+  Usage usage;
+  int64_t written_unix_ns = 0;
+};
+
+Result<StoredUsage> decode_usage(std::string_view bytes) {
+  TRY(const auto in, unseal<proto::Usage>(RecordType::usage, "usage record", bytes));
+  return StoredUsage{{in.objects(), in.bytes(), in.versions(), in.version_bytes()}, in.written_unix_ns()};
+}
+
+// The record that others are merged into. It is the bucket's first, and differs after each merge.
+std::string merged_usage_key(Id128 bucket) { return keys::usage(bucket, Id128{}); }
+
+Task<Result<void>> add_to_merged(Core& core, Commit& commit, Buckets::Ref bucket, Usage change, CallContext context) {
+  CO_TRY(auto bytes, co_await core.client.kv_get(bucket.group, merged_usage_key(bucket.id), core.call(context)));
+  StoredUsage merged;
+  if (bytes) {
+    CO_TRY(merged, decode_usage(*bytes));
+  }
+  merged.usage += change;
+  commit.require_unchanged(Guard::usage, merged_usage_key(bucket.id), std::move(bytes));
+  commit.put(merged_usage_key(bucket.id), encode_usage(merged.usage, merged.written_unix_ns + 1));
+  co_return Result<void>{};
+}
+
+}  // namespace
+
+UsageCounters::Pending UsageCounters::add_to(Commit& commit, Id128 bucket, const Usage& change) {
+  Pending pending;
+  if (const auto idle = idle_.find(bucket); idle != idle_.end() && !idle->second.empty()) {
+    pending.before = std::move(idle->second.back());
+    idle->second.pop_back();
+  } else {
+    pending.before = {.bucket = bucket, .key = keys::usage(bucket, Id128::random(core_.loop.rng()))};
+  }
+  pending.after = {.bucket = bucket, .key = pending.before.key, .value = pending.before.value};
+  pending.after.value += change;
+  pending.after.bytes = encode_usage(pending.after.value, core_.wall.unix_ns());
+  if (pending.before.bytes) commit.require_unchanged(Guard::usage, pending.before.key, pending.before.bytes);
+  commit.put(pending.after.key, *pending.after.bytes);
+  return pending;
+}
+
+void UsageCounters::finish(Pending pending, const std::optional<Guard>& blocked) {
+  if (idle_.size() >= kMaxBucketsWithCounters) idle_.clear();
+  std::vector<Counter>& idle = idle_[pending.before.bucket];
+  if (blocked == Guard::usage) {
+    idle.clear();  // The others have been idle for longer.
+  } else {
+    idle.push_back(std::move(blocked ? pending.before : pending.after));
+  }
+}
+
+Task<Result<Usage>> UsageCounters::read(Buckets::Ref bucket, CallContext context) {
+  context.bucket = bucket.id;
+  while (!bucket.state->record.counted) {
+    CO_TRY(co_await count_page(bucket, context));
+    CO_TRY(co_await buckets_.refresh(bucket.state->record.info.name, bucket, context));
+    if (!bucket.state->record.counted) CO_TRY(co_await core_.loop.sleep(kCountingPause, context.cancel));
+  }
+  const std::string prefix = keys::usage_prefix(bucket.id);
+  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    Usage sum;
+    std::optional<std::string> merged;
+    size_t pages = 0;
+    kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
+    for (bool more = true; more; ++pages) {
+      CO_TRY(const auto page, co_await core_.client.kv_scan(bucket.group, options, core_.call(context)));
+      for (const kv::KeyValue& item : page.items) {
+        CO_TRY(const StoredUsage stored, decode_usage(item.value));
+        sum += stored.usage;
+        if (item.key == merged_usage_key(bucket.id)) merged = item.value;
+      }
+      more = page.more;
+      if (more) options.begin = page.items.back().key + '\0';
+    }
+    if (pages == 1) co_return sum;
+    // A merge between two pages would hide records.
+    CO_TRY(const auto now,
+           co_await core_.client.kv_get(bucket.group, merged_usage_key(bucket.id), core_.call(context)));
+    if (now == merged) co_return sum;
+  }
+  co_return Error(Errc::busy, "the bucket's usage changes too often to be read");
+}
+
+Task<Result<void>> UsageCounters::count_page(Buckets::Ref bucket, CallContext context) {
+  Freeze freeze(core_, bucket.group, bucket.id);
+  CO_TRY(const auto missing, co_await freeze.take(Guard::bucket, keys::bucket_state(bucket.id), context));
+  if (missing) co_return Error(Errc::not_found, "bucket");
+  BucketRecord record = bucket.state->record;
+  kv::ScanOptions options{.begin = keys::object(bucket.id, record.counted_below),
+                          .end = kv::prefix_end(keys::object(bucket.id, ""))};
+  CO_TRY(const auto page, co_await core_.client.kv_scan(bucket.group, std::move(options), core_.call(context)));
+  Usage found;
+  for (const kv::KeyValue& item : page.items) {
+    CO_TRY(const ObjectRecord object, ObjectRecord::decode(item.value));
+    const auto size = static_cast<int64_t>(object.data.size);
+    found += {1, size, 1, size};
+  }
+  record.counted = !page.more;
+  record.counted_below = page.more ? std::string(keys::key_of_object(page.items.back().key)) + '\0' : "";
+  Commit commit;
+  commit.require_unchanged(Guard::bucket, keys::bucket_state(bucket.id), bucket.state->bytes);
+  commit.put(keys::bucket_state(bucket.id), record.encode());
+  CO_TRY(co_await add_to_merged(core_, commit, bucket, found, context));
+  freeze.end_with(commit);
+  CO_TRY(const auto blocked,
+         co_await commit.run_repeatable(core_, bucket.group, mem::Purpose::internal, context.deadline));
+  if (blocked) co_await freeze.thaw(context);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> UsageCounters::merge(Buckets::Ref bucket, CallContext context) {
+  kv::ScanOptions options{.begin = merged_usage_key(bucket.id) + '\0',
+                          .end = kv::prefix_end(keys::usage_prefix(bucket.id))};
+  for (bool more = true; more;) {
+    CO_TRY(auto page, co_await core_.client.kv_scan(bucket.group, options, core_.call(context)));
+    more = page.more;
+    if (more) options.begin = page.items.back().key + '\0';
+    Commit commit;
+    commit.require_present(Guard::bucket, keys::bucket_state(bucket.id));
+    Usage sum;
+    size_t merged = 0;
+    for (kv::KeyValue& item : page.items) {
+      CO_TRY(const StoredUsage stored, decode_usage(item.value));
+      if (core_.wall.unix_ns() - stored.written_unix_ns < kIdleCounterNs) continue;
+      sum += stored.usage;
+      commit.require_unchanged(Guard::usage, item.key, std::move(item.value));
+      commit.erase(std::move(item.key));
+      ++merged;
+    }
+    if (merged == 0) continue;
+    CO_TRY(co_await add_to_merged(core_, commit, bucket, sum, context));
+    // Blocked: one of them is in use after all. The next pass merges the others.
+    CO_TRY(co_await commit.run(core_.client, bucket.group, mem::Purpose::internal, context.deadline));
+  }
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::object

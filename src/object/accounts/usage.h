@@ -1,0 +1,53 @@
+// UsageCounters: how much each bucket stores, exactly, and without making its writers wait for each other.
+//
+// A bucket's usage is the sum of its n/ records. A commit rewrites one of them that no other commit in flight uses, in
+// the same batch as the change that it counts. Each reactor keeps the records that it has made for its next commits.
+// merge() adds up those that nobody has written for a while; their writer notices by the commit's condition.
+//
+// A bucket of the first release has no such records. It is counted a page at a time while it is frozen, and b/ says how
+// far that has got: changes below that key are counted as they happen.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "object/buckets.h"
+#include "object/commit.h"
+
+namespace cairn::object {
+
+class UsageCounters {
+ public:
+  UsageCounters(Core& core, Buckets& buckets) : core_(core), buckets_(buckets) {}
+
+  struct Counter {
+    Id128 bucket{};
+    std::string key{};
+    Usage value{};
+    std::optional<std::string> bytes{};  // none: not stored yet
+  };
+  // A counter that is in use by one commit.
+  struct Pending {
+    Counter before;
+    Counter after;
+  };
+  Pending add_to(Commit& commit, Id128 bucket, const Usage& change);
+  // After the commit. Not when its outcome is unknown: that counter is never used again.
+  void finish(Pending pending, const std::optional<Guard>& blocked);
+
+  // Counts the bucket first, if that hasn't been done.
+  Task<Result<Usage>> read(Buckets::Ref bucket, CallContext context);
+  Task<Result<void>> merge(Buckets::Ref bucket, CallContext context);
+
+ private:
+  Task<Result<void>> count_page(Buckets::Ref bucket, CallContext context);
+
+  Core& core_;
+  Buckets& buckets_;
+  std::map<Id128, std::vector<Counter>> idle_;
+};
+
+}  // namespace cairn::object

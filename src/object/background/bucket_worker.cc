@@ -1,0 +1,126 @@
+#include "object/background/bucket_worker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "kv/prefix_store.h"
+#include "object/background/lifecycle.h"
+#include "object/keys.h"
+
+namespace cairn::object {
+namespace {
+
+// A multiple of the janitor's periods, so that an idle reactor wakes once for all of them.
+constexpr Duration kQueuePoll = seconds(4);
+constexpr Duration kBusyQueuePoll = milliseconds(200);
+constexpr Duration kBusyFor = seconds(60);
+// A node that restarts more often than the interval must still get to its rules.
+constexpr Duration kFirstLifecyclePass = seconds(60);
+
+}  // namespace
+
+BucketWorker::BucketWorker(Core& core, ObjectStore& store, Buckets& buckets, UsageCounters& usage, Options options)
+    : core_(core), store_(store), buckets_(buckets), usage_(usage) {
+  Scope& scope = core_.background;
+  scope.spawn(&BucketWorker::repeat, this, &BucketWorker::delete_expired, kQueuePoll, kQueuePoll,
+              "delete expired objects");
+  scope.spawn(&BucketWorker::repeat, this, &BucketWorker::maintain_buckets,
+              std::min(kFirstLifecyclePass, options.lifecycle_interval), options.lifecycle_interval,
+              "apply lifecycle rules");
+  if (options.caller == nullptr) return;
+  sender_.emplace(core, store.directory(), *options.caller, std::move(options.region));
+  scope.spawn(&BucketWorker::send_events, this);
+}
+
+Task<void> BucketWorker::repeat(Step step, Duration first, Duration period, const char* what) {
+  std::map<engine::GroupId, Errc> last;
+  for (Time next = core_.next_tick(first); co_await core_.loop.sleep_until(next, context().cancel);
+       next = core_.next_tick(period)) {
+    for (const engine::GroupId group : core_.client.all_groups()) {
+      if (!core_.client.is_near(group)) continue;
+      const Result<void> done = co_await (this->*step)(group);
+      if (context().cancel.cancelled()) co_return;
+      // Others report a failed device and a missing quorum.
+      const bool known = std::exchange(last[group], done.code()) == done.code() || done.code() == Errc::device_fenced ||
+                         done.code() == Errc::unavailable;
+      if (!done && !known) LOG(warn, "group {}: can't {}: {}", group.value, what, done.error().to_string());
+    }
+  }
+}
+
+Task<Result<void>> BucketWorker::delete_expired(engine::GroupId group) {
+  const int64_t now_s = core_.wall.unix_ns() / 1'000'000'000;
+  kv::ScanOptions options{.begin = std::string(keys::kExpiries), .end = keys::expiry(now_s + 1, {}, {})};
+  WriteConditions conditions{.by_lifecycle = true};
+  // A current version that has expired counts as missing, and any other must stay.
+  conditions.check = [](const ObjectInfo* visible) {
+    return visible == nullptr ? Result<void>() : Errc::condition_failed;
+  };
+  conditions.only_if_stored = true;
+  for (bool more = true; more;) {
+    CO_TRY(const auto page, co_await core_.client.kv_scan(group, options, core_.background_call()));
+    for (const kv::KeyValue& item : page.items) {
+      const std::optional<keys::ExpiryKey> expiry = keys::parse_expiry(item.key);
+      if (!expiry) co_return Error(Errc::corrupt, "an expiry with a malformed key");
+      CallContext call = context();
+      call.bucket = expiry->bucket;
+      const Result<Removed> removed = co_await store_.remove(item.value, expiry->key, conditions, call);
+      if (removed) core_.metrics.expired.add();
+      if (!removed && removed.code() != Errc::condition_failed && removed.code() != Errc::not_found)
+        co_return removed.error();
+    }
+    more = page.more;
+    if (more) options.begin = page.items.back().key + '\0';
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> BucketWorker::maintain_buckets(engine::GroupId group) {
+  Result<void> first_error;
+  kv::ScanOptions options{.begin = std::string(keys::kBucketStates), .end = kv::prefix_end(keys::kBucketStates)};
+  for (bool more = true; more;) {
+    CO_TRY(const auto page, co_await core_.client.kv_scan(group, options, core_.background_call()));
+    for (const kv::KeyValue& item : page.items) {
+      CO_TRY(BucketRecord record, BucketRecord::decode(item.value));
+      // One bucket's trouble must not hold up the others.
+      Result<void> done = co_await maintain_bucket(std::move(record));
+      if (!done && done.code() != Errc::not_found && first_error) first_error = std::move(done);
+    }
+    more = page.more;
+    if (more) options.begin = page.items.back().key + '\0';
+  }
+  co_return first_error;
+}
+
+Task<Result<void>> BucketWorker::maintain_bucket(BucketRecord record) {
+  CallContext call = context();
+  call.bucket = record.id;
+  CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(record.info.name, call));
+  CO_TRY(co_await usage_.merge(ref, call));
+  CO_TRY(const uint64_t removed, co_await apply_lifecycle(store_, ref.state->bucket, core_.wall, call.cancel));
+  core_.metrics.expired.add(removed);
+  if (removed > 0) LOG(info, "bucket {}: lifecycle rules expired {} versions and uploads", record.info.name, removed);
+  co_return Result<void>{};
+}
+
+Task<void> BucketWorker::send_events() {
+  std::map<engine::GroupId, Time> busy_until;
+  Time next_full_poll{};
+  for (bool delivered = false; !context().cancel.cancelled();) {
+    std::erase_if(busy_until, [&](const auto& entry) { return entry.second <= core_.loop.now(); });
+    const Time next = core_.next_tick(busy_until.empty() ? kQueuePoll : kBusyQueuePoll);
+    if (!std::exchange(delivered, false) && !co_await core_.loop.sleep_until(next, context().cancel)) break;
+    const bool all = core_.loop.now() >= next_full_poll;
+    if (all) next_full_poll = core_.next_tick(kQueuePoll);
+    for (const engine::GroupId group : core_.client.all_groups()) {
+      if (!core_.client.is_near(group) || (!all && !busy_until.contains(group))) continue;
+      // After an error of the group the events are still there for the next poll.
+      if (!(co_await sender_->send(group, context())).value_or(false)) continue;
+      delivered = true;
+      busy_until[group] = core_.loop.now() + kBusyFor;
+    }
+  }
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,45 @@
+// BucketWorker: what happens to buckets without a request, for the groups that this reactor leads.
+//
+//   every few seconds    objects whose time of deletion has come; events for webhooks, more often while there are any
+//   every interval       lifecycle rules; merging of usage records
+//
+// After a change of leader two workers may briefly do the same. Removals are conditional, and events may be repeated.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "object/accounts/usage.h"
+#include "object/background/event_sender.h"
+#include "object/core.h"
+
+namespace cairn::object {
+
+class BucketWorker {
+ public:
+  struct Options {
+    Duration lifecycle_interval = seconds(3600);
+    HttpCaller* caller = nullptr;  // outlives the worker. Null: events stay stored
+    std::string region{};
+  };
+  // Runs in the core's background until that is closed.
+  BucketWorker(Core& core, ObjectStore& store, Buckets& buckets, UsageCounters& usage, Options options);
+
+ private:
+  using Step = Task<Result<void>> (BucketWorker::*)(engine::GroupId);
+  Task<void> repeat(Step step, Duration first, Duration period, const char* what);
+  Task<Result<void>> delete_expired(engine::GroupId group);
+  Task<Result<void>> maintain_buckets(engine::GroupId group);
+  Task<Result<void>> maintain_bucket(BucketRecord record);
+  Task<void> send_events();
+  CallContext context() const { return {.cancel = core_.background.token()}; }
+
+  Core& core_;
+  ObjectStore& store_;
+  Buckets& buckets_;
+  UsageCounters& usage_;
+  std::optional<EventSender> sender_;
+};
+
+}  // namespace cairn::object

@@ -1,0 +1,83 @@
+#include "object/background/event_sender.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "kv/prefix_store.h"
+#include "object/background/events.h"
+#include "object/keys.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr size_t kEventsPerRequest = 100;
+constexpr Duration kFirstWebhookPause = seconds(1);
+constexpr Duration kLongestWebhookPause = seconds(60);
+
+}  // namespace
+
+Task<Result<bool>> EventSender::send(engine::GroupId group, CallContext context) {
+  bool delivered = false;
+  kv::ScanOptions options{
+      .begin = std::string(keys::kEvents), .end = kv::prefix_end(keys::kEvents), .max_items = kEventsPerRequest};
+  for (;;) {
+    CO_TRY(auto page, co_await core_.client.kv_scan(group, options, core_.call(context)));
+    if (page.items.empty()) co_return delivered;
+    const std::string webhook(keys::webhook_of_event(page.items.front().key));
+    options.begin = kv::prefix_end(keys::event_prefix(webhook));
+    std::erase_if(page.items, [&](const kv::KeyValue& item) { return item.key >= options.begin; });
+    CO_TRY(const bool sent, co_await send_page(group, webhook, std::move(page.items), context));
+    delivered = delivered || sent;
+  }
+}
+
+Task<Result<bool>> EventSender::send_page(engine::GroupId group, std::string webhook, std::vector<kv::KeyValue> items,
+                                          CallContext context) {
+  const Result<Secret> target = co_await directory_.find_secret(SecretKind::webhook, webhook, context);
+  if (!target && target.code() != Errc::not_found) co_return target.error();
+  kv::Batch dropped;
+  kv::Batch sent;
+  std::string records;
+  for (kv::KeyValue& item : items) {
+    CO_TRY(const StoredEvent event, decode_event(item.value, region_));
+    const bool drops = !target || core_.wall.unix_ns() - event.unix_ns > kEventLifetime.ns;
+    (drops ? dropped : sent).mutations.push_back({std::move(item.key), std::nullopt});
+    if (!drops) records.append(records.empty() ? "" : ",").append(event.json);
+  }
+  if (const size_t count = dropped.mutations.size(); count > 0) {
+    CO_TRY(co_await core_.client.kv_batch(group, std::move(dropped), mem::Purpose::internal, core_.call(context)));
+    core_.metrics.events_dropped.add(count);
+    co_return true;
+  }
+  if (const auto failing = failing_.find(webhook);
+      failing != failing_.end() && failing->second.until > core_.loop.now())
+    co_return false;
+  if (const Result<void> posted = co_await post(*target, fmt::format(R"({{"Records":[{}]}})", records)); !posted) {
+    core_.metrics.webhook_failures.add();
+    Backoff& backoff = failing_[webhook];
+    if (backoff.pause.ns == 0)
+      LOG(warn, "webhook {}: {}; its events are kept and sent again", webhook, posted.error().message());
+    backoff.pause = std::clamp(backoff.pause * 2, kFirstWebhookPause, kLongestWebhookPause);
+    backoff.until = core_.loop.now() + backoff.pause;
+    co_return false;
+  }
+  if (failing_.erase(webhook) > 0) LOG(info, "webhook {} takes events again", webhook);
+  core_.metrics.events_sent.add(sent.mutations.size());
+  CO_TRY(co_await core_.client.kv_batch(group, std::move(sent), mem::Purpose::internal, core_.call(context)));
+  co_return true;
+}
+
+Task<Result<void>> EventSender::post(Secret webhook, std::string body) {
+  HttpCaller::Request request{
+      .url = webhook.url, .headers = {"Content-Type: application/json"}, .body = std::move(body)};
+  if (!webhook.secret.empty()) request.headers.push_back("Authorization: Bearer " + webhook.secret);
+  CO_TRY(const HttpCaller::Response response, co_await caller_.call(std::move(request)));
+  if (response.status / 100 != 2)
+    co_return Error(Errc::unavailable, fmt::format("it responded with status {}", response.status));
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::object

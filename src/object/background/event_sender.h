@@ -1,0 +1,42 @@
+// EventSender: delivers the stored events of one group to their webhooks, oldest first, and deletes each after a 2xx
+// response. A webhook that fails holds back only its own events.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "object/accounts/directory.h"
+#include "object/background/http_caller.h"
+#include "object/core.h"
+
+namespace cairn::object {
+
+// An event that no webhook has taken for this long is dropped.
+inline constexpr Duration kEventLifetime = seconds(7 * 86'400);
+
+class EventSender {
+ public:
+  EventSender(Core& core, Directory& directory, HttpCaller& caller, std::string region)
+      : core_(core), directory_(directory), caller_(caller), region_(std::move(region)) {}
+
+  // One request to each webhook that has events in the group. True: something was delivered.
+  Task<Result<bool>> send(engine::GroupId group, CallContext context);
+
+ private:
+  Task<Result<bool>> send_page(engine::GroupId group, std::string webhook, std::vector<kv::KeyValue> items,
+                               CallContext context);
+  Task<Result<void>> post(Secret webhook, std::string body);
+
+  struct Backoff {
+    Duration pause{};
+    Time until{};
+  };
+
+  Core& core_;
+  Directory& directory_;
+  HttpCaller& caller_;
+  std::string region_;
+  std::map<std::string, Backoff> failing_;
+};
+
+}  // namespace cairn::object

@@ -1,0 +1,152 @@
+#include "object/background/lifecycle.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn::object {
+namespace {
+
+constexpr int64_t kDaySeconds = 86'400;
+
+int64_t days_after(int64_t unix_ns, uint32_t days) {
+  const int64_t unix_s = unix_ns / 1'000'000'000;
+  return days == 0 ? unix_s : (unix_s / kDaySeconds + days + 1) * kDaySeconds;
+}
+
+bool rule_covers(const LifecycleRule& rule, const ObjectInfo& object) {
+  return rule.enabled && object.key.starts_with(rule.prefix.value_or("")) &&
+         (!rule.larger_than || object.size > *rule.larger_than) &&
+         (!rule.smaller_than || object.size < *rule.smaller_than) &&
+         std::ranges::includes(object.attributes.tags, rule.tags);
+}
+
+class LifecyclePass {
+ public:
+  LifecyclePass(ObjectStore& store, BucketPtr bucket, const WallClock& wall, CancelToken cancel)
+      : store_(store), bucket_(std::move(bucket)), wall_(wall), context_{.cancel = cancel, .bucket = bucket_->id} {}
+
+  Task<Result<uint64_t>> run() {
+    if (has_rule([](const LifecycleRule& rule) { return rule.abort_upload_days.has_value(); }))
+      CO_TRY(co_await abort_uploads());
+    const auto expires = [](const LifecycleRule& rule) {
+      return rule.expire_days || rule.expire_unix_s || rule.noncurrent_days || rule.remove_sole_markers == true;
+    };
+    for (ListQuery query; has_rule(expires);) {
+      CO_TRY(const ListResult page, co_await store_.list_versions(bucket_->info.name, query, context_));
+      for (const ObjectInfo& version : page.objects) {
+        // A pass can take hours, and a rule that has been deleted must remove nothing more.
+        CO_TRY(bucket_, co_await store_.find_bucket(bucket_->info.name, context_));
+        CO_TRY(co_await visit(version));
+      }
+      if (!page.truncated) break;
+      query.start_after = page.next;
+      query.after_version = page.objects.back().version;
+    }
+    co_return removed_;
+  }
+
+ private:
+  int64_t now_s() const { return wall_.unix_ns() / 1'000'000'000; }
+  template <typename Test>
+  bool has_rule(Test test) const {
+    return std::ranges::any_of(bucket_->config.lifecycle,
+                               [&](const LifecycleRule& rule) { return rule.enabled && test(rule); });
+  }
+
+  bool is_due(const ObjectInfo& version) const {
+    if (!version.latest) {
+      return has_rule([&](const LifecycleRule& rule) {
+        return rule.noncurrent_days && rule_covers(rule, version) &&
+               newer_noncurrent_ >= rule.noncurrent_kept.value_or(0) &&
+               days_after(successor_unix_ns_, *rule.noncurrent_days) <= now_s();
+      });
+    }
+    const std::optional<Expiration> expiration = expiration_of(bucket_->config, version);
+    if (expiration && expiration->unix_s <= now_s()) return true;
+    return version.delete_marker && has_rule([&](const LifecycleRule& rule) {
+             return rule.remove_sole_markers == true && rule_covers(rule, version);
+           });
+  }
+
+  Task<Result<void>> visit(const ObjectInfo& version) {
+    // A listing that goes on behind a deleted null version repeats the key's versions from its newest.
+    if (version.latest) newer_noncurrent_ = 0;
+    const bool knows_successor = version.latest || version.key == successor_key_;
+    if (knows_successor && is_due(version)) CO_TRY(co_await remove(version));
+    if (!version.latest) ++newer_noncurrent_;
+    successor_key_ = version.key;
+    successor_unix_ns_ = version.modified_unix_ns;
+    co_return Result<void>{};
+  }
+
+  Task<Result<void>> remove(const ObjectInfo& listed) {
+    const bool by_version = !listed.latest || listed.delete_marker;
+    WriteConditions conditions{.by_lifecycle = true};
+    conditions.check = [&](const ObjectInfo* now) -> Result<void> {
+      const bool same = now != nullptr && now->version == listed.version && now->latest == listed.latest &&
+                        now->modified_unix_ns == listed.modified_unix_ns;
+      // Without the marker, the version behind it would be current again.
+      if (same && is_due(*now) && (!now->latest || !now->delete_marker || now->sole_version)) return {};
+      return Errc::condition_failed;
+    };
+    const Result<Removed> removed = co_await store_.remove(
+        bucket_->info.name, {listed.key, by_version ? std::optional(listed.version) : std::nullopt}, conditions,
+        context_);
+    if (removed) ++removed_;
+    if (removed || removed.code() == Errc::condition_failed || removed.code() == Errc::permission_denied)
+      co_return Result<void>{};
+    co_return removed.error();
+  }
+
+  Task<Result<void>> abort_uploads() {
+    for (ObjectStore::UploadQuery query;;) {
+      CO_TRY(const auto page, co_await store_.list_uploads(bucket_->info.name, query, context_));
+      for (const UploadInfo& upload : page.uploads) {
+        CO_TRY(bucket_, co_await store_.find_bucket(bucket_->info.name, context_));
+        const bool due = has_rule([&](const LifecycleRule& rule) {
+          return rule.abort_upload_days && upload.key.starts_with(rule.prefix.value_or("")) &&
+                 days_after(upload.initiated_unix_ns, *rule.abort_upload_days) <= now_s();
+        });
+        if (!due) continue;
+        const Result<void> aborted =
+            co_await store_.abort_upload(bucket_->info.name, upload.key, upload.upload_id, context_);
+        if (!aborted && aborted.code() != Errc::not_found) co_return aborted;
+        if (aborted) ++removed_;
+      }
+      if (!page.truncated) co_return Result<void>{};
+      query.key_marker = page.next_key_marker;
+      query.upload_id_marker = page.next_upload_id_marker;
+    }
+  }
+
+  ObjectStore& store_;
+  BucketPtr bucket_;
+  const WallClock& wall_;
+  const CallContext context_;
+  // Of the version that was listed before this one: a version becomes noncurrent when its successor is written.
+  std::string successor_key_;
+  int64_t successor_unix_ns_ = 0;
+  uint32_t newer_noncurrent_ = 0;
+  uint64_t removed_ = 0;
+};
+
+}  // namespace
+
+std::optional<Expiration> expiration_of(const BucketConfig& config, const ObjectInfo& object) {
+  std::optional<Expiration> earliest;
+  for (const LifecycleRule& rule : config.lifecycle) {
+    if ((!rule.expire_days && !rule.expire_unix_s) || !rule_covers(rule, object)) continue;
+    const int64_t unix_s =
+        rule.expire_days ? days_after(object.modified_unix_ns, *rule.expire_days) : *rule.expire_unix_s;
+    if (!earliest || unix_s < earliest->unix_s) earliest = {.unix_s = unix_s, .rule = &rule};
+  }
+  return earliest;
+}
+
+Task<Result<uint64_t>> apply_lifecycle(ObjectStore& store, BucketPtr bucket, const WallClock& wall,
+                                       CancelToken cancel) {
+  LifecyclePass pass(store, std::move(bucket), wall, cancel);
+  co_return co_await pass.run();
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,22 @@
+// Lifecycle rules: when they make something due, and one pass over a bucket that removes it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "object/object_store.h"
+
+namespace cairn::object {
+
+struct Expiration {
+  int64_t unix_s = 0;
+  const LifecycleRule* rule = nullptr;
+};
+// The earliest time at which a rule expires this current version. Days end at midnight UTC.
+std::optional<Expiration> expiration_of(const BucketConfig& config, const ObjectInfo& object);
+
+// Each removal checks again, in its own commit, that the version is still what the rule was held against. What object
+// lock protects is passed over. Returns how many versions, delete markers and uploads it has removed or hidden.
+Task<Result<uint64_t>> apply_lifecycle(ObjectStore& store, BucketPtr bucket, const WallClock& wall, CancelToken cancel);
+
+}  // namespace cairn::object

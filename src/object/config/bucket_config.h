@@ -1,0 +1,115 @@
+// What the owner of a bucket, or the administrator, can set on it. The values of the enumerations are stored.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "access/acl.h"
+
+namespace cairn::object {
+
+using Tags = std::map<std::string, std::string>;
+
+enum class Versioning : uint8_t { off, enabled, suspended };
+enum class LockMode : uint8_t { none, governance, compliance };
+
+struct DefaultRetention {
+  LockMode mode = LockMode::none;
+  uint32_t days = 0;  // either
+  uint32_t years = 0;
+};
+
+// Limits on all versions together.
+struct Quota {
+  std::optional<uint64_t> bytes{};
+  std::optional<uint64_t> objects{};
+
+  bool is_set() const { return bytes || objects; }
+};
+
+enum class EncryptionMode : uint8_t {
+  none,
+  managed,    // SSE-S3: the cluster's default key
+  named_key,  // SSE-KMS
+  customer,   // SSE-C: each request brings the key
+};
+
+struct EncryptionChoice {
+  EncryptionMode mode = EncryptionMode::none;
+  std::string key{};  // the name of a named key, or the 32 bytes of a customer's, which are never stored
+};
+
+struct CorsRule {
+  std::string id{};
+  std::vector<std::string> origins{};
+  std::vector<std::string> methods{};
+  std::vector<std::string> allowed_headers{};
+  std::vector<std::string> exposed_headers{};
+  std::optional<uint32_t> max_age_s{};
+};
+
+struct LifecycleRule {
+  std::string id{};
+  bool enabled = false;
+  bool has_filter = false;  // as the rule was written: <Filter>, or the older <Prefix>
+  std::optional<std::string> prefix{};
+  Tags tags{};
+  std::optional<uint64_t> larger_than{};
+  std::optional<uint64_t> smaller_than{};
+
+  std::optional<uint32_t> expire_days{};
+  std::optional<int64_t> expire_unix_s{};
+  std::optional<bool> remove_sole_markers{};
+  std::optional<uint32_t> noncurrent_days{};
+  std::optional<uint32_t> noncurrent_kept{};
+  std::optional<uint32_t> abort_upload_days{};
+};
+
+enum class EventKind : uint8_t {
+  put,
+  post,
+  copy,
+  complete_upload,
+  removed,
+  marker_created,
+  expired,
+  expired_marker_created,
+  tags_put,
+  tags_removed,
+  acl_put,
+};
+
+struct NotificationRule {
+  std::string id{};
+  std::string element{};  // "Queue" or "Topic", as the rule was written
+  std::string arn{};
+  std::string webhook{};
+  std::vector<std::string> events{};  // "s3:ObjectCreated:*"
+  std::string prefix{};
+  std::string suffix{};
+};
+
+struct BucketConfig {
+  Versioning versioning = Versioning::off;  // Invariant: never off again; enabled while there is object lock
+  bool object_lock = false;                 // Invariant: never false again
+  DefaultRetention default_retention{};
+  Quota quota{};  // the administrator's
+  EncryptionChoice encryption{};
+
+  std::optional<access::Acl> acl{};  // none: private
+  std::string policy{};
+  access::Ownership ownership = access::Ownership::unset;
+  std::optional<access::PublicAccessBlock> public_access_block{};
+
+  std::vector<CorsRule> cors{};
+  std::vector<LifecycleRule> lifecycle{};
+  std::vector<NotificationRule> notifications{};
+  Tags tags{};
+  // Swift's headers of the container, in lower case: metadata, ACLs, quotas, the location of versions.
+  std::map<std::string, std::string> container_headers{};
+};
+
+}  // namespace cairn::object

@@ -1,0 +1,116 @@
+// The part of Buckets that reads and changes a bucket's configuration and owner.
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "object/buckets.h"
+#include "object/config/config_record.h"
+#include "object/keys.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr size_t kMaxCachedBuckets = 10'000;
+
+}  // namespace
+
+Task<Result<std::optional<Buckets::Ref>>> Buckets::load(std::string name, Id128 id, Time name_until,
+                                                        CallContext context) {
+  Ref ref{id, core_.client.group_of_key(id)};
+  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    const Time state_until = core_.loop.now() + kCacheLease;
+    CO_TRY(auto bytes, co_await core_.client.kv_get(ref.group, keys::bucket_state(id), core_.call(context)));
+    if (!bytes) co_return std::optional<Ref>();
+    if (const auto cached = cache_.find(name); cached != cache_.end() && cached->second.ref.state->bytes == *bytes) {
+      ref.state = cached->second.ref.state;
+    } else {
+      CO_TRY(BucketRecord record, BucketRecord::decode(*bytes));
+      ConfigRecord stored;
+      if (record.revision > 0) {
+        CO_TRY(const auto config, co_await core_.client.kv_get(ref.group, keys::config(id), core_.call(context)));
+        if (config) {
+          CO_TRY(stored, ConfigRecord::decode(*config));
+        }
+      }
+      if (stored.revision != record.revision) continue;  // changed or removed between the two reads
+      CO_TRY(Bucket bucket, make_bucket(id, record.info, std::move(stored.config)));
+      ref.state =
+          std::make_shared<State>(std::move(record), *std::move(bytes), std::make_shared<Bucket>(std::move(bucket)));
+    }
+    // Rarely full; forgetting everything then costs a few reads per bucket in use.
+    if (cache_.size() >= kMaxCachedBuckets) cache_.clear();
+    cache_.insert_or_assign(std::move(name), Cached{.ref = ref, .until = name_until, .state_until = state_until});
+    co_return std::optional(std::move(ref));
+  }
+  co_return Error(Errc::busy, "the bucket's configuration changes too often to be read");
+}
+
+Task<Result<void>> Buckets::guard_container_name(Commit& commit, const BucketInfo& info, CallContext context) {
+  const std::string container(container_name(info.name));
+  const std::string other = container == info.name ? qualified_name(info.user, container) : container;
+  CO_TRY(auto found, co_await find_whole(other, context));
+  if (found && found->record.info.user == info.user && container_name(other) == container) {
+    co_return Error(Errc::already_exists, "bucket");
+  }
+  commit.require_unchanged(Guard::record, keys::bucket_entry(other),
+                           found ? std::optional(found->bytes) : std::nullopt);
+  co_return Result<void>{};
+}
+
+// The directory has the user too, for listings. It follows the bucket's group, where the change is decided; after a
+// crash in between, the next update of the bucket completes it.
+Task<Result<void>> Buckets::publish_user(Ref ref, CallContext context) {
+  const BucketInfo& info = ref.state->record.info;
+  CO_TRY(auto entry, co_await find(info.name, context));
+  if (!entry || entry->record.id != ref.id || entry->record.info.user == info.user) co_return Result<void>{};
+  Commit commit;
+  commit.require_unchanged(Guard::record, keys::bucket_entry(info.name), std::move(entry->bytes));
+  commit.put(keys::bucket_entry(info.name), BucketRecord{.id = ref.id, .info = info}.encode());
+  CO_TRY(const auto blocked,
+         co_await commit.run_repeatable(core_, core_.client.system_group(), mem::Purpose::internal, context.deadline));
+  if (blocked) co_return Error(Errc::busy, "the bucket's owner is being changed by another request; try again");
+  co_return Result<void>{};
+}
+
+Task<Result<BucketPtr>> Buckets::update(std::string name, ObjectStore::BucketEdit edit, CallContext context) {
+  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    Ref ref;
+    CO_TRY(co_await refresh(name, ref, context));
+    BucketRecord record = ref.state->record;
+    ConfigRecord stored{.revision = ++record.revision, .config = ref.config()};
+    CO_TRY(edit(record.info, stored.config));
+    CO_TRY(check_config_change(ref.config(), stored.config));
+    if (stored.config.versioning != Versioning::off && !record.counted) co_return Error(Errc::unavailable, "uncounted");
+    if (record.info.user != ref.state->record.info.user) {
+      Commit unused;
+      if (name.contains(':') ||
+          (co_await guard_container_name(unused, record.info, context)).code() == Errc::already_exists) {
+        co_return Error(
+            Errc::condition_failed,
+            fmt::format("the name of bucket '{}' is tied to its owner, or '{}' has a container of that name", name,
+                        record.info.user));
+      }
+    }
+    CO_TRY(Bucket bucket, make_bucket(ref.id, record.info, stored.config));
+    CO_TRY(std::string config_bytes, stored.encode());
+    const auto state = std::make_shared<State>(record, record.encode(), std::make_shared<Bucket>(std::move(bucket)));
+    Commit commit;
+    commit.require_unchanged(Guard::bucket, keys::bucket_state(ref.id), ref.state->bytes);
+    commit.put(keys::config(ref.id), std::move(config_bytes));
+    commit.put(keys::bucket_state(ref.id), state->bytes);
+    // As a delete: the owner of a full store must be able to add a lifecycle rule, or to revoke access.
+    CO_TRY(const auto blocked,
+           co_await commit.run_repeatable(core_, ref.group, mem::Purpose::internal, context.deadline));
+    if (blocked) {
+      CO_TRY(co_await core_.pause(attempt, context.cancel));
+      continue;
+    }
+    ref.state = state;
+    CO_TRY(co_await publish_user(ref, context));
+    co_await core_.settle();
+    co_return state->bucket;
+  }
+  co_return Error(Errc::busy, "too many concurrent changes to the bucket; try again later");
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,98 @@
+#include "object/encryption/cipher.h"
+
+#include <openssl/err.h>
+#include <openssl/evp.h>
+
+#include <span>
+
+#include "reactor/deadline.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr size_t kAesBlock = 16;
+constexpr size_t kWrapOverhead = 8;
+// Whoever waits here holds buffers that others may be waiting for.
+constexpr Duration kCipherMemoryTimeout = seconds(10);
+
+const unsigned char* as_openssl(const void* bytes) { return static_cast<const unsigned char*>(bytes); }
+
+// Empty: the integrity check of an unwrap has failed.
+std::string run_key_wrap(std::string_view with, std::string_view in, bool wrap) {
+  ASSERT(with.size() == kKeyBytes);
+  const std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_free)> context(EVP_CIPHER_CTX_new(),
+                                                                                &EVP_CIPHER_CTX_free);
+  ASSERT(context != nullptr);
+  ASSERT(EVP_CipherInit_ex(context.get(), EVP_aes_256_wrap(), nullptr, as_openssl(&with.front()), nullptr,
+                           wrap ? 1 : 0) == 1);
+  std::string out(in.size() + kWrapOverhead, '\0');
+  int size = 0;
+  const int done = EVP_CipherUpdate(context.get(), reinterpret_cast<unsigned char*>(out.data()), &size,
+                                    as_openssl(&in.front()), static_cast<int>(in.size()));
+  ERR_clear_error();
+  out.resize(done == 1 && size > 0 ? static_cast<size_t>(size) : 0);
+  return out;
+}
+
+}  // namespace
+
+std::string random_key(Rng& rng) {
+  std::string key(kKeyBytes, '\0');
+  rng.fill(std::as_writable_bytes(std::span(key)));
+  return key;
+}
+
+std::string wrap_key(std::string_view with, std::string_view key) {
+  std::string wrapped = run_key_wrap(with, key, true);
+  ASSERT(wrapped.size() == kKeyBytes + kWrapOverhead);
+  return wrapped;
+}
+
+Result<std::string> unwrap_key(std::string_view with, std::string_view wrapped) {
+  const bool fits = with.size() == kKeyBytes && wrapped.size() == kKeyBytes + kWrapOverhead;
+  std::string key = fits ? run_key_wrap(with, wrapped, false) : std::string();
+  if (key.size() != kKeyBytes) return Error(Errc::permission_denied, "customer key");
+  return key;
+}
+
+void Cipher::Free::operator()(evp_cipher_ctx_st* context) const { EVP_CIPHER_CTX_free(context); }
+
+Cipher::Cipher(std::string_view key) : context_(EVP_CIPHER_CTX_new()) {
+  ASSERT(context_ != nullptr && key.size() == kKeyBytes);
+  ASSERT(EVP_EncryptInit_ex(context_.get(), EVP_aes_256_ctr(), nullptr, as_openssl(&key.front()), nullptr) == 1);
+}
+
+void Cipher::seek(DataId data, uint64_t offset) {
+  ASSERT(offset / kAesBlock <= UINT32_MAX);
+  const engine::ChunkId counter = data.chunk(static_cast<uint32_t>(offset / kAesBlock));
+  ASSERT(EVP_EncryptInit_ex(context_.get(), nullptr, nullptr, nullptr, counter.bytes.data()) == 1);
+  std::array<std::byte, kAesBlock> skipped{};
+  update(skipped.data(), skipped.data(), offset % kAesBlock);
+}
+
+void Cipher::update(const std::byte* from, std::byte* to, size_t size) {
+  int done = 0;
+  ASSERT(EVP_EncryptUpdate(context_.get(), reinterpret_cast<unsigned char*>(to), &done, as_openssl(from),
+                           static_cast<int>(size)) == 1);
+  ASSERT(static_cast<size_t>(done) == size);
+}
+
+Task<Result<mem::BufChain>> Cipher::apply(mem::Pool& pool, DataId data, uint64_t offset, mem::BufChain bytes,
+                                          CancelToken cancel) {
+  mem::BufChain out;
+  seek(data, offset);
+  for (const mem::Buf& from : bytes.slices()) {
+    Result<mem::Buf> to = from.unique() && pool.owns(from) ? Result<mem::Buf>(from) : pool.try_alloc(from.size());
+    if (!to) {
+      Deadline timeout(pool.loop(), pool.loop().now() + kCipherMemoryTimeout, cancel);
+      to = co_await pool.alloc(from.size(), mem::Purpose::client, timeout.token());
+    }
+    if (to.code() == Errc::timed_out) co_return Error(Errc::busy, "not enough buffer memory for encryption: try again");
+    if (!to) co_return to.error();
+    update(from.data(), to->writable(), from.size());
+    out.append(*std::move(to));
+  }
+  co_return out;
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,50 @@
+// DecryptingReader: the plain bytes of an encrypted object.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "object/encryption/cipher.h"
+#include "object/layout.h"
+#include "object/object_store.h"
+
+namespace cairn::object {
+
+class DecryptingReader final : public Reader {
+ public:
+  // `inner` gives the stored bytes from `position` on, and no piece of it spans two parts. `key`: the object's, or
+  // empty until unlock().
+  DecryptingReader(std::unique_ptr<Reader> inner, Layout layout, uint64_t position, std::string_view key,
+                   mem::Pool& pool, CancelToken cancel)
+      : inner_(std::move(inner)), layout_(std::move(layout)), position_(position), pool_(pool), cancel_(cancel) {
+    if (!key.empty()) cipher_.emplace(key);
+  }
+
+  const ObjectInfo& info() const override { return inner_->info(); }
+  Result<void> unlock(std::string_view customer_key) override {
+    TRY(const std::string key, unwrap_key(customer_key, info().encryption.wrapped_key));
+    cipher_.emplace(key);
+    return {};
+  }
+  Task<Result<mem::BufChain>> next() override {
+    if (!cipher_) co_return Error(Errc::permission_denied, "customer key");
+    CO_TRY(mem::BufChain stored, co_await inner_->next());
+    if (stored.empty()) co_return stored;
+    const Piece piece = layout_.at(position_, position_ + stored.size());
+    ASSERT(piece.length == stored.size());
+    position_ += stored.size();
+    const uint64_t offset = uint64_t{DataId::chunk_number(piece.chunk)} * engine::kChunkBytes + piece.offset;
+    co_return co_await cipher_->apply(pool_, DataId::of_chunk(piece.chunk), offset, std::move(stored), cancel_);
+  }
+
+ private:
+  std::unique_ptr<Reader> inner_;
+  Layout layout_;
+  uint64_t position_;
+  mem::Pool& pool_;
+  CancelToken cancel_;
+  std::optional<Cipher> cipher_;
+};
+
+}  // namespace cairn::object

@@ -1,0 +1,37 @@
+#include "object/encryption/object_keys.h"
+
+#include <utility>
+
+#include "object/encryption/cipher.h"
+
+namespace cairn::object {
+
+Task<Result<ObjectKey>> make_object_key(Core& core, Directory& directory, EncryptionChoice choice,
+                                        CallContext context) {
+  if (choice.mode == EncryptionMode::none) co_return ObjectKey{};
+  ObjectKey out{.stored = {.mode = choice.mode}, .key = random_key(core.loop.rng())};
+  if (choice.mode == EncryptionMode::customer) {
+    out.stored.wrapped_key = wrap_key(choice.key, out.key);
+    co_return out;
+  }
+  if (choice.mode == EncryptionMode::named_key) out.stored.key_name = choice.key;
+  Result<Secret> master = co_await directory.find_secret(SecretKind::encryption_key, out.stored.key_name, context);
+  if (master.code() == Errc::not_found && choice.mode == EncryptionMode::managed) {
+    const Result<void> added =
+        co_await directory.add_secret(SecretKind::encryption_key, {.secret = random_key(core.loop.rng())}, context);
+    if (!added && added.code() != Errc::already_exists) co_return added.error();
+    master = co_await directory.find_secret(SecretKind::encryption_key, "", context);
+  }
+  if (!master) co_return master.error();
+  out.stored.wrapped_key = wrap_key(master->secret, out.key);
+  co_return out;
+}
+
+Task<Result<std::string>> recover_object_key(Directory& directory, Encryption stored, CallContext context) {
+  CO_TRY(const Secret master, co_await directory.find_secret(SecretKind::encryption_key, stored.key_name, context));
+  Result<std::string> key = unwrap_key(master.secret, stored.wrapped_key);
+  if (!key) co_return Error(Errc::not_found, "encryption key");
+  co_return key;
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,70 @@
+// What an object's record says about it, besides its size, ETag and time. The values of the enumerations are stored.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "access/acl.h"
+#include "object/config/bucket_config.h"
+
+namespace cairn::object {
+
+// Grows with each version of a key. The version that is written without versioning, "null" in S3, is 0.
+using VersionId = uint64_t;
+inline constexpr VersionId kNullVersion = 0;
+// "null", or seconds and nanoseconds such as "1795939200.000000001": Swift's clients expect a timestamp.
+std::string format_version(VersionId version);
+std::optional<VersionId> parse_version(std::string_view text);
+
+struct Retention {
+  LockMode mode = LockMode::none;
+  int64_t until_unix_ns = 0;
+
+  bool operator==(const Retention&) const = default;
+  bool in_force(int64_t now_unix_ns) const { return mode != LockMode::none && now_unix_ns < until_unix_ns; }
+};
+
+// An object that stands for others, as Swift has them. gateway/objects follows it.
+struct Link {
+  enum class Kind : uint8_t {
+    none,
+    dynamic_segments,  // all objects under the prefix `target`
+    static_segments,   // those that the object's bytes list
+    symlink,
+  };
+  Kind kind = Kind::none;
+  std::string target{};   // "container/name"
+  std::string account{};  // of a symlink's target; empty: its own
+  // What it stands for, if that is fixed: of static segments, and of a symlink that names its target's ETag.
+  std::string etag{};
+  uint64_t size = 0;
+  std::string segments_etag{};  // of such a symlink to static segments
+};
+
+// What travels with an object besides its bytes.
+struct Attributes {
+  std::string content_type{};
+  // Other headers returned as they came: cache-control, content-disposition, content-encoding, content-language,
+  // expires, in lower case.
+  std::map<std::string, std::string> headers{};
+  std::map<std::string, std::string> user_metadata{};  // without "x-amz-meta-", names in lower case
+
+  std::string owner{};               // empty: whoever owns the bucket
+  std::optional<access::Acl> acl{};  // none: private
+  Tags tags{};
+  Retention retention{};
+  std::optional<bool> legal_hold{};
+  int64_t delete_at_unix_s = 0;  // from then on it is no longer the current version; 0: never
+  Link link{};
+};
+
+struct Encryption {
+  EncryptionMode mode = EncryptionMode::none;
+  std::string key_name{};
+  std::string wrapped_key{};  // the object's own key, encrypted with the managed, named or customer's key
+};
+
+}  // namespace cairn::object

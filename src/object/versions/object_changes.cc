@@ -1,0 +1,106 @@
+// The part of Objects that removes a version or changes its attributes.
+#include <utility>
+
+#include "object/background/events.h"
+#include "object/keys.h"
+#include "object/objects.h"
+#include "object/versions/object_lock.h"
+
+namespace cairn::object {
+
+Task<Result<bool>> Objects::run_or_clear_way(Buckets::Ref& ref, std::string_view key, Change change, uint32_t attempt,
+                                             RetryBudget& budget, CallContext context) {
+  Outcome outcome = co_await run(ref, key, std::move(change), budget, context);
+  if (outcome.error) co_return *std::move(outcome.error);
+  if (!outcome.blocked) co_return true;
+  // After a fenced session the next attempt opens a new one.
+  if (outcome.blocked == Guard::record || outcome.blocked == Guard::session) {
+    CO_TRY(co_await core_.pause(attempt, context.cancel));
+  } else {
+    CO_TRY(co_await clear_way(*outcome.blocked, ref.state->record.info.name, ref, context));
+  }
+  co_return false;
+}
+
+// Leaves the change empty if there is nothing to do.
+Result<Removed> Objects::plan_removal(Change& change, const Buckets::Ref& ref, const KeyState& state,
+                                      const ObjectName& name, const WriteConditions& conditions,
+                                      const Origin* origin) const {
+  TRY(check(conditions, state, name));
+  const ObjectRecord* const target = state.target();
+  const bool versioned = ref.config().versioning != Versioning::off;
+  Removed removed{.version = name.version,
+                  .existed = name.version ? target != nullptr : visible(state, name).has_value()};
+  EventKind event = conditions.by_lifecycle ? EventKind::expired : EventKind::removed;
+  if (versioned && !name.version) {
+    if (conditions.only_if_stored && !state.current()) return removed;
+    ObjectRecord marker{.modified_unix_ns = core_.wall.unix_ns(), .delete_marker = true};
+    change.usage = state.add(change.commit, marker);
+    removed.version = marker.version();
+    removed.delete_marker = true;
+    event = conditions.by_lifecycle ? EventKind::expired_marker_created : EventKind::marker_created;
+  } else {
+    if (target == nullptr) return removed;
+    TRY(check_may_remove(target->attributes, conditions.bypass_governance, core_.wall.unix_ns()));
+    change.usage = state.erase_target(change.commit);
+    // Repeating it after a lost answer is harmless: the condition names the very record.
+    change.repeatable = !versioned;
+    removed.delete_marker = target->delete_marker;
+  }
+  change.commit.set_frees_space();
+  add_events(change.commit, core_, *ref.state->bucket,
+             {.kind = event, .key = name.key, .version = removed.version.value_or(kNullVersion)}, origin);
+  return removed;
+}
+
+Task<Result<Removed>> Objects::remove(std::string bucket, ObjectName name, WriteConditions conditions,
+                                      CallContext context) {
+  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
+  if (name.key.size() > keys::kMaxObjectKey) co_return Removed{};
+  RetryBudget budget(core_.loop, context.deadline);
+  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    context.deadline = budget.deadline();
+    CO_TRY(const KeyState state, co_await read(ref, name, context));
+    if (state.target() == nullptr) {
+      const auto known = ref.state;
+      CO_TRY(co_await buckets_.refresh(bucket, ref, context));
+      if (ref.state->bytes != known->bytes) continue;
+    }
+    Change change;
+    CO_TRY(const Removed removed, plan_removal(change, ref, state, name, conditions, context.origin));
+    if (change.commit.empty()) co_return removed;
+    CO_TRY(const bool done, co_await run_or_clear_way(ref, name.key, std::move(change), attempt, budget, context));
+    if (done) co_return removed;
+  }
+  co_return Error(Errc::busy, "too many concurrent changes to the object; try again later");
+}
+
+Task<Result<ObjectInfo>> Objects::update(std::string bucket, ObjectName name, ObjectEdit edit, CallContext context) {
+  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
+  if (name.key.size() > keys::kMaxObjectKey) co_return Error(Errc::not_found, "key");
+  RetryBudget budget(core_.loop, context.deadline);
+  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    context.deadline = budget.deadline();
+    CO_TRY(const KeyState state, co_await read(ref, name, context));
+    CO_TRY(ObjectInfo info, visible(state, name));
+    CO_TRY(edit.apply(info));
+    ObjectRecord record = *state.target();
+    CO_TRY(check_retention_change(record.attributes.retention, info.attributes.retention, edit.bypass_governance,
+                                  core_.wall.unix_ns()));
+    if (!ref.config().object_lock) CO_TRY(apply_lock_settings(ref.config(), info.attributes, 0));
+    record.attributes = info.attributes;
+    record.modified_unix_ns = info.modified_unix_ns;
+    Change change;
+    change.usage = state.rewrite_target(change.commit, record);
+    // A full store must still let its users lock a version, or revoke access to it.
+    change.commit.set_frees_space();
+    if (edit.event)
+      add_events(change.commit, core_, *ref.state->bucket, {*edit.event, name.key, info.size, info.etag, info.version},
+                 context.origin);
+    CO_TRY(const bool done, co_await run_or_clear_way(ref, name.key, std::move(change), attempt, budget, context));
+    if (done) co_return info;
+  }
+  co_return Error(Errc::busy, "too many concurrent changes to the object; try again later");
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,40 @@
+#include "object/versions/object_lock.h"
+
+#include "base/time.h"
+
+namespace cairn::object {
+namespace {
+
+Error locked() { return {Errc::permission_denied, "object lock"}; }
+
+bool binds(const Retention& retention, bool bypass_governance, int64_t now_unix_ns) {
+  return retention.in_force(now_unix_ns) && (retention.mode == LockMode::compliance || !bypass_governance);
+}
+
+}  // namespace
+
+Result<void> check_may_remove(const Attributes& version, bool bypass_governance, int64_t now_unix_ns) {
+  if (version.legal_hold == true || binds(version.retention, bypass_governance, now_unix_ns)) return locked();
+  return {};
+}
+
+Result<void> check_retention_change(const Retention& before, const Retention& after, bool bypass_governance,
+                                    int64_t now_unix_ns) {
+  const bool extends = after.mode == before.mode && after.until_unix_ns >= before.until_unix_ns;
+  if (!extends && binds(before, bypass_governance, now_unix_ns)) return locked();
+  return {};
+}
+
+Result<void> apply_lock_settings(const BucketConfig& config, Attributes& version, int64_t now_unix_ns) {
+  if (!config.object_lock && (version.retention.mode != LockMode::none || version.legal_hold)) {
+    return Error(Errc::invalid_argument, "The bucket has no object lock configuration.");
+  }
+  const DefaultRetention& rule = config.default_retention;
+  if (version.retention.mode != LockMode::none || rule.mode == LockMode::none) return {};
+  // With every leap day that the years may have: a version must not be kept for less than was asked for.
+  const int64_t days = int64_t{rule.days} + int64_t{rule.years} * 365 + (rule.years + 3) / 4;
+  version.retention = {.mode = rule.mode, .until_unix_ns = seconds(now_unix_ns / 1'000'000'000 + 1 + days * 86'400).ns};
+  return {};
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,21 @@
+// Object lock: which changes a retention or a legal hold forbids. Checked in the commit that would make the change, so
+// it holds for every protocol, for lifecycle rules and for expiry.
+#pragma once
+
+#include <cstdint>
+
+#include "base/status.h"
+#include "object/object_attributes.h"
+
+namespace cairn::object {
+
+// Errors of both: permission_denied "object lock".
+Result<void> check_may_remove(const Attributes& version, bool bypass_governance, int64_t now_unix_ns);
+Result<void> check_retention_change(const Retention& before, const Retention& after, bool bypass_governance,
+                                    int64_t now_unix_ns);
+
+// Gives a new version the bucket's default retention, unless it has its own. Errors: invalid_argument, for a lock in a
+// bucket without object lock.
+Result<void> apply_lock_settings(const BucketConfig& config, Attributes& version, int64_t now_unix_ns);
+
+}  // namespace cairn::object
