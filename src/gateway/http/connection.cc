@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "gateway/http/body.h"
 #include "gateway/http/date.h"
+#include "gateway/http/tls/tls_stream.h"
 #include "gateway/http/writer.h"
 
 namespace cairn::http {
@@ -31,10 +32,14 @@ Connection::Connection(Server& server, std::unique_ptr<Stream> stream)
 Task<void> Connection::run() {
   metrics_.connections.add(1);
   Outcome outcome{.keep = true};
+  if (server_.certificate_) outcome = co_await choose_transport();
   while (outcome.keep) {
     outcome = co_await serve_one();
     count_bytes();
   }
+  // Not after an aborted response: the missing alert tells the client that it is incomplete.
+  if (outcome.linger || outcome.reason == CloseReason::idle || outcome.reason == CloseReason::stopped)
+    co_await end_tls();
   if (outcome.linger) co_await linger();
   count_bytes();
   wire_.stream().close();
@@ -44,10 +49,38 @@ Task<void> Connection::run() {
 }
 
 Task<void> Connection::refuse(int status, std::string_view reason) {
-  (void)co_await answer_bad_head(status, reason, CloseReason::too_many);
+  Outcome outcome{.keep = true};
+  if (server_.certificate_) outcome = co_await choose_transport();
+  if (outcome.keep) (void)co_await answer_bad_head(status, reason, CloseReason::too_many);
+  co_await end_tls();
   co_await linger();
   wire_.stream().close();
   metrics_.closed(CloseReason::too_many);
+}
+
+Task<Connection::Outcome> Connection::choose_transport() {
+  constexpr std::byte kHandshakeRecord{22};
+  const CancelCallback on_stop(server_.idle_, &cancel_reads, &wire_);
+  wire_.set_read_limit(server_.context_.loop.now() + options_.head_time);
+  std::array<std::byte, 1> first{};
+  Result<size_t> seen = co_await wire_.peek_head(first);
+  if (seen.value_or(0) > 0 && first[0] == kHandshakeRecord) {
+    auto tls = std::make_unique<TlsStream>(std::move(wire_.stream_to_wrap()), *server_.certificate_);
+    tls_ = tls.get();
+    wire_.stream_to_wrap() = std::move(tls);
+    seen = co_await wire_.peek_head(first);
+  }
+  if (!seen) co_return Outcome{.reason = reason_of_failure(seen.code(), CloseReason::idle)};
+  if (*seen == 0) co_return Outcome{.reason = CloseReason::client_closed};
+  if (tls_ != nullptr || server_.allow_plain_) co_return Outcome{.keep = true};
+  co_return co_await answer_bad_head(400, "this port requires TLS: use https://", CloseReason::bad_request);
+}
+
+Task<void> Connection::end_tls() {
+  if (tls_ == nullptr) co_return;
+  Guard guard(server_.context_.loop, server_.scope_.token());
+  guard.set_limit(server_.context_.loop.now() + options_.linger_time);
+  co_await tls_->say_end(guard.token());
 }
 
 void Connection::count_bytes() {
@@ -147,8 +180,12 @@ Task<Connection::Outcome> Connection::serve_one() {
                  .stopping = server_.stopping()});
   Body body(head_, wire_, writer);
   writer.set_body(&body);
-  Request request(
-      {.head = &head_, .peer = peer_, .body = &body, .pool = &server_.context_.pool, .cancel = server_.scope_.token()});
+  Request request({.head = &head_,
+                   .peer = peer_,
+                   .body = &body,
+                   .pool = &server_.context_.pool,
+                   .cancel = server_.scope_.token(),
+                   .tls = tls_ != nullptr});
   metrics_.in_flight.add(1);
   co_await server_.handler_.handle(request, writer);
   metrics_.in_flight.add(-1);

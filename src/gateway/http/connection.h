@@ -36,6 +36,9 @@ class Connection {
     bool linger = false;  // the client may still be sending: let it take our last words
   };
 
+  // On a server with a certificate: puts TLS under the wire if the client begins with it. keep: requests may follow.
+  Task<Outcome> choose_transport();
+  Task<void> end_tls();
   Task<Outcome> serve_one();
   // Brings a whole head into head_bytes_; keep: it is there.
   Task<Outcome> read_head();
@@ -48,6 +51,7 @@ class Connection {
   const Options& options_;
   ServerMetrics& metrics_;
   Wire wire_;
+  class TlsStream* tls_ = nullptr;  // the wire's stream, if it is one
   std::string peer_;
   std::string head_bytes_;  // room for a head; head_size_ of them are one
   size_t head_size_ = 0;

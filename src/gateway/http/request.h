@@ -56,6 +56,7 @@ class Request {
     ByteSource* body;
     mem::Pool* pool;
     CancelToken cancel;
+    bool tls = false;
   };
   explicit Request(const Parts& parts) : parts_(parts) {}
   Request(const Request&) = delete;
@@ -68,6 +69,9 @@ class Request {
   std::string_view query() const { return head().query(); }  // undecoded
   std::string_view host() const { return head().host; }
   std::string_view peer() const { return parts_.peer; }
+  bool is_tls() const { return parts_.tls; }
+  // "https://host", for links back to this server.
+  std::string origin() const { return std::string(is_tls() ? "https://" : "http://").append(host()); }
 
   // Nothing for a chunked body.
   std::optional<uint64_t> content_length() const {

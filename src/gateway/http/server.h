@@ -66,6 +66,7 @@ enum class CloseReason : uint8_t {
 };
 std::string_view close_reason_name(CloseReason reason) noexcept;
 
+class Certificate;
 class ServerMetrics;
 class DateCache;
 
@@ -90,6 +91,13 @@ class Server {
   // Takes a connection that came from elsewhere.
   void serve(std::unique_ptr<Stream> stream);
 
+  // New connections may use TLS with this certificate; those that are open go on as they are. `allow_plain`: a
+  // connection may also be plain HTTP, which its first byte tells.
+  void use_tls(std::shared_ptr<const Certificate> certificate, bool allow_plain) {
+    certificate_ = std::move(certificate);
+    allow_plain_ = allow_plain;
+  }
+
   // Idle connections close at once, the others after their current response; what is left after `grace` is cut.
   Task<void> stop(Duration grace);
 
@@ -107,6 +115,8 @@ class Server {
   Handler& handler_;
   std::unique_ptr<ServerMetrics> metrics_;
   std::unique_ptr<DateCache> date_;
+  std::shared_ptr<const Certificate> certificate_;
+  bool allow_plain_ = true;
   size_t connections_ = 0;
   bool stopping_ = false;
   CancelSource idle_;  // cancelled at stop(): accepting, and waits between requests

@@ -49,6 +49,7 @@ class Wire final : public ByteSource {
   Task<Result<void>> send(std::string_view text, const mem::BufChain& chain, std::string_view tail = {});
 
   Stream& stream() { return *stream_; }
+  std::unique_ptr<Stream>& stream_to_wrap() { return stream_; }
   uint64_t received() const { return received_; }
   uint64_t sent() const { return sent_; }
 
