@@ -6,7 +6,6 @@
 #include "gateway/http/date.h"
 #include "gateway/s3/get_operations.h"
 #include "gateway/s3/list_parameters.h"
-#include "gateway/s3/names.h"
 #include "gateway/s3/selection.h"
 #include "gateway/s3/xml_writer.h"
 
@@ -99,15 +98,15 @@ void write_parts(XmlWriter& xml, const object::ObjectInfo& info, const PartsPage
 }  // namespace
 
 Answer get_attributes(Call& call) {
-  CO_TRY(check_key(call.key));
-  CO_TRY(check_version_id(parameter(call.query, "versionId")));
   CO_TRY(const auto wanted, wanted_attributes(call.headers()));
   CO_TRY(const auto page, page_of(call.headers()));
-  const auto info = co_await call.store().head(call.bucket, call.key, call.context());
-  if (!info) co_return to_s3_error(info.error());
+  objects::Entity entity;
+  CO_TRY(co_await head_for_reading(call, entity));
+  const object::ObjectInfo* const info = &entity.info;
+  set_version_header(call, info->version);
   const auto wants = [&](std::string_view name) { return std::ranges::find(wanted, name) != wanted.end(); };
   XmlWriter xml("GetObjectAttributesResponse");
-  if (wants("ETag")) xml.element("ETag", info->etag);  // without quotes, unlike everywhere else
+  if (wants("ETag")) xml.element("ETag", etag_of(*info));  // without quotes, unlike everywhere else
   if (wants("Checksum") && info->checksum) {
     xml.open("Checksum");
     write_checksum_attribute(xml, *info->checksum);

@@ -4,7 +4,11 @@
 #include <array>
 
 #include <fmt/format.h>
+#include "base/hex.h"
 #include "gateway/http/headers.h"
+#include "gateway/s3/auth/credentials.h"
+#include "gateway/s3/auth/sigv2.h"
+#include "gateway/s3/list_parameters.h"
 
 namespace cairn::s3 {
 namespace {
@@ -25,7 +29,7 @@ bool is_payload_hash(std::string_view text) {
 
 }  // namespace
 
-Answer Authenticator::authenticate(Call& call) {
+Answer Authenticator::authenticate(Call& call, const std::string* sts_body) {
   std::vector<std::string> names;  // what the views below point to
   names.reserve(call.request.headers().size());
   AuthRequest request{call.request.head().method_text, call.request.path(), call.request.query(), {}};
@@ -35,16 +39,29 @@ Answer Authenticator::authenticate(Call& call) {
     request.headers.emplace_back(names.back(), names.back() == "host" ? call.request.host() : field.value);
   }
   CO_TRY(auto authorization, parse_authorization(request));
-  if (!authorization) co_return S3Error(Code::AccessDenied, "Anonymous access is not allowed: sign the request.");
-
-  auto known = co_await call.store().get_access_key(authorization->access_key, call.context());
-  if (!known) {
-    if (known.code() == Errc::not_found) co_return Code::InvalidAccessKeyId;
-    co_return to_s3_error(known.error());
+  if (!authorization) {
+    call.authorization.payload_hash = request.header("x-amz-content-sha256").value_or("UNSIGNED-PAYLOAD");
+    co_return S3Result<void>();
   }
-  CO_TRY(check_time(*authorization, call.environment.wall_clock.unix_ns() / 1'000'000'000));
-  const Sha256& key = key_for(known->secret_key, *authorization);
-  CO_TRY(verify(key, *authorization, request, call.environment.settings.public_hosts));
+  if ((authorization->service == "sts") != (sts_body != nullptr)) {
+    co_return S3Error(Code::AuthorizationHeaderMalformed,
+                      "Sign AssumeRole for the service sts, and all other requests for s3.");
+  }
+  if (sts_body != nullptr) authorization->payload_hash = to_hex(sha256(*sts_body));
+
+  std::string_view token =
+      request.header("x-amz-security-token").value_or(parameter(call.query, "X-Amz-Security-Token"));
+  if (token.empty()) token = parameter(call.query, "x-amz-security-token");
+  CO_TRY(Credentials credentials, co_await find_credentials(call, authorization->access_key, token));
+  CO_TRY(check_time(*authorization, call.now_unix_ns() / 1'000'000'000));
+  if (authorization->version_2) {
+    const bool by_host = bucket_of_host(call.request.host(), call.environment.settings.domains).has_value();
+    CO_TRY(verify_version_2(credentials.secret, *authorization, request, by_host ? std::string_view(call.bucket) : ""));
+  } else {
+    call.signing_key = key_for(credentials.secret, *authorization);
+    CO_TRY(verify(call.signing_key, *authorization, request, call.environment.settings.public_hosts));
+  }
+  CO_TRY(co_await sign_in(call, std::move(credentials)));
   if (!is_payload_hash(authorization->payload_hash)) {
     co_return S3Error(
         Code::InvalidArgument,
@@ -52,13 +69,13 @@ Answer Authenticator::authenticate(Call& call) {
         "STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER or a valid sha256 "
         "value.");
   }
-  call.signing_key = key;
   call.authorization = *std::move(authorization);
   co_return S3Result<void>();
 }
 
 const Sha256& Authenticator::key_for(const std::string& secret, const Authorization& authorization) {
-  std::string name = fmt::format("{}/{}/{}", secret, authorization.date, authorization.region);
+  std::string name =
+      fmt::format("{}/{}/{}/{}", secret, authorization.date, authorization.region, authorization.service);
   const auto found = keys_.find(name);
   if (found != keys_.end()) return found->second;
   if (keys_.size() == kMaxKeys) keys_.clear();

@@ -1,4 +1,4 @@
-// Authenticator: proves that a call is signed with the secret of a known access key. Nobody is served without.
+// Authenticator: proves that a call is signed with the secret of a known access key, or finds it anonymous.
 #pragma once
 
 #include <string>
@@ -11,9 +11,10 @@ namespace cairn::s3 {
 // One per reactor.
 class Authenticator {
  public:
-  // Sets authorization and signing_key of the call. Errors: AccessDenied (anonymous), InvalidAccessKeyId, what sigv4.h
-  // lists. The body isn't touched: its hash or its chunks' signatures are held against what was signed when it is read.
-  Answer authenticate(Call& call);
+  // Sets authorization, signing_key and the principal of the call. Errors: what sigv4.h and auth/credentials.h list.
+  // The body isn't touched: its hash or its chunks' signatures are held against what was signed when it is read.
+  // `sts_body`: of a request to STS, which signs the body without naming its hash.
+  Answer authenticate(Call& call, const std::string* sts_body = nullptr);
 
  private:
   // Keys for a day and region cost four HMACs; by "secret/date/region".

@@ -1,8 +1,11 @@
 #include "gateway/s3/bucket_operations.h"
 
 #include "base/log.h"
+#include "gateway/s3/config/acl_request.h"
+#include "gateway/s3/config/documents.h"
 #include "gateway/s3/list_parameters.h"
 #include "gateway/s3/names.h"
+#include "gateway/s3/owners.h"
 #include "gateway/s3/payload.h"
 #include "gateway/s3/put_operations.h"
 #include "gateway/s3/xml_request.h"
@@ -13,16 +16,53 @@ namespace {
 
 constexpr size_t kMaxConfigurationBody = 64 * 1024;
 
+S3Result<void> authorize_in_account(const Call& call, access::Action action) {
+  if (call.requester.may_in_account(action, call.user(), call.bucket)) return {};
+  return S3Error(Code::AccessDenied, call.user().empty() ? "Anonymous access is not allowed: sign the request." : "");
+}
+
+// Own buckets, and those that the user's policy lets it list. The administrator sees all.
+bool is_listed(const Call& call, const object::BucketInfo& bucket) {
+  return bucket.user == call.user() ||
+         call.requester.may_in_account(access::Action::list_bucket, bucket.user, bucket.name);
+}
+
+Task<S3Result<object::BucketConfig>> config_of_new_bucket(Call& call) {
+  object::BucketConfig config;
+  if (http::equals_ignoring_case(call.headers().value("x-amz-bucket-object-lock-enabled"), "true")) {
+    CO_TRY(authorize_in_account(call, access::Action::put_bucket_object_lock_configuration));
+    config.object_lock = true;
+    config.versioning = object::Versioning::enabled;
+  }
+  if (const auto ownership = call.headers().get("x-amz-object-ownership")) {
+    CO_TRY(config.ownership, ownership_by_name(*ownership));
+  }
+  CO_TRY(config.acl, co_await acl_of_headers(call, call.user(), call.user()));
+  if (!config.acl) co_return config;
+  CO_TRY(authorize_in_account(call, access::Action::put_bucket_acl));
+  if (config.ownership == access::Ownership::bucket_owner_enforced) co_return Code::InvalidBucketAclWithObjectOwnership;
+  co_return config;
+}
+
+Task<DisplayNames> names_of_owners(Call& call, const object::ListResult& result) {
+  std::set<std::string> users{call.bucket_state->info.user};
+  for (const object::ObjectInfo& info : result.objects) users.insert(info.attributes.owner);
+  return display_names(call, std::move(users));
+}
+
 }  // namespace
 
 Answer list_buckets(Call& call) {
-  BucketsView view{.owner = call.owner(), .prefix = std::string(parameter(call.query, "prefix"))};
+  CO_TRY(authorize_in_account(call, access::Action::list_all_my_buckets));
+  BucketsView view{.owner = call.user(),
+                   .names = co_await display_names(call, {call.user()}),
+                   .prefix = std::string(parameter(call.query, "prefix"))};
   const std::string_view after = parameter(call.query, "continuation-token");
   CO_TRY(const size_t limit, parse_count(call.query, "max-buckets", SIZE_MAX));
   auto all = co_await call.store().list_buckets(call.context());
   if (!all) co_return to_s3_error(all.error());
   for (object::BucketInfo& bucket : *all) {
-    if (bucket.name <= after || !bucket.name.starts_with(view.prefix)) continue;
+    if (bucket.name <= after || !bucket.name.starts_with(view.prefix) || !is_listed(call, bucket)) continue;
     if (view.buckets.size() == limit) {
       if (limit > 0) view.next_token = view.buckets.back().name;
       break;
@@ -33,22 +73,25 @@ Answer list_buckets(Call& call) {
 }
 
 Answer create_bucket(Call& call) {
+  CO_TRY(authorize_in_account(call, access::Action::create_bucket));
   CO_TRY(check_bucket_name(call.bucket));
-  CO_TRY(check_unsupported_headers(call.headers()));
+  CO_TRY(check_unsupported_headers(call.headers(), {.acl = true}));
   CO_TRY(auto body, co_await read_document(call, kMaxConfigurationBody, {.etag = false}));
   // Any region's name is taken: there is one place here, and clients insist on sending the one they are configured for.
   CO_TRY(parse_create_bucket(body));
-  if (http::equals_ignoring_case(call.headers().value("x-amz-bucket-object-lock-enabled"), "true")) {
-    co_return S3Error(Code::NotImplemented, "Object lock is not implemented by this server.");
-  }
-  auto created = co_await call.store().create_bucket(call.bucket, call.owner(), call.context());
+  CO_TRY(auto config, co_await config_of_new_bucket(call));
+  call.bucket_state.reset();
+  auto created = co_await call.store().add_bucket(
+      {.name = call.bucket, .owner = call.authorization.access_key, .user = call.user()}, std::move(config),
+      call.context());
   if (!created) {
     if (created.code() != Errc::already_exists) co_return to_s3_error(created.error());
     auto existing = co_await call.store().head_bucket(call.bucket, call.context());
-    const bool own = existing.has_value() && existing->owner == call.owner();
+    const bool own = !existing || existing->user == call.user();
     co_return own ? Code::BucketAlreadyOwnedByYou : Code::BucketAlreadyExists;
   }
-  LOG(info, "s3: access key {} at {} created bucket {}", call.owner(), call.request.peer(), call.bucket);
+  LOG(info, "s3: access key {} at {} created bucket {}", call.authorization.access_key, call.request.peer(),
+      call.bucket);
   call.response.set_header("Location", "/" + call.bucket);
   co_return co_await send_nothing(call, 200);
 }
@@ -67,14 +110,16 @@ Answer delete_bucket(Call& call) {
     if (removed.code() == Errc::condition_failed) co_return Code::BucketNotEmpty;
     co_return to_s3_error(removed.error());
   }
-  LOG(info, "s3: access key {} at {} deleted bucket {}", call.owner(), call.request.peer(), call.bucket);
+  LOG(info, "s3: access key {} at {} deleted bucket {}", call.authorization.access_key, call.request.peer(),
+      call.bucket);
   co_return co_await send_nothing(call);
 }
 
 Answer list_objects(Call& call) {
-  CO_TRY(auto view, parse_list(call.query, call.bucket, call.owner()));
+  CO_TRY(auto view, parse_list(call.query, call.bucket, call.bucket_state->info.user));
   auto result = co_await call.store().list(call.bucket, view.query, call.context());
   if (!result) co_return to_s3_error(result.error());
+  if (view.fetch_owner) view.names = co_await names_of_owners(call, *result);
   if (result->truncated) view.next_token = make_token(*result);
   co_return co_await send_xml(call, render_list(view, *result));
 }
@@ -83,16 +128,23 @@ Answer list_versions(Call& call) {
   // key-marker has the meaning of V1's marker.
   QueryParameters query = call.query;
   query.emplace_back("marker", parameter(call.query, "key-marker"));
-  CO_TRY(auto view, parse_list(query, call.bucket, call.owner()));
-  auto result = co_await call.store().list(call.bucket, view.query, call.context());
+  CO_TRY(auto view, parse_list(query, call.bucket, call.bucket_state->info.user));
+  CO_TRY(view.query.after_version, parse_version_id(parameter(call.query, "version-id-marker")));
+  if (view.query.after_version && view.marker.empty())
+    co_return S3Error(Code::InvalidArgument, "A version-id-marker needs a key-marker.");
+  auto result = co_await call.store().list_versions(call.bucket, view.query, call.context());
   if (!result) co_return to_s3_error(result.error());
+  view.names = co_await names_of_owners(call, *result);
   co_return co_await send_xml(call, render_versions(view, *result));
 }
 
 Answer list_uploads(Call& call) {
-  CO_TRY(auto view, parse_uploads(call.query, call.bucket, call.owner()));
+  CO_TRY(auto view, parse_uploads(call.query, call.bucket, call.bucket_state->info.user));
   auto uploads = co_await call.store().list_uploads(call.bucket, view.query, call.context());
   if (!uploads) co_return to_s3_error(uploads.error());
+  std::set<std::string> users{view.owner};
+  for (const object::UploadInfo& upload : uploads->uploads) users.insert(upload.owner);
+  view.names = co_await display_names(call, std::move(users));
   co_return co_await send_xml(call, render_uploads(view, *uploads));
 }
 

@@ -1,12 +1,14 @@
 #include "gateway/s3/call.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include "gateway/http/headers.h"
+#include "gateway/s3/list_parameters.h"
+#include "gateway/s3/names.h"
 
 namespace cairn::s3 {
-namespace {
 
-// "bucket" of "bucket.domain[:port]", or none when the host is no name below a domain of ours.
 std::optional<std::string_view> bucket_of_host(std::string_view host, const std::vector<std::string>& domains) {
   host = host.substr(0, host.rfind(':'));
   for (const std::string& domain : domains) {
@@ -18,8 +20,6 @@ std::optional<std::string_view> bucket_of_host(std::string_view host, const std:
   }
   return std::nullopt;
 }
-
-}  // namespace
 
 S3Result<void> address_of(Call& call) {
   auto path = uri_decode(call.request.path(), false);
@@ -43,12 +43,48 @@ S3Result<void> address_of(Call& call) {
   return {};
 }
 
-Answer check_bucket_owner(Call& call, const std::string& bucket, std::string_view header) {
+S3Result<void> check_bucket_owner(const Call& call, const object::Bucket& bucket, std::string_view header) {
   const auto expected = call.headers().get(header);
-  if (!expected) co_return S3Result<void>{};
-  const auto info = co_await call.store().head_bucket(bucket, call.context());
-  if (info && info->owner != *expected) co_return Code::AccessDenied;
-  co_return S3Result<void>{};
+  // The first release knew a bucket's owner by the access key that made it.
+  const bool by_key = bucket.info.user == access::kAdministrator && expected == bucket.info.owner;
+  if (expected && *expected != bucket.info.user && !by_key) return Code::AccessDenied;
+  return {};
+}
+
+S3Result<void> authorize(const Call& call, access::Action action, const object::ObjectInfo* object) {
+  const access::Decision decision = call.requester.decide(action, *call.bucket_state, call.key, object);
+  if (decision == access::Decision::allowed) return {};
+  const std::string who = call.user().empty() ? "An anonymous request" : "The user " + call.user();
+  return S3Error(Code::AccessDenied,
+                 fmt::format("{} may not do {} here: {}.", who, access::action_info(action).name,
+                             decision == access::Decision::denied_by_policy ? "a policy denies it"
+                                                                            : "no policy or ACL allows it"));
+}
+
+S3Result<object::ObjectName> object_name_of(const Call& call) {
+  TRY(check_key(call.key));
+  TRY(const auto version, parse_version_id(parameter(call.query, "versionId")));
+  return object::ObjectName(call.key, version);
+}
+
+S3Error lookup_error(Call& call, const Error& error) {
+  if (const auto marker = object::delete_marker_of(error)) {
+    call.response.set_header("x-amz-delete-marker", "true");
+    set_version_header(call, *marker);
+    if (parameter(call.query, "versionId").empty()) return S3Error(Code::NoSuchKey);
+    call.response.set_header("Allow", "DELETE");
+    return S3Error(Code::MethodNotAllowed, "The version is a delete marker.");
+  }
+  if (error.code() == Errc::not_found && error.message() == "key")
+    call.response.set_header("x-amz-delete-marker", "false");
+  // Only a link that is broken is reported like this by a read.
+  if (error.code() == Errc::condition_failed) return S3Error(Code::OperationAborted, error.message());
+  return to_s3_error(error);
+}
+
+void set_version_header(Call& call, object::VersionId version) {
+  if (call.config().versioning != object::Versioning::off)
+    call.response.set_header("x-amz-version-id", object::format_version(version));
 }
 
 S3Error to_s3_error(const Error& error) {
@@ -56,11 +92,14 @@ S3Error to_s3_error(const Error& error) {
     case Errc::not_found:
       if (error.message() == "bucket") return S3Error(Code::NoSuchBucket);
       if (error.message() == "upload") return S3Error(Code::NoSuchUpload);
+      if (error.message() == "version") return S3Error(Code::NoSuchVersion);
+      if (error.message() == "encryption key") return S3Error(Code::KmsNotFound);
       return S3Error(Code::NoSuchKey);
     case Errc::already_exists:
     case Errc::condition_failed:
       return S3Error(Code::PreconditionFailed);
     case Errc::no_space:
+      if (object::is_quota_error(error)) return S3Error(Code::QuotaExceeded, error.message());
       if (error.message().contains("data directory")) {
         return S3Error(Code::InsufficientStorage,
                        "The file system of a node's data directory is full; 'cairn status' says which.");
@@ -90,6 +129,14 @@ S3Error to_s3_error(const Error& error) {
     case Errc::invalid_argument:
       return S3Error(Code::InvalidArgument, error.message());
     case Errc::permission_denied:
+      if (error.message() == "object lock")
+        return S3Error(Code::AccessDenied, "The version is protected by object lock.");
+      if (error.message() == "disabled") return S3Error(Code::AccessDenied, "The user is disabled.");
+      if (error.message() == "customer key") {
+        return S3Error(Code::InvalidArgument,
+                       "The object is encrypted with a customer's key, and the request does not have that key.");
+      }
+      return S3Error(Code::AccessDenied);
     case Errc::unauthenticated:
       return S3Error(Code::AccessDenied);
     case Errc::unsupported:

@@ -10,6 +10,8 @@
 #include "base/time.h"
 #include "gateway/http/request.h"
 #include "gateway/http/response.h"
+#include "gateway/objects/request_facts.h"
+#include "gateway/objects/requester.h"
 #include "gateway/s3/error.h"
 #include "gateway/s3/query_headers.h"
 #include "gateway/s3/sigv4.h"
@@ -41,6 +43,19 @@ struct Environment {
   const Settings& settings;
 };
 
+struct Call;
+
+// What a policy's conditions can ask about an S3 request.
+class CallFacts final : public objects::RequestFacts {
+ public:
+  CallFacts(const Call& call, const http::Request& request, const WallClock& clock)
+      : RequestFacts(request, clock), call_(call) {}
+  std::vector<std::string> values(std::string_view key) const override;
+
+ private:
+  const Call& call_;
+};
+
 struct Call {
   Environment& environment;
   http::Request& request;
@@ -52,31 +67,59 @@ struct Call {
   std::string bucket{};  // decoded; empty: the service
   std::string key{};     // decoded; empty: the bucket
   QueryParameters query{};
-  // Set by the authenticator; nothing runs without.
+  // Set by the authenticator; empty for an anonymous request.
   Authorization authorization{};
   Sha256 signing_key{};
   QueryHeaders query_headers{};  // once the signature is verified
   Time deadline = Time::never();
   Trace trace{};
+  const http::Headers* form_fields = nullptr;  // of a POST upload, in place of the request's headers
+  // What a body or an upload asks for, once it has been read, for the conditions of policies.
+  std::optional<object::Tags> body_tags{};
+  const http::Headers* policy_headers = nullptr;  // in place of headers()
+  std::optional<object::Retention> body_retention{};
+  object::BucketPtr bucket_state{};  // of every operation on an existing bucket
+  std::string_view operation{};      // for the access log
+  CallFacts facts{*this, request, environment.wall_clock};
+  objects::Requester requester{environment.store, request.pool(), facts};
 
   object::ObjectStore& store() { return environment.store; }
   const http::Headers& headers() const {
+    if (form_fields != nullptr) return *form_fields;
     return query_headers.merged() != nullptr ? *query_headers.merged() : request.headers();
   }
-  const std::string& owner() const { return authorization.access_key; }
-  object::CallContext context() const { return {deadline, request.cancel(), trace}; }
+  const std::string& user() const { return requester.principal().user; }
+  const object::BucketConfig& config() const { return bucket_state->config; }
+  int64_t now_unix_ns() const { return environment.wall_clock.unix_ns(); }
+  object::CallContext context() const {
+    object::CallContext context = requester.context(bucket_state.get());
+    context.deadline = deadline;
+    context.trace = trace;
+    return context;
+  }
   std::string resource() const { return key.empty() ? "/" + bucket : "/" + bucket + "/" + key; }
 };
 
 // An operation's own errors are answers. A client that is gone is no error: there is nobody to tell.
 using Answer = Task<S3Result<void>>;
 
+// "bucket" of "bucket.domain[:port]", or none when the host is no name below a domain of ours.
+std::optional<std::string_view> bucket_of_host(std::string_view host, const std::vector<std::string>& domains);
 // Fills bucket, key and query from the request's target and host. Errors: InvalidURI.
 S3Result<void> address_of(Call& call);
 
-// A client that says in this header whose bucket it means isn't given somebody else's: AccessDenied. A bucket that
-// doesn't exist is the operation's affair.
-Answer check_bucket_owner(Call& call, const std::string& bucket, std::string_view header);
+// A client that says in this header whose bucket it means isn't given somebody else's: AccessDenied.
+S3Result<void> check_bucket_owner(const Call& call, const object::Bucket& bucket, std::string_view header);
+
+// AccessDenied unless the requester may do this to the call's bucket and key.
+S3Result<void> authorize(const Call& call, access::Action action, const object::ObjectInfo* object = nullptr);
+
+// The call's key, with the version that its query names.
+S3Result<object::ObjectName> object_name_of(const Call& call);
+// As to_s3_error(), and sets the headers that tell of a delete marker.
+S3Error lookup_error(Call& call, const Error& error);
+// x-amz-version-id, if the bucket has versions.
+void set_version_header(Call& call, object::VersionId version);
 
 // What an error of the layers below means to an S3 client.
 S3Error to_s3_error(const Error& error);

@@ -1,13 +1,16 @@
 #include <optional>
 
+#include "gateway/objects/entity.h"
 #include "gateway/s3/attributes.h"
 #include "gateway/s3/conditions.h"
+#include "gateway/s3/encryption.h"
 #include "gateway/s3/late_answer.h"
-#include "gateway/s3/list_parameters.h"
 #include "gateway/s3/names.h"
+#include "gateway/s3/new_object.h"
 #include "gateway/s3/part_number.h"
 #include "gateway/s3/put_operations.h"
 #include "gateway/s3/range.h"
+#include "gateway/s3/selection.h"
 #include "gateway/s3/writer_pump.h"
 #include "gateway/s3/xml_response.h"
 
@@ -21,16 +24,20 @@ class SourceChooser final : public object::RangeChooser {
 
   Result<object::ByteRange> choose(const object::ObjectInfo& info) override {
     auto range = judge(info);
-    if (range) return *range;
+    if (range) {
+      length_ = range->length;
+      return *range;
+    }
     refusal_ = range.error();
     return Error(Errc::condition_failed, "refused by the gateway");
   }
   const std::optional<S3Error>& refusal() const { return refusal_; }
+  uint64_t length() const { return length_; }
 
  private:
   S3Result<object::ByteRange> judge(const object::ObjectInfo& info) const {
     const auto conditions = ReadConditions::of_copy_source(headers_);
-    if (conditions.judge(info.etag, info.modified_unix_ns) != Verdict::proceed) return Code::PreconditionFailed;
+    if (conditions.judge(etag_of(info), info.modified_unix_ns) != Verdict::proceed) return Code::PreconditionFailed;
     object::ByteRange range{0, info.size};
     if (const auto header = headers_.get("x-amz-copy-source-range"); header && with_range_) {
       TRY(range, parse_copy_range(*header, info.size));
@@ -45,12 +52,15 @@ class SourceChooser final : public object::RangeChooser {
 
   const http::Headers& headers_;
   bool with_range_;
+  uint64_t length_ = 0;
   std::optional<S3Error> refusal_;
 };
 
 struct Opened {
   CopySource source;
   std::unique_ptr<object::Reader> reader;
+  uint64_t length;
+  bool tags_readable;
 };
 
 Task<S3Result<Opened>> open_source(Call& call, bool with_range) {
@@ -62,12 +72,28 @@ Task<S3Result<Opened>> open_source(Call& call, bool with_range) {
     co_return S3Error(Code::InvalidRequest, "A request with x-amz-copy-source must not have a body.");
   }
   CO_TRY(auto source, parse_copy_source(call.headers().value("x-amz-copy-source")));
-  CO_TRY(co_await check_bucket_owner(call, source.bucket, "x-amz-source-expected-bucket-owner"));
+  CO_TRY(check_key(source.key));
+  const auto bucket =
+      co_await call.store().find_bucket(source.bucket.substr(0, kMaxKeyBytes), call.requester.context());
+  if (!bucket) co_return to_s3_error(bucket.error());
+  CO_TRY(check_bucket_owner(call, **bucket, "x-amz-source-expected-bucket-owner"));
+  CO_TRY(const auto key, customer_key_of(call.headers(), true));
   SourceChooser chooser(call.headers(), with_range);
-  auto reader = co_await call.store().open(source.bucket, source.key, &chooser, stream_context(call));
-  if (reader) co_return Opened{std::move(source), *std::move(reader)};
+  objects::Entity entity;
+  auto reader = co_await objects::open_entity(call.requester, *bucket, {source.key, source.version}, kFollowAsS3,
+                                              &chooser, entity);
   if (chooser.refusal()) co_return *chooser.refusal();
-  co_return to_s3_error(reader.error());
+  if (!reader && source.version && object::delete_marker_of(reader.error())) {
+    co_return S3Error(Code::InvalidRequest, "The source of a copy can't be a delete marker.");
+  }
+  if (!reader) co_return to_s3_error(reader.error());
+  CO_TRY(unlock((*reader)->info().encryption, key, reader->get()));
+  if (entity.bucket->config.versioning != object::Versioning::off) {
+    call.response.set_header("x-amz-copy-source-version-id", object::format_version((*reader)->info().version));
+  }
+  const bool tags_readable =
+      call.requester.may(access::Action::get_object_tagging, *entity.bucket, entity.key, &(*reader)->info());
+  co_return Opened{std::move(source), *std::move(reader), chooser.length(), tags_readable};
 }
 
 S3Result<std::optional<ChecksumKind>> requested_checksum(const Call& call, const object::ObjectInfo& source) {
@@ -83,17 +109,19 @@ S3Result<std::optional<ChecksumKind>> requested_checksum(const Call& call, const
 }
 
 // COPY, the default, or REPLACE.
-S3Result<bool> replaces_metadata(const Call& call) {
-  const std::string_view directive = call.headers().value("x-amz-metadata-directive");
+S3Result<bool> replaces(const Call& call, std::string_view header) {
+  const std::string_view directive = call.headers().value(header);
   if (directive.empty() || directive == "COPY") return false;
   if (directive == "REPLACE") return true;
-  return S3Error(Code::InvalidArgument, "Unknown metadata directive.");
+  return S3Error(Code::InvalidArgument, std::string(header) + " must be COPY or REPLACE.");
 }
 
 // What else than metadata makes a copy of an object onto itself worth while.
 bool changes_something_else(const http::Headers& headers) {
   return headers.has("x-amz-storage-class") || headers.has("x-amz-checksum-algorithm") ||
-         headers.has("x-amz-website-redirect-location");
+         headers.has("x-amz-website-redirect-location") || headers.has("x-amz-server-side-encryption") ||
+         headers.has("x-amz-server-side-encryption-customer-key") ||
+         headers.has("x-amz-copy-source-server-side-encryption-customer-key");
 }
 
 // A copy under way, and what it will answer.
@@ -107,7 +135,7 @@ struct Copying {
 };
 
 Task<S3Result<std::string>> run_copy(Copying* work) {
-  auto copied = co_await pump_object(work->call, *work->from.reader, work->writer, work->checksum);
+  auto copied = co_await pump_object(work->call.request, *work->from.reader, work->writer, work->checksum);
   if (!copied) {
     co_await work->writer.abort();
     co_return std::move(copied).error();
@@ -116,6 +144,10 @@ Task<S3Result<std::string>> run_copy(Copying* work) {
   work->commit.checksum = copied->checksum;
   const auto info = co_await work->writer.commit(std::move(work->commit));
   if (!info) co_return to_s3_error(info.error());
+  if (!work->call.response.started()) {
+    describe_encryption(work->call, info->encryption);
+    if (work->root == "CopyObjectResult") describe_new_version(work->call, *info);
+  }
   co_return render_copy(work->root, info->etag, info->modified_unix_ns, info->checksum);
 }
 
@@ -123,43 +155,53 @@ Task<S3Result<std::string>> run_copy(Copying* work) {
 
 Answer copy_object(Call& call) {
   CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.headers()));
-  CO_TRY(const bool replace, replaces_metadata(call));
-  object::Writer::Commit commit;
+  CO_TRY(check_unsupported_headers(call.headers(),
+                                   {.acl = true, .encryption = true, .tags_and_lock = true, .source_key = true}));
+  CO_TRY(const bool replace, replaces(call, "x-amz-metadata-directive"));
+  CO_TRY(const bool replace_tags, replaces(call, "x-amz-tagging-directive"));
+  if (!replace_tags && !call.headers().value("x-amz-tagging").empty()) {
+    co_return S3Error(Code::InvalidRequest, "A copy takes x-amz-tagging only with x-amz-tagging-directive: REPLACE.");
+  }
+  object::Writer::Commit commit{.event = object::EventKind::copy};
   CO_TRY(commit.conditions, write_conditions(call.headers()));
   if (replace) {
     CO_TRY(commit.attributes, attributes_of(call.headers()));
   }
   CO_TRY(auto from, co_await open_source(call, false));
-  if (!replace && !changes_something_else(call.headers()) && from.source.bucket == call.bucket &&
-      from.source.key == call.key) {
+  if (!replace && !replace_tags && !changes_something_else(call.headers()) && from.source.bucket == call.bucket &&
+      from.source.key == call.key && !from.source.version) {
     co_return S3Error(Code::InvalidRequest,
                       "This copy request is illegal because it is trying to copy an object to itself without changing "
                       "the object's metadata, storage class, website redirect location or encryption attributes.");
   }
-  if (!replace) commit.attributes = from.reader->info().attributes;
+  const object::Attributes& source = from.reader->info().attributes;
+  if (!replace)
+    commit.attributes = {
+        .content_type = source.content_type, .headers = source.headers, .user_metadata = source.user_metadata};
   if (const auto redirect = call.headers().get("x-amz-website-redirect-location")) {
     commit.attributes.headers["x-amz-website-redirect-location"] = *redirect;
   }
+  if (!replace_tags && !source.tags.empty()) {
+    if (!from.tags_readable)
+      co_return S3Error(Code::AccessDenied, "Copying the source's tags needs s3:GetObjectTagging.");
+    call.body_tags = source.tags;
+    CO_TRY(authorize(call, access::Action::put_object));
+  }
+  CO_TRY(const auto encryption, co_await read_new_object(call, commit.attributes));
   CO_TRY(const auto kind, requested_checksum(call, from.reader->info()));
-  auto writer = co_await call.store().put(call.bucket, call.key, stream_context(call));
-  if (!writer) co_return to_s3_error(writer.error());
-  Copying work{call, from, **writer, kind, std::move(commit), "CopyObjectResult"};
+  CO_TRY(const auto writer, co_await open_writer(call, encryption, from.length));
+  Copying work{call, from, *writer, kind, std::move(commit), "CopyObjectResult"};
   co_return co_await answer_late(call, &run_copy, &work);
 }
 
 Answer upload_part_copy(Call& call) {
-  CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.headers()));
+  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true, .source_key = true}));
   CO_TRY(const auto number, part_number_of(call.query));
   if (!number) co_return S3Error(Code::InvalidArgument, "UploadPartCopy needs a partNumber.");
-  const std::string upload_id(parameter(call.query, "uploadId"));
-  const auto options = co_await call.store().head_upload(call.bucket, call.key, upload_id, call.context());
-  if (!options) co_return to_s3_error(options.error());
+  CO_TRY(const auto options, co_await find_upload(call));
   CO_TRY(auto from, co_await open_source(call, true));
-  auto writer = co_await call.store().put_part(call.bucket, call.key, upload_id, *number, stream_context(call));
-  if (!writer) co_return to_s3_error(writer.error());
-  Copying work{call, from, **writer, checksum_by_name(options->checksum_algorithm), {}, "CopyPartResult"};
+  CO_TRY(const auto writer, co_await open_part_writer(call, options.encryption, *number, from.length));
+  Copying work{call, from, *writer, checksum_by_name(options.checksum_algorithm), {}, "CopyPartResult"};
   co_return co_await answer_late(call, &run_copy, &work);
 }
 

@@ -1,8 +1,8 @@
 #include "gateway/s3/delete_operations.h"
 
 #include "gateway/s3/conditions.h"
-#include "gateway/s3/list_parameters.h"
 #include "gateway/s3/names.h"
+#include "gateway/s3/new_object.h"
 #include "gateway/s3/payload.h"
 #include "gateway/s3/put_operations.h"
 #include "gateway/s3/xml_request.h"
@@ -23,22 +23,40 @@ struct Batch {
   size_t next = 0;
 };
 
+Task<S3Result<object::Removed>> remove_as_requester(Call& call, object::ObjectName name,
+                                                    object::WriteConditions conditions) {
+  const object::Bucket& bucket = *call.bucket_state;
+  // Without versioning the null version is the object, and tools that empty a bucket name it.
+  const bool by_version = name.version && bucket.config.versioning != object::Versioning::off;
+  if (!call.requester.may(by_version ? access::Action::delete_object_version : access::Action::delete_object, bucket,
+                          name.key)) {
+    co_return Code::AccessDenied;
+  }
+  conditions.bypass_governance = bypasses_governance(call, name.key);
+  if (name.version && !by_version) {
+    if (*name.version != object::kNullVersion) co_return object::Removed{.version = name.version};
+    name.version.reset();
+  }
+  const auto removed =
+      co_await call.store().remove(call.bucket, std::move(name), std::move(conditions), call.context());
+  if (!removed) co_return to_s3_error(removed.error());
+  co_return *removed;
+}
+
+Task<S3Result<object::Removed>> remove_item(Call& call, const DeleteBody::Item& item) {
+  CO_TRY(check_key(item.key));
+  CO_TRY(const auto version, parse_version_id(item.version_id.value_or("")));
+  co_return co_await remove_as_requester(call, {item.key, version}, {.if_match = item.etag});
+}
+
 Task<void> delete_one(Batch& batch, size_t index) {
   const DeleteBody::Item& item = batch.items[index];
   DeleteOutcome& outcome = batch.outcomes[index];
   outcome.key = item.key;
-  if (auto key = check_key(item.key); !key) {
-    outcome.error = key.error();
-    co_return;
-  }
-  if (auto version = check_version_id(item.version_id.value_or("")); !version) {
-    outcome.error = version.error();
-    co_return;
-  }
-  object::WriteConditions conditions;
-  conditions.if_match = item.etag;
-  auto removed = co_await batch.call.store().remove(batch.call.bucket, item.key, conditions, batch.call.context());
-  if (!removed) outcome.error = to_s3_error(removed.error());
+  outcome.version_id = item.version_id.value_or("");
+  const auto removed = co_await remove_item(batch.call, item);
+  if (!removed) outcome.error = removed.error();
+  if (removed && removed->delete_marker) outcome.marker = removed->version;
 }
 
 Task<void> delete_next(Batch* batch) {
@@ -51,12 +69,12 @@ Task<void> delete_next(Batch* batch) {
 }  // namespace
 
 Answer delete_object(Call& call) {
-  CO_TRY(check_key(call.key));
-  CO_TRY(check_version_id(parameter(call.query, "versionId")));
+  CO_TRY(auto name, object_name_of(call));
   CO_TRY(check_unsupported_headers(call.headers()));
   CO_TRY(auto conditions, write_conditions(call.headers()));
-  auto removed = co_await call.store().remove(call.bucket, call.key, std::move(conditions), call.context());
-  if (!removed) co_return to_s3_error(removed.error());
+  CO_TRY(const auto removed, co_await remove_as_requester(call, std::move(name), std::move(conditions)));
+  if (removed.version) set_version_header(call, *removed.version);
+  if (removed.delete_marker) call.response.set_header("x-amz-delete-marker", "true");
   co_return co_await send_nothing(call);
 }
 
@@ -64,8 +82,6 @@ Answer delete_objects(Call& call) {
   CO_TRY(check_unsupported_headers(call.headers()));
   CO_TRY(auto body, co_await read_document(call, kMaxXmlBody, {.etag = false, .needs_integrity = true}));
   CO_TRY(auto request, parse_delete(body));
-  auto bucket = co_await call.store().head_bucket(call.bucket, call.context());
-  if (!bucket) co_return to_s3_error(bucket.error());
 
   Batch batch{call, std::move(request.items), {}};
   batch.outcomes.resize(batch.items.size());

@@ -8,12 +8,17 @@
 
 #include "base/log.h"
 #include "base/trace.h"
+#include "gateway/s3/auth/assume_role.h"
 #include "gateway/s3/bucket_operations.h"
+#include "gateway/s3/cors.h"
 #include "gateway/s3/delete_operations.h"
 #include "gateway/s3/get_operations.h"
 #include "gateway/s3/multipart_operations.h"
+#include "gateway/s3/names.h"
+#include "gateway/s3/post_operations.h"
 #include "gateway/s3/put_operations.h"
 #include "gateway/s3/subresources.h"
+#include "gateway/s3/writer_pump.h"
 #include "gateway/s3/xml_response.h"
 
 namespace cairn::s3 {
@@ -72,10 +77,64 @@ Function function_of(Operation operation) {
       return &abort_upload;
     case Operation::list_parts:
       return &list_parts;
+    case Operation::post_object:
+      return &post_object;
+    case Operation::preflight:
+      return &preflight;
+    case Operation::assume_role:
+      return &assume_role;
     case Operation::object_subresource:
       return &object_subresource;
   }
   return nullptr;
+}
+
+// What is authorized before the operation begins. None: the operation does that itself, because the action depends on
+// the sub-resource, the object or the body.
+std::optional<access::Action> action_of(Operation operation) {
+  switch (operation) {
+    case Operation::head_bucket:
+    case Operation::list_objects:
+      return access::Action::list_bucket;
+    case Operation::delete_bucket:
+      return access::Action::delete_bucket;
+    case Operation::list_versions:
+      return access::Action::list_bucket_versions;
+    case Operation::list_uploads:
+      return access::Action::list_bucket_multipart_uploads;
+    case Operation::put_object:
+    case Operation::copy_object:
+    case Operation::create_upload:
+      return access::Action::put_object;
+    case Operation::abort_upload:
+      return access::Action::abort_multipart_upload;
+    case Operation::list_parts:
+      return access::Action::list_multipart_upload_parts;
+    case Operation::list_buckets:
+    case Operation::create_bucket:
+    case Operation::delete_objects:
+    case Operation::bucket_subresource:
+    case Operation::get_object:
+    case Operation::head_object:
+    case Operation::get_attributes:
+    case Operation::delete_object:
+    case Operation::upload_part:
+    case Operation::upload_part_copy:
+    case Operation::complete_upload:
+    case Operation::post_object:
+    case Operation::preflight:
+    case Operation::assume_role:
+    case Operation::object_subresource:
+      break;
+  }
+  return std::nullopt;
+}
+
+Answer load_bucket(Call& call) {
+  auto bucket = co_await call.store().find_bucket(call.bucket.substr(0, kMaxKeyBytes), call.context());
+  if (!bucket) co_return to_s3_error(bucket.error());
+  call.bucket_state = *std::move(bucket);
+  co_return S3Result<void>();
 }
 
 // S3's word for what the HTTP layer refuses.
@@ -106,7 +165,11 @@ Task<void> answer_error(Call& call, const S3Error& error) {
   if (error.status() == 503) call.response.set_header("Retry-After", "1");
   // HEAD's answer has no body that could tell the code; the text of the status isn't shown by most clients.
   if (call.request.method() == http::Method::head) call.response.set_header("x-amz-error-code", error.name());
-  (void)co_await send_xml(call, render_error(error, call.resource(), call.request_id, call.host_id), error.status());
+  const bool sts = call.bucket.empty() && call.request.method() == http::Method::post;
+  (void)co_await send_xml(call,
+                          sts ? render_sts_error(error, call.request_id)
+                              : render_error(error, call.resource(), call.request_id, call.host_id),
+                          error.status());
 }
 
 }  // namespace
@@ -114,6 +177,7 @@ Task<void> answer_error(Call& call, const S3Error& error) {
 Handler::Handler(const Context& context, Settings settings)
     : settings_(std::move(settings)),
       environment_{context.loop, context.wall_clock, context.store, settings_},
+      access_log_(context.access_log),
       refused_(context.registry.counter("s3_requests_refused_total",
                                         "Requests that are malformed, name no operation or aren't authenticated")) {
   for (size_t i = 0; i < kOperations; ++i) {
@@ -127,7 +191,23 @@ std::string Handler::new_request_id() { return fmt::format("{:016X}", environmen
 
 Task<S3Result<Operation>> Handler::admit(Call& call) {
   CO_TRY(address_of(call));
-  // Who asks comes before what for: an unknown client learns nothing about what is there or possible.
+  if (call.bucket.empty() && call.request.method() == http::Method::post) {
+    auto body = co_await call.request.read_all(kMaxStsBody);
+    if (!body) co_return Code::MaxMessageLengthExceeded;
+    CO_TRY(co_await authenticator_.authenticate(call, &*body));
+    auto parameters = parse_query(*body);
+    if (!parameters) co_return S3Error(Code::InvalidArgument, "The body has a malformed percent-encoding.");
+    call.query.insert(call.query.end(), parameters->begin(), parameters->end());
+    co_return Operation::assume_role;
+  }
+  // A browser sends no credentials with it.
+  if (!call.bucket.empty() && call.request.method() == http::Method::options) {
+    CO_TRY(co_await load_bucket(call));
+    co_return Operation::preflight;
+  }
+  // First, so that a page can read every error, too.
+  if (!call.bucket.empty() && call.request.headers().has("origin") && co_await load_bucket(call))
+    add_cors_headers(call);
   CO_TRY(co_await authenticator_.authenticate(call));
   CO_TRY(call.query_headers.merge(call.request.headers(), call.query));
   const Target target{.method = call.request.head().method_text,
@@ -138,8 +218,9 @@ Task<S3Result<Operation>> Handler::admit(Call& call) {
   if (!operation && operation.error().code() == Code::MethodNotAllowed) {
     call.response.set_header("Allow", allowed_methods(target));
   }
-  if (operation && !call.bucket.empty()) {
-    CO_TRY(co_await check_bucket_owner(call, call.bucket, "x-amz-expected-bucket-owner"));
+  if (operation && !call.bucket.empty() && *operation != Operation::create_bucket) {
+    if (!call.bucket_state) CO_TRY(co_await load_bucket(call));
+    CO_TRY(check_bucket_owner(call, *call.bucket_state, "x-amz-expected-bucket-owner"));
   }
   co_return operation;
 }
@@ -152,7 +233,10 @@ Answer Handler::serve(Call& call) {
   }
   const auto index = static_cast<size_t>(*operation);
   requests_[index]->add();
-  auto done = co_await function_of(*operation)(call);
+  call.operation = operation_name(*operation);
+  const std::optional<access::Action> action = action_of(*operation);
+  S3Result<void> done = action ? authorize(call, *action) : S3Result<void>();
+  if (done) done = co_await function_of(*operation)(call);
   if (!done) errors_[index]->add();
   co_return done;
 }
@@ -179,10 +263,29 @@ Task<void> Handler::handle(http::Request& request, http::ResponseWriter& respons
             .host_id = settings_.host_id};
   call.deadline = environment_.loop.now() + settings_.request_time;
   call.trace = trace_of(request, call.request_id);
+  call.requester.set_context({environment_.loop.now() + kStreamTime, request.cancel()},
+                             objects::address_of_peer(request.peer()), call.request_id);
   response.set_header("x-amz-request-id", call.request_id);
   response.set_header("x-amz-id-2", call.host_id);
   const auto done = co_await serve(call);
   if (!done) co_await answer_error(call, done.error());
+  if (access_log_ == nullptr) co_return;
+  const objects::AccessEntry entry{.unix_ns = call.now_unix_ns(),
+                                   .duration = environment_.loop.now() - call.deadline + settings_.request_time,
+                                   .protocol = "s3",
+                                   .request_id = call.request_id,
+                                   .user = call.user(),
+                                   .access_key = call.authorization.access_key,
+                                   .operation = call.operation,
+                                   .bucket = call.bucket,
+                                   .key = call.key,
+                                   .error = done ? "" : done.error().name()};
+  access_log_->append(objects::format_access(entry, request, response));
+}
+
+bool Handler::is_addressed(const http::Request& request) const {
+  return request.headers().value("authorization").starts_with("AWS") || request.query().contains("X-Amz-Signature=") ||
+         request.query().contains("AWSAccessKeyId=") || bucket_of_host(request.host(), settings_.domains);
 }
 
 }  // namespace cairn::s3

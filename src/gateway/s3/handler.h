@@ -11,6 +11,7 @@
 #include "base/metrics.h"
 #include "base/rng.h"
 #include "gateway/http/handler.h"
+#include "gateway/objects/access_log.h"
 #include "gateway/s3/authenticator.h"
 #include "gateway/s3/call.h"
 #include "gateway/s3/operation.h"
@@ -24,17 +25,20 @@ class Handler final : public http::Handler {
     const WallClock& wall_clock;
     object::ObjectStore& store;
     Registry& registry;
+    objects::AccessLog* access_log = nullptr;
   };
   // What `context` refers to outlives the handler.
   Handler(const Context& context, Settings settings);
 
   Task<void> handle(http::Request& request, http::ResponseWriter& response) override;
   Task<void> refuse(int status, std::string_view reason, http::ResponseWriter& response) override;
+  // Whether the request is signed for S3, or names a bucket by its host.
+  bool is_addressed(const http::Request& request) const;
 
  private:
   static constexpr size_t kOperations = static_cast<size_t>(Operation::object_subresource) + 1;
 
-  // Addressed, authenticated, routed.
+  // Addressed, authenticated, routed, with its bucket.
   Task<S3Result<Operation>> admit(Call& call);
   Answer serve(Call& call);
   std::string new_request_id();
@@ -42,6 +46,7 @@ class Handler final : public http::Handler {
   Settings settings_;
   Environment environment_;
   Authenticator authenticator_;
+  objects::AccessLog* access_log_;
   std::array<Counter*, kOperations> requests_{};
   std::array<Counter*, kOperations> errors_{};
   Counter& refused_;  // no operation was chosen

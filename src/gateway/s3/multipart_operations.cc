@@ -9,9 +9,12 @@
 #include "gateway/s3/attributes.h"
 #include "gateway/s3/checksum.h"
 #include "gateway/s3/conditions.h"
+#include "gateway/s3/encryption.h"
 #include "gateway/s3/late_answer.h"
 #include "gateway/s3/list_parameters.h"
 #include "gateway/s3/names.h"
+#include "gateway/s3/new_object.h"
+#include "gateway/s3/owners.h"
 #include "gateway/s3/payload.h"
 #include "gateway/s3/put_operations.h"
 #include "gateway/s3/xml_request.h"
@@ -172,7 +175,11 @@ Task<S3Result<std::string>> run_completion(Completing* work) {
   const auto info = co_await call.store().complete_upload(call.bucket, call.key, work->upload_id,
                                                           std::move(work->completion), call.context());
   if (!info) co_return completion_error(info.error());
-  const std::string location = fmt::format("http://{}{}", call.request.host(), call.request.path());
+  if (!call.response.started()) {
+    describe_encryption(call, info->encryption);
+    describe_new_version(call, *info);
+  }
+  const std::string location = call.request.origin().append(call.request.path());
   co_return render_complete_upload(location, call.bucket, call.key, info->etag, info->checksum, true);
 }
 
@@ -191,10 +198,11 @@ std::optional<std::string> multipart_etag(const std::vector<std::string>& part_e
 
 Answer create_upload(Call& call) {
   CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.headers()));
+  CO_TRY(check_unsupported_headers(call.headers(), kNewObjectTakes));
   object::ObjectStore::UploadOptions options;
   const http::Headers& headers = call.headers();
   CO_TRY(options.attributes, attributes_of(headers));
+  CO_TRY(options.encrypt, co_await read_new_object(call, options.attributes));
   const std::string_view algorithm = headers.value("x-amz-checksum-algorithm");
   std::string type(headers.value("x-amz-checksum-type"));
   if (!algorithm.empty()) {
@@ -221,6 +229,10 @@ Answer create_upload(Call& call) {
   }
   const auto id = co_await call.store().create_upload(call.bucket, call.key, options, call.context());
   if (!id) co_return to_s3_error(id.error());
+  const object::EncryptionChoice& chosen =
+      options.encrypt.mode != object::EncryptionMode::none ? options.encrypt : call.config().encryption;
+  describe_encryption(
+      call, {.mode = chosen.mode, .key_name = chosen.mode == object::EncryptionMode::named_key ? chosen.key : ""});
   if (!options.checksum_algorithm.empty()) {
     call.response.set_header("x-amz-checksum-algorithm", options.checksum_algorithm);
     call.response.set_header("x-amz-checksum-type", options.checksum_type);
@@ -229,8 +241,10 @@ Answer create_upload(Call& call) {
 }
 
 Answer complete_upload(Call& call) {
-  CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.headers()));
+  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true}));
+  // A repeat finds no upload any more. Only those who may write are told so, and they go on.
+  const auto upload = co_await find_upload(call);
+  if (!upload && upload.error().code() != Code::NoSuchUpload) co_return upload.error();
   const std::string upload_id = upload_id_of(call);
   CO_TRY(auto completion, co_await prepare(call, upload_id));
   Completing work{call, upload_id, std::move(completion)};
@@ -247,9 +261,11 @@ Answer abort_upload(Call& call) {
 
 Answer list_parts(Call& call) {
   CO_TRY(check_key(call.key));
-  CO_TRY(auto view, parse_parts(call.query, call.bucket, call.key, call.owner()));
+  CO_TRY(auto view, parse_parts(call.query, call.bucket, call.key, {}));
   auto options = co_await call.store().head_upload(call.bucket, call.key, view.upload_id, call.context());
   if (!options) co_return to_s3_error(options.error());
+  view.owner = owner_of(*call.bucket_state, options->attributes.owner);
+  view.names = co_await display_names(call, {view.owner});
   view.checksum_algorithm = options->checksum_algorithm;
   view.checksum_type = options->checksum_type;
   object::ObjectStore::PartList parts;

@@ -35,19 +35,18 @@ S3Result<void> check_key(std::string_view key) {
   return {};
 }
 
-S3Result<void> check_version_id(std::string_view id) {
-  if (id.empty() || id == "null") return {};
+S3Result<std::optional<object::VersionId>> parse_version_id(std::string_view id) {
+  if (const auto version = object::parse_version(id); version || id.empty()) return version;
   return S3Error(Code::InvalidArgument, "Invalid version id specified");
 }
 
 S3Result<CopySource> parse_copy_source(std::string_view header) {
-  const size_t question = header.find('?');
-  if (question != std::string_view::npos) {
-    const std::string_view rest = header.substr(question + 1);
-    if (rest.starts_with("versionId=") && rest != "versionId=null") {
-      return S3Error(Code::NotImplemented, "Copying from a version is not supported: there is no versioning yet.");
-    }
-    if (rest.starts_with("versionId=")) header = header.substr(0, question);
+  constexpr std::string_view kVersion = "?versionId=";
+  std::optional<object::VersionId> version;
+  if (const size_t question = header.rfind(kVersion); question != std::string_view::npos) {
+    const std::string_view id = header.substr(question + kVersion.size());
+    TRY(version, parse_version_id(id.empty() ? "?" : id));
+    header = header.substr(0, question);
   }
   auto source = uri_decode(header, true);
   const auto bad = [] {
@@ -57,7 +56,7 @@ S3Result<CopySource> parse_copy_source(std::string_view header) {
   if (source->starts_with('/')) source->erase(0, 1);
   const size_t slash = source->find('/');
   if (slash == std::string::npos || slash == 0 || slash + 1 == source->size()) return bad();
-  return CopySource{source->substr(0, slash), source->substr(slash + 1)};
+  return CopySource{source->substr(0, slash), source->substr(slash + 1), version};
 }
 
 }  // namespace cairn::s3

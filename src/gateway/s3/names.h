@@ -2,10 +2,12 @@
 // Reference: "Bucket naming rules" and "Naming Amazon S3 objects" of the Amazon S3 user guide.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "gateway/s3/error.h"
+#include "object/object_attributes.h"
 
 namespace cairn::s3 {
 
@@ -18,14 +20,15 @@ S3Result<void> check_bucket_name(std::string_view name);
 // nothing is normalised: "a//b", "./a" and "../a" are three keys.
 S3Result<void> check_key(std::string_view key);
 
-// There are no versions yet: InvalidArgument for any id but "null", the version of what was written without versioning.
-S3Result<void> check_version_id(std::string_view id);
+// None for an empty id. InvalidArgument for one that this server can't have given out.
+S3Result<std::optional<object::VersionId>> parse_version_id(std::string_view id);
 
 struct CopySource {
   std::string bucket;
   std::string key;
+  std::optional<object::VersionId> version{};
 };
-// x-amz-copy-source: "[/]bucket/key", percent-encoded, perhaps with "?versionId=null".
+// x-amz-copy-source: "[/]bucket/key", percent-encoded, perhaps with "?versionId=ID".
 S3Result<CopySource> parse_copy_source(std::string_view header);
 
 }  // namespace cairn::s3

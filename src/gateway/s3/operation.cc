@@ -45,6 +45,25 @@ constexpr Row kRows[] = {
     {"GET", Level::bucket, "tagging", Operation::bucket_subresource},
     {"GET", Level::bucket, "versioning", Operation::bucket_subresource},
     {"GET", Level::bucket, "website", Operation::bucket_subresource},
+    {"PUT", Level::bucket, "acl", Operation::bucket_subresource},
+    {"PUT", Level::bucket, "cors", Operation::bucket_subresource},
+    {"PUT", Level::bucket, "encryption", Operation::bucket_subresource},
+    {"PUT", Level::bucket, "lifecycle", Operation::bucket_subresource},
+    {"PUT", Level::bucket, "notification", Operation::bucket_subresource},
+    {"PUT", Level::bucket, "object-lock", Operation::bucket_subresource},
+    {"PUT", Level::bucket, "ownershipControls", Operation::bucket_subresource},
+    {"PUT", Level::bucket, "policy", Operation::bucket_subresource},
+    {"PUT", Level::bucket, "publicAccessBlock", Operation::bucket_subresource},
+    {"PUT", Level::bucket, "tagging", Operation::bucket_subresource},
+    {"PUT", Level::bucket, "versioning", Operation::bucket_subresource},
+    {"DELETE", Level::bucket, "cors", Operation::bucket_subresource},
+    {"DELETE", Level::bucket, "encryption", Operation::bucket_subresource},
+    {"DELETE", Level::bucket, "lifecycle", Operation::bucket_subresource},
+    {"DELETE", Level::bucket, "ownershipControls", Operation::bucket_subresource},
+    {"DELETE", Level::bucket, "policy", Operation::bucket_subresource},
+    {"DELETE", Level::bucket, "publicAccessBlock", Operation::bucket_subresource},
+    {"DELETE", Level::bucket, "tagging", Operation::bucket_subresource},
+    {"POST", Level::bucket, "", Operation::post_object},
     {"PUT", Level::object, "", Operation::put_object},
     {"GET", Level::object, "", Operation::get_object},
     {"HEAD", Level::object, "", Operation::head_object},
@@ -57,6 +76,13 @@ constexpr Row kRows[] = {
     {"GET", Level::object, "uploadId", Operation::list_parts},
     {"GET", Level::object, "acl", Operation::object_subresource},
     {"GET", Level::object, "tagging", Operation::object_subresource},
+    {"GET", Level::object, "legal-hold", Operation::object_subresource},
+    {"GET", Level::object, "retention", Operation::object_subresource},
+    {"PUT", Level::object, "acl", Operation::object_subresource},
+    {"PUT", Level::object, "legal-hold", Operation::object_subresource},
+    {"PUT", Level::object, "retention", Operation::object_subresource},
+    {"PUT", Level::object, "tagging", Operation::object_subresource},
+    {"DELETE", Level::object, "tagging", Operation::object_subresource},
 };
 
 // Every query parameter that names a sub-resource, ours or not; `append` is Ceph's. All others only refine an
@@ -103,7 +129,7 @@ constexpr std::string_view kSubresources[] = {"abac",
                                               "versions",
                                               "website"};
 
-constexpr std::array<std::string_view, 22> kNames = {"ListBuckets",
+constexpr std::array<std::string_view, 25> kNames = {"ListBuckets",
                                                      "CreateBucket",
                                                      "HeadBucket",
                                                      "DeleteBucket",
@@ -124,6 +150,9 @@ constexpr std::array<std::string_view, 22> kNames = {"ListBuckets",
                                                      "CompleteMultipartUpload",
                                                      "AbortMultipartUpload",
                                                      "ListParts",
+                                                     "PostObject",
+                                                     "Preflight",
+                                                     "AssumeRole",
                                                      "ObjectSubresource"};
 static_assert(kNames.size() == static_cast<size_t>(Operation::object_subresource) + 1);
 
@@ -151,7 +180,9 @@ S3Result<void> check_all_known(const Row& row, const QueryParameters& query) {
     if (name.starts_with("x-") || name.starts_with("X-") || is_standard_query_header(name)) continue;
     const bool known = (name == row.subresource && !name.empty()) ||
                        (name == "partNumber" && row.operation == Operation::upload_part) ||
-                       (name == "versionId" && row.operation == Operation::delete_object);
+                       (name == "versionId" && (row.operation == Operation::delete_object ||
+                                                row.operation == Operation::object_subresource)) ||
+                       name == "AWSAccessKeyId" || name == "Signature" || name == "Expires";
     if (!known) {
       return S3Error(Code::NotImplemented, std::string(row.method) + " with the query parameter '" +
                                                uri_encode(name, false) + "' is not implemented by this server.");
@@ -176,6 +207,8 @@ Operation turned_into_copy(Operation operation) {
 }  // namespace
 
 std::string_view operation_name(Operation operation) { return kNames[static_cast<size_t>(operation)]; }
+
+bool is_subresource(std::string_view name) { return std::ranges::count(kSubresources, name) > 0; }
 
 S3Result<Operation> route(const Target& target, const QueryParameters& query) {
   const Level level = level_of(target);

@@ -20,7 +20,7 @@ enum class Operation : uint8_t {
   list_versions,
   list_uploads,
   delete_objects,
-  bucket_subresource,  // the small GETs; subresources.h
+  bucket_subresource,  // reads, sets or deletes a configuration; subresources.h
   put_object,
   copy_object,
   get_object,
@@ -33,10 +33,16 @@ enum class Operation : uint8_t {
   complete_upload,
   abort_upload,
   list_parts,
+  post_object,
+  preflight,
+  assume_role,
   object_subresource,
 };
 // As it stands in metrics and logs.
 std::string_view operation_name(Operation operation);
+
+// Whether a query parameter of this name selects another operation than the method alone does.
+bool is_subresource(std::string_view name);
 
 struct Target {
   std::string_view method;

@@ -60,16 +60,26 @@ std::vector<std::string> announced_trailers(const http::Headers& headers) {
 }  // namespace
 
 S3Result<std::unique_ptr<Payload>> Payload::of_call(Call& call, Wants wants) {
-  std::unique_ptr<Payload> payload(new Payload(call, wants));
-  TRY(payload->choose_coding());
-  TRY(payload->choose_checks());
+  std::unique_ptr<Payload> payload(new Payload(call.request, wants));
+  payload->sized_ = wants.source == nullptr;
+  if (wants.source == nullptr) TRY(payload->choose_coding(call));
+  TRY(payload->choose_checks(call.headers()));
   if (payload->size_ > payload->wants_.max_bytes) return Code::EntityTooLarge;
   return payload;
 }
 
-S3Result<void> Payload::choose_coding() {
-  const http::Headers& headers = call_.headers();
-  const std::string& hash = call_.authorization.payload_hash;
+std::unique_ptr<Payload> Payload::of_source(http::Request& request, http::ByteSource& source,
+                                            std::optional<uint64_t> size, uint64_t max_bytes) {
+  std::unique_ptr<Payload> payload(new Payload(request, {.max_bytes = max_bytes, .source = &source}));
+  payload->sized_ = size.has_value();
+  payload->size_ = size.value_or(0);
+  payload->md5_digest_.emplace(DigestKind::md5);
+  return payload;
+}
+
+S3Result<void> Payload::choose_coding(const Call& call) {
+  const http::Headers& headers = call.headers();
+  const std::string& hash = call.authorization.payload_hash;
   const auto streaming = std::ranges::find(kStreaming, hash, &Streaming::value);
   const bool coded =
       streaming != kStreaming.end() || http::list_has_token(headers.value("content-encoding"), "aws-chunked");
@@ -79,10 +89,9 @@ S3Result<void> Payload::choose_coding() {
   const auto decoded = decimal(headers.value("x-amz-decoded-content-length"));
   if (!coded) {
     // A body in HTTP chunks is as long as the decoded length says, if anything says it.
-    const auto sent = call_.request.content_length();
+    const auto sent = request_.content_length();
     const auto length = sent ? sent : decoded;
     sized_ = length.has_value();
-    if (!sized_ && !wants_.length_optional) return Code::MissingContentLength;
     size_ = length.value_or(0);
     // Somebody's aws-chunked body that doesn't call itself one: its framing would become content.
     if (headers.has("x-amz-trailer") || (sent && decoded && *sent != *decoded)) {
@@ -106,7 +115,9 @@ S3Result<void> Payload::choose_coding() {
   AwsChunkedDecoder::Options options{
       .signer = std::nullopt, .announced_trailers = announced_trailers(headers), .decoded_length = size_};
   if (streaming != kStreaming.end() && streaming->is_signed) {
-    options.signer.emplace(call_.signing_key, call_.authorization);
+    if (call.authorization.date.empty())
+      return S3Error(Code::InvalidRequest, "Signed chunks need a request that is signed with Signature Version 4.");
+    options.signer.emplace(call.signing_key, call.authorization);
   } else if (streaming == kStreaming.end() && hash != kUnsigned) {
     // A hash over the whole body can't be told from one over the content.
     return S3Error(Code::InvalidRequest, "An aws-chunked body needs x-amz-content-sha256 to say how it is signed.");
@@ -118,7 +129,7 @@ S3Result<void> Payload::choose_coding() {
     if (!checksum_trailer_.empty()) return S3Error(Code::InvalidRequest, "Expecting a single x-amz-checksum- trailer");
     checksum_trailer_ = name;
   }
-  chunked_ = std::make_unique<AwsChunkedSource>(call_.request.body(), std::move(options));
+  chunked_ = std::make_unique<AwsChunkedSource>(request_.body(), std::move(options));
   return {};
 }
 
@@ -136,8 +147,8 @@ S3Result<void> Payload::expect_checksum(std::string_view header, std::string_vie
   return {};
 }
 
-S3Result<void> Payload::choose_checks() {
-  for (const auto& field : call_.headers()) {
+S3Result<void> Payload::choose_checks(const http::Headers& headers) {
+  for (const auto& field : headers) {
     if (!wants_.checksum_headers || !field.name.starts_with(kChecksumPrefix)) continue;
     if (field.name == "x-amz-checksum-algorithm" || field.name == "x-amz-checksum-type" ||
         field.name == "x-amz-checksum-mode") {
@@ -149,7 +160,7 @@ S3Result<void> Payload::choose_checks() {
     TRY(expect_checksum(field.name, field.value));
   }
   if (!checksum_trailer_.empty()) kind_ = checksum_by_header(checksum_trailer_);
-  if (const auto named = call_.headers().get("x-amz-sdk-checksum-algorithm")) {
+  if (const auto named = headers.get("x-amz-sdk-checksum-algorithm")) {
     const auto kind = checksum_by_name(*named);
     if (!kind) return S3Error(Code::InvalidRequest, "Checksum algorithm provided is unsupported.");
     if (kind_ && *kind != *kind_) {
@@ -165,11 +176,11 @@ S3Result<void> Payload::choose_checks() {
     }
     kind_ = wants_.checksum;
   }
-  if (const auto md5 = call_.headers().get("content-md5")) {
+  if (const auto md5 = headers.get("content-md5")) {
     expected_md5_ = from_base64(*md5);
     if (!expected_md5_ || expected_md5_->size() != 16) return S3Error(Code::InvalidDigest);
   }
-  if (wants_.needs_integrity && !expected_md5_ && !expected_checksum_ && checksum_trailer_.empty()) {
+  if (wants_.needs_integrity && !has_integrity_check()) {
     return Code::MissingContentMD5;
   }
   if (wants_.etag || expected_md5_) md5_digest_.emplace(DigestKind::md5);
@@ -179,7 +190,8 @@ S3Result<void> Payload::choose_checks() {
 }
 
 http::ByteSource& Payload::source() {
-  return chunked_ ? static_cast<http::ByteSource&>(*chunked_) : call_.request.body();
+  if (wants_.source != nullptr) return *wants_.source;
+  return chunked_ ? static_cast<http::ByteSource&>(*chunked_) : request_.body();
 }
 
 S3Error Payload::from_source(const Error& error) const {
@@ -214,27 +226,34 @@ size_t Payload::next_block() const {
 Task<S3Result<mem::BufChain>> Payload::read(size_t want) {
   ASSERT(!finished_ && want % mem::kPage == 0);
   mem::BufChain chain;
-  want = static_cast<size_t>(std::min<uint64_t>(want, size_ - received_));
+  if (sized_) want = static_cast<size_t>(std::min<uint64_t>(want, size_ - received_));
   while (chain.size() < want) {
     const size_t block = std::min(want - chain.size(), next_block());
     if (block > kFirstBlock) {
       // Whoever sends nothing holds nothing.
       const auto next = co_await source().peek(1);
       if (!next) co_return from_source(next.error());
-      if (next->empty()) co_return Code::IncompleteBody;
+      if (next->empty() && sized_) co_return Code::IncompleteBody;
     }
-    auto buf = call_.request.pool().try_alloc(block, mem::Purpose::client);
+    auto buf = request_.pool().try_alloc(block, mem::Purpose::client);
     // Uploads that wait for each other's memory would wait for ever: what is here goes on its way first.
     if (!buf && !chain.empty()) break;
-    if (!buf) buf = co_await call_.request.pool().alloc(block, mem::Purpose::client, call_.request.cancel());
+    if (!buf) buf = co_await request_.pool().alloc(block, mem::Purpose::client, request_.cancel());
     if (!buf) co_return to_s3_error(buf.error());
     for (size_t at = 0; at < buf->size();) {
       const auto step = buf->writable_bytes().subspan(at, std::min(kStep, buf->size() - at));
       const auto n = co_await http::receive_full(source(), step);
       if (!n) co_return from_source(n.error());
-      if (*n < step.size()) co_return Code::IncompleteBody;
-      update(step);
-      at += step.size();
+      if (*n < step.size() && sized_) co_return Code::IncompleteBody;
+      update(step.first(*n));
+      if (received_ > wants_.max_bytes) co_return Code::EntityTooLarge;
+      at += *n;
+      if (*n == step.size()) continue;
+      // A body without a length has ended, and has one now.
+      sized_ = true;
+      size_ = received_;
+      want = 0;
+      buf->truncate(at);
     }
     chain.append(*std::move(buf));
   }
@@ -262,7 +281,6 @@ Task<S3Result<std::string>> Payload::read_text(size_t limit) {
 }
 
 Task<S3Result<std::string>> read_document(Call& call, size_t limit, Payload::Wants wants) {
-  wants.length_optional = true;
   CO_TRY(const auto payload, Payload::of_call(call, wants));
   co_return co_await payload->read_text(limit);
 }

@@ -1,6 +1,7 @@
 // Payload: the content of a PUT or POST with all that proves it whole, whichever way the client sends it:
 //
 //   plain            Content-Length                    x-amz-content-sha256: HEX or UNSIGNED-PAYLOAD
+//                    or Transfer-Encoding: chunked
 //   aws-chunked      x-amz-decoded-content-length      STREAMING-..., signed per chunk or not, with trailers or not
 //
 // Content-MD5, x-amz-checksum-* (header or trailer) and the payload's hash are checked at its end. Until read() has
@@ -28,13 +29,21 @@ class Payload {
     uint64_t max_bytes = UINT64_MAX;
     bool needs_integrity = false;  // Content-MD5 or a checksum is required
     bool checksum_headers = true;  // x-amz-checksum-* speak of this content
-    bool length_optional = false;  // for read_text() only: it stops at its limit
+    // The content is this and not the request's body, and its length is unknown: the file of a form.
+    http::ByteSource* source = nullptr;
   };
   // From the headers. MissingContentLength, EntityTooLarge, InvalidRequest, InvalidDigest, ... are found here, before
   // the client has sent the body.
   static S3Result<std::unique_ptr<Payload>> of_call(Call& call, Wants wants);
 
+  // For another protocol: no header is looked at. `size`: none if it is unknown.
+  static std::unique_ptr<Payload> of_source(http::Request& request, http::ByteSource& source,
+                                            std::optional<uint64_t> size, uint64_t max_bytes);
+
+  // Before the end, 0 if the request doesn't announce it.
   uint64_t size() const { return size_; }
+  // Whether the client has sent a Content-MD5 or a checksum to hold the content against.
+  bool has_integrity_check() const { return expected_md5_ || expected_checksum_ || !checksum_trailer_.empty(); }
 
   // The next bytes in 4 KiB-aligned buffers: `want` (a multiple of 4 KiB), or less at the end; or fewer whole pages
   // when there is no memory for more now; empty when there are no more, and then everything was checked.
@@ -47,9 +56,9 @@ class Payload {
   const std::optional<object::Checksum>& checksum() const { return checksum_; }
 
  private:
-  Payload(Call& call, Wants wants) : call_(call), wants_(wants) {}
-  S3Result<void> choose_coding();
-  S3Result<void> choose_checks();
+  Payload(http::Request& request, Wants wants) : request_(request), wants_(wants) {}
+  S3Result<void> choose_coding(const Call& call);
+  S3Result<void> choose_checks(const http::Headers& headers);
   S3Result<void> expect_checksum(std::string_view header, std::string_view value);
   http::ByteSource& source();
   size_t next_block() const;
@@ -57,7 +66,7 @@ class Payload {
   S3Result<void> finish();
   S3Error from_source(const Error& error) const;
 
-  Call& call_;
+  http::Request& request_;
   Wants wants_;
   bool sized_ = true;
   uint64_t size_ = 0;

@@ -4,8 +4,9 @@
 #include "gateway/s3/attributes.h"
 #include "gateway/s3/conditions.h"
 #include "gateway/s3/digest.h"
-#include "gateway/s3/list_parameters.h"
+#include "gateway/s3/encryption.h"
 #include "gateway/s3/names.h"
+#include "gateway/s3/new_object.h"
 #include "gateway/s3/part_number.h"
 #include "gateway/s3/payload.h"
 #include "gateway/s3/writer_pump.h"
@@ -35,50 +36,54 @@ Task<S3Result<void>> check_early(Call& call, const object::WriteConditions& cond
   co_return S3Result<void>();
 }
 
-// Body into writer, then commit.
-Answer store_payload(Call& call, Payload& payload, object::Writer& writer, object::Writer::Commit commit) {
+}  // namespace
+
+Task<S3Result<object::ObjectInfo>> store_payload(Call& call, Payload& payload, object::Writer& writer,
+                                                 object::Writer::Commit commit, uint64_t min_bytes) {
   auto pumped = co_await pump_payload(payload, writer);
+  if (pumped && payload.size() < min_bytes)
+    pumped = S3Error(Code::EntityTooSmall, "The file is smaller than the form's policy allows.");
   if (!pumped) {
     co_await writer.abort();
-    co_return pumped;
+    co_return std::move(pumped).error();
   }
   commit.etag = hex_of(payload.md5());
   commit.checksum = payload.checksum();
-  const auto info = co_await writer.commit(std::move(commit));
+  auto info = co_await writer.commit(std::move(commit));
   if (!info) co_return to_s3_error(info.error());
   set_result_headers(call, *info);
-  co_return co_await send_nothing(call, 200);
+  describe_encryption(call, info->encryption);
+  co_return *std::move(info);
 }
-
-}  // namespace
 
 Answer put_object(Call& call) {
   CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.headers()));
+  CO_TRY(check_unsupported_headers(call.headers(), kNewObjectTakes));
   object::Writer::Commit commit;
   CO_TRY(commit.attributes, attributes_of(call.headers()));
   CO_TRY(commit.conditions, write_conditions(call.headers()));
+  CO_TRY(const auto encryption, co_await read_new_object(call, commit.attributes));
   CO_TRY(auto payload, Payload::of_call(call, {.max_bytes = kMaxPutBytes}));
+  CO_TRY(check_locked_upload(call, commit.attributes, *payload));
   CO_TRY(co_await check_early(call, commit.conditions));
-  auto writer = co_await call.store().put(call.bucket, call.key, stream_context(call));
-  if (!writer) co_return to_s3_error(writer.error());
-  co_return co_await store_payload(call, *payload, **writer, std::move(commit));
+  CO_TRY(const auto writer, co_await open_writer(call, encryption, payload->size()));
+  CO_TRY(const auto info, co_await store_payload(call, *payload, *writer, std::move(commit)));
+  describe_new_version(call, info);
+  co_return co_await send_nothing(call, 200);
 }
 
 Answer upload_part(Call& call) {
-  CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.headers()));
+  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true}));
   CO_TRY(const auto number, part_number_of(call.query));
   if (!number) co_return S3Error(Code::InvalidArgument, "UploadPart needs a partNumber.");
-  const std::string upload_id(parameter(call.query, "uploadId"));
-  const auto options = co_await call.store().head_upload(call.bucket, call.key, upload_id, call.context());
-  if (!options) co_return to_s3_error(options.error());
+  CO_TRY(const auto options, co_await find_upload(call));
   // An upload that asked for a checksum gets it for every part, sent by the client or not: it needs them all.
-  CO_TRY(auto payload, Payload::of_call(call, {.checksum = checksum_by_name(options->checksum_algorithm),
-                                               .max_bytes = kMaxPutBytes}));
-  auto writer = co_await call.store().put_part(call.bucket, call.key, upload_id, *number, stream_context(call));
-  if (!writer) co_return to_s3_error(writer.error());
-  co_return co_await store_payload(call, *payload, **writer, {});
+  CO_TRY(auto payload,
+         Payload::of_call(call, {.checksum = checksum_by_name(options.checksum_algorithm), .max_bytes = kMaxPutBytes}));
+  CO_TRY(check_locked_upload(call, options.attributes, *payload));
+  CO_TRY(const auto writer, co_await open_part_writer(call, options.encryption, *number, payload->size()));
+  CO_TRY(co_await store_payload(call, *payload, *writer, {}));
+  co_return co_await send_nothing(call, 200);
 }
 
 }  // namespace cairn::s3

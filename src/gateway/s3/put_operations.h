@@ -3,6 +3,7 @@
 #pragma once
 
 #include "gateway/s3/call.h"
+#include "gateway/s3/payload.h"
 
 namespace cairn::s3 {
 
@@ -13,8 +14,20 @@ Answer upload_part(Call& call);
 Answer copy_object(Call& call);
 Answer upload_part_copy(Call& call);
 
-// NotImplemented for headers that ask for what this server doesn't do (encryption, tags, locks, access for others), and
-// InvalidStorageClass: storing the object without it would break a promise that the client takes for given.
-S3Result<void> check_unsupported_headers(const http::Headers& headers);
+// Body into writer, then commit. Sets the headers that describe the result.
+Task<S3Result<object::ObjectInfo>> store_payload(Call& call, Payload& payload, object::Writer& writer,
+                                                 object::Writer::Commit commit, uint64_t min_bytes = 0);
+
+// The groups of headers that an operation acts on.
+struct Takes {
+  bool acl = false;
+  bool encryption = false;
+  bool tags_and_lock = false;
+  bool source_key = false;
+};
+inline constexpr Takes kNewObjectTakes{.acl = true, .encryption = true, .tags_and_lock = true};
+// NotImplemented for headers that ask for what this server or this operation doesn't do, and InvalidStorageClass:
+// going on without it would break a promise that the client takes for given.
+S3Result<void> check_unsupported_headers(const http::Headers& headers, Takes takes = {});
 
 }  // namespace cairn::s3

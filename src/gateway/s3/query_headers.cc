@@ -9,17 +9,9 @@
 namespace cairn::s3 {
 namespace {
 
-constexpr std::array<std::string_view, 7> kSignatureParameters = {
-    "x-amz-algorithm", "x-amz-content-sha256", "x-amz-credential",   "x-amz-date",
-    "x-amz-expires",   "x-amz-signature",      "x-amz-signedheaders"};
-
-bool can_be_header(std::string_view name, std::string_view value) {
-  const auto is_token = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || std::string_view("!#$%&'*+-.^_`|~").contains(c);
-  };
-  const auto is_control = [](unsigned char c) { return (c < 0x20 && c != '\t') || c == 0x7f; };
-  return std::ranges::all_of(name, is_token) && std::ranges::none_of(value, is_control);
-}
+constexpr std::array<std::string_view, 8> kSignatureParameters = {
+    "x-amz-algorithm", "x-amz-content-sha256", "x-amz-credential",    "x-amz-date",
+    "x-amz-expires",   "x-amz-signature",      "x-amz-signedheaders", "x-amz-security-token"};
 
 // The JavaScript SDK computes a checksum when it presigns an upload, at which time there is no body.
 bool is_checksum_of_nothing(const std::pair<std::string, std::string>& parameter) {
@@ -28,6 +20,14 @@ bool is_checksum_of_nothing(const std::pair<std::string, std::string>& parameter
 }
 
 }  // namespace
+
+bool can_be_header(std::string_view name, std::string_view value) {
+  const auto is_token = [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || std::string_view("!#$%&'*+-.^_`|~").contains(c);
+  };
+  const auto is_control = [](unsigned char c) { return (c < 0x20 && c != '\t') || c == 0x7f; };
+  return std::ranges::all_of(name, is_token) && std::ranges::none_of(value, is_control);
+}
 
 bool is_standard_query_header(std::string_view name) {
   return http::equals_ignoring_case(name, "content-type") || http::equals_ignoring_case(name, "content-md5") ||

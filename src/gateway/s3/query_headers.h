@@ -15,6 +15,9 @@ namespace cairn::s3 {
 // Content-Type, Content-MD5 and Cache-Control, which version 2 of the JavaScript SDK moves there too.
 bool is_standard_query_header(std::string_view name);
 
+// `name` is in lower case.
+bool can_be_header(std::string_view name, std::string_view value);
+
 class QueryHeaders {
  public:
   // Both outlive it. Errors: InvalidArgument, for a parameter that can't be a header or that contradicts one.

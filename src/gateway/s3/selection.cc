@@ -47,11 +47,17 @@ void set_attributes(http::ResponseWriter& response, const object::Attributes& at
 
 }  // namespace
 
+std::string etag_of(const object::ObjectInfo& info) {
+  const object::Link& link = info.attributes.link;
+  if (link.kind == object::Link::Kind::static_segments) return link.etag + "-1";
+  return link.kind == object::Link::Kind::dynamic_segments ? info.etag + "-1" : info.etag;
+}
+
 Result<object::ByteRange> Selection::choose(const object::ObjectInfo& info) {
   object_size_ = info.size;
-  etag_ = info.etag;
+  etag_ = etag_of(info);
   modified_unix_ns_ = info.modified_unix_ns;
-  switch (ReadConditions::of_request(headers_).judge(info.etag, info.modified_unix_ns)) {
+  switch (ReadConditions::of_request(headers_).judge(etag_, info.modified_unix_ns)) {
     case Verdict::not_modified:
       not_modified_ = true;
       return Error(Errc::condition_failed, "refused by the gateway");
@@ -75,7 +81,7 @@ S3Result<void> Selection::select(const object::ObjectInfo& info) {
     if (header) return S3Error(Code::InvalidRequest, "Cannot specify both Range header and partNumber query parameter");
     return select_part(info);
   }
-  if (!header || !range_applies(headers_, info.etag, info.modified_unix_ns)) return {};
+  if (!header || !range_applies(headers_, etag_, info.modified_unix_ns)) return {};
   TRY(const auto range, parse_range(*header, info.size));
   if (!range) return {};
   range_ = *range;
@@ -103,7 +109,7 @@ S3Result<void> Selection::select_part(const object::ObjectInfo& info) {
 }
 
 void Selection::identify(http::ResponseWriter& response, const object::ObjectInfo& info) {
-  response.set_header("ETag", "\"" + info.etag + "\"");
+  response.set_header("ETag", "\"" + etag_of(info) + "\"");
   response.set_header("Last-Modified", http::format_http_date(info.modified_unix_ns / 1'000'000'000));
 }
 

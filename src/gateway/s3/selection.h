@@ -7,11 +7,17 @@
 
 #include "gateway/http/headers.h"
 #include "gateway/http/response.h"
+#include "gateway/objects/entity.h"
 #include "gateway/s3/error.h"
 #include "gateway/s3/uri.h"
 #include "object/object_store.h"
 
 namespace cairn::s3 {
+
+inline constexpr objects::Follow kFollowAsS3{.readers_see_absence = false};
+
+// That of a Swift large object gets a suffix, like that of a multipart object: clients take any other for the MD5.
+std::string etag_of(const object::ObjectInfo& info);
 
 class Selection final : public object::RangeChooser {
  public:

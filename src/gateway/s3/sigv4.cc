@@ -7,6 +7,7 @@
 
 #include "base/hex.h"
 #include "gateway/http/date.h"
+#include "gateway/s3/auth/sigv2.h"
 #include "gateway/s3/uri.h"
 
 namespace cairn::s3 {
@@ -49,18 +50,6 @@ void append_canonical_value(std::string& out, std::string_view value) {
     blank = false;
     out.push_back(c);
   }
-}
-
-// "access/20130524/us-east-1/s3/aws4_request"; the access key may itself hold slashes.
-bool parse_credential(std::string_view text, Authorization& out) {
-  std::vector<std::string> parts = split(text, '/');
-  if (parts.size() < 5 || parts.back() != "aws4_request") return false;
-  const size_t n = parts.size();
-  out.service = parts[n - 2];
-  out.region = parts[n - 3];
-  out.date = parts[n - 4];
-  out.access_key = text.substr(0, text.size() - (out.service.size() + out.region.size() + out.date.size() + 16));
-  return out.service == "s3" && out.date.size() == 8 && all_digits(out.date) && !out.access_key.empty();
 }
 
 bool parse_signed_headers(std::string_view text, Authorization& out) {
@@ -127,6 +116,7 @@ S3Result<Authorization> parse_header(const AuthRequest& request, std::string_vie
   if (!signature) return malformed_authorization("the signature must be 64 lower-case hexadecimal digits");
   TRY(read_header_time(request, out));
   const auto hash = request.header("x-amz-content-sha256");
+  if (out.service == "sts") return out;  // The authenticator hashes the body.
   if (!hash) return S3Error(Code::InvalidRequest, "Missing required header for this request: x-amz-content-sha256");
   out.payload_hash = *hash;
   return out;
@@ -257,6 +247,19 @@ S3Result<void> check_signed_headers(const Authorization& authorization, const Au
 
 }  // namespace
 
+// "access/20130524/us-east-1/s3/aws4_request"; the access key may itself hold slashes.
+bool parse_credential(std::string_view text, Authorization& out) {
+  std::vector<std::string> parts = split(text, '/');
+  if (parts.size() < 5 || parts.back() != "aws4_request") return false;
+  const size_t n = parts.size();
+  out.service = parts[n - 2];
+  out.region = parts[n - 3];
+  out.date = parts[n - 4];
+  out.access_key = text.substr(0, text.size() - (out.service.size() + out.region.size() + out.date.size() + 16));
+  return (out.service == "s3" || out.service == "sts") && out.date.size() == 8 && all_digits(out.date) &&
+         !out.access_key.empty();
+}
+
 std::optional<std::string_view> AuthRequest::header(std::string_view lower_case_name) const {
   for (const auto& [name, value] : headers) {
     if (name == lower_case_name) return value;
@@ -288,20 +291,13 @@ S3Result<std::optional<Authorization>> parse_authorization(const AuthRequest& re
     return std::optional(std::move(authorization));
   }
   const auto is_version_2 = [](const auto& parameter) { return parameter.first == "AWSAccessKeyId"; };
-  if (!header && std::ranges::any_of(*parameters, is_version_2)) {
-    return S3Error(Code::InvalidRequest,
-                   "This link uses Signature Version 2, which is not supported. Please use AWS4-HMAC-SHA256; in boto3, "
-                   "pass Config(signature_version='s3v4') to the client; for the AWS CLI, run: aws configure set "
-                   "s3.signature_version s3v4");
+  if (header ? header->starts_with("AWS ") : std::ranges::any_of(*parameters, is_version_2)) {
+    TRY(auto authorization, parse_version_2(request, *parameters));
+    return std::optional(std::move(authorization));
   }
   if (!header) return std::optional<Authorization>();
-  if (!header->starts_with(kAlgorithm)) {
-    if (header->starts_with("AWS ")) {
-      return S3Error(Code::InvalidRequest,
-                     "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.");
-    }
-    return S3Error(Code::InvalidArgument, "Unsupported Authorization Type");
-  }
+  if (header->empty()) return S3Error(Code::AccessDenied, "The Authorization header is empty.");
+  if (!header->starts_with(kAlgorithm)) return S3Error(Code::InvalidArgument, "Unsupported Authorization Type");
   TRY(auto authorization, parse_header(request, *header));
   return std::optional(std::move(authorization));
 }

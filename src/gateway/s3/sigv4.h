@@ -34,6 +34,7 @@ struct AuthRequest {
 // What the request claims; nothing of it is proven before verify().
 struct Authorization {
   bool presigned = false;
+  bool version_2 = false;  // auth/sigv2.h; then only the access key, the signature and the times are set
   std::string access_key;
   std::string date;  // YYYYMMDD
   std::string region;
@@ -48,6 +49,9 @@ struct Authorization {
   // "20130524/us-east-1/s3/aws4_request"
   std::string scope() const;
 };
+
+// "ACCESS_KEY/YYYYMMDD/REGION/s3/aws4_request", or the same for the service "sts". False: it is malformed.
+bool parse_credential(std::string_view text, Authorization& out);
 
 // None: the request is anonymous. Errors: what S3 answers to a malformed or unsupported claim.
 S3Result<std::optional<Authorization>> parse_authorization(const AuthRequest& request);

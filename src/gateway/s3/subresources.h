@@ -1,5 +1,5 @@
-// The small GETs that clients ask before they work: where is the bucket, is it versioned, has it a policy. What this
-// server doesn't have is answered as on a bucket that was never configured.
+// The configurations of buckets (subresources.cc) and of objects (object_subresources.cc): GET, PUT and DELETE with a
+// query such as ?policy. Each is a table of actions and functions.
 #pragma once
 
 #include "gateway/s3/call.h"

@@ -12,19 +12,26 @@ struct Unsupported {
   std::string_view harmless[3];
   std::string_view what;
   Code code = Code::NotImplemented;
+  bool Takes::* unless = nullptr;
 };
 constexpr Unsupported kUnsupported[] = {
     {"x-amz-acl",
      {"private", "bucket-owner-full-control", "bucket-owner-read"},
-     "Access for users other than the owner"},
-    {"x-amz-grant-", {}, "Access for users other than the owner"},
-    {"x-amz-server-side-encryption", {}, "Server-side encryption"},
-    {"x-amz-server-side-encryption-", {}, "Server-side encryption"},
-    {"x-amz-copy-source-server-side-encryption-", {}, "Server-side encryption"},
-    {"x-amz-tagging", {}, "Object tagging"},
-    // There are no tags to copy or replace.
-    {"x-amz-tagging-directive", {"COPY", "REPLACE"}, "Object tagging"},
-    {"x-amz-object-lock-", {}, "Object lock"},
+     "An ACL on this operation",
+     Code::NotImplemented,
+     &Takes::acl},
+    {"x-amz-grant-", {}, "An ACL on this operation", Code::NotImplemented, &Takes::acl},
+    {"x-amz-server-side-encryption-context", {"e30="}, "An encryption context"},
+    {"x-amz-server-side-encryption", {}, "Encryption on this operation", Code::NotImplemented, &Takes::encryption},
+    {"x-amz-server-side-encryption-", {}, "Encryption on this operation", Code::NotImplemented, &Takes::encryption},
+    {"x-amz-copy-source-server-side-encryption-",
+     {},
+     "A source's key on this operation",
+     Code::NotImplemented,
+     &Takes::source_key},
+    {"x-amz-tagging", {}, "Tagging on this operation", Code::NotImplemented, &Takes::tags_and_lock},
+    {"x-amz-object-lock-", {}, "Object lock on this operation", Code::NotImplemented, &Takes::tags_and_lock},
+    {"x-amz-mfa", {}, "MFA delete"},
     {"x-amz-storage-class",
      {"STANDARD", "REDUCED_REDUNDANCY"},
      "A storage class other than STANDARD",
@@ -43,12 +50,13 @@ bool names(const Unsupported& entry, std::string_view header) {
 
 }  // namespace
 
-S3Result<void> check_unsupported_headers(const http::Headers& headers) {
+S3Result<void> check_unsupported_headers(const http::Headers& headers, Takes takes) {
   for (const auto& field : headers) {
     // If-Match overrides it (RFC 9110 section 13.1.4).
     if (field.name == "if-unmodified-since" && headers.has("if-match")) continue;
     for (const Unsupported& entry : kUnsupported) {
       if (!names(entry, field.name) || field.value.empty()) continue;
+      if (entry.unless != nullptr && takes.*entry.unless) continue;
       if (std::ranges::find(entry.harmless, field.value) != std::end(entry.harmless)) continue;
       return S3Error(entry.code, std::string(entry.what) + " is not implemented by this server (header " +
                                      std::string(field.name) + ").");

@@ -11,9 +11,7 @@ constexpr size_t kPiece = mem::kMaxBlock;
 
 }  // namespace
 
-object::CallContext stream_context(const Call& call) {
-  return {call.environment.loop.now() + kStreamTime, call.request.cancel()};
-}
+object::CallContext stream_context(const Call& call) { return call.requester.context(call.bucket_state.get()); }
 
 Task<S3Result<void>> pump_payload(Payload& payload, object::Writer& writer) {
   for (;;) {
@@ -24,9 +22,9 @@ Task<S3Result<void>> pump_payload(Payload& payload, object::Writer& writer) {
   }
 }
 
-Task<S3Result<Copied>> pump_object(Call& call, object::Reader& reader, object::Writer& writer,
+Task<S3Result<Copied>> pump_object(http::Request& request, object::Reader& reader, object::Writer& writer,
                                    std::optional<ChecksumKind> kind) {
-  ChainAligner aligner(call.request.pool());
+  ChainAligner aligner(request.pool());
   Digest md5(DigestKind::md5);
   const auto checksum = kind ? ChecksumStream::create(*kind) : nullptr;
   const auto hash = [&](std::span<const std::byte> bytes) {
@@ -42,7 +40,7 @@ Task<S3Result<Copied>> pump_object(Call& call, object::Reader& reader, object::W
     if (ended) {
       out = aligner.finish();
     } else {
-      auto aligned = co_await aligner.push(*std::move(piece), call.request.cancel());
+      auto aligned = co_await aligner.push(*std::move(piece), request.cancel());
       if (!aligned) co_return to_s3_error(aligned.error());
       out = *std::move(aligned);
     }

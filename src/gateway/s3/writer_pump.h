@@ -21,7 +21,7 @@ struct Copied {
   std::string etag;
   std::optional<object::Checksum> checksum;
 };
-Task<S3Result<Copied>> pump_object(Call& call, object::Reader& reader, object::Writer& writer,
+Task<S3Result<Copied>> pump_object(http::Request& request, object::Reader& reader, object::Writer& writer,
                                    std::optional<ChecksumKind> checksum);
 
 }  // namespace cairn::s3

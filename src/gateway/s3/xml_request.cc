@@ -16,11 +16,6 @@ std::string_view local_name(const pugi::xml_node& node) {
   return colon == std::string_view::npos ? name : name.substr(colon + 1);
 }
 
-S3Error malformed_xml(std::string_view what) {
-  return S3Error(Code::MalformedXML,
-                 std::string(code_info(Code::MalformedXML).message) + " (" + std::string(what) + ")");
-}
-
 // "amp;", "#38;", "#x26;": what may stand behind "&" without a document type; npos or its length.
 size_t reference_size(std::string_view text) {
   constexpr size_t kLongest = 12;  // leading zeros included
@@ -161,7 +156,70 @@ S3Result<CompletedPart> parse_part(const pugi::xml_node& node) {
   return part;
 }
 
+S3Result<XmlElement> tree_of(const pugi::xml_node& node, size_t depth) {
+  if (depth > kMaxXmlDepth) return malformed_xml("nested too deeply");
+  XmlElement element{.name = std::string(local_name(node))};
+  for (const pugi::xml_node& child : node.children()) {
+    if (child.type() != pugi::node_element) {
+      element.text += child.value();
+      continue;
+    }
+    TRY(element.children.emplace_back(), tree_of(child, depth + 1));
+  }
+  if (!element.children.empty() && !is_blank(element.text))
+    return malformed_xml("text beside elements in <" + element.name + ">");
+  return element;
+}
+
+std::string word_of(const XmlElement& element) {
+  const size_t first = element.text.find_first_not_of(" \t\r\n");
+  return first == std::string::npos ? ""
+                                    : element.text.substr(first, element.text.find_last_not_of(" \t\r\n") - first + 1);
+}
+
 }  // namespace
+
+S3Error malformed_xml(std::string_view what) {
+  return S3Error(Code::MalformedXML,
+                 std::string(code_info(Code::MalformedXML).message) + " (" + std::string(what) + ")");
+}
+
+S3Result<XmlElement> parse_xml(std::string_view body, std::string_view root) {
+  if (body.starts_with("\xef\xbb\xbf")) body.remove_prefix(3);
+  pugi::xml_document document;
+  TRY(load_document(body, root, document));
+  return tree_of(document.document_element(), 1);
+}
+
+S3Result<void> XmlElement::allow(std::initializer_list<std::string_view> once,
+                                 std::initializer_list<std::string_view> repeated) const {
+  if (!is_blank(text)) return malformed_xml("unexpected text in <" + name + ">");
+  for (const XmlElement& child : children) {
+    if (std::ranges::count(repeated, child.name) > 0) continue;
+    if (std::ranges::count(once, child.name) == 0)
+      return malformed_xml("unexpected <" + child.name + "> in <" + name + ">");
+    if (find(child.name) != &child) return malformed_xml("more than one <" + child.name + "> in <" + name + ">");
+  }
+  return {};
+}
+
+const XmlElement* XmlElement::find(std::string_view child) const {
+  const auto found = std::ranges::find(children, child, &XmlElement::name);
+  return found == children.end() ? nullptr : &*found;
+}
+
+std::optional<std::string> XmlElement::word(std::string_view child) const {
+  const XmlElement* const found = find(child);
+  return found == nullptr ? std::nullopt : std::optional(word_of(*found));
+}
+
+std::vector<std::string> XmlElement::words(std::string_view child) const {
+  std::vector<std::string> all;
+  for (const XmlElement& each : children) {
+    if (each.name == child) all.push_back(word_of(each));
+  }
+  return all;
+}
 
 S3Result<DeleteBody> parse_delete(std::string_view body) {
   pugi::xml_document document;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,6 +17,25 @@ namespace cairn::s3 {
 inline constexpr size_t kMaxXmlBody = size_t{2} << 20;  // what 10,000 parts with checksums need, and more
 inline constexpr size_t kMaxDeleteKeys = 1000;
 inline constexpr uint32_t kMaxPartNumber = 10'000;
+
+inline constexpr size_t kMaxXmlDepth = 8;
+
+// A small document as a tree, for configurations.
+struct XmlElement {
+  std::string name{};  // without a namespace prefix
+  std::string text{};  // of an element without children
+  std::vector<XmlElement> children{};
+
+  // MalformedXML unless every child has one of these names, and those of `once` are there at most once.
+  S3Result<void> allow(std::initializer_list<std::string_view> once,
+                       std::initializer_list<std::string_view> repeated = {}) const;
+  const XmlElement* find(std::string_view child) const;
+  // Without blanks around it. None: there is no such child.
+  std::optional<std::string> word(std::string_view child) const;
+  std::vector<std::string> words(std::string_view child) const;
+};
+S3Result<XmlElement> parse_xml(std::string_view body, std::string_view root);
+S3Error malformed_xml(std::string_view what);
 
 struct DeleteBody {
   struct Item {

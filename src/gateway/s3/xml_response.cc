@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "gateway/http/date.h"
+#include "gateway/s3/selection.h"
 #include "gateway/s3/uri.h"
 #include "gateway/s3/xml_writer.h"
 
@@ -24,13 +25,6 @@ class NameEncoder {
   bool url_;
 };
 
-void write_owner(XmlWriter& xml, std::string_view tag, std::string_view owner) {
-  xml.open(tag);
-  xml.element("ID", owner);
-  xml.element("DisplayName", owner);
-  xml.close();
-}
-
 void write_checksum(XmlWriter& xml, const std::optional<object::Checksum>& checksum) {
   if (!checksum) return;
   xml.element("Checksum" + checksum->algorithm, checksum->value);
@@ -39,20 +33,23 @@ void write_checksum(XmlWriter& xml, const std::optional<object::Checksum>& check
 
 void write_object(XmlWriter& xml, const ListView& view, const object::ObjectInfo& info, const NameEncoder& name,
                   bool as_version) {
-  xml.open(as_version ? "Version" : "Contents");
+  const std::string& owner = info.attributes.owner.empty() ? view.owner : info.attributes.owner;
+  xml.open(!as_version ? "Contents" : info.delete_marker ? "DeleteMarker" : "Version");
   xml.element("Key", name(info.key));
   if (as_version) {
-    xml.element("VersionId", "null");
-    xml.element("IsLatest", true);
+    xml.element("VersionId", object::format_version(info.version));
+    xml.element("IsLatest", info.latest);
   }
   xml.element("LastModified", format_last_modified(info.modified_unix_ns));
-  xml.element("ETag", quoted(info.etag));
+  if (view.fetch_owner) write_owner(xml, "Owner", owner, view.names);
+  if (info.delete_marker) return xml.close();
+  xml.element("ETag", quoted(etag_of(info)));
   if (info.checksum) {
     xml.element("ChecksumAlgorithm", info.checksum->algorithm);
     xml.element("ChecksumType", info.checksum->full_object ? "FULL_OBJECT" : "COMPOSITE");
   }
-  xml.element("Size", info.size);
-  if (view.fetch_owner) write_owner(xml, "Owner", view.owner);
+  const object::Link& link = info.attributes.link;
+  xml.element("Size", link.kind == object::Link::Kind::static_segments ? link.size : info.size);
   xml.element("StorageClass", "STANDARD");
   xml.close();
 }
@@ -82,6 +79,14 @@ void write_position_v2(XmlWriter& xml, const ListView& view, const object::ListR
 
 }  // namespace
 
+void write_owner(XmlWriter& xml, std::string_view tag, std::string_view owner, const DisplayNames& names) {
+  const auto name = names.find(owner);
+  if (!tag.empty()) xml.open(tag);
+  xml.element("ID", owner);
+  xml.element("DisplayName", name != names.end() ? std::string_view(name->second) : owner);
+  if (!tag.empty()) xml.close();
+}
+
 std::string render_error(const S3Error& error, std::string_view resource, std::string_view request_id,
                          std::string_view host_id) {
   // Errors have no namespace.
@@ -103,7 +108,7 @@ std::string render_error(const S3Error& error, std::string_view resource, std::s
 
 std::string render_buckets(const BucketsView& view) {
   XmlWriter xml("ListAllMyBucketsResult");
-  write_owner(xml, "Owner", view.owner);
+  write_owner(xml, "Owner", view.owner, view.names);
   if (!view.prefix.empty()) xml.element("Prefix", view.prefix);
   if (!view.next_token.empty()) xml.element("ContinuationToken", view.next_token);
   xml.open("Buckets");
@@ -150,10 +155,11 @@ std::string render_versions(const ListView& view, const object::ListResult& resu
   xml.element("Name", view.bucket);
   xml.element("Prefix", name(view.query.prefix));
   xml.element("KeyMarker", name(view.marker));
-  xml.element("VersionIdMarker", "");
+  xml.element("VersionIdMarker", view.query.after_version.transform(&object::format_version).value_or(""));
   if (result.truncated) {
     xml.element("NextKeyMarker", name(result.next));
-    xml.element("NextVersionIdMarker", "null");
+    xml.element("NextVersionIdMarker",
+                object::format_version(result.next_is_prefix ? object::kNullVersion : result.objects.back().version));
   }
   xml.element("MaxKeys", static_cast<uint64_t>(view.query.max_keys));
   if (!view.query.delimiter.empty()) xml.element("Delimiter", name(view.query.delimiter));
@@ -200,8 +206,8 @@ std::string render_parts(const PartsView& view, const object::ObjectStore::PartL
   xml.element("Bucket", view.bucket);
   xml.element("Key", name(view.key));
   xml.element("UploadId", view.upload_id);
-  write_owner(xml, "Initiator", view.owner);
-  write_owner(xml, "Owner", view.owner);
+  write_owner(xml, "Initiator", view.owner, view.names);
+  write_owner(xml, "Owner", view.owner, view.names);
   xml.element("StorageClass", "STANDARD");
   xml.element("PartNumberMarker", uint64_t{view.after});
   if (parts.more) xml.element("NextPartNumberMarker", uint64_t{parts.parts.back().number});
@@ -241,8 +247,9 @@ std::string render_uploads(const UploadsView& view, const object::ObjectStore::U
     xml.open("Upload");
     xml.element("Key", name(upload.key));
     xml.element("UploadId", upload.upload_id);
-    write_owner(xml, "Initiator", view.owner);
-    write_owner(xml, "Owner", view.owner);
+    const std::string& owner = upload.owner.empty() ? view.owner : upload.owner;
+    write_owner(xml, "Initiator", owner, view.names);
+    write_owner(xml, "Owner", owner, view.names);
     xml.element("StorageClass", "STANDARD");
     xml.element("Initiated", http::format_iso8601_ms(upload.initiated_unix_ns));
     xml.close();
@@ -257,28 +264,21 @@ std::string render_delete(const std::vector<DeleteOutcome>& outcomes, bool quiet
     if (outcome.error) {
       xml.open("Error");
       xml.element("Key", outcome.key);
+      if (!outcome.version_id.empty()) xml.element("VersionId", outcome.version_id);
       xml.element("Code", outcome.error->name());
       xml.element("Message", outcome.error->message());
       xml.close();
     } else if (!quiet) {
       xml.open("Deleted");
       xml.element("Key", outcome.key);
+      if (!outcome.version_id.empty()) xml.element("VersionId", outcome.version_id);
+      if (outcome.marker) {
+        xml.element("DeleteMarker", true);
+        xml.element("DeleteMarkerVersionId", object::format_version(*outcome.marker));
+      }
       xml.close();
     }
   }
-  return std::move(xml).finish();
-}
-
-std::string render_acl(std::string_view owner) {
-  XmlWriter xml("AccessControlPolicy");
-  write_owner(xml, "Owner", owner);
-  xml.open("AccessControlList");
-  xml.open("Grant");
-  xml.raw("<Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type=\"CanonicalUser\">");
-  xml.element("ID", owner);
-  xml.element("DisplayName", owner);
-  xml.raw("</Grantee>");
-  xml.element("Permission", "FULL_CONTROL");
   return std::move(xml).finish();
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,8 +16,15 @@ namespace cairn::s3 {
 std::string render_error(const S3Error& error, std::string_view resource, std::string_view request_id,
                          std::string_view host_id);
 
+// Of users, by name. A user who isn't in it is shown by that name.
+using DisplayNames = std::map<std::string, std::string, std::less<>>;
+class XmlWriter;
+// <ID> and <DisplayName>, within <tag> unless that is empty.
+void write_owner(XmlWriter& xml, std::string_view tag, std::string_view owner, const DisplayNames& names);
+
 struct BucketsView {
   std::string owner{};
+  DisplayNames names{};
   std::string prefix{};  // as asked
   std::vector<object::BucketInfo> buckets{};
   std::string next_token{};  // when there are more
@@ -31,13 +39,14 @@ struct ListView {
   bool url_encoding = false;  // encoding-type=url
   bool fetch_owner = true;    // V1 always does
   std::string owner;
+  DisplayNames names{};
   std::string marker;              // V1: as asked
   std::string continuation_token;  // V2: as asked
   std::string start_after;         // V2: as asked
   std::string next_token;          // V2: when truncated
 };
 std::string render_list(const ListView& view, const object::ListResult& result);
-// ListObjectVersions of a bucket without versioning; view.marker is the key-marker.
+// view.marker is the key-marker.
 std::string render_versions(const ListView& view, const object::ListResult& result);
 
 std::string render_initiate_upload(std::string_view bucket, std::string_view key, std::string_view upload_id);
@@ -55,6 +64,7 @@ struct PartsView {
   std::string key;
   std::string upload_id;
   std::string owner;
+  DisplayNames names{};
   uint32_t after = 0;
   uint64_t max_parts = 1000;
   bool url_encoding = false;
@@ -66,6 +76,7 @@ std::string render_parts(const PartsView& view, const object::ObjectStore::PartL
 struct UploadsView {
   std::string bucket;
   std::string owner;
+  DisplayNames names{};
   object::ObjectStore::UploadQuery query;
   bool url_encoding = false;
 };
@@ -74,11 +85,10 @@ std::string render_uploads(const UploadsView& view, const object::ObjectStore::U
 struct DeleteOutcome {
   std::string key;
   std::optional<S3Error> error;
+  std::string version_id{};                   // as asked
+  std::optional<object::VersionId> marker{};  // that was made or removed
 };
 std::string render_delete(const std::vector<DeleteOutcome>& outcomes, bool quiet);
-
-// The owner's full control: what every bucket and object has while there are no other lists.
-std::string render_acl(std::string_view owner);
 
 // What each of these documents begins with.
 inline constexpr std::string_view kXmlDeclaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";

@@ -63,6 +63,7 @@ class MemoryStore::StoreWriter final : public object::Writer {
     info.modified_unix_ns = part.info.modified_unix_ns;
     co_return info;
   }
+  Task<Result<void>> encrypt(object::EncryptionChoice) override { co_return Errc::unsupported; }
   Task<void> abort() override {
     ended_ = true;
     data_.clear();
@@ -154,11 +155,13 @@ Result<ObjectInfo> MemoryStore::store(const std::string& bucket, const std::stri
   return object->info;
 }
 
-Task<Result<object::BucketInfo>> MemoryStore::create_bucket(std::string name, std::string owner, CallContext) {
+Task<Result<object::BucketInfo>> MemoryStore::add_bucket(object::BucketInfo info, object::BucketConfig, CallContext) {
+  const std::string name = info.name;
   if (faults.every) co_return *faults.every;
   if (buckets_.contains(name)) co_return Error(Errc::already_exists, "bucket");
   Bucket& bucket = buckets_[name];
-  bucket.info = {name, std::move(owner), clock_.unix_ns()};
+  bucket.info = std::move(info);
+  bucket.info.created_unix_ns = clock_.unix_ns();
   co_return bucket.info;
 }
 
@@ -188,15 +191,17 @@ Task<Result<std::unique_ptr<object::Writer>>> MemoryStore::put(std::string bucke
   co_return std::make_unique<StoreWriter>(*this, std::move(bucket), std::move(key));
 }
 
-Task<Result<ObjectInfo>> MemoryStore::head(std::string bucket, std::string key, CallContext) {
+Task<Result<ObjectInfo>> MemoryStore::head(std::string bucket, object::ObjectName name, CallContext) {
+  const std::string& key = name.key;
   CO_TRY(Bucket* const in, find(bucket));
   const auto found = in->objects.find(key);
   if (found == in->objects.end()) co_return no("key");
   co_return found->second->info;
 }
 
-Task<Result<std::unique_ptr<object::Reader>>> MemoryStore::open(std::string bucket, std::string key,
+Task<Result<std::unique_ptr<object::Reader>>> MemoryStore::open(std::string bucket, object::ObjectName name,
                                                                 object::RangeChooser* chooser, CallContext) {
+  const std::string& key = name.key;
   CO_TRY(Bucket* const in, find(bucket));
   const auto found = in->objects.find(key);
   if (found == in->objects.end()) co_return no("key");
@@ -208,12 +213,11 @@ Task<Result<std::unique_ptr<object::Reader>>> MemoryStore::open(std::string buck
   co_return std::make_unique<StoreReader>(*this, found->second, range);
 }
 
-Task<Result<void>> MemoryStore::remove(std::string bucket, std::string key, object::WriteConditions conditions,
-                                       CallContext) {
+Task<Result<object::Removed>> MemoryStore::remove(std::string bucket, object::ObjectName name,
+                                                  object::WriteConditions conditions, CallContext) {
   CO_TRY(Bucket* const in, find(bucket));
-  CO_TRY(check(*in, key, conditions));
-  in->objects.erase(key);
-  co_return Result<void>();
+  CO_TRY(check(*in, name.key, conditions));
+  co_return object::Removed{.existed = in->objects.erase(name.key) > 0};
 }
 
 Task<Result<void>> MemoryStore::put_access_key(AccessKey key, CallContext) {

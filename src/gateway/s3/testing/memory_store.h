@@ -12,12 +12,12 @@
 #include <vector>
 
 #include "base/time.h"
-#include "object/object_store.h"
+#include "object/testing/partial_store.h"
 #include "reactor/loop.h"
 
 namespace cairn::s3::testing {
 
-class MemoryStore final : public object::ObjectStore {
+class MemoryStore final : public object::PartialStore {
  public:
   // Readers give pieces of at most this size.
   static constexpr size_t kPiece = size_t{4} << 20;
@@ -43,19 +43,21 @@ class MemoryStore final : public object::ObjectStore {
   Trace last_trace;  // of head_bucket
   size_t completions = 0;
 
-  Task<Result<object::BucketInfo>> create_bucket(std::string name, std::string owner,
-                                                 object::CallContext context) override;
+  Task<Result<object::BucketInfo>> add_bucket(object::BucketInfo info, object::BucketConfig config,
+                                              object::CallContext context) override;
   Task<Result<object::BucketInfo>> head_bucket(std::string name, object::CallContext context) override;
   Task<Result<void>> remove_bucket(std::string name, object::CallContext context) override;
   Task<Result<std::vector<object::BucketInfo>>> list_buckets(object::CallContext context) override;
 
   Task<Result<std::unique_ptr<object::Writer>>> put(std::string bucket, std::string key,
                                                     object::CallContext context) override;
-  Task<Result<object::ObjectInfo>> head(std::string bucket, std::string key, object::CallContext context) override;
-  Task<Result<std::unique_ptr<object::Reader>>> open(std::string bucket, std::string key, object::RangeChooser* chooser,
+  Task<Result<object::ObjectInfo>> head(std::string bucket, object::ObjectName name,
+                                        object::CallContext context) override;
+  Task<Result<std::unique_ptr<object::Reader>>> open(std::string bucket, object::ObjectName name,
+                                                     object::RangeChooser* chooser,
                                                      object::CallContext context) override;
-  Task<Result<void>> remove(std::string bucket, std::string key, object::WriteConditions conditions,
-                            object::CallContext context) override;
+  Task<Result<object::Removed>> remove(std::string bucket, object::ObjectName name, object::WriteConditions conditions,
+                                       object::CallContext context) override;
   Task<Result<object::ListResult>> list(std::string bucket, object::ListQuery query,
                                         object::CallContext context) override;
 

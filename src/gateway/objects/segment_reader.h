@@ -1,0 +1,41 @@
+// SegmentReader: a range of a large object. Opens one segment at a time, and fails if that isn't what the manifest
+// says.
+#pragma once
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "gateway/objects/entity.h"
+
+namespace cairn::objects {
+
+class SegmentReader final : public object::Reader {
+ public:
+  SegmentReader(Requester& requester, const Entity& entity, object::ByteRange range, uint32_t depth)
+      : requester_(requester),
+        account_(entity.bucket->info.user),
+        info_(entity.info),
+        segments_(entity.segments),
+        skip_(range.offset),
+        left_(range.length),
+        depth_(depth) {}
+
+  const object::ObjectInfo& info() const override { return info_; }
+  Task<Result<mem::BufChain>> next() override;
+
+ private:
+  Task<Result<std::unique_ptr<object::Reader>>> open(const Segment& segment, object::ByteRange range);
+
+  Requester& requester_;
+  std::string account_;
+  object::ObjectInfo info_;
+  std::vector<Segment> segments_;
+  size_t next_segment_ = 0;
+  uint64_t skip_;  // bytes before the range, in the segments from next_segment_ on
+  uint64_t left_;  // bytes of the range in those
+  uint32_t depth_;
+  std::unique_ptr<object::Reader> current_;
+};
+
+}  // namespace cairn::objects

@@ -1,0 +1,96 @@
+#include "gateway/s3/auth/credentials.h"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <utility>
+
+#include "base/base64.h"
+#include "base/decimal.h"
+#include "base/hex.h"
+
+namespace cairn::s3 {
+namespace {
+
+// The admin API accepts no "~" in the name of a stored key.
+constexpr std::string_view kTemporaryPrefix = "STS~";
+
+S3Result<access::Principal> as_s3_result(Result<access::Principal> principal) {
+  if (principal.code() == Errc::unauthenticated) return Code::InvalidAccessKeyId;
+  if (!principal) return to_s3_error(principal.error());
+  return *std::move(principal);
+}
+
+}  // namespace
+
+std::string new_temporary_access_key(Rng& rng) { return fmt::format("{}{:016X}", kTemporaryPrefix, rng.next()); }
+
+bool is_temporary_access_key(std::string_view access_key) { return access_key.starts_with(kTemporaryPrefix); }
+
+TemporaryCredentials issue_credentials(const SessionGrant& grant, std::string_view parent_secret) {
+  const std::string claims = fmt::format("{}\n{}\n{}\n{}\n{}\n{}", grant.access_key, grant.parent_key, grant.user,
+                                         grant.user_id.to_string(), grant.expires_unix_s, grant.policy);
+  const auto sign = [&](std::string_view purpose) {
+    return to_hex(hmac_sha256(std::as_bytes(std::span(parent_secret)), fmt::format("{}\n{}", purpose, claims)));
+  };
+  const std::string token = sign("cairn session token") + "\n" + claims;
+  return {.secret = sign("cairn session secret").substr(0, 40), .token = to_base64(std::as_bytes(std::span(token)))};
+}
+
+std::optional<SessionGrant> parse_session_token(std::string_view token) {
+  const std::optional<std::string> text = from_base64(token);
+  if (!text) return std::nullopt;
+  std::string_view rest = *text;
+  std::array<std::string, 6> lines;
+  for (std::string& line : lines) {
+    const size_t end = rest.find('\n');
+    if (end == std::string_view::npos) return std::nullopt;
+    line = rest.substr(0, end);
+    rest.remove_prefix(end + 1);
+  }
+  const auto user_id = Id128::parse(lines[4]);
+  const auto expires = parse_decimal<int64_t>(lines[5]);
+  if (!user_id || !expires) return std::nullopt;
+  return SessionGrant{lines[1], lines[2], lines[3], *user_id, *expires, std::string(rest)};
+}
+
+Task<S3Result<Credentials>> find_credentials(Call& call, std::string_view access_key, std::string_view token) {
+  std::optional<SessionGrant> session;
+  if (is_temporary_access_key(access_key)) {
+    session = parse_session_token(token);
+    if (!session || session->access_key != access_key) co_return Code::InvalidToken;
+  }
+  auto key =
+      co_await call.store().get_access_key(session ? session->parent_key : std::string(access_key), call.context());
+  if (key.code() == Errc::not_found) co_return Code::InvalidAccessKeyId;
+  if (!key) co_return to_s3_error(key.error());
+  if (!session) co_return Credentials{.secret = key->secret_key, .key = *std::move(key)};
+  TemporaryCredentials expected = issue_credentials(*session, key->secret_key);
+  if (!equal_secret(expected.token, token)) co_return Code::InvalidToken;
+  if (session->expires_unix_s <= call.now_unix_ns() / 1'000'000'000) co_return Code::ExpiredToken;
+  co_return Credentials{.secret = std::move(expected.secret), .key = *std::move(key), .session = std::move(session)};
+}
+
+Answer sign_in(Call& call, Credentials credentials) {
+  CO_TRY(access::Principal principal,
+         as_s3_result(co_await objects::principal_of_key(call.store(), credentials.key, call.context())));
+  if (const std::optional<SessionGrant>& session = credentials.session) {
+    // Whoever has the key's secret can sign any token, so the right to act as another user is checked at each use.
+    if (session->user != principal.user) {
+      const access::Decision may =
+          access::authorize(principal, access::Action::assume_role, {.account = session->user}, call.facts);
+      if (may != access::Decision::allowed) co_return Code::AccessDenied;
+      CO_TRY(principal, as_s3_result(co_await objects::principal_of_user(call.store(), session->user, session->user_id,
+                                                                         call.context())));
+    }
+    if (!session->policy.empty()) {
+      auto policy = access::Policy::parse(session->policy, access::Policy::Kind::identity);
+      if (!policy) co_return Code::InvalidToken;
+      principal.session_policy = std::make_shared<access::Policy>(*std::move(policy));
+    }
+  }
+  call.requester.set_principal(std::move(principal));
+  co_return S3Result<void>();
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,45 @@
+// The secret that a signature is checked with, and whose it is.
+//
+// Temporary credentials are not stored. Their token says which access key asked for them, as which user, until when and
+// with which policy, and is signed with that key's secret; so is their own secret derived. They end with that key.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "gateway/s3/call.h"
+
+namespace cairn::s3 {
+
+struct SessionGrant {
+  std::string access_key{};  // the temporary one
+  std::string parent_key{};
+  std::string user{};
+  Id128 user_id{};
+  int64_t expires_unix_s = 0;
+  std::string policy{};
+};
+
+struct TemporaryCredentials {
+  std::string secret;
+  std::string token;
+};
+std::string new_temporary_access_key(Rng& rng);
+bool is_temporary_access_key(std::string_view access_key);
+TemporaryCredentials issue_credentials(const SessionGrant& grant, std::string_view parent_secret);
+// What a token claims; nothing of it is proven. None: it is malformed.
+std::optional<SessionGrant> parse_session_token(std::string_view token);
+
+struct Credentials {
+  std::string secret;
+  object::ObjectStore::AccessKey key;  // of temporary credentials: the one that asked for them
+  std::optional<SessionGrant> session{};
+};
+// Errors: InvalidAccessKeyId, InvalidToken, ExpiredToken.
+Task<S3Result<Credentials>> find_credentials(Call& call, std::string_view access_key, std::string_view token);
+// Once the signature has been verified: sets the call's principal. Errors: InvalidAccessKeyId, AccessDenied.
+Answer sign_in(Call& call, Credentials credentials);
+
+}  // namespace cairn::s3

@@ -1,0 +1,95 @@
+#include "gateway/s3/encryption.h"
+
+#include "base/base64.h"
+#include "gateway/s3/digest.h"
+#include "object/encryption/cipher.h"
+
+namespace cairn::s3 {
+namespace {
+
+using Mode = object::EncryptionMode;
+
+constexpr std::string_view kSse = "x-amz-server-side-encryption";
+constexpr std::string_view kSseKeyId = "x-amz-server-side-encryption-aws-kms-key-id";
+constexpr std::string_view kSseKeyMd5 = "x-amz-server-side-encryption-customer-key-md5";
+
+}  // namespace
+
+std::string key_name_of(std::string_view id) {
+  return std::string(id.starts_with("arn:") ? id.substr(id.find_last_of(":/") + 1) : id);
+}
+
+S3Result<std::optional<std::string>> customer_key_of(const http::Headers& headers, bool of_source) {
+  const std::string_view stem =
+      of_source ? "x-amz-copy-source-server-side-encryption-customer-" : "x-amz-server-side-encryption-customer-";
+  std::optional<std::string_view> algorithm;
+  std::optional<std::string_view> encoded;
+  std::optional<std::string_view> md5;
+  for (const auto& [name, value] : headers) {
+    if (!name.starts_with(stem)) continue;
+    const std::string_view what = name.substr(stem.size());
+    (what == "algorithm" ? algorithm : what == "key" ? encoded : md5) = value;
+  }
+  if (!algorithm && !encoded && !md5) return std::optional<std::string>();
+  if (algorithm != "AES256") return S3Error(Code::InvalidArgument, "The algorithm of a customer's key must be AES256.");
+  std::optional<std::string> key = from_base64(encoded.value_or(""));
+  if (!key || key->size() != object::kKeyBytes)
+    return S3Error(Code::InvalidArgument, "A customer's key must be 32 bytes, in base64.");
+  Digest digest(DigestKind::md5);
+  digest.update(std::as_bytes(std::span(*key)));
+  if (from_base64(md5.value_or("")) != digest.finish())
+    return S3Error(Code::InvalidArgument, "The MD5 of the customer's key is missing or does not match.");
+  return key;
+}
+
+S3Result<object::EncryptionChoice> encryption_of(const http::Headers& headers) {
+  TRY(std::optional<std::string> key, customer_key_of(headers));
+  const std::string_view algorithm = headers.value(kSse);
+  const std::string_view key_id = headers.value(kSseKeyId);
+  if (key && !algorithm.empty())
+    return S3Error(Code::InvalidArgument, "A customer's key can't be combined with x-amz-server-side-encryption.");
+  if (!algorithm.empty() && algorithm != "AES256" && algorithm != "aws:kms") {
+    return S3Error(Code::InvalidArgument, "x-amz-server-side-encryption must be AES256 or aws:kms.");
+  }
+  if ((algorithm == "aws:kms") == key_name_of(key_id).empty()) {
+    return S3Error(Code::InvalidArgument,
+                   "The encryption aws:kms needs x-amz-server-side-encryption-aws-kms-key-id, and no other takes it.");
+  }
+  if (key) return object::EncryptionChoice{Mode::customer, *std::move(key)};
+  if (algorithm.empty()) return object::EncryptionChoice{};
+  return object::EncryptionChoice{algorithm == "AES256" ? Mode::managed : Mode::named_key, key_name_of(key_id)};
+}
+
+S3Result<std::optional<std::string>> key_for_reading(const http::Headers& headers) {
+  if (headers.has(kSse) || headers.has(kSseKeyId)) {
+    return S3Error(Code::InvalidArgument, "x-amz-server-side-encryption is for requests that write an object.");
+  }
+  return customer_key_of(headers);
+}
+
+S3Result<void> unlock(const object::Encryption& encryption, const std::optional<std::string>& key,
+                      object::Reader* reader) {
+  if (encryption.mode != Mode::customer) {
+    if (key) return S3Error(Code::InvalidArgument, "The object is not encrypted with a customer's key.");
+    return {};
+  }
+  const std::string given = key.value_or("");
+  if (const auto opened = object::unwrap_key(given, encryption.wrapped_key); !opened)
+    return to_s3_error(opened.error());
+  if (reader == nullptr) return {};
+  if (const auto unlocked = reader->unlock(given); !unlocked) return to_s3_error(unlocked.error());
+  return {};
+}
+
+void describe_encryption(Call& call, const object::Encryption& encryption) {
+  if (encryption.mode == Mode::none) return;
+  if (encryption.mode == Mode::customer) {
+    call.response.set_header("x-amz-server-side-encryption-customer-algorithm", "AES256");
+    if (const auto md5 = call.headers().get(kSseKeyMd5)) call.response.set_header(kSseKeyMd5, *md5);
+    return;
+  }
+  call.response.set_header(kSse, encryption.mode == Mode::managed ? "AES256" : "aws:kms");
+  if (encryption.mode == Mode::named_key) call.response.set_header(kSseKeyId, encryption.key_name);
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,171 @@
+#include "gateway/s3/new_object.h"
+
+#include <fmt/format.h>
+
+#include "gateway/http/date.h"
+#include "gateway/s3/config/acl_request.h"
+#include "gateway/s3/config/documents.h"
+#include "gateway/s3/encryption.h"
+#include "gateway/s3/list_parameters.h"
+#include "gateway/s3/names.h"
+#include "gateway/s3/writer_pump.h"
+#include "object/background/lifecycle.h"
+
+namespace cairn::s3 {
+namespace {
+
+using access::Action;
+
+// Empty: the bucket's owner. An object's owner can read it and change its ACL, which a user whose rights an
+// administrator has spelt out in a policy must not gain by writing it.
+std::string owner_of_new_object(const Call& call) {
+  const access::Principal& principal = call.requester.principal();
+  const access::Ownership ownership = call.config().ownership;
+  const bool hands_over = ownership == access::Ownership::bucket_owner_enforced ||
+                          (ownership == access::Ownership::bucket_owner_preferred &&
+                           call.headers().value("x-amz-acl") == "bucket-owner-full-control");
+  const bool owns =
+      !hands_over && !principal.policy && !principal.restricted && principal.user != access::kAdministrator;
+  return owns && principal.user != call.bucket_state->info.user ? principal.user : std::string();
+}
+
+S3Result<void> read_lock_headers(const Call& call, object::Attributes& attributes) {
+  TRY(attributes.retention, retention_of_headers(call.headers()));
+  if (const auto hold = call.headers().get("x-amz-object-lock-legal-hold")) {
+    if (*hold != "ON" && *hold != "OFF")
+      return S3Error(Code::InvalidArgument, "x-amz-object-lock-legal-hold must be ON or OFF.");
+    attributes.legal_hold = *hold == "ON";
+    TRY(authorize(call, Action::put_object_legal_hold));
+  }
+  const bool retained = attributes.retention.mode != object::LockMode::none;
+  if ((retained || attributes.legal_hold) && !call.config().object_lock) return no_object_lock();
+  if (!retained) return {};
+  TRY(check_in_future(attributes.retention, call.now_unix_ns()));
+  return authorize(call, Action::put_object_retention);
+}
+
+S3Result<void> check_part_encryption(const object::EncryptionChoice& asked, const object::Encryption& upload) {
+  if (asked.mode == object::EncryptionMode::none) return {};
+  if (asked.mode != upload.mode)
+    return S3Error(Code::InvalidArgument, "The upload was created with another kind of encryption.");
+  if (asked.mode == object::EncryptionMode::customer) return unlock(upload, asked.key, nullptr);
+  if (asked.key != upload.key_name)
+    return S3Error(Code::InvalidArgument, "The upload was created with another encryption key.");
+  return {};
+}
+
+// The headers that made the upload, for the conditions of policies: a part doesn't repeat them.
+http::Headers with_upload_encryption(const http::Headers& headers, const object::Encryption& upload) {
+  http::Headers all = headers;
+  if (upload.mode == object::EncryptionMode::customer)
+    all.add("x-amz-server-side-encryption-customer-algorithm", "AES256");
+  if (upload.mode == object::EncryptionMode::managed) all.add("x-amz-server-side-encryption", "AES256");
+  if (upload.mode != object::EncryptionMode::named_key) return all;
+  all.add("x-amz-server-side-encryption", "aws:kms");
+  all.add("x-amz-server-side-encryption-aws-kms-key-id", upload.key_name);
+  return all;
+}
+
+Answer check_room(Call& call, uint64_t size) {
+  const auto room = co_await call.store().check_quota(call.bucket, call.key, size, call.context());
+  if (!room) co_return to_s3_error(room.error());
+  co_return S3Result<void>();
+}
+
+}  // namespace
+
+Task<S3Result<object::EncryptionChoice>> read_new_object(Call& call, object::Attributes& attributes) {
+  CO_TRY(object::EncryptionChoice encryption, encryption_of(call.headers()));
+  CO_TRY(read_lock_headers(call, attributes));
+  CO_TRY(attributes.tags, call.body_tags ? S3Result<object::Tags>(*call.body_tags)
+                                         : parse_tagging_header(call.headers().value("x-amz-tagging")));
+  attributes.owner = owner_of_new_object(call);
+  const std::string& bucket_owner = call.bucket_state->info.user;
+  CO_TRY(attributes.acl,
+         co_await acl_of_headers(call, attributes.owner.empty() ? bucket_owner : attributes.owner, bucket_owner));
+  if (attributes.acl) CO_TRY(check_new_acl(call.config(), *attributes.acl, bucket_owner));
+  if (call.config().ownership == access::Ownership::bucket_owner_enforced) attributes.acl.reset();
+  if (attributes.tags.empty() && !attributes.acl) co_return encryption;
+  // An anonymous writer owns nothing, and may set what the bucket's ACL lets it overwrite anyway.
+  const object::ObjectInfo future{.attributes = {.owner = attributes.owner}};
+  const auto check = [&](Action action) {
+    const bool by_acl = call.user().empty() && !call.bucket_state->rules.policy;
+    return by_acl ? S3Result<void>() : authorize(call, action, &future);
+  };
+  if (!attributes.tags.empty()) CO_TRY(check(Action::put_object_tagging));
+  if (attributes.acl) CO_TRY(check(Action::put_object_acl));
+  co_return encryption;
+}
+
+S3Result<void> check_locked_upload(const Call& call, const object::Attributes& attributes, const Payload& payload) {
+  const bool locked = attributes.retention.mode != object::LockMode::none || attributes.legal_hold == true ||
+                      call.config().default_retention.mode != object::LockMode::none;
+  if (!locked || payload.has_integrity_check()) return {};
+  return S3Error(Code::InvalidRequest, "An upload with object lock needs a Content-MD5 or an x-amz-checksum header.");
+}
+
+Task<S3Result<std::unique_ptr<object::Writer>>> open_writer(Call& call, object::EncryptionChoice encryption,
+                                                            uint64_t size) {
+  // A short body costs less than looking twice. Its commit checks the quotas anyway.
+  if (size > mem::kClassBytes[2]) CO_TRY(co_await check_room(call, size));
+  auto writer = co_await call.store().put(call.bucket, call.key, stream_context(call));
+  if (!writer) co_return to_s3_error(writer.error());
+  if (encryption.mode != object::EncryptionMode::none) {
+    const auto keyed = co_await (*writer)->encrypt(std::move(encryption));
+    if (!keyed) co_return to_s3_error(keyed.error());
+  }
+  co_return *std::move(writer);
+}
+
+Task<S3Result<std::unique_ptr<object::Writer>>> open_part_writer(Call& call, object::Encryption encryption,
+                                                                 uint32_t number, uint64_t size) {
+  CO_TRY(const auto key, customer_key_of(call.headers()));
+  CO_TRY(unlock(encryption, key, nullptr));
+  CO_TRY(co_await check_room(call, size));
+  auto writer = co_await call.store().put_part(call.bucket, call.key, std::string(parameter(call.query, "uploadId")),
+                                               number, stream_context(call));
+  if (!writer) co_return to_s3_error(writer.error());
+  if (key) {
+    const auto keyed = co_await (*writer)->encrypt({object::EncryptionMode::customer, *key});
+    if (!keyed) co_return to_s3_error(keyed.error());
+  }
+  co_return *std::move(writer);
+}
+
+Task<S3Result<object::ObjectStore::UploadOptions>> find_upload(Call& call) {
+  CO_TRY(check_key(call.key));
+  auto upload = co_await call.store().head_upload(call.bucket, call.key, std::string(parameter(call.query, "uploadId")),
+                                                  call.context());
+  const http::Headers headers =
+      with_upload_encryption(call.headers(), upload ? upload->encryption : object::Encryption());
+  if (upload) call.body_tags = upload->attributes.tags;
+  call.policy_headers = &headers;
+  const S3Result<void> allowed = authorize(call, Action::put_object);
+  call.policy_headers = nullptr;
+  CO_TRY(allowed);
+  if (!upload) co_return to_s3_error(upload.error());
+  CO_TRY(const auto asked, encryption_of(call.headers()));
+  CO_TRY(check_part_encryption(asked, upload->encryption));
+  co_return *std::move(upload);
+}
+
+bool bypasses_governance(const Call& call, std::string_view key) {
+  return http::equals_ignoring_case(call.headers().value("x-amz-bypass-governance-retention"), "true") &&
+         call.requester.may(Action::bypass_governance_retention, *call.bucket_state, key);
+}
+
+void describe_new_version(Call& call, const object::ObjectInfo& info) {
+  if (info.version != object::kNullVersion)
+    call.response.set_header("x-amz-version-id", object::format_version(info.version));
+  describe_expiration(call, info);
+}
+
+void describe_expiration(Call& call, const object::ObjectInfo& info) {
+  const auto expiration = object::expiration_of(call.config(), info);
+  if (!expiration) return;
+  call.response.set_header("x-amz-expiration",
+                           fmt::format(R"(expiry-date="{}", rule-id="{}")", http::format_http_date(expiration->unix_s),
+                                       uri_encode(expiration->rule->id, false)));
+}
+
+}  // namespace cairn::s3

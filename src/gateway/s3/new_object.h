@@ -1,0 +1,33 @@
+// What PutObject, CopyObject, POST and multipart uploads share: the owner, ACL, tags, lock and encryption of a new
+// object.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string_view>
+
+#include "gateway/s3/call.h"
+#include "gateway/s3/payload.h"
+
+namespace cairn::s3 {
+
+// Adds to `attributes` what the call's headers ask for, and checks that the requester may ask for it.
+Task<S3Result<object::EncryptionChoice>> read_new_object(Call& call, object::Attributes& attributes);
+// What can't be deleted must be known to have arrived whole. Errors: InvalidRequest.
+S3Result<void> check_locked_upload(const Call& call, const object::Attributes& attributes, const Payload& payload);
+
+// `size`: as far as it is known, so that a quota refuses before the body is sent.
+Task<S3Result<std::unique_ptr<object::Writer>>> open_writer(Call& call, object::EncryptionChoice encryption,
+                                                            uint64_t size);
+Task<S3Result<std::unique_ptr<object::Writer>>> open_part_writer(Call& call, object::Encryption encryption,
+                                                                 uint32_t number, uint64_t size);
+// The call's upload, if the requester may write its object, and the call's encryption headers agree with it.
+Task<S3Result<object::ObjectStore::UploadOptions>> find_upload(Call& call);
+
+// The call asks for it, and the requester may.
+bool bypasses_governance(const Call& call, std::string_view key);
+
+void describe_new_version(Call& call, const object::ObjectInfo& info);
+void describe_expiration(Call& call, const object::ObjectInfo& info);
+
+}  // namespace cairn::s3
