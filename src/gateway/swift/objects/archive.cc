@@ -1,0 +1,142 @@
+#include "gateway/swift/objects/archive.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "gateway/objects/entity.h"
+#include "gateway/swift/containers.h"
+#include "gateway/swift/metadata.h"
+#include "gateway/swift/objects/attributes.h"
+#include "gateway/swift/objects/new_object.h"
+
+namespace cairn::swift {
+namespace {
+
+std::string_view archive_location(const object::Bucket& bucket) {
+  const std::string_view stack = value_of(bucket.config.container_headers, "x-versions-location");
+  return stack.empty() ? value_of(bucket.config.container_headers, "x-history-location") : stack;
+}
+
+class Archive {
+ public:
+  Archive(Call& call, object::BucketPtr bucket, std::string key)
+      : call_(call),
+        owner_(call.store(), call.request.pool(), call.facts),
+        bucket_(std::move(bucket)),
+        key_(std::move(key)) {
+    // The length, in characters, keeps the copies of "a" apart from those of "a/b".
+    prefix_ =
+        fmt::format("{:03x}{}/", std::ranges::count_if(key_, [](unsigned char c) { return (c & 0xc0) != 0x80; }), key_);
+    owner_.set_principal({.user = bucket_->info.user, .only_account = bucket_->info.user});
+    owner_.set_context(call.requester.context(), objects::address_of_peer(call.request.peer()), call.request_id);
+  }
+
+  Answer open() {
+    auto found = co_await owner_.find_container(bucket_->info.user, decoded_header(archive_location(*bucket_)));
+    if (found.code() == Errc::not_found)
+      co_return Failure{412, "The container for this container's versions does not exist."};
+    if (!found) co_return call_.failure(found.error());
+    archive_ = *std::move(found);
+    co_return Outcome<void>();
+  }
+
+  Answer push_current() {
+    const Outcome<void> copied = co_await copy(bucket_, key_, archive_, std::nullopt);
+    co_return copied || copied.error().status == 404 ? Outcome<void>() : copied;
+  }
+
+  Answer push_marker() {
+    NewObject marker{archive_,
+                     prefix_ + format_timestamp(call_.now_unix_ns()),
+                     {.attributes = {.content_type = std::string(kDeleteMarkerType)}},
+                     &owner_};
+    CO_TRY(co_await write_text(call_, std::move(marker), ""));
+    co_return Outcome<void>();
+  }
+
+  Task<Outcome<bool>> pop() {
+    const auto newest = co_await call_.store().list(
+        archive_->info.name, {.prefix = prefix_, .max_keys = 2, .reverse = true}, owner_.context(archive_.get()));
+    if (!newest) co_return call_.failure(newest.error());
+    std::span<const object::ObjectInfo> copies = newest->objects;
+    const auto is_marker = [](const object::ObjectInfo& copy) {
+      return copy.attributes.content_type == kDeleteMarkerType;
+    };
+    if (copies.empty()) co_return false;
+    if (is_marker(copies.front())) {
+      // Left by the other mode. Deleting an object restores that deletion, and the next delete what came before it.
+      const auto current = co_await call_.store().head(bucket_->info.name, key_, owner_.context(bucket_.get()));
+      if (current.code() != Errc::not_found) co_return current ? Outcome<bool>(false) : call_.failure(current.error());
+      if (copies.size() > 1 && !is_marker(copies[1])) CO_TRY(co_await restore(copies[1].key));
+      CO_TRY(co_await erase(copies.front().key));
+    } else {
+      CO_TRY(co_await restore(copies.front().key));
+    }
+    co_return true;
+  }
+
+ private:
+  // Links are copied as they are. `to_key`: none for the archive's name of it.
+  Answer copy(object::BucketPtr from, std::string key, object::BucketPtr to, std::optional<std::string> to_key) {
+    objects::Entity entity;
+    const auto reader = co_await objects::open_entity(owner_, std::move(from), std::move(key), objects::kFollowNothing,
+                                                      nullptr, entity);
+    if (!reader) co_return call_.failure(reader.error());
+    const object::ObjectInfo& info = (*reader)->info();
+    const object::Attributes& old = info.attributes;
+    NewObject object{std::move(to), to_key.value_or(prefix_ + format_timestamp(info.modified_unix_ns)), {}, &owner_};
+    object.commit.attributes = {.content_type = old.content_type,
+                                .headers = old.headers,
+                                .user_metadata = old.user_metadata,
+                                .delete_at_unix_s = old.delete_at_unix_s,
+                                .link = old.link};
+    object.commit.event = object::EventKind::copy;
+    CO_TRY(co_await write_copy(call_, std::move(object), **reader, info.size));
+    co_return Outcome<void>();
+  }
+
+  Answer restore(std::string copy_key) {
+    CO_TRY(co_await copy(archive_, copy_key, bucket_, key_));
+    co_return co_await erase(std::move(copy_key));
+  }
+
+  Answer erase(std::string copy_key) {
+    if (!owner_.may(access::Action::delete_object, *archive_, copy_key)) co_return call_.denied();
+    const auto removed =
+        co_await call_.store().remove(archive_->info.name, std::move(copy_key), {}, owner_.context(archive_.get()));
+    co_return removed ? Outcome<void>() : call_.failure(removed.error());
+  }
+
+  Call& call_;
+  objects::Requester owner_;
+  object::BucketPtr bucket_;
+  object::BucketPtr archive_;
+  std::string key_;
+  std::string prefix_;
+};
+
+}  // namespace
+
+Answer archive_current(Call& call, object::BucketPtr bucket, std::string key) {
+  if (archive_location(*bucket).empty()) co_return Outcome<void>();
+  Archive archive(call, std::move(bucket), std::move(key));
+  CO_TRY(co_await archive.open());
+  co_return co_await archive.push_current();
+}
+
+Task<Outcome<bool>> archive_delete(Call& call, object::BucketPtr bucket, std::string key) {
+  if (archive_location(*bucket).empty()) co_return false;
+  const bool is_stack = bucket->config.container_headers.contains("x-versions-location");
+  Archive archive(call, std::move(bucket), std::move(key));
+  const Outcome<void> opened = co_await archive.open();
+  if (!opened && is_stack && opened.error().status == 412) co_return false;
+  CO_TRY(opened);
+  if (is_stack) co_return co_await archive.pop();
+  CO_TRY(co_await archive.push_current());
+  CO_TRY(co_await archive.push_marker());
+  co_return false;
+}
+
+}  // namespace cairn::swift

@@ -1,0 +1,20 @@
+// Swift's older kind of versioning: a container names another one, into which Swift's writes copy what they replace.
+//
+//   X-Versions-Location   a stack: a delete brings the newest copy back
+//   X-History-Location    a delete is archived too, as an empty object of a special type
+//
+// The copies are made with the rights of the containers' owner, and are not atomic with the write.
+#pragma once
+
+#include <string>
+
+#include "gateway/swift/call.h"
+
+namespace cairn::swift {
+
+// Nothing for a container without a location, or a key without an object. Errors: 412, if the location doesn't exist.
+Answer archive_current(Call& call, object::BucketPtr bucket, std::string key);
+// Before a delete. True: the archive has taken care of it, and the current object must stay.
+Task<Outcome<bool>> archive_delete(Call& call, object::BucketPtr bucket, std::string key);
+
+}  // namespace cairn::swift

@@ -1,0 +1,202 @@
+#include "gateway/swift/objects/manifests.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "access/strict_json.h"
+#include "base/base64.h"
+#include "base/decimal.h"
+#include "gateway/objects/entity.h"
+#include "gateway/swift/bulk/report.h"
+#include "gateway/swift/limits.h"
+#include "gateway/swift/objects/attributes.h"
+#include "gateway/swift/objects/ranges.h"
+#include "gateway/swift/objects/writes.h"
+
+namespace cairn::swift {
+namespace {
+
+using nlohmann::json;
+using objects::Segment;
+
+constexpr uint64_t kMaxLargeObjectBytes = uint64_t{1} << 60;
+
+// Errors: the reason alone.
+Outcome<AskedSegment> read_asked_segment(const json& item) {
+  if (!item.is_object()) return Failure{400, "not a JSON object"};
+  const auto text = [&](const char* name) {
+    return item.value(name, json()).is_string() ? item[name].get<std::string>() : std::string();
+  };
+  AskedSegment asked;
+  if (item.contains("data")) {
+    asked.segment.data = from_base64(text("data")).value_or("");
+    asked.segment.size = asked.segment.data.size();
+    if (asked.segment.data.empty() || item.size() > 1)
+      return Failure{400, "data must be at least one byte in base64, and stand alone"};
+    return asked;
+  }
+  for (const auto& [name, value] : item.items()) {
+    if (name != "path" && name != "etag" && name != "size_bytes" && name != "range")
+      return Failure{400, fmt::format("extraneous keys \"{}\"", name)};
+    if (!value.is_string() && !value.is_null() && name != "size_bytes")
+      return Failure{400, fmt::format("\"{}\" must be a string", name)};
+  }
+  auto path = objects::split_object_path(text("path"));
+  if (!path) return Failure{400, "path does not refer to an object. Path must be of the form /container/object."};
+  std::tie(asked.segment.container, asked.segment.key) = *std::move(path);
+  asked.segment.etag = without_quotes(text("etag"));
+  asked.range = text("range");
+  if (const json size = item.value("size_bytes", json()); !size.is_null()) {
+    asked.size = parse_decimal(size.is_string() ? text("size_bytes") : size.dump());
+    if (!asked.size) return Failure{400, "invalid size_bytes"};
+  }
+  return asked;
+}
+
+// Errors: the reason alone, as it stands in the list of errors.
+Task<Outcome<Segment>> verify_segment(Call& call, std::string account, AskedSegment asked, bool is_last) {
+  Segment& segment = asked.segment;
+  if (segment.container.empty()) co_return std::move(segment);
+  const auto bucket = co_await find_container(call, std::move(account), segment.container, access::Action::get_object);
+  if (!bucket) co_return Failure{bucket.error().status, bucket.error().status_line()};
+  objects::Entity found;
+  const auto headed =
+      co_await objects::head_entity(call.requester, *bucket, segment.key, {.dynamic_segments = false}, found);
+  if (!headed) co_return Failure{call.failure(headed.error()).status, call.failure(headed.error()).status_line()};
+  const object::ObjectInfo& info = found.info;
+  if (info.size == 0 && !is_last) co_return Failure{400, "Too small; each segment must be at least 1 byte."};
+  if (asked.size && *asked.size != info.size) co_return Failure{400, "Size Mismatch"};
+  if (!segment.etag.empty() && segment.etag != info.etag) co_return Failure{400, "Etag Mismatch"};
+  segment.etag = info.etag;
+  segment.size = info.size;
+  segment.is_manifest = !found.manifest_etag.empty();
+  segment.content_type = info.attributes.content_type;
+  segment.last_modified = format_listing_time(seconds(last_modified_s(info.modified_unix_ns)).ns);
+  if (asked.range.empty()) co_return std::move(segment);
+  const auto ranges = parse_ranges("bytes=" + asked.range, info.size);
+  if (!ranges || ranges->size() != 1 || asked.range.contains(',')) co_return Failure{400, "Unsatisfiable Range"};
+  if (ranges->front().length != info.size) segment.range = ranges->front();
+  co_return std::move(segment);
+}
+
+struct Doomed {
+  std::string container;
+  std::string key;
+};
+
+// Adds the segments before their manifest, so that a delete that fails halfway can be repeated.
+Answer collect_segments(Call& call, object::BucketPtr bucket, object::ObjectName name, uint32_t depth,
+                        std::vector<Doomed>& doomed) {
+  objects::Entity entity;
+  const auto reader = co_await objects::open_entity(call.requester, std::move(bucket), std::move(name),
+                                                    objects::kFollowNothing, nullptr, entity);
+  if (!reader) co_return call.failure(reader.error());
+  const object::ObjectInfo& info = (*reader)->info();
+  // An object that S3 uploaded in parts is announced as a large object, and has no segments.
+  if (!info.parts.empty() || (depth > 0 && info.attributes.link.kind != object::Link::Kind::static_segments))
+    co_return Outcome<void>();
+  if (info.attributes.link.kind != object::Link::Kind::static_segments) co_return Failure{400, "Not an SLO manifest"};
+  const auto text = co_await objects::read_whole(**reader);
+  const auto segments = text ? objects::decode_manifest(*text) : Result<std::vector<Segment>>(text.error());
+  if (!segments) co_return call.failure(segments.error());
+  for (const Segment& segment : *segments) {
+    if (segment.container.empty()) continue;
+    if (doomed.size() >= kMaxBulkDeletes || depth >= objects::kMaxManifestDepth)
+      co_return Failure{400, "Too many segments to delete at once"};
+    if (segment.is_manifest) {
+      const auto inner = co_await find_container(call, call.account, segment.container, access::Action::delete_object);
+      const Outcome<void> collected = inner ? co_await collect_segments(call, *inner, segment.key, depth + 1, doomed)
+                                            : Outcome<void>(inner.error());
+      if (!collected && collected.error().status != 404) co_return collected;
+    }
+    doomed.push_back({segment.container, segment.key});
+  }
+  co_return Outcome<void>();
+}
+
+}  // namespace
+
+Outcome<std::vector<AskedSegment>> parse_manifest(std::string_view text) {
+  const Result<json> list = access::parse_strict_json(text, 2);
+  if (!list) return Failure{400, "Manifest must be valid JSON: " + list.error().message()};
+  if (!list->is_array()) return Failure{400, "Manifest must be a list."};
+  std::vector<AskedSegment> asked;
+  size_t objects_named = 0;
+  for (const json& item : *list) {
+    auto segment = read_asked_segment(item);
+    if (!segment) return Failure{400, fmt::format("Index {}: {}", asked.size(), segment.error().message)};
+    if (!segment->segment.container.empty()) ++objects_named;
+    asked.push_back(*std::move(segment));
+  }
+  if (objects_named == 0) return Failure{400, "A manifest needs at least one segment that is an object."};
+  if (objects_named > objects::kMaxManifestSegments) {
+    return Failure{413, fmt::format("Number of object-backed segments must be <= {}", objects::kMaxManifestSegments)};
+  }
+  return asked;
+}
+
+std::string render_raw_manifest(const std::vector<Segment>& segments) {
+  json list = json::array();
+  for (const Segment& segment : segments) {
+    if (segment.container.empty()) {
+      list.push_back({{"data", to_base64(std::as_bytes(std::span(segment.data)))}});
+      continue;
+    }
+    list.push_back({{"path", segment.path()}, {"etag", segment.etag}, {"size_bytes", segment.size}});
+    if (segment.range) list.back()["range"] = segment.range_text();
+  }
+  return list.dump(-1, ' ', false, json::error_handler_t::replace);
+}
+
+Task<Outcome<object::ObjectInfo>> write_manifest(Call& call, NewObject object, std::string text) {
+  if (!call.requester.may(access::Action::put_object, *object.bucket, object.key)) co_return call.denied();
+  CO_TRY(std::vector<AskedSegment> asked, parse_manifest(text));
+  std::vector<Segment> segments;
+  std::string errors;
+  uint64_t size = 0;
+  for (AskedSegment& each : asked) {
+    const std::string path = each.segment.path();
+    if (each.segment.container == object::container_name(object.bucket->info.name) && each.segment.key == object.key) {
+      co_return Failure{400, "A manifest must not include itself as a segment."};
+    }
+    const bool is_last = &each == &asked.back();
+    auto segment = co_await verify_segment(call, object.bucket->info.user, std::move(each), is_last);
+    if (!segment && segment.error().status >= 500) co_return segment.error();
+    if (!segment) {
+      errors += fmt::format("{}, {}\n", s3::uri_encode(path, true), segment.error().message);
+      continue;
+    }
+    size += segment->bytes().length;
+    if (size > kMaxLargeObjectBytes) co_return Failure{413, "The segments together are too large."};
+    segments.push_back(*std::move(segment));
+  }
+  if (!errors.empty()) co_return Failure{400, "Errors:\n" + errors};
+  const std::string etag = objects::etag_of_segments(segments);
+  if (const std::string expected = std::exchange(object.commit.etag, {}); !expected.empty() && expected != etag) {
+    co_return Failure{422, "The ETag is not the MD5 of the segments' ETags."};
+  }
+  object.commit.attributes.link = {.kind = object::Link::Kind::static_segments, .etag = etag, .size = size};
+  co_return co_await write_text(call, std::move(object), objects::encode_manifest(segments));
+}
+
+Answer delete_with_segments(Call& call) {
+  CO_TRY(authorize(call, access::Action::delete_object));
+  CO_TRY(object::ObjectName name, object_name_of(call, call.object));
+  CO_TRY(BulkReport report, BulkReport::of_deletes(call));
+  std::vector<Doomed> doomed;
+  Outcome<void> collected = co_await collect_segments(call, call.bucket, name, 0, doomed);
+  if (!collected) doomed.clear();
+  for (const auto& [container, key] : doomed) {
+    report.count(fmt::format("/{}/{}", container, key), co_await remove_by_path(call, container, key));
+  }
+  if (collected && !report.has_errors()) {
+    const auto removed = co_await remove_object(call, call.bucket, std::move(name));
+    collected = removed ? Outcome<void>() : removed.error();
+  }
+  if (!collected || !report.has_errors()) report.count(fmt::format("/{}/{}", call.container, call.object), collected);
+  co_return co_await report.send(call);
+}
+
+}  // namespace cairn::swift

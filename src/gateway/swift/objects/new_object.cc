@@ -1,0 +1,103 @@
+#include "gateway/swift/objects/new_object.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "gateway/http/date.h"
+#include "gateway/s3/payload.h"
+#include "gateway/s3/utf8.h"
+#include "gateway/s3/writer_pump.h"
+#include "gateway/swift/limits.h"
+#include "gateway/swift/objects/archive.h"
+#include "gateway/swift/objects/attributes.h"
+#include "object/small_data.h"
+
+namespace cairn::swift {
+namespace {
+
+using WriterPtr = std::unique_ptr<object::Writer>;
+
+Task<Outcome<WriterPtr>> begin_write(Call& call, const NewObject& object, uint64_t size) {
+  const objects::Requester& requester = object.requester != nullptr ? *object.requester : call.requester;
+  const object::Bucket& bucket = *object.bucket;
+  if (!requester.may(access::Action::put_object, bucket, object.key)) co_return call.denied();
+  // An object that expires is one that its writer deletes.
+  if (object.commit.attributes.delete_at_unix_s != 0 &&
+      !requester.may(access::Action::delete_object, bucket, object.key))
+    co_return call.denied();
+  if (object.key.size() > kMaxObjectName && object.requester == nullptr) {
+    co_return Failure{400, fmt::format("Object name length of {} longer than {}", object.key.size(), kMaxObjectName)};
+  }
+  if (object.key.empty() || !s3::is_utf8(object.key) || object.key.contains('\0'))
+    co_return Failure{412, "Invalid UTF8 or contains NULL"};
+  if (size > kMaxFileBytes) co_return Failure{413, "Your request is too large: upload it in segments."};
+  if (size > object::kSmallObjectBytes) {
+    const auto room = co_await call.store().check_quota(bucket.info.name, object.key, size, requester.context(&bucket));
+    if (!room) co_return call.failure(room.error());
+  }
+  auto writer = co_await call.store().put(bucket.info.name, object.key, requester.context(&bucket));
+  if (!writer) co_return call.failure(writer.error());
+  co_return *std::move(writer);
+}
+
+Task<Outcome<object::ObjectInfo>> finish_write(Call& call, NewObject object, object::Writer& writer, std::string etag) {
+  object::Writer::Commit& commit = object.commit;
+  if (!commit.etag.empty() && !http::equals_ignoring_case(commit.etag, etag))
+    co_return Failure{422, "The ETag is not the MD5 of the content."};
+  commit.etag = std::move(etag);
+  if (commit.attributes.content_type.empty()) commit.attributes.content_type = guess_content_type(object.key);
+  if (object.requester == nullptr && !commit.conditions.if_none_match_any)
+    CO_TRY(co_await archive_current(call, object.bucket, object.key));
+  auto info = co_await writer.commit(std::move(commit));
+  if (!info) co_return call.failure(info.error());
+  co_return *std::move(info);
+}
+
+}  // namespace
+
+Task<Outcome<object::ObjectInfo>> write_stream(Call& call, NewObject object, http::ByteSource& source,
+                                               std::optional<uint64_t> size, uint64_t max_bytes) {
+  CO_TRY(const WriterPtr writer, co_await begin_write(call, object, size.value_or(0)));
+  const auto payload = s3::Payload::of_source(call.request, source, size, max_bytes);
+  if (const auto pumped = co_await s3::pump_payload(*payload, *writer); !pumped) co_return failure_of(pumped.error());
+  co_return co_await finish_write(call, std::move(object), *writer, s3::hex_of(payload->md5()));
+}
+
+Task<Outcome<object::ObjectInfo>> write_copy(Call& call, NewObject object, object::Reader& source, uint64_t size) {
+  CO_TRY(const WriterPtr writer, co_await begin_write(call, object, size));
+  auto copied = co_await s3::pump_object(call.request, source, *writer, std::nullopt);
+  if (!copied)
+    co_return copied.error().code() == s3::Code::PreconditionFailed
+        ? Failure{409, "A segment of the source is missing or has changed."}
+        : failure_of(copied.error());
+  co_return co_await finish_write(call, std::move(object), *writer, std::move(copied->etag));
+}
+
+Task<Outcome<object::ObjectInfo>> write_text(Call& call, NewObject object, std::string text) {
+  const uint64_t size = text.size();
+  const auto reader =
+      co_await object::SmallReader::open(&call.request.pool(), {}, std::move(text), {0, size}, call.request.cancel());
+  if (!reader) co_return call.failure(reader.error());
+  co_return co_await write_copy(call, std::move(object), **reader, size);
+}
+
+Outcome<object::WriteConditions> conditions_of_write(const http::Headers& headers) {
+  const auto none_match = headers.get("if-none-match");
+  if (none_match && *none_match != "*") return Failure{400, "If-None-Match only supports *"};
+  if (headers.has("if-match") || headers.has("content-range"))
+    return Failure{400, "A write can't have If-Match or Content-Range."};
+  return object::WriteConditions{.if_none_match_any = none_match.has_value()};
+}
+
+Answer send_created(Call& call, const object::ObjectInfo& info) {
+  const object::Link& link = info.attributes.link;
+  call.response.set_header("Etag",
+                           link.kind == object::Link::Kind::static_segments ? "\"" + link.etag + "\"" : info.etag);
+  call.response.set_header("Last-Modified", http::format_http_date(last_modified_s(info.modified_unix_ns)));
+  if (info.version != object::kNullVersion)
+    call.response.set_header("X-Object-Version-Id", object::format_version(info.version));
+  return send(call, 201);
+}
+
+}  // namespace cairn::swift
