@@ -173,7 +173,10 @@ Answer send_manifest(Call& call, object::ObjectName name) {
   Result<std::string> text = info.attributes.link.kind == Kind::static_segments ? co_await objects::read_whole(**reader)
                                                                                 : Result<std::string>("[]");
   const bool raw = call.parameter("format") == "raw";
-  if (text && raw) text = objects::decode_manifest(*text).transform(&render_raw_manifest).value_or("[]");
+  if (text && raw) {
+    const auto segments = objects::decode_manifest(*text);
+    text = segments ? render_raw_manifest(*segments) : "[]";
+  }
   if (!text) co_return call.failure(text.error());
   info.etag = objects::md5_hex(*text);
   describe_object(call, entity, info);
