@@ -12,6 +12,7 @@
 #include "node/ports.h"
 #include "node/srpc_transports.h"
 #include "node/volume_front.h"
+#include "node/web/web_front.h"
 
 namespace cairn::node {
 namespace {
@@ -48,6 +49,7 @@ Result<void> check_config(const NodeSettings& settings, const std::string& data_
             host));
   }
   if (!settings.gateway_node.empty()) return {};
+  TRY(check_web_settings(settings));
   // In a cluster, keys are always required.
   const bool in_cluster =
       !settings.cluster_address.empty() || (!data_directory.empty() && exists(ClusterFile::path_in(data_directory)));

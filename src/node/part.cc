@@ -55,23 +55,6 @@ StorageNode::Options storage_options(const Part::Shared& shared, uint32_t index,
           .owner = shared.settings.srpc_keys == "auto" ? std::optional(::geteuid()) : std::nullopt};
 }
 
-s3::Settings s3_settings(const NodeSettings& settings) {
-  return {.region = settings.s3_region,
-          .domains = settings.s3_domains,
-          .public_hosts = settings.s3_public_hosts,
-          .request_time = settings.s3_request_timeout};
-}
-
-http::Options s3_http_options(const NodeSettings& settings) {
-  http::Options options;
-  options.metrics_label = "listener=\"s3\"";
-  options.max_connections = settings.s3_max_connections;
-  options.head_time = settings.s3_header_timeout;
-  options.idle_time = settings.s3_idle_timeout;
-  options.stall_time = settings.s3_stall_timeout;
-  return options;
-}
-
 http::Options admin_http_options() {
   http::Options options;
   options.metrics_label = "listener=\"admin\"";
@@ -118,6 +101,7 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
                    .connection_manager = &shared.connection_manager,
                    .node = shared.directory.identity().node_id,
                    .poll_group = static_cast<uint16_t>(index)}),
+      webhooks_(*shared.web.webhook_threads, worker_.reactor()),
       storage_({worker_.reactor(), registry_, pool_, shared.wall_clock, transports_, &lease_clock_},
                storage_options(shared, index, &keys_)),
       volume_client_(storage_.client(),
@@ -125,9 +109,14 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
                      shared.map, &keys_, [&shared](Id128 name) { shared.volumes.retire_name(name); }),
       volumes_({worker_.reactor(), volume_client_, pool_, *this}),
       background_(worker_.reactor()),
-      s3_handler_({worker_.reactor(), shared.wall_clock, storage_.objects(), registry_}, s3_settings(shared.settings)),
-      s3_front_(worker_.reactor(), http::Server::Context{worker_.reactor(), pool_, registry_, shared.wall_clock},
-                s3_http_options(shared.settings), s3_handler_),
+      web_front_({.shared = shared.web,
+                  .settings = shared.settings,
+                  .reactor = worker_.reactor(),
+                  .pool = pool_,
+                  .registry = registry_,
+                  .wall_clock = shared.wall_clock,
+                  .store = storage_.objects(),
+                  .first = index == 0}),
       volume_front_(shared.volume_front, index, worker_.reactor(), pool_, registry_, volumes_, *rng_) {
   storage_.on_map([this](const control::ClusterMap& map) {
     volume_client_.set_map(map);
@@ -135,6 +124,7 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
   });
   if (index_ != 0) return;
   admin_ = std::make_unique<Admin>(*this, shared);
+  web_front_.share_certificate_with(admin_->front.server());
   gateways_ = std::make_unique<block::GatewayService>(block::GatewayService::Context{
       .loop = worker_.reactor(),
       .client = storage_.client(),
@@ -191,6 +181,9 @@ Task<Result<void>> Part::open(srpc::inproc::Hub* hub, srpc::ReactorPlacement* pl
 
 Task<Result<void>> Part::start_background() {
   storage_.start_background();
+  storage_.start_bucket_worker({.lifecycle_interval = shared_.settings.s3_lifecycle_interval,
+                                .caller = &webhooks_,
+                                .region = shared_.settings.s3_region});
   background_.spawn(&Part::watch_health, this);
   co_return Result<void>();
 }
@@ -226,7 +219,7 @@ Task<Result<void>> Part::listen(Service service, Address at) {
   const auto open = [&]() -> Result<void> {
     switch (service) {
       case Service::s3:
-        return s3_front_.open(at);
+        return web_front_.open(at);
       case Service::admin:
         return admin_->front.open(at);
       case Service::nvmf:
@@ -324,7 +317,7 @@ Task<Result<void>> Part::stop_moves() {
 }
 
 Task<Result<void>> Part::stop_serving(Duration grace) {
-  co_await s3_front_.close(grace);
+  co_await web_front_.close(grace);
   co_await volume_front_.close(grace);
   if (admin_) co_await admin_->front.close(grace);
   co_return Result<void>();

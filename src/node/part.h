@@ -24,7 +24,6 @@
 #include "block/gateway_service.h"
 #include "block/volume_host.h"
 #include "gateway/http/server.h"
-#include "gateway/s3/handler.h"
 #include "kv/rocks_store.h"
 #include "mem/home_mail.h"
 #include "mem/pool.h"
@@ -40,6 +39,7 @@
 #include "node/storage_node.h"
 #include "node/volume_front.h"
 #include "node/volume_keeper.h"
+#include "node/web/web_front.h"
 #include "reactor/offload.h"
 #include "reactor/sync.h"
 #include "reactor/worker.h"
@@ -66,6 +66,7 @@ class Part final : private block::CatalogKeeper {
     admin::NodeView& node;  // for the admin API, which part 0 serves
     VolumeKeeper& volumes;
     VolumeFront::Shared& volume_front;
+    const WebFront::Shared& web;
     Id128 life;  // of this process
     // Called on a part's thread when a shard has taken its device for failed: the others of that device must follow.
     std::function<void(Id128 device, const Error& why)> on_device_failed;
@@ -185,13 +186,13 @@ class Part final : private block::CatalogKeeper {
   bool data_directory_is_full_ = false;
   SrpcTransports transports_;
   BootClock lease_clock_;
+  CurlCaller webhooks_;
   StorageNode storage_;
   block::LeasedClient volume_client_;
   block::VolumeHost volumes_;
   std::unique_ptr<block::GatewayService> gateways_;
   Scope background_;
-  s3::Handler s3_handler_;
-  Front<http::Server> s3_front_;
+  WebFront web_front_;
   VolumeFront volume_front_;
   std::unique_ptr<Admin> admin_;
 };

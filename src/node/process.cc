@@ -61,6 +61,7 @@ std::vector<std::future<Result<void>>> Process::call_all(Task<Result<void>> (Par
 
 Result<void> Process::start() {
   raise_file_limit();
+  TRY(web_, WebFront::Shared::create(line_.settings.values()));
   TRY(enrolment_.load());
   if (enrolment_.has_token()) {
     TRY(take_ports());
@@ -209,6 +210,7 @@ Result<void> Process::make_parts() {
                    .node = *this,
                    .volumes = volumes_,
                    .volume_front = *volume_front_,
+                   .web = *web_,
                    .life = Id128::random(rng_),
                    .on_device_failed = [this](Id128 device, const Error& why) { fence_device(device, why); }});
   for (uint32_t i = 0; i < count; ++i) {
@@ -319,11 +321,9 @@ Result<void> Process::open_gateways() {
   const auto listen = [this](Part& part, Service service, const Address& at) {
     return wait_for(part.worker().call(&Part::listen, &part, service, at));
   };
-  endpoints_ = {{"s3", s3_port_.address().to_string()},
-                {"admin", admin_port_.address().to_string()},
-                {"srpc", srpc_port_.address().to_string()},
-                {"nvmf", nvmf_port_.address().to_string()},
-                {"iscsi", iscsi_port_.address().to_string()}};
+  endpoints_ = {{"s3", s3_port_.address().to_string()},       {"swift", s3_port_.address().to_string()},
+                {"admin", admin_port_.address().to_string()}, {"srpc", srpc_port_.address().to_string()},
+                {"nvmf", nvmf_port_.address().to_string()},   {"iscsi", iscsi_port_.address().to_string()}};
   for (const auto& part : parts_) {
     TRY(listen(*part, Service::s3, s3_port_.address()));
     TRY(listen(*part, Service::nvmf, nvmf_port_.address()));
@@ -337,9 +337,10 @@ Result<void> Process::open_gateways() {
 }
 
 Result<void> Process::announce(bool access_key_valid) {
-  TRY(write_endpoints(endpoints_, *directory_));
+  TRY(write_endpoints(endpoints_, *directory_, line_.settings.values().tls_certificate));
   if (!line_.ready_file.empty()) {
-    TRY(write_ready_file(line_.ready_file, endpoints_, *directory_, access_key_valid));
+    TRY(write_ready_file(line_.ready_file, endpoints_, *directory_, access_key_valid,
+                         line_.settings.values().tls_certificate));
   }
   store_->finish_start();
   serving_.store(true);

@@ -111,6 +111,7 @@ class Process final : private admin::NodeView {
   HeldPort nvmf_port_;
   HeldPort iscsi_port_;
   VolumeAccess volume_access_;
+  std::unique_ptr<WebFront::Shared> web_;
   // Until the keeper has them.
   OwnDevices devices_;
   std::vector<MissingDevice> missing_devices_;

@@ -70,6 +70,16 @@ struct NodeSettings {
   Duration s3_idle_timeout;
   Duration s3_stall_timeout;
   Duration s3_request_timeout;
+  Duration s3_lifecycle_interval;
+  std::string s3_access_log;
+
+  std::vector<std::string> swift_domains;
+  std::string swift_keystone_url;
+  std::vector<std::string> swift_keystone_owner_roles;
+
+  std::string tls_certificate;
+  std::string tls_key;
+  std::string tls_allow_plain;
 
   std::vector<std::string> volumes_open_networks;
 

@@ -89,6 +89,8 @@ class StorageNode {
   Task<void> stand_in(Id128 device, std::vector<EmptySeat> seats, bool keys_complete, Error why);
   // Removes what is left of deleted and unfinished objects, for the groups of this reactor.
   void start_background() { janitor_.start(); }
+  // Lifecycle rules, expiry and event delivery, likewise.
+  void start_bucket_worker(object::BucketWorker::Options options) { objects_.start_worker(std::move(options)); }
   // A newer cluster map: says which of the groups here are served from now on, and where others are.
   void set_map(control::ClusterMap map);
   // Called at the end of each set_map().

@@ -1,0 +1,123 @@
+#include "node/web/web_front.h"
+
+#include <fmt/format.h>
+
+namespace cairn::node {
+namespace {
+
+constexpr Duration kCertificateInterval = milliseconds(500);
+constexpr Duration kAccessLogInterval = milliseconds(200);
+constexpr size_t kCallerThreads = 4;
+
+s3::Settings s3_settings(const NodeSettings& settings) {
+  return {.region = settings.s3_region,
+          .domains = settings.s3_domains,
+          .public_hosts = settings.s3_public_hosts,
+          .request_time = settings.s3_request_timeout};
+}
+
+swift::Settings swift_settings(const NodeSettings& settings) {
+  return {.domains = settings.swift_domains,
+          .keystone_url = settings.swift_keystone_url,
+          .keystone_owner_roles = settings.swift_keystone_owner_roles};
+}
+
+http::Options s3_http_options(const NodeSettings& settings) {
+  http::Options options;
+  options.metrics_label = "listener=\"s3\"";
+  options.max_connections = settings.s3_max_connections;
+  options.head_time = settings.s3_header_timeout;
+  options.idle_time = settings.s3_idle_timeout;
+  options.stall_time = settings.s3_stall_timeout;
+  return options;
+}
+
+std::unique_ptr<AccessLogFile> access_log_of(const WebFront::Context& context) {
+  if (context.settings.s3_access_log.empty()) return nullptr;
+  return std::make_unique<AccessLogFile>(context.settings.s3_access_log, *context.shared.file_thread, context.reactor,
+                                         context.registry);
+}
+
+std::unique_ptr<CurlCaller> keystone_caller_of(const WebFront::Context& context) {
+  if (!context.shared.keystone_threads) return nullptr;
+  return std::make_unique<CurlCaller>(*context.shared.keystone_threads, context.reactor);
+}
+
+}  // namespace
+
+Result<void> check_web_settings(const NodeSettings& settings) {
+  const std::string& url = settings.swift_keystone_url;
+  if (!url.empty() && !url.starts_with("http://") && !url.starts_with("https://")) {
+    return Error(Errc::invalid_argument,
+                 fmt::format("swift.keystone_url: '{}' is not a URL; use for example https://keystone:5000/v3", url));
+  }
+  TRY(TlsFiles::open(settings));
+  return {};
+}
+
+Result<std::unique_ptr<WebFront::Shared>> WebFront::Shared::create(const NodeSettings& settings) {
+  TRY(check_web_settings(settings));
+  auto shared = std::make_unique<Shared>();
+  TRY(shared->tls, TlsFiles::open(settings));
+  if (!settings.s3_access_log.empty()) {
+    if (auto opened = append_to_access_log(settings.s3_access_log, ""); !opened)
+      return std::move(opened).error().with_context("s3.access_log");
+  }
+  if (shared->tls || !settings.s3_access_log.empty())
+    shared->file_thread = std::make_unique<OffloadPool>("cairn-files", 1);
+  shared->webhook_threads = std::make_unique<OffloadPool>("cairn-webhook", kCallerThreads);
+  if (!settings.swift_keystone_url.empty())
+    shared->keystone_threads = std::make_unique<OffloadPool>("cairn-keystone", kCallerThreads);
+  return shared;
+}
+
+WebFront::WebFront(const Context& context)
+    : context_(context),
+      access_log_(access_log_of(context)),
+      keystone_(keystone_caller_of(context)),
+      s3_({context.reactor, context.wall_clock, context.store, context.registry, access_log_.get()},
+          s3_settings(context.settings)),
+      swift_({context.reactor, context.wall_clock, context.store, context.registry, s3_, keystone_.get(),
+              access_log_.get()},
+             swift_settings(context.settings)),
+      front_(context.reactor,
+             http::Server::Context{context.reactor, context.pool, context.registry, context.wall_clock},
+             s3_http_options(context.settings), swift_),
+      servers_{&front_.server()},
+      background_(context.reactor) {}
+
+Result<void> WebFront::open(const Address& at) {
+  if (context_.shared.tls) {
+    use_certificate();
+    background_.spawn(&WebFront::follow_certificate, this);
+  }
+  if (access_log_) background_.spawn(&WebFront::write_access_log, this);
+  return front_.open(at);
+}
+
+Task<void> WebFront::close(Duration grace) {
+  co_await front_.close(grace);
+  co_await background_.close();
+  if (access_log_) co_await access_log_->flush();
+}
+
+void WebFront::use_certificate() {
+  for (http::Server* server : servers_)
+    server->use_tls(context_.shared.tls->current(), context_.settings.tls_allow_plain == "true");
+}
+
+Task<void> WebFront::follow_certificate() {
+  while (co_await context_.reactor.sleep(kCertificateInterval, background_.token())) {
+    if (context_.first) {
+      co_await offload(*context_.shared.file_thread, context_.reactor,
+                       [this] { context_.shared.tls->reload(context_.wall_clock); });
+    }
+    use_certificate();
+  }
+}
+
+Task<void> WebFront::write_access_log() {
+  while (co_await context_.reactor.sleep(kAccessLogInterval, background_.token())) co_await access_log_->flush();
+}
+
+}  // namespace cairn::node

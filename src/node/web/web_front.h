@@ -1,0 +1,70 @@
+// WebFront: one reactor's S3 and Swift gateways on their port, with the access log and the certificate.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "gateway/http/server.h"
+#include "gateway/s3/handler.h"
+#include "gateway/swift/handler.h"
+#include "mem/pool.h"
+#include "node/front.h"
+#include "node/settings.h"
+#include "node/web/access_log_file.h"
+#include "node/web/curl_caller.h"
+#include "node/web/tls_files.h"
+#include "reactor/offload.h"
+
+namespace cairn::node {
+
+// What --check-config can tell without changing anything.
+Result<void> check_web_settings(const NodeSettings& settings);
+
+class WebFront {
+ public:
+  // Of all reactors. Each kind of blocking work has threads of its own, so that a dead webhook delays no login.
+  struct Shared {
+    static Result<std::unique_ptr<Shared>> create(const NodeSettings& settings);
+
+    std::unique_ptr<TlsFiles> tls{};  // null: no TLS
+    std::unique_ptr<OffloadPool> file_thread{};
+    std::unique_ptr<OffloadPool> webhook_threads{};
+    std::unique_ptr<OffloadPool> keystone_threads{};
+  };
+  struct Context {
+    const Shared& shared;
+    const NodeSettings& settings;
+    Reactor& reactor;
+    mem::Pool& pool;
+    Registry& registry;
+    const WallClock& wall_clock;
+    object::ObjectStore& store;
+    bool first;  // the reactor that reloads the certificate
+  };
+  // Before the reactor runs. What `context` refers to outlives the front.
+  explicit WebFront(const Context& context);
+
+  // Another server of this reactor that uses the certificate. Before open().
+  void share_certificate_with(http::Server& server) { servers_.push_back(&server); }
+
+  // The rest: on the reactor's thread.
+  Result<void> open(const Address& at);
+  // Fine without open().
+  Task<void> close(Duration grace);
+
+ private:
+  void use_certificate();
+  Task<void> follow_certificate();
+  Task<void> write_access_log();
+
+  Context context_;
+  std::unique_ptr<AccessLogFile> access_log_;
+  std::unique_ptr<CurlCaller> keystone_;
+  s3::Handler s3_;
+  swift::Handler swift_;
+  Front<http::Server> front_;
+  std::vector<http::Server*> servers_;
+  Scope background_;
+};
+
+}  // namespace cairn::node
