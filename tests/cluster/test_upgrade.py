@@ -7,25 +7,12 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import iscsi, payload, suite  # noqa: E402
+from cairntest import iscsi, payload, release, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import Cluster, Member  # noqa: E402
 
-RELEASE = "1f4f67b"
 IQN = "iqn.2026-12.io.cairn:default"
 OBJECTS = {f"k{size}": payload.make(size, size) for size in (0, 100, 16384, 70_000, 5 << 20, 9 << 20)}
-
-
-def released_cairnd():
-    source = nodes.bin_folder() / f"release-{RELEASE}"
-    program = source / "build/release/cairnd"
-    if not program.exists():
-        source.mkdir(exist_ok=True)
-        suite.run(["git", "archive", "--output", source / "source.tar", RELEASE], cwd=nodes.ROOT)
-        suite.run(["tar", "xf", "source.tar"], cwd=source)
-        suite.run(["cmake", "--preset", "release"], cwd=source)
-        suite.run(["cmake", "--build", "build/release", "--target", "cairnd"], cwd=source, timeout=3000)
-    return str(program)
 
 
 class Upgrade(unittest.TestCase):
@@ -38,7 +25,7 @@ class Upgrade(unittest.TestCase):
                 self.assertEqual(disk.read(5 << 20, 65536), payload.make(seed, 65536))
 
     def test_a_released_node_with_data_becomes_a_cluster_and_is_then_lost(self):
-        node = Member(settings={"reactors": 2}, command=[released_cairnd()]).start()
+        node = Member(settings={"reactors": 2}, command=[release.cairnd()]).start()
         node.s3().create_bucket("old")
         node.answer("volume", "create", "disk", "1GiB")
         with iscsi.Initiator(node.endpoint("iscsi"), IQN, 0) as disk:
