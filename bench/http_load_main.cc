@@ -6,8 +6,13 @@
 // Standard input: one request a line, "GET /target" or "PUT /target", sent in turn by whichever connection is free; a
 // PUT carries BODY_BYTES of a fixed pattern. A reply that isn't 2xx, has no Content-Length, or for GET isn't BODY_BYTES
 // long ends the run with an error: a fast error is no result. Prints one JSON object.
+//
+// A tab in a line begins a header. SECONDS 0 sends each request once. A HOST of tls:ADDRESS speaks TLS, and does not
+// verify the certificate.
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -49,6 +54,7 @@ struct Options {
   size_t connections = 0;
   double seconds = 0;
   size_t body_bytes = 0;
+  SSL_CTX* tls = nullptr;
 };
 
 // What all connections share.
@@ -76,8 +82,12 @@ class Connection {
       die("connect: " + std::string(strerror(errno)));
     const int on = 1;
     setsockopt(socket_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    if (options.tls != nullptr) start_tls();
   }
-  ~Connection() { close(socket_); }
+  ~Connection() {
+    SSL_free(tls_);
+    close(socket_);
+  }
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
@@ -85,6 +95,7 @@ class Connection {
   bool busy() const { return request_ != nullptr; }
 
   void start() {
+    if (options_.seconds == 0 && work_.next == work_.requests.size()) return;
     request_ = &work_.take();
     sent_ = 0;
     head_.clear();
@@ -100,6 +111,24 @@ class Connection {
   }
 
  private:
+  void start_tls() {
+    tls_ = SSL_new(options_.tls);
+    SSL_set_fd(tls_, socket_);
+    if (SSL_connect(tls_) != 1) die("the TLS handshake failed");
+    SSL_set_mode(tls_, SSL_MODE_ENABLE_PARTIAL_WRITE);
+    SSL_set_read_ahead(tls_, 1);
+    SSL_set_default_read_buffer_len(tls_, kReceiveBytes);
+    fcntl(socket_, F_SETFL, O_NONBLOCK);
+  }
+
+  // Translates the result of SSL_read or SSL_write into that of a system call.
+  ssize_t tls_result(int n) const {
+    if (n > 0) return n;
+    const int error = SSL_get_error(tls_, n);
+    errno = error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? EAGAIN : EPROTO;
+    return -1;
+  }
+
   size_t request_size() const { return request_->head.size() + (request_->has_body ? work_.body.size() : 0); }
 
   void pump_out() {
@@ -124,14 +153,16 @@ class Connection {
     msghdr message{};
     message.msg_iov = parts;
     message.msg_iovlen = static_cast<size_t>(count);
-    const ssize_t n = sendmsg(socket_, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
+    const ssize_t n = tls_ != nullptr ? tls_result(SSL_write(tls_, parts->iov_base, static_cast<int>(parts->iov_len)))
+                                      : sendmsg(socket_, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (n < 0 && errno != EAGAIN && errno != EWOULDBLOCK) die("send: " + std::string(strerror(errno)));
     return n;
   }
 
   void pump_in() {
     while (true) {
-      const ssize_t n = recv(socket_, scratch_.data(), scratch_.size(), MSG_DONTWAIT);
+      const ssize_t n = tls_ != nullptr ? tls_result(SSL_read(tls_, scratch_.data(), static_cast<int>(scratch_.size())))
+                                        : recv(socket_, scratch_.data(), scratch_.size(), MSG_DONTWAIT);
       if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) return;
       if (n <= 0) die(n == 0 ? "the server closed a connection" : "recv: " + std::string(strerror(errno)));
       consume(std::string_view(scratch_.data(), static_cast<size_t>(n)));
@@ -183,6 +214,7 @@ class Connection {
   Work& work_;
   std::vector<char>& scratch_;
   int socket_;
+  SSL* tls_ = nullptr;
   const Request* request_ = nullptr;  // none: idle
   size_t sent_ = 0;
   std::string head_;
@@ -196,7 +228,10 @@ std::vector<Request> read_requests(const Options& options) {
     if (line.empty()) continue;
     Request request;
     request.has_body = line.starts_with("PUT ");
-    request.head = line + " HTTP/1.1\r\nhost: " + options.host + ":" + std::to_string(options.port) + "\r\n";
+    const size_t tab = line.find('\t');
+    request.head =
+        line.substr(0, tab) + " HTTP/1.1\r\nhost: " + options.host + ":" + std::to_string(options.port) + "\r\n";
+    if (tab != std::string::npos) request.head += line.substr(tab + 1) + "\r\n";
     if (request.has_body) request.head += "content-length: " + std::to_string(options.body_bytes) + "\r\n";
     request.head += "\r\n";
     requests.push_back(std::move(request));
@@ -233,8 +268,12 @@ void report(Work& work, double seconds) {
 
 int main(int argc, char** argv) {
   if (argc != 6) die("usage: http_load HOST PORT CONNECTIONS SECONDS BODY_BYTES < requests");
-  const Options options{argv[1], static_cast<uint16_t>(atoi(argv[2])), static_cast<size_t>(atoi(argv[3])),
-                        atof(argv[4]), static_cast<size_t>(atoll(argv[5]))};
+  Options options{argv[1], static_cast<uint16_t>(atoi(argv[2])), static_cast<size_t>(atoi(argv[3])), atof(argv[4]),
+                  static_cast<size_t>(atoll(argv[5]))};
+  if (options.host.starts_with("tls:")) {
+    options.host.erase(0, 4);
+    options.tls = SSL_CTX_new(TLS_client_method());
+  }
   Work work;
   work.requests = read_requests(options);
   work.body = pattern(options.body_bytes);
@@ -261,7 +300,7 @@ int main(int argc, char** argv) {
       const auto& event = events[static_cast<size_t>(i)];
       static_cast<Connection*>(event.data.ptr)->on_ready(event.events);
     }
-    if (!work.stopping && Clock::now() >= end) work.stopping = true;
+    if (options.seconds > 0 && Clock::now() >= end) work.stopping = true;
   }
   report(work, std::chrono::duration<double>(Clock::now() - began).count());
   return 0;

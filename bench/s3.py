@@ -9,6 +9,8 @@ import subprocess
 import sys
 
 import lib
+import s3_listing
+import s3_peers
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/lib"))
 from cairntest import node as nodes  # noqa: E402
@@ -120,4 +122,4 @@ def run(ctx):
     finally:
         nginx.close()
         cairn.close()
-    return cases
+    return cases + s3_peers.cases(ctx) + s3_listing.cases(ctx)
