@@ -89,6 +89,7 @@ struct Parse {
     const auto choices = split(setting.choices, '|');
     std::string choice = lower_case(text);
     if (choice == "false" || choice == "no") choice = "off";
+    if (choice == "true" || choice == "yes") choice = "on";
     if (choice == "warning") choice = "warn";
     if (std::find(choices.begin(), choices.end(), choice) == choices.end()) {
       return Error(Errc::invalid_argument, fmt::format("'{}' is not one of {}", text, fmt::join(choices, ", ")));

@@ -313,9 +313,9 @@ const Setting kTable[] = {
      .help = "PEM file with the certificate's private key, without a passphrase"},
     {.name = "tls.allow_plain",
      .member = &S::tls_allow_plain,
-     .default_text = "false",
-     .choices = "false|true",
-     .help = "true: the ports that speak TLS also accept plain HTTP, for the time in which clients are switched over"},
+     .default_text = "off",
+     .choices = "off|on",
+     .help = "on: the ports that speak TLS also accept plain HTTP, for the time in which clients are switched over"},
 
     {.name = "volumes.public_address",
      .member = &S::volumes_public_address,

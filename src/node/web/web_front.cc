@@ -103,7 +103,7 @@ Task<void> WebFront::close(Duration grace) {
 
 void WebFront::use_certificate() {
   for (http::Server* server : servers_)
-    server->use_tls(context_.shared.tls->current(), context_.settings.tls_allow_plain == "true");
+    server->use_tls(context_.shared.tls->current(), context_.settings.tls_allow_plain == "on");
 }
 
 Task<void> WebFront::follow_certificate() {
