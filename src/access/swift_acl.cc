@@ -27,7 +27,9 @@ Result<std::string> referer_of(std::string_view entry, bool for_writing) {
   const bool denies = host.starts_with('-');
   if (denies) host = without_blanks(host.substr(1));
   if (host != "*" && host.starts_with('*')) host = without_blanks(host.substr(1));
-  if (host.empty() || host == ".") return Error(Errc::invalid_argument, fmt::format("'{}' names no host", entry));
+  // A second "-" or "*" would mean something else when the normal form is parsed again.
+  if (host.empty() || host == "." || host.starts_with('-') || (host != "*" && host.starts_with('*')))
+    return Error(Errc::invalid_argument, fmt::format("'{}' names no host", entry));
   return fmt::format("{}{}", denies ? "-" : "", host);
 }
 
