@@ -69,14 +69,19 @@ Answer issue_token(Call& call) {
 
 bool is_own_token(std::string_view token) { return token.starts_with(kTokenPrefix); }
 
-Answer sign_in_with_token(Call& call, std::string_view token) {
+std::optional<TokenClaims> parse_token(std::string_view token) {
   const std::string_view claims = token.substr(std::min(token.size(), kTokenPrefix.size() + kTokenSignatureDigits));
   const size_t dot = claims.find('.');
   const auto expires = parse_decimal<int64_t>(claims.substr(0, dot));
-  if (dot == std::string_view::npos || !expires || *expires <= call.now_unix_ns() / 1'000'000'000)
-    co_return Failure{401};
-  CO_TRY(const AccessKey key, co_await find_key(call, claims.substr(dot + 1)));
-  if (!equal_secret(make_token(key, *expires), token)) co_return Failure{401};
+  if (!is_own_token(token) || dot == std::string_view::npos || !expires) return std::nullopt;
+  return TokenClaims{*expires, claims.substr(dot + 1)};
+}
+
+Answer sign_in_with_token(Call& call, std::string_view token) {
+  const std::optional<TokenClaims> claims = parse_token(token);
+  if (!claims || claims->expires_unix_s <= call.now_unix_ns() / 1'000'000'000) co_return Failure{401};
+  CO_TRY(const AccessKey key, co_await find_key(call, claims->access_key));
+  if (!equal_secret(make_token(key, claims->expires_unix_s), token)) co_return Failure{401};
   co_return co_await sign_in_with_key(call, key);
 }
 

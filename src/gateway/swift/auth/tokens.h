@@ -2,6 +2,8 @@
 // key's secret, so that every gateway accepts it and it ends with the key.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "gateway/swift/call.h"
@@ -12,6 +14,12 @@ namespace cairn::swift {
 Answer issue_token(Call& call);
 
 bool is_own_token(std::string_view token);
+// What a token claims, before its signature is verified.
+struct TokenClaims {
+  int64_t expires_unix_s;
+  std::string_view access_key;  // in the token
+};
+std::optional<TokenClaims> parse_token(std::string_view token);
 // Sets the call's principal. Errors: 401.
 Answer sign_in_with_token(Call& call, std::string_view token);
 
