@@ -7,7 +7,7 @@
 # Each word is a regular expression for a whole name. Packages that only these tests need are FULL_PACKAGES in scripts/setup.sh.
 set(full_only
   e2e_bench e2e_cluster_healing e2e_dead_device e2e_devices e2e_full_device e2e_gateways e2e_hostile e2e_load e2e_node
-  e2e_sizes e2e_small_objects e2e_volume_devices e2e_volume_scrub e2e_volume_space
+  e2e_sizes e2e_small_objects e2e_swift_keystone e2e_volume_devices e2e_volume_scrub e2e_volume_space
   crash crash_volumes
   srpc_package srpc_perf srpc_syscalls srpc_soak srpc_soak_selftest
   bench_smoke bench_training

@@ -1,0 +1,212 @@
+#!/usr/bin/env python3
+"""Swift with its real clients, `swift` and rclone; objects that cross between Swift and S3; malformed requests."""
+
+import hashlib
+import json
+import pathlib
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import payload, suite, swift  # noqa: E402
+
+MIB = 1 << 20
+JSON = {"Accept": "application/json"}
+
+
+class Swift(suite.NodeTest):
+    settings = {"reactors": 1}
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.ann = swift.User(cls.node, "ann")
+        cls.anonymous = swift.Client(cls.node, "ann")
+        cls.s3 = cls.ann.s3  # so each test's bucket is one of her containers
+
+    def swift(self, *arguments):
+        return suite.run([suite.need("swift"), "--auth", f"{self.node.url}/auth/v1.0", "--retries", "0",
+                          "--user", f"ann:{self.ann.access_key}", f"--key={self.ann.secret_key}", *arguments],
+                         env=self.client_env(), cwd=self.tmp).stdout
+
+    def rclone(self, *arguments):
+        config = self.tmp / "rclone.conf"
+        config.write_text(f"[cairn]\ntype = swift\nauth = {self.node.url}/auth/v1.0\nchunk_size = 1M\n"
+                          f"user = ann:{self.ann.access_key}\nkey = {self.ann.secret_key}\n")
+        return suite.run([suite.need("rclone"), "--config", config, "--retries", "1", "--low-level-retries", "1",
+                          *arguments], env=self.client_env()).stdout
+
+    def test_swift_cli_with_large_objects(self):
+        data = payload.make("large", 2 * MIB + 5)
+        for kind in ("static", "dynamic"):
+            (self.tmp / kind).write_bytes(data)
+        self.swift("upload", "--segment-size", MIB, "--use-slo", self.bucket, "static")
+        self.swift("upload", "--segment-size", MIB, self.bucket, "dynamic")
+        self.assertEqual(len(self.ann.names(f"{self.bucket}_segments")), 6)
+        self.swift("download", "--output-dir", "back", self.bucket)
+        for kind in ("static", "dynamic"):
+            self.assertEqual((self.tmp / "back" / kind).read_bytes(), data, kind)
+            self.assertEqual(self.s3.get(self.bucket, kind).body, data, kind)
+            across = self.s3.get(self.bucket, kind, {"range": f"bytes={MIB - 2}-{MIB + 1}"})
+            self.assertEqual(across.body, data[MIB - 2:MIB + 2], kind)
+        self.swift("delete", self.bucket, "static", "dynamic")
+        self.assertEqual(self.ann.names(self.bucket) + self.ann.names(f"{self.bucket}_segments"), [])
+
+    def test_swift_cli_with_temporary_urls_and_acls(self):
+        path = f"{self.bucket}/report"
+        self.ann.ok("PUT", path, body=b"figures")
+        self.ann.ok("PUT", f"{self.bucket}/other")
+        self.ann.ok("POST", self.bucket, {"X-Container-Meta-Temp-Url-Key": "sesame"})
+        query = self.swift("tempurl", "GET", 600, f"{self.ann.root}/{path}", "sesame").strip().partition("?")[2]
+        self.assertEqual(self.anonymous.ok("GET", path, query=query).body, b"figures")
+        self.assertEqual(self.anonymous.request("DELETE", path, query=query).status, 401)
+        self.assertEqual(self.anonymous.request("GET", f"{self.bucket}/other", query=query).status, 401)
+        self.assertEqual(self.anonymous.request("GET", path).status, 401)
+
+        self.swift("post", "--read-acl", ".r:*", "--meta", "Temp-Url-Key:changed", self.bucket)
+        self.assertEqual(self.anonymous.request("GET", path, query=query).status, 401)
+        self.assertEqual(self.anonymous.ok("GET", path).body, b"figures")
+        self.assertEqual(self.anonymous.request("GET", self.bucket).status, 401)
+
+    def test_rclone_syncs_checks_and_purges(self):
+        source = self.tmp / "source"
+        sizes = {"plain": 100, "empty": 0, "with space": 5000, "plus+and%25": 4096, "deep/ünï/語": 70000,
+                 "segmented": 2 * MIB + 5}
+        for name, size in sizes.items():
+            (source / name).parent.mkdir(parents=True, exist_ok=True)
+            payload.write_file(source / name, name, size)
+        remote = f"cairn:{self.bucket}"
+        self.rclone("sync", source, remote)
+        self.assertEqual(list(self.s3.list_keys(self.bucket)), sorted(sizes))
+        self.assertIn("0 differences found", self.rclone("check", "--download", source, remote))
+        self.assertNotIn("Copied", self.rclone("sync", "-v", source, remote))
+        self.rclone("purge", remote)
+        self.assertEqual(self.ann.request("HEAD", self.bucket).status, 404)
+
+    def test_s3_reads_what_swift_wrote(self):
+        data = payload.make("from swift", 300_000)
+        self.ann.ok("PUT", f"{self.bucket}/a b/ü", {"Content-Type": "text/x-a", "X-Object-Meta-Colour": "red"}, data)
+        self.ann.ok("PUT", f"{self.bucket}/link", {"X-Symlink-Target": f"{self.bucket}/a%20b/%C3%BC"})
+        for key in ("a b/ü", "link"):
+            read = self.s3.get(self.bucket, key)
+            self.assertEqual((read.body, read.etag), (data, hashlib.md5(data).hexdigest()))
+            self.assertEqual((read.headers["content-type"], read.headers["x-amz-meta-colour"]), ("text/x-a", "red"))
+
+    def test_swift_reads_what_s3_wrote(self):
+        self.s3.put(self.bucket, "whole", b"bytes", {"content-type": "text/x-b", "x-amz-meta-colour": "blue"})
+        read = self.ann.ok("GET", f"{self.bucket}/whole")
+        self.assertEqual((read.body, read.headers["Content-Type"], read.headers["X-Object-Meta-Colour"]),
+                         (b"bytes", "text/x-b", "blue"))
+        parts = [payload.make("part", 5 * MIB), b"tail"]
+        self.s3.multipart(self.bucket, "parts", parts)
+        # The client compares ETags with the MD5 of what it downloads, and a multipart upload's ETag isn't that.
+        self.swift("download", self.bucket, "parts")
+        self.assertEqual((self.tmp / "parts").read_bytes(), b"".join(parts))
+
+    def test_both_protocols_see_the_same_versions(self):
+        self.ann.ok("POST", self.bucket, {"X-Versions-Enabled": "true"})
+        first = self.ann.ok("PUT", f"{self.bucket}/o", body=b"one").headers["X-Object-Version-Id"]
+        second = self.s3.put(self.bucket, "o", b"two").headers["x-amz-version-id"]
+        self.assertEqual([entry["version_id"] for entry in self.ann.listing(self.bucket, "versions")], [second, first])
+        self.assertEqual(self.s3.get(self.bucket, "o", query=[("versionId", first)]).body, b"one")
+
+    def test_two_accounts_have_containers_of_one_name(self):
+        bob = swift.User(self.node, "bob")
+        self.assertEqual(bob.request("PUT", self.bucket).status, 201)
+        bob.ok("PUT", f"{self.bucket}/his")
+        self.assertEqual((bob.names(), bob.names(self.bucket)), ([self.bucket], ["his"]))
+        self.assertEqual(self.ann.names(self.bucket), [])
+
+    def test_an_expired_object_is_gone_for_both_protocols(self):
+        self.ann.ok("PUT", f"{self.bucket}/later", {"X-Delete-After": "3600"}, b"x")
+        self.ann.ok("PUT", f"{self.bucket}/soon", {"X-Delete-After": "1"}, b"x")
+        time.sleep(1)
+        self.assertEqual(self.ann.request("GET", f"{self.bucket}/soon").status, 404)
+        self.assertEqual(self.s3.head(self.bucket, "soon").status, 404)
+        self.assertIn("X-Delete-At", self.ann.ok("HEAD", f"{self.bucket}/later").headers)
+
+    def test_a_token_ends_with_its_key(self):
+        carl = swift.User(self.node, "carl")
+        self.assertEqual(swift.authenticate(self.node, "carl", carl.access_key, "wrong").status, 401)
+        self.assertEqual(swift.authenticate(self.node, "ann", carl.access_key, carl.secret_key).status, 401)
+        renamed = swift.Client(self.node, "ann", carl.token.replace(carl.access_key, self.ann.access_key))
+        self.assertEqual(renamed.request("HEAD").status, 401)
+        carl.ok("HEAD")
+        self.assertEqual(self.node.cli("key", "delete", carl.access_key).returncode, 0)
+        self.assertEqual(carl.request("HEAD").status, 401)
+
+    def test_container_quotas(self):
+        self.ann.ok("POST", self.bucket, {"X-Container-Meta-Quota-Bytes": "10", "X-Container-Meta-Quota-Count": "2"})
+        self.ann.ok("PUT", f"{self.bucket}/a", body=b"12345678")
+        self.assertEqual(self.ann.request("PUT", f"{self.bucket}/b", body=b"123").status, 413)
+        self.ann.ok("PUT", f"{self.bucket}/b", body=b"1")
+        self.assertEqual(self.ann.request("PUT", f"{self.bucket}/c").status, 413)
+        self.assertEqual(self.ann.names(self.bucket), ["a", "b"])
+
+    def test_a_bad_manifest_changes_nothing(self):
+        path, segment = f"{self.bucket}/large", {"path": f"/{self.bucket}/segment"}
+        self.ann.ok("PUT", f"{self.bucket}/segment", body=b"12345")
+        self.ann.ok("PUT", path, body=b"before")
+        manifests = [
+            (400, "[{"), (400, "[" * 10_000), (400, segment), (400, []), (400, [{"data": "eA=="}]),
+            (400, [segment, {"data": "?"}]), (400, [{"path": f"/{self.bucket}/missing"}]), (400, [{"path": path}]),
+            (400, [{**segment, "etag": "0" * 32}]), (400, [{**segment, "size_bytes": 4}]),
+            (400, [{**segment, "range": "5-6"}]), (400, [{**segment, "colour": "red"}]),
+            (413, [segment] * 1001), (413, json.dumps([segment]) + " " * 2 * MIB),
+        ]
+        for status, manifest in manifests:
+            text = manifest if isinstance(manifest, str) else json.dumps(manifest)
+            response = self.ann.request("PUT", path, body=text.encode(), query="multipart-manifest=put")
+            self.assertEqual(response.status, status, text[:100])
+        self.assertEqual(self.ann.ok("GET", path).body, b"before")
+
+    def extract(self, kind, archive):
+        return json.loads(self.ann.ok("PUT", self.bucket, JSON, archive, f"extract-archive={kind}").body)
+
+    def test_archive_upload_and_bulk_delete(self):
+        files = {"small": b"1", "folder/" + "long" * 50: payload.make("tar", 200_000), "ü": b""}
+        for kind, mode in (("tar", "w"), ("tar.gz", "w:gz")):
+            report = self.extract(kind, swift.tar(files, mode))
+            self.assertEqual((report["Number Files Created"], report["Errors"]), (3, []))
+            self.assertEqual({key: self.s3.get(self.bucket, key).body for key in files}, files)
+            lines = "\n".join(f"{self.bucket}/{key}" for key in [*files, "missing"]).encode()
+            report = json.loads(self.ann.ok("POST", "", JSON, lines, "bulk-delete").body)
+            self.assertEqual((report["Number Deleted"], report["Number Not Found"]), (3, 1))
+            self.assertEqual(self.ann.names(self.bucket), [])
+
+    def test_a_bad_archive_changes_nothing(self):
+        self.ann.ok("PUT", f"{self.bucket}/file", body=b"before")
+        files = {"file": payload.make("cut", 100_000)}
+        plain, packed = swift.tar(files), swift.tar(files, "w:gz")
+        for kind, archive in (("tar", b"x" * 1024), ("tar", plain[:50_000]), ("tar", b"g" + plain[1:]),
+                              ("tar.gz", plain), ("tar.gz", packed[:50_000])):
+            report = self.extract(kind, archive)
+            self.assertEqual((report["Response Status"], report["Number Files Created"]), ("400 Bad Request", 0))
+        self.assertEqual(self.ann.request("PUT", self.bucket, query="extract-archive=tar.bz2").status, 400)
+        self.assertEqual(self.ann.names(self.bucket), ["file"])
+        self.assertEqual(self.ann.ok("GET", f"{self.bucket}/file").body, b"before")
+
+    def test_a_form_uploads_and_a_bad_one_changes_nothing(self):
+        self.ann.ok("POST", self.bucket, {"X-Container-Meta-Temp-Url-Key": "sesame"})
+        prefix = f"{self.bucket}/in/"
+        path, files = f"{self.ann.root}/{prefix}", {"a": b"first" * 20}
+        good = swift.signed_form("sesame", path, files)
+        forms = {
+            "another key": (401, swift.signed_form("barley", path, files)),
+            "another path": (401, swift.signed_form("sesame", path + "x", files)),
+            "expired": (401, swift.signed_form("sesame", path, files, seconds=-1)),
+            "edited": (401, good.replace(b"\r\n1000\r\n", b"\r\n9000\r\n")),
+            "too large": (413, swift.signed_form("sesame", path, files, max_file_size=99)),
+            "too many": (400, swift.signed_form("sesame", path, files, max_file_count=0)),
+            "no file": (400, swift.signed_form("sesame", path, {})),
+            "truncated": (400, good[:-50]),
+        }
+        for name, (status, body) in forms.items():
+            self.assertEqual(self.anonymous.request("POST", prefix, swift.FORM_TYPE, body).status, status, name)
+        self.assertEqual(self.ann.names(self.bucket), [])
+        self.anonymous.ok("POST", prefix, swift.FORM_TYPE, good)
+        self.assertEqual(self.s3.get(self.bucket, "in/a").body, files["a"])
+
+
+if __name__ == "__main__":
+    suite.main()
