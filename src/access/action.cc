@@ -61,6 +61,8 @@ constexpr std::array<ActionInfo, kActions> kActionTable = {{
     {Action::get_object_version_tagging, "s3:GetObjectVersionTagging", Rule::object_owner, Level::read_only},
     {Action::put_object_version_tagging, "s3:PutObjectVersionTagging", Rule::object_owner, Level::read_write},
     {Action::delete_object_version_tagging, "s3:DeleteObjectVersionTagging", Rule::object_owner, Level::read_write},
+    {Action::get_object_attributes, "s3:GetObjectAttributes", Rule::object_read, Level::read_only},
+    {Action::get_object_version_attributes, "s3:GetObjectVersionAttributes", Rule::object_read, Level::read_only},
     {Action::get_object_retention, "s3:GetObjectRetention", Rule::owner, Level::admin},
     {Action::put_object_retention, "s3:PutObjectRetention", Rule::owner, Level::admin},
     {Action::get_object_legal_hold, "s3:GetObjectLegalHold", Rule::owner, Level::admin},
@@ -78,9 +80,7 @@ constexpr bool table_is_in_order() {
 }
 static_assert(table_is_in_order());
 
-constexpr std::string_view kForeignActions[] = {"s3:GetObjectAttributes",
-                                                "s3:GetObjectVersionAttributes",
-                                                "s3:GetObjectTorrent",
+constexpr std::string_view kForeignActions[] = {"s3:GetObjectTorrent",
                                                 "s3:GetObjectVersionTorrent",
                                                 "s3:GetObjectVersionForReplication",
                                                 "s3:HeadBucket",

@@ -62,6 +62,8 @@ enum class Action : uint8_t {
   get_object_version_tagging,
   put_object_version_tagging,
   delete_object_version_tagging,
+  get_object_attributes,  // get_object allows it, unless this is denied
+  get_object_version_attributes,
   get_object_retention,
   put_object_retention,
   get_object_legal_hold,

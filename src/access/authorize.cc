@@ -141,7 +141,9 @@ Decision authorize(const Principal& principal, Action action, const Resource& re
   if (policies.bucket.denied && !(owns && info.rule == Rule::policy_owner)) return Decision::denied_by_policy;
   if (!policies.session.allowed) return Decision::not_granted;
 
-  if (owns || policies.user.allowed) return Decision::allowed;
+  // A policy names buckets and no accounts, so what it allows in an account applies to the user's own.
+  const bool is_about_account = info.rule == Rule::account || (action == Action::administer && bucket == nullptr);
+  if (owns || (policies.user.allowed && !is_about_account)) return Decision::allowed;
   if (resource.account_acl != nullptr && resource.account_acl->level_of(principal.groups) >= info.level) {
     return Decision::allowed;
   }

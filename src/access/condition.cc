@@ -111,11 +111,15 @@ std::optional<int64_t> number_of(Type type, std::string_view text) {
   return parse_iso8601(text).transform([](int64_t ns) { return ns / 1'000'000'000; });
 }
 
-// As AWS has it, a network wider than /8 is the public.
+// As AWS has it, a network wider than /8, or /32 in IPv6, is the public.
 bool is_narrow(std::string_view value) {
   const size_t slash = value.rfind('/');
   if (value.contains('*') || value.contains('?') || value.contains("${")) return false;
-  return slash == std::string_view::npos || parse_decimal(value.substr(slash + 1)).value_or(128) >= 8;
+  if (slash == std::string_view::npos) return true;
+  // A network that begins with zeros holds the IPv4 addresses, in its last 32 bits.
+  const bool holds_ipv4 = value.starts_with("::") || value.starts_with('0');
+  const uint64_t shortest = !value.contains(':') ? 8 : holds_ipv4 ? 104 : 32;
+  return parse_decimal(value.substr(slash + 1)).value_or(128) >= shortest;
 }
 
 }  // namespace

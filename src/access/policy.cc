@@ -61,7 +61,9 @@ std::vector<std::string_view> arn_fields(std::string_view arn) {
 Result<std::string> user_of_principal(std::string_view text) {
   std::string_view user = text;
   if (const auto fields = arn_fields(text); !fields.empty() && fields[2] == "iam") {
-    user = fields[5] == "root" ? fields[4] : fields[5].starts_with("user/") ? fields[5].substr(5) : "";
+    // A user of some tenant or account is not the user of that name here.
+    const bool is_own_user = fields[4].empty() && fields[5].starts_with("user/");
+    user = fields[5] == "root" ? fields[4] : is_own_user ? fields[5].substr(5) : "";
   }
   if (!user.empty() && user.find_first_of(":/*?") == std::string_view::npos) return std::string(user);
   return invalid_policy(fmt::format("the principal '{}' is neither \"*\" nor arn:aws:iam:::user/NAME", text));
@@ -105,6 +107,9 @@ Result<void> read_actions(const json& from, Statement& statement) {
   // way of "NotAction".
   if (negated) statement.actions.flip();
   if (negated && statement.allows) statement.actions.reset(static_cast<size_t>(Action::administer));
+  // For the same reason, whoever is denied S3's ACLs is denied Swift's.
+  if (!statement.allows && statement.actions[static_cast<size_t>(Action::put_bucket_acl)])
+    statement.actions.set(static_cast<size_t>(Action::administer));
   return {};
 }
 
@@ -116,8 +121,13 @@ Result<void> read_resources(const json& from, Statement& statement) {
     std::string resource = name;
     if (!fields.empty() && fields[2] == "s3") {
       resource = fields[5];
+      std::string bucket = resource.substr(0, resource.find('/'));
+      if (bucket.find_first_of("*?$") == std::string::npos) statement.buckets.push_back(std::move(bucket));
     } else if (!fields.empty() && fields[2] == "iam" && fields[5].starts_with("role/")) {
       resource = fmt::format(":{}", fields[5]);
+      if (!statement.not_resource) {
+        TRY(statement.roles.emplace_back(), Pattern::parse(resource, {}));
+      }
     } else if (name != "*") {
       return invalid_policy(fmt::format("the resource '{}' is neither \"*\" nor arn:aws:s3:::BUCKET[/KEY]", name));
     }
@@ -157,11 +167,6 @@ Result<Statement> read_statement(const json& from, Policy::Kind kind) {
   TRY(read_actions(from, statement));
   TRY(read_resources(from, statement));
   TRY(read_conditions(from, statement));
-  // A role is no bucket, though "arn:aws:s3:::*" would match its name.
-  const json resources = from.value("Resource", json());
-  if (statement.allows && !resources.dump().contains(":role/") && !resources.dump().contains("\"*\"")) {
-    statement.actions.reset(static_cast<size_t>(Action::assume_role));
-  }
   return statement;
 }
 
@@ -201,12 +206,27 @@ Policy::Verdict Policy::evaluate(const Query& query) const {
     const bool named = std::ranges::find(statement.users, query.user) != statement.users.end();
     if ((named || statement.everyone) == statement.not_principal) continue;
     if (std::ranges::any_of(statement.resources, names_resource) == statement.not_resource) continue;
+    // Roles have no trust policy that must agree, so only a statement that names a role gives it.
+    if (query.action == Action::assume_role && statement.allows &&
+        std::ranges::none_of(statement.roles, names_resource))
+      continue;
     if (!std::ranges::all_of(statement.conditions, holds)) continue;
     if (!statement.allows) return {.denied = true};
     verdict.allowed = true;
     verdict.allowed_by_name = verdict.allowed_by_name || named;
   }
   return verdict;
+}
+
+Result<void> Policy::check_is_about(std::string_view bucket) const {
+  for (const Statement& statement : statements_) {
+    for (const std::string& named : statement.buckets) {
+      if (named != bucket)
+        return invalid_policy(
+            fmt::format("a resource is in the bucket '{}', but this is the policy of '{}'", named, bucket));
+    }
+  }
+  return {};
 }
 
 bool Policy::is_public() const { return std::ranges::any_of(statements_, &Statement::is_public); }

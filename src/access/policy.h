@@ -24,6 +24,8 @@ struct Statement {
   std::bitset<kActions> actions;
   std::vector<Pattern> resources;  // "bucket", "bucket/key" or ":role/name"
   bool not_resource = false;
+  std::vector<Pattern> roles;        // the resources that were written as roles
+  std::vector<std::string> buckets;  // that the resources name without a wildcard
   std::vector<Condition> conditions;
 
   bool is_public() const;
@@ -50,6 +52,8 @@ class Policy {
   Verdict evaluate(const Query& query) const;
   // Whether a statement allows something to anyone from anywhere.
   bool is_public() const;
+  // Refuses a bucket's policy with a resource in another bucket, where it would have no effect.
+  Result<void> check_is_about(std::string_view bucket) const;
 
  private:
   std::vector<Statement> statements_;

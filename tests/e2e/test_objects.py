@@ -353,7 +353,7 @@ class Buckets(suite.NodeTest):
             # Either a truthful answer or a clear error: never a listing, never a 5xx other than NotImplemented.
             self.assertTrue(reply.status in (200, 404, 400, 403) or reply.code == "NotImplemented", (query, reply))
             self.assertNotIn(b"ListBucketResult", reply.body, query)
-        self.assert_code(self.s3.request("PUT", self.bucket, query=[("lifecycle", "")], body=b"<LifecycleConfiguration/>"), 501, "NotImplemented")
+        self.assert_code(self.s3.request("PUT", self.bucket, query=[("replication", "")], body=b"<ReplicationConfiguration/>"), 501, "NotImplemented")
         self.assertIn(self.s3.request("POST", self.bucket, "k", query=[("select", "")]).code, ("NotImplemented", "MethodNotAllowed"))
         self.assertEqual(self.s3.request("PATCH", self.bucket, "k").status, 405)
 
@@ -374,14 +374,12 @@ class NeverAWrongAction(suite.NodeTest):
             self.assertEqual(self.s3.get(self.bucket, "k").body, b"precious", query)
 
     def test_headers_that_ask_for_more(self):
-        for name, value in (("x-amz-server-side-encryption", "AES256"), ("x-amz-acl", "public-read"), ("x-amz-grant-read", "id=x"), ("x-amz-tagging", "a=b"),
-                            ("x-amz-object-lock-mode", "COMPLIANCE")):
+        for name, value in (("x-amz-mfa", "device 123456"), ("x-amz-write-offset-bytes", "0")):
             for method, query in (("PUT", []), ("POST", [("uploads", "")])):
                 self.assert_code(self.s3.request(method, self.bucket, "k", query=query, headers={name: value}), 501, "NotImplemented")
         self.s3.put(self.bucket, "k", b"x")
         self.assert_code(self.s3.request("DELETE", self.bucket, "k", headers={"x-amz-if-match-size": "2"}), 501, "NotImplemented")
         self.assertEqual(self.s3.head(self.bucket, "k").status, 200)
-        self.assert_code(self.s3.request("PUT", "public-bucket", headers={"x-amz-acl": "public-read"}), 501, "NotImplemented")
 
     def test_a_path_without_a_bucket(self):
         for path in (f"//{self.bucket}/k", "//", f"/%2F{self.bucket}"):

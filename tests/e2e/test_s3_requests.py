@@ -4,8 +4,10 @@
 import base64
 import datetime
 import email.utils
+import hmac
 import pathlib
 import sys
+import urllib.parse
 import zlib
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
@@ -35,7 +37,7 @@ class Requests(suite.NodeTest):
         for headers, body in (({"content-range": "bytes 0-2/4"}, b"new"), (copy, b"new"),
                               ({**copy, "x-amz-copy-source-range": "bytes=0-1"}, b"")):
             self.assert_code(self.s3.request("PUT", self.bucket, "k", headers=headers, body=body), 400)
-        self.assert_code(self.follow_link("PUT", "k", [("x-amz-server-side-encryption", "AES256")], b"new"), 501)
+        self.assert_code(self.follow_link("PUT", "k", [("x-amz-mfa", "device 123456")], b"new"), 501)
         self.assertEqual(self.s3.get(self.bucket, "k").body, b"kept")
         self.s3.put(self.bucket, "k", b"new", query=[("x-id", "PutObject"), ("x-customer", "7")])
         self.assertEqual(self.s3.get(self.bucket, "k").body, b"new")
@@ -87,11 +89,21 @@ class Requests(suite.NodeTest):
         header = email.utils.parsedate_to_datetime(self.s3.head(self.bucket, "copy").headers["last-modified"])
         self.assertEqual({datetime.datetime.fromisoformat(text) for text in (copied, listed)}, {header})
 
-    def test_a_link_of_signature_version_2_is_told_the_cause(self):
-        link = f"/{self.bucket}/k?AWSAccessKeyId={self.node.access_key}&Signature=c2ln&Expires=1900000000"
-        response = self.s3.send("GET", link, {"host": self.s3.netloc})
-        self.assert_code(response, 400, "InvalidRequest")
-        self.assertIn("s3v4", response.xml.findtext("Message"))
+    def test_signature_version_2_is_verified_and_cannot_be_replayed(self):
+        self.s3.put(self.bucket, "k", b"kept")
+        date = email.utils.formatdate(usegmt=True)
+
+        def sign(text):
+            return base64.b64encode(hmac.digest(self.node.secret_key.encode(), text.encode(), "sha1")).decode()
+        signature = urllib.parse.quote(sign(f"GET\n\n\n4000000000\n/{self.bucket}/k"), safe="")
+        link = f"/{self.bucket}/k?AWSAccessKeyId={self.node.access_key}&Signature={signature}&Expires=400000000"
+        self.assertEqual(self.s3.send("GET", link + "0", {"host": self.s3.netloc}).body, b"kept")
+        self.assert_code(self.s3.send("GET", link + "1", {"host": self.s3.netloc}), 403, "SignatureDoesNotMatch")
+        signature = sign(f"GET\n\n\n\nx-amz-date:{date}\n/{self.bucket}/k")
+        headers = {"host": self.s3.netloc, "authorization": f"AWS {self.node.access_key}:{signature}"}
+        self.assertEqual(self.s3.send("GET", f"/{self.bucket}/k", {**headers, "x-amz-date": date}).body, b"kept")
+        moved = f"/{self.bucket}/k?x-amz-date={urllib.parse.quote(date)}"
+        self.assert_code(self.s3.send("GET", moved, {**headers, "date": date}), 400, "InvalidArgument")
 
 
 if __name__ == "__main__":

@@ -80,6 +80,7 @@ class LinkWalk final : public object::RangeChooser {
     auto path = split_object_path(link_.target);
     if (!path) co_return Error(Errc::corrupt, "a symlink has no target");
     entity_.account = link_.account.empty() ? entity_.bucket->info.user : link_.account;
+    if (!follow_.into_other_accounts && entity_.account != entity_.bucket->info.user) co_return access_denied();
     entity_.container = std::move(path->first);
     entity_.key = std::move(path->second);
     expected_etag_ = link_.etag;
@@ -102,6 +103,7 @@ class LinkWalk final : public object::RangeChooser {
     for (object::ListQuery query{.prefix = link_.target.substr(slash + 1)};;) {
       CO_TRY(auto page, co_await requester_.store().list(bucket->info.name, query, requester_.context(bucket.get())));
       for (object::ObjectInfo& info : page.objects) {
+        if (!requester_.may(access::Action::get_object, *bucket, info.key, &info)) co_return access_denied();
         const uint64_t size =
             info.attributes.link.kind == Kind::static_segments ? info.attributes.link.size : info.size;
         entity_.segments.push_back(
@@ -138,7 +140,7 @@ class LinkWalk final : public object::RangeChooser {
       CO_TRY(range, chooser_->choose(info));
     }
     if (!reads) co_return ReaderPtr();
-    co_return std::make_unique<SegmentReader>(requester_, entity_, range, follow_.depth);
+    co_return std::make_unique<SegmentReader>(requester_, entity_, range, follow_);
   }
 
   Requester& requester_;

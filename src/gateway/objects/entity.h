@@ -25,6 +25,8 @@ struct Follow {
   bool dynamic_segments = true;
   // Who may learn that an object is missing: as in Swift whoever could read it, or as in S3 whoever may list it.
   bool readers_see_absence = true;
+  // S3's applications sign reads for others without expecting links, which must not lead them to another user.
+  bool into_other_accounts = true;
   uint32_t depth = 0;  // of manifests in manifests
 };
 inline constexpr Follow kFollowNothing{.symlinks = false, .static_segments = false, .dynamic_segments = false};

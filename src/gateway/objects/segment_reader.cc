@@ -41,8 +41,7 @@ Task<Result<std::unique_ptr<object::Reader>>> SegmentReader::open(const Segment&
   if (!bucket) co_return bucket.code() == Errc::not_found ? changed_segment(segment) : bucket.error();
   Entity found;
   SegmentRange chooser(segment, range, found);
-  auto reader = co_await open_entity(requester_, *std::move(bucket), segment.key,
-                                     {.dynamic_segments = false, .depth = depth_ + 1}, &chooser, found);
+  auto reader = co_await open_entity(requester_, *std::move(bucket), segment.key, follow_, &chooser, found);
   if (reader.code() == Errc::not_found) co_return changed_segment(segment);
   if (reader.code() == Errc::permission_denied && info_.attributes.link.kind == object::Link::Kind::static_segments) {
     co_return Error(Errc::condition_failed, fmt::format("The segment {} may not be read.", segment.path()));

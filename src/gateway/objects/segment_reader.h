@@ -12,14 +12,15 @@ namespace cairn::objects {
 
 class SegmentReader final : public object::Reader {
  public:
-  SegmentReader(Requester& requester, const Entity& entity, object::ByteRange range, uint32_t depth)
+  SegmentReader(Requester& requester, const Entity& entity, object::ByteRange range, const Follow& follow)
       : requester_(requester),
         account_(entity.bucket->info.user),
         info_(entity.info),
         segments_(entity.segments),
         skip_(range.offset),
         left_(range.length),
-        depth_(depth) {}
+        follow_{
+            .dynamic_segments = false, .into_other_accounts = follow.into_other_accounts, .depth = follow.depth + 1} {}
 
   const object::ObjectInfo& info() const override { return info_; }
   Task<Result<mem::BufChain>> next() override;
@@ -34,7 +35,7 @@ class SegmentReader final : public object::Reader {
   size_t next_segment_ = 0;
   uint64_t skip_;  // bytes before the range, in the segments from next_segment_ on
   uint64_t left_;  // bytes of the range in those
-  uint32_t depth_;
+  Follow follow_;  // in a segment
   std::unique_ptr<object::Reader> current_;
 };
 

@@ -103,6 +103,10 @@ Answer get_attributes(Call& call) {
   objects::Entity entity;
   CO_TRY(co_await head_for_reading(call, entity));
   const object::ObjectInfo* const info = &entity.info;
+  const auto action = has_parameter(call.query, "versionId") ? access::Action::get_object_version_attributes
+                                                             : access::Action::get_object_attributes;
+  if (call.requester.decide(action, *entity.bucket, entity.key, info) == access::Decision::denied_by_policy)
+    co_return Code::AccessDenied;
   set_version_header(call, info->version);
   const auto wants = [&](std::string_view name) { return std::ranges::find(wanted, name) != wanted.end(); };
   XmlWriter xml("GetObjectAttributesResponse");

@@ -29,7 +29,10 @@ bool is_listed(const Call& call, const object::BucketInfo& bucket) {
 
 Task<S3Result<object::BucketConfig>> config_of_new_bucket(Call& call) {
   object::BucketConfig config;
-  if (http::equals_ignoring_case(call.headers().value("x-amz-bucket-object-lock-enabled"), "true")) {
+  const std::string lock = http::to_lower(call.headers().get("x-amz-bucket-object-lock-enabled").value_or("false"));
+  if (lock != "true" && lock != "false")
+    co_return S3Error(Code::InvalidArgument, "x-amz-bucket-object-lock-enabled must be true or false.");
+  if (lock == "true") {
     CO_TRY(authorize_in_account(call, access::Action::put_bucket_object_lock_configuration));
     config.object_lock = true;
     config.versioning = object::Versioning::enabled;

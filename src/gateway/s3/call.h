@@ -78,8 +78,9 @@ struct Call {
   std::optional<object::Tags> body_tags{};
   const http::Headers* policy_headers = nullptr;  // in place of headers()
   std::optional<object::Retention> body_retention{};
-  object::BucketPtr bucket_state{};  // of every operation on an existing bucket
-  std::string_view operation{};      // for the access log
+  std::optional<uint64_t> other_version{};  // of a copy's source, or of an item to delete
+  object::BucketPtr bucket_state{};         // of every operation on an existing bucket
+  std::string_view operation{};             // for the access log
   CallFacts facts{*this, request, environment.wall_clock};
   objects::Requester requester{environment.store, request.pool(), facts};
 

@@ -80,8 +80,10 @@ Task<S3Result<Opened>> open_source(Call& call, bool with_range) {
   CO_TRY(const auto key, customer_key_of(call.headers(), true));
   SourceChooser chooser(call.headers(), with_range);
   objects::Entity entity;
+  call.other_version = source.version;
   auto reader = co_await objects::open_entity(call.requester, *bucket, {source.key, source.version}, kFollowAsS3,
                                               &chooser, entity);
+  call.other_version.reset();
   if (chooser.refusal()) co_return *chooser.refusal();
   if (!reader && source.version && object::delete_marker_of(reader.error())) {
     co_return S3Error(Code::InvalidRequest, "The source of a copy can't be a delete marker.");

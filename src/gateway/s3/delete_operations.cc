@@ -28,6 +28,7 @@ Task<S3Result<object::Removed>> remove_as_requester(Call& call, object::ObjectNa
   const object::Bucket& bucket = *call.bucket_state;
   // Without versioning the null version is the object, and tools that empty a bucket name it.
   const bool by_version = name.version && bucket.config.versioning != object::Versioning::off;
+  call.other_version = name.version;
   if (!call.requester.may(by_version ? access::Action::delete_object_version : access::Action::delete_object, bucket,
                           name.key)) {
     co_return Code::AccessDenied;

@@ -300,20 +300,14 @@ TEST(Multipart, RefusesToBeginWhatCannotBeKept) {
   GatewayRig rig;
   rig.tell([](GatewayRig* t) -> Task<void> {
     (void)co_await t->call({.method = "PUT", .path = "/bkt"});
-    for (const auto& [name, value] : S3Request::Fields{{"x-amz-server-side-encryption", "AES256"},
-                                                       {"x-amz-acl", "public-read"},
-                                                       {"x-amz-tagging", "a=b"},
-                                                       {"x-amz-tagging", "COPY"},
-                                                       {"x-amz-object-lock-mode", "COMPLIANCE"}}) {
+    for (const auto& [name, value] : S3Request::Fields{{"x-amz-server-side-encryption-context", "eyJhIjoiYiJ9"},
+                                                       {"x-amz-write-offset-bytes", "0"}}) {
       for (const char* query : {"uploads", ""}) {
         const auto r = co_await t->call(
             {.method = *query ? "POST" : "PUT", .path = "/bkt/k", .query = query, .headers = {{name, value}}});
         EXPECT_EQ(error_code(r), "NotImplemented") << name << r.body;
       }
     }
-    EXPECT_EQ(
-        error_code(co_await t->call({.method = "PUT", .path = "/pub", .headers = {{"x-amz-acl", "public-read"}}})),
-        "NotImplemented");
     // The error keeps its headers.
     const auto r = co_await t->call(
         {.method = "POST", .path = "/none/k", .query = "uploads", .headers = {{"x-amz-checksum-algorithm", "CRC32"}}});

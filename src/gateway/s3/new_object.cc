@@ -57,6 +57,7 @@ S3Result<void> check_part_encryption(const object::EncryptionChoice& asked, cons
 // The headers that made the upload, for the conditions of policies: a part doesn't repeat them.
 http::Headers with_upload_encryption(const http::Headers& headers, const object::Encryption& upload) {
   http::Headers all = headers;
+  if (all.has("x-amz-server-side-encryption") || all.has("x-amz-server-side-encryption-customer-algorithm")) return all;
   if (upload.mode == object::EncryptionMode::customer)
     all.add("x-amz-server-side-encryption-customer-algorithm", "AES256");
   if (upload.mode == object::EncryptionMode::managed) all.add("x-amz-server-side-encryption", "AES256");
@@ -64,6 +65,40 @@ http::Headers with_upload_encryption(const http::Headers& headers, const object:
   all.add("x-amz-server-side-encryption", "aws:kms");
   all.add("x-amz-server-side-encryption-aws-kms-key-id", upload.key_name);
   return all;
+}
+
+// The values of x-amz-acl that would have given the upload its ACL. Empty: no such header.
+std::vector<std::string_view> canned_acls_of(const object::Attributes& upload, std::string_view bucket_owner) {
+  if (!upload.acl) {
+    if (upload.owner.empty()) return {"", "private", "bucket-owner-full-control"};
+    return {"", "private"};
+  }
+  const auto has = [&](access::Grant::Grantee grantee, std::string_view user, access::Permission permission) {
+    return std::ranges::count(*upload.acl, access::Grant{grantee, std::string(user), permission}) != 0;
+  };
+  using enum access::Grant::Grantee;
+  if (has(all_users, "", access::Permission::write)) return {"public-read-write"};
+  if (has(all_users, "", access::Permission::read)) return {"public-read"};
+  if (has(authenticated_users, "", access::Permission::read)) return {"authenticated-read"};
+  if (has(user, bucket_owner, access::Permission::full_control)) return {"", "bucket-owner-full-control"};
+  return {""};
+}
+
+// As the request that created the upload.
+S3Result<void> authorize_upload(Call& call, const object::ObjectStore::UploadOptions& upload) {
+  call.body_tags = upload.attributes.tags;
+  call.body_retention = upload.attributes.retention;
+  S3Result<void> allowed = Code::AccessDenied;
+  for (const std::string_view acl : canned_acls_of(upload.attributes, call.bucket_state->info.user)) {
+    http::Headers headers = with_upload_encryption(call.headers(), upload.encryption);
+    if (!acl.empty() && !headers.has("x-amz-acl")) headers.add("x-amz-acl", acl);
+    if (upload.attributes.legal_hold == true) headers.add("x-amz-object-lock-legal-hold", "ON");
+    call.policy_headers = &headers;
+    allowed = authorize(call, Action::put_object);
+    call.policy_headers = nullptr;
+    if (allowed) break;
+  }
+  return allowed;
 }
 
 Answer check_room(Call& call, uint64_t size) {
@@ -136,13 +171,7 @@ Task<S3Result<object::ObjectStore::UploadOptions>> find_upload(Call& call) {
   CO_TRY(check_key(call.key));
   auto upload = co_await call.store().head_upload(call.bucket, call.key, std::string(parameter(call.query, "uploadId")),
                                                   call.context());
-  const http::Headers headers =
-      with_upload_encryption(call.headers(), upload ? upload->encryption : object::Encryption());
-  if (upload) call.body_tags = upload->attributes.tags;
-  call.policy_headers = &headers;
-  const S3Result<void> allowed = authorize(call, Action::put_object);
-  call.policy_headers = nullptr;
-  CO_TRY(allowed);
+  CO_TRY(authorize_upload(call, upload.value_or(object::ObjectStore::UploadOptions())));
   if (!upload) co_return to_s3_error(upload.error());
   CO_TRY(const auto asked, encryption_of(call.headers()));
   CO_TRY(check_part_encryption(asked, upload->encryption));

@@ -302,14 +302,19 @@ TEST(Subresources, AreAnsweredOrRefusedButNeverMistaken) {
     for (const std::string sub : {"acl", "tagging", "retention", "legal-hold", "torrent", "restore", "select"}) {
       for (const std::string method : {"PUT", "POST", "DELETE"}) {
         const auto r = co_await t->call({.method = method, .path = "/bkt/k", .query = sub, .body = "<x/>"});
-        EXPECT_EQ(r.status, 501) << method << sub << r.body;
-        EXPECT_EQ(error_code(r), "NotImplemented");
+        const bool exists = method == "PUT" && sub != "torrent" && sub != "restore" && sub != "select";
+        const int refusal = exists ? 400 : 501;
+        EXPECT_EQ(r.status, method == "DELETE" && sub == "tagging" ? 204 : refusal) << method << sub << r.body;
       }
     }
     EXPECT_EQ((co_await t->get("/bkt/k")).body, "precious");
     for (const std::string sub : {"policy", "lifecycle", "cors", "versioning", "website", "acl"}) {
       for (const std::string method : {"PUT", "DELETE"}) {
-        EXPECT_EQ((co_await t->call({.method = method, .path = "/bkt", .query = sub, .body = "<x/>"})).status, 501)
+        const bool deletable = sub == "policy" || sub == "lifecycle" || sub == "cors";
+        const int of_put = sub == "website" ? 501 : 400;
+        const int of_delete = deletable ? 204 : 501;
+        EXPECT_EQ((co_await t->call({.method = method, .path = "/bkt", .query = sub, .body = "<x/>"})).status,
+                  method == "PUT" ? of_put : of_delete)
             << method << sub;
       }
     }

@@ -30,13 +30,13 @@ TEST(Operation, Table) {
       {"POST", "/b?delete", "DeleteObjects"},
       {"GET", "/b?location", "BucketSubresource"},
       {"GET", "/b?inventory", "NotImplemented"},
-      {"PUT", "/b?policy", "NotImplemented"},
-      {"DELETE", "/b?lifecycle", "NotImplemented"},
+      {"PUT", "/b?policy", "BucketSubresource"},
+      {"DELETE", "/b?lifecycle", "BucketSubresource"},
       {"PUT", "/b/k?x-id=PutObject", "PutObject"},
-      {"PUT", "/b/k?acl", "NotImplemented"},
-      {"PUT", "/b/k?tagging", "NotImplemented"},
-      {"PUT", "/b/k?retention", "NotImplemented"},
-      {"DELETE", "/b/k?tagging", "NotImplemented"},
+      {"PUT", "/b/k?acl", "ObjectSubresource"},
+      {"PUT", "/b/k?tagging", "ObjectSubresource"},
+      {"PUT", "/b/k?retention", "ObjectSubresource"},
+      {"DELETE", "/b/k?tagging", "ObjectSubresource"},
       {"GET", "/b/k?partNumber=1", "GetObject"},
       {"GET", "/b/k?attributes", "GetObjectAttributes"},
       {"GET", "/b/k?torrent", "NotImplemented"},
@@ -75,7 +75,7 @@ TEST(Operation, Table) {
 
 TEST(Operation, SaysWhatIsAllowed) {
   EXPECT_EQ(allowed_methods({.method = "PATCH", .has_bucket = true, .has_key = true}), "PUT, GET, HEAD, DELETE");
-  EXPECT_EQ(allowed_methods({.method = "POST", .has_bucket = true}), "PUT, HEAD, DELETE, GET");
+  EXPECT_EQ(allowed_methods({.method = "POST", .has_bucket = true}), "PUT, HEAD, DELETE, GET, POST");
   EXPECT_EQ(allowed_methods({.method = "POST"}), "GET");
 }
 

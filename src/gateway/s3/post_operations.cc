@@ -12,6 +12,7 @@
 #include "gateway/s3/auth/credentials.h"
 #include "gateway/s3/auth/form_policy.h"
 #include "gateway/s3/auth/sigv2.h"
+#include "gateway/s3/conditions.h"
 #include "gateway/s3/config/documents.h"
 #include "gateway/s3/names.h"
 #include "gateway/s3/new_object.h"
@@ -144,6 +145,7 @@ Answer store_form(Call& call, http::FormData& form, const FormFields& fields, Si
   CO_TRY(authorize(call, access::Action::put_object));
   CO_TRY(check_unsupported_headers(call.headers(), kNewObjectTakes));
   object::Writer::Commit commit{.event = object::EventKind::post};
+  CO_TRY(commit.conditions, write_conditions(call.headers()));
   CO_TRY(commit.attributes, attributes_of(call.headers()));
   CO_TRY(const auto encryption, co_await read_new_object(call, commit.attributes));
   CO_TRY(const auto payload,

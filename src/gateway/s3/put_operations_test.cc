@@ -159,11 +159,11 @@ TEST(PutObject, TakesAwsChunkedWithinHttpChunks) {
                             .chunked = true});
       EXPECT_EQ(error_code(r), "IncompleteBody") << wrong;
     }
-    // Without the decoded length nothing says how long it is.
+    // Without the decoded length, the last chunk says where it ends.
     r = co_await t->call(
         {.method = "PUT", .path = "/bkt/k", .body = "x", .payload_hash = "UNSIGNED-PAYLOAD", .chunked = true});
-    EXPECT_EQ(r.status, 411);
-    EXPECT_EQ(error_code(r), "MissingContentLength");
+    EXPECT_EQ(r.status, 200);
+    EXPECT_EQ((co_await t->get("/bkt/k")).body, "x");
   });
 }
 
@@ -317,10 +317,10 @@ TEST(PutObject, RefusesWhatDoesNotProveItselfWhole) {
         {"wrong payload hash", {}, w, std::string(64, 'a'), 400, "XAmzContentSHA256Mismatch"},
         {"unknown streaming", {}, w, "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD", 400, "InvalidArgument"},
         {"metadata too large", {{"x-amz-meta-a", std::string(2048, 'a')}}, w, "", 400, "MetadataTooLarge"},
-        {"encryption", {{"x-amz-server-side-encryption", "AES256"}}, w, "", 501, "NotImplemented"},
-        {"public", {{"x-amz-acl", "public-read"}}, w, "", 501, "NotImplemented"},
-        {"tags", {{"x-amz-tagging", "a=b"}}, w, "", 501, "NotImplemented"},
-        {"object lock", {{"x-amz-object-lock-mode", "GOVERNANCE"}}, w, "", 501, "NotImplemented"},
+        {"encryption", {{"x-amz-server-side-encryption", "AES128"}}, w, "", 400, "InvalidArgument"},
+        {"public", {{"x-amz-acl", "public"}}, w, "", 400, "InvalidArgument"},
+        {"tags", {{"x-amz-tagging", "a=b&a=c"}}, w, "", 400, "InvalidTag"},
+        {"object lock", {{"x-amz-object-lock-mode", "GOVERNANCE"}}, w, "", 400, "InvalidArgument"},
         {"if-none-match", {{"if-none-match", "*"}}, w, "", 412, "PreconditionFailed"},
         {"if-match", {{"if-match", "\"0123\""}}, w, "", 412, "PreconditionFailed"},
     };

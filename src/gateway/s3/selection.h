@@ -14,7 +14,7 @@
 
 namespace cairn::s3 {
 
-inline constexpr objects::Follow kFollowAsS3{.readers_see_absence = false};
+inline constexpr objects::Follow kFollowAsS3{.readers_see_absence = false, .into_other_accounts = false};
 
 // That of a Swift large object gets a suffix, like that of a multipart object: clients take any other for the MD5.
 std::string etag_of(const object::ObjectInfo& info);

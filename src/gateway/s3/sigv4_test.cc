@@ -176,7 +176,7 @@ TEST(SigV4, HostSpellings) {
 
 TEST(SigV4, RefusesMalformedClaims) {
   const std::vector<std::pair<std::string, std::string>> cases = {
-      {"AWS AKIAIOSFODNN7EXAMPLE:abc", "InvalidRequest"},
+      {"AWS AKIAIOSFODNN7EXAMPLE", "InvalidArgument"},
       {"Bearer abc", "InvalidArgument"},
       {"AWS4-HMAC-SHA256", "AuthorizationHeaderMalformed"},
       {"AWS4-HMAC-SHA256 Credential=a/b,SignedHeaders=host,Signature=" + std::string(64, '0'),

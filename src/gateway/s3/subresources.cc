@@ -62,6 +62,8 @@ EditTask set_bucket_acl(Call& call, std::string body) {
 EditTask set_policy(Call& call, std::string body) {
   const auto policy = access::Policy::parse(body, access::Policy::Kind::bucket);
   if (!policy) co_return S3Error(Code::MalformedPolicy, policy.error().message());
+  if (const auto fits = policy->check_is_about(call.bucket); !fits)
+    co_return S3Error(Code::MalformedPolicy, fits.error().message());
   if (http::equals_ignoring_case(call.headers().value("x-amz-confirm-remove-self-bucket-access"), "true")) {
     co_return S3Error(Code::NotImplemented, "A bucket's owner always keeps the right to change its policy.");
   }

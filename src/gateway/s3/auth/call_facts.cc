@@ -12,6 +12,20 @@ using Values = std::vector<std::string>;
 
 Values if_present(std::optional<std::string_view> value) { return value ? Values{std::string(*value)} : Values(); }
 
+// Repeated headers are one list.
+Values joined_values(const http::Headers& headers, std::string_view key) {
+  Values values;
+  for (const auto& [name, value] : headers) {
+    if (name != key) continue;
+    if (values.empty()) {
+      values.emplace_back(value);
+    } else {
+      values.front().append(",").append(value);
+    }
+  }
+  return values;
+}
+
 Values tag_facts(const Call& call, std::string_view key) {
   const object::Tags tags = call.body_tags
                                 ? *call.body_tags
@@ -47,7 +61,7 @@ std::vector<std::string> CallFacts::values(std::string_view key) const {
     return source ? Values{source->bucket + "/" + source->key} : Values();
   }
   if (key == "x-amz-content-sha256") return {signed_by.payload_hash};
-  if (key.starts_with("x-amz-") || key.starts_with("if-")) return if_present(headers.get(key));
+  if (key.starts_with("x-amz-") || key.starts_with("if-")) return joined_values(headers, key);
   if (key.starts_with("requestobjecttag")) return tag_facts(call_, key);
   if (key == "object-lock-legal-hold") return if_present(headers.get("x-amz-object-lock-legal-hold"));
   if (key.starts_with("object-lock-")) return retention_facts(call_, key);
@@ -56,6 +70,7 @@ std::vector<std::string> CallFacts::values(std::string_view key) const {
     if (key == "signatureversion") return {signed_by.version_2 ? "AWS" : "AWS4-HMAC-SHA256"};
     return {call_.form_fields != nullptr ? "POST" : signed_by.presigned ? "REST-QUERY-STRING" : "REST-HEADER"};
   }
+  if (key == "versionid" && call_.other_version) return {object::format_version(*call_.other_version)};
   if (key == "versionid")
     return has_parameter(call_.query, "versionId") ? Values{std::string(parameter(call_.query, "versionId"))}
                                                    : Values();

@@ -24,6 +24,10 @@ std::optional<int64_t> parse_signed_date(std::string_view text) {
   return http::parse_http_date(text);
 }
 
+bool stands_for_header(std::string_view lower) {
+  return lower.starts_with("x-amz-") || lower == "content-md5" || lower == "content-type";
+}
+
 // Everything up to the resource. A link has its headers in the query, where the gateway takes them for headers too.
 std::string signed_head(const Authorization& authorization, const AuthRequest& request, const QueryParameters& query) {
   std::map<std::string, std::string> fields;
@@ -33,8 +37,9 @@ std::string signed_head(const Authorization& authorization, const AuthRequest& r
   }
   for (const auto& [name, value] : query) {
     const std::string lower = http::to_lower(name);
-    if (lower.starts_with("x-amz-") || lower == "content-md5" || lower == "content-type")
-      fields.emplace(lower, http::trim(value));
+    if (!stands_for_header(lower)) continue;
+    const auto [field, is_first] = fields.emplace(lower, http::trim(value));
+    if (!is_first && field->second != http::trim(value)) field->second.append(",").append(http::trim(value));
   }
   const std::string date = authorization.presigned         ? authorization.timestamp
                            : fields.contains("x-amz-date") ? ""
@@ -67,6 +72,11 @@ S3Result<Authorization> parse_version_2(const AuthRequest& request, const QueryP
   out.version_2 = true;
   out.payload_hash = request.header("x-amz-content-sha256").value_or("UNSIGNED-PAYLOAD");
   if (const auto header = request.header("authorization")) {
+    // The signature can't tell a header from a parameter, so one that was moved there would go unchecked.
+    for (const auto& [name, value] : query) {
+      if (stands_for_header(http::to_lower(name)))
+        return S3Error(Code::InvalidArgument, "With Signature Version 2 in a header, send " + name + " as a header.");
+    }
     const std::string_view claim = header->substr(4);
     const size_t colon = claim.rfind(':');
     if (colon == std::string_view::npos)

@@ -81,6 +81,7 @@ Answer sign_in_as_owner(Call& call, std::vector<std::string> messages, std::stri
 
 // The signature covers one method and one object, or one prefix.
 Outcome<void> check_stays_in_link(const Call& call) {
+  if (call.has_parameter("version-id")) return Failure{400, "The parameter 'version-id' is not allowed in a tempurl"};
   if (call.method() == "GET" || call.method() == "HEAD") return {};
   for (const char* const header : {"x-object-manifest", "x-symlink-target", "x-copy-from"}) {
     if (call.headers().has(header))

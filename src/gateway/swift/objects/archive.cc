@@ -92,6 +92,7 @@ class Archive {
                                 .user_metadata = old.user_metadata,
                                 .delete_at_unix_s = old.delete_at_unix_s,
                                 .link = old.link};
+    object.encryption = {info.encryption.mode, info.encryption.key_name};
     object.commit.event = object::EventKind::copy;
     CO_TRY(co_await write_copy(call_, std::move(object), **reader, info.size));
     co_return Outcome<void>();

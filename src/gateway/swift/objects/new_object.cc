@@ -26,6 +26,7 @@ Task<Outcome<WriterPtr>> begin_write(Call& call, const NewObject& object, uint64
   if (object.commit.attributes.delete_at_unix_s != 0 &&
       !requester.may(access::Action::delete_object, bucket, object.key))
     co_return call.denied();
+  if (object.requester == nullptr) CO_TRY(co_await authorize_link(call, bucket, object.commit.attributes.link));
   if (object.key.size() > kMaxObjectName && object.requester == nullptr) {
     co_return Failure{400, fmt::format("Object name length of {} longer than {}", object.key.size(), kMaxObjectName)};
   }
@@ -38,6 +39,10 @@ Task<Outcome<WriterPtr>> begin_write(Call& call, const NewObject& object, uint64
   }
   auto writer = co_await call.store().put(bucket.info.name, object.key, requester.context(&bucket));
   if (!writer) co_return call.failure(writer.error());
+  if (object.encryption.mode != object::EncryptionMode::none) {
+    if (const auto keyed = co_await (*writer)->encrypt(object.encryption); !keyed)
+      co_return call.failure(keyed.error());
+  }
   co_return *std::move(writer);
 }
 
@@ -55,6 +60,23 @@ Task<Outcome<object::ObjectInfo>> finish_write(Call& call, NewObject object, obj
 }
 
 }  // namespace
+
+Answer authorize_link(Call& call, const object::Bucket& bucket, const object::Link& link) {
+  const access::Principal& principal = call.requester.principal();
+  const bool is_guest = principal.user != bucket.info.user || principal.restricted;
+  const bool names_target =
+      link.kind == object::Link::Kind::symlink || link.kind == object::Link::Kind::dynamic_segments;
+  if (!is_guest || !names_target) co_return Outcome<void>();
+  const std::string account = link.account.empty() ? bucket.info.user : link.account;
+  const size_t slash = link.target.find('/');
+  const std::string container = link.target.substr(0, slash);
+  const std::string key = link.target.substr(slash + 1);
+  const auto target = co_await call.requester.find_container(account, container);
+  if (!target && target.code() != Errc::not_found) co_return call.failure(target.error());
+  const bool may = target ? call.requester.may(access::Action::get_object, **target, key)
+                          : call.requester.may_in_account(access::Action::get_object, account, container, key);
+  co_return may ? Outcome<void>() : call.denied();
+}
 
 Task<Outcome<object::ObjectInfo>> write_stream(Call& call, NewObject object, http::ByteSource& source,
                                                std::optional<uint64_t> size, uint64_t max_bytes) {

@@ -15,7 +15,11 @@ struct NewObject {
   object::Writer::Commit commit{};  // an ETag in it is what the client expects: 422 for another
   // Of the owner, for the container's own archive of versions. Null: the call's.
   objects::Requester* requester = nullptr;
+  object::EncryptionChoice encryption{};  // none: the container's default
 };
+
+// Whoever reads a link may have more rights than its writer, so a guest may link only to what the guest may read.
+Answer authorize_link(Call& call, const object::Bucket& bucket, const object::Link& link);
 
 // Each authorizes, checks the name and the quotas, and archives the version that it replaces (archive.h).
 Task<Outcome<object::ObjectInfo>> write_stream(Call& call, NewObject object, http::ByteSource& source,

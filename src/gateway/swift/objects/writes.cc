@@ -114,21 +114,22 @@ Answer post_object(Call& call) {
   if (call.has_parameter("version-id")) co_return Failure{400, "POST to a specific version is not allowed"};
   if (call.headers().has("x-symlink-target"))
     co_return Failure{400, "A PUT request is required to set a symlink target"};
+  object::Attributes asked;
+  CO_TRY(read_attributes(call, call.headers(), asked));
+  CO_TRY(co_await authorize_link(call, *call.bucket, asked.link));
   Outcome<void> read;
   const auto edit = [&](object::ObjectInfo& info) {
     object::Attributes& attributes = info.attributes;
     attributes.user_metadata.clear();
     attributes.headers.clear();
     attributes.delete_at_unix_s = 0;
-    const Link before = attributes.link;
-    if (before.kind == Link::Kind::dynamic_segments) attributes.link = {};
+    if (attributes.link.kind == Link::Kind::dynamic_segments) attributes.link = {};
     info.modified_unix_ns = call.now_unix_ns();
     read = read_attributes(call, call.headers(), attributes);
     if (read && attributes.delete_at_unix_s != 0) read = authorize(call, Action::delete_object);
-    // It would change what a read of the locked version returns.
+    // Metadata may be needed to read the data, such as the wrapped key of a client that encrypts.
     const bool locked = attributes.legal_hold == true || attributes.retention.in_force(call.now_unix_ns());
-    if (read && locked && attributes.link.target != before.target)
-      read = Failure{403, "The version is protected by object lock."};
+    if (read && locked) read = Failure{403, "The version is protected by object lock."};
     return read ? Result<void>() : Errc::cancelled;
   };
   const auto info = co_await call.store().update_object(call.bucket->info.name, call.object, {edit},
@@ -146,7 +147,9 @@ Answer post_object(Call& call) {
 }
 
 Task<Outcome<object::Removed>> remove_object(Call& call, object::BucketPtr bucket, object::ObjectName name) {
-  if (!call.requester.may(name.version ? Action::delete_object_version : Action::delete_object, *bucket, name.key))
+  // Without versioning the null version is the object.
+  const bool by_version = name.version && bucket->config.versioning != object::Versioning::off;
+  if (!call.requester.may(by_version ? Action::delete_object_version : Action::delete_object, *bucket, name.key))
     co_return call.denied();
   if (!name.version) {
     CO_TRY(const bool restored, co_await archive_delete(call, bucket, name.key));
