@@ -6,6 +6,7 @@
 
 #include "admin/api_routes.h"
 #include "admin/audit.h"
+#include "admin/object_routes.h"
 #include "admin/secrets.h"
 #include "base/log.h"
 #include "base/units.h"
@@ -41,6 +42,27 @@ const Api::Route Api::kRoutes[] = {
     {"POST", "/v1/buckets", Access::token, &Api::create_bucket, Input::body},
     {"GET", "/v1/buckets/{}", Access::token, &Api::show_bucket},
     {"DELETE", "/v1/buckets/{}", Access::token, &Api::delete_bucket},
+    {"POST", "/v1/buckets/{}/owner", Access::token, &Api::with_json<set_bucket_owner>, Input::body},
+    {"POST", "/v1/buckets/{}/quota", Access::token, &Api::with_json<set_bucket_quota>, Input::body},
+    {"POST", "/v1/buckets/{}/versioning", Access::token, &Api::with_json<set_bucket_versioning>, Input::body},
+    {"GET", "/v1/buckets/{}/policy", Access::token, &Api::with_json<show_bucket_policy>},
+    {"POST", "/v1/buckets/{}/policy", Access::token, &Api::with_json<set_bucket_policy>, Input::body},
+    {"DELETE", "/v1/buckets/{}/policy", Access::token, &Api::with_json<delete_bucket_policy>},
+    {"GET", "/v1/users", Access::token, &Api::with_json<list_users>},
+    {"POST", "/v1/users", Access::token, &Api::with_json<create_user, 201>, Input::body},
+    {"GET", "/v1/users/{}", Access::token, &Api::with_json<show_user>},
+    {"DELETE", "/v1/users/{}", Access::token, &Api::with_json<delete_user>},
+    {"POST", "/v1/users/{}/update", Access::token, &Api::with_json<update_user>, Input::body},
+    {"POST", "/v1/users/{}/quota", Access::token, &Api::with_json<set_user_quota>, Input::body},
+    {"GET", "/v1/users/{}/policy", Access::token, &Api::with_json<show_user_policy>},
+    {"POST", "/v1/users/{}/policy", Access::token, &Api::with_json<set_user_policy>, Input::body},
+    {"DELETE", "/v1/users/{}/policy", Access::token, &Api::with_json<delete_user_policy>},
+    {"GET", "/v1/kms/keys", Access::token, &Api::with_json<list_encryption_keys>},
+    {"POST", "/v1/kms/keys", Access::token, &Api::with_json<create_encryption_key, 201>, Input::body},
+    {"DELETE", "/v1/kms/keys/{}", Access::token, &Api::with_json<delete_encryption_key>},
+    {"GET", "/v1/webhooks", Access::token, &Api::with_json<list_webhooks>},
+    {"POST", "/v1/webhooks", Access::token, &Api::with_json<create_webhook, 201>, Input::body},
+    {"DELETE", "/v1/webhooks/{}", Access::token, &Api::with_json<delete_webhook>},
     {"GET", "/v1/keys", Access::token, &Api::list_keys},
     {"POST", "/v1/keys", Access::token, &Api::create_key, Input::body},
     {"DELETE", "/v1/keys/{}", Access::token, &Api::delete_key},

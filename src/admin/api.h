@@ -48,6 +48,10 @@ class Api {
   Task<Response> serve(const Route* route, const Request* request, std::string_view argument);
   Task<Response> forward(const Request* request);
 
+  // Makes a route's handler of one from object_routes.h.
+  template <auto handler, int success_status = 200>
+  Task<Response> with_json(const Call& call);
+
   Task<Response> healthz(const Call& call);
   Task<Response> readyz(const Call& call);
   Task<Response> metrics(const Call& call);

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "admin/api_routes.h"
+#include "admin/object_routes.h"
 #include "gateway/s3/names.h"
 
 namespace cairn::admin {
@@ -9,8 +10,13 @@ namespace {
 
 using nlohmann::json;
 
+constexpr Duration kFirstCountTimeout = seconds(3600);
+
 json bucket_json(const object::BucketInfo& bucket) {
-  return {{"name", bucket.name}, {"owner", bucket.owner}, {"created_unix_ns", bucket.created_unix_ns}};
+  return {{"name", bucket.name},
+          {"owner", bucket.owner},
+          {"user", bucket.user},
+          {"created_unix_ns", bucket.created_unix_ns}};
 }
 
 Error no_bucket(std::string_view name) { return Error(Errc::not_found, fmt::format("no bucket '{}'", name)); }
@@ -26,14 +32,18 @@ Task<Response> Api::list_buckets(const Call&) {
 }
 
 Task<Response> Api::create_bucket(const Call& call) {
-  const auto body = parse_body(call.request, {"name"});
+  const auto body = parse_body(call.request, {"name", "user"});
   if (!body) co_return error_response(body.error());
   const auto name = text_member(*body, "name", 255);
   if (!name) co_return error_response(name.error());
   if (const auto valid = s3::check_bucket_name(*name); !valid) {
     co_return error_response(Error(Errc::invalid_argument, std::string(valid.error().message())));
   }
-  const auto created = co_await context_.objects.create_bucket(*name, "", call_context());
+  const ObjectCall object_call{context_, call.request, *name};
+  const auto user = co_await user_member(object_call, *body);
+  if (!user) co_return error_response(user.error());
+  object::BucketInfo info{.name = *name, .user = (*user)->name};
+  const auto created = co_await context_.objects.add_bucket(std::move(info), {}, call_context());
   if (created.code() == Errc::already_exists) {
     co_return error_response(Error(Errc::already_exists, fmt::format("bucket '{}' already exists", *name)));
   }
@@ -45,25 +55,18 @@ Task<Response> Api::show_bucket(const Call& call) {
   const auto count = flag_parameter(call.request, "count");
   if (!count) co_return error_response(count.error());
   const std::string name(call.argument);
-  const auto bucket = co_await context_.objects.head_bucket(name, call_context());
+  const auto bucket = co_await context_.objects.find_bucket(name, call_context());
   if (bucket.code() == Errc::not_found) co_return error_response(no_bucket(name));
   if (!bucket) co_return error_response(bucket.error());
-  json answer = bucket_json(*bucket);
+  json answer = bucket_json((*bucket)->info);
+  answer.update(settings_json((*bucket)->config));
+  const object::CallContext counting{.deadline = context_.clock.now() + (*count ? kFirstCountTimeout : kUsageTimeout)};
+  const auto usage = co_await context_.objects.usage(name, counting);
+  answer["usage"] = usage ? usage_json(*usage) : json();
   if (*count) {
-    uint64_t objects = 0;
-    uint64_t bytes = 0;
-    object::ListQuery query;
-    for (;;) {
-      const auto page = co_await context_.objects.list(name, query, call_context());
-      if (page.code() == Errc::not_found) co_return error_response(no_bucket(name));
-      if (!page) co_return error_response(page.error());
-      for (const auto& info : page->objects) bytes += info.size;
-      objects += page->objects.size();
-      if (!page->truncated) break;
-      query.start_after = page->next;
-    }
-    answer["objects"] = objects;
-    answer["bytes"] = bytes;
+    if (!usage) co_return error_response(naming("bucket", name, usage.error()));
+    answer["objects"] = usage->objects;
+    answer["bytes"] = usage->bytes;
   }
   co_return json_response(answer);
 }
@@ -74,7 +77,8 @@ Task<Response> Api::delete_bucket(const Call& call) {
   if (removed.code() == Errc::not_found) co_return error_response(no_bucket(name));
   if (removed.code() == Errc::condition_failed) {
     co_return error_response(
-        Error(Errc::condition_failed, fmt::format("bucket '{}' is not empty; delete its objects first", name)));
+        Error(Errc::condition_failed,
+              fmt::format("bucket '{}' is not empty; delete its objects, with all their versions, first", name)));
   }
   if (!removed) co_return error_response(removed.error());
   co_return json_response({{"deleted", name}});

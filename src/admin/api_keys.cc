@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "admin/api_routes.h"
+#include "admin/object_routes.h"
 #include "admin/secrets.h"
 
 namespace cairn::admin {
@@ -12,7 +13,11 @@ using nlohmann::json;
 constexpr size_t kMaxNoteBytes = 256;
 
 json key_json(const object::ObjectStore::AccessKey& key) {
-  return {{"access_key", key.access_key}, {"created_unix_ns", key.created_unix_ns}, {"note", key.note}};
+  return {{"access_key", key.access_key},
+          {"created_unix_ns", key.created_unix_ns},
+          {"note", key.note},
+          {"user", key.user},
+          {"restricted", key.restricted}};
 }
 
 bool only_of(std::string_view text, std::string_view also) {
@@ -44,6 +49,19 @@ Result<void> check_secret_key(std::string_view secret) {
 
 }  // namespace
 
+Result<object::ObjectStore::AccessKey> new_access_key(const Api::Context& context, const json& body) {
+  TRY(const std::string access_key, text_member(body, "access_key", 128));
+  TRY(const std::string secret_key, text_member(body, "secret_key", 128));
+  TRY(const std::string note, text_member(body, "note", kMaxNoteBytes));
+  object::ObjectStore::AccessKey key{.access_key = access_key.empty() ? random_access_key(context.rng) : access_key,
+                                     .secret_key = secret_key.empty() ? random_secret_key(context.rng) : secret_key,
+                                     .created_unix_ns = context.wall_clock.unix_ns(),
+                                     .note = note};
+  TRY(check_access_key(key.access_key));
+  TRY(check_secret_key(key.secret_key));
+  return key;
+}
+
 Task<Response> Api::list_keys(const Call&) {
   const auto keys = co_await context_.objects.list_access_keys(call_context());
   if (!keys) co_return error_response(keys.error());
@@ -53,21 +71,19 @@ Task<Response> Api::list_keys(const Call&) {
 }
 
 Task<Response> Api::create_key(const Call& call) {
-  const auto body = parse_body(call.request, {"access_key", "secret_key", "note"});
+  const auto body = parse_body(call.request, {"access_key", "secret_key", "note", "user", "restricted"});
   if (!body) co_return error_response(body.error());
-  const auto access_key = text_member(*body, "access_key", 128);
-  if (!access_key) co_return error_response(access_key.error());
-  const auto secret_key = text_member(*body, "secret_key", 128);
-  if (!secret_key) co_return error_response(secret_key.error());
-  const auto note = text_member(*body, "note", kMaxNoteBytes);
-  if (!note) co_return error_response(note.error());
-
-  object::ObjectStore::AccessKey key{.access_key = access_key->empty() ? random_access_key(context_.rng) : *access_key,
-                                     .secret_key = secret_key->empty() ? random_secret_key(context_.rng) : *secret_key,
-                                     .created_unix_ns = context_.wall_clock.unix_ns(),
-                                     .note = *note};
-  if (const auto valid = check_access_key(key.access_key); !valid) co_return error_response(valid.error());
-  if (const auto valid = check_secret_key(key.secret_key); !valid) co_return error_response(valid.error());
+  auto made = new_access_key(context_, *body);
+  if (!made) co_return error_response(made.error());
+  const auto restricted = flag_member(*body, "restricted");
+  if (!restricted) co_return error_response(restricted.error());
+  const ObjectCall object_call{context_, call.request, ""};
+  const auto user = co_await user_member(object_call, *body);
+  if (!user) co_return error_response(user.error());
+  object::ObjectStore::AccessKey& key = *made;
+  key.user = (*user)->name;
+  key.user_id = (*user)->id;
+  key.restricted = *restricted;
 
   const auto put = co_await context_.objects.put_access_key(key, call_context());
   if (put.code() == Errc::already_exists) {

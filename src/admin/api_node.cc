@@ -234,7 +234,9 @@ Task<Response> Api::find_lost(const Call&) {
   const auto report = co_await context_.node.find_lost();
   if (!report) co_return error_response(report.error());
   json names = json::array();
-  for (const auto& name : report->names) names.push_back({{"bucket", name.bucket}, {"key", name.key}});
+  for (const auto& name : report->names) {
+    names.push_back({{"bucket", name.bucket}, {"key", name.key}, {"version", name.version}});
+  }
   json answer = {{"objects", report->objects},
                  {"lost", report->lost},
                  {"hidden_groups", report->hidden_groups},

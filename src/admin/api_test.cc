@@ -103,6 +103,7 @@ TEST_F(ApiTest, ScrubsWhenAsked) {
 TEST_F(ApiTest, ReadinessAndMaintenance) {
   EXPECT_EQ(json::parse(call("POST", "/v1/check/orphans").body)["orphans"], 1);
   EXPECT_EQ(json::parse(call("POST", "/v1/check/lost").body)["names"][0]["key"], "cat");
+  EXPECT_EQ(json::parse(call("POST", "/v1/check/lost").body)["names"][0]["version"], "v1");
   EXPECT_EQ(call("POST", "/v1/checkpoint").status, 200);
   EXPECT_EQ(json::parse(call("GET", "/v1/config").body)["settings"][0]["origin"], "--set");
   node_.state = Errc::device_fenced;
@@ -127,6 +128,9 @@ TEST_F(ApiTest, BucketsLiveAndDie) {
   EXPECT_EQ(outcome(call("GET", "/v1/buckets/photos")), "404 not_found");
   objects_.outage = Errc::unavailable;
   EXPECT_EQ(outcome(call("GET", "/v1/buckets")), "503 unavailable");
+  objects_.buckets["uncounted"] = {.name = "uncounted"};
+  EXPECT_TRUE(json::parse(call("GET", "/v1/buckets/uncounted").body).at("usage").is_null());
+  EXPECT_EQ(outcome(call("GET", "/v1/buckets/uncounted?count=true")), "503 unavailable");
   objects_.outage = Errc::no_space;
   EXPECT_EQ(outcome(call("POST", "/v1/buckets", R"({"name": "photos"})")), "507 no_space");
 }

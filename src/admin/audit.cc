@@ -12,7 +12,14 @@ namespace {
 
 constexpr size_t kMaxLoggedBytes = 1024;
 constexpr size_t kMaxLoggedUserBytes = 128;
-constexpr std::array<std::string_view, 4> kSecretMembers = {"secret", "secret_key", "target_secret", "tls_key"};
+constexpr std::array<std::string_view, 5> kSecretMembers = {"secret", "secret_key", "target_secret", "tls_key",
+                                                            "token"};
+
+// Many services put a webhook's credential into its path or query.
+std::string without_path(const std::string& url) {
+  const size_t path = url.find_first_of("/?#", url.find("://") + 3);
+  return path == std::string::npos ? url : url.substr(0, path) + "/(hidden)";
+}
 
 // Only for a request that has succeeded: its members are known then, so no secret hides under a misspelled name.
 std::string loggable_body(const Request& request, const Response& response) {
@@ -20,6 +27,7 @@ std::string loggable_body(const Request& request, const Response& response) {
   if (!body.is_object()) body = nlohmann::json::object();
   for (const auto& [name, value] : body.items()) {
     if (std::ranges::count(kSecretMembers, name) > 0 && value != "") value = "(hidden)";
+    if (name == "url" && value.is_string()) value = without_path(value.get_ref<const std::string&>());
   }
   // A key that was generated has its name only in the response.
   const nlohmann::json answer = nlohmann::json::parse(response.body, nullptr, false);

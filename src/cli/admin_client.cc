@@ -2,6 +2,10 @@
 
 #include <fmt/format.h>
 
+#include <chrono>
+#include <thread>
+
+#include "cli/certificate_pin.h"
 #include "cli/http_client.h"
 
 namespace cairn::cli {
@@ -21,18 +25,54 @@ Exit exit_of(long status) {
   }
 }
 
+// A node loads a renewed certificate within a second or two, and until then has another one than its file.
+std::expected<HttpResponse, Failure> send_pinned(HttpRequest request, const std::string& certificate) {
+  constexpr int kAttempts = 12;
+  for (int attempt = 1;; ++attempt) {
+    const auto pin = pin_of_certificate(certificate);
+    if (!pin) return std::unexpected(pin.error());
+    request.pin = *pin;
+    auto response = send(request);
+    if (response || response.error().code != kUntrusted) return response;
+    if (attempt == kAttempts) {
+      response.error().message +=
+          fmt::format(" {}; if that file is new, see cairnd's log for why it was not loaded", certificate);
+      return response;
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(250));
+  }
+}
+
+std::expected<HttpResponse, Failure> send_to(const Target& target, HttpRequest request) {
+  if (target.only_certificate) return send_pinned(std::move(request), target.certificate);
+  request.ca_file = target.ca_file;
+  auto response = send(request);
+  if (response || response.error().code != kUntrusted || target.certificate.empty()) return response;
+  // The endpoint may be another name of the data directory's node.
+  request.pin = pin_of_certificate(target.certificate).value_or("");
+  if (request.pin.empty()) return response;
+  auto pinned = send(request);
+  return pinned || pinned.error().code != kUntrusted ? pinned : response;
+}
+
 }  // namespace
 
 AdminClient::Answer AdminClient::call(std::string_view method, std::string_view path, std::string body) const {
   const auto target = locate_();
   if (!target) return std::unexpected(target.error());
-  const auto response = send({.method = std::string(method),
-                              .url = target->endpoint + std::string(path),
-                              .bearer_token = target->token,
-                              .json_body = std::move(body),
-                              .user = target->user,
-                              .timeout = timeout_});
+  const auto response = send_to(*target, {.method = std::string(method),
+                                          .url = target->endpoint + std::string(path),
+                                          .bearer_token = target->token,
+                                          .json_body = std::move(body),
+                                          .user = target->user,
+                                          .timeout = timeout_});
   if (!response) return std::unexpected(response.error());
+  if (response->status == 400 && target->endpoint.starts_with("http://") &&
+      response->body.starts_with("this port requires TLS")) {
+    return std::unexpected(
+        Failure{Exit::usage, "protocol_error",
+                fmt::format("the node requires TLS: use the endpoint https://{}", target->endpoint.substr(7))});
+  }
   auto answer = interpret(response->status, response->body);
   // 403 is what the node itself was refused, such as a device.
   if (!answer && response->status == 401) {

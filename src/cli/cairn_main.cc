@@ -23,7 +23,7 @@ Examples:
   cairn cluster init                  make this node the first of a cluster
   cairn health                        show the cluster's problems and how to fix them
   cairn bucket create photos
-  cairn key create --note laptop      create an access key for S3 clients
+  cairn user create alice             create a user of S3 and Swift, with an access key
   cairn device list                   show the devices, their space usage and latency
   cairn volume create vm1 20GiB       create a volume and print how to connect
   cairn --json status | jq .pools     JSON output for scripts
@@ -31,7 +31,8 @@ Examples:
   eval "$(cairn completion bash)"     enable completion in this shell
 
 The node is selected by --endpoint, CAIRN_ENDPOINT, or the data directory (--data, CAIRN_DATA, ./run, /var/lib/cairn); the admin token
-comes from CAIRN_TOKEN or the data directory.
+comes from CAIRN_TOKEN or the data directory. With TLS, the node of a data directory must have the certificate in its own
+settings; any other is verified against the system's CAs, or --ca-file.
 
 Exit codes: 0 ok, 1 error, 2 wrong usage, 3 no node reachable, 4 not found, 5 already exists or not empty, 6 token
 missing or wrong.)text";
@@ -63,12 +64,17 @@ int run(int argc, char** argv) {
   bool json = false;
   bool yes = false;
   std::string timeout_text = "60s";
-  app.add_option("--endpoint", options.endpoint, "admin endpoint of the node (CAIRN_ENDPOINT)")->type_name("HOST:PORT");
+  app.add_option("--endpoint", options.endpoint, "admin endpoint of the node (CAIRN_ENDPOINT)")
+      ->type_name("[https://]HOST:PORT");
+  app.add_option("--ca-file", options.ca_file,
+                 "use TLS, and trust these PEM certificates instead of the system's (CAIRN_CA_FILE)")
+      ->type_name("FILE");
   app.add_option("--data", options.data_directory,
                  "data directory of the node, for its token and address (CAIRN_DATA, ./run, /var/lib/cairn)")
       ->type_name("DIR");
   app.add_flag("--json", json, "print the response as JSON");
-  app.add_flag("-y,--yes", yes, "don't ask before destroying data that a connected host may be using");
+  app.add_flag("-y,--yes", yes,
+               "don't ask before destroying an encryption key, or data that a connected host may be using");
   app.add_option("--timeout", timeout_text, "how long to wait for a response (60s)")->type_name("TIME");
 
   Action chosen;
@@ -77,7 +83,10 @@ int run(int argc, char** argv) {
   add_cluster_commands(app, chosen);
   add_membership_commands(app, chosen);
   add_bucket_commands(app, chosen);
+  add_user_commands(app, chosen);
   add_key_commands(app, chosen);
+  add_kms_commands(app, chosen);
+  add_webhook_commands(app, chosen);
   add_device_commands(app, chosen);
   add_volume_commands(app, chosen);
   add_snapshot_commands(app, chosen);
@@ -111,6 +120,7 @@ int run(int argc, char** argv) {
   }
   const auto locate = [options = with_environment(options, &environment)] { return find_target(options); };
   Session session{AdminClient(locate, *timeout), json, Style::for_standard_output()};
+  session.agreed = yes;
   session.asks = !yes && !json && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
   const auto text = chosen(session);
   if (!text) {

@@ -59,6 +59,7 @@ void add_verb_aliases(CLI::App& app) {
     for (CLI::App* verb : noun->get_subcommands({})) {
       for (const std::string& synonym : synonyms_of(verb->get_name())) verb->alias(synonym);
     }
+    add_verb_aliases(*noun);  // for "user policy remove"
   }
 }
 

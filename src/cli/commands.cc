@@ -17,6 +17,12 @@ nlohmann::json with_printable_texts(nlohmann::json value) {
 
 }  // namespace
 
+CLI::Option* add_member_option(CLI::App& command, const char* option, nlohmann::json& body, const char* member,
+                               const char* help) {
+  return command.add_option_function<std::string>(
+      option, [&body, member](const std::string& text) { body[member] = text; }, help);
+}
+
 std::expected<std::string, Failure> show(const Session& session, const AdminClient::Answer& answer,
                                          std::string (*render)(const nlohmann::json&, const Style&)) {
   if (!answer) return std::unexpected(answer.error());

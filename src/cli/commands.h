@@ -20,6 +20,7 @@ struct Session {
   Style style;
   Exit exit = Exit::ok;  // of a command that prints its answer, and the answer is "no"
   bool asks = false;     // somebody at a terminal can answer questions, and hasn't said --yes
+  bool agreed = false;   // --yes
 };
 
 // Does the command and returns what to print.
@@ -31,6 +32,9 @@ void add_cluster_commands(CLI::App& app, Action& chosen);
 void add_membership_commands(CLI::App& app, Action& chosen);
 void add_bucket_commands(CLI::App& app, Action& chosen);
 void add_key_commands(CLI::App& app, Action& chosen);
+void add_user_commands(CLI::App& app, Action& chosen);
+void add_kms_commands(CLI::App& app, Action& chosen);
+void add_webhook_commands(CLI::App& app, Action& chosen);
 void add_device_commands(CLI::App& app, Action& chosen);
 void add_volume_commands(CLI::App& app, Action& chosen);
 void add_snapshot_commands(CLI::App& app, Action& chosen);
@@ -44,6 +48,10 @@ void add_scrub_command(CLI::App& check, Action& chosen);
 void add_activity_commands(CLI::App& volume, Action& chosen);
 // "volume import" and "volume export", below "volume".
 void add_image_commands(CLI::App& volume, Action& chosen);
+
+// An option whose text, even an empty one, becomes a member of `body`, which must outlive the parsing.
+CLI::Option* add_member_option(CLI::App& command, const char* option, nlohmann::json& body, const char* member,
+                               const char* help);
 
 // Calls `render(answer, style)` for people, and gives the answer as it is with --json.
 std::expected<std::string, Failure> show(const Session& session, const AdminClient::Answer& answer,
@@ -87,6 +95,11 @@ std::string render_scrub(const nlohmann::json& answer, const Style& style);
 std::string render_buckets(const nlohmann::json& answer, const Style& style);
 std::string render_bucket(const nlohmann::json& answer, const Style& style);
 std::string render_keys(const nlohmann::json& answer, const Style& style);
+std::string render_new_key(const nlohmann::json& answer, const Style& style);
+std::string render_users(const nlohmann::json& answer, const Style& style);
+std::string render_user(const nlohmann::json& user, const Style& style);
+std::string render_encryption_keys(const nlohmann::json& answer, const Style& style);
+std::string render_webhooks(const nlohmann::json& answer, const Style& style);
 std::string render_volumes(const nlohmann::json& answer, const Style& style);
 std::string render_volume(const nlohmann::json& answer, const Style& style);
 // Rates between two answers of /v1/activity/volumes.

@@ -1,15 +1,29 @@
-// bucket list, create, delete, info.
+// bucket list, create, remove, show, owner, versioning, quota, policy.
 #include <fmt/format.h>
 
 #include <memory>
 
-#include "base/units.h"
 #include "cli/commands.h"
+#include "cli/object_settings.h"
 
 namespace cairn::cli {
 namespace {
 
 using nlohmann::json;
+
+std::string object_lock_text(const json& lock) {
+  if (!is_set(lock, "enabled")) return "off";
+  if (text_of(lock, "mode") == "none") return "enabled, without a default retention";
+  const bool in_years = number_of(lock, "years") > 0;
+  const uint64_t period = number_of(lock, in_years ? "years" : "days");
+  return fmt::format("enabled; new objects are in {} mode for {} {}{}", text_of(lock, "mode"), period,
+                     in_years ? "year" : "day", period == 1 ? "" : "s");
+}
+
+std::string encryption_text(const json& encryption) {
+  const std::string key = text_of(encryption, "key");
+  return text_of(encryption, "mode") + (key.empty() ? "" : " with key " + key);
+}
 
 }  // namespace
 
@@ -17,27 +31,29 @@ std::string render_buckets(const json& answer, const Style& style) {
   if (list_of(answer, "buckets").empty()) return "no buckets; create one with: cairn bucket create NAME\n";
   Table table({{"BUCKET"}, {"CREATED"}, {"OWNER"}});
   for (const auto& bucket : list_of(answer, "buckets")) {
-    table.add({{text_of(bucket, "name"), Tone::strong}, created_of(bucket), text_of(bucket, "owner")});
+    table.add({{text_of(bucket, "name"), Tone::strong}, created_of(bucket), text_of(bucket, "user")});
   }
   return table.render(style);
 }
 
 std::string render_bucket(const json& answer, const Style& style) {
-  std::string out =
-      fmt::format("bucket   {}\ncreated  {}\n", style(Tone::strong, text_of(answer, "name")), created_of(answer));
-  if (const auto owner = text_of(answer, "owner"); !owner.empty()) out += fmt::format("owner    {}\n", owner);
-  if (answer.contains("objects")) {
-    out += fmt::format("objects  {}\nsize     {}\n", number_of(answer, "objects"),
-                       format_size(number_of(answer, "bytes")));
-  }
-  return out;
+  const std::string name = text_of(answer, "name");
+  return labelled("bucket", style(Tone::strong, name)) + labelled("owner", text_of(answer, "user")) +
+         labelled("created", created_of(answer)) + labelled("created by", text_of(answer, "owner")) +
+         usage_lines(answer) + labelled("quota", quota_text(answer)) +
+         labelled("versioning", text_of(answer, "versioning")) +
+         labelled("object lock", object_lock_text(part_of(answer, "object_lock"))) +
+         labelled("encryption", encryption_text(part_of(answer, "encryption"))) +
+         labelled("policy", is_set(answer, "has_policy") ? "yes; see cairn bucket policy show " + name : "none");
 }
 
 void add_bucket_commands(CLI::App& app, Action& chosen) {
-  auto* bucket = app.add_subcommand("bucket", "create, list, show and remove buckets");
+  auto* bucket = app.add_subcommand("bucket", "manage buckets, their owners, quotas, versioning and policies");
   bucket->require_subcommand(1);
   bucket->footer(
-      "Examples:\n  cairn bucket create photos\n  cairn bucket show photos --count\n  cairn bucket remove photos");
+      "Examples:\n  cairn bucket create photos --user alice\n  cairn bucket show photos\n"
+      "  cairn bucket quota photos --size 500GiB\n  cairn bucket versioning photos enable\n  cairn bucket remove "
+      "photos");
 
   bucket->add_subcommand("list", "list all buckets")->callback([&chosen] {
     chosen = [](Session& s) { return show(s, s.client.get("/v1/buckets"), &render_buckets); };
@@ -52,9 +68,13 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
     return sub;
   };
 
-  add_named("create", "create a bucket")->callback([&chosen, name] {
-    chosen = [name](Session& s) {
-      return show(s, s.client.post("/v1/buckets", {{"name", *name}}), [](const json& answer, const Style&) {
+  const auto body = std::make_shared<json>(json::object());
+  auto* create = add_named("create", "create a bucket");
+  add_member_option(*create, "--user", *body, "user", "its owner; default: the administrator")->type_name("NAME");
+  create->callback([&chosen, name, body] {
+    (*body)["name"] = *name;
+    chosen = [body](Session& s) {
+      return show(s, s.client.post("/v1/buckets", *body), [](const json& answer, const Style&) {
         return fmt::format("created bucket {}\n", text_of(answer, "name"));
       });
     };
@@ -66,14 +86,46 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
       });
     };
   });
-  auto* info = add_named("show", "show a bucket");
-  info->add_flag("--count", *count, "also count its objects and bytes, which reads the whole index");
+  auto* info = add_named("show", "show a bucket's owner, usage and settings");
+  info->add_flag(
+      "--count", *count,
+      "wait until its objects and bytes are counted, which takes long once for a large bucket of an older release");
   info->callback([&chosen, name, count] {
     chosen = [name, count](Session& s) {
       return show(s, s.client.get("/v1/buckets/" + percent_encode(*name) + (*count ? "?count=true" : "")),
                   &render_bucket);
     };
   });
+
+  const auto value = std::make_shared<std::string>();
+  auto* owner = add_named("owner", "give a bucket to another user; its policy and Swift ACLs stay");
+  owner->add_option("user", *value, "the new owner")->required()->type_name("USER");
+  owner->callback([&chosen, name, value] {
+    chosen = [name, value](Session& s) {
+      return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/owner", {{"user", *value}}),
+                  [](const json& answer, const Style&) {
+                    return fmt::format("bucket {} belongs to {}\n", text_of(answer, "name"), text_of(answer, "user"));
+                  });
+    };
+  });
+  auto* versioning = add_named("versioning", "enable or suspend a bucket's versioning");
+  versioning->add_option("state", *value, "suspending keeps the versions that exist")
+      ->required()
+      ->check(CLI::IsMember({"enable", "suspend"}));
+  versioning->callback([&chosen, name, value] {
+    chosen = [name, value](Session& s) {
+      const json change = {{"versioning", *value == "enable" ? "enabled" : "suspended"}};
+      return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/versioning", change),
+                  [](const json& answer, const Style&) {
+                    return fmt::format("versioning of bucket {} is {}\n", text_of(answer, "name"),
+                                       text_of(answer, "versioning"));
+                  });
+    };
+  });
+  add_quota_command(*bucket, chosen);
+  add_policy_commands(*bucket, chosen,
+                      "No policy applies to these commands, so they also undo one that locks everybody out.\n\n"
+                      "Examples:\n  cairn bucket policy set photos policy.json\n  cairn bucket policy remove photos");
 }
 
 }  // namespace cairn::cli

@@ -10,19 +10,30 @@ namespace {
 
 using nlohmann::json;
 
-std::string render_new_key(const json& answer, const Style& style) {
-  return fmt::format("access key  {}\nsecret key  {}\n\n{}\n", style(Tone::strong, text_of(answer, "access_key")),
-                     style(Tone::strong, text_of(answer, "secret_key")),
-                     style(Tone::faint, "The secret is shown only once."));
+std::string rights_of_key(const json& key) {
+  if (is_set(key, "restricted")) {
+    return "This key is restricted: it has only the access that is public or that a Swift ACL grants to it.\n";
+  }
+  if (text_of(key, "user") != "admin") return "";
+  return "This key belongs to the administrator and can do everything in every bucket.\n"
+         "For a key with fewer rights, run cairn user create NAME, or add --user NAME.\n";
 }
 
 }  // namespace
 
+std::string render_new_key(const json& answer, const Style& style) {
+  return fmt::format("user        {}\naccess key  {}\nsecret key  {}\n\n{}\n{}", text_of(answer, "user"),
+                     style(Tone::strong, text_of(answer, "access_key")),
+                     style(Tone::strong, text_of(answer, "secret_key")),
+                     style(Tone::faint, "The secret is shown only once."), rights_of_key(answer));
+}
+
 std::string render_keys(const json& answer, const Style& style) {
   if (list_of(answer, "keys").empty()) return "no access keys; create one with: cairn key create\n";
-  Table table({{"ACCESS KEY"}, {"CREATED"}, {"NOTE"}});
+  Table table({{"ACCESS KEY"}, {"USER"}, {"CREATED"}, {"NOTE"}});
   for (const auto& key : list_of(answer, "keys")) {
     table.add({{text_of(key, "access_key"), Tone::strong},
+               text_of(key, "user") + (is_set(key, "restricted") ? " (restricted)" : ""),
                local_time(static_cast<int64_t>(number_of(key, "created_unix_ns"))),
                text_of(key, "note")});
   }
@@ -33,7 +44,8 @@ void add_key_commands(CLI::App& app, Action& chosen) {
   auto* key = app.add_subcommand("key", "create, list and remove access keys for S3 clients");
   key->require_subcommand(1);
   key->footer(
-      "Examples:\n  cairn key create --note 'backups of host a'\n  cairn --json key create | jq -r .secret_key\n"
+      "Examples:\n  cairn key create --user alice --note 'backups of host a'\n  cairn --json key create | jq -r "
+      ".secret_key\n"
       "  cairn key remove CAXXXXXXXXXXXXXXXXXX");
 
   key->add_subcommand("list", "list all access keys, without their secrets")->callback([&chosen] {
@@ -44,6 +56,8 @@ void add_key_commands(CLI::App& app, Action& chosen) {
     std::string access_key;
     std::string secret_key;
     std::string note;
+    bool restricted = false;
+    json user = json::object();
   };
   const auto values = std::make_shared<Values>();
   auto* create = key->add_subcommand("create", "create an access key; the key and the secret are random unless given");
@@ -53,9 +67,15 @@ void add_key_commands(CLI::App& app, Action& chosen) {
                    "the secret key; other local users can see command-line arguments")
       ->type_name("SECRET");
   create->add_option("--note", values->note, "a description of the key's purpose")->type_name("TEXT");
+  add_member_option(*create, "--user", values->user, "user",
+                    "whose key it is; default: the administrator, who can do everything")
+      ->type_name("NAME");
+  create->add_flag("--restricted", values->restricted,
+                   "the key has none of the user's rights, only those that Swift ACLs grant to it");
   create->callback([&chosen, values] {
     chosen = [values](Session& s) {
-      json body = json::object();
+      json body = values->user;
+      if (values->restricted) body["restricted"] = true;
       if (!values->access_key.empty()) body["access_key"] = values->access_key;
       if (!values->secret_key.empty()) body["secret_key"] = values->secret_key;
       if (!values->note.empty()) body["note"] = values->note;
@@ -64,7 +84,7 @@ void add_key_commands(CLI::App& app, Action& chosen) {
   });
 
   const auto name = std::make_shared<std::string>();
-  auto* remove = key->add_subcommand("remove", "remove an access key; requests signed with it fail within seconds");
+  auto* remove = key->add_subcommand("remove", "remove an access key; no gateway accepts it afterwards");
   remove->add_option("key", *name, "the access key")->required()->type_name("KEY");
   remove->callback([&chosen, name] {
     chosen = [name](Session& s) {

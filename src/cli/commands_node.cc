@@ -100,7 +100,11 @@ std::string render_lost(const json& answer, const Style& style) {
                  fmt::format("{} groups are unavailable, so their objects and buckets were not checked\n", hidden));
   }
   const auto& names = list_of(answer, "names");
-  for (const auto& name : names) out += fmt::format("  {}/{}\n", text_of(name, "bucket"), text_of(name, "key"));
+  for (const auto& name : names) {
+    const std::string version = text_of(name, "version");
+    out += fmt::format("  {}/{}{}\n", text_of(name, "bucket"), text_of(name, "key"),
+                       version.empty() ? "" : " (version " + version + ")");
+  }
   if (names.size() < lost) out += fmt::format("  ... and {} more\n", lost - names.size());
   if (!answer.contains("volumes")) {
     out += style(Tone::warning, "the volume catalog is not loaded yet: run this again to check the volumes") + "\n";

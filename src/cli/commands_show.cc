@@ -1,4 +1,4 @@
-// key show, snapshot show, device show, node show, gateway show: one row of the noun's list.
+// "show" of a key, snapshot, device, node, gateway, encryption key or webhook: one row of the noun's list.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -19,9 +19,18 @@ struct Listed {
   // Null for devices, which have rules of their own.
   bool (*is_named)(const json& item, const std::string& name);
   std::string (*render)(const json&, const Style&);
+  const char* item = nullptr;  // of a noun that is a service: what it lists, at /v1/NOUN/ITEMs
 };
 
-constexpr std::array<Listed, 5> kListed = {{
+bool has_name(const json& item, const std::string& name) { return text_of(item, "name") == name; }
+
+std::string item_name(const Listed& listed) {
+  return listed.item != nullptr ? fmt::format("{} {}", listed.noun, listed.item) : listed.noun;
+}
+
+constexpr std::array<Listed, 7> kListed = {{
+    {.noun = "kms", .argument = "NAME", .is_named = &has_name, .render = &render_encryption_keys, .item = "key"},
+    {.noun = "webhook", .argument = "NAME", .is_named = &has_name, .render = &render_webhooks},
     {.noun = "key",
      .argument = "KEY",
      .is_named = [](const json& key, const std::string& name) { return text_of(key, "access_key") == name; },
@@ -49,19 +58,20 @@ constexpr std::array<Listed, 5> kListed = {{
 AdminClient::Answer find_listed(const Session& session, const Listed& listed, const std::string& plural,
                                 const std::string& name) {
   if (listed.is_named == nullptr) return find_device(session, name);
-  auto all = session.client.get("/v1/" + plural);
+  auto all =
+      session.client.get(listed.item != nullptr ? fmt::format("/v1/{}/{}", listed.noun, plural) : "/v1/" + plural);
   if (!all) return all;
   for (const json& item : list_of(*all, plural.c_str())) {
     if (listed.is_named(item, name)) return item;
   }
-  return std::unexpected(
-      Failure{.exit = Exit::not_found,
-              .code = "not_found",
-              .message = fmt::format("there is no {0} '{1}': cairn {0} list shows them", listed.noun, name)});
+  return std::unexpected(Failure{
+      .exit = Exit::not_found,
+      .code = "not_found",
+      .message = fmt::format("there is no {} '{}': cairn {} list shows them", item_name(listed), name, listed.noun)});
 }
 
 std::expected<std::string, Failure> show_listed(const Session& session, const Listed& listed, const std::string& name) {
-  const std::string plural = std::string(listed.noun) + "s";
+  const std::string plural = std::string(listed.item != nullptr ? listed.item : listed.noun) + "s";
   const auto item = find_listed(session, listed, plural, name);
   if (!item || session.json) return show(session, item, listed.render);
   return show(session, json{{plural, json::array({*item})}}, listed.render);
@@ -72,7 +82,8 @@ std::expected<std::string, Failure> show_listed(const Session& session, const Li
 void add_show_commands(CLI::App& app, Action& chosen) {
   const auto name = std::make_shared<std::string>();
   for (const Listed& listed : kListed) {
-    auto* command = app.get_subcommand(listed.noun)->add_subcommand("show", fmt::format("show one {}", listed.noun));
+    auto* command =
+        app.get_subcommand(listed.noun)->add_subcommand("show", fmt::format("show one {}", item_name(listed)));
     command->add_option("name", *name, "as in the list")->required()->type_name(listed.argument);
     command->callback([&chosen, name, &listed] {
       chosen = [name, &listed](Session& session) { return show_listed(session, listed, *name); };

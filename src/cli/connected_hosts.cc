@@ -3,10 +3,8 @@
 #include <fmt/format.h>
 
 #include <cstdio>
-#include <iostream>
 
-#include "base/printable.h"
-#include "base/typed_text.h"
+#include "cli/input.h"
 
 namespace cairn::cli {
 
@@ -32,12 +30,8 @@ std::expected<void, Failure> confirm_if_in_use(const Session& session, const std
     hosts += render_connected(*answer, "  ");
   }
   if (hosts.empty()) return {};
-  fmt::print(stderr, "These hosts are connected:\n{}{} [y/N] ", hosts, printable(question));
-  std::string line;
-  std::getline(std::cin, line);
-  const std::string reply = lower_case(trim_blanks(line));
-  if (reply == "y" || reply == "yes") return {};
-  return std::unexpected(Failure{.exit = Exit::error, .code = "cancelled", .message = "nothing was changed"});
+  fmt::print(stderr, "These hosts are connected:\n{}", hosts);
+  return confirm(question);
 }
 
 }  // namespace cairn::cli

@@ -42,6 +42,20 @@ Failure failure_of(CURLcode code, const HttpRequest& request, const char* detail
     case CURLE_RECV_ERROR:
     case CURLE_SEND_ERROR:
       return {Exit::unreachable, "closed", fmt::format("{} closed the connection ({})", request.url, why)};
+    case CURLE_PEER_FAILED_VERIFICATION:
+      return {Exit::error, kUntrusted,
+              fmt::format("can't verify the certificate of {} ({}); use a host name that the certificate has, and name "
+                          "its CA, or a self-signed certificate itself, with --ca-file or CAIRN_CA_FILE",
+                          request.url, why)};
+    case CURLE_SSL_PINNEDPUBKEYNOTMATCH:
+      return {Exit::error, kUntrusted, fmt::format("{} has another certificate than the node's", request.url)};
+    case CURLE_SSL_CACERT_BADFILE:
+      return {Exit::usage, "invalid_argument",
+              fmt::format("can't read CA certificates ({}); --ca-file or CAIRN_CA_FILE must name a PEM file", why)};
+    case CURLE_SSL_CONNECT_ERROR:
+      return {Exit::error, "protocol_error",
+              fmt::format("the TLS handshake with {} failed ({}); if the node has no tls.certificate, use http://",
+                          request.url, why)};
     case CURLE_URL_MALFORMAT:
     case CURLE_UNSUPPORTED_PROTOCOL:
       return {Exit::usage, "invalid_argument",
@@ -65,6 +79,18 @@ std::expected<HttpResponse, Failure> send(const HttpRequest& request) {
   set(CURLOPT_NOSIGNAL, 1L);
   // A proxy of the environment is for the world outside; a bearer token isn't.
   set(CURLOPT_NOPROXY, "*");
+  if (!request.pin.empty()) {
+    // libcurl checks a pin also when it verifies nothing else.
+    if (curl_easy_setopt(curl.get(), CURLOPT_PINNEDPUBLICKEY, request.pin.c_str()) != CURLE_OK) {
+      return std::unexpected(
+          Failure{Exit::error, "unsupported", "this libcurl can't pin a certificate; use --ca-file"});
+    }
+    set(CURLOPT_SSL_VERIFYPEER, 0L);
+    set(CURLOPT_SSL_VERIFYHOST, 0L);
+  } else if (!request.ca_file.empty()) {
+    set(CURLOPT_CAINFO, request.ca_file.c_str());
+    set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  }
   set(CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);
   set(CURLOPT_TIMEOUT_MS, static_cast<long>(request.timeout.ms()));
   set(CURLOPT_ERRORBUFFER, static_cast<char*>(detail));

@@ -17,12 +17,17 @@ struct HttpRequest {
   std::string json_body = "";  // sent with its content type when not empty
   std::string user = "";       // for the node's log
   Duration timeout = seconds(60);
+  std::string ca_file = "";  // empty: the system's CAs
+  std::string pin = "";      // see pin_of_certificate(); replaces the verification of the issuer and the name
 };
 
 struct HttpResponse {
   long status = 0;
   std::string body;
 };
+
+// The code of a failure to verify the server, to which nothing has been sent then.
+inline constexpr const char* kUntrusted = "untrusted_certificate";
 
 // Any answer of a server is a response, whatever its status. Failures: unreachable (nobody answers, or too late),
 // error. Answers beyond 64 MiB are refused.

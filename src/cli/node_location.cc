@@ -38,6 +38,13 @@ std::string endpoint_of_data_directory(const std::string& directory) {
   return admin != endpoints->end() && admin->is_string() ? admin->get<std::string>() : "";
 }
 
+// Empty: the node doesn't use TLS.
+std::string certificate_of_data_directory(const std::string& directory) {
+  const auto document = nlohmann::json::parse(read_file(directory + "/endpoints.json"), nullptr, false);
+  const auto path = document.is_object() ? document.find("tls_certificate") : document.end();
+  return path != document.end() && path->is_string() ? path->get<std::string>() : "";
+}
+
 Failure why_no_node(const std::string& directory) {
   const auto failure = [&](std::string_view what) {
     return Failure{.exit = Exit::unreachable,
@@ -77,6 +84,7 @@ TargetOptions with_environment(TargetOptions options, Environment get) {
   if (options.endpoint.empty()) options.endpoint = get("CAIRN_ENDPOINT");
   if (options.token.empty()) options.token = get("CAIRN_TOKEN");
   if (options.data_directory.empty()) options.data_directory = get("CAIRN_DATA");
+  if (options.ca_file.empty()) options.ca_file = get("CAIRN_CA_FILE");
   options.user = get("SUDO_USER");
   if (options.user.empty()) {
     const passwd* entry = ::getpwuid(::getuid());
@@ -88,17 +96,25 @@ TargetOptions with_environment(TargetOptions options, Environment get) {
 std::expected<Target, Failure> find_target(const TargetOptions& options) {
   Target target{.endpoint = std::string(trim_blanks(options.endpoint)),
                 .token = std::string(trim_blanks(options.token)),
-                .user = options.user};
+                .user = options.user,
+                .ca_file = options.ca_file};
+  while (target.endpoint.ends_with('/')) target.endpoint.pop_back();
+  bool tls = !options.ca_file.empty();
   const std::string directory = choose_directory(options);
   if (!directory.empty()) {
     if (target.endpoint.empty()) target.endpoint = endpoint_of_data_directory(directory);
     if (target.token.empty()) target.token = first_line(read_file(directory + "/admin_token"));
     const bool lacks_token = target.token.empty() && !options.data_directory.empty();
     if (target.endpoint.empty() || lacks_token) return std::unexpected(why_no_node(directory));
+    const std::string own = endpoint_of_data_directory(directory);
+    const bool is_own = !own.empty() && (target.endpoint == own || target.endpoint == "https://" + own);
+    if (is_own || !options.data_directory.empty()) target.certificate = certificate_of_data_directory(directory);
+    target.only_certificate = is_own && !target.certificate.empty();
+    // A node knows best whether it speaks TLS, whatever CAIRN_CA_FILE is set to for others.
+    tls = !target.certificate.empty() || (tls && !is_own);
   }
   if (target.endpoint.empty()) target.endpoint = kDefaultEndpoint;
-  if (!target.endpoint.contains("://")) target.endpoint = "http://" + target.endpoint;
-  while (target.endpoint.ends_with('/')) target.endpoint.pop_back();
+  if (!target.endpoint.contains("://")) target.endpoint = (tls ? "https://" : "http://") + target.endpoint;
   return target;
 }
 

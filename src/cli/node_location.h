@@ -14,6 +14,10 @@ struct Target {
   std::string endpoint{};  // "http://127.0.0.1:7070"
   std::string token{};     // may be empty: the node will say what is missing
   std::string user{};      // for the node's log
+  std::string ca_file{};   // empty: the system's CAs
+  // The certificate file of the data directory's node. A server that has its key is trusted under any name.
+  std::string certificate{};
+  bool only_certificate = false;  // the endpoint is that node's, so no other server is trusted
 };
 
 struct TargetOptions {
@@ -21,6 +25,7 @@ struct TargetOptions {
   std::string token{};           // CAIRN_TOKEN
   std::string data_directory{};  // --data, else CAIRN_DATA: holds admin_token and endpoints.json
   std::string user{};
+  std::string ca_file{};  // --ca-file, else CAIRN_CA_FILE
   // Tried in this order when no data directory is named: that of `make run`, and that of the package.
   std::vector<std::string> usual_directories{"run", "/var/lib/cairn"};
 };

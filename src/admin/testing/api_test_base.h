@@ -11,11 +11,12 @@
 
 #include "admin/api.h"
 #include "block/testing/block_world.h"
+#include "object/testing/partial_store.h"
 
 namespace cairn::admin {
 
-// Buckets and keys in maps; fails whole when `outage` is set. Objects exist only as sizes, listed in pages of two.
-class FakeObjects final : public object::ObjectStore {
+// Buckets and keys in maps; fails whole when `outage` is set. Objects exist only as sizes.
+class FakeObjects final : public object::PartialStore {
  public:
   using BucketInfo = object::BucketInfo;
   using CallContext = object::CallContext;
@@ -25,10 +26,10 @@ class FakeObjects final : public object::ObjectStore {
   std::map<std::string, std::map<std::string, uint64_t>> sizes;
   std::map<std::string, AccessKey> keys;
 
-  Task<Result<BucketInfo>> create_bucket(std::string name, std::string owner, CallContext) override {
+  Task<Result<BucketInfo>> add_bucket(BucketInfo info, object::BucketConfig, CallContext) override {
     if (outage != Errc::ok) co_return Error(outage);
-    if (buckets.contains(name)) co_return Error(Errc::already_exists);
-    co_return buckets[name] = BucketInfo{name, owner, 7};
+    if (buckets.contains(info.name)) co_return Error(Errc::already_exists);
+    co_return buckets[info.name] = info;
   }
   Task<Result<BucketInfo>> head_bucket(std::string name, CallContext) override {
     if (!buckets.contains(name)) co_return Error(Errc::not_found, "bucket");
@@ -46,20 +47,11 @@ class FakeObjects final : public object::ObjectStore {
     for (const auto& [name, info] : buckets) list.push_back(info);
     co_return list;
   }
-  Task<Result<object::ListResult>> list(std::string bucket, object::ListQuery query, CallContext) override {
-    object::ListResult result;
-    for (auto it = sizes[bucket].upper_bound(query.start_after); it != sizes[bucket].end(); ++it) {
-      if (result.objects.size() == 2) {
-        result.truncated = true;
-        break;
-      }
-      object::ObjectInfo info;
-      info.key = it->first;
-      info.size = it->second;
-      result.next = it->first;
-      result.objects.push_back(info);
-    }
-    co_return result;
+  Task<Result<object::Usage>> usage(std::string bucket, CallContext) override {
+    if (outage != Errc::ok) co_return Error(outage);
+    object::Usage sum;
+    for (const auto& [key, size] : sizes[bucket]) sum += {.objects = 1, .bytes = static_cast<int64_t>(size)};
+    co_return sum;
   }
   Task<Result<void>> put_access_key(AccessKey key, CallContext) override {
     if (keys.contains(key.access_key)) co_return Error(Errc::already_exists);
@@ -78,15 +70,20 @@ class FakeObjects final : public object::ObjectStore {
   }
 
   // Not for the admin API.
+  Task<Result<object::ListResult>> list(std::string, object::ListQuery, CallContext) override {
+    co_return Errc::unsupported;
+  }
   Task<Result<std::unique_ptr<object::Writer>>> put(std::string, std::string, CallContext) override {
     co_return Errc::unsupported;
   }
-  Task<Result<object::ObjectInfo>> head(std::string, std::string, CallContext) override { co_return Errc::unsupported; }
-  Task<Result<std::unique_ptr<object::Reader>>> open(std::string, std::string, object::RangeChooser*,
+  Task<Result<object::ObjectInfo>> head(std::string, object::ObjectName, CallContext) override {
+    co_return Errc::unsupported;
+  }
+  Task<Result<std::unique_ptr<object::Reader>>> open(std::string, object::ObjectName, object::RangeChooser*,
                                                      CallContext) override {
     co_return Errc::unsupported;
   }
-  Task<Result<void>> remove(std::string, std::string, object::WriteConditions, CallContext) override {
+  Task<Result<object::Removed>> remove(std::string, object::ObjectName, object::WriteConditions, CallContext) override {
     co_return Errc::unsupported;
   }
   Task<Result<std::string>> create_upload(std::string, std::string, UploadOptions, CallContext) override {
@@ -172,7 +169,8 @@ class FakeNode final : public NodeView {
   bool scrubbing = false;
 
   Task<Result<object::LostReport>> find_lost() override {
-    co_return object::LostReport{.objects = 9, .lost = 1, .names = {{.bucket = "photos", .key = "cat"}}};
+    co_return object::LostReport{
+        .objects = 9, .lost = 1, .names = {{.bucket = "photos", .key = "cat", .version = "v1"}}};
   }
 
   Task<Result<DeviceAdded>> add_device(std::string path) override {
@@ -218,7 +216,7 @@ class ApiTest : public testing::Test {
       query = path.substr(at + 1);
       path.resize(at);
     }
-    return world_.loop.run(&Api::handle, &api_,
+    return world_.loop.run(&Api::handle, called_,
                            Request{std::move(method), std::move(path), std::move(query), std::move(authorization),
                                    std::move(body), from_loopback});
   }
@@ -235,6 +233,7 @@ class ApiTest : public testing::Test {
   FixedClock wall_clock_;
   SeededRng rng_{1};
   Api api_{{node_, objects_, world_.loop, wall_clock_, rng_}, "token"};
+  Api* called_ = &api_;
 };
 
 }  // namespace cairn::admin

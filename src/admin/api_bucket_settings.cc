@@ -1,0 +1,115 @@
+// A bucket's owner, quota, versioning and policy. No policy applies to the admin API, so this is the way out of one
+// that locks everybody out.
+#include <fmt/format.h>
+
+#include <array>
+#include <utility>
+
+#include "admin/object_routes.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+using object::BucketConfig;
+using object::BucketInfo;
+
+// By the values of the enumerations.
+constexpr std::array kVersioningNames = {"off", "enabled", "suspended"};
+constexpr std::array kLockModeNames = {"none", "governance", "compliance"};
+constexpr std::array kEncryptionNames = {"none", "sse-s3", "sse-kms", "sse-c"};
+
+JsonTask edit_bucket(const ObjectCall& call, object::ObjectStore::BucketEdit edit) {
+  const auto bucket = co_await call.store().update_bucket(call.name, std::move(edit), call.within());
+  if (!bucket) co_return naming("bucket", call.name, bucket.error());
+  json answer = settings_json((*bucket)->config);
+  answer["name"] = call.name;
+  answer["user"] = (*bucket)->info.user;
+  co_return answer;
+}
+
+// S3 writes the owner's own access into an ACL as a grant, which would otherwise outlast the ownership.
+void transfer_grants(access::Acl& acl, const std::string& from, const std::string& to) {
+  for (access::Grant& grant : acl) {
+    if (!grant.is_public() && grant.user == from) grant.user = to;
+  }
+}
+
+}  // namespace
+
+json settings_json(const BucketConfig& config) {
+  const object::DefaultRetention& retention = config.default_retention;
+  return {{"versioning", kVersioningNames.at(std::to_underlying(config.versioning))},
+          {"quota", quota_json(config.quota)},
+          {"has_policy", !config.policy.empty()},
+          {"object_lock",
+           {{"enabled", config.object_lock},
+            {"mode", kLockModeNames.at(std::to_underlying(retention.mode))},
+            {"days", retention.days},
+            {"years", retention.years}}},
+          {"encryption",
+           {{"mode", kEncryptionNames.at(std::to_underlying(config.encryption.mode))},
+            {"key", config.encryption.mode == object::EncryptionMode::named_key ? config.encryption.key : ""}}}};
+}
+
+JsonTask set_bucket_owner(const ObjectCall& call) {
+  CO_TRY(const json body, parse_body(call.request, {"user"}));
+  if (body.empty()) co_return Error(Errc::invalid_argument, "give the new owner as 'user'");
+  CO_TRY(const object::UserPtr user, co_await user_member(call, body));
+  co_return co_await edit_bucket(call, [&](BucketInfo& info, BucketConfig& config) {
+    if (config.acl) transfer_grants(*config.acl, info.user, user->name);
+    info.user = user->name;
+    return Result<void>();
+  });
+}
+
+JsonTask set_bucket_quota(const ObjectCall& call) {
+  CO_TRY(const QuotaChange change, QuotaChange::parse(call.request));
+  co_return co_await edit_bucket(call, [&](BucketInfo&, BucketConfig& config) {
+    change.apply_to(config.quota);
+    return Result<void>();
+  });
+}
+
+JsonTask set_bucket_versioning(const ObjectCall& call) {
+  CO_TRY(const json body, parse_body(call.request, {"versioning"}));
+  CO_TRY(const std::string state, text_member(body, "versioning", kMaxNameBytes));
+  if (state != "enabled" && state != "suspended") {
+    co_return Error(Errc::invalid_argument, "'versioning' must be 'enabled' or 'suspended'");
+  }
+  co_return co_await edit_bucket(call, [&](BucketInfo&, BucketConfig& config) {
+    config.versioning = state == "enabled" ? object::Versioning::enabled : object::Versioning::suspended;
+    return Result<void>();
+  });
+}
+
+JsonTask show_bucket_policy(const ObjectCall& call) {
+  const auto bucket = co_await call.store().find_bucket(call.name, call.within());
+  if (!bucket) co_return naming("bucket", call.name, bucket.error());
+  const std::string& policy = (*bucket)->config.policy;
+  if (policy.empty()) co_return Error(Errc::not_found, fmt::format("bucket '{}' has no policy", call.name));
+  co_return json{{"policy", policy}};
+}
+
+JsonTask set_bucket_policy(const ObjectCall& call) {
+  CO_TRY(const std::string text, policy_of(call.request, access::Policy::Kind::bucket));
+  CO_TRY(const access::Policy policy, access::Policy::parse(text, access::Policy::Kind::bucket));
+  co_return co_await edit_bucket(call, [&](BucketInfo&, BucketConfig& config) -> Result<void> {
+    if (policy.is_public() && config.public_access_block && config.public_access_block->block_public_policy) {
+      return Error(Errc::condition_failed,
+                   "the policy is public, which the bucket's public access block forbids; change that first with "
+                   "S3's PutPublicAccessBlock");
+    }
+    config.policy = text;
+    return {};
+  });
+}
+
+JsonTask delete_bucket_policy(const ObjectCall& call) {
+  return edit_bucket(call, [](BucketInfo&, BucketConfig& config) {
+    config.policy.clear();
+    return Result<void>();
+  });
+}
+
+}  // namespace cairn::admin

@@ -1,0 +1,243 @@
+// Users of S3 and Swift, with their quotas and policies.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "admin/object_routes.h"
+#include "base/printable.h"
+#include "base/typed_text.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+using object::BucketInfo;
+using object::User;
+
+constexpr size_t kMaxDisplayNameBytes = 128;
+constexpr size_t kMaxEmailBytes = 254;
+
+json user_json(const User& user) {
+  return {{"user", user.name},
+          {"administrator", user.name == access::kAdministrator},
+          {"created_unix_ns", user.created_unix_ns},
+          {"display_name", user.display_name},
+          {"email", user.email},
+          {"disabled", user.disabled},
+          {"has_policy", !user.policy.empty()},
+          {"quota", quota_json(user.quota)}};
+}
+
+std::vector<std::string> buckets_of(std::string_view user, const std::vector<BucketInfo>& all) {
+  std::vector<std::string> names;
+  for (const BucketInfo& bucket : all) {
+    if (bucket.user == user) names.push_back(bucket.name);
+  }
+  return names;
+}
+
+// Usage is null when a bucket can't be counted now: users must stay manageable while a group is unavailable.
+Task<json> user_with_usage(object::ObjectStore& store, const User& user, const std::vector<BucketInfo>& all,
+                           object::CallContext context) {
+  const std::vector<std::string> names = buckets_of(user.name, all);
+  json answer = user_json(user);
+  answer["buckets"] = names;
+  answer["usage"] = nullptr;
+  object::Usage sum;
+  for (const std::string& name : names) {
+    const auto usage = co_await store.usage(name, context);
+    if (!usage && usage.code() != Errc::not_found) co_return answer;
+    if (usage) sum += *usage;
+  }
+  answer["usage"] = usage_json(sum);
+  co_return answer;
+}
+
+Task<Result<object::UserPtr>> find_named_user(const ObjectCall& call, std::string name) {
+  auto user = co_await call.directory().find_user(name, call.within());
+  if (!user) co_return naming("user", name, user.error());
+  co_return user;
+}
+
+JsonTask edit_user(const ObjectCall& call, std::function<void(User&)> edit) {
+  const auto apply = [&edit](User& user) {
+    edit(user);
+    return Result<void>();
+  };
+  const auto user = co_await call.directory().update_user(call.name, apply, call.within());
+  if (!user) co_return naming("user", call.name, user.error());
+  co_return user_json(*user);
+}
+
+// Both go into S3's XML, which can't carry control characters.
+struct Contact {
+  std::optional<std::string> display_name;
+  std::optional<std::string> email;
+
+  void apply_to(User& user) const {
+    if (display_name) user.display_name = *display_name;
+    if (email) user.email = *email;
+  }
+};
+
+Result<std::optional<std::string>> printable_member(const json& body, const char* name, size_t limit) {
+  if (!body.contains(name)) return std::optional<std::string>();
+  TRY(std::string text, text_member(body, name, limit));
+  if (printable(text) != text) {
+    return Error(Errc::invalid_argument, fmt::format("'{}' must not contain control characters", name));
+  }
+  return std::optional(std::move(text));
+}
+
+Task<Result<Contact>> contact_of(const ObjectCall& call, const json& body, std::string name) {
+  Contact contact;
+  CO_TRY(contact.display_name, printable_member(body, "display_name", kMaxDisplayNameBytes));
+  CO_TRY(contact.email, printable_member(body, "email", kMaxEmailBytes));
+  const std::string email = lower_case(contact.email.value_or(""));
+  if (email.empty()) co_return contact;
+  // An ACL may name its grantee by this address.
+  CO_TRY(const auto users, co_await call.directory().list_users(call.within()));
+  for (const User& other : users) {
+    if (other.name == name || lower_case(other.email) != email) continue;
+    co_return Error(Errc::already_exists, fmt::format("user '{}' already has this email address", other.name));
+  }
+  co_return contact;
+}
+
+// Buckets name their owner. One that was created while its user was being removed must not pass to a namesake.
+Task<Result<void>> check_name_is_free(const ObjectCall& call, std::string name) {
+  const auto existing = co_await call.directory().find_user(name, call.within());
+  if (existing) co_return naming("user", name, Error(Errc::already_exists));
+  if (existing.code() != Errc::not_found) co_return existing.error();
+  CO_TRY(const auto buckets, co_await call.store().list_buckets(call.within()));
+  const std::vector<std::string> left = buckets_of(name, buckets);
+  if (left.empty()) co_return Result<void>();
+  co_return Error(Errc::condition_failed,
+                  fmt::format("bucket '{}' belongs to a removed user of this name; remove it, or give it to another "
+                              "user with 'cairn bucket owner'",
+                              left.front()));
+}
+
+}  // namespace
+
+Task<Result<object::UserPtr>> user_member(const ObjectCall& call, const json& body) {
+  if (!body.contains("user")) co_return std::make_shared<User>(User{.name = std::string(access::kAdministrator)});
+  CO_TRY(std::string name, text_member(body, "user", kMaxNameBytes));
+  // Not the administrator: a script's unset variable must not yield a key that can do everything.
+  if (name.empty()) co_return Error(Errc::invalid_argument, "the user's name is empty");
+  co_return co_await find_named_user(call, std::move(name));
+}
+
+JsonTask list_users(const ObjectCall& call) {
+  CO_TRY(const auto users, co_await call.directory().list_users(call.within()));
+  CO_TRY(const auto buckets, co_await call.store().list_buckets(call.within()));
+  const object::CallContext counting = call.within(kUsageTimeout);
+  json list = json::array();
+  for (const User& user : users) list.push_back(co_await user_with_usage(call.store(), user, buckets, counting));
+  co_return json{{"users", std::move(list)}};
+}
+
+JsonTask show_user(const ObjectCall& call) {
+  CO_TRY(const object::UserPtr user, co_await find_named_user(call, call.name));
+  CO_TRY(const auto buckets, co_await call.store().list_buckets(call.within()));
+  CO_TRY(const auto keys, co_await call.store().list_access_keys(call.within()));
+  json answer = co_await user_with_usage(call.store(), *user, buckets, call.within(kUsageTimeout));
+  json& own_keys = answer["keys"] = json::array();
+  for (const auto& key : keys) {
+    if (key.user == user->name && key.user_id == user->id) own_keys.push_back(key.access_key);
+  }
+  co_return answer;
+}
+
+JsonTask create_user(const ObjectCall& call) {
+  CO_TRY(const json body, parse_body(call.request, {"name", "display_name", "email", "access_key", "secret_key"}));
+  User wanted;
+  CO_TRY(wanted.name, text_member(body, "name", kMaxNameBytes));
+  CO_TRY(object::check_directory_name("a user", wanted.name));
+  CO_TRY(auto key, new_access_key(call.context, body));
+  CO_TRY(co_await check_name_is_free(call, wanted.name));
+  CO_TRY(const Contact contact, co_await contact_of(call, body, wanted.name));
+  contact.apply_to(wanted);
+
+  const auto user = co_await call.directory().add_user(wanted, call.within());
+  if (!user) co_return naming("user", wanted.name, user.error());
+  key.user = user->name;
+  key.user_id = user->id;
+  if (const auto put = co_await call.store().put_access_key(key, call.within()); !put) {
+    const Error why = naming("access key", key.access_key, put.error());
+    if (co_await call.directory().remove_user(user->name, call.within())) co_return why;
+    co_return Error(why.code(), fmt::format("user '{0}' may exist without a key ({1}); add one with 'cairn key create "
+                                            "--user {0}'",
+                                            user->name, why.message()));
+  }
+  json answer = user_json(*user);
+  answer["access_key"] = key.access_key;
+  answer["secret_key"] = key.secret_key;
+  co_return answer;
+}
+
+JsonTask delete_user(const ObjectCall& call) {
+  if (call.name == access::kAdministrator) {
+    co_return Error(Errc::invalid_argument, "the built-in administrator can't be removed");
+  }
+  CO_TRY(co_await find_named_user(call, call.name));
+  CO_TRY(const auto buckets, co_await call.store().list_buckets(call.within()));
+  if (const auto owned = buckets_of(call.name, buckets); !owned.empty()) {
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format("user '{}' owns bucket '{}'{}; remove its buckets or give them away with 'cairn bucket "
+                    "owner', or lock the user out with 'cairn user disable'",
+                    call.name, owned.front(), owned.size() > 1 ? fmt::format(" and {} more", owned.size() - 1) : ""));
+  }
+  // The user goes last, so that the request can be repeated after a failure.
+  CO_TRY(const auto keys, co_await call.store().list_access_keys(call.within()));
+  json deleted_keys = json::array();
+  for (const auto& key : keys) {
+    if (key.user != call.name) continue;
+    const auto removed = co_await call.store().remove_access_key(key.access_key, call.within());
+    if (!removed && removed.code() != Errc::not_found) co_return removed.error();
+    deleted_keys.push_back(key.access_key);
+  }
+  const auto removed = co_await call.directory().remove_user(call.name, call.within());
+  if (!removed) co_return naming("user", call.name, removed.error());
+  co_return json{{"deleted", call.name}, {"deleted_keys", std::move(deleted_keys)}};
+}
+
+JsonTask update_user(const ObjectCall& call) {
+  CO_TRY(const json body, parse_body(call.request, {"disabled", "display_name", "email"}));
+  if (body.empty()) co_return Error(Errc::invalid_argument, "give 'disabled', 'display_name' or 'email'");
+  CO_TRY(const bool disabled, flag_member(body, "disabled"));
+  const bool switches = body.contains("disabled") && !body["disabled"].is_null();
+  CO_TRY(const Contact contact, co_await contact_of(call, body, call.name));
+  co_return co_await edit_user(call, [&](User& user) {
+    if (switches) user.disabled = disabled;
+    contact.apply_to(user);
+  });
+}
+
+JsonTask set_user_quota(const ObjectCall& call) {
+  CO_TRY(const QuotaChange change, QuotaChange::parse(call.request));
+  co_return co_await edit_user(call, [&](User& user) { change.apply_to(user.quota); });
+}
+
+JsonTask show_user_policy(const ObjectCall& call) {
+  CO_TRY(const object::UserPtr user, co_await find_named_user(call, call.name));
+  if (user->policy.empty()) co_return Error(Errc::not_found, fmt::format("user '{}' has no policy", call.name));
+  co_return json{{"policy", user->policy}};
+}
+
+JsonTask set_user_policy(const ObjectCall& call) {
+  CO_TRY(const std::string text, policy_of(call.request, access::Policy::Kind::identity));
+  co_return co_await edit_user(call, [&](User& user) { user.policy = text; });
+}
+
+JsonTask delete_user_policy(const ObjectCall& call) {
+  return edit_user(call, [](User& user) { user.policy.clear(); });
+}
+
+}  // namespace cairn::admin
