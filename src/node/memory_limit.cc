@@ -65,7 +65,7 @@ uint64_t group_memory_limit(const std::string& root) {
 uint64_t address_space_limit(uint64_t cores) {
   // The allocator keeps address space that it has given back to the kernel, so it needs more than it uses.
   constexpr uint64_t kProgramBytes = 128 * kMiB;
-  constexpr uint64_t kHelperThreads = 12;
+  constexpr uint64_t kHelperThreads = 21;
   const auto limit_of = [](auto resource, uint64_t unlimited) -> uint64_t {
     rlimit limit{};
     return ::getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY ? limit.rlim_cur : unlimited;

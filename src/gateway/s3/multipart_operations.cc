@@ -94,6 +94,12 @@ S3Result<std::optional<object::Checksum>> whole_checksum(const object::ObjectSto
 // x-amz-checksum-*, x-amz-checksum-type and x-amz-mp-object-size of the request speak of the whole object.
 S3Result<void> check_expectations(const http::Headers& headers, const std::optional<object::Checksum>& checksum,
                                   const std::vector<CompletedPart>& named, const StoredParts& stored) {
+  for (const auto& [name, value] : headers) {
+    const bool is_known = name == "x-amz-checksum-type" || name == "x-amz-checksum-algorithm" ||
+                          std::ranges::count(all_checksums(), name, &ChecksumInfo::header) != 0;
+    if (name.starts_with("x-amz-checksum-") && !is_known)
+      return S3Error(Code::InvalidRequest, fmt::format("The checksum {} is not supported.", name));
+  }
   for (const auto& info : all_checksums()) {
     const auto sent = headers.get(info.header);
     if (!sent) continue;

@@ -31,6 +31,7 @@ constexpr Unsupported kUnsupported[] = {
      &Takes::source_key},
     {"x-amz-tagging", {}, "Tagging on this operation", Code::NotImplemented, &Takes::tags_and_lock},
     {"x-amz-object-lock-", {}, "Object lock on this operation", Code::NotImplemented, &Takes::tags_and_lock},
+    {"x-amz-bucket-namespace", {"global"}, "A bucket namespace"},
     {"x-amz-mfa", {}, "MFA delete"},
     {"x-amz-storage-class",
      {"STANDARD", "REDUCED_REDUNDANCY"},
