@@ -94,7 +94,8 @@ JsonTask show_bucket_policy(const ObjectCall& call) {
 JsonTask set_bucket_policy(const ObjectCall& call) {
   CO_TRY(const std::string text, policy_of(call.request, access::Policy::Kind::bucket));
   CO_TRY(const access::Policy policy, access::Policy::parse(text, access::Policy::Kind::bucket));
-  co_return co_await edit_bucket(call, [&](BucketInfo&, BucketConfig& config) -> Result<void> {
+  co_return co_await edit_bucket(call, [&](BucketInfo& info, BucketConfig& config) -> Result<void> {
+    TRY(policy.check_is_about(info.name));
     if (policy.is_public() && config.public_access_block && config.public_access_block->block_public_policy) {
       return Error(Errc::condition_failed,
                    "the policy is public, which the bucket's public access block forbids; change that first with "
