@@ -70,7 +70,8 @@ class Authorize : public ::testing::Test {
   const Principal admin{.user = std::string(kAdministrator)};
   const Actions none{};
   const Actions get_only{"s3:GetObject"};
-  const Actions reading{"s3:GetObject", "s3:GetObjectVersion"};
+  const Actions reading{"s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectAttributes",
+                        "s3:GetObjectVersionAttributes"};
   const Actions writing{"s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts"};
 };
 
@@ -145,6 +146,14 @@ TEST_F(Authorize, AnAllowInEitherPolicySuffices) {
   bucket.policy = bucket_policy("Allow", "s3:GetObject", "ann");
   EXPECT_EQ(rights(ann), get_only);
   EXPECT_EQ(rights(ben), none);
+}
+
+TEST_F(Authorize, AUsersPolicyGivesNoRightsOverTheAccountsOfOthers) {
+  const Principal broad{.user = "ann", .policy = own_policy("Allow", "*")};
+  for (const Action action : {Action::list_all_my_buckets, Action::create_bucket, Action::administer}) {
+    EXPECT_EQ(authorize(broad, action, {.account = "ann"}, facts), Decision::allowed);
+    EXPECT_EQ(authorize(broad, action, {.account = "ben"}, facts), Decision::not_granted);
+  }
 }
 
 TEST_F(Authorize, ARestrictedBucketKeepsOnlyWhatIsNotPublic) {

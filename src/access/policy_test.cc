@@ -43,7 +43,7 @@ std::string verdict_of(std::string_view text, const Asked& asked = {}, Policy::K
 TEST(Policy, APrincipalMayBeWrittenInEachOfAwsForms) {
   for (const char* const principal :
        {R"({"AWS": "ann"})", R"({"AWS": "arn:aws:iam:::user/ann"})", R"({"AWS": "arn:aws:iam::ann:root"})",
-        R"({"AWS": ["cat", "arn:aws:iam::123:user/ann"]})", R"({"CanonicalUser": "ann"})"}) {
+        R"({"AWS": ["cat", "arn:aws:iam:::user/ann"]})", R"({"CanonicalUser": "ann"})"}) {
     const std::string text = policy_with({fmt::format(R"("Principal": {})", principal)});
     EXPECT_EQ(verdict_of(text), "allowed") << principal;
     for (const char* const other : {"ben", "an", "Ann", ""}) EXPECT_EQ(verdict_of(text, {.user = other}), "silent");
@@ -65,9 +65,11 @@ TEST(Policy, NotPrincipalDeniesEveryoneElse) {
 TEST(Policy, TheNameOfAnActionGrantsThatActionAlone) {
   for (size_t named = 0; named < kActions; ++named) {
     const std::string_view name = action_info(static_cast<Action>(named)).name;
-    const std::string text = policy_with({fmt::format(R"("Action": "{}", "Resource": "*")", name)});
+    const std::string text =
+        policy_with({fmt::format(R"("Action": "{}", "Resource": "arn:aws:iam:::role/ben")", name)});
     for (size_t asked = 0; asked < kActions; ++asked) {
-      ASSERT_EQ(verdict_of(text, {.action = static_cast<Action>(asked)}), asked == named ? "allowed" : "silent")
+      ASSERT_EQ(verdict_of(text, {.action = static_cast<Action>(asked), .resource = ":role/ben"}),
+                asked == named ? "allowed" : "silent")
           << name;
     }
   }
@@ -92,6 +94,21 @@ TEST(Policy, BroadGrantsOnBucketsGiveNoRoleAndNoSwiftKeys) {
   const std::string text = policy_with({R"("Action": null, "NotAction": "s3:Delete*", "Resource": "arn:aws:s3:::*")"});
   EXPECT_EQ(verdict_of(text, {.action = Action::assume_role, .resource = ":role/ben"}), "silent");
   EXPECT_EQ(verdict_of(text, {.action = Action::administer, .resource = "b"}), "silent");
+  const std::string all = policy_with({R"("Action": "*", "Resource": "*")"});
+  EXPECT_EQ(verdict_of(all, {.action = Action::assume_role, .resource = ":role/ben"}), "silent");
+}
+
+TEST(Policy, WhoeverIsDeniedS3sAclsIsDeniedSwifts) {
+  const std::string text = policy_with({R"("Effect": "Deny", "Action": "s3:PutBucketAcl", "Resource": "*")"});
+  EXPECT_EQ(verdict_of(text, {.action = Action::administer}), "denied");
+}
+
+TEST(Policy, ABucketsPolicyIsAboutThatBucket) {
+  const Result<Policy> policy =
+      Policy::parse(policy_with({"", R"("Resource": "arn:aws:s3:::*")"}), Policy::Kind::bucket);
+  ASSERT_TRUE(policy);
+  EXPECT_TRUE(policy->check_is_about("b"));
+  EXPECT_EQ(policy->check_is_about("bb").code(), Errc::invalid_argument);
 }
 
 TEST(Policy, ABucketAndItsObjectsAreDifferentResources) {
@@ -130,6 +147,8 @@ TEST(Policy, IsPublicUnlessConfinedToUsersOrANetwork) {
       {R"("Principal": {"AWS": "ann"})", false},
       {R"("Condition": {"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}})", false},
       {R"("Condition": {"IpAddress": {"aws:SourceIp": ["192.0.2.0/24", "0.0.0.0/1"]}})", true},
+      {R"("Condition": {"IpAddress": {"aws:SourceIp": "2001:db8::/32"}})", false},
+      {R"("Condition": {"IpAddress": {"aws:SourceIp": "2000::/8"}})", true},
       {R"("Condition": {"NotIpAddress": {"aws:SourceIp": "192.0.2.0/24"}})", true},
       {R"("Condition": {"StringEquals": {"aws:username": "ann"}})", false},
       {R"("Condition": {"StringEqualsIfExists": {"aws:username": "ann"}})", true},
@@ -151,6 +170,7 @@ TEST(Policy, AFaultyStatementIsRefusedByNumberAndReason) {
       {R"("Principal": {})", "empty"},
       {R"("Principal": {"Service": "logging"})", "unknown member 'Service'"},
       {R"("Principal": {"AWS": "arn:aws:iam:::user/a*"})", "the principal"},
+      {R"("Principal": {"AWS": "arn:aws:iam::tenant:user/ann"})", "the principal"},
       {R"("Principal": {"AWS": ""})", "the principal"},
       {R"("Principal": null, "NotPrincipal": {"AWS": "ann"})", "needs the effect Deny"},
       {R"("Action": "s3:GetObjekt")", "unknown action 's3:GetObjekt'"},
