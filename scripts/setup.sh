@@ -19,7 +19,7 @@ TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 my
   awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin"
 DEB_PACKAGES="debhelper"
 FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
-  libiscsi-dev open-iscsi e2fsprogs zstd nftables
+  libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs chromium
   $DEB_PACKAGES lintian debootstrap prometheus"
 NODE_PACKAGES="nodejs npm"
 # nginx starts a server on port 80, and all of them are large: only for those who ask for them.

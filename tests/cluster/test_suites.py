@@ -11,7 +11,8 @@ sys.path.insert(0, str(TESTS / "lib"))
 from cairntest import suite  # noqa: E402
 
 E2E = ("objects", "keys", "listing", "multipart", "uploads", "aws_cli", "boto3", "js_sdk", "s3cmd", "rclone", "volumes",
-       "extended_copy", "shared_disks")
+       "extended_copy", "shared_disks", "s3_permissions", "s3_sharing", "s3_versions", "s3_encryption", "s3_events",
+       "capabilities", "restic")
 
 
 class OnThreeNodes(unittest.TestCase):

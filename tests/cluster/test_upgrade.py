@@ -7,9 +7,9 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import iscsi, payload, release, suite  # noqa: E402
+from cairntest import iscsi, payload, release, suite, tenants  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
-from cairntest.cluster import Cluster, Member  # noqa: E402
+from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 
 IQN = "iqn.2026-12.io.cairn:default"
 OBJECTS = {f"k{size}": payload.make(size, size) for size in (0, 100, 16384, 70_000, 5 << 20, 9 << 20)}
@@ -43,6 +43,45 @@ class Upgrade(unittest.TestCase):
             node.kill()
             for other in cluster.nodes[1:]:
                 self.check(other)
+
+    def test_released_buckets_open_unchanged_and_take_versioning(self):
+        node = self.enterContext(Member(command=[release.cairnd()]))
+        client = tenants.User(node.endpoint(), "admin", node.access_key, node.secret_key)
+        client.create_bucket("old")
+        for key, body in OBJECTS.items():
+            client.put("old", key, body, {"content-type": "text/x-old", "x-amz-meta-name": key})
+        client.multipart("old", "parts", [OBJECTS["k5242880"], b"end"])
+        upload = client.ok("POST", "old", "begun", query=[("uploads", "")]).xml.findtext("UploadId")
+        part = client.put("old", "begun", b"part", query=[("uploadId", upload), ("partNumber", "1")]).etag
+        bodies = {**OBJECTS, "parts": OBJECTS["k5242880"] + b"end"}
+
+        def shown(query=()):
+            names = ("etag", "last-modified", "content-type", "x-amz-meta-name")
+            responses = {key: client.get("old", key, query=query) for key in bodies}
+            self.assertTrue({key: response.body for key, response in responses.items()} == bodies)
+            return [[response.headers[name] for name in names] for response in responses.values()]
+        before = shown()
+        node.kill()
+        node._command = [str(nodes.bin_folder() / "cairnd")]
+        node.start()
+        self.assertEqual(shown(), before)
+        self.assertEqual(tenants.User.create(node, "new").request("GET", "old", "k100").status, 403)
+
+        # The objects of a released bucket are counted in the background first.
+        enable = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+        eventually(lambda: client.try_configure("old", "versioning", enable).status == 200, "versioning is enabled")
+        for key in bodies:
+            client.put("old", key, b"newer")
+            client.delete("old", key)
+        completed = client.complete("old", "begun", upload, [(1, part)]).headers["x-amz-version-id"]
+        node.restart()
+        self.assertEqual(list(client.list_keys("old")), ["begun"])
+        self.assertEqual(client.get("old", "begun", query=[("versionId", completed)]).body, b"part")
+        self.assertEqual(shown([("versionId", "null")]), before)
+        for key, version, _ in client.versions("old"):
+            if version != "null":
+                client.ok("DELETE", "old", key, query=[("versionId", version)])
+        self.assertEqual(shown(), before)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,139 @@
+#!/usr/bin/env python3
+"""SSE-C, SSE-S3 and SSE-KMS: clients get their bytes back, and no file of a node has them."""
+
+import base64
+import hashlib
+import os
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import payload, suite, tenants  # noqa: E402
+
+MIB = 1 << 20
+SSE = "x-amz-server-side-encryption"
+CUSTOMER_KEY = payload.make("customer", 32)
+
+
+def customer_headers(key, stem=SSE):
+    return {f"{stem}-customer-algorithm": "AES256", f"{stem}-customer-key": base64.b64encode(key).decode(),
+            f"{stem}-customer-key-md5": base64.b64encode(hashlib.md5(key).digest()).decode()}
+
+
+CUSTOMER = customer_headers(CUSTOMER_KEY)
+# For each mode: the headers that create an object, and those of every other request for it.
+MODES = {"customer": (CUSTOMER, CUSTOMER), "managed": ({SSE: "AES256"}, {}),
+         "named": ({SSE: "aws:kms", f"{SSE}-aws-kms-key-id": "archive"}, {})}
+
+
+def written_extents(path):
+    """The parts of a file that have been written. Most of a device file has not."""
+    with open(path, "rb", buffering=0) as file:
+        end = 0
+        while True:
+            try:
+                start = file.seek(end, os.SEEK_DATA)
+            except OSError:
+                return
+            end = min(file.seek(start, os.SEEK_HOLE), start + 64 * MIB)
+            yield os.pread(file.fileno(), end - start + 64, start)
+
+
+class Encryption(tenants.TenantTest):
+    device_size = "512MiB"
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        tenants.answer(cls.node, "kms", "create", "archive")
+
+    def upload_parts(self, key, parts, creating, using):
+        upload = self.owner.ok("POST", self.bucket, key, query=[("uploads", "")], headers=creating)
+        upload_id = upload.xml.findtext("UploadId")
+        etags = [self.far.put(self.bucket, key, part, using, query=[("partNumber", str(n)), ("uploadId", upload_id)])
+                 .etag for n, part in enumerate(parts, 1)]
+        self.owner.complete(self.bucket, key, upload_id, list(enumerate(etags, 1)))
+
+    def assert_readable(self, key, body, using, borders=()):
+        self.assertEqual(self.far.get(self.bucket, key, using).body, body, key)
+        for border in (1, 16, 4096, 65536, MIB, len(body) - 1, *borders):
+            for first, last in ((border - 1, border), (border, border), (border - 1, border + 70_000)):
+                if 0 <= first < len(body):
+                    got = self.far.get(self.bucket, key, {**using, "range": f"bytes={first}-{last}"})
+                    self.assertEqual(got.body, body[first:last + 1], (key, first, last))
+
+    def found_in_files(self, needles):
+        files = [path for node in self.nodes for path in node.folder.rglob("*") if path.is_file()]
+        found = set()
+        for path in files:
+            try:
+                for extent in written_extents(path):
+                    found |= {name for name, needle in needles.items() if needle in extent}
+            except FileNotFoundError:  # The metadata store has replaced it.
+                continue
+        return found
+
+    def test_objects_of_every_size_are_read_whole_and_by_range(self):
+        for mode, (creating, using) in MODES.items():
+            for size in (0, 1, 4096, 65536, 65537, MIB + 17):
+                body, key = payload.make(size, size), f"{mode}-{size}"
+                self.owner.put(self.bucket, key, body, {**creating, **tenants.content_md5(body)})
+                self.assert_readable(key, body, using)
+                shown = self.far.head(self.bucket, key, headers=using).headers
+                self.assertEqual(int(shown["content-length"]), size)
+                for name in creating.keys() - {f"{SSE}-customer-key"}:
+                    self.assertEqual(shown[name], creating[name])
+
+    def test_ranges_cross_the_parts_of_an_upload(self):
+        parts = [payload.make("first", 5 * MIB + 3), payload.make("last", 100_001)]
+        for mode, (creating, using) in MODES.items():
+            self.upload_parts(mode, parts, creating, using)
+            self.assert_readable(mode, b"".join(parts), using, [len(parts[0])])
+            self.assertEqual(self.far.get(self.bucket, mode, using, query=[("partNumber", "2")]).body, parts[1])
+
+    def test_a_customers_object_needs_the_customers_key(self):
+        self.owner.put(self.bucket, "key", b"secret", CUSTOMER)
+        for headers in ({}, customer_headers(bytes(32)), {**CUSTOMER, f"{SSE}-customer-key-md5": "AAAA"}):
+            self.assert_code(self.far.request("GET", self.bucket, "key", headers=headers), 400, "InvalidArgument")
+        copy = {"x-amz-copy-source": f"/{self.bucket}/key"}
+        self.assert_code(self.far.request("PUT", self.bucket, "copy", headers=copy), 400, "InvalidArgument")
+        self.assertEqual(list(self.owner.list_keys(self.bucket)), ["key"])
+
+    def test_a_copy_is_encrypted_as_its_request_says(self):
+        body = payload.make("copied", 200_000)
+        self.owner.put(self.bucket, "customer", body, CUSTOMER)
+        self.far.copy(self.bucket, "named", self.bucket, "customer", {
+            **customer_headers(CUSTOMER_KEY, "x-amz-copy-source-server-side-encryption"), **MODES["named"][0]})
+        self.far.copy(self.bucket, "plain", self.bucket, "named")
+        for key, mode in (("named", "aws:kms"), ("plain", None)):
+            got = self.owner.get(self.bucket, key)
+            self.assertEqual((got.body, got.headers[SSE]), (body, mode))
+
+    def test_an_unknown_key_name_stores_nothing(self):
+        headers = {SSE: "aws:kms", f"{SSE}-aws-kms-key-id": "unknown"}
+        self.assert_code(self.owner.request("PUT", self.bucket, "key", headers=headers, body=b"secret"), 400,
+                         "KMS.NotFoundException")
+        self.assertEqual(list(self.owner.list_keys(self.bucket)), [])
+
+    def test_no_file_has_the_plaintext_and_a_crash_loses_no_key(self):
+        bodies = {f"{mode}-{size}": payload.make(f"{mode} {size}", size)
+                  for mode in ("plain", "default", *MODES) for size in (100, 300_000)}
+        for key, body in bodies.items():
+            if key == "default-100":
+                self.owner.configure(self.bucket, "encryption", (
+                    "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256"
+                    "</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>"))
+            self.far.put(self.bucket, key, body, MODES.get(key.split("-")[0], [{}])[0])
+        bodies["customer-parts"] = payload.make("parts", 300_000)
+        self.upload_parts("customer-parts", [bodies["customer-parts"]], CUSTOMER, CUSTOMER)
+        self.crash()
+        for key, body in bodies.items():
+            self.assertEqual(self.owner.get(self.bucket, key, CUSTOMER if "customer" in key else {}).body, body, key)
+        needles = {key: body[20:52] for key, body in bodies.items()}
+        needles.update({"the key": CUSTOMER_KEY, "the key's header": base64.b64encode(CUSTOMER_KEY)})
+        # The plain objects show that the search can find something.
+        self.assertEqual(self.found_in_files(needles), {"plain-100", "plain-300000"})
+
+
+if __name__ == "__main__":
+    suite.main()
