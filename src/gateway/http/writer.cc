@@ -41,7 +41,7 @@ void Writer::make_head(Framing framing, uint64_t content_length) {
   if (framing_ == Framing::chunked) pending_ += "Transfer-Encoding: chunked\r\n";
   if (close_) {
     pending_ += "Connection: close\r\n";
-  } else if (setup_.head->minor_version == 0) {
+  } else if (setup_.head->minor_version == 0 || setup_.head->headers.has("connection")) {
     pending_ += "Connection: keep-alive\r\n";
   }
   pending_ += "\r\n";

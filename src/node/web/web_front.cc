@@ -26,6 +26,7 @@ http::Options s3_http_options(const NodeSettings& settings) {
   http::Options options;
   options.metrics_label = "listener=\"s3\"";
   options.max_connections = settings.s3_max_connections;
+  options.max_fields = 256;  // Swift has 90 items of metadata, and as many headers that remove one
   options.head_time = settings.s3_header_timeout;
   options.idle_time = settings.s3_idle_timeout;
   options.stall_time = settings.s3_stall_timeout;
