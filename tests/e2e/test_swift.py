@@ -2,6 +2,7 @@
 """Swift with its real clients, `swift` and rclone; objects that cross between Swift and S3; malformed requests."""
 
 import hashlib
+import hmac
 import json
 import pathlib
 import sys
@@ -134,6 +135,54 @@ class Swift(suite.NodeTest):
         carl.ok("HEAD")
         self.assertEqual(self.node.cli("key", "delete", carl.access_key).returncode, 0)
         self.assertEqual(carl.request("HEAD").status, 401)
+
+    def test_etags_of_large_objects(self):
+        def etag(data):
+            return hashlib.md5(b"".join(hashlib.md5(bytes([byte])).hexdigest().encode() for byte in data)).hexdigest()
+
+        for name in "abc":
+            self.ann.ok("PUT", f"{self.bucket}/parts/{name}", body=name.encode())
+        path = f"{self.bucket}/whole"
+        created = self.ann.ok("PUT", path, {"X-Object-Manifest": f"{self.bucket}/parts/"})
+        self.assertEqual(created.etag, hashlib.md5(b"").hexdigest())
+        read = self.ann.ok("GET", path)
+        self.assertEqual((read.body, read.headers["Etag"]), (b"abc", f'"{etag(b"abc")}"'))
+        self.assertEqual(self.ann.ok("GET", path, query="multipart-manifest=get").body, b"")
+        self.assertEqual(self.ann.request("GET", path, {"If-None-Match": read.headers["Etag"]}).status, 304)
+        self.ann.ok("PUT", f"{self.bucket}/parts/d", body=b"d")
+        self.assertEqual(self.ann.ok("GET", path, {"If-None-Match": read.headers["Etag"]}).body, b"abcd")
+
+        manifest = json.dumps([{"path": f"{self.bucket}/parts/{name}"} for name in "ba"]).encode()
+        for claimed, status in ((b"ab", 422), (b"ba", 201)):
+            response = self.ann.request("PUT", path, {"Etag": etag(claimed)}, manifest, "multipart-manifest=put")
+            self.assertEqual(response.status, status)
+        self.assertEqual(self.ann.ok("HEAD", path).etag, etag(b"ba"))
+
+    def test_info_is_public_and_what_it_leaves_out_is_refused(self):
+        info = json.loads(self.s3.send("GET", "/info", {"Host": self.node.endpoint()}).body)
+        self.assertLessEqual({"swift", "slo", "tempurl", "formpost", "bulk_delete", "symlink"}, info.keys())
+        self.assertFalse({"container_sync", "keystoneauth", "domain_remap"} & info.keys())
+        self.assertEqual(self.ann.request("POST", self.bucket, {"X-Container-Sync-To": "//a/b/c/d"}).status, 501)
+        self.assertEqual(self.ann.request("PUT", "other", {"X-Storage-Policy": "gold"}).status, 400)
+        self.assertEqual(self.ann.request("PUT", f"{self.bucket}/o", query="tagging").status, 400)
+        longest = "n" * info["swift"]["max_object_name_length"]
+        self.ann.ok("PUT", f"{self.bucket}/{longest}")
+        self.assertEqual(self.ann.request("PUT", f"{self.bucket}/{longest}n").status, 400)
+
+    def test_a_temporary_url_reaches_only_the_current_version(self):
+        self.ann.ok("POST", self.bucket, {"X-Versions-Enabled": "true", "X-Container-Meta-Temp-Url-Key": "sesame"})
+        path, expires = f"{self.bucket}/o", int(time.time()) + 600
+        old = self.ann.ok("PUT", path, body=b"withdrawn").headers["X-Object-Version-Id"]
+        self.ann.ok("PUT", path, body=b"current")
+
+        def send(method):
+            signature = hmac.digest(b"sesame", f"{method}\n{expires}\n{self.ann.root}/{path}".encode(), "sha256").hex()
+            query = f"temp_url_sig={signature}&temp_url_expires={expires}&version-id={old}"
+            return self.anonymous.request(method, path, query=query)
+
+        self.assertEqual(send("GET").body, b"current")
+        self.assertEqual(send("DELETE").status, 400)
+        self.assertEqual(len(self.ann.listing(self.bucket, "versions")), 2)
 
     def test_container_quotas(self):
         self.ann.ok("POST", self.bucket, {"X-Container-Meta-Quota-Bytes": "10", "X-Container-Meta-Quota-Count": "2"})

@@ -65,11 +65,12 @@ OPERATIONS = [
     Operation(WRITE, "PUT", "box/new", body=b"x"),
     Operation(CHANGE_ACCOUNT, "PUT", "private/new", body=b"x"),
     Operation(WRITE, "POST", "box/new", headers={"X-Object-Meta-Colour": "red"}),
-    Operation(WRITE, "PUT", "box/link", headers={"X-Symlink-Target": "private/secret"}),
-    Operation(WRITE, "PUT", "box/dynamic", headers={"X-Object-Manifest": "private/"}),
     Operation(WRITE, "PUT", "box", "extract-archive=tar", body=swift.tar({"unpacked": b"x"})),
     Operation(CHANGE_ACCOUNT, "PUT", "", "extract-archive=tar", body=swift.tar({"made/unpacked": b"x"})),
-    # These read one object and write another.
+    # These write one object, and read or refer to another.
+    Operation(READ & WRITE, "PUT", "box/link", headers={"X-Symlink-Target": "private/secret"}),
+    Operation(READ & WRITE, "PUT", "box/dynamic", headers={"X-Object-Manifest": "private/"}),
+    Operation(READ & WRITE, "POST", "box/dynamic", headers={"X-Object-Manifest": "private/secret"}),
     Operation(READ & WRITE, "PUT", "box/large", "multipart-manifest=put", body=MANIFEST),
     Operation(READ & WRITE, "PUT", "box/copy", headers={"X-Copy-From": "box/segment"}),
     Operation(READ & WRITE, "COPY", "box/segment", headers={"Destination": "box/second-copy"}),

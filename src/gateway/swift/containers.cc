@@ -21,6 +21,7 @@ using LinkKind = object::Link::Kind;
 
 constexpr const char* kStackLocation = "x-versions-location";
 constexpr const char* kHistoryLocation = "x-history-location";
+constexpr const char* kLastModified = "last-modified";
 
 struct ContainerChange {
   HeaderMap headers{};
@@ -45,7 +46,8 @@ Outcome<ContainerChange> read_container_change(const Call& call) {
   const http::Headers& headers = call.headers();
   if (!headers.value("x-container-sync-to").empty())
     return Failure{501, "Container synchronization is not implemented by this server."};
-  if (const auto policy = headers.get("x-storage-policy"); policy && !http::equals_ignoring_case(*policy, "default")) {
+  const std::string_view policy = headers.value("x-storage-policy");
+  if (!policy.empty() && !http::equals_ignoring_case(policy, "default")) {
     return Failure{400, "Invalid X-Storage-Policy: this server has one, named default."};
   }
   ContainerChange change;
@@ -92,16 +94,30 @@ Outcome<void> apply_container_change(const ContainerChange& change, object::Buck
   return {};
 }
 
-Answer change_container(Call& call, const ContainerChange& change) {
-  if (change.headers.empty() && !change.versioning) co_return Outcome<void>();
+std::string last_modified_of(const object::Bucket& bucket) {
+  const std::string_view stored = value_of(bucket.config.container_headers, kLastModified);
+  return stored.empty() ? http::format_http_date(last_modified_s(bucket.info.created_unix_ns)) : std::string(stored);
+}
+
+Answer change_container(Call& call, ContainerChange change) {
   CO_TRY(authorize_change(call, change));
+  // Any PUT or POST advances Last-Modified. Clients PUT a container before each upload, so that alone is written at
+  // most once a second.
+  const std::string now = http::format_http_date(last_modified_s(call.now_unix_ns()));
+  const bool only_time = change.headers.empty() && !change.versioning;
+  if (only_time &&
+      (now == last_modified_of(*call.bucket) || !call.requester.may(Action::put_bucket_tagging, *call.bucket)))
+    co_return Outcome<void>();
+  change.headers[kLastModified] = now;
   Outcome<void> applied;
   const auto edit = [&](object::BucketInfo& /*info*/, object::BucketConfig& config) {
+    if (only_time && value_of(config.container_headers, kLastModified) == now) return Result<void>(Errc::cancelled);
     applied = apply_container_change(change, config);
     return applied ? Result<void>() : Errc::cancelled;
   };
   const auto updated =
       co_await call.store().update_bucket(call.bucket->info.name, edit, call.requester.context(call.bucket.get()));
+  if (only_time) co_return Outcome<void>();  // The time alone is no reason to fail an upload.
   CO_TRY(applied);
   if (!updated) co_return call.failure(updated.error());
   LOG(info, "swift: user {} at {} changed the metadata of bucket {}", call.requester.principal().user,
@@ -205,7 +221,8 @@ Answer get_container(Call& call) {
   call.response.set_header("X-Container-Object-Count", std::to_string(usage->objects));
   call.response.set_header("X-Container-Bytes-Used", std::to_string(usage->version_bytes));
   call.response.set_header("X-Timestamp", format_timestamp(bucket.info.created_unix_ns));
-  call.response.set_header("Last-Modified", http::format_http_date(last_modified_s(bucket.info.created_unix_ns)));
+  if (!bucket.config.container_headers.contains(kLastModified))
+    call.response.set_header("Last-Modified", last_modified_of(bucket));
   call.response.set_header("X-Storage-Policy", "default");
   if (bucket.config.versioning != Versioning::off) {
     call.response.set_header("X-Versions-Enabled", bucket.config.versioning == Versioning::enabled ? "True" : "False");

@@ -47,25 +47,14 @@ constexpr Route kRoutes[] = {
     {Level::object, "DELETE", &delete_object},
 };
 
-// Of requests that change something. Another one may ask for what this server would leave undone.
-constexpr std::string_view kWriteParameters[] = {"async",
-                                                 "bulk-delete",
-                                                 "extract-archive",
-                                                 "filename",
-                                                 "format",
-                                                 "heartbeat",
-                                                 "inline",
-                                                 "multipart-manifest",
-                                                 "symlink",
-                                                 "temp_url_expires",
-                                                 "temp_url_ip_range",
-                                                 "temp_url_prefix",
-                                                 "temp_url_sig",
-                                                 "version-id"};
+// Swift ignores the parameters that it doesn't know. Ignoring one of S3's would overwrite or delete the whole object.
+constexpr std::string_view kS3Parameters[] = {"acl",     "legal-hold", "partNumber", "retention",
+                                              "tagging", "uploadId",   "uploads",    "versionId"};
 
 bool is_below(std::string_view path, std::string_view root) {
   return path.starts_with(root) && (path.size() == root.size() || path[root.size()] == '/');
 }
+bool is_storage_path(std::string_view path) { return is_below(path, "/v1") || is_below(path, "/v1.0"); }
 bool is_auth_path(std::string_view path) {
   return path == "/auth" || path == "/auth/" || is_below(path, "/auth/v1.0") || is_below(path, "/auth/v1");
 }
@@ -85,11 +74,8 @@ Answer route_call(Call& call) {
   const std::string_view method = call.method();
   if (is_web_request(call)) co_return co_await serve_web(call);
   for (const auto& [name, value] : call.query) {
-    if (method == "GET" || method == "HEAD" || name.empty() || name.starts_with("x-") ||
-        std::ranges::count(kWriteParameters, name) > 0)
-      continue;
-    co_return Failure{400, fmt::format("{} with the parameter '{}' is not implemented by this server.", method,
-                                       s3::uri_encode(name, false))};
+    if (method != "GET" && method != "HEAD" && std::ranges::count(kS3Parameters, name) > 0)
+      co_return Failure{400, fmt::format("The parameter '{}' belongs to S3. Send the request to the S3 API.", name)};
   }
   if (is_signed_form(call)) co_return co_await post_form(call);
   if (call.has_parameter("bulk-delete") && (method == "POST" || method == "DELETE"))
@@ -136,8 +122,10 @@ Handler::Handler(const Context& context, Settings settings)
 
 Task<void> Handler::handle(http::Request& request, http::ResponseWriter& response) {
   const std::string_view path = request.path();
-  const bool by_path = is_below(path, "/v1") || is_below(path, "/v1.0") || path == "/info" || is_auth_path(path);
-  const bool is_swift = path_of_host(request.host(), settings_.domains) || (by_path && !s3_.is_addressed(request));
+  const bool looks_like_swift = is_storage_path(path) || path == "/info" || is_auth_path(path) ||
+                                is_own_token(request.headers().value("x-auth-token"));
+  const bool is_swift =
+      path_of_host(request.host(), settings_.domains) || (looks_like_swift && !s3_.is_addressed(request));
   return is_swift ? handle_swift(request, response) : s3_.handle(request, response);
 }
 
@@ -162,6 +150,7 @@ Answer Handler::serve(Call& call) {
           ? co_await send(call, 200, info_, "application/json; charset=UTF-8")
           : Failure{405};
     }
+    if (!is_storage_path(call.request.path())) co_return Failure{404, "Swift's paths begin with /v1/AUTH_NAME."};
   }
   CO_TRY(address_of(call));
   CO_TRY(co_await load_target(call));

@@ -1,7 +1,7 @@
 // Handler: the Swift gateway of one reactor, in front of the S3 gateway on the same port.
 //
-// A request is Swift's if its path is /info or below /v1 or /auth, or its host is below one of Swift's domains; unless
-// it is signed for S3 or names a bucket by its host.
+// A request is Swift's if its path is /info or below /v1 or /auth, it has one of Swift's tokens, or its host is below
+// one of Swift's domains; unless it is signed for S3 or names a bucket by its host.
 #pragma once
 
 #include <array>

@@ -97,7 +97,8 @@ std::optional<std::string_view> best_type(std::string_view accept, std::span<con
 Outcome<ListingRequest> parse_listing(const Call& call, bool only_json) {
   for (const char* const name : {"prefix", "delimiter", "marker", "end_marker", "path", "limit", "format"}) {
     const std::string_view value = call.parameter(name);
-    if (!s3::is_utf8(value) || value.contains('\0'))
+    // Clients append a zero byte to a name to make a marker that includes it.
+    if (!s3::is_utf8(value) || (value.contains('\0') && !std::string_view(name).ends_with("marker")))
       return Failure{400, fmt::format("\"{}\" parameter not valid UTF-8", name)};
     if (value.size() > kMaxObjectName)
       return Failure{400, fmt::format("\"{}\" parameter longer than {} bytes", name, kMaxObjectName)};

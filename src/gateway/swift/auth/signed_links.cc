@@ -79,15 +79,19 @@ Answer sign_in_as_owner(Call& call, std::vector<std::string> messages, std::stri
   co_return Outcome<void>();
 }
 
-// The signature covers one method and one object, or one prefix.
-Outcome<void> check_stays_in_link(const Call& call) {
-  if (call.has_parameter("version-id")) return Failure{400, "The parameter 'version-id' is not allowed in a tempurl"};
-  if (call.method() == "GET" || call.method() == "HEAD") return {};
+// The signature covers one method and the current version of one object, or of those with one prefix.
+Outcome<void> confine_to_link(Call& call) {
+  if (call.method() == "GET" || call.method() == "HEAD") {
+    std::erase_if(call.query, [](const auto& parameter) {
+      return parameter.first == "version-id" || parameter.first == "symlink" || parameter.first == "multipart-manifest";
+    });
+    return {};
+  }
   for (const char* const header : {"x-object-manifest", "x-symlink-target", "x-copy-from"}) {
     if (call.headers().has(header))
       return Failure{400, fmt::format("The header '{}' is not allowed in this tempurl", header)};
   }
-  for (const char* const name : {"multipart-manifest", "extract-archive", "bulk-delete"}) {
+  for (const char* const name : {"multipart-manifest", "extract-archive", "bulk-delete", "version-id"}) {
     if (call.has_parameter(name))
       return Failure{400, fmt::format("The parameter '{}' is not allowed in this tempurl", name)};
   }
@@ -198,7 +202,7 @@ Answer sign_in_with_link(Call& call) {
       messages.push_back(fmt::format("{}{}\n{}\n{}", network, method, expires, path));
   }
   CO_TRY(co_await sign_in_as_owner(call, std::move(messages), call.parameter("temp_url_sig"), expires));
-  co_return check_stays_in_link(call);
+  co_return confine_to_link(call);
 }
 
 object::Attributes attributes_for_link(const Call& call, object::Attributes attributes) {

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <utility>
 
 #include "gateway/objects/entity.h"
@@ -26,9 +25,8 @@ class Archive {
         owner_(call.store(), call.request.pool(), call.facts),
         bucket_(std::move(bucket)),
         key_(std::move(key)) {
-    // The length, in characters, keeps the copies of "a" apart from those of "a/b".
-    prefix_ =
-        fmt::format("{:03x}{}/", std::ranges::count_if(key_, [](unsigned char c) { return (c & 0xc0) != 0x80; }), key_);
+    // The length keeps the copies of "a" apart from those of "a/b".
+    prefix_ = fmt::format("{:03x}{}/", key_.size(), key_);
     owner_.set_principal({.user = bucket_->info.user, .only_account = bucket_->info.user});
     owner_.set_context(call.requester.context(), objects::address_of_peer(call.request.peer()), call.request_id);
   }

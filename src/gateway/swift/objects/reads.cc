@@ -23,7 +23,12 @@ class ReadPlan final : public object::RangeChooser {
 
   Result<object::ByteRange> choose(const object::ObjectInfo& found) override {
     const int64_t modified_ns = seconds(last_modified_s(found.modified_unix_ns)).ns;
-    const s3::Verdict verdict = s3::ReadConditions::of_request(headers_).judge(found.etag, modified_ns);
+    const s3::ReadConditions conditions = s3::ReadConditions::of_request(headers_);
+    // Unlike RFC 9110 and S3, Swift applies If-Unmodified-Since also when If-Match holds.
+    s3::ReadConditions by_date;
+    by_date.if_unmodified_since = conditions.if_unmodified_since;
+    s3::Verdict verdict = by_date.judge(found.etag, modified_ns);
+    if (verdict == s3::Verdict::proceed) verdict = conditions.judge(found.etag, modified_ns);
     status = verdict == s3::Verdict::proceed ? 200 : verdict == s3::Verdict::not_modified ? 304 : 412;
     const auto header = headers_.get("range");
     if (status == 200 && header && s3::range_applies(headers_, found.etag, modified_ns)) {

@@ -151,7 +151,7 @@ Task<Outcome<object::Removed>> remove_object(Call& call, object::BucketPtr bucke
   const bool by_version = name.version && bucket->config.versioning != object::Versioning::off;
   if (!call.requester.may(by_version ? Action::delete_object_version : Action::delete_object, *bucket, name.key))
     co_return call.denied();
-  if (!name.version) {
+  if (!name.version || (!by_version && name.version == object::kNullVersion)) {
     CO_TRY(const bool restored, co_await archive_delete(call, bucket, name.key));
     if (restored) co_return object::Removed{.existed = true};
   }
