@@ -6,6 +6,7 @@ import io
 import json
 import tarfile
 import time
+import weakref
 
 from cairntest import s3
 
@@ -19,6 +20,7 @@ class Client:
         self.node, self.account, self.token = node, account, token
         self.root = f"/v1/AUTH_{account}"
         self._http = s3.Client(node.endpoint(), "", "")
+        weakref.finalize(self, self._http.drop)
 
     def at(self, account):
         """The same token, sent to another account."""
@@ -45,7 +47,8 @@ class Client:
 
 def authenticate(node, user, access_key, secret_key):
     """The response of authentication v1.0."""
-    headers = {"Host": node.endpoint(), "X-Auth-User": f"{user}:{access_key}", "X-Auth-Key": secret_key}
+    headers = {"Host": node.endpoint(), "Connection": "close", "X-Auth-User": f"{user}:{access_key}",
+               "X-Auth-Key": secret_key}
     return s3.Client(node.endpoint(), "", "").send("GET", "/auth/v1.0", headers)
 
 
@@ -62,6 +65,7 @@ class User(Client):
         assert response.status == 200, response
         super().__init__(node, name, response.headers["X-Auth-Token"])
         self.s3 = s3.Client(node.endpoint(), self.access_key, self.secret_key)
+        weakref.finalize(self, self.s3.drop)
 
 
 def tar(files, mode="w"):
