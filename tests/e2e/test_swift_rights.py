@@ -83,7 +83,9 @@ OPERATIONS = [
 
 
 def status_of(response):
-    """A request that does many things has 200, and its real status in the body."""
+    """The response to a manifest or to a bulk request has the status for each object in its body."""
+    if response.status == 400 and response.body.endswith(b", 403 Forbidden\n"):
+        return 403
     if response.status != 200 or b'"Response Status"' not in response.body:
         return response.status
     report = json.loads(response.body)
