@@ -15,7 +15,7 @@
 //     z/ bucket or upload                   frozen: about to be removed or completed (commits wait)
 //     o/ bucket key                         ObjectRecord: the current version, unless that is a delete marker
 //     h/ bucket key                         HistoryRecord: the key has been changed under versioning
-//     v/ bucket escaped-key 00 01 ~sequence ObjectRecord: all versions of such a key, the newest first
+//     r/ bucket escaped-key 00 01 ~sequence ObjectRecord: all versions of such a key, the newest first
 //     x/ time bucket key                    the bucket's name: the current version is to be deleted then
 //     w/ webhook 00 time unique             EventRecord: not delivered yet
 //     d/ bucket data                        the bytes of a small object, as they are
@@ -27,6 +27,8 @@
 //     f/ session                            the session lives (every commit's condition)
 //     f/ session slot                       the last commit in this slot
 //     q/ time unique                        GarbageRecord: the delete queue
+//
+// A bucket's group may be the system group, in which the block layer has all keys that begin with "v" or "gw/".
 //
 // Identifiers have 16 bytes (bucket, upload, unique) or 12 (data), numbers are big-endian: 4 bytes (session, slot,
 // number) or 8 (time, sequence). Keys of objects are the last component or escaped, so that byte order is key order.
@@ -56,7 +58,7 @@ inline constexpr std::string_view kGarbage = "q/";
 inline constexpr std::string_view kEncryptionKeys = "M/";
 inline constexpr std::string_view kUsers = "U/";
 inline constexpr std::string_view kWebhooks = "W/";
-inline constexpr std::string_view kVersions = "v/";
+inline constexpr std::string_view kVersions = "r/";
 inline constexpr std::string_view kExpiries = "x/";
 inline constexpr std::string_view kEvents = "w/";
 

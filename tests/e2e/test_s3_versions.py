@@ -76,6 +76,15 @@ class Versions(tenants.TenantTest):
             self.assert_code(self.read("key", version), 404, "NoSuchVersion")
         self.owner.ok("DELETE", self.bucket)
 
+    def test_a_node_restarts_with_versions_in_every_group(self):
+        # So many that one is in the system group, beside the records of volumes.
+        buckets = [f"{self.bucket}-{number}" for number in range(100)]
+        for bucket in buckets:
+            self.owner.ok("PUT", bucket, headers={"x-amz-bucket-object-lock-enabled": "true"})
+            self.owner.put(bucket, "key", b"content")
+        self.crash()
+        self.assertEqual({len(self.owner.versions(bucket)) for bucket in buckets}, {1})
+
     def test_a_suspended_bucket_overwrites_only_the_null_version(self):
         self.owner.set_versioning(self.bucket)
         kept = self.put("key", b"kept")

@@ -1,12 +1,12 @@
 // KeyState: the versions of one key as they were read, and the mutations that change them.
 //
 //   never changed under versioning      o/ the object
-//   otherwise                           v/ every version and delete marker, the newest first
+//   otherwise                           r/ every version and delete marker, the newest first
 //                                       o/ a copy of the newest, unless that is a delete marker
 //                                       h/ rewritten by each change, so that a commit can require "nothing has changed"
 //
 // So reads and listings of current objects cost the same with and without versioning, whatever lies behind them, and a
-// reference to data moves from o/ to v/ and never back, which the sweep relies on (references.h).
+// reference to data moves from o/ to r/ and never back, which the sweep relies on (references.h).
 #pragma once
 
 #include <cstdint>

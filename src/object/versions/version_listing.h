@@ -1,4 +1,4 @@
-// The listing of all versions: keys with a history come from v/, and all others from o/ (key_state.h).
+// The listing of all versions: keys with a history come from r/, and all others from o/ (key_state.h).
 #pragma once
 
 #include "object/buckets.h"
