@@ -218,8 +218,7 @@ TEST_F(BucketsTest, AccessKeys) {
   ASSERT_TRUE(run(&Store::remove_access_key, store.get(), std::string("AK"), CallContext{}));
   EXPECT_EQ(lookup(store.get()).code(), Errc::not_found);
   EXPECT_EQ(run(&Store::remove_access_key, store.get(), std::string("AK"), CallContext{}).code(), Errc::not_found);
-  loop.run_for(seconds(5));
-  EXPECT_EQ(lookup(other.get()).code(), Errc::not_found) << "a few seconds later everywhere";
+  EXPECT_EQ(lookup(other.get()).code(), Errc::not_found) << "at once, everywhere";
   const uint64_t before = world.client.calls(client::MemoryClient::Operation::kv_get);
   (void)run(&Store::get_access_key, store.get(), std::string(5000, 'x'), CallContext{});
   EXPECT_EQ(world.client.calls(client::MemoryClient::Operation::kv_get), before);

@@ -62,7 +62,7 @@ class FailoverTest : public StoreTest {
   static Task<void> commit_into(Writer* writer, Errc* result) {
     *result = (co_await writer->commit({.etag = "e"})).code();
   }
-  Result<void> remove_on_other_node(std::string key) {
+  Result<Removed> remove_on_other_node(std::string key) {
     return run(&Store::remove, other.get(), std::string("b"), std::move(key), WriteConditions{}, CallContext{});
   }
 

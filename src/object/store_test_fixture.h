@@ -155,7 +155,7 @@ class StoreTest : public ::testing::Test {
     }
     return count;
   }
-  Result<void> remove(std::string key, WriteConditions conditions = {}) {
+  Result<Removed> remove(std::string key, WriteConditions conditions = {}) {
     return run(&Store::remove, store.get(), std::string("b"), std::move(key), std::move(conditions), CallContext{});
   }
 

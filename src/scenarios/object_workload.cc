@@ -291,7 +291,7 @@ Task<void> ObjectWorkload::get(SeededRng& rng, uint32_t) {
   co_await checked_get(any_key(rng), range);
 }
 
-Task<Result<void>> ObjectWorkload::remove_key(std::string key) {
+Task<Result<object::Removed>> ObjectWorkload::remove_key(std::string key) {
   Attempt attempt{.version = 0, .committed = true};
   model_.begin_change(key, 0);
   const auto removed = co_await world_.objects().remove(std::string(kBucket), key, {}, context());

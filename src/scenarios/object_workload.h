@@ -53,7 +53,7 @@ class ObjectWorkload {
   Task<void> attempt_put(std::string key, uint64_t size, object::WriteConditions conditions, Attempt* attempt);
   Task<Result<void>> write_pieces(object::Writer& writer, uint64_t version, uint64_t size);
   Task<void> checked_get(std::string key, std::optional<object::ByteRange> range);
-  Task<Result<void>> remove_key(std::string key);
+  Task<Result<object::Removed>> remove_key(std::string key);
   // What a change came to: the model learns it, and the error must have a cause.
   void conclude(const std::string& key, const Attempt& attempt);
   void check_error(Errc code, const std::string& what);
