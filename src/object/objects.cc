@@ -72,9 +72,11 @@ Task<Result<Objects::Found>> Objects::find(std::string bucket, ObjectName name, 
     } else {
       CO_TRY(const KeyState state, co_await read(ref, name, context));
       if (state.target() == nullptr) {
-        CO_TRY(const bool changed, co_await buckets_.refresh(bucket, ref, context));
-        if (changed) continue;
+        // The version may be in a history that began after the bucket was read.
+        CO_TRY(co_await buckets_.refresh(bucket, ref, context));
+        if (ref.state->bytes != found.bucket.state->bytes) continue;
       }
+      found.bucket = ref;
       CO_TRY(found.info, visible(state, name));
       found.record = *state.target();
     }

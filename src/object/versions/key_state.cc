@@ -76,9 +76,14 @@ Task<Result<void>> KeyState::read_history(std::optional<VersionId> named, CallCo
   } else {
     const std::string prefix = keys::version_key_prefix(bucket_.id, key_);
     kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix), .max_items = 2};
-    CO_TRY(const auto page, co_await core_->client.kv_scan(bucket_.group, std::move(options), core_->call(context)));
-    for (const kv::KeyValue& item : page.items) {
-      CO_TRY(newest_.emplace_back(), ObjectRecord::decode(item.value));
+    // A page may be short, and a version that was taken for the only one would take the key's history with it.
+    for (bool more = true; more && newest_.size() < 2;) {
+      CO_TRY(const auto page, co_await core_->client.kv_scan(bucket_.group, options, core_->call(context)));
+      for (const kv::KeyValue& item : page.items) {
+        CO_TRY(newest_.emplace_back(), ObjectRecord::decode(item.value));
+      }
+      more = page.more;
+      if (more) options.begin = page.items.back().key + '\0';
     }
   }
   if (!named) {

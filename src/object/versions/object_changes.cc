@@ -82,6 +82,11 @@ Task<Result<ObjectInfo>> Objects::update(std::string bucket, ObjectName name, Ob
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     context.deadline = budget.deadline();
     CO_TRY(const KeyState state, co_await read(ref, name, context));
+    if (state.target() == nullptr) {
+      const auto known = ref.state;
+      CO_TRY(co_await buckets_.refresh(bucket, ref, context));
+      if (ref.state->bytes != known->bytes) continue;
+    }
     CO_TRY(ObjectInfo info, visible(state, name));
     CO_TRY(edit.apply(info));
     ObjectRecord record = *state.target();
