@@ -1,0 +1,112 @@
+#include "object/background/lifecycle.h"
+
+#include "object/configured_test_fixture.h"
+
+namespace cairn::object {
+namespace {
+
+class LifecycleTest : public ConfiguredTest {
+ public:
+  void set_rule(LifecycleRule rule, bool enabled = true) {
+    rule.enabled = enabled;
+    ASSERT_TRUE(configure([&](BucketConfig& config) { config.lifecycle = {rule}; }));
+  }
+  uint64_t pass_on_day(int64_t day) {
+    world.wall.offset = kTestDay * day;
+    return run(&apply_lifecycle, std::ref(*store), wait(&Store::find_bucket).value(), std::cref(world.wall),
+               CancelToken{})
+        .value();
+  }
+};
+
+TEST(LifecycleExpiration, DaysEndAtMidnightAndTheEarliestRuleWins) {
+  const BucketConfig config{.lifecycle = {{.id = "late", .enabled = true, .expire_days = 5},
+                                          {.id = "early", .enabled = true, .expire_days = 2},
+                                          {.id = "disabled", .expire_days = 1}}};
+  const Expiration found =
+      expiration_of(config, {.modified_unix_ns = (kTestDay * 10).ns + seconds(1).ns}).value_or(Expiration());
+  EXPECT_EQ(found.unix_s, 13 * 86'400);
+  EXPECT_EQ(found.rule, &config.lifecycle[1]);
+}
+
+TEST_F(LifecycleTest, ARuleExpiresOnlyWhatAllOfItsFilterMatches) {
+  const Attributes tagged{.tags = {{"kind", "log"}, {"other", "tag"}}};
+  write("log/match", "123", tagged);
+  write("log/large", "1234", tagged);
+  write("log/small", "12", tagged);
+  write("log/untagged", "123", {.tags = {{"kind", "data"}}});
+  write("other", "123", tagged);
+  const LifecycleRule rule{
+      .prefix = "log/", .tags = {{"kind", "log"}}, .larger_than = 2, .smaller_than = 4, .expire_days = 2};
+  set_rule(rule);
+  EXPECT_EQ(pass_on_day(2), 0U);
+  set_rule(rule, false);
+  EXPECT_EQ(pass_on_day(3), 0U);
+  set_rule(rule);
+  EXPECT_EQ(pass_on_day(3), 1U);
+  EXPECT_EQ(read("log/match").code(), Errc::not_found);
+  EXPECT_EQ(used().objects, 4);
+}
+
+TEST_F(LifecycleTest, AVersionIsHiddenThenRemovedAndThenItsMarker) {
+  set_versioning(Versioning::enabled);
+  write("key", "x");
+  set_rule({.expire_days = 1, .remove_sole_markers = true, .noncurrent_days = 3});
+  EXPECT_EQ(pass_on_day(2), 1U);
+  EXPECT_EQ(pass_on_day(5), 0U) << "it has been noncurrent only since day 2, and its marker must stay with it";
+  EXPECT_EQ(versions(), (Lines{"key=marker*", "key=x"}));
+  EXPECT_EQ(pass_on_day(6), 1U);
+  EXPECT_EQ(versions(), Lines{"key=marker*"});
+  EXPECT_EQ(pass_on_day(6), 1U);
+  EXPECT_EQ(versions(), Lines{});
+}
+
+TEST_F(LifecycleTest, TheNewestNoncurrentVersionsAreKeptAcrossPages) {
+  set_versioning(Versioning::enabled);
+  for (int i = 0; i <= 1100; ++i) write("key", std::to_string(i));
+  write("other", "old");
+  write("other", "new");
+  set_rule({.noncurrent_days = 1, .noncurrent_kept = 2});
+  EXPECT_EQ(pass_on_day(2), 1098U);
+  EXPECT_EQ(versions(), (Lines{"key=1100*", "key=1099", "key=1098", "other=new*", "other=old"}));
+}
+
+TEST_F(LifecycleTest, LockedVersionsArePassedOver) {
+  enable_object_lock();
+  write("key", "held", {.legal_hold = true});
+  write("key", "retained", {.retention = {LockMode::governance, world.wall.unix_ns() + (kTestDay * 5).ns}});
+  write("key", "free");
+  hide("key");
+  set_rule({.remove_sole_markers = true, .noncurrent_days = 1});
+  EXPECT_EQ(pass_on_day(4), 1U);
+  EXPECT_EQ(pass_on_day(5), 1U);
+  EXPECT_EQ(versions(), (Lines{"key=marker*", "key=held"}));
+}
+
+TEST_F(LifecycleTest, OldUploadsUnderThePrefixAreAborted) {
+  for (const char* key : {"tmp/old", "other"})
+    ASSERT_TRUE(wait(&Store::create_upload, std::string(key), ObjectStore::UploadOptions{}));
+  set_rule({.prefix = "tmp/", .abort_upload_days = 1});
+  EXPECT_EQ(pass_on_day(1), 0U);
+  ASSERT_TRUE(wait(&Store::create_upload, std::string("tmp/new"), ObjectStore::UploadOptions{}));
+  EXPECT_EQ(pass_on_day(2), 1U);
+  const auto left = wait(&Store::list_uploads, ObjectStore::UploadQuery{}).value().uploads;
+  ASSERT_EQ(left.size(), 2U);
+  EXPECT_EQ(left[1].key, "tmp/new");
+}
+
+TEST_F(LifecycleTest, AnObjectIsGoneAtItsTimeOfDeletionUnlessItWasReplaced) {
+  const Attributes expiring{.delete_at_unix_s = world.wall.unix_ns() / seconds(1).ns + 10};
+  write("expires", "x", expiring);
+  write("replaced", "x", expiring);
+  write("replaced", "y");
+  loop.run_for(seconds(10));
+  EXPECT_EQ(read("expires").code(), Errc::not_found) << "before any worker has removed it";
+  store->start_worker({});
+  loop.run_for(seconds(5));
+  EXPECT_EQ(versions(), Lines{"replaced=y*"});
+  EXPECT_EQ(records(keys::kExpiries), 0U);
+}
+
+}  // namespace
+}  // namespace cairn::object
