@@ -35,7 +35,7 @@ class ClusterScenario {
       : single_(fails_one_at_a_time(input.seed)),
         world_(input, draw_cluster_shape(input.seed)),
         workload_(world_),
-        troubles_(world_, workload_, single_),
+        troubles_(world_, &workload_, single_),
         committed_epochs_(world_.shape.groups) {}
   RunOutcome run();
 

@@ -35,9 +35,9 @@ std::span<const ClusterTroubles::Kind> ClusterTroubles::kinds() {
   return kKinds;
 }
 
-ClusterTroubles::ClusterTroubles(ClusterWorld& world, ClusterWorkload& workload, bool single)
+ClusterTroubles::ClusterTroubles(ClusterWorld& world, ClusterWorkload* filler, bool single)
     : world_(world),
-      workload_(workload),
+      filler_(filler),
       single_(single),
       drift_(world.rng.chance(1, 2)),
       wanted_replicas_(world.shape.replicas == 0 ? 3 : world.shape.replicas),
@@ -46,6 +46,7 @@ ClusterTroubles::ClusterTroubles(ClusterWorld& world, ClusterWorkload& workload,
   // Few at a time: all at once would leave little that works, and hide each other.
   while (chosen_.empty()) {
     for (const Kind& kind : kinds()) {
+      if (filler == nullptr && kind.strike == &ClusterTroubles::fill) continue;
       world_.coverage.expect(kind.name);
       if (world_.rng.chance(1, 3) && (kind.is_single || !single)) chosen_.push_back(&kind);
     }
@@ -218,7 +219,7 @@ bool ClusterTroubles::lose_disk() {
 bool ClusterTroubles::fill() {
   ClusterMachine& small = *world_.machines[1];
   if (world_.rng.chance(1, 2)) small.stop(MachineEnd::power_loss);
-  workload_.begin_filling();
+  filler_->begin_filling();
   return true;
 }
 

@@ -14,7 +14,8 @@ namespace cairn::scenarios {
 class ClusterTroubles {
  public:
   // Draws the kinds that this seed has. `single`: each hits one node, and is one that no client may notice.
-  ClusterTroubles(ClusterWorld& world, ClusterWorkload& workload, bool single);
+  // Without a `filler` no disk is filled.
+  ClusterTroubles(ClusterWorld& world, ClusterWorkload* filler, bool single);
 
   // Before the machines start.
   void prepare();
@@ -63,7 +64,7 @@ class ClusterTroubles {
   uint32_t staying(engine::GroupId group) const;
 
   ClusterWorld& world_;
-  ClusterWorkload& workload_;
+  ClusterWorkload* filler_;
   const bool single_;
   std::vector<const Kind*> chosen_;
   const bool drift_;

@@ -68,6 +68,8 @@ class ClusterWorld {
   SimLoop& gateway_loop() { return gateway_loop_; }
   Net::Node gateway_address() const { return gateway_address_; }
   const WallClock& wall_clock() const { return wall_clock_; }
+  // Only the calendar: timers and leases don't notice.
+  void advance_calendar(Duration time) { wall_clock_.skipped_ns += time.ns; }
 
   const RunInput& input;
   const Shape shape;
@@ -78,12 +80,14 @@ class ClusterWorld {
   Net net{sim};
   control::ClusterMap map;
   std::vector<std::unique_ptr<ClusterMachine>> machines;
+  std::optional<object::BucketWorker::Options> bucket_worker;  // for machines that start from now on
 
  private:
   struct Calendar final : WallClock {
     explicit Calendar(const Clock& true_clock) : clock(true_clock) {}
-    int64_t unix_ns() const override { return 1'800'000'000'000'000'000 + clock.now().ns; }
+    int64_t unix_ns() const override { return 1'800'000'000'000'000'000 + skipped_ns + clock.now().ns; }
     const Clock& clock;
+    int64_t skipped_ns = 0;
   };
 
   std::span<std::byte> memory_of(uint32_t part) const;

@@ -142,6 +142,10 @@ INSTANTIATE_TEST_SUITE_P(Kv, SabotageTest,
 INSTANTIATE_TEST_SUITE_P(Srpc, SabotageTest,
                          ::testing::Values(SabotageCase{"srpc", Sabotage::intruder_has_the_key},
                                            SabotageCase{"srpc", Sabotage::lives_look_alike}));
+INSTANTIATE_TEST_SUITE_P(Versions, SabotageTest,
+                         ::testing::Values(SabotageCase{"versions", Sabotage::bypass_locks},
+                                           SabotageCase{"versions", Sabotage::forget_a_write},
+                                           SabotageCase{"versions", Sabotage::resurrect_deletes}));
 INSTANTIATE_TEST_SUITE_P(Node, SabotageTest,
                          ::testing::Values(SabotageCase{"node", Sabotage::disk_lies_about_flush},
                                            SabotageCase{"node", Sabotage::store_lies_about_flush}));

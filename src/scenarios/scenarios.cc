@@ -10,6 +10,7 @@
 #include "scenarios/replica_scenario.h"
 #include "scenarios/scenario.h"
 #include "scenarios/srpc_scenario.h"
+#include "scenarios/version_scenario.h"
 #include "scenarios/volume_scenario.h"
 
 namespace cairn::scenarios {
@@ -25,6 +26,8 @@ constexpr std::array kScenarios = {
              &run_replica_scenario},
     Scenario{"cluster", "three to nine nodes with volumes and objects, through every fault; checks linearizability",
              &run_cluster_scenario},
+    Scenario{"versions", "object versions, locks, lifecycle rules and events on a cluster, through its faults",
+             &run_version_scenario},
     Scenario{"gateway", "hosts that reach a volume by two gateways, which are cut off, stand still and come back",
              &run_gateway_scenario},
     Scenario{"volumes", "multipath hosts, snapshots and preempts on a cluster whose volume manager fails",
