@@ -104,6 +104,7 @@ sim: setup-build configure
 crash: setup-test configure
 	@cmake --build $(BUILD) --target cairnd cairn
 	@tests/crash/looper.py --bin $(BUILD) --rounds $(ROUNDS)
+	@tests/crash/version_looper.py --bin $(BUILD) --rounds $(ROUNDS)
 	@tests/crash/volume_looper.py --bin $(BUILD) --rounds $(ROUNDS)
 
 ## make fuzz SECONDS=n      run every fuzz target for n seconds

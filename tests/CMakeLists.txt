@@ -9,7 +9,7 @@ set(full_only
   e2e_bench e2e_cluster_healing e2e_dead_device e2e_devices e2e_full_device e2e_gateways e2e_hostile e2e_load e2e_node
   e2e_sizes e2e_small_objects e2e_swift_keystone e2e_volume_devices e2e_volume_scrub e2e_volume_space
   e2e_browser e2e_restic e2e_s3_events e2e_s3fs
-  crash crash_volumes
+  crash crash_volumes crash_versions
   srpc_package srpc_perf srpc_syscalls srpc_soak srpc_soak_selftest
   bench_smoke bench_training
   check_headers check_tidy
@@ -38,6 +38,11 @@ if(TARGET cairnd)
 
   add_test(NAME crash_volumes COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/crash/volume_looper.py --bin ${PROJECT_BINARY_DIR} --rounds 20 --seconds 1)
   set_tests_properties(crash_volumes PROPERTIES LABELS crash TIMEOUT 900 ENVIRONMENT "${environment}")
+
+  set(version_looper ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/crash/version_looper.py --bin ${PROJECT_BINARY_DIR})
+  add_test(NAME crash_versions COMMAND ${version_looper} --rounds 60 --seconds 1.5)
+  add_test(NAME crash_versions_sample COMMAND ${version_looper} --rounds 3 --seconds 0.7 --no-cleanup)
+  set_tests_properties(crash_versions crash_versions_sample PROPERTIES LABELS crash TIMEOUT 900 ENVIRONMENT "${environment}")
 
   add_test(NAME crash_sample COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/crash/looper.py --bin ${PROJECT_BINARY_DIR} --rounds 10 --seconds 1)
   add_test(NAME crash_volumes_sample COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/crash/volume_looper.py --bin ${PROJECT_BINARY_DIR} --rounds 4 --seconds 1)
@@ -138,7 +143,7 @@ set_tests_properties(check_headers check_tidy check_tidy_new PROPERTIES PROCESSO
 set_tests_properties(check_tidy PROPERTIES DEPENDS check_tidy_new)  # It finds the new files in the cache.
 
 # The looper must be able to fail: against a server that loses, resurrects, tears or misplaces, it does.
-foreach(part model looper volume_model)
+foreach(part model looper volume_model version_model)
   add_test(NAME crash_${part}_selftest COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/crash/${part}_test.py)
   set_tests_properties(crash_${part}_selftest PROPERTIES LABELS checks TIMEOUT 120 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()
