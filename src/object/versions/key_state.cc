@@ -131,8 +131,12 @@ Usage KeyState::set_current(Commit& commit, const ObjectRecord* record) const {
   Usage change;
   if (record != nullptr && record->delete_marker) record = nullptr;
   // First, for Commit::run_repeatable.
-  record != nullptr ? commit.put(keys::object(bucket_.id, key_), record->encode())
-                    : commit.erase(keys::object(bucket_.id, key_));
+  if (record != nullptr) {
+    commit.put(keys::object(bucket_.id, key_), record->encode());
+  } else if (current_) {
+    // Erasing an absent key would leave a tombstone for listings to step over.
+    commit.erase(keys::object(bucket_.id, key_));
+  }
   if (current_) {
     change += {.objects = -1, .bytes = -static_cast<int64_t>(current_->data.size)};
     if (const int64_t at = current_->attributes.delete_at_unix_s; at != 0)
