@@ -76,6 +76,8 @@ std::expected<HttpResponse, Failure> send(const HttpRequest& request) {
   set(CURLOPT_URL, request.url.c_str());
   set(CURLOPT_CUSTOMREQUEST, request.method.c_str());
   set(CURLOPT_PROTOCOLS_STR, "http,https");
+  // Otherwise the policy of a user named "." would be the user named "policy".
+  set(CURLOPT_PATH_AS_IS, 1L);
   set(CURLOPT_NOSIGNAL, 1L);
   // A proxy of the environment is for the world outside; a bearer token isn't.
   set(CURLOPT_NOPROXY, "*");
