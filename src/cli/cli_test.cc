@@ -95,12 +95,31 @@ TEST_F(TargetTest, WhatTheUserSaidWins) {
   EXPECT_EQ(target.token, "from-file");
 
   target = find_target(with_environment(options, &full_environment)).value();
-  EXPECT_EQ(target.endpoint, "http://env-CAIRN_ENDPOINT");
+  EXPECT_EQ(target.endpoint, "https://env-CAIRN_ENDPOINT");
+  EXPECT_EQ(target.ca_file, "env-CAIRN_CA_FILE");
   EXPECT_EQ(target.token, "env-CAIRN_TOKEN");
 
   options.endpoint = "https://node:7070/";
   target = find_target(with_environment(options, &full_environment)).value();
   EXPECT_EQ(target.endpoint, "https://node:7070");
+}
+
+TEST_F(TargetTest, TheDataDirectorySaysWhetherItsNodeSpeaksTls) {
+  write("admin_token", "from-file\n");
+  write("endpoints.json", R"({"endpoints": {"admin": "127.0.0.1:1234"}})");
+  EXPECT_EQ(find_target({.data_directory = directory_, .ca_file = "ca.pem"})->endpoint, "http://127.0.0.1:1234");
+
+  write("endpoints.json", R"({"endpoints": {"admin": "127.0.0.1:1234"}, "tls": true, "tls_certificate": "/c.pem"})");
+  for (const char* endpoint : {"", "127.0.0.1:1234", "https://127.0.0.1:1234/"}) {
+    const auto own = find_target({.endpoint = endpoint, .usual_directories = {directory_}}).value();
+    EXPECT_EQ(own.endpoint, "https://127.0.0.1:1234");
+    EXPECT_EQ(own.certificate, "/c.pem");
+    EXPECT_TRUE(own.only_certificate);
+  }
+  const auto other = find_target({.endpoint = "node:1", .data_directory = directory_}).value();
+  EXPECT_EQ(other.endpoint, "https://node:1");
+  EXPECT_FALSE(other.only_certificate);
+  EXPECT_EQ(find_target({.endpoint = "node:1", .usual_directories = {directory_}})->certificate, "");
 }
 
 TEST_F(TargetTest, ADirectoryWithoutANodeNeverLeadsToTheDefaultPort) {
@@ -177,9 +196,10 @@ TEST(Render, AnswersOfOtherReleasesDontThrow) {
         json{{"volumes", {{{"targets", {1}}}}}, {"snapshots", {json()}}, {"targets", {{{"hosts", 1}}}}},
         json{{"may_have_lost", 7}, {"activity", {{"read", 7}}}, {"store", 7}},
         json{{"buckets", {{{"name", 7}, {"created_unix_ns", "x"}}}}, {"keys", {json::array()}}}}) {
-    for (const auto render : {&render_status, &render_config, &render_orphans, &render_lost, &render_scrub,
-                              &render_buckets, &render_bucket, &render_keys, &render_devices, &render_device_check,
-                              &render_volumes, &render_volume, &render_snapshots, &render_targets}) {
+    for (const auto render :
+         {&render_status, &render_config, &render_orphans, &render_lost, &render_scrub, &render_buckets, &render_bucket,
+          &render_keys, &render_devices, &render_device_check, &render_volumes, &render_volume, &render_snapshots,
+          &render_targets, &render_users, &render_user, &render_encryption_keys, &render_webhooks}) {
       EXPECT_FALSE(render(odd, Style(true)).empty());
     }
   }
