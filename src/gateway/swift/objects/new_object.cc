@@ -73,6 +73,11 @@ Answer authorize_link(Call& call, const object::Bucket& bucket, const object::Li
   const std::string key = link.target.substr(slash + 1);
   const auto target = co_await call.requester.find_container(account, container);
   if (!target && target.code() != Errc::not_found) co_return call.failure(target.error());
+  // A policy may deny single keys under the prefix, also ones that don't exist yet.
+  const bool has_policy = principal.policy || principal.session_policy || (target && (*target)->rules.policy);
+  if (link.kind == object::Link::Kind::dynamic_segments && has_policy)
+    co_return Failure{
+        403, "Where a policy applies, only the container's owner can write a dynamic large object. Use a static one."};
   const bool may = target ? call.requester.may(access::Action::get_object, **target, key)
                           : call.requester.may_in_account(access::Action::get_object, account, container, key);
   co_return may ? Outcome<void>() : call.denied();
