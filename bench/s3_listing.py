@@ -46,7 +46,8 @@ def cases(ctx: lib.Context) -> list[dict[str, Any]]:
         small, large = filled(ctx, stack, keys // 10 + PAGE), filled(ctx, stack, keys)
 
         def compare(case: str) -> dict[str, Any]:
-            made: dict[str, Any] = ctx.compare(f"listing page, {case}", "ms", "lower", lambda: page_milliseconds(large, pages),
+            made: dict[str, Any] = ctx.compare(f"listing page, {case}", "ms", "lower",
+                                               lambda: page_milliseconds(large, pages),
                                                lambda: page_milliseconds(small, pages), "a tenth of the keys")
             return made
         made = [compare("all keys")]
@@ -55,7 +56,7 @@ def cases(ctx: lib.Context) -> list[dict[str, Any]]:
         large.client.ok("PUT", BUCKET, query=[("versioning", "")], body=VERSIONING)
         send_all(large, "DELETE", "a", keys)
         made.append(compare("behind delete markers"))
-        memory = lib.make_case("resident memory after that", "MiB", "lower", [replication_sides.resident_mib(large.pids)],
-                               [replication_sides.resident_mib(small.pids)], "a tenth of the keys")
-        print(lib.row(memory), flush=True)
-        return [*made, memory]
+        ours, theirs = (replication_sides.resident_mib(server.pids) for server in (large, small))
+    made.append(lib.make_case("resident memory after that", "MiB", "lower", [ours], [theirs], "a tenth of the keys"))
+    print(lib.row(made[-1]), flush=True)
+    return made

@@ -42,44 +42,45 @@ def compare(ctx: lib.Context, title: str, ours: Server, theirs: Server, peer: st
     return made
 
 
-def against_the_release(ctx: lib.Context) -> Cases:
-    with contextlib.ExitStack() as stack:
-        node = s3_servers.start_node(ctx, stack, SLEEPING)
-        old = s3_servers.start_node(ctx, stack, SLEEPING, release.cairnd())
-        return compare(ctx, "policy", Server(ctx, s3_servers.user_under_policy(node), [node.process.pid]),
-                       Server(ctx, old.s3(), [old.process.pid]), "the release, which has no policies")
+def against_the_release(ctx: lib.Context, stack: contextlib.ExitStack) -> Cases:
+    node = s3_servers.start_node(ctx, stack, SLEEPING)
+    old = s3_servers.start_node(ctx, stack, SLEEPING, release.cairnd())
+    return compare(ctx, "policy", Server(ctx, s3_servers.user_under_policy(node), [node.process.pid]),
+                   Server(ctx, old.s3(), [old.process.pid]), "the release, which has no policies")
 
 
-def swift_against_s3(ctx: lib.Context) -> Cases:
-    with contextlib.ExitStack() as stack:
-        node = s3_servers.start_node(ctx, stack, POLLING)
-        return compare(ctx, "Swift", s3_servers.SwiftServer(ctx, node), Server(ctx, node.s3(), [node.process.pid]), "S3")
+def swift_against_s3(ctx: lib.Context, stack: contextlib.ExitStack) -> Cases:
+    node = s3_servers.start_node(ctx, stack, POLLING)
+    return compare(ctx, "Swift", s3_servers.SwiftServer(ctx, node), Server(ctx, node.s3(), [node.process.pid]), "S3")
 
 
-def tls_against_nginx(ctx: lib.Context) -> Cases:
-    with contextlib.ExitStack() as stack:
-        certificate, key = s3_servers.self_signed(ctx)
-        node = s3_servers.start_node(ctx, stack, SLEEPING | {"tls.certificate": certificate, "tls.key": key,
-                                                             "tls.allow_plain": "true"})
-        ours = Server(ctx, node.s3(), [node.process.pid], tls=True)
-        nginx = s3_servers.nginx_with_tls(ctx, certificate, key, stack)
-        return (compare(ctx, "TLS", ours, nginx, "nginx with TLS", methods=["GET"])
-                + compare(ctx, "TLS", ours, nginx, "nginx with TLS", 4 * MIB, ["GET"], [("", "MB/s", "mb_per_second")]))
+def tls_against_nginx(ctx: lib.Context, stack: contextlib.ExitStack) -> Cases:
+    certificate, key = s3_servers.self_signed(ctx)
+    node = s3_servers.start_node(ctx, stack, SLEEPING | {"tls.certificate": certificate, "tls.key": key,
+                                                         "tls.allow_plain": "on"})
+    ours = Server(ctx, node.s3(), [node.process.pid], tls=True)
+    nginx = s3_servers.nginx_with_tls(ctx, certificate, key, stack)
+    return (compare(ctx, "TLS", ours, nginx, "nginx with TLS", methods=["GET"])
+            + compare(ctx, "TLS", ours, nginx, "nginx with TLS", 4 * MIB, ["GET"], [("", "MB/s", "mb_per_second")]))
 
 
-def against_radosgw(ctx: lib.Context) -> Cases:
+def against_radosgw(ctx: lib.Context, stack: contextlib.ExitStack) -> Cases:
     if not bluestore.installed() or not lib.have("radosgw"):
         print("  radosgw is missing: scripts/setup.sh --bench", file=sys.stderr)
         return []
-    with replication_sides.fast_devices(6, 1536) as devices, contextlib.ExitStack() as stack:
-        if not devices:
-            print("  the comparison with radosgw needs the right to make loop devices", file=sys.stderr)
-            return []
-        return compare(ctx, "three nodes", s3_servers.cairn_cluster(ctx, devices[:3], stack),
-                       s3_servers.radosgw(ctx, devices[3:], stack), "radosgw 16.2, three OSDs", rows=RATE_AND_COST)
+    devices = stack.enter_context(replication_sides.fast_devices(6, 1536))
+    if not devices:
+        print("  the comparison with radosgw needs the right to make loop devices", file=sys.stderr)
+        return []
+    return compare(ctx, "three nodes", s3_servers.cairn_cluster(ctx, devices[:3], stack),
+                   s3_servers.radosgw(ctx, devices[3:], stack), "radosgw 16.2, three OSDs", rows=RATE_AND_COST)
 
 
 def cases(ctx: lib.Context) -> Cases:
-    made = swift_against_s3(ctx) + tls_against_nginx(ctx)
     # Building the release and starting Ceph take minutes.
-    return made if ctx.quick else made + against_the_release(ctx) + against_radosgw(ctx)
+    slow = [] if ctx.quick else [against_the_release, against_radosgw]
+    made: Cases = []
+    for part in (swift_against_s3, tls_against_nginx, *slow):
+        with contextlib.ExitStack() as stack:
+            made += part(ctx, stack)
+    return made

@@ -101,7 +101,8 @@ def cairn_cluster(ctx: lib.Context, devices: Sequence[pathlib.Path], stack: cont
 
 def radosgw(ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack) -> Server:
     """One gateway on an OSD for each device, with the same policy."""
-    ceph = stack.enter_context(bluestore.Cluster(ctx.scratch / "rgw", *devices, settings="osd pool default pg num = 16\n"))
+    few_groups = "osd pool default pg num = 16\n"
+    ceph = stack.enter_context(bluestore.Cluster(ctx.scratch / "rgw", *devices, settings=few_groups))
     port = lib.free_port()
     signers = []
     for name in ("owner", "app"):

@@ -48,8 +48,8 @@ Result<void> check_config(const NodeSettings& settings, const std::string& data_
             "s3.public_hosts: '{}' is not a host; use for example s3.example.com:9000, without a scheme or path",
             host));
   }
-  if (!settings.gateway_node.empty()) return {};
   TRY(check_web_settings(settings));
+  if (!settings.gateway_node.empty()) return {};
   // In a cluster, keys are always required.
   const bool in_cluster =
       !settings.cluster_address.empty() || (!data_directory.empty() && exists(ClusterFile::path_in(data_directory)));

@@ -12,6 +12,7 @@
 #include "node/ports.h"
 #include "node/setup_reactor.h"
 #include "node/waiting.h"
+#include "node/web/web_front.h"
 #include "srpc/verbs/system_connection_manager.h"
 #include "srpc/verbs/system_verbs.h"
 
@@ -77,6 +78,7 @@ T GatewayProcess::wait_for(std::future<T> future) {
 
 Result<void> GatewayProcess::start() {
   raise_file_limit();
+  TRY(check_web_settings(settings()));
   TRY(directory_, DataDirectory::open(line_.data_directory, rng_, wall_clock_));
   if (!directory_->devices().empty()) {
     return Error(Errc::invalid_argument,

@@ -23,7 +23,7 @@
 namespace cairn::s3 {
 namespace {
 
-std::string_view field_of(const FormFields& fields, const char* name) {
+std::string_view form_field(const FormFields& fields, const char* name) {
   const auto found = fields.find(name);
   return found == fields.end() ? std::string_view() : found->second;
 }
@@ -44,7 +44,7 @@ Task<S3Result<FormFields>> read_form_fields(http::FormData& form) {
     if (!*part) co_return S3Error(Code::InvalidArgument, "The form has no field named file.");
     std::string name = http::to_lower((*part)->name);
     if (name == "file") {
-      if (field_of(fields, "key").empty())
+      if (form_field(fields, "key").empty())
         co_return S3Error(Code::InvalidArgument, "The form has no field named key before its file.");
       std::string filename = (*part)->filename.value_or("");
       filename.erase(0, filename.find_last_of("/\\") + 1);
@@ -68,19 +68,19 @@ Answer authenticate_form(Call& call, const FormFields& fields) {
   Authorization claim;
   claim.version_2 = !fields.contains("x-amz-credential");
   claim.payload_hash = "UNSIGNED-PAYLOAD";
-  claim.access_key = field_of(fields, "awsaccesskeyid");
-  claim.signature = field_of(fields, claim.version_2 ? "signature" : "x-amz-signature");
+  claim.access_key = form_field(fields, "awsaccesskeyid");
+  claim.signature = form_field(fields, claim.version_2 ? "signature" : "x-amz-signature");
   if (claim.version_2 && claim.access_key.empty() && claim.signature.empty()) co_return S3Result<void>();
-  if (!claim.version_2 && (field_of(fields, "x-amz-algorithm") != "AWS4-HMAC-SHA256" ||
-                           !parse_credential(field_of(fields, "x-amz-credential"), claim))) {
+  if (!claim.version_2 && (form_field(fields, "x-amz-algorithm") != "AWS4-HMAC-SHA256" ||
+                           !parse_credential(form_field(fields, "x-amz-credential"), claim))) {
     co_return S3Error(Code::InvalidArgument, "The form's x-amz-algorithm or x-amz-credential is malformed.");
   }
-  const std::string_view policy = field_of(fields, "policy");
+  const std::string_view policy = form_field(fields, "policy");
   if (claim.access_key.empty() || claim.signature.empty() || policy.empty()) {
     co_return S3Error(Code::InvalidArgument, "A signed form needs an access key, a policy and a signature.");
   }
   CO_TRY(Credentials credentials,
-         co_await find_credentials(call, claim.access_key, field_of(fields, "x-amz-security-token")));
+         co_await find_credentials(call, claim.access_key, form_field(fields, "x-amz-security-token")));
   const std::string expected = claim.version_2 ? sign_version_2(credentials.secret, policy)
                                                : to_hex(hmac_sha256(signing_key(credentials.secret, claim), policy));
   if (!equal_secret(expected, claim.signature)) co_return Code::SignatureDoesNotMatch;
@@ -114,7 +114,7 @@ S3Result<http::Headers> headers_of_form(const FormFields& fields) {
 Answer answer_form(Call& call, const FormFields& fields, const object::ObjectInfo& info) {
   const std::string etag = "\"" + info.etag + "\"";
   const std::string_view redirect =
-      field_of(fields, fields.contains("success_action_redirect") ? "success_action_redirect" : "redirect");
+      form_field(fields, fields.contains("success_action_redirect") ? "success_action_redirect" : "redirect");
   if (redirect.starts_with("http://") || redirect.starts_with("https://")) {
     call.response.set_header(
         "Location", fmt::format("{}{}bucket={}&key={}&etag={}", redirect, redirect.contains('?') ? '&' : '?',
@@ -125,7 +125,7 @@ Answer answer_form(Call& call, const FormFields& fields, const object::ObjectInf
   const std::string location =
       fmt::format("{}{}{}{}", call.request.origin(), path, path.ends_with('/') ? "" : "/", uri_encode(call.key, true));
   call.response.set_header("Location", location);
-  const std::string_view status = field_of(fields, "success_action_status");
+  const std::string_view status = form_field(fields, "success_action_status");
   if (status != "201") co_return co_await send_nothing(call, status == "200" ? 200 : 204);
   std::string body(kXmlDeclaration);
   body += "<PostResponse>";
@@ -140,7 +140,7 @@ Answer answer_form(Call& call, const FormFields& fields, const object::ObjectInf
 
 Answer store_form(Call& call, http::FormData& form, const FormFields& fields, SizeLimits limits) {
   if (fields.contains("tagging")) {
-    CO_TRY(call.body_tags, parse_tagging(field_of(fields, "tagging"), kMaxObjectTags));
+    CO_TRY(call.body_tags, parse_tagging(form_field(fields, "tagging"), kMaxObjectTags));
   }
   CO_TRY(authorize(call, access::Action::put_object));
   CO_TRY(check_unsupported_headers(call.headers(), kNewObjectTakes));

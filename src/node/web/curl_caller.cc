@@ -2,20 +2,18 @@
 
 #include <curl/curl.h>
 
-#include <chrono>
 #include <memory>
 
+#include "base/time.h"
 #include "base/units.h"
 
 namespace cairn::node {
 namespace {
 
-using CallClock = std::chrono::steady_clock;
-
 constexpr size_t kMaxCallsInFlight = 256;
 constexpr size_t kMaxResponseBytes = kMiB;
 // Includes the wait for a thread, so that a server that hangs can't delay a stop for long.
-constexpr std::chrono::milliseconds kCallTime{5000};
+constexpr Duration kHttpCallTime = seconds(5);
 
 size_t collect_response(char* data, size_t, size_t size, void* body) {
   auto& text = *static_cast<std::string*>(body);
@@ -24,10 +22,9 @@ size_t collect_response(char* data, size_t, size_t size, void* body) {
   return size;
 }
 
-Result<object::HttpCaller::Response> perform_call(const object::HttpCaller::Request& request,
-                                                  CallClock::time_point deadline) {
-  const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(deadline - CallClock::now());
-  if (left.count() <= 0) return Error(Errc::busy, "earlier calls have not been answered");
+Result<object::HttpCaller::Response> perform_call(const object::HttpCaller::Request& request, Time deadline) {
+  const long left_ms = (deadline - SystemClock().now()).ns / 1'000'000;
+  if (left_ms <= 0) return Error(Errc::busy, "earlier calls have not been answered");
   // A handle keeps its connections open for the thread's next call.
   thread_local const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> curl(curl_easy_init(), &curl_easy_cleanup);
   if (!curl) return Error(Errc::unavailable, "can't initialize libcurl");
@@ -44,7 +41,7 @@ Result<object::HttpCaller::Response> perform_call(const object::HttpCaller::Requ
   set(CURLOPT_PROTOCOLS_STR, "http,https");
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_NOPROXY, "*");
-  set(CURLOPT_TIMEOUT_MS, static_cast<long>(left.count()));
+  set(CURLOPT_TIMEOUT_MS, left_ms);
   set(CURLOPT_HTTPHEADER, headers.get());
   set(CURLOPT_WRITEFUNCTION, &collect_response);
   set(CURLOPT_WRITEDATA, &response.body);
@@ -66,7 +63,7 @@ Result<object::HttpCaller::Response> perform_call(const object::HttpCaller::Requ
 
 Task<Result<object::HttpCaller::Response>> CurlCaller::call(Request request) {
   if (in_flight_ >= kMaxCallsInFlight) co_return Error(Errc::busy, "too many calls are in flight");
-  const auto deadline = CallClock::now() + kCallTime;
+  const Time deadline = SystemClock().now() + kHttpCallTime;
   ++in_flight_;
   auto response = co_await offload(threads_, reactor_, [&] { return perform_call(request, deadline); });
   --in_flight_;

@@ -52,6 +52,11 @@ Result<void> check_web_settings(const NodeSettings& settings) {
     return Error(Errc::invalid_argument,
                  fmt::format("swift.keystone_url: '{}' is not a URL; use for example https://keystone:5000/v3", url));
   }
+  if (!settings.gateway_node.empty() && !settings.tls_certificate.empty()) {
+    return Error(
+        Errc::invalid_argument,
+        "a volume gateway serves its metrics without TLS; remove tls.certificate and tls.key from its settings");
+  }
   TRY(TlsFiles::open(settings));
   return {};
 }
