@@ -31,7 +31,10 @@ Outcome<void> read_deletion_time(const Call& call, const http::Headers& headers,
   const auto text = after ? after : headers.get("x-delete-at");
   if (!text) return {};
   const std::string name = after ? "X-Delete-After" : "X-Delete-At";
-  const auto number = parse_decimal<int64_t>(*text);
+  std::optional<int64_t> number = parse_decimal<int64_t>(*text);
+  // Digits that overflow are a time in the far future.
+  if (!number && !text->empty() && text->find_first_not_of("0123456789") == std::string_view::npos)
+    number = kLatestDeletionUnixSeconds;
   if (!number) return Failure{400, "Non-integer " + name};
   const int64_t now_s = call.now_unix_ns() / 1'000'000'000;
   const int64_t bounded = std::clamp<int64_t>(*number, -1, kLatestDeletionUnixSeconds);

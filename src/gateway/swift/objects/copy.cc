@@ -66,7 +66,15 @@ Task<Outcome<object::ObjectInfo>> write_copied(Call& call, NewObject object, obj
       object.commit.attributes.link = link;
     co_return co_await write_copy(call, std::move(object), reader, size);
   }
-  if (link.kind == object::Link::Kind::symlink) co_return co_await write_symlink(call, std::move(object), link);
+  if (link.kind == object::Link::Kind::symlink) {
+    object::Link copied = link;
+    if (const auto account = call.headers().get("x-symlink-target-account")) {
+      copied.account = user_of_account(decoded_header(*account)).value_or("");
+      if (copied.account.empty() || copied.account.contains('/'))
+        co_return Failure{412, "X-Symlink-Target-Account must be of the form AUTH_<name>"};
+    }
+    co_return co_await write_symlink(call, std::move(object), std::move(copied));
+  }
   // The segments are looked for anew, in the destination's account.
   const auto text = co_await objects::read_whole(reader);
   const auto segments = text ? objects::decode_manifest(*text) : Result<std::vector<objects::Segment>>(text.error());

@@ -37,6 +37,8 @@ class ReadPlan final : public object::RangeChooser {
         status = ranges.empty() ? 416 : 206;
       }
     }
+    // Swift sends a dynamic large object whole when it is asked for several ranges.
+    if (ranges.size() > 1 && found.attributes.link.kind == Kind::dynamic_segments) status = 200;
     if (status == 200) return object::ByteRange{0, found.size};
     return status == 206 ? ranges.front() : object::ByteRange{};
   }
@@ -113,7 +115,8 @@ void describe_object(Call& call, const objects::Entity& entity, const object::Ob
 
 Failure read_failure(Call& call, const objects::Entity& entity, const Error& error) {
   Failure failure = call.failure(error);
-  if (failure.status == 404 || failure.status == 409) describe_location(call, entity);
+  // Only a symlink that the requester could read has given a location.
+  if (failure.status < 500) describe_location(call, entity);
   if (const auto marker = object::delete_marker_of(error); marker && call.has_parameter("version-id")) {
     call.response.set_header("X-Object-Version-Id", object::format_version(*marker));
     failure.type = kDeleteMarkerType;

@@ -185,6 +185,8 @@ Answer delete_object(Call& call) {
   if (!call.bucket) co_return authorize(call, Action::delete_object);
   if (call.headers().has("if-match") || call.headers().has("if-unmodified-since"))
     co_return Failure{400, "A DELETE can have no condition but X-If-Delete-At."};
+  if (const auto at = call.headers().get("x-if-delete-at"); at && !parse_decimal<int64_t>(*at))
+    co_return Failure{400, "X-If-Delete-At must be a whole number of seconds."};
   CO_TRY(object::ObjectName name, object_name_of(call, call.object));
   CO_TRY(co_await remove_object(call, call.bucket, std::move(name)));
   co_return co_await send(call, 204);
