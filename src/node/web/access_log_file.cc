@@ -35,11 +35,8 @@ Result<void> append_to_access_log(const std::string& path, std::string_view line
   return {};
 }
 
-AccessLogFile::AccessLogFile(std::string path, OffloadPool& thread, Reactor& reactor, Registry& registry)
-    : path_(std::move(path)),
-      thread_(thread),
-      reactor_(reactor),
-      dropped_(registry.counter("s3_access_log_dropped_total", "Lines that could not be written to the access log")) {}
+AccessLogFile::AccessLogFile(std::string path, OffloadPool& thread, Reactor& reactor, Counter& dropped)
+    : path_(std::move(path)), thread_(thread), reactor_(reactor), dropped_(dropped) {}
 
 void AccessLogFile::append(std::string_view line) {
   if (lines_.size() < kMaxUnwrittenLogBytes) {

@@ -21,7 +21,7 @@ Result<void> append_to_access_log(const std::string& path, std::string_view line
 class AccessLogFile final : public objects::AccessLog {
  public:
   // The references outlive the log.
-  AccessLogFile(std::string path, OffloadPool& thread, Reactor& reactor, Registry& registry);
+  AccessLogFile(std::string path, OffloadPool& thread, Reactor& reactor, Counter& dropped);
 
   // Drops the line, and counts that, while the file is too far behind.
   void append(std::string_view line) override;

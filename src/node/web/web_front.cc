@@ -34,9 +34,11 @@ http::Options s3_http_options(const NodeSettings& settings) {
 }
 
 std::unique_ptr<AccessLogFile> access_log_of(const WebFront::Context& context) {
+  Counter& dropped =
+      context.registry.counter("s3_access_log_dropped_total", "Lines that could not be written to the access log");
   if (context.settings.s3_access_log.empty()) return nullptr;
   return std::make_unique<AccessLogFile>(context.settings.s3_access_log, *context.shared.file_thread, context.reactor,
-                                         context.registry);
+                                         dropped);
 }
 
 std::unique_ptr<CurlCaller> keystone_caller_of(const WebFront::Context& context) {
