@@ -138,7 +138,8 @@ Decision authorize(const Principal& principal, Action action, const Resource& re
 
   const PolicyVerdicts policies = evaluate_policies(principal, action, resource, facts);
   if (policies.user.denied || policies.session.denied) return Decision::denied_by_policy;
-  if (policies.bucket.denied && !(owns && info.rule == Rule::policy_owner)) return Decision::denied_by_policy;
+  const bool repairs_policy = owns && info.rule == Rule::policy_owner;
+  if (policies.bucket.denied && !repairs_policy) return Decision::denied_by_policy;
   if (!policies.session.allowed) return Decision::not_granted;
 
   // A policy names buckets and no accounts, so what it allows in an account applies to the user's own.

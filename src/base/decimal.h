@@ -12,9 +12,8 @@ namespace cairn {
 template <typename Int = uint64_t>
 std::optional<Int> parse_decimal(std::string_view text) {
   Int value = 0;
-  const char* const last = text.data() + text.size();
-  const auto [end, problem] = std::from_chars(text.data(), last, value);
-  if (problem != std::errc() || end != last) return std::nullopt;
+  const auto [end, problem] = std::from_chars(text.begin(), text.end(), value);
+  if (problem != std::errc() || end != text.end()) return std::nullopt;
   return value;
 }
 
