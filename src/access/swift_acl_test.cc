@@ -15,7 +15,7 @@ TEST(ContainerAcl, IsStoredInItsNormalForm) {
 }
 
 TEST(ContainerAcl, FaultyEntriesAreRefused) {
-  for (const char* const text : {".r:", ".r:-", ".r:.", "ann,.unknown:a"}) {
+  for (const char* const text : {".r:", ".r:-", ".r:.", ".r:***", "ann,.unknown:a"}) {
     EXPECT_EQ(ContainerAcl::parse(text, false).code(), Errc::invalid_argument) << text;
   }
   EXPECT_EQ(ContainerAcl::parse(".r:*", true).code(), Errc::invalid_argument);

@@ -140,7 +140,7 @@ def newer_features():
     fails("NoSuchKey", 404, s3.delete_object, Bucket=bucket, Key="full", IfMatch="*")
     assert [b["Name"] for b in s3.list_buckets(Prefix=bucket)["Buckets"]] == [bucket]
     assert s3.list_buckets(Prefix="no-such-prefix")["Buckets"] == []
-    fails("NotImplemented", 501, s3.create_multipart_upload, Bucket=bucket, Key="full", ServerSideEncryption="AES256")
+    fails("NotImplemented", 501, s3.put_object, Bucket=bucket, Key="full", Body=b"x", WriteOffsetBytes=0)
 
 
 def errors():

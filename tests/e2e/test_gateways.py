@@ -66,7 +66,7 @@ class Gateways(suite.unittest.TestCase):
             if not one.alive():
                 self.prepare(one)
                 one.start()
-            for name, endpoint in one.ready["endpoints"].items():
+            for name, endpoint in one.listeners().items():
                 one.settings[f"ports.{name}"] = endpoint.rpartition(":")[2]
 
     def prepare(self, gateway):

@@ -135,6 +135,18 @@ class Sharing(tenants.TenantTest):
         tenants.answer(self.node, "user", "disable", user.name)
         self.assertEqual([client.request("GET").status for client in (user, session)], [403, 403])
 
+    def test_a_guest_cannot_link_to_what_a_policy_denies_it(self):
+        guest = self.new_user()
+        self.owner.put(self.bucket, "secret/plan", b"the plan")
+        self.set_user_policy(guest, statement("Allow", "s3:*", [self.bucket, f"{self.bucket}/*"]),
+                             statement("Deny", "s3:GetObject", f"{self.bucket}/secret/*"))
+        send = guest.swift()
+        send.account = self.owner.swift().account
+        for headers in ({"x-object-manifest": f"{self.bucket}/s"}, {"x-symlink-target": f"{self.bucket}/secret/plan"}):
+            self.assertEqual(send("PUT", f"/{self.bucket}/link", {"content-length": "0", **headers}).status, 403)
+        allowed = {"content-length": "0", "x-symlink-target": f"{self.bucket}/key"}
+        self.assertEqual(send("PUT", f"/{self.bucket}/link", allowed).status, 201)
+
 
 if __name__ == "__main__":
     suite.main()

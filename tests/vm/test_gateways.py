@@ -25,7 +25,7 @@ class GatewaysTest(suite.unittest.TestCase):
                                            "volumes.public_address": volume_node.GATEWAY})
             self.addCleanup(gateway.close)
             gateway.start()
-            for name, endpoint in gateway.ready["endpoints"].items():
+            for name, endpoint in gateway.listeners().items():
                 gateway.settings[f"ports.{name}"] = endpoint.rpartition(":")[2]
             gateways.append(gateway)
 

@@ -100,7 +100,7 @@ class VolumeNode:
         self.node = node.Node(settings={"reactors": 2, "volumes.public_address": GATEWAY})
         self.node.__enter__()
         # Initiators come back to where they were.
-        for name, endpoint in self.node.ready["endpoints"].items():
+        for name, endpoint in self.node.listeners().items():
             self.node.settings[f"ports.{name}"] = endpoint.rpartition(":")[2]
         self.port = int(self.node.settings[f"ports.{service}"])
         self.path = Path(self.port)

@@ -303,18 +303,16 @@ TEST(Subresources, AreAnsweredOrRefusedButNeverMistaken) {
       for (const std::string method : {"PUT", "POST", "DELETE"}) {
         const auto r = co_await t->call({.method = method, .path = "/bkt/k", .query = sub, .body = "<x/>"});
         const bool exists = method == "PUT" && sub != "torrent" && sub != "restore" && sub != "select";
-        const int refusal = exists ? 400 : 501;
-        EXPECT_EQ(r.status, method == "DELETE" && sub == "tagging" ? 204 : refusal) << method << sub << r.body;
+        EXPECT_EQ(r.status, exists ? 400 : 501) << method << sub << r.body;
       }
     }
     EXPECT_EQ((co_await t->get("/bkt/k")).body, "precious");
     for (const std::string sub : {"policy", "lifecycle", "cors", "versioning", "website", "acl"}) {
       for (const std::string method : {"PUT", "DELETE"}) {
-        const bool deletable = sub == "policy" || sub == "lifecycle" || sub == "cors";
-        const int of_put = sub == "website" ? 501 : 400;
-        const int of_delete = deletable ? 204 : 501;
+        // The store of this rig keeps no configuration, so it refuses to delete one.
+        const bool is_parsed = method == "PUT" && sub != "website";
         EXPECT_EQ((co_await t->call({.method = method, .path = "/bkt", .query = sub, .body = "<x/>"})).status,
-                  method == "PUT" ? of_put : of_delete)
+                  is_parsed ? 400 : 501)
             << method << sub;
       }
     }

@@ -146,6 +146,10 @@ class Node:
 
     # -- looking at it
 
+    def listeners(self):
+        """The endpoints that have a port of their own: Swift is on S3's."""
+        return {name: endpoint for name, endpoint in self.ready["endpoints"].items() if name != "swift"}
+
     def endpoint(self, service="s3"):
         return self.ready["endpoints"][service]
 
