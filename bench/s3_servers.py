@@ -109,8 +109,10 @@ def radosgw(ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib
         key = json.loads(ceph.tool("radosgw-admin", "user", "create", "--uid", name, "--display-name", name,
                                    seconds=180))["keys"][0]
         signers.append(clients.Client(f"127.0.0.1:{port}", key["access_key"], key["secret_key"]))
+    # By default radosgw encrypts its connection to the monitor, which needs keys that this cluster doesn't have.
     ceph.processes.append(subprocess.Popen(
-        ["radosgw", "-c", str(ceph.config), "-f", f"--rgw-frontends=beast endpoint=127.0.0.1:{port}", "--debug-rgw=0"],
+        ["radosgw", "-c", str(ceph.config), "-f", f"--rgw-frontends=beast endpoint=127.0.0.1:{port}", "--debug-rgw=0",
+         "--ms-mon-client-mode=crc"],
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
     lib.wait_port(port, 120)
     owner, app = signers
