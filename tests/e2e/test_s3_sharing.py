@@ -135,6 +135,12 @@ class Sharing(tenants.TenantTest):
         tenants.answer(self.node, "user", "disable", user.name)
         self.assertEqual([client.request("GET").status for client in (user, session)], [403, 403])
 
+    def test_mfa_delete_is_refused_and_leaves_versioning_off(self):
+        document = ("<VersioningConfiguration><Status>Enabled</Status><MfaDelete>Enabled</MfaDelete>"
+                    "</VersioningConfiguration>")
+        self.assert_code(self.owner.try_configure(self.bucket, "versioning", document), 501, "NotImplemented")
+        self.assertNotIn(b"Enabled", self.owner.ok("GET", self.bucket, query=[("versioning", "")]).body)
+
     def test_a_guest_cannot_link_to_what_a_policy_denies_it(self):
         guest = self.new_user()
         self.owner.put(self.bucket, "secret/plan", b"the plan")
