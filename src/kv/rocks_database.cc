@@ -35,6 +35,9 @@ rocksdb::Options rocks_options(const RocksStore::Options& options, const std::sh
   // Memory: four tables at most, together within their limit, which is charged to the cache.
   db.write_buffer_size = options.write_buffer_bytes / 4;
   db.max_write_buffer_number = 4;
+  // A filter spares most lookups the search of a memory table that doesn't have the key.
+  db.memtable_whole_key_filtering = true;
+  db.memtable_prefix_bloom_size_ratio = 0.02;
   db.write_buffer_manager = std::make_shared<rocksdb::WriteBufferManager>(options.write_buffer_bytes, cache);
   // All of them. Asked for what is in memory only, RocksDB 7.8 answers for a file that isn't open as if nothing were in
   // it: a key is there with an empty value, and a scan passes by, both without an error.

@@ -107,26 +107,33 @@ Result<void> RocksView::write(std::span<const Mutation> mutations) {
   options.no_slowdown = true;
   if (auto status = database_->db->Write(options, &batch); !status.ok()) {
     if (status.IsIncomplete()) busy_.add();
+    rows_.clear();
     return rocks_error(status, "key-value store: write");
   }
+  for (const Mutation& mutation : mutations) rows_.update(mutation);
   writes_.add();
   return {};
 }
 
 Task<Result<std::optional<std::string>>> RocksView::get(std::string_view key) {
+  reads_.add();
+  if (const auto* cached = rows_.find(key)) co_return *cached;
   const auto database = database_;
   const std::string prefixed = prefix_ + std::string(key);
   std::string value;
-  reads_.add();
   auto status = database->db->Get(read_options(false), slice(prefixed), &value);
-  if (status.IsIncomplete()) {
+  const bool offloaded = status.IsIncomplete();
+  if (offloaded) {
     reads_offloaded_.add();
     co_await offload(helpers_, reactor_,
                      [&] { status = database->db->Get(read_options(true), slice(prefixed), &value); });
   }
-  if (status.IsNotFound()) co_return std::optional<std::string>();
-  if (!status.ok()) co_return rocks_error(status, "key-value store: get");
-  co_return std::optional<std::string>(std::move(value));
+  if (!status.ok() && !status.IsNotFound()) co_return rocks_error(status, "key-value store: get");
+  std::optional<std::string> found;
+  if (status.ok()) found = std::move(value);
+  // A write may have overtaken a helper thread's read.
+  if (!offloaded) rows_.insert(key, found);
+  co_return found;
 }
 
 Task<Result<ScanResult>> RocksView::scan(ScanOptions options) {

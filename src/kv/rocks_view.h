@@ -8,6 +8,7 @@
 #include "base/metrics.h"
 #include "kv/ordered_store.h"
 #include "kv/rocks_database.h"
+#include "kv/row_cache.h"
 #include "reactor/offload.h"
 #include "reactor/reactor.h"
 
@@ -32,6 +33,7 @@ class RocksView final : public OrderedStore {
   std::string prefix_;
   OffloadPool& helpers_;
   Reactor& reactor_;
+  RowCache rows_;
   Counter& writes_;
   Counter& busy_;
   Counter& reads_;
