@@ -31,6 +31,11 @@ TEST(HmacSha256, KnownAnswers) {
       "60e431591ee0b67f0d8a26aacbf5b77f8e0bc6213728c5140546040f0ee37f54");
 }
 
+TEST(Hmac, AnEmptyKeyIsNotThePreviousOne) {
+  (void)hmac_sha256(sha256("key"), "");
+  EXPECT_EQ(to_hex(hmac_sha256({}, "")), "b613679a0814d9ec772f95d778c35fc5ff1697c493715653c6c712144292c5ad");
+}
+
 TEST(EqualSecret, SeesEveryByte) {
   const Sha256 a = sha256("a");
   EXPECT_TRUE(equal_secret(a, Sha256(a)));
