@@ -32,7 +32,8 @@ bool is_payload_hash(std::string_view text) {
 Answer Authenticator::authenticate(Call& call, const std::string* sts_body) {
   std::vector<std::string> names;  // what the views below point to
   names.reserve(call.request.headers().size());
-  AuthRequest request{call.request.head().method_text, call.request.path(), call.request.query(), {}};
+  AuthRequest request{call.request.head().method_text, call.request.path(), call.request.query(), {}, &call.query};
+  request.headers.reserve(call.request.headers().size());
   for (const auto& field : call.request.headers()) {
     names.push_back(http::to_lower(field.name));
     // The host that the bucket was taken from: an absolute target's, whatever the field beside it says.

@@ -177,6 +177,7 @@ Task<void> answer_error(Call& call, const S3Error& error) {
 Handler::Handler(const Context& context, Settings settings)
     : settings_(std::move(settings)),
       environment_{context.loop, context.wall_clock, context.store, settings_},
+      request_ids_(context.loop.rng().next()),
       access_log_(context.access_log),
       refused_(context.registry.counter("s3_requests_refused_total",
                                         "Requests that are malformed, name no operation or aren't authenticated")) {
@@ -187,7 +188,7 @@ Handler::Handler(const Context& context, Settings settings)
   }
 }
 
-std::string Handler::new_request_id() { return fmt::format("{:016X}", environment_.loop.rng().next()); }
+std::string Handler::new_request_id() { return fmt::format("{:016X}", request_ids_.next()); }
 
 Task<S3Result<Operation>> Handler::admit(Call& call) {
   CO_TRY(address_of(call));

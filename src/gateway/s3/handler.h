@@ -45,6 +45,7 @@ class Handler final : public http::Handler {
 
   Settings settings_;
   Environment environment_;
+  SeededRng request_ids_;  // They are no secret, and the loop's generator costs a system call.
   Authenticator authenticator_;
   objects::AccessLog* access_log_;
   std::array<Counter*, kOperations> requests_{};

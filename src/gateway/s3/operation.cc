@@ -208,13 +208,16 @@ Operation turned_into_copy(Operation operation) {
 
 std::string_view operation_name(Operation operation) { return kNames[static_cast<size_t>(operation)]; }
 
-bool is_subresource(std::string_view name) { return std::ranges::count(kSubresources, name) > 0; }
+bool is_subresource(std::string_view name) {
+  static_assert(std::ranges::is_sorted(kSubresources));
+  return std::ranges::binary_search(kSubresources, name);
+}
 
 S3Result<Operation> route(const Target& target, const QueryParameters& query) {
   const Level level = level_of(target);
   std::string_view subresource;
-  for (const std::string_view name : kSubresources) {
-    if (!has_parameter(query, name)) continue;
+  for (const auto& [name, value] : query) {
+    if (name == subresource || !is_subresource(name)) continue;
     if (!subresource.empty()) {
       return S3Error(Code::InvalidArgument,
                      "Conflicting query parameters: " + std::string(subresource) + ", " + std::string(name));

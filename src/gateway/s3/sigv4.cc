@@ -23,6 +23,7 @@ bool all_digits(std::string_view text) {
 
 std::vector<std::string> split(std::string_view text, char separator) {
   std::vector<std::string> parts;
+  parts.reserve(5);
   for (size_t at = 0;;) {
     const size_t end = text.find(separator, at);
     parts.emplace_back(text.substr(at, end == std::string_view::npos ? end : end - at));
@@ -176,27 +177,29 @@ std::string canonical_path(std::string_view path) {
   return uri_encode(decoded ? *decoded : std::string(path), true);
 }
 
-std::string canonical_query(std::string_view query, bool presigned) {
+void append_canonical_query(std::string& out, const AuthRequest& request, bool presigned) {
+  std::optional<QueryParameters> storage;
+  const QueryParameters* const parameters = request.parameters(storage);
+  if (parameters == nullptr) return;
   std::vector<std::pair<std::string, std::string>> pairs;
-  for (const auto& [name, value] : parse_query(query).value_or(QueryParameters())) {
+  pairs.reserve(parameters->size());
+  for (const auto& [name, value] : *parameters) {
     if (presigned && name == "X-Amz-Signature") continue;
     pairs.emplace_back(uri_encode(name, false), uri_encode(value, false));
   }
-  std::ranges::sort(pairs);
-  std::string out;
-  for (const auto& [name, value] : pairs) {
-    if (!out.empty()) out.push_back('&');
-    out.append(name).append("=").append(value);
-  }
-  return out;
+  if (!std::ranges::is_sorted(pairs)) std::ranges::sort(pairs);
+  for (const auto& [name, value] : pairs) out.append(name).append("=").append(value).append("&");
+  if (!pairs.empty()) out.pop_back();
 }
 
 std::string canonical_request(const Authorization& authorization, const AuthRequest& request,
                               std::optional<std::string_view> host) {
   std::string out;
+  out.reserve(1024);
   out.append(request.method).append("\n");
   out.append(canonical_path(request.path)).append("\n");
-  out.append(canonical_query(request.query, authorization.presigned)).append("\n");
+  append_canonical_query(out, request, authorization.presigned);
+  out.append("\n");
   for (const std::string& name : authorization.signed_headers) {
     out.append(name).append(":");
     bool first = true;
@@ -267,6 +270,12 @@ std::optional<std::string_view> AuthRequest::header(std::string_view lower_case_
   return std::nullopt;
 }
 
+const QueryParameters* AuthRequest::parameters(std::optional<QueryParameters>& storage) const {
+  if (parsed_query != nullptr) return parsed_query;
+  storage = parse_query(query);
+  return storage ? &*storage : nullptr;
+}
+
 std::string Authorization::scope() const { return fmt::format("{}/{}/{}/aws4_request", date, region, service); }
 
 std::string format_amz_timestamp(int64_t unix_s) {
@@ -275,8 +284,9 @@ std::string format_amz_timestamp(int64_t unix_s) {
 }
 
 S3Result<std::optional<Authorization>> parse_authorization(const AuthRequest& request) {
-  const auto parameters = parse_query(request.query);
-  if (!parameters) return S3Error(Code::InvalidURI, "The query string is not well-formed.");
+  std::optional<QueryParameters> storage;
+  const QueryParameters* const parameters = request.parameters(storage);
+  if (parameters == nullptr) return S3Error(Code::InvalidURI, "The query string is not well-formed.");
   const bool presigned = std::ranges::any_of(*parameters, [](const auto& parameter) {
     return parameter.first == "X-Amz-Algorithm" || parameter.first == "X-Amz-Signature";
   });

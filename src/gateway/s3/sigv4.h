@@ -13,6 +13,7 @@
 
 #include "base/sha256.h"
 #include "gateway/s3/error.h"
+#include "gateway/s3/uri.h"
 
 namespace cairn::s3 {
 
@@ -26,7 +27,10 @@ struct AuthRequest {
   std::string_view query;  // behind "?", still encoded
   // Names in lower case, values without surrounding blanks, in the order they came.
   std::vector<std::pair<std::string_view, std::string_view>> headers;
+  const QueryParameters* parsed_query = nullptr;  // if the caller has parsed `query` already
 
+  // The query's parameters, parsed into `storage` unless they are given. Null: it is malformed.
+  const QueryParameters* parameters(std::optional<QueryParameters>& storage) const;
   // The first value, or none.
   std::optional<std::string_view> header(std::string_view lower_case_name) const;
 };

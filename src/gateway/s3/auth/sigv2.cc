@@ -112,9 +112,11 @@ std::string sign_version_2(std::string_view secret, std::string_view text) {
 
 S3Result<void> verify_version_2(std::string_view secret, const Authorization& authorization, const AuthRequest& request,
                                 std::string_view host_bucket) {
-  const QueryParameters query = parse_query(request.query).value_or(QueryParameters());
-  const std::string head = signed_head(authorization, request, query);
-  const std::string tail = signed_query(query);
+  std::optional<QueryParameters> storage;
+  const QueryParameters* const query = request.parameters(storage);
+  if (query == nullptr) return Code::SignatureDoesNotMatch;
+  const std::string head = signed_head(authorization, request, *query);
+  const std::string tail = signed_query(*query);
   const std::string path = (host_bucket.empty() ? "" : "/" + std::string(host_bucket)).append(request.path);
   const auto matches = [&](std::string_view end) {
     return equal_secret(sign_version_2(secret, fmt::format("{}{}{}{}", head, path, end, tail)),
