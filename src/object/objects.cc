@@ -25,12 +25,12 @@ bool Objects::has_expired(const ObjectRecord& record) const {
   return at != 0 && at <= core_.wall.unix_ns() / 1'000'000'000;
 }
 
-Task<Result<std::optional<ObjectRecord>>> Objects::read_current(Buckets::Ref ref, const std::string& key,
-                                                                CallContext context) {
+Task<Result<bool>> Objects::read_current(Found& found, const std::string& key, CallContext context) {
+  const Buckets::Ref& ref = found.bucket;
   CO_TRY(const auto bytes, co_await core_.client.kv_get(ref.group, keys::object(ref.id, key), core_.call(context)));
-  if (!bytes) co_return std::optional<ObjectRecord>();
-  CO_TRY(ObjectRecord record, ObjectRecord::decode(*bytes));
-  co_return has_expired(record) ? std::nullopt : std::optional(std::move(record));
+  if (!bytes) co_return false;
+  CO_TRY(found.record, ObjectRecord::decode(*bytes));
+  co_return !has_expired(found.record);
 }
 
 Result<ObjectInfo> Objects::visible(const KeyState& state, const ObjectName& name) const {
@@ -53,17 +53,18 @@ Result<void> Objects::check(const WriteConditions& conditions, const KeyState& s
   return conditions.check ? conditions.check(info ? &*info : nullptr) : Result<void>();
 }
 
-Task<Result<Objects::Found>> Objects::find(std::string bucket, ObjectName name, CallContext context) {
+Task<Result<Objects::FoundPtr>> Objects::find(std::string bucket, ObjectName name, CallContext context) {
   if (name.key.size() > keys::kMaxObjectKey) co_return no_key();
   CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
-    Found found{.bucket = ref, .record = {}, .info = {}, .parts = {}, .bytes = {}, .looked_up = core_.loop.now()};
-    std::optional<ObjectRecord> current;
+    FoundPtr result = std::make_unique<Found>(ref);
+    Found& found = *result;
+    found.looked_up = core_.loop.now();
+    bool current = false;
     if (!name.version) {
-      CO_TRY(current, co_await read_current(ref, name.key, context));
+      CO_TRY(current, co_await read_current(found, name.key, context));
     }
     if (current) {
-      found.record = *std::move(current);
       found.info = found.record.to_info(name.key);
     } else if (!name.version && ref.config().versioning == Versioning::off) {
       CO_TRY(const bool changed, co_await buckets_.refresh(bucket, ref, context));
@@ -80,15 +81,16 @@ Task<Result<Objects::Found>> Objects::find(std::string bucket, ObjectName name, 
       CO_TRY(found.info, visible(state, name));
       found.record = *state.target();
     }
-    if (found.record.part_count == 0) co_return found;
-    Result<Found> whole = co_await with_parts(std::move(found), context);
-    if (whole.code() != Errc::not_found) co_return whole;
+    if (found.record.part_count == 0) co_return result;
+    const Result<void> whole = co_await read_parts(found, context);
+    if (whole) co_return result;
+    if (whole.code() != Errc::not_found) co_return whole.error();
     CO_TRY(co_await core_.pause(attempt, context.cancel));  // replaced, and its data deleted, in between
   }
   co_return Error(Errc::busy, "the object changes too often to be read");
 }
 
-Task<Result<Objects::Found>> Objects::with_parts(Found found, CallContext context) {
+Task<Result<void>> Objects::read_parts(Found& found, CallContext context) {
   const Buckets::Ref& ref = found.bucket;
   CO_TRY(const auto bytes,
          co_await core_.client.kv_get(ref.group, keys::table(ref.id, found.record.data.id), core_.call(context)));
@@ -96,20 +98,21 @@ Task<Result<Objects::Found>> Objects::with_parts(Found found, CallContext contex
   CO_TRY(found.parts, PartTable::decode(*bytes));
   for (const TablePart& part : found.parts->parts)
     found.info.parts.push_back(part.to_info(found.record.modified_unix_ns));
-  co_return found;
+  co_return Result<void>{};
 }
 
-Task<Result<Objects::Found>> Objects::find_to_read(std::string bucket, ObjectName name, CallContext context) {
+Task<Result<Objects::FoundPtr>> Objects::find_to_read(std::string bucket, ObjectName name, CallContext context) {
   std::optional<DataId> missed;
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
-    CO_TRY(Found found, co_await find(bucket, name, context));
-    if (!found.record.beside_crc) co_return found;
+    CO_TRY(FoundPtr result, co_await find(bucket, name, context));
+    Found& found = *result;
+    if (!found.record.beside_crc) co_return result;
     const DataId data = found.record.data.id;
     CO_TRY(found.bytes, co_await core_.client.kv_get(found.bucket.group, keys::small_data(found.bucket.id, data),
                                                      core_.call(context)));
     if (found.bytes) {
       CO_TRY(check_small_data(found.record, *found.bytes));
-      co_return found;
+      co_return result;
     }
     // Both come and go in one batch, so the object was replaced in between, unless the record still says the same.
     if (missed == data) co_return Error(Errc::corrupt, "lost");

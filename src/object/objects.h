@@ -28,16 +28,18 @@ class Objects {
 
   struct Found {
     Buckets::Ref bucket;
-    ObjectRecord record;
-    ObjectInfo info;
-    std::optional<PartTable> parts;
-    std::optional<std::string> bytes;  // all of the object, if they stand beside its record and were asked for
-    Time looked_up;                    // not later than the moment the record was read
+    ObjectRecord record{};
+    ObjectInfo info{};
+    std::optional<PartTable> parts{};
+    std::optional<std::string> bytes{};  // all of the object, if they stand beside its record and were asked for
+    Time looked_up{};                    // not later than the moment the record was read
   };
+  // Too large to be moved from one coroutine to the next.
+  using FoundPtr = std::unique_ptr<Found>;
   // Errors: as ObjectStore::head.
-  Task<Result<Found>> find(std::string bucket, ObjectName name, CallContext context);
+  Task<Result<FoundPtr>> find(std::string bucket, ObjectName name, CallContext context);
   // With `bytes`. Errors also: corrupt.
-  Task<Result<Found>> find_to_read(std::string bucket, ObjectName name, CallContext context);
+  Task<Result<FoundPtr>> find_to_read(std::string bucket, ObjectName name, CallContext context);
 
   struct Replacement {
     std::string key;
@@ -68,8 +70,9 @@ class Objects {
   // Also reads the bucket again if the key shows that `ref` is outdated.
   Task<Result<KeyState>> read(Buckets::Ref& ref, const ObjectName& name, CallContext context);
   // The current version. None also if it has expired.
-  Task<Result<std::optional<ObjectRecord>>> read_current(Buckets::Ref ref, const std::string& key, CallContext context);
-  Task<Result<Found>> with_parts(Found found, CallContext context);
+  // Into found.record. False: the key has no current version.
+  Task<Result<bool>> read_current(Found& found, const std::string& key, CallContext context);
+  Task<Result<void>> read_parts(Found& found, CallContext context);
   bool has_expired(const ObjectRecord& record) const;
   // The version that a request is about, or why there is none.
   Result<ObjectInfo> visible(const KeyState& state, const ObjectName& name) const;

@@ -82,12 +82,13 @@ Task<Result<std::unique_ptr<Writer>>> Store::put(std::string bucket, std::string
 
 Task<Result<ObjectInfo>> Store::head(std::string bucket, ObjectName name, CallContext context) {
   CO_TRY(auto found, co_await objects_.find(std::move(bucket), std::move(name), context));
-  co_return std::move(found.info);
+  co_return std::move(found->info);
 }
 
 Task<Result<std::unique_ptr<Reader>>> Store::open(std::string bucket, ObjectName name, RangeChooser* chooser,
                                                   CallContext context) {
-  CO_TRY(auto found, co_await objects_.find_to_read(bucket, name, context));
+  CO_TRY(const auto result, co_await objects_.find_to_read(bucket, name, context));
+  Objects::Found& found = *result;
   ByteRange range{.offset = 0, .length = found.info.size};
   if (chooser != nullptr) {
     CO_TRY(range, chooser->choose(found.info));
@@ -96,19 +97,19 @@ Task<Result<std::unique_ptr<Reader>>> Store::open(std::string bucket, ObjectName
     }
   }
   if (found.info.encryption.mode == EncryptionMode::none) {
-    co_return co_await read_stored(std::move(bucket), std::move(name), std::move(found), range, context);
+    co_return co_await read_stored(std::move(bucket), std::move(name), found, range, context);
   }
   std::string key;
   if (found.info.encryption.mode != EncryptionMode::customer) {
     CO_TRY(key, co_await recover_object_key(directory_, found.info.encryption, context));
   }
   Layout layout = found.parts ? Layout(*found.parts) : Layout(found.record.data);
-  CO_TRY(auto stored, co_await read_stored(std::move(bucket), std::move(name), std::move(found), range, context));
+  CO_TRY(auto stored, co_await read_stored(std::move(bucket), std::move(name), found, range, context));
   co_return std::make_unique<DecryptingReader>(std::move(stored), std::move(layout), range.offset, key, core_.pool,
                                                context.cancel);
 }
 
-Task<Result<std::unique_ptr<Reader>>> Store::read_stored(std::string bucket, ObjectName name, Objects::Found found,
+Task<Result<std::unique_ptr<Reader>>> Store::read_stored(std::string bucket, ObjectName name, Objects::Found& found,
                                                          ByteRange range, CallContext context) {
   if (found.bytes) {
     co_return co_await SmallReader::open(&core_.pool, std::move(found.info), *std::move(found.bytes), range,
@@ -120,7 +121,8 @@ Task<Result<std::unique_ptr<Reader>>> Store::read_stored(std::string bucket, Obj
   if (begun) co_return reader;
   if (begun.code() != Errc::not_found) co_return begun.error();
   CO_TRY(const auto now, co_await objects_.find(std::move(bucket), std::move(name), context));
-  if (now.record.data.id != data) co_return Error(Errc::unavailable, "the object was replaced while it was being read");
+  if (now->record.data.id != data)
+    co_return Error(Errc::unavailable, "the object was replaced while it was being read");
   co_return Error(Errc::corrupt, "lost");
 }
 

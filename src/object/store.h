@@ -94,7 +94,7 @@ class Store final : public ObjectStore {
   Directory& directory() override { return directory_; }
 
  private:
-  Task<Result<std::unique_ptr<Reader>>> read_stored(std::string bucket, ObjectName name, Objects::Found found,
+  Task<Result<std::unique_ptr<Reader>>> read_stored(std::string bucket, ObjectName name, Objects::Found& found,
                                                     ByteRange range, CallContext context);
 
   Metrics metrics_;

@@ -288,10 +288,10 @@ Task<Result<std::optional<ObjectInfo>>> Uploads::completed_before(std::string bu
     if (found.code() == Errc::not_found) co_return std::optional<ObjectInfo>();
     co_return found.error();
   }
-  if (found->record.upload != upload || !same_parts(completion.parts, found->info.parts)) {
+  if ((*found)->record.upload != upload || !same_parts(completion.parts, (*found)->info.parts)) {
     co_return std::optional<ObjectInfo>();
   }
-  co_return std::optional<ObjectInfo>(std::move(found->info));
+  co_return std::optional<ObjectInfo>(std::move((*found)->info));
 }
 
 Task<Result<void>> Uploads::abort(std::string bucket, std::string key, std::string upload_id, CallContext context) {
