@@ -75,6 +75,7 @@ Task<Result<BucketInfo>> Buckets::create(BucketInfo info, BucketConfig config, C
   const std::string name = info.name;
   CO_TRY(make_bucket({}, info, config));
   CO_TRY(check_config_change({}, config));
+  const uint64_t mark = protects_objects(config) ? 1 : 0;  // see mark_protected()
   CO_TRY(const std::string config_bytes, (ConfigRecord{.revision = 1, .config = std::move(config)}.encode()));
   const engine::GroupId system = core_.client.system_group();
   RetryBudget budget(core_.loop, context.deadline);
@@ -84,7 +85,7 @@ Task<Result<BucketInfo>> Buckets::create(BucketInfo info, BucketConfig config, C
     Commit entry;
     CO_TRY(co_await guard_container_name(entry, info, context));
     info.created_unix_ns = core_.wall.unix_ns();
-    const BucketRecord record{.id = Id128::random(core_.loop.rng()), .info = info};
+    const BucketRecord record{.id = Id128::random(core_.loop.rng()), .info = info, .revision = mark};
     const Ref ref = ref_of(record);
     Commit state;
     state.put(keys::bucket_state(ref.id),

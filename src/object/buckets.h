@@ -69,6 +69,9 @@ class Buckets {
   // Adds the condition that keeps a user from having two buckets that Swift would call by one name.
   Task<Result<void>> guard_container_name(Commit& commit, const BucketInfo& info, CallContext context);
   Task<Result<void>> publish_user(Ref ref, CallContext context);
+  static bool protects_objects(const BucketConfig& config);
+  // False: the directory has changed meanwhile.
+  Task<Result<bool>> mark_protected(Ref ref, CallContext context);
   Task<Result<std::optional<Found>>> find(std::string name, CallContext context);
   // Also sees that the bucket's own state is there, and removes the entry if it isn't.
   Task<Result<std::optional<Found>>> find_whole(std::string name, CallContext context);

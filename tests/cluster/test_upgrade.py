@@ -44,6 +44,20 @@ class Upgrade(unittest.TestCase):
             for other in cluster.nodes[1:]:
                 self.check(other)
 
+    def test_the_release_refuses_a_bucket_whose_versions_it_would_destroy(self):
+        node = self.enterContext(Member())
+        client = tenants.User(node.endpoint(), "admin", node.access_key, node.secret_key)
+        for bucket in ("plain", "versioned"):
+            client.create_bucket(bucket)
+            client.put(bucket, "key", b"first")
+        enable = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+        self.assertEqual(client.try_configure("versioned", "versioning", enable).status, 200)
+        node.kill()
+        node._command = [release.cairnd()]
+        node.start()
+        self.assertEqual(client.get("plain", "key").body, b"first")
+        self.assertEqual(client.request("DELETE", "versioned", "key").status, 501)
+
     def test_released_buckets_open_unchanged_and_take_versioning(self):
         node = self.enterContext(Member(command=[release.cairnd()]))
         client = tenants.User(node.endpoint(), "admin", node.access_key, node.secret_key)

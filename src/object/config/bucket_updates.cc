@@ -65,11 +65,33 @@ Task<Result<void>> Buckets::publish_user(Ref ref, CallContext context) {
   if (!entry || entry->record.id != ref.id || entry->record.info.user == info.user) co_return Result<void>{};
   Commit commit;
   commit.require_unchanged(Guard::record, keys::bucket_entry(info.name), std::move(entry->bytes));
-  commit.put(keys::bucket_entry(info.name), BucketRecord{.id = ref.id, .info = info}.encode());
+  commit.put(keys::bucket_entry(info.name),
+             BucketRecord{.id = ref.id, .info = info, .revision = entry->record.revision}.encode());
   CO_TRY(const auto blocked,
          co_await commit.run_repeatable(core_, core_.client.system_group(), mem::Purpose::internal, context.deadline));
   if (blocked) co_return Error(Errc::busy, "the bucket's owner is being changed by another request; try again");
   co_return Result<void>{};
+}
+
+bool Buckets::protects_objects(const BucketConfig& config) {
+  return config.versioning != Versioning::off || !config.policy.empty() ||
+         config.encryption.mode != EncryptionMode::none;
+}
+
+// The first release reads only the directory's record, and would write to the bucket as if it had no configuration. A
+// revision raises that record's version, so the release refuses it.
+Task<Result<bool>> Buckets::mark_protected(Ref ref, CallContext context) {
+  const std::string& name = ref.state->record.info.name;
+  CO_TRY(auto entry, co_await find(name, context));
+  if (!entry || entry->record.id != ref.id) co_return false;
+  if (entry->record.revision > 0) co_return true;
+  entry->record.revision = 1;
+  Commit commit;
+  commit.require_unchanged(Guard::record, keys::bucket_entry(name), std::move(entry->bytes));
+  commit.put(keys::bucket_entry(name), entry->record.encode());
+  CO_TRY(const auto blocked,
+         co_await commit.run_repeatable(core_, core_.client.system_group(), mem::Purpose::internal, context.deadline));
+  co_return !blocked;
 }
 
 Task<Result<BucketPtr>> Buckets::update(std::string name, ObjectStore::BucketEdit edit, CallContext context) {
@@ -93,6 +115,10 @@ Task<Result<BucketPtr>> Buckets::update(std::string name, ObjectStore::BucketEdi
     }
     CO_TRY(Bucket bucket, make_bucket(ref.id, record.info, stored.config));
     CO_TRY(std::string config_bytes, stored.encode());
+    if (protects_objects(stored.config)) {
+      CO_TRY(const bool marked, co_await mark_protected(ref, context));
+      if (!marked) continue;
+    }
     const auto state = std::make_shared<State>(record, record.encode(), std::make_shared<Bucket>(std::move(bucket)));
     Commit commit;
     commit.require_unchanged(Guard::bucket, keys::bucket_state(ref.id), ref.state->bytes);
