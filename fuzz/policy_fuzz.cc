@@ -7,6 +7,7 @@
 
 #include "access/authorize.h"
 #include "base/assert.h"
+#include "lines.h"
 
 namespace {
 
@@ -27,17 +28,11 @@ class SameForEveryKey final : public Facts {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   // Lines: the object's key, the value of each condition key, and then the policy.
-  std::string_view rest(reinterpret_cast<const char*>(data), size);
-  const auto line = [&rest] {
-    const size_t end = rest.find('\n');
-    const std::string_view text = rest.substr(0, end);
-    rest = end == std::string_view::npos ? std::string_view() : rest.substr(end + 1);
-    return text;
-  };
+  cairn::fuzz::Lines line(data, size);
   const std::string_view key = line();
   const SameForEveryKey facts(line());
-  const auto of_user = Policy::parse(rest, Policy::Kind::identity);
-  const auto of_bucket = Policy::parse(rest, Policy::Kind::bucket);
+  const auto of_user = Policy::parse(line.rest(), Policy::Kind::identity);
+  const auto of_bucket = Policy::parse(line.rest(), Policy::Kind::bucket);
   ASSERT(!of_user || !of_bucket);
   BucketRules bucket{.name = "b", .owner = "owner"};
   Principal guest{.user = "ann"};

@@ -5,16 +5,11 @@
 
 #include "base/assert.h"
 #include "gateway/s3/auth/sigv2.h"
+#include "lines.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   // Lines: the bucket that the host names, the path, the query, and then the headers below.
-  std::string_view rest(reinterpret_cast<const char*>(data), size);
-  const auto line = [&rest] {
-    const size_t end = rest.find('\n');
-    const std::string_view text = rest.substr(0, end);
-    rest = end == std::string_view::npos ? std::string_view() : rest.substr(end + 1);
-    return text;
-  };
+  cairn::fuzz::Lines line(data, size);
   const std::string_view host_bucket = line();
   cairn::s3::AuthRequest request;
   request.method = "GET";

@@ -10,6 +10,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
 from cairntest import suite, tenants  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
 
 KEY = 'a "quoted"\nline/ü'
 
@@ -43,6 +44,18 @@ class AccessLog(unittest.TestCase):
         self.assertEqual(sum(entry["operation"] == "HeadObject" for entry in entries), 200)
         for secret in (user.secret_key, link.rpartition("=")[2]):
             self.assertNotIn(secret, text)
+
+    def test_requests_go_on_while_the_file_cannot_be_written(self):
+        path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir=nodes.scratch_folder()))) / "access.log"
+        node = self.enterContext(nodes.Node("512MiB", {"s3.access_log": path}))
+        path.unlink()
+        path.mkdir()
+        node.s3().create_bucket("lost")
+        eventually(lambda: node.metric("s3_access_log_dropped_total") == 1, "the line is counted as dropped")
+        path.rmdir()
+        node.s3().create_bucket("kept")
+        self.assertEqual(node.stop(), 0)
+        self.assertEqual([json.loads(line)["bucket"] for line in path.read_text().splitlines()], ["kept"])
 
 
 if __name__ == "__main__":

@@ -128,6 +128,40 @@ class Sharing(tenants.TenantTest):
         for session.token in (None, "not a token", self.owner.session().token, widened):
             self.assert_code(session.request("GET", self.bucket, "key"), 400, "InvalidToken")
 
+    def test_temporary_credentials_expire(self):
+        # The shortest session lasts 15 minutes, so the owner signs a token of its own with the key that it has.
+        session = self.owner.session()
+        claims = base64.b64decode(session.token).decode().split("\n")[1:]
+
+        def expiring_in(seconds):
+            text = "\n".join([*claims[:4], str(int(time.time()) + seconds), *claims[5:]])
+            secret, signature = (hmac.new(self.owner.secret_key.encode(), f"cairn session {use}\n{text}".encode(),
+                                          hashlib.sha256).hexdigest() for use in ("secret", "token"))
+            return tenants.User(session.netloc, session.name, session.access_key, secret[:40],
+                                base64.b64encode(f"{signature}\n{text}".encode()).decode())
+        self.assertEqual(self.reads(expiring_in(600)), 200)
+        self.assert_code(expiring_in(-1).request("GET", self.bucket, "key"), 400, "ExpiredToken")
+
+    def test_a_condition_sees_every_value_of_a_repeated_header(self):
+        self.owner.configure(self.bucket, "policy", policy(statement(
+            "Allow", ["s3:PutObject", "s3:PutObjectAcl"], self.bucket + "/*", "*",
+            Condition={"StringEquals": {"s3:x-amz-grant-read": f"id={self.owner.name}"}})))
+        allowed = {"x-amz-grant-read": f"id={self.owner.name}"}
+        self.assertEqual(self.anonymous.request("PUT", self.bucket, "one", headers=allowed).status, 200)
+        both = {**allowed, "X-Amz-Grant-Read": "id=admin"}
+        self.assert_code(self.anonymous.request("PUT", self.bucket, "two", headers=both), 403, "AccessDenied")
+
+    def test_parts_are_allowed_by_the_acl_that_their_upload_began_with(self):
+        guest, acl = self.new_user(), "bucket-owner-full-control"
+        self.owner.configure(self.bucket, "policy", policy(statement(
+            "Allow", ["s3:PutObject", "s3:PutObjectAcl"], self.bucket + "/*", guest.name,
+            Condition={"StringEquals": {"s3:x-amz-acl": acl}})))
+        self.assert_code(guest.request("POST", self.bucket, "big", [("uploads", "")]), 403, "AccessDenied")
+        upload = guest.ok("POST", self.bucket, "big", [("uploads", "")], {"x-amz-acl": acl}).xml.findtext("UploadId")
+        part = guest.put(self.bucket, "big", b"part", query=[("uploadId", upload), ("partNumber", "1")]).etag
+        guest.complete(self.bucket, "big", upload, [(1, part)])
+        self.assertEqual(self.owner.get(self.bucket, "big").body, b"part")
+
     def test_temporary_credentials_end_with_their_user(self):
         user = self.new_user()
         session = user.session()
