@@ -18,7 +18,7 @@ const EVP_MD* algorithm() {
 
 // One for each thread: the one-shot HMAC() looks up both algorithms by name at each call.
 EVP_MAC_CTX* hmac_context() {
-  static EVP_MAC* const mac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
+  static const auto mac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
   thread_local const auto context = [] {
     std::unique_ptr<EVP_MAC_CTX, decltype(&EVP_MAC_CTX_free)> made(EVP_MAC_CTX_new(mac), &EVP_MAC_CTX_free);
     char name[] = "SHA256";
