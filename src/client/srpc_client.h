@@ -97,6 +97,15 @@ class SrpcClient final : public Client {
   Task<Result<void>> lease_renew(engine::GroupId group, Id128 what, Duration ttl, CallContext context) override;
   Task<Result<LeaseCheck>> lease_check(engine::GroupId group, std::vector<Id128> what, CallContext context) override;
 
+  // A method that a service of the group's leader has registered. Its request has a field `group`, which is set. It is
+  // sent again when its connection is lost, so the service must recognize a repetition. Include srpc_client_call.h.
+  template <srpc::Method M>
+  Task<Result<srpc::Message<typename M::Reply>>> call_leader(engine::GroupId group,
+                                                             srpc::Message<typename M::Request>* request,
+                                                             CallContext context) {
+    return call<M>(group, request, Repeat::always, context);
+  }
+
   // What a group's leader says about itself; without the shard's space, which is the node's to tell.
   struct GroupReport {
     bool leads = false;

@@ -18,6 +18,15 @@ class Service {
   // Before the server accepts anything.
   void register_with(srpc::Server& server);
 
+  // Tells a client with an old map the new one.
+  Result<Group*> find(srpc::CallContext& context, Le32 group);
+  // Gives a refusal the group's leader hint.
+  template <typename T>
+  Result<T> hinted(Le32 group, Result<T> result) const {
+    if (result.code() == Errc::unavailable) return add_hint(group, result.error());
+    return result;
+  }
+
  private:
   template <typename M>
   using Reply = Task<Result<srpc::Message<typename M::Reply>>>;
@@ -52,15 +61,7 @@ class Service {
   Task<Result<void>> run_batch(srpc::CallContext& context, methods::KvBatchRequest meta, std::string frames,
                                WriteTag tag);
 
-  // Gives a refusal the group's leader hint.
-  template <typename T>
-  Result<T> hinted(Le32 group, Result<T> result) const {
-    if (result.code() == Errc::unavailable) return add_hint(group, result.error());
-    return result;
-  }
   Error add_hint(Le32 group, const Error& refusal) const;
-  // Tells a client with an old map the new one.
-  Result<Group*> find(srpc::CallContext& context, Le32 group);
   Result<Group*> find_for_chunk(srpc::CallContext& context, Le32 group, const Id128& chunk);
 
   GroupHost& host_;

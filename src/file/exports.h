@@ -1,0 +1,20 @@
+// Which export of a file system applies to a client.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "file/types.h"
+#include "reactor/address.h"
+
+namespace cairn::file {
+
+// One spelling for each network: "10.1.0.0/16", "192.0.2.7/32", "fd00::/8". Errors: invalid_argument.
+Result<std::string> canonical_network(std::string_view text);
+
+// That of the smallest network which has the address. Null: none has.
+const Export* find_export(const std::vector<Export>& exports, const Address& client);
+
+}  // namespace cairn::file

@@ -1,0 +1,137 @@
+// The part of FileClient that asks the leader and reads.
+#include "file/file_client.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "base/log.h"
+#include "client/srpc_client_call.h"
+#include "engine/geometry.h"
+#include "file/leader/service.h"
+#include "mem/copy.h"
+#include "replica/small_or_data.h"
+
+namespace cairn::file {
+namespace {
+
+constexpr Duration kFileCallTime = seconds(30);
+
+}  // namespace
+
+Task<bool> FileClient::Backoff::wait() {
+  const Duration pause = std::exchange(pause_, std::clamp(pause_ * 2, microseconds(500), milliseconds(100)));
+  if (loop_.now() + pause >= context_.deadline || context_.cancel.cancelled()) co_return false;
+  co_return pause.ns == 0 || (co_await loop_.sleep(pause, context_.cancel)).has_value();
+}
+
+Id128 FileClient::new_id() {
+  if (next_id_.is_zero()) next_id_ = Id128::random(context_.loop.rng());
+  for (uint8_t& byte : next_id_.bytes) {
+    if (++byte != 0) break;
+  }
+  return next_id_;
+}
+
+client::CallContext FileClient::with_deadline(CallContext context) const {
+  if (context.deadline == Time::never()) context.deadline = context_.loop.now() + kFileCallTime;
+  return context;
+}
+
+Task<Result<void>> FileClient::ask_by_message(engine::GroupId group, const Request& request, Reply& reply,
+                                              CallContext context) {
+  std::string bytes = encode_message(request);
+  if (bytes.size() > FileCall::kMaxBytes) co_return Error(Errc::too_large, "the file request is too large");
+  // A writer holds client memory already, and must not wait for more of it.
+  const bool writes = std::holds_alternative<op::BeginWrite>(request.operation);
+  srpc::Message<FileCall::Request> message;
+  CO_TRY(co_await replica::put_small_or_data(&message, &context_.pool, std::move(bytes),
+                                             writes ? mem::Purpose::internal : mem::Purpose::client, context.cancel));
+  CO_TRY(auto response, co_await context_.client.call_leader<FileCall>(group, &message, context));
+  if (!decode_message(replica::take_small_or_data(response), reply))
+    co_return Error(Errc::protocol_error, "the file reply is malformed, or from a newer release");
+  co_return Result<void>{};
+}
+
+Task<void> FileClient::ask(const Request& request, Reply& reply, CallContext context) {
+  const engine::GroupId group = context_.client.group_of_key(request.file_system);
+  Result<void> done = Errc::unavailable;
+  if (context_.own != nullptr && context_.own->leads(group)) {
+    Deadline deadline(context_.loop, context.deadline, context.cancel);
+    done = co_await context_.own->execute(group, request, reply, deadline.token());
+  }
+  // Every request may be repeated.
+  for (Backoff backoff(context_.loop, context); !done && status_of(done.error()) == Status::unavailable;) {
+    if (!co_await backoff.wait()) break;
+    done = co_await ask_by_message(group, request, reply, context);
+  }
+  if (done) co_return;
+  LOG(debug, "file system {}: {}", request.file_system.to_string(), done.error().to_string());
+  reply = {.status = status_of(done.error())};
+}
+
+Task<Reply> FileClient::call(Request request, CallContext context) {
+  context = with_deadline(context);
+  if (request.id.is_zero() && needs_id(request.operation)) request.id = new_id();
+  Reply reply;
+  for (Backoff backoff(context_.loop, context);;) {
+    co_await ask(request, reply, context);
+    if (reply.status != Status::try_again) co_return reply;
+    if (!co_await backoff.wait()) co_return Reply{.status = Status::unavailable};
+  }
+}
+
+Task<Reply> FileClient::read(Request request, uint64_t offset, uint32_t length, mem::BufChain& data,
+                             CallContext context) {
+  context = with_deadline(context);
+  request.id = {};
+  data.clear();
+  Reply reply;
+  for (uint32_t left = length;;) {
+    const auto piece =
+        static_cast<uint32_t>(std::min<uint64_t>(left, engine::kChunkBytes - offset % engine::kChunkBytes));
+    request.operation = op::BeginRead{offset, piece};
+    mem::BufChain part;
+    reply.status = co_await read_piece(request, reply, part, context);
+    if (!reply.ok()) co_return Reply{.status = reply.status};
+    const bool at_end = part.size() < piece;
+    data.append(std::move(part));
+    offset += piece;
+    left -= piece;
+    if (at_end || left == 0) co_return reply;
+  }
+}
+
+Task<Status> FileClient::read_piece(Request& request, Reply& reply, mem::BufChain& data, CallContext context) {
+  const auto [offset, length] = std::get<op::BeginRead>(request.operation);
+  const auto begin = static_cast<uint32_t>(offset % engine::kChunkBytes);
+  for (Id128 missing;;) {
+    co_await ask(request, reply, context);
+    if (!reply.ok() || offset >= reply.file.after->size || length == 0) co_return reply.status;
+    const ChunkPlan& plan = reply.chunk;
+    Result<mem::BufChain> found;
+    if (plan.step == ChunkPlan::Step::access) {
+      found = co_await context_.client.chunk_read(plan.id, begin, std::min(length, plan.length - begin), context);
+      // The chunk has been replaced and deleted since, unless the leader names it again.
+      if (found.code() == Errc::not_found && std::exchange(missing, plan.id) != plan.id) continue;
+    } else if (!reply.data.empty()) {
+      found = co_await context_.pool.alloc_chain(reply.data.size(), mem::Purpose::client, context.cancel);
+      if (found) mem::copy_payload(context_.pool.copied(), *found, std::as_bytes(std::span(reply.data)));
+    }
+    if (!found) co_return status_of(found.error());
+    data = *std::move(found);
+    const Result<void> filled = fill_with_zeroes(data, std::min<uint64_t>(length, reply.file.after->size - offset));
+    co_return filled ? Status::ok : status_of(filled.error());
+  }
+}
+
+// All holes share one buffer, since nobody changes what has been read.
+Result<void> FileClient::fill_with_zeroes(mem::BufChain& data, size_t size) {
+  if (data.size() < size && !zeroes_) {
+    TRY(zeroes_, context_.pool.try_alloc(engine::kUnitBytes, mem::Purpose::internal));
+    std::memset(zeroes_.writable(), 0, zeroes_.size());
+  }
+  while (data.size() < size) data.append(zeroes_.slice(0, std::min(zeroes_.size(), size - data.size())));
+  return {};
+}
+
+}  // namespace cairn::file

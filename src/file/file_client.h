@@ -1,0 +1,92 @@
+// FileClient: how a gateway on one reactor uses file systems. Metadata operations go to the file system's leader, and
+// data goes straight to its chunks. It hides failovers until the call's deadline; then the status is `unavailable`.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "client/srpc_client.h"
+#include "file/protocol.h"
+#include "mem/pool.h"
+
+namespace cairn::file {
+
+class Service;
+
+class FileClient {
+ public:
+  using CallContext = client::CallContext;
+  // All outlive the client.
+  struct Context {
+    Loop& loop;
+    mem::Pool& pool;
+    client::SrpcClient& client;
+    Service* own = nullptr;  // of this reactor; what it leads is reached without a message
+  };
+
+  explicit FileClient(const Context& context) : context_(context) {}
+
+  // Gives the request an id if it needs one and has none.
+  Task<Reply> call(Request request, CallContext context);
+
+  // The next three ignore the request's operation. A change that is sent again should have the same id.
+  //
+  // `data` gets fewer bytes only at the end of the file.
+  Task<Reply> read(Request request, uint64_t offset, uint32_t length, mem::BufChain& data, CallContext context);
+  // Durable when it succeeds, and atomic within each 4 MiB of the file. `data` is not empty, and its slices are as the
+  // pool gives them. Whole pages are not copied.
+  Task<Reply> write(Request request, uint64_t offset, mem::BufChain data, CallContext context);
+  // The range reads as zeroes, and gives its space back. The file's size stays.
+  Task<Reply> punch_hole(Request request, uint64_t offset, uint64_t length, CallContext context);
+
+  Loop& loop() { return context_.loop; }
+  client::Client& client() { return context_.client; }
+  // Unique among all clients.
+  Id128 new_id();
+
+ private:
+  class Backoff;
+  struct Piece {
+    ChunkWrite write;
+    mem::BufChain data;
+    bool aligned = false;
+    Id128 id{};  // Without it, a late copy of the request would undo newer writes.
+  };
+
+  CallContext with_deadline(CallContext context) const;
+  // One round trip.
+  Task<void> ask(const Request& request, Reply& reply, CallContext context);
+  Task<Result<void>> ask_by_message(engine::GroupId group, const Request& request, Reply& reply, CallContext context);
+
+  Task<Status> read_piece(Request& request, Reply& reply, mem::BufChain& data, CallContext context);
+  Result<void> fill_with_zeroes(mem::BufChain& data, size_t size);
+
+  Task<void> write_piece(Request& request, Piece piece, Reply& reply, CallContext context);
+  Task<void> write_chunk(Request& request, const Piece& piece, Reply& reply, CallContext context);
+  Task<Result<void>> change_chunk(const ChunkPlan& plan, const Piece& piece, CallContext context);
+  Task<Result<void>> make_copy(const Reply& planned, CallContext context);
+
+  Context context_;
+  Id128 next_id_{};
+  mem::Buf zeroes_;
+  // The chunks that are being copied, by file and index. Other writers wait instead of making copies of their own.
+  using ChunkName = std::tuple<Id128, uint64_t, uint64_t>;
+  std::map<ChunkName, std::shared_ptr<Event>> copies_;
+};
+
+// The pauses between tries of something that the leader has put off.
+class FileClient::Backoff {
+ public:
+  Backoff(Loop& loop, const CallContext& context) : loop_(loop), context_(context) {}
+  // False: there is no time for another try.
+  Task<bool> wait();
+
+ private:
+  Loop& loop_;
+  const CallContext& context_;
+  Duration pause_{};
+};
+
+}  // namespace cairn::file

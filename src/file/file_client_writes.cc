@@ -1,0 +1,168 @@
+// The part of FileClient that changes a file's data: docs/decisions/0068-files-map-their-chunks.md.
+#include <algorithm>
+#include <array>
+#include <bit>
+
+#include "engine/geometry.h"
+#include "file/file_client.h"
+#include "mem/copy.h"
+
+namespace cairn::file {
+namespace {
+
+using engine::kChunkBytes;
+using engine::kPageBytes;
+
+uint32_t bytes_in_chunk(uint64_t offset, uint64_t length) {
+  return static_cast<uint32_t>(std::min<uint64_t>(length, kChunkBytes - offset % kChunkBytes));
+}
+
+// Each piece of a request has an id of its own.
+Id128 id_of_piece(Id128 request, uint64_t offset) {
+  auto halves = std::bit_cast<std::array<uint64_t, 2>>(request);
+  halves[1] += offset / kChunkBytes;
+  return std::bit_cast<Id128>(halves);
+}
+
+std::string inline_bytes(mem::Pool& pool, const mem::BufChain& data) {
+  std::string bytes(data.size(), '\0');
+  std::span<std::byte> rest = std::as_writable_bytes(std::span(bytes));
+  data.for_each([&](std::span<const std::byte> slice) {
+    mem::copy_payload(pool.copied(), rest.first(slice.size()), slice);
+    rest = rest.subspan(slice.size());
+  });
+  return bytes;
+}
+
+// Zeroes the parts of pages at the two ends, and gives the whole pages back.
+Task<Result<void>> clear_range(client::Client& client, Id128 chunk, uint32_t begin, uint32_t end,
+                               client::CallContext context) {
+  const uint32_t first = std::min(end, static_cast<uint32_t>(engine::round_up(begin, kPageBytes)));
+  const uint32_t last = std::max(first, end / kPageBytes * kPageBytes);
+  if (begin < first) CO_TRY(co_await client.chunk_zero(chunk, {begin, first - begin}, context));
+  if (first < last) CO_TRY(co_await client.chunk_discard(chunk, {first, last - first}, context));
+  if (last < end) CO_TRY(co_await client.chunk_zero(chunk, {last, end - last}, context));
+  co_return Result<void>{};
+}
+
+}  // namespace
+
+Task<Reply> FileClient::write(Request request, uint64_t offset, mem::BufChain data, CallContext context) {
+  context = with_deadline(context);
+  if (offset > kMaxFileBytes - data.size()) co_return Reply{.status = Status::file_too_large};
+  const Id128 id = request.id.is_zero() ? new_id() : request.id;
+  const bool begins_aligned = offset % kPageBytes == 0;
+  Reply reply;
+  for (bool first = true; !data.empty() && reply.ok(); first = false) {
+    const uint32_t length = bytes_in_chunk(offset, data.size());
+    Piece piece{
+        {.offset = offset, .length = length}, data.split_front(length), begins_aligned && length % kPageBytes == 0};
+    piece.id = id_of_piece(id, offset);
+    co_await write_piece(request, std::move(piece), reply, context);
+    if (!first) reply.file.before.reset();  // Others may have changed the file in between.
+    offset += length;
+  }
+  co_return reply;
+}
+
+Task<Reply> FileClient::punch_hole(Request request, uint64_t offset, uint64_t length, CallContext context) {
+  const Id128 id = request.id.is_zero() ? new_id() : std::exchange(request.id, {});
+  request.operation = op::GetAttributes();
+  Reply reply = co_await call(request, context);
+  if (!reply.ok()) co_return reply;
+  const uint64_t size = reply.file.after->size;
+  for (length = std::min(length, size - std::min(size, offset)); length > 0 && reply.ok();) {
+    const uint32_t bytes = bytes_in_chunk(offset, length);
+    Piece piece{{.offset = offset, .length = bytes, .punches_hole = true}, {}, false, id_of_piece(id, offset)};
+    co_await write_piece(request, std::move(piece), reply, with_deadline(context));
+    offset += bytes;
+    length -= bytes;
+  }
+  reply.file.before.reset();
+  co_return reply;
+}
+
+Task<void> FileClient::write_piece(Request& request, Piece piece, Reply& reply, CallContext context) {
+  const ChunkName name{request.file_system, request.node.inode, piece.write.offset / kChunkBytes};
+  const bool may_be_inline = piece.write.offset + piece.write.length <= kInlineBytes;
+  Id128 missing;
+  for (Backoff backoff(context_.loop, context);;) {
+    request.id = piece.id;
+    piece.write.ticket = std::bit_cast<std::array<uint64_t, 2>>(new_id())[0];
+    request.operation = op::BeginWrite{piece.write, context_.client.epoch(),
+                                       may_be_inline ? inline_bytes(context_.pool, piece.data) : std::string()};
+    const Time asked = context_.loop.now();
+    co_await ask(request, reply, context);
+    // The leader counts the time from its own moment, which is later.
+    CallContext limited = context;
+    limited.deadline = std::min(context.deadline, asked + kChunkWriteTime);
+    if (reply.ok() && reply.chunk.step == ChunkPlan::Step::access) {
+      co_await write_chunk(request, piece, reply, limited);
+    } else if (reply.ok() && reply.chunk.step == ChunkPlan::Step::copy) {
+      const auto [entry, is_first] = copies_.try_emplace(name, std::make_shared<Event>(context_.loop));
+      const std::shared_ptr<Event> copied = entry->second;
+      const Result<void> made = is_first ? co_await make_copy(reply, limited) : co_await copied->wait(context.cancel);
+      // The source has been replaced and deleted since, unless the leader names it again.
+      const bool replaced =
+          made.code() == Errc::not_found && std::exchange(missing, reply.chunk.source) != reply.chunk.source;
+      reply.status = made || replaced ? Status::try_again : status_of(made.error());
+      if (is_first) {
+        request.id = {};
+        request.operation = op::InstallChunk{piece.write.offset, reply.chunk};
+        Reply ignored;  // The next BeginWrite tells.
+        if (made) co_await ask(request, ignored, context);
+        copies_.erase(name);
+        copied->set();
+      }
+    }
+    const bool again = reply.status == Status::try_again || reply.status == Status::unavailable;
+    if (again && co_await backoff.wait()) continue;
+    if (!reply.ok()) reply = {.status = again ? Status::unavailable : reply.status};
+    co_return;
+  }
+}
+
+Task<void> FileClient::write_chunk(Request& request, const Piece& piece, Reply& reply, CallContext context) {
+  using Outcome = op::EndWrite::Outcome;
+  const Result<void> written = co_await change_chunk(reply.chunk, piece, context);
+  const Outcome outcome = written                                   ? Outcome::written
+                          : client::outcome_unknown(written.code()) ? Outcome::unknown
+                                                                    : Outcome::refused;
+  if (!written) request.id = {};
+  request.operation = op::EndWrite{piece.write, reply.chunk.id, outcome};
+  // The client has been admitted. This call has its own time, because the write may have used up all.
+  const uint64_t revision = std::exchange(request.exports_revision, 0);
+  co_await ask(request, reply, {.deadline = context_.loop.now() + kChunkWriteTime, .cancel = context.cancel});
+  request.exports_revision = revision;
+  if (!written) reply.status = status_of(written.error());
+}
+
+Task<Result<void>> FileClient::change_chunk(const ChunkPlan& plan, const Piece& piece, CallContext context) {
+  client::Client& client = context_.client;
+  if (context_.loop.now() >= context.deadline) co_return Error(Errc::unavailable, "the leader's response came late");
+  // A write would make a lost chunk anew, and what it had would then read as zeroes.
+  if (plan.length > 0 && client.lost_chunks(client.group_of_chunk(plan.id)) > plan.since)
+    CO_TRY(co_await client.chunk_read(plan.id, 0, 0, context));
+  const auto begin = static_cast<uint32_t>(piece.write.offset % kChunkBytes);
+  if (piece.write.punches_hole)
+    co_return co_await clear_range(client, plan.id, begin, begin + piece.write.length, context);
+  if (piece.aligned) co_return co_await client.chunk_write(plan.id, begin, piece.data, context);
+  co_return co_await client.chunk_update(plan.id, begin, piece.data, context);
+}
+
+// After any error the copy is abandoned, so a call of unknown outcome can't land in a chunk that is in use.
+Task<Result<void>> FileClient::make_copy(const Reply& planned, CallContext context) {
+  client::Client& client = context_.client;
+  const ChunkPlan& plan = planned.chunk;
+  if (plan.source.is_zero()) {
+    CO_TRY(mem::BufChain data,
+           co_await context_.pool.alloc_chain(planned.data.size(), mem::Purpose::internal, context.cancel));
+    mem::copy_payload(context_.pool.copied(), data, std::as_bytes(std::span(planned.data)));
+    co_return co_await client.chunk_write(plan.id, 0, std::move(data), context);
+  }
+  const Result<void> cloned = co_await client.chunk_clone(plan.source, plan.id, context);
+  if (!cloned && cloned.code() != Errc::already_exists) co_return cloned;
+  co_return co_await clear_range(client, plan.id, plan.length, kChunkBytes, context);
+}
+
+}  // namespace cairn::file

@@ -1,0 +1,186 @@
+// The part of Namespace that runs requests.
+#include "file/leader/namespace.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "file/leader/keys.h"
+#include "file/leader/worker.h"
+#include "file/operations/operations.h"
+#include "kv/prefix_store.h"
+#include "reactor/turn.h"
+
+namespace cairn::file {
+namespace {
+
+// Each run loads at least one record. Only moving a directory reads many, one for each ancestor.
+constexpr uint32_t kMaxRuns = 3 * kMaxDirectoryDepth;
+constexpr size_t kMaxBatchesInMemory = 8;
+
+}  // namespace
+
+Namespace::Namespace(const Context& context, engine::GroupId group, Id128 id, const Namespace* failed)
+    : context_(context),
+      store_(context.host, group, id),
+      state_{.header = {},
+             .settings = {},
+             .cache = {},
+             .activity = Activity(context.loop),
+             .incarnation = context.loop.rng().next() | 1},
+      opening_(context.loop, 1),
+      workers_{{{.work = Event(context.loop)}, {.work = Event(context.loop)}}} {
+  if (failed == nullptr || failed->full_until_ <= context.loop.now()) return;
+  full_until_ = failed->full_until_;
+  inherited_header_ = failed->stored_header_;
+  state_.activity = failed->state_.activity;
+}
+
+Task<Result<void>> Namespace::open(CancelToken cancel) {
+  CO_TRY(co_await opening_.take(1, cancel));
+  const Turn turn(opening_);
+  if (failure_) co_return *failure_;
+  if (open_) co_return Result<void>{};
+  if (const Result<void> loaded = co_await load_state(cancel); !loaded) {
+    fail(loaded.error());
+    co_return *failure_;
+  }
+  open_ = true;
+  if (exists()) wake_workers();
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Namespace::load_state(CancelToken cancel) {
+  CO_TRY(stored_header_, co_await store_.get(keys::kHeader, cancel));
+  if (stored_header_ != inherited_header_) state_.activity = Activity(context_.loop);
+  if (!stored_header_) co_return Result<void>{};
+  CO_TRY(state_.header, unseal_record<Header>(*stored_header_));
+  committed_ = state_.header.sequence;
+  if (state_.header.destroyed) co_return Result<void>{};
+  CO_TRY(const auto settings, co_await store_.get(keys::kSettings, cancel));
+  CO_TRY(state_.settings, unseal_record<Settings>(settings.value_or("")));
+  CO_TRY(co_await load_completions(completions_, cancel));
+  co_return co_await load_completions(completed_writes_, cancel);
+}
+
+// Their age counts from now, since nobody could send a request again while there was no leader.
+Task<Result<void>> Namespace::load_completions(CompletionLog& log, CancelToken cancel) {
+  const std::string end = keys::numbered(log.kind(), committed_ + 1);
+  const int64_t now = context_.wall_clock.unix_ns();
+  for (std::string begin(1, log.kind());;) {
+    CO_TRY(const auto page, co_await store_.scan(begin, end, 1000, cancel));
+    for (const kv::KeyValue& item : page.items) {
+      CO_TRY(const auto record, unseal_record<Completions>(item.value));
+      const uint64_t batch = keys::number_at<8>(item.key, 1);
+      for (const Completion& completion : record.list) log.add(batch, now, completion);
+    }
+    if (!page.more) co_return Result<void>{};
+    begin = page.items.back().key + '\0';
+  }
+}
+
+Task<Result<void>> Namespace::load(std::vector<Transaction::Miss> misses, CancelToken cancel) {
+  for (Transaction::Miss& miss : misses) {
+    const uint64_t evictions = state_.cache.evictions();
+    Result<std::optional<std::string>> value;
+    if (miss.snapshot == 0) {
+      value = co_await store_.get(miss.key, cancel);
+    } else {
+      CO_TRY(co_await confirm(base_batch_, cancel));  // The store must have all that the snapshot has.
+      value = co_await store_.get_in(miss.snapshot, miss.key, cancel);
+    }
+    if (!value) co_return refusal(value.error(), cancel);
+    if (evictions != state_.cache.evictions()) continue;
+    state_.cache.add_loaded(RecordCache::key_in(miss.snapshot, miss.key), *std::move(value));
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<Status>> Namespace::transact(Body body, CancelToken cancel) {
+  state_.cache.trim(committed_);
+  for (uint32_t runs = 0; runs < kMaxRuns; ++runs) {
+    while (batches_.size() > kMaxBatchesInMemory && !failure_) CO_TRY(co_await confirm(committed_ + 1, cancel));
+    if (failure_) co_return *failure_;
+    Transaction transaction(state_, context_.wall_clock.unix_ns(), context_.loop.now() < full_until_);
+    Status status = body(transaction).status();
+    if (status == Status::ok) status = transaction.preserve_for_snapshots().status();
+    if (status == Status::not_cached) {
+      CO_TRY(co_await load(std::move(transaction.misses_), cancel));
+      continue;
+    }
+    CO_TRY(co_await confirm(finish(transaction, status == Status::ok), cancel));
+    co_return status;
+  }
+  co_return Error(Errc::busy, "the operation's records don't stay in the cache; try again");
+}
+
+FsResult<void> Namespace::run(Transaction& transaction, const Request& request, Reply& reply) {
+  if (request.id.is_zero()) return run_operation({transaction, request, reply});
+  transaction.completes_write_ = std::holds_alternative<op::BeginWrite>(request.operation) ||
+                                 std::holds_alternative<op::EndWrite>(request.operation);
+  const CompletionLog& log = transaction.completes_write_ ? completed_writes_ : completions_;
+  if (const CompletionLog::Known* known = log.find(request.id)) {
+    transaction.await(known->batch);
+    return repeat_operation({transaction, request, reply}, known->inode);
+  }
+  TRY(run_operation({transaction, request, reply}));
+  if (reply.chunk.step != ChunkPlan::Step::none) return {};  // A write has only begun.
+  transaction.completion_ = {.request = request.id, .inode = reply.node.inode};
+  return {};
+}
+
+Task<Result<void>> Namespace::execute(const Request& request, Reply& reply, CancelToken cancel) {
+  used_ = true;
+  // One pointer keeps the function from allocating.
+  const auto arguments = std::tie(request, reply);
+  const auto body = [this, &arguments](Transaction& transaction) {
+    auto& [its_request, its_reply] = arguments;
+    its_reply = {.node = its_request.node};
+    return run(transaction, its_request, its_reply);
+  };
+  CO_TRY(reply.status, co_await transact(body, cancel));
+  if (!reply.ok()) {
+    // What a failed operation had changed doesn't count.
+    reply = {.status = reply.status, .conflict = reply.conflict};
+  } else if (reply.config) {
+    const uint64_t quota = reply.config->quota_bytes == 0 ? UINT64_MAX : reply.config->quota_bytes;
+    reply.usage.available_bytes = std::min(store_.available_bytes(), quota - std::min(quota, reply.usage.bytes));
+  } else if (std::holds_alternative<op::ReadDirectory>(request.operation)) {
+    co_return co_await list(request, reply, cancel);
+  }
+  co_return Result<void>{};
+}
+
+// The directory has been checked, so its earlier changes are in the store. Later ones may or may not be listed.
+Task<Result<void>> Namespace::list(const Request& request, Reply& reply, CancelToken cancel) {
+  const auto& wanted = std::get<op::ReadDirectory>(request.operation);
+  if (request.node.inode != kSnapshotsInode) {
+    const size_t most = std::clamp<size_t>(wanted.max_entries, 1, kMaxEntriesOfListing);
+    const Result<bool> more = co_await store_.list(request.node, wanted.cookie, most, reply.entries, cancel);
+    if (!more) co_return refusal(more.error(), cancel);
+    reply.more_entries = *more;
+  }
+  CO_TRY(reply.status,
+         co_await transact([&](Transaction& on) { return finish_listing({on, request, reply}); }, cancel));
+  co_return Result<void>{};
+}
+
+// A replica that can't read may have missed renewals, so its sessions must start over.
+Error Namespace::refusal(const Error& error, CancelToken cancel) {
+  if (error.code() != Errc::unavailable || cancel.cancelled()) return error;
+  fail(error);
+  return *failure_;
+}
+
+void Namespace::trim_if_idle() {
+  if (!std::exchange(used_, false)) state_.cache.trim(committed_, 0);
+}
+
+void Namespace::wake_workers() {
+  for (const Worker::Role role : {Worker::Role::urgent, Worker::Role::reclaim}) {
+    WorkerState& worker = workers_[std::to_underlying(role)];
+    worker.work.set();
+    if (!std::exchange(worker.runs, true)) context_.background.spawn(&Worker::run, shared_from_this(), role);
+  }
+}
+
+}  // namespace cairn::file

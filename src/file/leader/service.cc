@@ -1,0 +1,122 @@
+#include "file/leader/service.h"
+
+#include <utility>
+#include <vector>
+
+#include "client/client.h"
+#include "file/leader/keys.h"
+#include "kv/prefix_store.h"
+#include "replica/small_or_data.h"
+
+namespace cairn::file {
+namespace {
+
+constexpr Duration kWatchInterval = seconds(10);
+
+}  // namespace
+
+Service::Service(const Context& context)
+    : groups_(context.groups),
+      background_(context.loop),
+      shared_{
+          context.loop, context.wall_clock,
+          context.host, context.client,
+          background_,  context.registry.counter("file_batches_total", "Batches of metadata changes of file systems")},
+      requests_(context.registry.counter("file_requests_total", "Requests to file systems that this reactor leads")) {}
+
+void Service::register_with(srpc::Server& server) {
+  server.register_method<FileCall>(*this, &Service::serve,
+                                   {.max_data = FileCall::kMaxBytes, .max_tail = replica::methods::kSmallBytes});
+  server.register_method<FetchMap>(*this, &Service::fetch_map, {.max_concurrent = 16, .max_data = 0});
+}
+
+Task<void> Service::close() {
+  background_.cancel();
+  for (const auto& [id, space] : std::exchange(namespaces_, {}))
+    space->fail(Error(Errc::closed, "the node is stopping"));
+  co_await background_.join();
+}
+
+bool Service::leads(engine::GroupId group) const {
+  const replica::Group* own = shared_.host.own(group);
+  return own != nullptr && own->serves_here();
+}
+
+std::shared_ptr<Namespace> Service::namespace_of(engine::GroupId group, Id128 id) {
+  std::shared_ptr<Namespace>& space = namespaces_[id];
+  if (!space || space->has_failed()) space = std::make_shared<Namespace>(shared_, group, id, space.get());
+  return space;
+}
+
+Task<Result<void>> Service::execute(engine::GroupId group, const Request& request, Reply& reply, CancelToken cancel) {
+  if (background_.token().cancelled()) co_return Error(Errc::unavailable, "the node is stopping");
+  if (!leads(group)) co_return Error(Errc::unavailable, "this replica is not the group's leader");
+  requests_.add();
+  const std::shared_ptr<Namespace> space = namespace_of(group, request.file_system);
+  if (!space->is_open()) CO_TRY(co_await space->open(cancel));
+  Result<void> done = co_await space->execute(request, reply, cancel);
+  // Clients choose the id, so those that name nothing must not pile up.
+  if (!space->exists() && space.use_count() == 2 && !space->has_failed()) namespaces_.erase(request.file_system);
+  co_return done;
+}
+
+Task<Result<srpc::Message<FileCall::Reply>>> Service::serve(srpc::CallContext& context,
+                                                            srpc::Message<FileCall::Request> message) {
+  const Le32 number = message.meta.group;
+  CO_TRY(groups_.find(context, number));
+  Request request;
+  if (!decode_message(replica::take_small_or_data(message), request))
+    co_return Error(Errc::invalid_argument, "the file request is malformed, or from a newer release");
+  const engine::GroupId group(number);
+  if (shared_.client.group_of_key(request.file_system) != group)
+    co_return Error(Errc::invalid_argument, "the file system belongs to another group");
+  Reply reply;
+  CO_TRY(groups_.hinted(number, co_await execute(group, request, reply, context.cancel)));
+  srpc::Message<FileCall::Reply> response;
+  CO_TRY(co_await replica::put_small_or_data(&response, &context.pool, encode_message(reply), mem::Purpose::request,
+                                             context.cancel));
+  co_return response;
+}
+
+Task<Result<srpc::Message<srpc::None>>> Service::fetch_map(srpc::CallContext& context,
+                                                           srpc::Message<srpc::None> /*message*/) {
+  const std::string map = shared_.host.map().encode();
+  srpc::Message<srpc::None> response;
+  CO_TRY(response.data, co_await replica::metadata_chain(&context.pool, map, mem::Purpose::request, context.cancel));
+  co_return response;
+}
+
+Task<void> Service::watch_groups() {
+  while (co_await shared_.loop.sleep(kWatchInterval, background_.token())) {
+    for (const auto& [id, space] : namespaces_) {
+      if (!space->store().leads()) space->fail(Error(Errc::unavailable, "another replica leads"));
+      space->trim_if_idle();
+    }
+    std::erase_if(namespaces_, [](const auto& entry) { return entry.second->has_failed(); });
+    // An error is met again by the next round, or by a request.
+    for (const engine::GroupId group : shared_.client.all_groups()) {
+      if (leads(group)) (void)co_await open_all(group);
+    }
+  }
+}
+
+Task<Result<void>> Service::open_all(engine::GroupId group) {
+  const CancelToken cancel = background_.token();
+  const size_t prefix_bytes = keys::prefix({}).size();
+  kv::ScanOptions next{.begin = std::string(keys::kFileSystems),
+                       .end = kv::prefix_end(keys::kFileSystems),
+                       .max_items = 1,
+                       .keys_only = true};
+  while (!cancel.cancelled()) {
+    CO_TRY(replica::Group * own, shared_.host.find(group));
+    CO_TRY(const auto page, co_await own->kv_scan(next, cancel));
+    if (page.items.empty() || page.items.front().key.size() < prefix_bytes || cancel.cancelled()) break;
+    const std::string prefix = page.items.front().key.substr(0, prefix_bytes);
+    const std::shared_ptr<Namespace> space = namespace_of(group, keys::trailing_id(prefix));
+    (void)co_await space->open(cancel);
+    next.begin = kv::prefix_end(prefix);
+  }
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::file

@@ -1,0 +1,51 @@
+// Service: the file systems whose groups this reactor leads.
+#pragma once
+
+#include <map>
+#include <memory>
+
+#include "file/leader/namespace.h"
+#include "replica/service.h"
+
+namespace cairn::file {
+
+class Service {
+ public:
+  // All outlive the service.
+  struct Context {
+    Loop& loop;
+    Registry& registry;
+    const WallClock& wall_clock;
+    replica::GroupHost& host;
+    replica::Service& groups;
+    client::Client& client;
+  };
+
+  explicit Service(const Context& context);
+
+  void register_with(srpc::Server& server);
+  // From now on it looks for file systems with unfinished work, which no request may ever open.
+  void start() { background_.spawn(&Service::watch_groups, this); }
+  // Requests fail from now on.
+  Task<void> close();
+
+  bool leads(engine::GroupId group) const;
+  // Errors: as Namespace::execute.
+  Task<Result<void>> execute(engine::GroupId group, const Request& request, Reply& reply, CancelToken cancel);
+
+ private:
+  Task<Result<srpc::Message<FileCall::Reply>>> serve(srpc::CallContext& context,
+                                                     srpc::Message<FileCall::Request> message);
+  Task<Result<srpc::Message<srpc::None>>> fetch_map(srpc::CallContext& context, srpc::Message<srpc::None> message);
+  std::shared_ptr<Namespace> namespace_of(engine::GroupId group, Id128 id);
+  Task<void> watch_groups();
+  Task<Result<void>> open_all(engine::GroupId group);
+
+  replica::Service& groups_;
+  Scope background_;
+  Namespace::Context shared_;
+  Counter& requests_;
+  std::map<Id128, std::shared_ptr<Namespace>> namespaces_;
+};
+
+}  // namespace cairn::file

@@ -1,0 +1,103 @@
+// Transaction: one operation's view of a file system, and the changes that it makes.
+//
+// An operation is a plain function, so nothing else runs meanwhile. It reads from the cache only. If a record is not
+// there, it ends with Status::not_cached, and the Namespace loads the record and runs it again. Its changes count only
+// if it succeeds; what it does to Activity must be harmless to repeat.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "file/leader/activity.h"
+#include "file/leader/record_cache.h"
+#include "file/leader/records.h"
+#include "file/status.h"
+#include "kv/ordered_store.h"
+
+namespace cairn::file {
+
+// What a leader has in memory of one file system, including changes that are not committed yet.
+struct LeaderState {
+  Header header;
+  Settings settings;
+  RecordCache cache;
+  Activity activity;
+  uint64_t incarnation = 0;  // random
+};
+
+class Transaction {
+ public:
+  struct Miss {
+    std::string key;
+    uint32_t snapshot = 0;
+  };
+  // What a change needs of the store, in ascending order.
+  enum class Growth : uint8_t { none, metadata, data };
+
+  Transaction(LeaderState& state, int64_t unix_ns, bool store_is_full)
+      : header(state.header), now(unix_ns), state_(state), store_is_full_(store_is_full) {}
+
+  template <typename Record>
+  FsResult<std::optional<Record>> find(const std::string& key, uint32_t snapshot = 0) {
+    TRY(const std::optional<std::string>* bytes, find_bytes(key, snapshot));
+    if (!*bytes) return std::optional<Record>();
+    Result<Record> record = unseal_record<Record>(**bytes);
+    if (!record) return unreadable(record.error());
+    return std::optional(*std::move(record));
+  }
+  template <typename Record>
+  void put(std::string key, const Record& record) {
+    write(std::move(key), seal_record(record, header.epoch));
+  }
+  void erase(std::string key) { write(std::move(key), std::nullopt); }
+
+  const Settings& settings() const { return new_settings_ ? *new_settings_ : state_.settings; }
+  Settings& edit_settings();
+  // Another leader may have been told things meanwhile that it didn't store. So the first use of this writes a batch,
+  // which ends all other incarnations.
+  Activity& activity() {
+    uses_activity_ = true;
+    return state_.activity;
+  }
+  uint64_t incarnation() const { return state_.incarnation; }
+  uint64_t take_number() { return header.next_number++; }
+
+  // Errors: no_space.
+  FsResult<void> grow(Growth growth);
+  // The changes may be lost in a crash. They are committed with the next batch, and nobody waits for them.
+  void defer() { deferred_ = true; }
+  void wake_worker() { wakes_worker_ = true; }
+  // The result depends on this batch.
+  void await(uint64_t batch) { awaited_batch_ = std::max(awaited_batch_, batch); }
+  Status unreadable(const Error& error) const;
+
+  Header header;
+  const int64_t now;  // since 1970
+
+ private:
+  friend class Namespace;
+
+  FsResult<const std::optional<std::string>*> find_bytes(const std::string& key, uint32_t snapshot);
+  void write(std::string key, std::optional<std::string> value);
+  // Adds the values that are being replaced to the history, if a snapshot has them.
+  FsResult<void> preserve_for_snapshots();
+
+  LeaderState& state_;
+  const bool store_is_full_;
+  std::vector<kv::Mutation> writes_;
+  std::unique_ptr<Settings> new_settings_;
+  std::optional<Completion> completion_;
+  bool completes_write_ = false;
+  std::vector<Miss> misses_;
+  uint64_t awaited_batch_ = 0;
+  Growth growth_ = Growth::none;
+  bool uses_activity_ = false;
+  bool deferred_ = false;
+  bool wakes_worker_ = false;
+};
+
+}  // namespace cairn::file

@@ -1,0 +1,300 @@
+#include "file/leader/worker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "base/log_gate.h"
+#include "client/client.h"
+#include "file/leader/keys.h"
+#include "file/operations/inodes.h"
+#include "kv/prefix_store.h"
+#include "reactor/deadline.h"
+
+namespace cairn::file {
+namespace {
+
+constexpr Duration kWorkInterval = seconds(1);
+constexpr Duration kMinPause = milliseconds(5);
+constexpr size_t kRecordsOfStep = 128;
+constexpr size_t kDeletesAtOnce = 16;
+
+// A gateway's write may still be on its way, and would bring the chunk back.
+void delete_soon(Transaction& transaction, Id128 chunk) {
+  transaction.put(keys::scheduled(keys::kGarbage, transaction.now + kDeleteDelay.ns, chunk), Job());
+}
+
+FsResult<void> erase_item(Transaction& transaction, const kv::KeyValue& item) {
+  transaction.erase(item.key);
+  return {};
+}
+
+FsResult<void> drop_cut_mapping(Transaction& transaction, const kv::KeyValue& item) {
+  const Node node{keys::number_at<8>(item.key, 1)};
+  TRY(auto inode, transaction.find<Inode>(keys::inode(node.inode)));
+  const uint64_t index = keys::number_at<8>(item.key, 9);
+  if (!inode || index < inode->cut) return {};
+  File file{node, *std::move(inode)};
+  TRY(drop_mapping(transaction, file, index));
+  save(transaction, file);
+  return {};
+}
+
+// Unless the gateway has installed it meanwhile.
+FsResult<void> abandon_copy(Transaction& transaction, const kv::KeyValue& item) {
+  TRY(const auto copy, transaction.find<Job>(item.key));
+  if (copy) delete_soon(transaction, keys::trailing_id(item.key));
+  return erase_item(transaction, item);
+}
+
+FsResult<void> sweep_replaced_value(Transaction& transaction, const kv::KeyValue& item) {
+  const Result<uint32_t> written_in = epoch_of_record(item.value);
+  if (!written_in) return transaction.unreadable(written_in.error());
+  if (transaction.settings().has_snapshot_between(*written_in, keys::replaced_in(item.key))) return {};
+  return erase_item(transaction, item);
+}
+
+FsResult<void> sweep_retained_chunk(Transaction& transaction, const kv::KeyValue& item) {
+  const Result<Retained> retained = unseal_record<Retained>(item.value);
+  if (!retained) return transaction.unreadable(retained.error());
+  if (transaction.settings().has_snapshot_between(retained->born, retained->dropped)) return {};
+  delete_soon(transaction, keys::trailing_id(item.key));
+  return erase_item(transaction, item);
+}
+
+FsResult<void> purge_mapping(Transaction& transaction, const kv::KeyValue& item) {
+  const Result<Mapping> mapping = unseal_record<Mapping>(item.value);
+  if (!mapping) return transaction.unreadable(mapping.error());
+  if (!mapping->is_inline()) delete_soon(transaction, mapping->chunk);
+  return erase_item(transaction, item);
+}
+
+FsResult<void> purge_unless_header(Transaction& transaction, const kv::KeyValue& item) {
+  if (item.key != keys::kHeader) transaction.erase(item.key);
+  return {};
+}
+
+}  // namespace
+
+Task<void> Worker::run(std::shared_ptr<Namespace> space, Role role) {
+  Worker worker(*space, role);
+  Namespace::WorkerState& state = space->workers_[std::to_underlying(role)];
+  Loop& loop = space->context_.loop;
+  LogGate failures;
+  while (co_await loop.sleep(kMinPause, worker.cancel_) && !space->has_failed()) {
+    worker.has_jobs_ |= state.work.is_set();
+    state.work.reset();
+    const Result<void> done = co_await worker.pass();
+    const bool has_deferred = role == Role::urgent && !space->batches_.empty();
+    if (done && !worker.has_jobs_ && !worker.has_activity_ && !state.work.is_set() && !has_deferred) break;
+    if (!done && !space->has_failed() && done.code() != Errc::cancelled) {
+      worker.has_jobs_ = true;
+      if (const auto left_out = failures.open(loop.now())) {
+        LOG(warn, "file system {}: can't free space yet: {}{}", space->state_.settings.config.name,
+            done.error().to_string(), *left_out);
+      }
+    }
+    Deadline next(loop, loop.now() + kWorkInterval, worker.cancel_);
+    (void)co_await state.work.wait(next.token());
+  }
+  state.runs = false;
+}
+
+Task<Result<void>> Worker::pass() {
+  // Scans see only what is committed. This also stores deferred changes.
+  CO_TRY(co_await space_.confirm(space_.state_.header.sequence, cancel_));
+  const bool has_jobs = std::exchange(has_jobs_, false);
+  has_activity_ = false;
+  if (space_.state_.header.destroyed) {
+    if (role_ == Role::reclaim) CO_TRY(co_await purge());
+  } else if (role_ == Role::urgent) {
+    CO_TRY(co_await expire_activity());
+    if (has_jobs) CO_TRY(co_await finish_jobs());
+    has_activity_ = space_.state_.activity.expire(space_.state_.settings);
+  } else if (has_jobs) {
+    CO_TRY(co_await finish_jobs());
+    CO_TRY(co_await sweep_history());
+    CO_TRY(co_await delete_chunks());
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Worker::transact(Namespace::Body body) {
+  // What it would write behind a purge's back would be left over.
+  const auto guarded = [this, &body](Transaction& transaction) -> FsResult<void> {
+    if (role_ == Role::urgent && transaction.header.destroyed) return Status::stale;
+    return body(transaction);
+  };
+  CO_TRY(const Status status, co_await space_.transact(guarded, cancel_));
+  if (status == Status::stale) co_return Error(Errc::cancelled, "the file system has been removed");
+  if (status != Status::ok) co_return Error(Errc::corrupt, "a record is missing or unreadable");
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Worker::expire_activity() {
+  if (!space_.state_.settings.sessions.empty()) {
+    CO_TRY(co_await transact([](Transaction& transaction) {
+      const auto has_expired = [&](const SessionRecord& session) {
+        return transaction.activity().has_expired(session);
+      };
+      if (std::ranges::any_of(transaction.settings().sessions, has_expired))
+        std::erase_if(transaction.edit_settings().sessions, has_expired);
+      return FsResult<void>();
+    }));
+  }
+  for (const Activity::Write& write : space_.state_.activity.overdue_writes()) {
+    CO_TRY(co_await transact([&write](Transaction& transaction) {
+      return freeze_chunk(transaction, write.inode, write.range.offset, write.chunk);
+    }));
+    space_.state_.activity.end_write(write.inode, write.range);
+  }
+  for (const uint64_t number : space_.state_.activity.take_idle_overwritten()) {
+    CO_TRY(co_await transact([number](Transaction& transaction) -> FsResult<void> {
+      TRY(auto inode, transaction.find<Inode>(keys::inode(number)));
+      if (!inode || inode->writer != transaction.incarnation()) return {};
+      inode->writer = 0;
+      save(transaction, {{number}, *std::move(inode)});
+      transaction.defer();
+      return {};
+    }));
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Worker::for_each(std::string begin, std::string end, Step step) {
+  for (;;) {
+    CO_TRY(const auto page, co_await space_.store_.scan(begin, end, kRecordsOfStep, cancel_));
+    // Each may put an inline mapping into the history, and a batch is limited.
+    for (size_t next = 0, first = 0; first < page.items.size(); first = next) {
+      for (size_t bytes = 0; next < page.items.size() && bytes < kMaxXattrBytesOfFile; ++next)
+        bytes += page.items[next].value.size();
+      CO_TRY(co_await transact([&](Transaction& transaction) {
+        FsResult<void> all;
+        // It goes on after a miss, so that all records are loaded at once.
+        for (size_t i = first; i < next && (all || all.status() == Status::not_cached); ++i) {
+          if (const FsResult<void> one = step(transaction, page.items[i]); !one) all = one;
+        }
+        return all;
+      }));
+    }
+    if (!page.more) co_return Result<void>{};
+    begin = page.items.back().key + '\0';
+    co_await space_.context_.loop.yield();
+  }
+}
+
+Task<Result<void>> Worker::for_each(char kind, Step step) {
+  return for_each(std::string(1, kind), kv::prefix_end(std::string(1, kind)), step);
+}
+
+Task<Result<bool>> Worker::has_any(char kind) {
+  const std::string begin(1, kind);
+  CO_TRY(const auto page, co_await space_.store_.scan(begin, kv::prefix_end(begin), 1, cancel_));
+  co_return !page.items.empty();
+}
+
+Task<Result<void>> Worker::finish_jobs() {
+  for (std::string begin = keys::job(0);;) {
+    CO_TRY(const auto page, co_await space_.store_.scan(begin, keys::job(UINT64_MAX), kRecordsOfStep, cancel_));
+    for (const kv::KeyValue& item : page.items) CO_TRY(co_await finish_inode(keys::number_at<8>(item.key, 1)));
+    if (!page.more) co_return Result<void>{};
+    begin = page.items.back().key + '\0';
+  }
+}
+
+Task<Result<void>> Worker::finish_inode(uint64_t number) {
+  uint64_t cut = Inode::kNoCut;
+  // Ends the cut that has been carried out, and finds the next one.
+  const auto advance = [this, number, &cut](uint64_t done, Transaction& transaction) -> FsResult<void> {
+    TRY(auto inode, transaction.find<Inode>(keys::inode(number)));
+    cut = Inode::kNoCut;
+    if (!inode) {
+      transaction.erase(keys::job(number));
+      return {};
+    }
+    if (inode->dead != (role_ == Role::reclaim)) return {};
+    File file{{number}, *std::move(inode)};
+    if (done != Inode::kNoCut && file.inode.cut == done) {
+      file.inode.chunks = std::exchange(file.inode.cut, Inode::kNoCut);
+      save(transaction, file);
+    }
+    const bool unlinked = file.attributes().links == 0;
+    if (unlinked && (file.inode.dead || !transaction.activity().is_open(number, transaction.settings()))) {
+      TRY(destroy(transaction, file));
+      if (file.inode.cut == Inode::kNoCut) transaction.erase(keys::job(number));
+    } else if (unlinked) {
+      has_jobs_ = true;
+    } else if (file.inode.cut == Inode::kNoCut) {
+      transaction.erase(keys::job(number));
+    }
+    if (file.inode.dead == (role_ == Role::reclaim)) cut = file.inode.cut;
+    return {};
+  };
+  for (;;) {
+    const uint64_t done = cut;
+    CO_TRY(co_await transact([&](Transaction& transaction) { return advance(done, transaction); }));
+    if (cut == Inode::kNoCut) co_return Result<void>{};
+    CO_TRY(co_await for_each(keys::mapping(number, cut), keys::mapping(number, UINT64_MAX), &drop_cut_mapping));
+  }
+}
+
+Task<Result<void>> Worker::sweep_history() {
+  const uint64_t wanted = space_.state_.header.sweeps_wanted;
+  if (wanted == space_.state_.header.sweeps_done) co_return Result<void>{};
+  CO_TRY(co_await space_.confirm(space_.state_.header.sequence, cancel_));
+  CO_TRY(co_await for_each(keys::kRetained, &sweep_retained_chunk));
+  CO_TRY(co_await for_each(keys::kHistory, &sweep_replaced_value));
+  co_return co_await transact([wanted](Transaction& transaction) {
+    transaction.header.sweeps_done = wanted;
+    return FsResult<void>();
+  });
+}
+
+Task<void> Worker::delete_chunk(Id128 chunk, Result<void>* first_error) {
+  Result<void> deleted = co_await space_.context_.client.chunk_delete(chunk, {.cancel = cancel_});
+  if (*first_error) *first_error = std::move(deleted);
+}
+
+Task<Result<void>> Worker::delete_chunks() {
+  const auto now = static_cast<uint64_t>(space_.context_.wall_clock.unix_ns());
+  CO_TRY(co_await for_each(keys::numbered(keys::kCopy, 0), keys::numbered(keys::kCopy, now), &abandon_copy));
+  const std::string end = keys::numbered(keys::kGarbage, now + 1);
+  for (std::string begin(1, keys::kGarbage);;) {
+    CO_TRY(const auto page, co_await space_.store_.scan(begin, end, kDeletesAtOnce, cancel_));
+    if (page.items.empty()) break;
+    Result<void> deleted;
+    Scope deletes(space_.context_.loop);
+    for (const kv::KeyValue& item : page.items)
+      deletes.spawn(&Worker::delete_chunk, this, keys::trailing_id(item.key), &deleted);
+    co_await deletes.join();
+    CO_TRY(std::move(deleted));
+    CO_TRY(co_await transact([&page](Transaction& transaction) {
+      for (const kv::KeyValue& item : page.items) transaction.erase(item.key);
+      return FsResult<void>();
+    }));
+    if (!page.more) break;
+    begin = page.items.back().key + '\0';
+  }
+  for (const char kind : {keys::kCopy, keys::kGarbage}) {
+    CO_TRY(const bool left, co_await has_any(kind));
+    has_jobs_ |= left;
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Worker::purge() {
+  CO_TRY(co_await for_each(keys::kMapping, &purge_mapping));
+  CO_TRY(co_await for_each(keys::kRetained, &sweep_retained_chunk));
+  CO_TRY(co_await for_each(keys::kCopy, &abandon_copy));
+  CO_TRY(co_await delete_chunks());
+  if (has_jobs_) co_return Result<void>{};
+  CO_TRY(co_await for_each("", "", &purge_unless_header));
+  CO_TRY(co_await transact([](Transaction& transaction) {
+    transaction.erase(std::string(keys::kHeader));
+    return FsResult<void>();
+  }));
+  space_.fail(Error(Errc::unavailable, "it has been removed"));
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::file

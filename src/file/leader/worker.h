@@ -1,0 +1,50 @@
+// Worker: a file system's background work. All of it is in records, so a new leader goes on where the last one stopped.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "file/leader/namespace.h"
+
+namespace cairn::file {
+
+class Worker {
+ public:
+  // One of each runs, so that what clients wait for never stands behind the freeing of space.
+  enum class Role : uint8_t {
+    urgent,   // deferred changes, leases, truncations
+    reclaim,  // removed files, snapshots and file systems
+  };
+
+  // Until nothing is left to do, or the namespace has failed.
+  static Task<void> run(std::shared_ptr<Namespace> space, Role role);
+
+ private:
+  using Step = FsResult<void> (*)(Transaction& transaction, const kv::KeyValue& item);
+
+  Worker(Namespace& space, Role role) : space_(space), role_(role), cancel_(space.context_.background.token()) {}
+
+  Task<Result<void>> pass();
+  Task<Result<void>> expire_activity();
+  Task<Result<void>> finish_jobs();
+  Task<Result<void>> finish_inode(uint64_t inode);
+  Task<Result<void>> sweep_history();
+  Task<Result<void>> delete_chunks();
+  Task<void> delete_chunk(Id128 chunk, Result<void>* first_error);
+  Task<Result<void>> purge();
+
+  // Gives each stored record of a range to `step`, a page in each transaction.
+  Task<Result<void>> for_each(std::string begin, std::string end, Step step);
+  Task<Result<void>> for_each(char kind, Step step);
+  Task<Result<bool>> has_any(char kind);
+  Task<Result<void>> transact(Namespace::Body body);
+
+  Namespace& space_;
+  const Role role_;
+  CancelToken cancel_;
+  bool has_jobs_ = false;  // or chunks to delete
+  bool has_activity_ = false;
+};
+
+}  // namespace cairn::file

@@ -1,0 +1,264 @@
+// The leader's part in reads and writes: which chunk a gateway uses, and what the file has afterwards.
+// docs/decisions/0068-files-map-their-chunks.md has the protocol.
+#include <algorithm>
+#include <bit>
+#include <utility>
+
+#include "control/placement.h"
+#include "engine/geometry.h"
+#include "file/leader/keys.h"
+#include "file/operations/inodes.h"
+#include "file/operations/operations.h"
+
+namespace cairn::file {
+namespace {
+
+using engine::kChunkBytes;
+using engine::kUnitBytes;
+static_assert(kChunkBytes / kUnitBytes == 64, "Mapping::units has a bit for each");
+
+// A copy that has not been installed by then is deleted.
+constexpr Duration kCopyTime = seconds(30);
+// A write waits this long for an earlier one to the same bytes. Then that one's gateway is taken for dead.
+constexpr Duration kOverlapWait = seconds(1);
+
+// A range within one chunk.
+struct Span {
+  uint64_t index = 0;
+  uint32_t begin = 0;
+  uint32_t end = 0;
+
+  uint64_t units_touched() const { return units(begin / kUnitBytes, (end + kUnitBytes - 1) / kUnitBytes); }
+  uint64_t units_covered() const { return units((begin + kUnitBytes - 1) / kUnitBytes, end / kUnitBytes); }
+  static uint64_t units(uint32_t first, uint32_t behind) {
+    return first >= behind ? 0 : UINT64_MAX >> (64 - (behind - first)) << first;
+  }
+};
+
+FsResult<Span> span_of(const ChunkWrite& write) {
+  if (write.offset > kMaxFileBytes - write.length) return Status::file_too_large;
+  const auto begin = static_cast<uint32_t>(write.offset % kChunkBytes);
+  if (write.length == 0 || write.length > kChunkBytes - begin) return Status::invalid;
+  return Span{write.offset / kChunkBytes, begin, begin + write.length};
+}
+
+FsResult<std::optional<Mapping>> find_mapping(Transaction& transaction, const File& file, uint64_t index) {
+  if (index >= std::min(file.inode.chunks, file.inode.cut)) return std::optional<Mapping>();
+  return transaction.find<Mapping>(keys::mapping(file.node.inode, index), file.node.snapshot);
+}
+
+bool needs_copy(const Transaction& transaction, const Mapping& mapping) {
+  return mapping.is_inline() || mapping.writable_in != transaction.incarnation() ||
+         mapping.born <= transaction.settings().newest_snapshot();
+}
+
+// The low 32 bits of the number are the chunk's, and the others continue the family.
+Id128 new_chunk_id(Transaction& transaction) {
+  const uint64_t number = transaction.take_number();
+  return control::VersionedChunk{
+      .family = transaction.header.chunk_family + (number >> 32), .version = 1, .number = static_cast<uint32_t>(number)}
+      .id();
+}
+
+// In the group of its source, so that the two can share their data.
+Id128 new_version_of(Transaction& transaction, Id128 source) {
+  auto id = control::VersionedChunk::of(source);
+  uint32_t& next = transaction.header.next_version;
+  id.version = std::exchange(next, next == UINT32_MAX ? 2 : next + 1);
+  return id.id();
+}
+
+// Writes in flight are counted when they end, so they may exceed the quota by their size.
+FsResult<void> check_quota(const Transaction& transaction, uint64_t more_bytes) {
+  const uint64_t quota = transaction.settings().config.quota_bytes;
+  if (quota != 0 && more_bytes > 0 && transaction.header.bytes + more_bytes > quota) return Status::quota_exceeded;
+  return {};
+}
+
+void finish_write(const Call& call, File& file, const ChunkWrite& write) {
+  Attributes& attributes = file.attributes();
+  if (!write.punches_hole) attributes.size = std::max(attributes.size, write.offset + write.length);
+  note_modification(call.transaction, file, call.request.caller);
+  save(call.transaction, file);
+  call.reply.file.after = attributes;
+}
+
+FsResult<void> write_inline(Transaction& transaction, File& file, Mapping mapping, const op::BeginWrite& operation,
+                            Span span) {
+  const uint64_t before = mapping.allocated();
+  if (operation.write.punches_hole) {
+    const size_t length = std::min(span.end, mapping.length) - span.begin;
+    mapping.data.replace(span.begin, length, length, '\0');
+  } else {
+    if (operation.data.size() != operation.write.length) return Status::invalid;
+    mapping.length = std::max(mapping.length, span.end);
+    mapping.data.resize(mapping.length);
+    mapping.data.replace(span.begin, operation.data.size(), operation.data);
+    TRY(check_quota(transaction, mapping.allocated() - before));
+    TRY(transaction.grow(Transaction::Growth::data));
+  }
+  mapping.stamp = transaction.take_number();
+  save_mapping(transaction, file, 0, mapping, before);
+  return {};
+}
+
+FsResult<void> plan_copy(const Call& call, const File& file, Mapping& mapping, const op::BeginWrite& operation) {
+  Transaction& transaction = call.transaction;
+  TRY(transaction.grow(Transaction::Growth::metadata));
+  ChunkPlan& plan = call.reply.chunk;
+  plan = {.step = ChunkPlan::Step::copy,
+          .id = mapping.is_inline() ? new_chunk_id(transaction) : new_version_of(transaction, mapping.chunk),
+          .length = mapping.length,
+          .since = operation.map_epoch,
+          .source = mapping.chunk,
+          .stamp = mapping.stamp,
+          .due = transaction.now + kCopyTime.ns};
+  transaction.put(keys::scheduled(keys::kCopy, plan.due, plan.id), Job());
+  transaction.wake_worker();
+  // It must stay unchanged even if its snapshot is removed meanwhile.
+  if (!mapping.is_inline()) TRY(freeze_chunk(transaction, file.node.inode, operation.write.offset, mapping.chunk));
+  call.reply.data = std::move(mapping.data);
+  return {};
+}
+
+// True: that was all, and no chunk has to be written.
+FsResult<bool> write_in_metadata(Transaction& transaction, File& file, const std::optional<Mapping>& mapping,
+                                 const op::BeginWrite& operation, Span span) {
+  if (operation.write.punches_hole) {
+    if (!mapping || span.begin >= mapping->length) return true;
+    if (span.begin == 0 && span.end >= mapping->length) {
+      TRY(drop_mapping(transaction, file, span.index));
+      return true;
+    }
+    if (!mapping->is_inline()) return false;
+  } else if (span.index != 0 || span.end > kInlineBytes || (mapping && !mapping->is_inline())) {
+    return false;
+  }
+  TRY(write_inline(transaction, file, mapping.value_or(Mapping()), operation, span));
+  return true;
+}
+
+}  // namespace
+
+FsResult<void> perform(const Call& call, const op::BeginRead& operation) {
+  TRY(const File file, load_file(call.transaction, call.request.node, call.request.caller));
+  TRY(require_data_access(file, call.request.caller, kMayRead));
+  call.reply.file.after = file.attributes();
+  if (operation.offset >= file.attributes().size) return {};
+  TRY(const auto mapping, find_mapping(call.transaction, file, operation.offset / kChunkBytes));
+  const uint64_t begin = operation.offset % kChunkBytes;
+  if (!mapping || begin >= mapping->length) return {};
+  if (mapping->is_inline()) {
+    call.reply.data = mapping->data.substr(std::min<size_t>(begin, mapping->data.size()), operation.length);
+  } else {
+    call.reply.chunk = {.step = ChunkPlan::Step::access, .id = mapping->chunk, .length = mapping->length};
+  }
+  return {};
+}
+
+FsResult<void> perform(const Call& call, const op::BeginWrite& operation) {
+  Transaction& transaction = call.transaction;
+  TRY(File file, load_to_change(transaction, call.request.node, call.request.caller));
+  TRY(require_data_access(file, call.request.caller, kMayWrite));
+  TRY(const Span span, span_of(operation.write));
+  if (span.index >= file.inode.cut && !operation.write.punches_hole) return Status::try_again;
+  TRY(auto mapping, find_mapping(transaction, file, span.index));
+  call.reply.file.before = file.attributes();
+  TRY(const bool done, write_in_metadata(transaction, file, mapping, operation, span));
+  if (done) {
+    finish_write(call, file, operation.write);
+    return {};
+  }
+  if (!operation.write.punches_hole) {
+    const uint64_t new_units = span.units_touched() & ~(mapping ? mapping->units : 0);
+    TRY(check_quota(transaction, static_cast<uint64_t>(std::popcount(new_units)) * kUnitBytes));
+  }
+  Activity& activity = transaction.activity();
+  bool copies = mapping && needs_copy(transaction, *mapping);
+  if (mapping && !copies) {
+    const std::optional<Duration> overlap = activity.age_of_overlap(file.node.inode, operation.write, mapping->chunk);
+    if (overlap && *overlap < kOverlapWait) return Status::try_again;
+    copies = overlap.has_value();
+  }
+  if (copies && mapping->length > 0) return plan_copy(call, file, *mapping, operation);
+  if (copies || !mapping) {
+    TRY(transaction.grow(Transaction::Growth::metadata));
+    TRY(drop_mapping(transaction, file, span.index));
+    mapping = {.chunk = new_chunk_id(transaction),
+               .born = transaction.header.epoch,
+               .since = operation.map_epoch,
+               .stamp = transaction.take_number(),
+               .writable_in = transaction.incarnation()};
+    save_mapping(transaction, file, span.index, *mapping, 0);
+    save(transaction, file);
+  }
+  activity.begin_write(file.node.inode, operation.write, mapping->chunk, transaction.header.epoch);
+  call.reply.chunk = {
+      .step = ChunkPlan::Step::access, .id = mapping->chunk, .length = mapping->length, .since = mapping->since};
+  return {};
+}
+
+// Whether it is installed or not, the gateway begins its write again.
+FsResult<void> perform(const Call& call, const op::InstallChunk& operation) {
+  Transaction& transaction = call.transaction;
+  const ChunkPlan& plan = operation.plan;
+  const uint64_t index = operation.offset / kChunkBytes;
+  std::string copy_key = keys::scheduled(keys::kCopy, plan.due, plan.id);
+  TRY(File file, load_to_change(transaction, call.request.node, call.request.caller));
+  TRY(const auto copy, transaction.find<Job>(copy_key));
+  TRY(const auto old, find_mapping(transaction, file, index));
+  if (!copy) return {};
+  transaction.erase(std::move(copy_key));
+  if (!old || old->stamp != plan.stamp) {
+    transaction.put(keys::scheduled(keys::kGarbage, transaction.now, plan.id), Job());
+    transaction.wake_worker();
+    return {};
+  }
+  retire_chunk(transaction, file, *old);
+  const Mapping mapping{.chunk = plan.id,
+                        .length = old->length,
+                        .units = old->is_inline() ? 1 : old->units,
+                        .born = transaction.header.epoch,
+                        .since = plan.since,
+                        .stamp = transaction.take_number(),
+                        .writable_in = transaction.incarnation()};
+  save_mapping(transaction, file, index, mapping, old->allocated());
+  save(transaction, file);
+  return {};
+}
+
+FsResult<void> perform(const Call& call, const op::EndWrite& operation) {
+  using Outcome = op::EndWrite::Outcome;
+  Transaction& transaction = call.transaction;
+  const ChunkWrite& write = operation.write;
+  Activity& activity = transaction.activity();
+  if (operation.outcome == Outcome::unknown)
+    return freeze_chunk(transaction, call.request.node.inode, write.offset, operation.chunk);
+  activity.end_write(call.request.node.inode, write);
+  if (operation.outcome == Outcome::refused) return {};
+  TRY(File file, load_to_change(transaction, call.request.node, call.request.caller));
+  TRY(const Span span, span_of(write));
+  TRY(auto mapping, find_mapping(transaction, file, span.index));
+  if (!mapping || mapping->chunk != operation.chunk || needs_copy(transaction, *mapping)) return Status::try_again;
+
+  const uint64_t allocated = mapping->allocated();
+  const Attributes before = file.attributes();
+  call.reply.file.before = before;
+  const uint64_t units =
+      write.punches_hole ? mapping->units & ~span.units_covered() : mapping->units | span.units_touched();
+  const uint32_t length = write.punches_hole ? mapping->length : std::max(mapping->length, span.end);
+  if (units != mapping->units || length != mapping->length) {
+    mapping->units = units;
+    mapping->length = length;
+    save_mapping(transaction, file, span.index, *mapping, allocated);
+  } else {
+    // Only the times change. Once the inode says that they may be lost, they can be stored later.
+    const bool marked = std::exchange(file.inode.writer, transaction.incarnation()) == transaction.incarnation();
+    activity.note_overwrite(file.node.inode);
+    if (marked && (before.mode & (kSetUid | kSetGid)) == 0) transaction.defer();
+  }
+  finish_write(call, file, write);
+  return {};
+}
+
+}  // namespace cairn::file

@@ -1,0 +1,63 @@
+// The operations of protocol.h, as functions of a transaction.
+#pragma once
+
+#include <cstdint>
+
+#include "file/leader/transaction.h"
+#include "file/protocol.h"
+
+namespace cairn::file {
+
+// How deep a directory may be moved. Each ancestor is read, to exclude a loop.
+inline constexpr uint32_t kMaxDirectoryDepth = 1024;
+
+struct Call {
+  Transaction& transaction;
+  const Request& request;
+  Reply& reply;
+};
+
+FsResult<void> run_operation(const Call& call);
+// The reply to a request that has succeeded before, with `inode` as its Reply::node.
+FsResult<void> repeat_operation(const Call& call, uint64_t inode);
+// After ReadDirectory, when the stored entries have been added to the reply.
+FsResult<void> finish_listing(const Call& call);
+
+// attributes.cc
+FsResult<void> perform(const Call& call, const op::GetAttributes& operation);
+FsResult<void> perform(const Call& call, const op::SetAttributes& operation);
+FsResult<void> perform(const Call& call, const op::ReadLink& operation);
+FsResult<void> perform(const Call& call, const op::GetXattr& operation);
+FsResult<void> perform(const Call& call, const op::SetXattr& operation);
+FsResult<void> perform(const Call& call, const op::ListXattrs& operation);
+// directories.cc
+FsResult<void> perform(const Call& call, const op::Lookup& operation);
+FsResult<void> perform(const Call& call, const op::ReadDirectory& operation);
+FsResult<void> perform(const Call& call, const op::Create& operation);
+FsResult<void> perform(const Call& call, const op::Link& operation);
+FsResult<void> perform(const Call& call, const op::Remove& operation);
+FsResult<void> perform(const Call& call, const op::Rename& operation);
+// data.cc
+FsResult<void> perform(const Call& call, const op::BeginRead& operation);
+FsResult<void> perform(const Call& call, const op::BeginWrite& operation);
+FsResult<void> perform(const Call& call, const op::InstallChunk& operation);
+FsResult<void> perform(const Call& call, const op::EndWrite& operation);
+// sessions.cc
+FsResult<void> perform(const Call& call, const op::BeginSession& operation);
+FsResult<void> perform(const Call& call, const op::RenewSession& operation);
+FsResult<void> perform(const Call& call, const op::EndSession& operation);
+FsResult<void> perform(const Call& call, const op::Open& operation);
+FsResult<void> perform(const Call& call, const op::Close& operation);
+FsResult<void> perform(const Call& call, const op::SetLock& operation);
+FsResult<void> hold_open(Transaction& transaction, uint64_t inode, const Hold& hold);
+// administration.cc
+FsResult<void> perform(const Call& call, const op::Format& operation);
+FsResult<void> perform(const Call& call, const op::Describe& operation);
+FsResult<void> perform(const Call& call, const op::SetQuota& operation);
+FsResult<void> perform(const Call& call, const op::SetExport& operation);
+FsResult<void> perform(const Call& call, const op::CreateSnapshot& operation);
+FsResult<void> perform(const Call& call, const op::AwaitSnapshot& operation);
+FsResult<void> perform(const Call& call, const op::RemoveSnapshot& operation);
+FsResult<void> perform(const Call& call, const op::Destroy& operation);
+
+}  // namespace cairn::file

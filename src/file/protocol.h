@@ -1,0 +1,311 @@
+// What gateways ask of a file system's leader. Each operation is atomic, and durable when it is answered.
+//
+// New operations go to the end of the variant. A change to an existing message needs a new method id.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "base/endian.h"
+#include "base/time.h"
+#include "file/status.h"
+#include "file/types.h"
+#include "srpc/message.h"
+
+namespace cairn::file {
+
+// Up to this offset, a file's data may be stored with its metadata.
+inline constexpr uint32_t kInlineBytes = 16 << 10;
+// A gateway's access to a chunk ends this long after it asked for it.
+inline constexpr Duration kChunkWriteTime = seconds(10);
+inline constexpr uint32_t kMaxEntriesOfListing = 1024;
+inline constexpr size_t kMaxOpenFilesOfSession = 65'536;
+
+// One gateway's use of a file, which keeps the file after its last name is removed.
+struct Hold {
+  Id128 session{};
+  uint64_t sequence = 0;  // orders this session's opens and closes
+
+  auto fields(this auto& self) { return std::tie(self.session, self.sequence); }
+};
+
+// The range of one chunk that a write, or a hole, covers.
+struct ChunkWrite {
+  uint64_t ticket = 0;  // random
+  uint64_t offset = 0;  // in the file
+  uint32_t length = 0;
+  bool punches_hole = false;
+
+  auto fields(this auto& self) { return std::tie(self.ticket, self.offset, self.length, self.punches_hole); }
+};
+
+// Where a chunk of a file is, and what a gateway has to do there.
+struct ChunkPlan {
+  enum class Step : uint8_t {
+    none,    // a hole, or inline data
+    access,  // read or write `id`
+    copy,    // make `id` a copy of `source` or of the inline data, and send InstallChunk
+  };
+  Step step = Step::none;
+  Id128 id{};
+  uint32_t length = 0;  // the bytes that count; the rest reads as zeroes
+  uint64_t since = 0;   // the epoch of the cluster map before the chunk was made
+  Id128 source{};
+  uint64_t stamp = 0;  // of the mapping that is being replaced
+  int64_t due = 0;     // when the copy is discarded, unless it has been installed
+
+  auto fields(this auto& self) {
+    return std::tie(self.step, self.id, self.length, self.since, self.source, self.stamp, self.due);
+  }
+};
+constexpr ChunkPlan::Step last_value(ChunkPlan::Step /*unused*/) { return ChunkPlan::Step::copy; }
+
+// Each is about Request::node.
+namespace op {
+
+struct GetAttributes {};
+struct SetAttributes {
+  AttributeChanges changes{};
+  std::optional<int64_t> if_ctime{};
+  auto fields(this auto& self) { return std::tie(self.changes, self.if_ctime); }
+};
+struct Lookup {
+  std::string name{};
+  auto fields(this auto& self) { return std::tie(self.name); }
+};
+struct Create {
+  std::string name{};
+  FileType type = FileType::regular;
+  AttributeChanges initial{};
+  bool reuse = false;     // an existing regular file is no error, and only takes the size
+  uint64_t verifier = 0;  // if not 0, an existing file that was created with it is no error
+  uint32_t device_major = 0;
+  uint32_t device_minor = 0;
+  std::string target{};  // of a symlink
+  std::optional<Hold> hold{};
+  auto fields(this auto& self) {
+    return std::tie(self.name, self.type, self.initial, self.reuse, self.verifier, self.device_major, self.device_minor,
+                    self.target, self.hold);
+  }
+};
+struct Link {
+  Node file{};
+  std::string name{};
+  auto fields(this auto& self) { return std::tie(self.file, self.name); }
+};
+struct Remove {
+  std::string name{};
+  bool directory = false;
+  auto fields(this auto& self) { return std::tie(self.name, self.directory); }
+};
+struct Rename {
+  std::string name{};
+  Node to_directory{};
+  std::string to_name{};
+  bool no_replace = false;
+  auto fields(this auto& self) { return std::tie(self.name, self.to_directory, self.to_name, self.no_replace); }
+};
+struct ReadLink {};
+struct ReadDirectory {
+  uint64_t cookie = 0;  // 0: from the start, with "." and ".."
+  uint32_t max_entries = kMaxEntriesOfListing;
+  bool with_attributes = false;
+  auto fields(this auto& self) { return std::tie(self.cookie, self.max_entries, self.with_attributes); }
+};
+
+// These four are FileClient's own: see docs/decisions/0068-files-map-their-chunks.md.
+struct BeginRead {
+  uint64_t offset = 0;
+  uint32_t length = 0;
+  auto fields(this auto& self) { return std::tie(self.offset, self.length); }
+};
+struct BeginWrite {
+  ChunkWrite write{};
+  uint64_t map_epoch = 0;
+  std::string data{};  // if the write ends within kInlineBytes
+  auto fields(this auto& self) { return std::tie(self.write, self.map_epoch, self.data); }
+};
+struct InstallChunk {
+  uint64_t offset = 0;
+  ChunkPlan plan{};
+  auto fields(this auto& self) { return std::tie(self.offset, self.plan); }
+};
+struct EndWrite {
+  enum class Outcome : uint8_t { written, refused, unknown };
+  ChunkWrite write{};
+  Id128 chunk{};
+  Outcome outcome = Outcome::written;
+  auto fields(this auto& self) { return std::tie(self.write, self.chunk, self.outcome); }
+};
+constexpr EndWrite::Outcome last_value(EndWrite::Outcome /*unused*/) { return EndWrite::Outcome::unknown; }
+
+struct GetXattr {
+  std::string name{};
+  auto fields(this auto& self) { return std::tie(self.name); }
+};
+struct SetXattr {
+  std::string name{};
+  std::optional<std::string> value{};  // none: remove it
+  bool must_exist = false;
+  bool must_be_new = false;
+  auto fields(this auto& self) { return std::tie(self.name, self.value, self.must_exist, self.must_be_new); }
+};
+// Reply::data has each name, followed by a zero byte.
+struct ListXattrs {};
+
+struct BeginSession {
+  Id128 session{};
+  uint32_t lease_seconds = 0;
+  auto fields(this auto& self) { return std::tie(self.session, self.lease_seconds); }
+};
+// Several times in each lease. A new leader learns from it which files are open.
+struct RenewSession {
+  Hold hold{};
+  std::vector<uint64_t> open_inodes{};
+  auto fields(this auto& self) { return std::tie(self.hold, self.open_inodes); }
+};
+struct EndSession {
+  Id128 session{};
+  auto fields(this auto& self) { return std::tie(self.session); }
+};
+struct Open {
+  Hold hold{};
+  auto fields(this auto& self) { return std::tie(self.hold); }
+};
+// The session's last use of the file has ended.
+struct Close {
+  Hold hold{};
+  auto fields(this auto& self) { return std::tie(self.hold); }
+};
+// Kind::none unlocks. With Status::locked, Reply::conflict is in the way.
+struct SetLock {
+  Lock lock{};
+  bool only_test = false;
+  auto fields(this auto& self) { return std::tie(self.lock, self.only_test); }
+};
+
+// The rest is about the whole file system.
+struct Format {
+  Config config{};
+  uint64_t chunk_family = 0;  // random
+  auto fields(this auto& self) { return std::tie(self.config, self.chunk_family); }
+};
+struct Describe {};
+struct SetQuota {
+  std::optional<uint64_t> bytes{};
+  std::optional<uint64_t> files{};
+  auto fields(this auto& self) { return std::tie(self.bytes, self.files); }
+};
+// What isn't named stays as the network's export has it, or gets its default.
+struct SetExport {
+  std::string network{};
+  bool remove = false;
+  std::optional<bool> read_only{};
+  std::optional<bool> root_squash{};
+  std::optional<bool> privileged_ports{};
+  auto fields(this auto& self) {
+    return std::tie(self.network, self.remove, self.read_only, self.root_squash, self.privileged_ports);
+  }
+};
+struct CreateSnapshot {
+  std::string name{};
+  auto fields(this auto& self) { return std::tie(self.name); }
+};
+// Succeeds when no write that began before the newest snapshot can land in it any more.
+struct AwaitSnapshot {};
+struct RemoveSnapshot {
+  std::string name{};
+  auto fields(this auto& self) { return std::tie(self.name); }
+};
+struct Destroy {
+  bool with_content = false;
+  auto fields(this auto& self) { return std::tie(self.with_content); }
+};
+
+}  // namespace op
+
+using Operation =
+    std::variant<op::GetAttributes, op::SetAttributes, op::Lookup, op::Create, op::Link, op::Remove, op::Rename,
+                 op::ReadLink, op::ReadDirectory, op::BeginRead, op::BeginWrite, op::InstallChunk, op::EndWrite,
+                 op::GetXattr, op::SetXattr, op::ListXattrs, op::BeginSession, op::RenewSession, op::EndSession,
+                 op::Open, op::Close, op::SetLock, op::Format, op::Describe, op::SetQuota, op::SetExport,
+                 op::CreateSnapshot, op::AwaitSnapshot, op::RemoveSnapshot, op::Destroy>;
+
+// Whether a second execution could have another result. Such a request has an id.
+bool needs_id(const Operation& operation);
+
+struct Request {
+  Id128 file_system{};
+  Node node{};
+  Caller caller{};
+  uint64_t exports_revision = 0;  // by which the gateway has admitted its client; 0: exports don't apply
+  // A request whose id has succeeded within the last minutes succeeds again, without an effect.
+  Id128 id{};
+  Operation operation{};
+  Id128 session{};  // if not zero, the request relies on locks of this session, and fails once it has expired
+
+  auto fields(this auto& self) {
+    return std::tie(self.file_system, self.node, self.caller, self.exports_revision, self.id, self.operation,
+                    self.session);
+  }
+};
+
+// A file's attributes around an operation. `before` is given only with a change, and both are of one atomic step.
+struct Transition {
+  std::optional<Attributes> before{};
+  std::optional<Attributes> after{};
+
+  auto fields(this auto& self) { return std::tie(self.before, self.after); }
+};
+
+struct Reply {
+  Status status = Status::ok;
+  Node node{};        // that was found, made, linked, read or changed
+  Transition file{};  // of `node`
+  Transition directory{};
+  Transition to_directory{};
+  std::string data{};  // a symlink's target, an xattr, or inline data
+  std::vector<DirectoryEntry> entries{};
+  bool more_entries = false;
+  ChunkPlan chunk{};
+  std::optional<Lock> conflict{};
+  std::optional<Config> config{};
+  Usage usage{};
+
+  auto fields(this auto& self) {
+    return std::tie(self.status, self.node, self.file, self.directory, self.to_directory, self.data, self.entries,
+                    self.more_entries, self.chunk, self.conflict, self.config, self.usage);
+  }
+  bool ok() const { return status == Status::ok; }
+};
+
+std::string encode_message(const Request& request);
+std::string encode_message(const Reply& reply);
+[[nodiscard]] bool decode_message(std::string_view bytes, Request& request);
+[[nodiscard]] bool decode_message(std::string_view bytes, Reply& reply);
+
+// The encoded message is in the tail or in the data (replica/small_or_data.h).
+struct FileCall {
+  static constexpr srpc::MethodId kId{0x0801};
+  static constexpr std::string_view kName = "file_call";
+  static constexpr size_t kMaxBytes = size_t{1} << 20;
+  struct Request {
+    Le32 group;
+  };
+  using Reply = srpc::None;
+};
+
+// For a client that is no node. The reply's data is the cluster map.
+struct FetchMap {
+  static constexpr srpc::MethodId kId{0x0802};
+  static constexpr std::string_view kName = "fetch_map";
+  static constexpr bool kIdempotent = true;
+  using Request = srpc::None;
+  using Reply = srpc::None;
+};
+
+}  // namespace cairn::file

@@ -1,0 +1,93 @@
+#include "file/session.h"
+
+#include <utility>
+
+namespace cairn::file {
+namespace {
+
+// Often, because a new leader keeps every unlinked file until each session has renewed.
+constexpr Duration kRenewalInterval = seconds(2);
+
+}  // namespace
+
+Session::Session(FileClient& files, Id128 file_system, std::function<void()> on_expired)
+    : files_(files),
+      file_system_(file_system),
+      on_expired_(std::move(on_expired)),
+      id_(files.new_id()),
+      renewals_(files.loop()) {}
+
+Task<Reply> Session::call(Node node, Operation operation, client::CallContext context) {
+  return files_.call(
+      {.file_system = file_system_, .node = node, .caller = {.trusted = true}, .operation = std::move(operation)},
+      context);
+}
+
+Task<Status> Session::begin(client::CallContext context) {
+  const Reply reply = co_await call({}, op::BeginSession{id_, kLeaseSeconds}, context);
+  if (reply.ok() && renewals_.running() == 0) renewals_.spawn(&Session::renew_regularly, this);
+  co_return reply.status;
+}
+
+Task<void> Session::end(client::CallContext context) {
+  co_await renewals_.close();
+  (void)co_await call({}, op::EndSession{id_}, context);
+}
+
+Task<Status> Session::replace_expired(Id128 expired, client::CallContext context) {
+  if (id_ == expired) {
+    id_ = files_.new_id();
+    on_expired_();
+  }
+  co_return co_await begin(context);
+}
+
+Task<Status> Session::renew(client::CallContext context) {
+  op::RenewSession renewal{next_hold()};
+  for (const auto& [inode, count] : open_counts_) renewal.open_inodes.push_back(inode);
+  const Id128 id = id_;
+  const Reply reply = co_await call({}, std::move(renewal), context);
+  if (reply.status == Status::session_expired) co_return co_await replace_expired(id, context);
+  co_return reply.status;
+}
+
+Task<void> Session::renew_regularly() {
+  Loop& loop = files_.loop();
+  while (co_await loop.sleep(kRenewalInterval, renewals_.token()))
+    (void)co_await renew({.deadline = loop.now() + seconds(kLeaseSeconds), .cancel = renewals_.token()});
+}
+
+Task<Reply> Session::open(Request request, client::CallContext context) {
+  // Half, because opens in flight are not counted yet.
+  if (open_counts_.size() >= kMaxOpenFilesOfSession / 2) co_return Reply{.status = Status::too_many_open_files};
+  for (;;) {
+    const Hold hold = next_hold();
+    auto* create = std::get_if<op::Create>(&request.operation);
+    create != nullptr ? void(create->hold = hold) : void(request.operation = op::Open{hold});
+    // An Open counts at once, so that a close of the same file meanwhile doesn't take it for the last one.
+    const bool counted = create == nullptr && request.node.snapshot == 0;
+    if (counted) ++open_counts_[request.node.inode];
+    Reply reply = co_await files_.call(request, context);
+    if (reply.ok() && create != nullptr) ++open_counts_[reply.node.inode];
+    if (!reply.ok() && counted && --open_counts_[request.node.inode] == 0) open_counts_.erase(request.node.inode);
+    if (reply.status != Status::session_expired) co_return reply;
+    if (const Status begun = co_await replace_expired(hold.session, context); begun != Status::ok)
+      co_return Reply{.status = begun};
+  }
+}
+
+Task<void> Session::close(Node node, client::CallContext context) {
+  if (node.snapshot != 0 || --open_counts_[node.inode] > 0) co_return;
+  open_counts_.erase(node.inode);
+  (void)co_await call(node, op::Close{next_hold()}, context);  // Otherwise it expires.
+}
+
+Task<Reply> Session::set_lock(Node node, op::SetLock operation, client::CallContext context) {
+  operation.lock.session = id_;
+  Reply reply = co_await call(node, operation, context);
+  if (reply.status == Status::session_expired) (void)co_await replace_expired(operation.lock.session, context);
+  if (reply.conflict && reply.conflict->session != id_) reply.conflict->pid = 0;  // It means nothing here.
+  co_return reply;
+}
+
+}  // namespace cairn::file

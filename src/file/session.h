@@ -1,0 +1,50 @@
+// Session: a gateway's lease on one file system, under which it keeps files open and holds byte-range locks.
+//
+// If it can't reach the leader for a whole lease, it loses both. It then begins anew under another id.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+
+#include "file/file_client.h"
+#include "reactor/scope.h"
+
+namespace cairn::file {
+
+class Session {
+ public:
+  static constexpr uint32_t kLeaseSeconds = 20;
+
+  // `on_expired` is called when the locks have been lost.
+  Session(FileClient& files, Id128 file_system, std::function<void()> on_expired);
+
+  Task<Status> begin(client::CallContext context);
+  // Releases everything.
+  Task<void> end(client::CallContext context);
+
+  // For op::Open and op::Create. Opens are counted, and each is followed by one close().
+  Task<Reply> open(Request request, client::CallContext context);
+  Task<void> close(Node node, client::CallContext context);
+  // Fills in the lock's session.
+  Task<Reply> set_lock(Node node, op::SetLock operation, client::CallContext context);
+  // For Request::session.
+  Id128 id() const { return id_; }
+
+ private:
+  Task<Status> renew(client::CallContext context);
+  Task<void> renew_regularly();
+  Task<Status> replace_expired(Id128 expired, client::CallContext context);
+  Hold next_hold() { return {id_, ++sequence_}; }
+  Task<Reply> call(Node node, Operation operation, client::CallContext context);
+
+  FileClient& files_;
+  const Id128 file_system_;
+  std::function<void()> on_expired_;
+  Id128 id_;
+  uint64_t sequence_ = 0;
+  std::map<uint64_t, uint32_t> open_counts_;  // by inode
+  Scope renewals_;
+};
+
+}  // namespace cairn::file

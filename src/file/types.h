@@ -1,0 +1,181 @@
+// What gateways and a file system's leader both know about files. `fields()` lists a struct's members for codec.h.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "base/id.h"
+
+namespace cairn::file {
+
+inline constexpr size_t kMaxNameBytes = 255;
+inline constexpr size_t kMaxSymlinkBytes = 4095;
+inline constexpr uint32_t kMaxLinks = 65'000;
+inline constexpr uint64_t kMaxFileBytes = INT64_MAX;
+inline constexpr size_t kMaxXattrBytes = size_t{64} << 10;
+inline constexpr size_t kMaxXattrBytesOfFile = size_t{128} << 10;  // names and values
+inline constexpr size_t kMaxLocksOfFile = 2048;
+inline constexpr size_t kMaxSnapshots = 1024;
+inline constexpr size_t kMaxExports = 256;
+inline constexpr size_t kMaxSessions = 1024;
+
+inline constexpr uint64_t kRootInode = 1;
+// The hidden directory in the root that has an entry for each snapshot.
+inline constexpr uint64_t kSnapshotsInode = 2;
+inline constexpr std::string_view kSnapshotsName = ".snapshots";
+
+// A file, as it is now or as a snapshot has it. Inode numbers are never reused.
+struct Node {
+  uint64_t inode = kRootInode;
+  uint32_t snapshot = 0;  // 0: the live file system
+
+  auto operator<=>(const Node&) const = default;
+  auto fields(this auto& self) { return std::tie(self.inode, self.snapshot); }
+  // What stat shows. It differs in each snapshot, or `cp` would refuse to restore a file as being the same one.
+  uint64_t file_id() const {
+    return snapshot == 0 ? inode : (inode + snapshot * uint64_t{0x9e3779b97f4a7c15}) | uint64_t{1} << 63;
+  }
+};
+
+// The values are NFS's, and are stored.
+enum class FileType : uint8_t { none, regular, directory, block_device, character_device, symlink, socket, fifo };
+constexpr FileType last_value(FileType /*unused*/) { return FileType::fifo; }
+
+inline constexpr uint32_t kSetUid = 04000;
+inline constexpr uint32_t kSetGid = 02000;
+inline constexpr uint32_t kSticky = 01000;
+
+// Times are in nanoseconds since 1970.
+struct Attributes {
+  FileType type = FileType::none;
+  uint32_t mode = 0;  // the lowest 12 bits
+  uint32_t links = 0;
+  uint32_t uid = 0;
+  uint32_t gid = 0;
+  uint32_t device_major = 0;
+  uint32_t device_minor = 0;
+  uint64_t size = 0;
+  uint64_t allocated = 0;  // bytes
+  int64_t atime = 0;
+  int64_t mtime = 0;
+  int64_t ctime = 0;  // Invariant: grows with every change, so it serves as a change counter
+
+  auto fields(this auto& self) {
+    return std::tie(self.type, self.mode, self.links, self.uid, self.gid, self.device_major, self.device_minor,
+                    self.size, self.allocated, self.atime, self.mtime, self.ctime);
+  }
+  bool is_directory() const { return type == FileType::directory; }
+};
+
+struct AttributeChanges {
+  static constexpr int64_t kNow = INT64_MIN;  // by the leader's clock
+
+  std::optional<uint32_t> mode{};
+  std::optional<uint32_t> uid{};
+  std::optional<uint32_t> gid{};
+  std::optional<uint64_t> size{};
+  std::optional<int64_t> atime{};
+  std::optional<int64_t> mtime{};
+
+  auto fields(this auto& self) { return std::tie(self.mode, self.uid, self.gid, self.size, self.atime, self.mtime); }
+};
+
+inline constexpr uint32_t kMayRead = 4;
+inline constexpr uint32_t kMayWrite = 2;
+inline constexpr uint32_t kMayExecute = 1;
+
+struct Caller {
+  uint32_t uid = 0;
+  uint32_t gid = 0;
+  std::vector<uint32_t> groups{};
+  // The gateway's kernel has checked permissions, and holds the file open if it has been unlinked.
+  bool trusted = false;
+
+  auto fields(this auto& self) { return std::tie(self.uid, self.gid, self.groups, self.trusted); }
+  bool is_privileged() const { return trusted || uid == 0; }
+  bool owns(const Attributes& file) const { return is_privileged() || uid == file.uid; }
+  bool is_in(uint32_t group) const;
+  // `wanted`: kMayRead, kMayWrite and kMayExecute, or-ed.
+  bool may(uint32_t wanted, const Attributes& file) const;
+};
+
+// A POSIX byte-range lock. It lasts as long as its session.
+struct Lock {
+  enum class Kind : uint8_t { none, shared, exclusive };
+
+  Id128 session{};
+  uint64_t owner = 0;  // within the session
+  Kind kind = Kind::none;
+  uint64_t first = 0;
+  uint64_t last = UINT64_MAX;  // inclusive
+  uint32_t pid = 0;
+
+  auto fields(this auto& self) {
+    return std::tie(self.session, self.owner, self.kind, self.first, self.last, self.pid);
+  }
+};
+constexpr Lock::Kind last_value(Lock::Kind /*unused*/) { return Lock::Kind::exclusive; }
+
+// What NFS clients of one network may do.
+struct Export {
+  std::string network{};
+  bool read_only = false;
+  bool root_squash = true;
+  bool privileged_ports = false;  // only from ports below 1024
+
+  auto fields(this auto& self) {
+    return std::tie(self.network, self.read_only, self.root_squash, self.privileged_ports);
+  }
+};
+
+struct Snapshot {
+  std::string name{};
+  uint32_t number = 0;  // Node::snapshot
+  int64_t created_unix_ns = 0;
+
+  auto fields(this auto& self) { return std::tie(self.name, self.number, self.created_unix_ns); }
+};
+
+// What an administrator sets on a file system.
+struct Config {
+  std::string name{};
+  int64_t created_unix_ns = 0;
+  Id128 handle_key{};        // authenticates NFS file handles
+  uint64_t quota_bytes = 0;  // 0: none
+  uint64_t quota_files = 0;
+  uint64_t exports_revision = 1;
+  std::vector<Export> exports{};
+  std::vector<Snapshot> snapshots{};  // oldest first
+
+  auto fields(this auto& self) {
+    return std::tie(self.name, self.created_unix_ns, self.handle_key, self.quota_bytes, self.quota_files,
+                    self.exports_revision, self.exports, self.snapshots);
+  }
+};
+
+// Of the live file system; snapshots don't count.
+struct Usage {
+  uint64_t bytes = 0;
+  uint64_t files = 0;
+  uint64_t available_bytes = 0;  // within the quota, and an estimate of the pool's
+  uint64_t available_files = 0;
+
+  auto fields(this auto& self) { return std::tie(self.bytes, self.files, self.available_bytes, self.available_files); }
+};
+
+struct DirectoryEntry {
+  std::string name{};
+  Node node{};
+  FileType type = FileType::none;
+  uint64_t cookie = 0;  // a listing goes on behind it, also after any change or failover
+  std::optional<Attributes> attributes{};
+
+  auto fields(this auto& self) { return std::tie(self.name, self.node, self.type, self.cookie, self.attributes); }
+};
+
+}  // namespace cairn::file
