@@ -1,0 +1,74 @@
+// A client's bytes, split into pieces of any size: they make the same calls, and no call's arguments are read beyond
+// their end. The first byte chooses the size of the pieces.
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+
+#include "base/assert.h"
+#include "gateway/nfs/handle.h"
+#include "gateway/nfs/record_reader.h"
+#include "gateway/nfs/v3/arguments.h"
+#include "gateway/nfs/v3/wire.h"
+#include "mem/arena.h"
+#include "reactor/testing/test_loop.h"
+
+namespace {
+
+using namespace cairn;
+
+struct Memory {
+  TestLoop loop;
+  Registry registry;
+  mem::Arena arena = *mem::Arena::create(4 << 20);
+  mem::Pool pool{loop, registry, arena.memory(), 0};
+};
+
+Task<void> send_bytes(Stream* stream, std::span<const std::byte> bytes) {
+  if (!bytes.empty()) (void)co_await stream->send_all(bytes, {});
+  stream->shutdown_send();
+}
+
+Task<Result<void>> read_calls(nfs::RecordReader& reader, std::string& seen) {
+  for (;;) {
+    CO_TRY(const nfs::RecordReader::Next next, co_await reader.next({}));
+    if (next.head.empty()) co_return Result<void>{};
+    ASSERT(next.head.size() <= nfs::kMaxHeadBytes && next.data_bytes <= nfs::kMaxTransferBytes);
+    std::string data(next.data_bytes, '\0');
+    if (!data.empty()) {
+      CO_TRY(const mem::BufChain chain, co_await reader.data({}));
+      chain.copy_metadata_to(std::as_writable_bytes(std::span(data)));
+    }
+    seen.append(next.head).append("|").append(data).append("|");
+    nfs::XdrReader xdr(next.head);
+    const auto head = nfs::read_call_head(xdr);
+    if (!head) continue;
+    ASSERT(nfs::v3::reply_bytes_of(*head, xdr.rest()) <= nfs::kMaxTransferBytes);
+    if (const auto arguments = nfs::v3::read_arguments(head->procedure, xdr.rest()))
+      (void)nfs::Handle::parse(arguments->handle);
+  }
+}
+
+Task<std::string> calls_of(Memory* memory, std::span<const std::byte> bytes, size_t piece) {
+  const auto [client, server] = make_pipe(memory->loop, piece);
+  Scope sender(memory->loop);
+  sender.spawn(&send_bytes, client.get(), bytes);
+  Semaphore joins(memory->loop, 1);
+  nfs::RecordReader reader(memory->loop, *server, memory->pool, joins);
+  std::string seen;
+  (void)co_await read_calls(reader, seen);
+  server->close();
+  co_await sender.join();
+  co_return seen;
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  static Memory memory;
+  if (size == 0) return 0;
+  const auto bytes = std::as_bytes(std::span(data + 1, size - 1));
+  ASSERT(memory.loop.run(&calls_of, &memory, bytes, size) ==
+         memory.loop.run(&calls_of, &memory, bytes, size_t{1} + data[0]));
+  return 0;
+}

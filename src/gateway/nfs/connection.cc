@@ -1,0 +1,129 @@
+#include "gateway/nfs/connection.h"
+
+#include <algorithm>
+#include <climits>
+#include <utility>
+
+#include "gateway/nfs/v3/wire.h"
+#include "reactor/deadline.h"
+
+namespace cairn::nfs {
+namespace {
+
+constexpr Duration kSendTime = seconds(60);
+constexpr uint64_t kMaxShareBytes = 16 << 20;
+
+void cancel_calls(void* scope) { static_cast<Scope*>(scope)->cancel(Errc::closed); }
+
+}  // namespace
+
+Connection::Connection(Server& server, Stream& stream, Address peer)
+    : server_(server),
+      loop_(server.context_.loop),
+      stream_(stream),
+      peer_(peer),
+      reader_(loop_, stream, server.context_.pool, server.fragmented_calls_),
+      share_bytes_(std::min(server.memory_bytes_ / 2, kMaxShareBytes)),
+      share_(loop_, share_bytes_),
+      calls_(loop_),
+      on_abort_(server.scope_.token(), &cancel_calls, &calls_) {}
+
+Task<Result<void>> Connection::run() {
+  Result<void> ended = co_await read_calls();
+  // A client sends its calls again on its next connection, and the old ones must not race with those.
+  if (!CancelToken(server_.stopping_).cancelled()) calls_.cancel(Errc::closed);
+  co_await calls_.join();
+  co_return ended;
+}
+
+Task<Result<void>> Connection::read_calls() {
+  const CancelToken cancel = server_.stopping_;
+  for (;;) {
+    CO_TRY(RecordReader::Next next, co_await reader_.next(cancel));
+    if (next.head.empty() || calls_.token().cancelled()) co_return Result<void>{};
+    XdrReader reader(next.head);
+    std::optional<CallHead> head = read_call_head(reader);
+    if (!head) co_return Error(Errc::protocol_error, "it sent something that is not an RPC call");
+    const uint64_t cost =
+        std::max<uint64_t>({share_bytes_ / kMaxCalls, next.data_bytes, v3::reply_bytes_of(*head, reader.rest())});
+    next.head.erase(0, next.head.size() - reader.rest().size());
+    std::optional<Turn> on_probation;
+    if (next.data_bytes > 0 && !admitted_) {
+      CO_TRY(co_await server_.unknown_writes_.take(1, cancel));
+      on_probation.emplace(server_.unknown_writes_);
+    }
+    CO_TRY(co_await reserve(cost, cancel));
+    Result<mem::BufChain> data;
+    if (next.data_bytes > 0) data = co_await reader_.data(cancel);
+    if (!data) {
+      release(cost);
+      co_return data.error();
+    }
+    calls_.spawn(&Connection::answer, this,
+                 RpcCall{*std::move(head), std::move(next.head), *std::move(data), peer_, calls_.token()}, cost);
+  }
+}
+
+Task<Result<void>> Connection::reserve(uint64_t cost, CancelToken cancel) {
+  CO_TRY(co_await share_.take(cost, cancel));
+  Result<void> taken = co_await server_.memory_.take(cost, cancel);
+  if (!taken) share_.give(cost);
+  co_return taken;
+}
+
+void Connection::release(uint64_t cost) {
+  server_.memory_.give(cost);
+  share_.give(cost);
+}
+
+void Connection::hang_up() {
+  calls_.cancel(Errc::closed);
+  stream_.close();
+}
+
+Task<void> Connection::answer(RpcCall call, uint64_t cost) {
+  co_await server_.answer(call);
+  admitted_ |= call.admitted;
+  if (call.hangs_up) {
+    hang_up();
+    co_return release(cost);
+  }
+  // A short reply that waits to be sent holds only this connection's share.
+  if (call.data.empty()) server_.memory_.give(cost);
+  constexpr size_t kMarkBytes = 4;
+  call.reply.set_u32(
+      0, kLastFragment | static_cast<uint32_t>(call.reply.size() - kMarkBytes + xdr_padded(call.data.size())));
+  replies_.push_back({call.reply.take(), std::move(call.data), cost});
+  if (!std::exchange(sending_, true)) calls_.spawn(&Connection::send_replies, this);
+}
+
+Task<void> Connection::send_replies() {
+  co_await loop_.yield();
+  for (std::vector<Outgoing> replies; !replies_.empty(); replies.clear()) {
+    replies.swap(replies_);
+    if (!calls_.token().cancelled() && !co_await send(replies)) hang_up();
+    for (const Outgoing& reply : replies) reply.data.empty() ? share_.give(reply.cost) : release(reply.cost);
+  }
+  sending_ = false;
+}
+
+Task<Result<void>> Connection::send(const std::vector<Outgoing>& replies) {
+  vectors_.clear();
+  const auto add = [this](const void* bytes, size_t size) {
+    if (size > 0) vectors_.push_back({const_cast<void*>(bytes), size});
+  };
+  for (const Outgoing& reply : replies) {
+    add(reply.head.data(), reply.head.size());
+    reply.data.for_each([&add](std::span<const std::byte> slice) { add(slice.data(), slice.size()); });
+    add("\0\0\0", xdr_padded(reply.data.size()) - reply.data.size());
+  }
+  Deadline limit(loop_, loop_.now() + kSendTime, calls_.token());
+  for (std::span<iovec> left(vectors_); !left.empty();) {
+    const size_t count = std::min<size_t>(left.size(), IOV_MAX);
+    CO_TRY(co_await stream_.send_all(left.first(count), limit.token()));
+    left = left.subspan(count);
+  }
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::nfs

@@ -1,0 +1,153 @@
+#include "gateway/nfs/record_reader.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+#include <vector>
+
+#include "gateway/nfs/v3/wire.h"
+#include "mem/copy.h"
+#include "reactor/deadline.h"
+
+namespace cairn::nfs {
+namespace {
+
+constexpr size_t kMarkBytes = 4;
+// Enough for a dozen calls. A WRITE's data that is peeked at is copied in vain.
+constexpr size_t kPeekBytes = 2048;
+constexpr Duration kCallReceiveTime = seconds(30);
+constexpr size_t kMaxFragments = 4096;
+
+Error bad_record(std::string why) { return {Errc::protocol_error, std::move(why)}; }
+
+struct DataPlace {
+  size_t offset = 0;
+  uint32_t bytes = 0;
+};
+
+// Where the data is, if the bytes begin with the whole head of a WRITE.
+std::optional<DataPlace> find_write_data(std::string_view call) {
+  constexpr size_t kProgramAt = 12;
+  XdrReader numbers(call.substr(std::min(call.size(), kProgramAt)));
+  if (numbers.u32() != kNfsProgram || numbers.u32() != kVersion3 || numbers.u32() != v3::kWrite) return std::nullopt;
+  XdrReader reader(call);
+  if (!read_call_head(reader)) return std::nullopt;
+  const uint32_t bytes = v3::read_write_arguments(reader).data_bytes;
+  if (!reader.ok()) return std::nullopt;
+  return DataPlace{call.size() - reader.rest().size(), bytes};
+}
+
+}  // namespace
+
+Result<std::optional<RecordReader::Next>> RecordReader::cut() {
+  XdrReader reader(unread());
+  const uint32_t size = reader.u32() & ~kLastFragment;
+  if (!reader.ok()) return std::optional<Next>();
+  if (size == 0 || size > kMaxHeadBytes + kMaxTransferBytes) return bad_record("a call is empty or too large");
+  const std::string_view call = reader.rest().substr(0, size);
+  DataPlace data{.offset = size};
+  if (const auto place = find_write_data(call); place && place->offset + xdr_padded(place->bytes) == size)
+    data = *place;
+  if (data.offset > call.size()) {
+    if (call.size() == kMaxHeadBytes) return bad_record("a call is too large");
+    return std::optional<Next>();
+  }
+  begin_ += kMarkBytes + data.offset;
+  data_bytes_ = data.bytes;
+  return std::optional(Next{std::string(call.substr(0, data.offset)), data.bytes});
+}
+
+// Leaves the rest of the buffer free.
+Task<Result<void>> RecordReader::take_seen(CancelToken cancel) {
+  const std::span<char> seen = std::span(buffer_).subspan(taken_, seen_ - taken_);
+  if (!seen.empty()) CO_TRY(co_await stream_.recv_all(std::as_writable_bytes(seen), cancel));
+  std::memmove(buffer_.data(), buffer_.data() + begin_, seen_ - begin_);  // cairn-allow(memcpy): a partial head
+  taken_ = seen_ -= std::exchange(begin_, 0);
+  co_return Result<void>{};
+}
+
+Task<Result<RecordReader::Next>> RecordReader::next(CancelToken cancel) {
+  for (Time deadline = Time::never();;) {
+    if (unread().size() >= kMarkBytes && (XdrReader(unread()).u32() & kLastFragment) == 0)
+      co_return co_await join_fragments(cancel);
+    CO_TRY(std::optional<Next> call, cut());
+    if (call) co_return *std::move(call);
+    CO_TRY(co_await take_seen(cancel));
+    if (seen_ > 0 && deadline == Time::never()) deadline = loop_.now() + kCallReceiveTime;
+    Deadline limit(loop_, deadline, cancel);
+    const std::span<char> room = std::span(buffer_).subspan(seen_, std::min(kPeekBytes, buffer_.size() - seen_));
+    CO_TRY(const size_t bytes, co_await stream_.peek(std::as_writable_bytes(room), limit.token()));
+    if (bytes == 0) co_return Next();
+    seen_ += bytes;
+  }
+}
+
+Task<Result<mem::BufChain>> RecordReader::data(CancelToken cancel) {
+  CO_TRY(mem::BufChain chain, co_await pool_.alloc_chain(data_bytes_, mem::Purpose::client, cancel));
+  if (!joined_data_.empty()) {
+    mem::copy_payload(pool_.copied(), chain, std::as_bytes(std::span(joined_data_)));
+    std::string().swap(joined_data_);
+    joining_.reset();
+    co_return chain;
+  }
+  ASSERT(taken_ <= begin_);  // Bytes are taken only while the head is incomplete.
+  std::vector<iovec> vectors(chain.slices().size() + 2);
+  vectors.front() = {buffer_.data(), begin_ - taken_};
+  (void)chain.to_iovecs(std::span(vectors).subspan(1));
+  vectors.back() = {buffer_.data(), xdr_padded(data_bytes_) - data_bytes_};
+  begin_ = taken_ = seen_ = 0;
+  Deadline limit(loop_, loop_.now() + kCallReceiveTime, cancel);
+  std::span<iovec> left(vectors);
+  for (size_t received = 0;;) {
+    for (; !left.empty() && received >= left.front().iov_len; left = left.subspan(1)) received -= left.front().iov_len;
+    if (left.empty()) co_return chain;
+    left.front() = {static_cast<char*>(left.front().iov_base) + received, left.front().iov_len - received};
+    CO_TRY(received, co_await stream_.recv_vectors(left, limit.token()));
+    if (received == 0) co_return Error(Errc::closed, "the client closed the connection within a call");
+  }
+}
+
+// Appends what the buffer has taken, and then what the socket has.
+Task<Result<void>> RecordReader::read_exactly(std::string& into, size_t size, CancelToken cancel) {
+  const std::string_view buffered = unread().substr(0, size);
+  into.append(buffered);
+  begin_ += buffered.size();
+  // In steps, so that memory is used only for bytes that have come.
+  for (size_t left = size - buffered.size(); left > 0;) {
+    const size_t step = std::min<size_t>(left, 64 << 10);
+    into.resize(into.size() + step);
+    CO_TRY(co_await stream_.recv_all(std::as_writable_bytes(std::span(into).last(step)), cancel));
+    left -= step;
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<RecordReader::Next>> RecordReader::join_fragments(CancelToken cancel) {
+  Deadline limit(loop_, loop_.now() + kCallReceiveTime, cancel);
+  CO_TRY(co_await joins_.take(1, limit.token()));
+  joining_.emplace(joins_);
+  // What has only been peeked at is read again, so nothing of a following call is taken.
+  seen_ = std::max(begin_, taken_);
+  CO_TRY(co_await take_seen(limit.token()));
+  std::string call;
+  for (size_t count = 0, word = 0; (word & kLastFragment) == 0; ++count) {
+    std::string mark;
+    CO_TRY(co_await read_exactly(mark, kMarkBytes, limit.token()));
+    word = XdrReader(mark).u32();
+    const size_t size = word & ~kLastFragment;
+    if (count == kMaxFragments || call.size() + size > kMaxHeadBytes + kMaxTransferBytes)
+      co_return bad_record("a call is too large");
+    CO_TRY(co_await read_exactly(call, size, limit.token()));
+  }
+  data_bytes_ = 0;
+  if (const auto place = find_write_data(call); place && place->offset + xdr_padded(place->bytes) == call.size()) {
+    data_bytes_ = place->bytes;
+    joined_data_ = call.substr(place->offset, place->bytes);
+    call = call.substr(0, place->offset);
+  }
+  if (call.empty() || call.size() > kMaxHeadBytes) co_return bad_record("a call is empty or too large");
+  if (data_bytes_ == 0) joining_.reset();
+  co_return Next{std::move(call), data_bytes_};
+}
+
+}  // namespace cairn::nfs

@@ -1,0 +1,58 @@
+// RecordReader: cuts a TCP stream into RPC calls (RFC 5531 section 11).
+//
+// It peeks first and then takes what it has understood, so a WRITE's data goes from the socket straight into aligned
+// memory. Calls that come in several fragments are rare, and are put together by copying.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+#include "gateway/nfs/rpc.h"
+#include "mem/pool.h"
+#include "reactor/stream.h"
+#include "reactor/turn.h"
+
+namespace cairn::nfs {
+
+class RecordReader {
+ public:
+  // A call's head, and how much data follows it.
+  struct Next {
+    std::string head;  // empty: the client has closed the connection
+    uint32_t data_bytes = 0;
+  };
+
+  // It takes a unit of `joins` while it puts fragments together.
+  RecordReader(Loop& loop, Stream& stream, mem::Pool& pool, Semaphore& joins)
+      : loop_(loop), stream_(stream), pool_(pool), joins_(joins) {}
+
+  // Errors: protocol_error, timed_out (within a call), the stream's.
+  Task<Result<Next>> next(CancelToken cancel);
+  // After each next() that announces data.
+  Task<Result<mem::BufChain>> data(CancelToken cancel);
+
+ private:
+  // Cuts the next call off what has been seen. None: more has to be seen.
+  Result<std::optional<Next>> cut();
+  Task<Result<void>> take_seen(CancelToken cancel);
+  Task<Result<Next>> join_fragments(CancelToken cancel);
+  Task<Result<void>> read_exactly(std::string& into, size_t size, CancelToken cancel);
+  std::string_view unread() const { return {buffer_.data() + begin_, seen_ - begin_}; }
+
+  Loop& loop_;
+  Stream& stream_;
+  mem::Pool& pool_;
+  Semaphore& joins_;
+  std::optional<Turn> joining_;
+  // Bytes up to taken_ have left the socket; those up to seen_ are still there. The next call begins at begin_.
+  std::array<char, kMaxHeadBytes + 4> buffer_{};
+  size_t begin_ = 0;
+  size_t taken_ = 0;
+  size_t seen_ = 0;
+  uint32_t data_bytes_ = 0;
+  std::string joined_data_;
+};
+
+}  // namespace cairn::nfs

@@ -1,0 +1,90 @@
+#include "gateway/nfs/server.h"
+
+#include <netinet/tcp.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "gateway/nfs/connection.h"
+#include "gateway/nfs/v3/mount.h"
+#include "reactor/accept.h"
+
+namespace cairn::nfs {
+namespace {
+
+// Finds clients that have vanished, since an idle mount sends nothing.
+void enable_keepalive(int socket) {
+  const auto set = [socket](int level, int option, int value) {
+    ::setsockopt(socket, level, option, &value, sizeof value);
+  };
+  set(SOL_SOCKET, SO_KEEPALIVE, 1);
+  set(IPPROTO_TCP, TCP_KEEPIDLE, 120);
+  set(IPPROTO_TCP, TCP_KEEPINTVL, 20);
+}
+
+}  // namespace
+
+Server::Server(const Context& context)
+    : context_(context),
+      exports_(context.files),
+      procedures_(context.files, exports_, context.registry),
+      open_connections_(context.registry.gauge("nfs_connections", "Open NFS connections")),
+      malformed_(context.registry.counter("nfs_malformed_total", "NFS connections closed because of a malformed call")),
+      memory_bytes_(std::max<uint64_t>(context.pool.total_bytes() / 4, 2 * kMaxTransferBytes)),
+      memory_(context.loop, memory_bytes_),
+      unknown_writes_(context.loop, 4),
+      fragmented_calls_(context.loop, 16),
+      scope_(context.loop) {}
+
+Task<void> Server::accept_from(Listener* listener) {
+  return accept_all(context_.loop, "nfs", *listener, stopping_, [this](Socket socket) {
+    const Address peer = socket.peer();
+    enable_keepalive(socket.fd());
+    serve(std::make_unique<SocketStream>(std::move(socket)), peer);
+  });
+}
+
+void Server::serve(std::unique_ptr<Stream> stream, Address peer) {
+  if (connections() < kMaxConnections) return scope_.spawn(&Server::run, this, std::move(stream), peer);
+  if (const auto left_out = complaints_.open(context_.loop.now()))
+    LOG(warn, "nfs: refused {}: a reactor serves at most {} connections{}", peer.to_string(), kMaxConnections,
+        *left_out);
+}
+
+Task<void> Server::run(std::unique_ptr<Stream> stream, Address peer) {
+  open_connections_.add(1);
+  Connection connection(*this, *stream, peer);
+  const Result<void> ended = co_await connection.run();
+  open_connections_.add(-1);
+  if (ended.code() != Errc::protocol_error) co_return;
+  malformed_.add();
+  if (const auto left_out = complaints_.open(context_.loop.now()))
+    LOG(warn, "nfs: closed the connection of {}: {}{}", peer.to_string(), ended.error().message(), *left_out);
+}
+
+Task<void> Server::answer(RpcCall& call) {
+  const CallHead& head = call.head;
+  if (head.problem != CallHead::Problem::none) {
+    call.deny();
+  } else if (head.program != kNfsProgram && head.program != kMountProgram) {
+    call.accept(Accept::no_program);
+  } else if (head.version != kVersion3) {
+    call.accept(Accept::wrong_version);
+  } else if (head.program == kMountProgram) {
+    co_await v3::serve_mount(call, context_.files, exports_);
+  } else {
+    co_await procedures_.serve(call);
+    co_return;
+  }
+  call.data.clear();
+}
+
+Task<void> Server::stop(Duration grace) {
+  stopping_.cancel();
+  Timer timer([](void* scope) { static_cast<Scope*>(scope)->cancel(); }, &scope_);
+  context_.loop.arm_in(timer, grace);
+  co_await scope_.join();
+  context_.loop.disarm(timer);
+}
+
+}  // namespace cairn::nfs

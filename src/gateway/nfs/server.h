@@ -1,0 +1,59 @@
+// Server: the NFS gateway of one reactor. NFS and MOUNT share a port.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+
+#include "base/metrics.h"
+#include "file/file_client.h"
+#include "gateway/nfs/export_table.h"
+#include "gateway/nfs/v3/procedures.h"
+#include "reactor/listener.h"
+#include "reactor/scope.h"
+#include "reactor/stream.h"
+
+namespace cairn::nfs {
+
+class Server {
+ public:
+  static constexpr size_t kMaxConnections = 1024;
+
+  // All outlive the server.
+  struct Context {
+    Loop& loop;
+    mem::Pool& pool;
+    Registry& registry;
+    file::FileClient& files;
+  };
+
+  explicit Server(const Context& context);
+
+  Task<void> accept_from(Listener* listener);
+  void serve(std::unique_ptr<Stream> stream, Address peer);
+  // Reads no more calls, and answers those in flight within `grace`.
+  Task<void> stop(Duration grace);
+  size_t connections() const { return scope_.running(); }
+
+ private:
+  friend class Connection;
+
+  Task<void> run(std::unique_ptr<Stream> stream, Address peer);
+  Task<void> answer(RpcCall& call);
+
+  Context context_;
+  ExportTable exports_;
+  v3::Procedures procedures_;
+  Gauge& open_connections_;
+  Counter& malformed_;
+  // Bytes of READs and WRITEs in flight. A call may need its memory in two steps, so they must not use up the pool.
+  const uint64_t memory_bytes_;
+  Semaphore memory_;
+  // Slots for what a client can make us hold before any export has admitted it: a WRITE's data, and fragments.
+  Semaphore unknown_writes_;
+  Semaphore fragmented_calls_;
+  CancelSource stopping_;
+  Scope scope_;
+  LogGate complaints_;
+};
+
+}  // namespace cairn::nfs
