@@ -14,12 +14,13 @@ set -eu
 BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build ccache pkg-config
   liburing-dev libisal-dev librocksdb-dev libssl-dev libfmt-dev libspdlog-dev nlohmann-json3-dev libpugixml-dev
   libcli11-dev libtomlplusplus-dev libboost-dev libcurl4-openssl-dev libprotobuf-dev protobuf-compiler libibverbs-dev librdmacm-dev
-  libjemalloc-dev robin-map-dev python3 etcd-server"
+  libjemalloc-dev libfuse3-dev robin-map-dev python3 etcd-server"
 TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 mypy git python3-swiftclient
-  awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin"
+  awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin
+  libnfs-utils"
 DEB_PACKAGES="debhelper"
 FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
-  libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs chromium
+  libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs chromium nfs-common rpcbind dbench stress-ng
   $DEB_PACKAGES lintian debootstrap prometheus"
 NODE_PACKAGES="nodejs npm"
 # This has all of Keystone's programs. The package `keystone` would add a system service that runs them.
@@ -72,7 +73,7 @@ has_service() {
     [ -e "/usr/local/lib/systemd/system/$1.service" ]
 }
 unwanted_services=""
-for service in etcd prometheus; do
+for service in etcd prometheus rpcbind; do
   has_service "$service" || unwanted_services="$unwanted_services $service"
 done
 finish() {

@@ -1,0 +1,166 @@
+// The part of Handlers for names and attributes.
+#include "gateway/fuse/handlers.h"
+
+#include <sys/statvfs.h>
+#include <sys/sysmacros.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+
+namespace cairn::fuse {
+namespace {
+
+constexpr Duration kSessionTime = seconds(10);
+constexpr int64_t kSecond = 1'000'000'000;
+
+mode_t mode_of(file::FileType type) {
+  constexpr std::array<mode_t, 8> kModes = {0, S_IFREG, S_IFDIR, S_IFBLK, S_IFCHR, S_IFLNK, S_IFSOCK, S_IFIFO};
+  return kModes[std::to_underlying(type)];
+}
+
+timespec timespec_of(int64_t unix_ns) {
+  const int64_t within = unix_ns % kSecond;
+  return {unix_ns / kSecond - (within < 0 ? 1 : 0), within < 0 ? within + kSecond : within};
+}
+
+struct stat stat_of(const file::Reply& reply) {
+  const file::Attributes& attributes = *reply.file.after;
+  struct stat out{};
+  out.st_ino = reply.node.file_id();
+  out.st_mode = mode_of(attributes.type) | attributes.mode;
+  out.st_nlink = attributes.links;
+  out.st_uid = attributes.uid;
+  out.st_gid = attributes.gid;
+  out.st_rdev = makedev(attributes.device_major, attributes.device_minor);
+  out.st_size = static_cast<off_t>(attributes.size);
+  out.st_blksize = 1 << 20;  // Each write is a round trip, so programs should make large ones.
+  out.st_blocks = static_cast<blkcnt_t>(attributes.allocated / 512);
+  out.st_atim = timespec_of(attributes.atime);
+  out.st_mtim = timespec_of(attributes.mtime);
+  out.st_ctim = timespec_of(attributes.ctime);
+  return out;
+}
+
+struct statvfs statvfs_of(const file::Reply& reply) {
+  struct statvfs out{};
+  out.f_bsize = out.f_frsize = mem::kPage;
+  out.f_blocks = (reply.usage.bytes + reply.usage.available_bytes) / mem::kPage;
+  out.f_bfree = out.f_bavail = reply.usage.available_bytes / mem::kPage;
+  out.f_files = reply.usage.files + reply.usage.available_files;
+  out.f_ffree = out.f_favail = reply.usage.available_files;
+  out.f_namemax = file::kMaxNameBytes;
+  return out;
+}
+
+}  // namespace
+
+Handlers::Handlers(mem::Pool& pool, file::FileClient& files, Id128 file_system)
+    : pool_(pool),
+      files_(files),
+      file_system_(file_system),
+      session_(files, file_system, [this] { lose_locks(); }),
+      requests_(files.loop()) {}
+
+Task<Result<void>> Handlers::begin() {
+  const file::Status status = co_await session_.begin({.deadline = files_.loop().now() + kSessionTime});
+  if (status == file::Status::ok) co_return Result<void>{};
+  if (status == file::Status::no_space) co_return Error(Errc::too_large, "the file system has too many mounts");
+  co_return Error(Errc::unavailable, "the file system does not respond; see 'cairn health'");
+}
+
+Task<void> Handlers::end() {
+  co_await requests_.close();
+  co_await session_.end({.deadline = files_.loop().now() + kSessionTime});
+}
+
+file::Node Handlers::node_of(fuse_ino_t id) const {
+  const auto found = snapshot_files_.find(id);
+  return found == snapshot_files_.end() ? file::Node{id} : found->second.node;
+}
+
+file::Request Handlers::request_for(fuse_req_t request, fuse_ino_t id, file::Operation operation) const {
+  const fuse_ctx& caller = *::fuse_req_ctx(request);
+  return {.file_system = file_system_,
+          .node = node_of(id),
+          .caller = {.uid = caller.uid, .gid = caller.gid, .trusted = true},
+          .operation = std::move(operation)};
+}
+
+client::CallContext Handlers::context() {
+  return {.deadline = files_.loop().now() + RequestWait::kLimit, .cancel = requests_.token()};
+}
+
+fuse_entry_param Handlers::entry_of(const file::Reply& reply) {
+  fuse_entry_param entry{};
+  entry.ino = reply.node.file_id();
+  entry.attr = stat_of(reply);
+  if (reply.node.snapshot != 0) ++snapshot_files_.try_emplace(entry.ino, reply.node).first->second.lookups;
+  return entry;
+}
+
+void Handlers::forget(fuse_ino_t id, uint64_t lookups) {
+  const auto found = snapshot_files_.find(id);
+  if (found != snapshot_files_.end() && (found->second.lookups -= lookups) == 0) snapshot_files_.erase(found);
+}
+
+void Handlers::fail(fuse_req_t request, file::Status status) { ::fuse_reply_err(request, file::errno_of(status)); }
+
+Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation operation, Answer kind) {
+  RequestWait wait(requests_, request);
+  answer(request, co_await files_.call(request_for(request, id, std::move(operation)), wait.context()), kind);
+}
+
+void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind) {
+  if (!reply.ok() || kind == Answer::nothing) return fail(request, reply.status);
+  if (kind == Answer::link_target) {
+    ::fuse_reply_readlink(request, reply.data.c_str());
+  } else if (kind == Answer::usage) {
+    const struct statvfs usage = statvfs_of(reply);
+    ::fuse_reply_statfs(request, &usage);
+  } else if (!reply.file.after) {
+    fail(request, file::Status::stale);  // The request was repeated, and the file is gone already.
+  } else if (kind == Answer::attributes) {
+    const struct stat attributes = stat_of(reply);
+    ::fuse_reply_attr(request, &attributes, 0);
+  } else {
+    const fuse_entry_param entry = entry_of(reply);
+    if (::fuse_reply_entry(request, &entry) != 0) forget(entry.ino, 1);
+  }
+}
+
+Task<void> Handlers::get_xattr(fuse_req_t request, fuse_ino_t id, file::Operation operation, size_t room) {
+  RequestWait wait(requests_, request);
+  const file::Reply reply = co_await files_.call(request_for(request, id, std::move(operation)), wait.context());
+  if (!reply.ok()) co_return fail(request, reply.status);
+  if (room == 0) {
+    ::fuse_reply_xattr(request, reply.data.size());
+  } else if (room < reply.data.size()) {
+    ::fuse_reply_err(request, ERANGE);
+  } else {
+    ::fuse_reply_buf(request, reply.data.data(), reply.data.size());
+  }
+}
+
+Task<void> Handlers::list(fuse_req_t request, fuse_ino_t id, size_t room, uint64_t cookie) {
+  constexpr size_t kSmallestEntryBytes = 32;
+  const file::op::ReadDirectory wanted{cookie, static_cast<uint32_t>(room / kSmallestEntryBytes)};
+  RequestWait wait(requests_, request);
+  const file::Reply reply = co_await files_.call(request_for(request, id, wanted), wait.context());
+  if (!reply.ok()) co_return fail(request, reply.status);
+  std::string bytes(room, '\0');
+  size_t used = 0;
+  for (const file::DirectoryEntry& entry : reply.entries) {
+    struct stat kind{};
+    kind.st_ino = entry.node.file_id();
+    kind.st_mode = mode_of(entry.type);
+    const size_t size = ::fuse_add_direntry(request, bytes.data() + used, room - used, entry.name.c_str(), &kind,
+                                            static_cast<off_t>(entry.cookie));
+    if (size > room - used) break;
+    used += size;
+  }
+  ::fuse_reply_buf(request, bytes.data(), used);
+}
+
+}  // namespace cairn::fuse

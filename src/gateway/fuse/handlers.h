@@ -1,0 +1,92 @@
+// Handlers: turns the kernel's requests into operations of the file system, and replies to each when it has ended.
+#pragma once
+
+#include <sys/stat.h>
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <unordered_map>
+#include <utility>
+
+#include "file/session.h"
+#include "gateway/fuse/libfuse.h"
+#include "gateway/fuse/request_wait.h"
+#include "reactor/scope.h"
+
+namespace cairn::fuse {
+
+class Handlers {
+ public:
+  Handlers(mem::Pool& pool, file::FileClient& files, Id128 file_system);
+
+  // Their user data is a Handlers.
+  static fuse_lowlevel_ops operations();
+
+  Task<Result<void>> begin();
+  // Fails the requests in flight, and ends the session.
+  Task<void> end();
+
+ private:
+  // What the kernel expects when an operation has succeeded.
+  enum class Answer : uint8_t { nothing, attributes, entry, link_target, usage };
+  // A file of a snapshot, whose id is not its inode number.
+  struct Known {
+    file::Node node;
+    uint64_t lookups = 0;
+  };
+  using LockOwner = std::pair<fuse_ino_t, uint64_t>;
+
+  // operations.cc
+  static Handlers& of(fuse_req_t request) { return *static_cast<Handlers*>(::fuse_req_userdata(request)); }
+  template <typename Method, typename... Arguments>
+  static void start(fuse_req_t request, Method method, Arguments... arguments) {
+    of(request).requests_.spawn(method, &of(request), request, std::move(arguments)...);
+  }
+  static void add_name_operations(fuse_lowlevel_ops& table);
+  static void add_attribute_operations(fuse_lowlevel_ops& table);
+  static void add_data_operations(fuse_lowlevel_ops& table);
+
+  // handlers.cc
+  file::Node node_of(fuse_ino_t id) const;
+  file::Request request_for(fuse_req_t request, fuse_ino_t id, file::Operation operation) const;
+  // For what no process waits for.
+  client::CallContext context();
+  void answer(fuse_req_t request, const file::Reply& reply, Answer kind);
+  fuse_entry_param entry_of(const file::Reply& reply);
+  void forget(fuse_ino_t id, uint64_t lookups);
+  static void fail(fuse_req_t request, file::Status status);
+  Task<void> call(fuse_req_t request, fuse_ino_t id, file::Operation operation, Answer kind);
+  Task<void> get_xattr(fuse_req_t request, fuse_ino_t id, file::Operation operation, size_t room);
+  Task<void> list(fuse_req_t request, fuse_ino_t id, size_t room, uint64_t cookie);
+
+  // open_files.cc
+  Task<void> open(fuse_req_t request, fuse_ino_t id, file::Operation operation, fuse_file_info info);
+  // Makes the request depend on the locks that this mount holds on the file. False: the handle has lost its locks.
+  bool rely_on_locks(file::Request& request, fuse_ino_t id, uint64_t handle) const;
+  Task<void> truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::AttributeChanges changes);
+  Task<void> read(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint32_t size);
+  Task<void> write(fuse_req_t request, fuse_ino_t id, uint64_t handle, std::optional<uint64_t> offset,
+                   std::string_view borrowed);
+  Task<void> punch_hole(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint64_t length);
+  Task<void> test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock);
+  Task<void> set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, bool waits);
+  Task<void> unlock_all(LockOwner owner);
+  Task<void> flush(fuse_req_t request, LockOwner owner);
+  Task<void> release(fuse_req_t request, fuse_ino_t id, uint64_t handle);
+  void lose_locks();
+
+  mem::Pool& pool_;
+  file::FileClient& files_;
+  const Id128 file_system_;
+  file::Session session_;
+  Scope requests_;
+  std::unordered_map<fuse_ino_t, Known> snapshot_files_;
+  uint64_t last_handle_ = 0;
+  std::map<LockOwner, uint64_t> lock_owners_;  // who may hold locks, and through which handle
+  // Their locks have expired. Going on would overwrite what the next holder has written, so their I/O fails.
+  std::set<uint64_t> broken_handles_;
+};
+
+}  // namespace cairn::fuse

@@ -1,0 +1,98 @@
+#include "gateway/fuse/mount.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <linux/magic.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+
+#include "gateway/fuse/handlers.h"
+#include "reactor/fd_watch.h"
+
+namespace cairn::fuse {
+namespace {
+
+constexpr int kRequestsOfRound = 32;
+
+Result<void> check_mount_point(const std::string& directory) {
+  struct stat found{};
+  if (::stat(directory.c_str(), &found) != 0) {
+    const std::string_view cure = errno == ENOTCONN || errno == ESTALE ? "; unmount the earlier mount with umount" : "";
+    return Error(Errc::not_found, fmt::format("can't mount on {}: {}{}", directory, std::strerror(errno), cure));
+  }
+  if (!S_ISDIR(found.st_mode))
+    return Error(Errc::invalid_argument, fmt::format("can't mount on {}: it is not a directory", directory));
+  struct stat parent{};
+  struct statfs kind{};
+  if (::stat((directory + "/..").c_str(), &parent) == 0 && parent.st_dev != found.st_dev &&
+      ::statfs(directory.c_str(), &kind) == 0 && kind.f_type == FUSE_SUPER_MAGIC) {
+    return Error(Errc::already_exists, fmt::format("{} has a FUSE mount already; unmount that with umount", directory));
+  }
+  if (::access("/dev/fuse", R_OK | W_OK) == 0) return {};
+  return Error(Errc::unsupported, fmt::format("can't use /dev/fuse: {}; run 'modprobe fuse', or give the container "
+                                              "that device",
+                                              std::strerror(errno)));
+}
+
+}  // namespace
+
+Mount::Mount(Reactor& reactor, mem::Pool& pool, file::FileClient& files)
+    : reactor_(reactor), pool_(pool), files_(files) {}
+
+Mount::~Mount() {
+  if (session_ != nullptr) ::fuse_session_destroy(session_);
+}
+
+Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
+  CO_TRY(check_mount_point(options.directory));
+  handlers_ = std::make_unique<Handlers>(pool_, files_, file_system.id);
+  // Only root may let other users in. A file system's name has no character that means something here.
+  std::string flags = fmt::format("-odefault_permissions,noatime,subtype=cairn,fsname={}{}{}", file_system.config.name,
+                                  ::geteuid() == 0 ? ",allow_other" : "", options.read_only ? ",ro" : "");
+  std::string program = "cairn";
+  std::array<char*, 3> words{program.data(), flags.data(), nullptr};
+  fuse_args arguments{2, words.data(), 0};
+  const fuse_lowlevel_ops operations = Handlers::operations();
+  session_ = ::fuse_session_new(&arguments, &operations, sizeof operations, handlers_.get());
+  ::fuse_opt_free_args(&arguments);
+  if (session_ == nullptr) co_return Error(Errc::io_error, "libfuse refused the mount's options");
+  CO_TRY(co_await handlers_->begin());
+  if (::fuse_session_mount(session_, options.directory.c_str()) != 0) {
+    co_await handlers_->end();
+    co_return Error(Errc::permission_denied, fmt::format("can't mount on {}: run this as root, or install the package "
+                                                         "fuse3 and choose a directory that you own",
+                                                         options.directory));
+  }
+  const int device = ::fuse_session_fd(session_);
+  ::fcntl(device, F_SETFL, ::fcntl(device, F_GETFL) | O_NONBLOCK);
+  co_return Result<void>{};
+}
+
+Task<void> Mount::serve(CancelToken cancel) {
+  fuse_buf buffer{};
+  {
+    FdWatch watch(reactor_, ::fuse_session_fd(session_));
+    for (int served = 0; ::fuse_session_exited(session_) == 0 && !cancel.cancelled();) {
+      const int received = ::fuse_session_receive_buf(session_, &buffer);
+      if (received > 0) {
+        ::fuse_session_process_buf(session_, &buffer);
+        if (++served % kRequestsOfRound == 0) co_await reactor_.yield();
+      } else if (received == -EAGAIN) {
+        (void)co_await watch.readable(cancel);
+      } else if (received != -EINTR) {
+        break;
+      }
+    }
+  }
+  std::free(buffer.mem);
+  co_await handlers_->end();
+  ::fuse_session_unmount(session_);
+}
+
+}  // namespace cairn::fuse

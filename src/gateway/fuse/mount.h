@@ -1,0 +1,45 @@
+// Mount: a FUSE mount of one file system, served on a reactor.
+//
+// The kernel caches no names and no attributes, and checks a file's times before it uses cached data. So every mount
+// and every NFS client sees each change at once. Writes are durable when they return.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "file/catalog.h"
+#include "reactor/reactor.h"
+
+struct fuse_session;
+
+namespace cairn::fuse {
+
+class Handlers;
+
+class Mount {
+ public:
+  struct Options {
+    std::string directory;
+    bool read_only = false;
+  };
+
+  // All outlive the mount.
+  Mount(Reactor& reactor, mem::Pool& pool, file::FileClient& files);
+  Mount(const Mount&) = delete;
+  Mount& operator=(const Mount&) = delete;
+  ~Mount();
+
+  // Errors say what is missing.
+  Task<Result<void>> open(file::FileSystem file_system, Options options);
+  // After open(): until it is unmounted or the token is cancelled. Then it is unmounted, and its locks are released.
+  Task<void> serve(CancelToken cancel);
+
+ private:
+  Reactor& reactor_;
+  mem::Pool& pool_;
+  file::FileClient& files_;
+  std::unique_ptr<Handlers> handlers_;
+  fuse_session* session_ = nullptr;
+};
+
+}  // namespace cairn::fuse

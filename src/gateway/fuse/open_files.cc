@@ -1,0 +1,161 @@
+// The part of Handlers for open files: their data and their locks.
+#include <fcntl.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <climits>
+#include <vector>
+
+#include "base/log.h"
+#include "gateway/fuse/handlers.h"
+#include "mem/copy.h"
+
+namespace cairn::fuse {
+
+using file::Status;
+
+Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation operation, fuse_file_info info) {
+  const bool creates = std::holds_alternative<file::op::Create>(operation);
+  if (!creates && node_of(id).snapshot != 0 && (info.flags & O_ACCMODE) != O_RDONLY)
+    co_return fail(request, Status::read_only);
+  RequestWait wait(requests_, request);
+  const file::Reply reply = co_await session_.open(request_for(request, id, std::move(operation)), wait.context());
+  // Another mount has made the file since the kernel looked. ESTALE makes the kernel look again, and check permissions.
+  if (reply.status == Status::exists && (info.flags & O_EXCL) == 0) co_return fail(request, Status::stale);
+  if (!reply.ok()) co_return fail(request, reply.status);
+  info.fh = ++last_handle_;
+  if ((info.flags & O_APPEND) != 0) info.direct_io = 1;  // The cache would have the data at the wrong offset.
+  bool delivered = false;
+  if (!reply.file.after) {
+    fail(request, Status::stale);
+  } else if (creates) {
+    const fuse_entry_param entry = entry_of(reply);
+    delivered = ::fuse_reply_create(request, &entry, &info) == 0;
+  } else {
+    delivered = ::fuse_reply_open(request, &info) == 0;
+  }
+  if (!delivered) co_await session_.close(reply.node, context());
+}
+
+bool Handlers::rely_on_locks(file::Request& request, fuse_ino_t id, uint64_t handle) const {
+  const auto owner = lock_owners_.lower_bound({id, 0});
+  if (owner != lock_owners_.end() && owner->first.first == id) request.session = session_.id();
+  return !broken_handles_.contains(handle);
+}
+
+Task<void> Handlers::truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::AttributeChanges changes) {
+  file::Request wanted = request_for(request, id, file::op::SetAttributes{changes});
+  if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
+  RequestWait wait(requests_, request);
+  answer(request, co_await files_.call(std::move(wanted), wait.context()), Answer::attributes);
+}
+
+Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint32_t size) {
+  file::Request wanted = request_for(request, id, file::op::GetAttributes());
+  if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
+  RequestWait wait(requests_, request);
+  mem::BufChain data;
+  const file::Reply reply = co_await files_.read(std::move(wanted), offset, size, data, wait.context());
+  if (!reply.ok()) co_return fail(request, reply.status);
+  std::vector<iovec> vectors(data.slices().size());
+  ::fuse_reply_iov(request, vectors.data(), static_cast<int>(data.to_iovecs(vectors)));
+}
+
+// `borrowed` is in libfuse's buffer, which the next request overwrites. No offset: at the end of the file, of
+// which the kernel may have an old idea.
+Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, uint64_t handle, std::optional<uint64_t> offset,
+                           std::string_view borrowed) {
+  Result<mem::BufChain> data = pool_.try_alloc_blocks(borrowed.size(), mem::kMaxBlock, mem::Purpose::client);
+  std::string kept;
+  if (data->empty()) {
+    kept = borrowed;
+    borrowed = kept;
+    data = co_await pool_.alloc_chain(kept.size(), mem::Purpose::client, requests_.token());
+    if (!data) co_return fail(request, Status::io_error);
+  }
+  mem::copy_payload(pool_.copied(), *data, std::as_bytes(std::span(borrowed)));
+  file::Request wanted = request_for(request, id, file::op::GetAttributes());
+  if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
+  RequestWait wait(requests_, request);
+  if (!offset) {
+    const file::Reply found = co_await files_.call(wanted, wait.context());
+    if (!found.ok()) co_return fail(request, found.status);
+    offset = found.file.after->size;
+  }
+  const file::Reply reply = co_await files_.write(std::move(wanted), *offset, *std::move(data), wait.context());
+  reply.ok() ? void(::fuse_reply_write(request, borrowed.size())) : fail(request, reply.status);
+}
+
+Task<void> Handlers::punch_hole(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint64_t length) {
+  file::Request wanted = request_for(request, id, file::op::GetAttributes());
+  if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
+  RequestWait wait(requests_, request);
+  const file::Reply reply =
+      co_await files_.punch_hole(std::move(wanted), offset, length, {.cancel = wait.context().cancel});
+  fail(request, reply.status);
+}
+
+Task<void> Handlers::test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock) {
+  RequestWait wait(requests_, request);
+  const file::Reply reply = co_await session_.set_lock(node_of(id), {lock, true}, wait.context());
+  if (!reply.ok() && !reply.conflict) co_return fail(request, reply.status);
+  struct flock found{};
+  found.l_type = F_UNLCK;
+  if (const std::optional<file::Lock>& held = reply.conflict) {
+    found.l_type = held->kind == file::Lock::Kind::shared ? F_RDLCK : F_WRLCK;
+    found.l_start = static_cast<off_t>(std::min<uint64_t>(held->first, INT64_MAX));
+    found.l_len = held->last >= INT64_MAX ? 0 : static_cast<off_t>(held->last - held->first + 1);
+    found.l_pid = static_cast<pid_t>(held->pid);
+  }
+  ::fuse_reply_lock(request, &found);
+}
+
+Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, bool waits) {
+  if (broken_handles_.contains(handle)) co_return fail(request, Status::io_error);
+  RequestWait wait(requests_, request);
+  // The leader keeps no queue, so a waiter asks again and again.
+  for (Duration pause = milliseconds(1);; pause = std::min(pause * 2, milliseconds(100))) {
+    const file::Reply reply = co_await session_.set_lock(node_of(id), {lock}, wait.context());
+    const bool may_hold = reply.ok() || reply.status == Status::unavailable;
+    if (may_hold && lock.kind != file::Lock::Kind::none) lock_owners_[{id, lock.owner}] = handle;
+    if (reply.status == Status::session_expired && !broken_handles_.contains(handle)) continue;
+    if (reply.status != Status::locked || !waits) co_return fail(request, reply.status);
+    if (!co_await files_.loop().sleep(pause, requests_.token()) || ::fuse_req_interrupted(request) != 0) {
+      ::fuse_reply_err(request, EINTR);
+      co_return;
+    }
+  }
+}
+
+Task<void> Handlers::unlock_all(LockOwner owner) {
+  if (lock_owners_.erase(owner) > 0)
+    (void)co_await session_.set_lock(node_of(owner.first), {{.owner = owner.second}}, context());
+}
+
+// Closing any descriptor of a file releases the process's locks on it.
+Task<void> Handlers::flush(fuse_req_t request, LockOwner owner) {
+  co_await unlock_all(owner);
+  fail(request, Status::ok);
+}
+
+// Locks that belong to the open file, as those of flock() do, get no flush.
+Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle) {
+  const file::Node node = node_of(id);
+  std::vector<LockOwner> owners;
+  for (auto at = lock_owners_.lower_bound({id, 0}); at != lock_owners_.end() && at->first.first == id; ++at) {
+    if (at->second == handle) owners.push_back(at->first);
+  }
+  for (const LockOwner& owner : owners) co_await unlock_all(owner);
+  broken_handles_.erase(handle);
+  fail(request, Status::ok);
+  co_await session_.close(node, context());
+}
+
+void Handlers::lose_locks() {
+  LOG(warn,
+      "this mount could not reach the file system for {} s; files that it had locked fail until they are reopened",
+      file::Session::kLeaseSeconds);
+  for (const auto& [owner, handle] : std::exchange(lock_owners_, {})) broken_handles_.insert(handle);
+}
+
+}  // namespace cairn::fuse

@@ -1,0 +1,208 @@
+// libfuse's callbacks. Each copies what it has been lent, and starts a handler.
+#include <fcntl.h>
+#include <linux/falloc.h>
+#include <sys/file.h>
+#include <sys/sysmacros.h>
+#include <sys/xattr.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+
+#include "gateway/fuse/handlers.h"
+
+namespace cairn::fuse {
+namespace {
+
+namespace op = file::op;
+using file::FileType;
+
+FileType type_of(mode_t mode) {
+  switch (mode & S_IFMT) {
+    case S_IFREG:
+      return FileType::regular;
+    case S_IFBLK:
+      return FileType::block_device;
+    case S_IFCHR:
+      return FileType::character_device;
+    case S_IFSOCK:
+      return FileType::socket;
+    case S_IFIFO:
+      return FileType::fifo;
+    default:
+      return FileType::none;
+  }
+}
+
+// Times before 1678 or after 2262 become the nearest that can be stored.
+int64_t nanoseconds_of(const timespec& time) {
+  constexpr int64_t kLastSecond = INT64_MAX / 1'000'000'000 - 1;
+  return std::clamp<int64_t>(time.tv_sec, -kLastSecond, kLastSecond) * 1'000'000'000 + time.tv_nsec;
+}
+
+file::AttributeChanges changes_of(const struct stat& wanted, int which) {
+  const auto has = [which](int bit) { return (which & bit) != 0; };
+  file::AttributeChanges changes;
+  if (has(FUSE_SET_ATTR_MODE)) changes.mode = wanted.st_mode;
+  if (has(FUSE_SET_ATTR_UID)) changes.uid = wanted.st_uid;
+  if (has(FUSE_SET_ATTR_GID)) changes.gid = wanted.st_gid;
+  if (has(FUSE_SET_ATTR_SIZE)) changes.size = static_cast<uint64_t>(wanted.st_size);
+  if (has(FUSE_SET_ATTR_ATIME)) changes.atime = nanoseconds_of(wanted.st_atim);
+  if (has(FUSE_SET_ATTR_MTIME)) changes.mtime = nanoseconds_of(wanted.st_mtim);
+  if (has(FUSE_SET_ATTR_ATIME_NOW)) changes.atime = file::AttributeChanges::kNow;
+  // The kernel leaves the time of a truncation to the file system, also when the size stays.
+  if (has(FUSE_SET_ATTR_MTIME_NOW) || (changes.size && !changes.mtime)) changes.mtime = file::AttributeChanges::kNow;
+  return changes;
+}
+
+// POSIX ACLs are among these. Storing one without enforcing it would mislead.
+bool is_system_xattr(std::string_view name) { return name.starts_with("system."); }
+
+file::Lock lock_of(const fuse_file_info& info, const struct flock& range) {
+  using Kind = file::Lock::Kind;
+  const auto first = static_cast<uint64_t>(range.l_start);
+  return {.owner = info.lock_owner,
+          .kind = range.l_type == F_UNLCK   ? Kind::none
+                  : range.l_type == F_RDLCK ? Kind::shared
+                                            : Kind::exclusive,
+          .first = first,
+          .last = range.l_len == 0 ? UINT64_MAX : first + static_cast<uint64_t>(range.l_len) - 1,
+          .pid = static_cast<uint32_t>(range.l_pid)};
+}
+
+void negotiate(void* /*handlers*/, fuse_conn_info* connection) {
+  // The kernel does these itself. Splicing would need a pipe, and the data is copied into the pool anyway.
+  connection->want &= ~static_cast<unsigned>(FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_SPLICE_READ);
+  connection->want |= connection->capable & FUSE_CAP_AUTO_INVAL_DATA;
+  connection->max_background = 64;
+  connection->time_gran = 1;
+}
+
+}  // namespace
+
+void Handlers::add_name_operations(fuse_lowlevel_ops& table) {
+  table.lookup = [](fuse_req_t request, fuse_ino_t parent, const char* name) {
+    start(request, &Handlers::call, parent, op::Lookup{name}, Answer::entry);
+  };
+  table.forget = [](fuse_req_t request, fuse_ino_t id, uint64_t lookups) {
+    of(request).forget(id, lookups);
+    ::fuse_reply_none(request);
+  };
+  table.mknod = [](fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, dev_t device) {
+    op::Create create{.name = name,
+                      .type = type_of(mode),
+                      .initial = {.mode = mode},
+                      .device_major = major(device),
+                      .device_minor = minor(device)};
+    start(request, &Handlers::call, parent, std::move(create), Answer::entry);
+  };
+  table.mkdir = [](fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode) {
+    start(request, &Handlers::call, parent, op::Create{name, FileType::directory, {.mode = mode}}, Answer::entry);
+  };
+  table.symlink = [](fuse_req_t request, const char* target, fuse_ino_t parent, const char* name) {
+    start(request, &Handlers::call, parent, op::Create{.name = name, .type = FileType::symlink, .target = target},
+          Answer::entry);
+  };
+  table.link = [](fuse_req_t request, fuse_ino_t id, fuse_ino_t parent, const char* name) {
+    start(request, &Handlers::call, parent, op::Link{of(request).node_of(id), name}, Answer::entry);
+  };
+  table.unlink = [](fuse_req_t request, fuse_ino_t parent, const char* name) {
+    start(request, &Handlers::call, parent, op::Remove{name, false}, Answer::nothing);
+  };
+  table.rmdir = [](fuse_req_t request, fuse_ino_t parent, const char* name) {
+    start(request, &Handlers::call, parent, op::Remove{name, true}, Answer::nothing);
+  };
+  table.rename = [](fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t to_parent, const char* to_name,
+                    unsigned flags) {
+    if ((flags & ~unsigned{RENAME_NOREPLACE}) != 0) return fail(request, file::Status::invalid);
+    start(request, &Handlers::call, parent, op::Rename{name, of(request).node_of(to_parent), to_name, flags != 0},
+          Answer::nothing);
+  };
+  table.readdir = [](fuse_req_t request, fuse_ino_t id, size_t room, off_t cookie, fuse_file_info* /*info*/) {
+    start(request, &Handlers::list, id, room, static_cast<uint64_t>(cookie));
+  };
+}
+
+void Handlers::add_attribute_operations(fuse_lowlevel_ops& table) {
+  table.getattr = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* /*info*/) {
+    start(request, &Handlers::call, id, op::GetAttributes(), Answer::attributes);
+  };
+  table.setattr = [](fuse_req_t request, fuse_ino_t id, struct stat* wanted, int which, fuse_file_info* info) {
+    if (info != nullptr) return start(request, &Handlers::truncate, id, info->fh, changes_of(*wanted, which));
+    start(request, &Handlers::call, id, op::SetAttributes{changes_of(*wanted, which)}, Answer::attributes);
+  };
+  table.readlink = [](fuse_req_t request, fuse_ino_t id) {
+    start(request, &Handlers::call, id, op::ReadLink(), Answer::link_target);
+  };
+  table.statfs = [](fuse_req_t request, fuse_ino_t id) {
+    start(request, &Handlers::call, id, op::Describe(), Answer::usage);
+  };
+  table.getxattr = [](fuse_req_t request, fuse_ino_t id, const char* name, size_t room) {
+    if (is_system_xattr(name)) return fail(request, file::Status::unsupported);
+    start(request, &Handlers::get_xattr, id, op::GetXattr{name}, room);
+  };
+  table.listxattr = [](fuse_req_t request, fuse_ino_t id, size_t room) {
+    start(request, &Handlers::get_xattr, id, op::ListXattrs(), room);
+  };
+  table.setxattr = [](fuse_req_t request, fuse_ino_t id, const char* name, const char* value, size_t size, int flags) {
+    if (is_system_xattr(name)) return fail(request, file::Status::unsupported);
+    op::SetXattr change{name, std::string(value, size), (flags & XATTR_REPLACE) != 0, (flags & XATTR_CREATE) != 0};
+    start(request, &Handlers::call, id, std::move(change), Answer::nothing);
+  };
+  table.removexattr = [](fuse_req_t request, fuse_ino_t id, const char* name) {
+    start(request, &Handlers::call, id, op::SetXattr{name}, Answer::nothing);
+  };
+}
+
+void Handlers::add_data_operations(fuse_lowlevel_ops& table) {
+  table.create = [](fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
+    start(request, &Handlers::open, parent, op::Create{name, FileType::regular, {.mode = mode}}, *info);
+  };
+  table.open = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
+    start(request, &Handlers::open, id, op::Open(), *info);
+  };
+  table.read = [](fuse_req_t request, fuse_ino_t id, size_t size, off_t offset, fuse_file_info* info) {
+    start(request, &Handlers::read, id, info->fh, static_cast<uint64_t>(offset), static_cast<uint32_t>(size));
+  };
+  table.write = [](fuse_req_t request, fuse_ino_t id, const char* data, size_t size, off_t offset,
+                   fuse_file_info* info) {
+    const bool appends = (info->flags & O_APPEND) != 0 && info->writepage == 0;
+    start(request, &Handlers::write, id, info->fh,
+          appends ? std::nullopt : std::optional(static_cast<uint64_t>(offset)), std::string_view(data, size));
+  };
+  // Space can't be reserved. posix_fallocate() then writes instead.
+  table.fallocate = [](fuse_req_t request, fuse_ino_t id, int mode, off_t offset, off_t length, fuse_file_info* info) {
+    if (mode != (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE)) return fail(request, file::Status::unsupported);
+    start(request, &Handlers::punch_hole, id, info->fh, static_cast<uint64_t>(offset), static_cast<uint64_t>(length));
+  };
+  table.flush = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
+    start(request, &Handlers::flush, LockOwner(id, info->lock_owner));
+  };
+  table.release = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
+    start(request, &Handlers::release, id, info->fh);
+  };
+  table.getlk = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info, struct flock* range) {
+    start(request, &Handlers::test_lock, id, lock_of(*info, *range));
+  };
+  table.setlk = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info, struct flock* range, int waits) {
+    start(request, &Handlers::set_lock, id, info->fh, lock_of(*info, *range), waits != 0);
+  };
+  // A lock on the whole file, as with NFS.
+  table.flock = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info, int how) {
+    struct flock range{};
+    range.l_type = (how & LOCK_UN) != 0 ? F_UNLCK : (how & LOCK_SH) != 0 ? F_RDLCK : F_WRLCK;
+    start(request, &Handlers::set_lock, id, info->fh, lock_of(*info, range), (how & LOCK_NB) == 0);
+  };
+}
+
+// There is no fsync, which the kernel takes for success: everything is durable when it is answered.
+fuse_lowlevel_ops Handlers::operations() {
+  fuse_lowlevel_ops table{};
+  table.init = &negotiate;
+  add_name_operations(table);
+  add_attribute_operations(table);
+  add_data_operations(table);
+  return table;
+}
+
+}  // namespace cairn::fuse

@@ -1,0 +1,42 @@
+#include "gateway/fuse/request_wait.h"
+
+#include <fmt/format.h>
+
+#include <csignal>
+#include <cstdlib>
+#include <fstream>
+#include <string>
+
+namespace cairn::fuse {
+namespace {
+
+constexpr Duration kLookInterval = seconds(1);
+
+// The kernel turns every fatal signal into a pending SIGKILL.
+bool is_being_killed(pid_t thread) {
+  constexpr std::string_view kPending = "SigPnd:";
+  std::ifstream status(fmt::format("/proc/{}/status", thread));
+  for (std::string line; std::getline(status, line);) {
+    if (line.starts_with(kPending))
+      return (std::strtoull(line.c_str() + kPending.size(), nullptr, 16) >> (SIGKILL - 1) & 1) != 0;
+  }
+  return false;
+}
+
+}  // namespace
+
+RequestWait::RequestWait(Scope& requests, fuse_req_t request)
+    : loop_(requests.loop()),
+      thread_(::fuse_req_ctx(request)->pid),
+      timer_(&look, this),
+      on_unmount_(requests.token(), [](void* self) { static_cast<RequestWait*>(self)->source_.cancel(); }, this) {
+  if (requests.token().cancelled()) source_.cancel();
+  loop_.arm_in(timer_, kLookInterval);
+}
+
+void RequestWait::look(void* self) {
+  auto& wait = *static_cast<RequestWait*>(self);
+  is_being_killed(wait.thread_) ? wait.source_.cancel() : wait.loop_.arm_in(wait.timer_, kLookInterval);
+}
+
+}  // namespace cairn::fuse
