@@ -6,6 +6,7 @@
 
 #include "admin/api_routes.h"
 #include "admin/audit.h"
+#include "admin/file_routes.h"
 #include "admin/object_routes.h"
 #include "admin/secrets.h"
 #include "base/log.h"
@@ -63,6 +64,15 @@ const Api::Route Api::kRoutes[] = {
     {"GET", "/v1/webhooks", Access::token, &Api::with_json<list_webhooks>},
     {"POST", "/v1/webhooks", Access::token, &Api::with_json<create_webhook, 201>, Input::body},
     {"DELETE", "/v1/webhooks/{}", Access::token, &Api::with_json<delete_webhook>},
+    {"GET", "/v1/file-systems", Access::token, &Api::with_json<list_file_systems>},
+    {"POST", "/v1/file-systems", Access::token, &Api::with_json<create_file_system, 201>, Input::body},
+    {"GET", "/v1/file-systems/{}", Access::token, &Api::with_json<show_file_system>},
+    {"DELETE", "/v1/file-systems/{}", Access::token, &Api::with_json<delete_file_system>, Input::query},
+    {"POST", "/v1/file-systems/{}/quota", Access::token, &Api::with_json<set_file_system_quota>, Input::body},
+    {"POST", "/v1/file-systems/{}/allow", Access::token, &Api::with_json<allow_network>, Input::body},
+    {"POST", "/v1/file-systems/{}/revoke", Access::token, &Api::with_json<revoke_network>, Input::body},
+    {"POST", "/v1/file-systems/{}/snapshots", Access::token, &Api::with_json<create_file_snapshot, 201>, Input::body},
+    {"DELETE", "/v1/file-systems/{}/snapshots", Access::token, &Api::with_json<delete_file_snapshot>, Input::query},
     {"GET", "/v1/keys", Access::token, &Api::list_keys},
     {"POST", "/v1/keys", Access::token, &Api::create_key, Input::body},
     {"DELETE", "/v1/keys/{}", Access::token, &Api::delete_key},

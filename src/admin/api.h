@@ -3,6 +3,7 @@
 // One instance per node, on the reactor that has the admin listener.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "admin/message.h"
@@ -12,6 +13,10 @@
 #include "base/time.h"
 #include "object/object_store.h"
 #include "reactor/task.h"
+
+namespace cairn::file {
+class FileClient;
+}
 
 namespace cairn::admin {
 
@@ -27,10 +32,12 @@ class Api {
     const WallClock& wall_clock;
     Rng& rng;
     VolumeForwarder* forwarder = nullptr;  // null: a single node
+    file::FileClient* files = nullptr;
+    std::function<std::string()> nfs_address{};  // empty: this node serves no NFS
   };
 
   // Every path under /v1 asks for `token` as bearer.
-  Api(Context context, std::string token) : context_(context), token_(std::move(token)) {}
+  Api(Context context, std::string token) : context_(std::move(context)), token_(std::move(token)) {}
 
   Task<Response> handle(Request request);
   // The other end of VolumeForwarder::forward().

@@ -13,6 +13,7 @@
 #include "base/version.h"
 #include "cli/command_words.h"
 #include "cli/commands.h"
+#include "cli/file_systems.h"
 
 namespace cairn::cli {
 namespace {
@@ -26,6 +27,7 @@ Examples:
   cairn user create alice             create a user of S3 and Swift, with an access key
   cairn device list                   show the devices, their space usage and latency
   cairn volume create vm1 20GiB       create a volume and print how to connect
+  cairn fs create projects            create a file system and print how to mount it
   cairn --json status | jq .pools     JSON output for scripts
   cairn --data /var/lib/cairn status  select a node by its data directory
   eval "$(cairn completion bash)"     enable completion in this shell
@@ -73,10 +75,12 @@ int run(int argc, char** argv) {
                  "data directory of the node, for its token and address (CAIRN_DATA, ./run, /var/lib/cairn)")
       ->type_name("DIR");
   app.add_flag("--json", json, "print the response as JSON");
-  app.add_flag("-y,--yes", yes,
-               "don't ask before destroying an encryption key, or data that a connected host may be using");
+  app.add_flag(
+      "-y,--yes", yes,
+      "don't ask before destroying an encryption key, a file system, or data that a connected host may be using");
   app.add_option("--timeout", timeout_text, "how long to wait for a response (60s)")->type_name("TIME");
 
+  const auto locate = [&options] { return find_target(with_environment(options, &environment)); };
   Action chosen;
   bool completion = false;
   add_node_commands(app, chosen);
@@ -92,6 +96,7 @@ int run(int argc, char** argv) {
   add_snapshot_commands(app, chosen);
   add_target_commands(app, chosen);
   add_gateway_commands(app, chosen);
+  add_file_system_commands(app, chosen, locate);
   add_show_commands(app, chosen);
   add_verb_aliases(app);
   auto* completions = app.add_subcommand("completion", "print a completion script for a shell");
@@ -118,7 +123,6 @@ int run(int argc, char** argv) {
     report({Exit::usage, "invalid_argument", "--timeout: " + timeout.error().message()}, json);
     return static_cast<int>(Exit::usage);
   }
-  const auto locate = [options = with_environment(options, &environment)] { return find_target(options); };
   Session session{AdminClient(locate, *timeout), json, Style::for_standard_output()};
   session.agreed = yes;
   session.asks = !yes && !json && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;

@@ -101,6 +101,7 @@ std::expected<Target, Failure> find_target(const TargetOptions& options) {
   while (target.endpoint.ends_with('/')) target.endpoint.pop_back();
   bool tls = !options.ca_file.empty();
   const std::string directory = choose_directory(options);
+  target.data_directory = directory;
   if (!directory.empty()) {
     if (target.endpoint.empty()) target.endpoint = endpoint_of_data_directory(directory);
     if (target.token.empty()) target.token = first_line(read_file(directory + "/admin_token"));

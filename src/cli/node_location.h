@@ -18,6 +18,7 @@ struct Target {
   // The certificate file of the data directory's node. A server that has its key is trusted under any name.
   std::string certificate{};
   bool only_certificate = false;  // the endpoint is that node's, so no other server is trusted
+  std::string data_directory{};   // empty: none was used
 };
 
 struct TargetOptions {

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/printable.h"
 #include "node/command_line.h"
+#include "node/file/mount_command.h"
 #include "node/gateway_process.h"
 #include "node/process.h"
 #include "reactor/stop_signals.h"
@@ -54,6 +55,7 @@ int run(const CommandLine& line) {
 }
 
 int main(int argc, char** argv) {
+  if (argc > 1 && std::string_view(argv[1]) == "mount") return run_mount_command(argc - 1, argv + 1);
   const CommandLine line = parse_command_line(argc, argv);
   switch (line.action) {
     case CommandLine::Action::done:

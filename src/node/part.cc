@@ -65,7 +65,8 @@ http::Options admin_http_options() {
 }  // namespace
 
 Part::Admin::Admin(Part& part, const Shared& shared)
-    : api({shared.node, part.storage_.objects(), part.reactor(), shared.wall_clock, *part.rng_, &shared.volumes},
+    : api({shared.node, part.storage_.objects(), part.reactor(), shared.wall_clock, *part.rng_, &shared.volumes,
+           &part.storage_.files(), [&part] { return part.nfs_address_; }},
           shared.directory.admin_token()),
       handler(api),
       front(part.reactor(), http::Server::Context{part.reactor(), part.pool_, part.registry_, shared.wall_clock},
@@ -117,7 +118,8 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
                   .wall_clock = shared.wall_clock,
                   .store = storage_.objects(),
                   .first = index == 0}),
-      volume_front_(shared.volume_front, index, worker_.reactor(), pool_, registry_, volumes_, *rng_) {
+      volume_front_(shared.volume_front, index, worker_.reactor(), pool_, registry_, volumes_, *rng_),
+      nfs_front_(worker_.reactor(), nfs::Server::Context{worker_.reactor(), pool_, registry_, storage_.files()}) {
   storage_.on_map([this](const control::ClusterMap& map) {
     volume_client_.set_map(map);
     if (index_ == 0) shared_.volumes.on_map();
@@ -184,6 +186,7 @@ Task<Result<void>> Part::start_background() {
   storage_.start_bucket_worker({.lifecycle_interval = shared_.settings.s3_lifecycle_interval,
                                 .caller = &webhooks_,
                                 .region = shared_.settings.s3_region});
+  storage_.start_file_worker();
   background_.spawn(&Part::watch_health, this);
   co_return Result<void>();
 }
@@ -225,6 +228,9 @@ Task<Result<void>> Part::listen(Service service, Address at) {
       case Service::nvmf:
       case Service::iscsi:
         return volume_front_.open(service, at);
+      case Service::nfs:
+        nfs_address_ = at.to_string();
+        return nfs_front_.open(at);
       default:
         return Error(Errc::unsupported, "no such gateway");
     }
@@ -319,6 +325,7 @@ Task<Result<void>> Part::stop_moves() {
 Task<Result<void>> Part::stop_serving(Duration grace) {
   co_await web_front_.close(grace);
   co_await volume_front_.close(grace);
+  co_await nfs_front_.close(grace);
   if (admin_) co_await admin_->front.close(grace);
   co_return Result<void>();
 }

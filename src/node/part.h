@@ -24,6 +24,7 @@
 #include "block/gateway_service.h"
 #include "block/volume_host.h"
 #include "gateway/http/server.h"
+#include "gateway/nfs/server.h"
 #include "kv/rocks_store.h"
 #include "mem/home_mail.h"
 #include "mem/pool.h"
@@ -194,6 +195,8 @@ class Part final : private block::CatalogKeeper {
   Scope background_;
   WebFront web_front_;
   VolumeFront volume_front_;
+  Front<nfs::Server> nfs_front_;
+  std::string nfs_address_;  // once it listens
   std::unique_ptr<Admin> admin_;
 };
 

@@ -25,7 +25,7 @@ constexpr std::array<Row, kServices> kRows = {{
     {"srpc", 7400, &NodeSettings::ports_srpc, &NodeSettings::listen_srpc},
     {"nvmf", 4420, &NodeSettings::ports_nvmf, &NodeSettings::listen_nvmf},
     {"iscsi", 3260, &NodeSettings::ports_iscsi, &NodeSettings::listen_iscsi},
-    {"nfs", 2049, nullptr, nullptr},
+    {"nfs", 2049, &NodeSettings::ports_nfs, &NodeSettings::listen_nfs},
     {"smb", 445, nullptr, nullptr},
     {"etcd", 7401, &NodeSettings::ports_etcd, &NodeSettings::cluster_address},
     {"etcd_peer", 7402, &NodeSettings::ports_etcd_peer, &NodeSettings::cluster_address},

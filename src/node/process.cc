@@ -89,6 +89,7 @@ Result<void> Process::take_ports() {
   TRY(check_srpc_settings(settings, srpc_port_.address()));
   TRY(nvmf_port_, take_port(settings, Service::nvmf));
   TRY(iscsi_port_, take_port(settings, Service::iscsi));
+  TRY(nfs_port_.take(settings));
   TRY(volume_access_, VolumeAccess::of(settings, nvmf_port_.address(), iscsi_port_.address()));
   return {};
 }
@@ -328,7 +329,10 @@ Result<void> Process::open_gateways() {
     TRY(listen(*part, Service::s3, s3_port_.address()));
     TRY(listen(*part, Service::nvmf, nvmf_port_.address()));
     TRY(listen(*part, Service::iscsi, iscsi_port_.address()));
+    if (nfs_port_.address().valid()) TRY(listen(*part, Service::nfs, nfs_port_.address()));
   }
+  if (nfs_port_.address().valid()) endpoints_["nfs"] = nfs_port_.address().to_string();
+  nfs_port_.announce(line_.settings.values());
   TRY(listen(*parts_.front(), Service::admin, admin_port_.address()));
   Part& first = *parts_.front();
   TRY(wait_for(first.worker().call(&Part::listen_nvmf_rdma, &first, nvmf_port_.address())));
@@ -350,6 +354,7 @@ Result<void> Process::announce(bool access_key_valid) {
 
 void Process::stop() {
   serving_.store(false);
+  nfs_port_.withdraw();
   if (!line_.ready_file.empty()) remove_file(line_.ready_file);
   if (directory_) remove_file(endpoints_path(directory_->path()));
 

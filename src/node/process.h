@@ -27,6 +27,7 @@
 #include "node/command_line.h"
 #include "node/data_directory.h"
 #include "node/device_keeper.h"
+#include "node/file/nfs_port.h"
 #include "node/own_device.h"
 #include "node/part.h"
 #include "node/process_metrics.h"
@@ -110,6 +111,7 @@ class Process final : private admin::NodeView {
   HeldPort srpc_port_;
   HeldPort nvmf_port_;
   HeldPort iscsi_port_;
+  NfsPort nfs_port_;
   VolumeAccess volume_access_;
   std::unique_ptr<WebFront::Shared> web_;
   // Until the keeper has them.

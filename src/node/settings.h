@@ -41,6 +41,7 @@ struct NodeSettings {
   std::string listen_srpc;
   std::string listen_nvmf;
   std::string listen_iscsi;
+  std::string listen_nfs;
   std::string nvmf_rdma;
   std::string srpc_keys;
   std::string srpc_tls;
@@ -53,8 +54,12 @@ struct NodeSettings {
   std::optional<uint64_t> ports_srpc;
   std::optional<uint64_t> ports_nvmf;
   std::optional<uint64_t> ports_iscsi;
+  std::optional<uint64_t> ports_nfs;
   std::optional<uint64_t> ports_etcd;
   std::optional<uint64_t> ports_etcd_peer;
+
+  std::string nfs_server;
+  std::string nfs_rpcbind_socket;
   std::string cluster_address;  // empty: loopback
   std::optional<uint64_t> cluster_groups;
   Duration cluster_rebuild_after;

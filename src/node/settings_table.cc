@@ -126,11 +126,16 @@ const Setting kTable[] = {
      .member = &S::listen_iscsi,
      .default_text = "",
      .help = "address for iSCSI; empty: listen.default"},
+    {.name = "listen.nfs",
+     .member = &S::listen_nfs,
+     .default_text = "",
+     .help = "address for NFS; empty: listen.default"},
     {.name = "ports.base",
      .member = &S::ports_base,
      .default_text = "auto",
      .max = 65529,
-     .help = "N assigns consecutive ports: S3 N, admin N+1, SRPC N+2, NVMe N+3, iSCSI N+4, etcd N+7 and N+8; 0: any "
+     .help = "N assigns consecutive ports: S3 N, admin N+1, SRPC N+2, NVMe N+3, iSCSI N+4, NFS N+5, etcd N+7 and N+8; "
+             "0: any "
              "free port for each; auto: the well-known ports"},
     {.name = "ports.s3",
      .member = &S::ports_s3,
@@ -157,6 +162,12 @@ const Setting kTable[] = {
      .default_text = "auto",
      .max = 65535,
      .help = "port for iSCSI; 0: any free port; auto: from ports.base, else 3260"},
+    {.name = "ports.nfs",
+     .member = &S::ports_nfs,
+     .default_text = "auto",
+     .max = 65535,
+     .help =
+         "port for NFS and MOUNT; 0: any free port; auto: from ports.base, else 2049, and no NFS if that is in use"},
     {.name = "ports.etcd",
      .member = &S::ports_etcd,
      .default_text = "auto",
@@ -167,6 +178,16 @@ const Setting kTable[] = {
      .default_text = "auto",
      .max = 65535,
      .help = "etcd peer port, in a cluster; 0: any free port; auto: ports.base + 8, else 7402"},
+
+    {.name = "nfs.server",
+     .member = &S::nfs_server,
+     .default_text = "on",
+     .choices = "on|off",
+     .help = "whether this node serves NFS"},
+    {.name = "nfs.rpcbind_socket",
+     .member = &S::nfs_rpcbind_socket,
+     .default_text = "/run/rpcbind.sock",
+     .help = "Unix socket of the rpcbind to register with, if one runs; empty: don't register"},
 
     {.name = "cluster.address",
      .member = &S::cluster_address,

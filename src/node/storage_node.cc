@@ -58,12 +58,15 @@ StorageNode::StorageNode(const Context& context, Options options)
       client_({context.loop, context.registry, context.pool, routes_, options_.life, &host_}, options_.map,
               {.keys = options_.keys, .bug = options_.bug}),
       objects_({context.loop, client_, context.pool, context.registry, context.wall_clock}, identity_of(options_)),
-      janitor_({context.loop, client_, context.registry, context.wall_clock}, janitor_options(options_)) {
+      janitor_({context.loop, client_, context.registry, context.wall_clock}, janitor_options(options_)),
+      file_service_({context.loop, context.registry, context.wall_clock, host_, service_, client_}),
+      files_({context.loop, context.pool, client_, &file_service_}) {
   host_.set_map(options_.map);
   server_.set_map_epoch(options_.map.epoch);
   service_.register_with(server_);
   raft_service_.register_with(server_);
   repair_.register_with(server_);
+  file_service_.register_with(server_);
   options_.shard.repair = &repair_;
 }
 
@@ -119,6 +122,7 @@ Task<void> StorageNode::close_clients() {
   stop_moves();
   co_await janitor_.close();
   co_await objects_.close();
+  co_await file_service_.close();
   co_await client_.close();
 }
 

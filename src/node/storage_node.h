@@ -24,6 +24,8 @@
 #include "control/cluster_map.h"
 #include "engine/block_device.h"
 #include "engine/shard.h"
+#include "file/file_client.h"
+#include "file/leader/service.h"
 #include "kv/ordered_store.h"
 #include "mem/pool.h"
 #include "object/janitor.h"
@@ -91,6 +93,8 @@ class StorageNode {
   void start_background() { janitor_.start(); }
   // Lifecycle rules, expiry and event delivery, likewise.
   void start_bucket_worker(object::BucketWorker::Options options) { objects_.start_worker(std::move(options)); }
+  // What is left to do in the file systems that this reactor leads, likewise.
+  void start_file_worker() { file_service_.start(); }
   // A newer cluster map: says which of the groups here are served from now on, and where others are.
   void set_map(control::ClusterMap map);
   // Called at the end of each set_map().
@@ -115,6 +119,7 @@ class StorageNode {
   // To every poll group, this one included.
   replica::Connectors& connectors() { return routes_; }
   object::ObjectStore& objects() { return objects_; }
+  file::FileClient& files() { return files_; }
   object::Janitor& janitor() { return janitor_; }
   srpc::Server& server() { return server_; }
   replica::GroupHost& groups() { return host_; }
@@ -150,6 +155,8 @@ class StorageNode {
   client::SrpcClient client_;
   object::Store objects_;
   object::Janitor janitor_;
+  file::Service file_service_;
+  file::FileClient files_;
   std::function<void(const control::ClusterMap&)> on_map_;
 };
 

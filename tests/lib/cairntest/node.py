@@ -57,6 +57,9 @@ class Node:
         out = [*self._command, "--data", str(self.data), "--ready-file", str(self.ready_path)]
         for name, value in self.settings.items():
             out += ["--set", f"{name}={value}"]
+        # Tests leave the machine's rpcbind alone. The release has no NFS, and doesn't know the setting.
+        if "nfs.rpcbind_socket" not in self.settings and "/release-" not in self._command[0]:
+            out += ["--set", "nfs.rpcbind_socket="]
         return out
 
     def start(self, seconds=READY_SECONDS):

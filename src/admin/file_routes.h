@@ -1,0 +1,18 @@
+// The handlers for file systems. Internal to admin/.
+#pragma once
+
+#include "admin/object_routes.h"
+
+namespace cairn::admin {
+
+JsonTask list_file_systems(const ObjectCall& call);
+JsonTask create_file_system(const ObjectCall& call);
+JsonTask show_file_system(const ObjectCall& call);
+JsonTask delete_file_system(const ObjectCall& call);
+JsonTask set_file_system_quota(const ObjectCall& call);
+JsonTask allow_network(const ObjectCall& call);
+JsonTask revoke_network(const ObjectCall& call);
+JsonTask delete_file_snapshot(const ObjectCall& call);
+JsonTask create_file_snapshot(const ObjectCall& call);
+
+}  // namespace cairn::admin

@@ -1,0 +1,167 @@
+#include "node/file/mount_command.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <array>
+#include <filesystem>
+#include <future>
+
+#include "base/fd.h"
+#include "base/printable.h"
+#include "gateway/fuse/mount.h"
+#include "node/command_line.h"
+#include "node/file/remote_files.h"
+#include "node/reactor_settings.h"
+#include "reactor/stop_signals.h"
+#include "reactor/worker.h"
+#include "srpc/key_file.h"
+
+namespace cairn::node {
+namespace {
+
+constexpr size_t kMountMemoryBytes = size_t{128} << 20;
+
+struct MountOptions {
+  std::string file_system;
+  fuse::Mount::Options mount;
+  std::string node;
+  std::string key_file;
+  bool tls = false;
+  bool foreground = false;
+};
+
+// Everything on the mount's one reactor.
+class MountProcess {
+ public:
+  MountProcess(std::unique_ptr<Reactor> reactor, Registry& registry, const mem::Arena& arena,
+               const RemoteFiles::Options& remote)
+      : worker_(std::move(reactor)),
+        pool_(worker_.reactor(), registry, arena.memory(), reserve_of(kMountMemoryBytes)),
+        remote_({worker_.reactor(), registry, pool_, arena}, remote) {}
+
+  // Calls `mounted` when it is.
+  Result<void> run(const MountOptions& options, StopSignals& signals, const std::function<void()>& mounted) {
+    worker_.start("cairn-mount");
+    Result<void> opened = worker_.call(&MountProcess::open, this, &options).get();
+    if (opened) {
+      auto served = worker_.call(&MountProcess::serve, this);
+      mounted();
+      while (served.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
+        if (!signals.wait(milliseconds(250))) continue;
+        signals.let_the_next_one_kill();
+        worker_.reactor().post_from_any_thread([this] { stop_.cancel(); });
+        break;
+      }
+      (void)served.get();
+    }
+    (void)worker_.call(&MountProcess::close, this).get();
+    worker_.stop();
+    return opened;
+  }
+
+ private:
+  Task<Result<void>> open(const MountOptions* options) {
+    pool_.bind_to_this_thread();
+    CO_TRY(co_await remote_.connect());
+    CO_TRY(file::FileSystem found, co_await file::Catalog(remote_.files()).find(options->file_system, {}));
+    mount_.emplace(worker_.reactor(), pool_, remote_.files());
+    co_return co_await mount_->open(std::move(found), options->mount);
+  }
+  Task<Result<void>> serve() {
+    co_await mount_->serve(stop_);
+    co_return Result<void>{};
+  }
+  Task<Result<void>> close() {
+    mount_.reset();
+    co_await remote_.close();
+    co_return Result<void>{};
+  }
+
+  Worker worker_;
+  mem::Pool pool_;
+  RemoteFiles remote_;
+  std::optional<fuse::Mount> mount_;
+  CancelSource stop_;
+};
+
+Result<void> serve_mount(MountOptions options, const std::function<void()>& mounted) {
+  StopSignals signals;
+  RemoteFiles::Options remote{.node = {}, .keys = {}, .tls = options.tls};
+  remote.node = Address::parse(options.node).value_or(Address());
+  if (!remote.node.valid()) {
+    return Error(
+        Errc::invalid_argument,
+        fmt::format("--node: '{}' is not an IP address with a port; use for example 192.0.2.1:7400", options.node));
+  }
+  TRY(remote.keys, srpc::read_key_file(options.key_file));
+  // It is unmounted by this name, after the working directory has been left.
+  std::error_code ignored;
+  options.mount.directory = std::filesystem::absolute(options.mount.directory, ignored);
+  SystemRng rng;
+  Registry registry;
+  TRY(const mem::Arena arena, mem::Arena::create(kMountMemoryBytes));
+  TRY(auto reactor, Reactor::create({.index = 0, .mode = Mode::automatic, .rng = rng, .registry = registry}));
+  return MountProcess(std::move(reactor), registry, arena, remote).run(options, signals, mounted);
+}
+
+int serve_and_report(const MountOptions& options, const std::function<void()>& mounted) {
+  const Result<void> served = serve_mount(options, mounted);
+  if (served) return 0;
+  fmt::print(stderr, "cairn: {}\n", printable(served.error().message()));
+  return kExitError;
+}
+
+// Whoever reads the command's output must see its end.
+void leave_terminal() {
+  const Fd null(::open("/dev/null", O_RDWR | O_CLOEXEC));
+  for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) ::dup2(null.get(), stream);
+  ::setsid();
+  (void)!::chdir("/");
+}
+
+int serve_in_background(const MountOptions& options) {
+  std::array<int, 2> ends{};
+  const pid_t child = ::pipe2(ends.data(), O_CLOEXEC) == 0 ? ::fork() : -1;
+  if (child < 0) {
+    fmt::print(stderr, "cairn: {}\n", error_from_errno(errno, "starting the mount's process").message());
+    return kExitError;
+  }
+  const Fd own_end(ends[child == 0 ? 1 : 0]);
+  ::close(ends[child == 0 ? 0 : 1]);
+  if (child == 0) {
+    return serve_and_report(options, [&own_end] {
+      leave_terminal();
+      (void)!::write(own_end.get(), "m", 1);
+    });
+  }
+  char mounted = 0;
+  if (::read(own_end.get(), &mounted, 1) == 1) return 0;
+  ::waitpid(child, nullptr, 0);
+  return kExitError;
+}
+
+}  // namespace
+
+int run_mount_command(int argc, const char* const* argv) {
+  MountOptions options;
+  CLI::App app("Serves a FUSE mount. 'cairn fs mount' finds the node and the key, and runs this.", "cairnd mount");
+  app.add_option("name", options.file_system, "the file system")->required();
+  app.add_option("directory", options.mount.directory, "where to mount it")->required();
+  app.add_option("--node", options.node, "the SRPC address of any node")->required()->type_name("ADDRESS:PORT");
+  app.add_option("--key-file", options.key_file, "holds the cluster key")->required()->type_name("FILE");
+  app.add_flag("--tls", options.tls, "encrypt the connections, also if the nodes don't insist");
+  app.add_flag("--read-only", options.mount.read_only, "refuse all changes");
+  app.add_flag("--foreground", options.foreground, "stay, and log to standard error");
+  try {
+    app.parse(argc, argv);
+  } catch (const CLI::ParseError& error) {
+    return app.exit(error) == 0 ? 0 : kExitUsage;
+  }
+  return options.foreground ? serve_and_report(options, [] {}) : serve_in_background(options);
+}
+
+}  // namespace cairn::node

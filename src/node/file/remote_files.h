@@ -1,0 +1,50 @@
+// RemoteFiles: a FileClient in a process that is no node. It asks one node for the cluster map.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "file/file_client.h"
+#include "node/srpc_transports.h"
+
+namespace cairn::node {
+
+class RemoteFiles final : private client::SrpcClient::Connectors {
+ public:
+  // All outlive it.
+  struct Context {
+    Reactor& reactor;
+    Registry& registry;
+    mem::Pool& pool;
+    const mem::Arena& arena;
+  };
+  struct Options {
+    Address node;
+    std::vector<srpc::SharedKey> keys;
+    bool tls = false;
+  };
+
+  RemoteFiles(const Context& context, const Options& options);
+
+  // The rest: on the reactor's thread.
+  Task<Result<void>> connect();
+  file::FileClient& files() { return *files_; }
+  // Also after a failed connect().
+  Task<void> close();
+
+ private:
+  std::unique_ptr<srpc::Connector> make(const control::NodeEntry& node, uint16_t poll_group) override;
+  Task<Result<control::ClusterMap>> fetch_map();
+
+  Context context_;
+  const Address node_;
+  NodeSettings settings_;
+  srpc::KeyRing keys_;
+  SrpcTransports transports_;
+  srpc::ChannelMetrics metrics_;
+  std::optional<client::SrpcClient> client_;
+  std::optional<file::FileClient> files_;
+};
+
+}  // namespace cairn::node
