@@ -79,6 +79,7 @@ Task<Result<void>> ClusterMachine::open(Disk disk) {
   }
   world_.net.listen(address_, &node_->server());
   node_->start_background();
+  if (world_.file_worker) node_->start_file_worker();
   if (world_.bucket_worker) node_->start_bucket_worker(*world_.bucket_worker);
   co_return Result<void>{};
 }

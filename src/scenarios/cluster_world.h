@@ -80,6 +80,7 @@ class ClusterWorld {
   Net net{sim};
   control::ClusterMap map;
   std::vector<std::unique_ptr<ClusterMachine>> machines;
+  bool file_worker = false;                                    // as the next
   std::optional<object::BucketWorker::Options> bucket_worker;  // for machines that start from now on
 
  private:

@@ -3,6 +3,7 @@
 
 #include "scenarios/cluster_scenario.h"
 #include "scenarios/engine_scenario.h"
+#include "scenarios/file_scenario.h"
 #include "scenarios/gateway_scenario.h"
 #include "scenarios/group_scenario.h"
 #include "scenarios/kv_scenario.h"
@@ -28,6 +29,7 @@ constexpr std::array kScenarios = {
              &run_cluster_scenario},
     Scenario{"versions", "object versions, locks, lifecycle rules and events on a cluster, through its faults",
              &run_version_scenario},
+    Scenario{"files", "a file system with snapshots and locks on a cluster, through its faults", &run_file_scenario},
     Scenario{"gateway", "hosts that reach a volume by two gateways, which are cut off, stand still and come back",
              &run_gateway_scenario},
     Scenario{"volumes", "multipath hosts, snapshots and preempts on a cluster whose volume manager fails",
