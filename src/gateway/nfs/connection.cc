@@ -12,6 +12,7 @@ namespace {
 
 constexpr Duration kSendTime = seconds(60);
 constexpr uint64_t kMaxShareBytes = 16 << 20;
+constexpr std::array<char, 3> kPadding{};
 
 void cancel_calls(void* scope) { static_cast<Scope*>(scope)->cancel(Errc::closed); }
 
@@ -115,7 +116,7 @@ Task<Result<void>> Connection::send(const std::vector<Outgoing>& replies) {
   for (const Outgoing& reply : replies) {
     add(reply.head.data(), reply.head.size());
     reply.data.for_each([&add](std::span<const std::byte> slice) { add(slice.data(), slice.size()); });
-    add("\0\0\0", xdr_padded(reply.data.size()) - reply.data.size());
+    add(kPadding.data(), xdr_padded(reply.data.size()) - reply.data.size());
   }
   Deadline limit(loop_, loop_.now() + kSendTime, calls_.token());
   for (std::span<iovec> left(vectors_); !left.empty();) {
