@@ -10,6 +10,7 @@
 #include "gateway/nfs/record_reader.h"
 #include "gateway/nfs/v3/arguments.h"
 #include "gateway/nfs/v3/wire.h"
+#include "gateway/nfs/v4/attributes.h"
 #include "mem/arena.h"
 #include "reactor/testing/test_loop.h"
 
@@ -29,14 +30,24 @@ Task<void> send_bytes(Stream* stream, std::span<const std::byte> bytes) {
   stream->shutdown_send();
 }
 
+void read_compound(std::string_view bytes, bool data_apart) {
+  const auto compound = nfs::v4::read_compound(bytes, data_apart);
+  if (!compound) return;
+  ASSERT(compound->operations.size() <= nfs::v4::kMaxOperations);
+  for (const nfs::v4::Operation& operation : compound->operations) {
+    if (const auto* change = std::get_if<nfs::v4::args::SetAttributes>(&operation.arguments))
+      (void)nfs::v4::read_changes(change->attributes, compound->minor_version);
+  }
+}
+
 Task<Result<void>> read_calls(nfs::RecordReader& reader, std::string& seen) {
   for (;;) {
-    CO_TRY(const nfs::RecordReader::Next next, co_await reader.next({}));
+    CO_TRY(nfs::RecordReader::Next next, co_await reader.next({}));
     if (next.head.empty()) co_return Result<void>{};
-    ASSERT(next.head.size() <= nfs::kMaxHeadBytes && next.data_bytes <= nfs::kMaxTransferBytes);
+    ASSERT(next.head.size() <= nfs::kMaxCallBytes && next.data_bytes <= nfs::kMaxTransferBytes);
     std::string data(next.data_bytes, '\0');
     if (!data.empty()) {
-      CO_TRY(const mem::BufChain chain, co_await reader.data({}));
+      CO_TRY(const mem::BufChain chain, co_await reader.data(next.head, {}));
       chain.copy_metadata_to(std::as_writable_bytes(std::span(data)));
     }
     seen.append(next.head).append("|").append(data).append("|");
@@ -44,6 +55,7 @@ Task<Result<void>> read_calls(nfs::RecordReader& reader, std::string& seen) {
     const auto head = nfs::read_call_head(xdr);
     if (!head) continue;
     ASSERT(nfs::v3::reply_bytes_of(*head, xdr.rest()) <= nfs::kMaxTransferBytes);
+    if (head->version == nfs::kVersion4) read_compound(xdr.rest(), !data.empty());
     if (const auto arguments = nfs::v3::read_arguments(head->procedure, xdr.rest()))
       (void)nfs::Handle::parse(arguments->handle);
   }

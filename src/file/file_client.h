@@ -31,7 +31,7 @@ class FileClient {
   // Gives the request an id if it needs one and has none.
   Task<Reply> call(Request request, CallContext context);
 
-  // The next three ignore the request's operation. A change that is sent again should have the same id.
+  // The next five ignore the request's operation. A change that is sent again should have the same id.
   //
   // `data` gets fewer bytes only at the end of the file.
   Task<Reply> read(Request request, uint64_t offset, uint32_t length, mem::BufChain& data, CallContext context);
@@ -40,6 +40,17 @@ class FileClient {
   Task<Reply> write(Request request, uint64_t offset, mem::BufChain data, CallContext context);
   // The range reads as zeroes, and gives its space back. The file's size stays.
   Task<Reply> punch_hole(Request request, uint64_t offset, uint64_t length, CallContext context);
+  // Reply::offset is where the next data or hole begins, or the file's size. Holes are found in units of 64 KiB.
+  Task<Reply> seek(Request request, uint64_t offset, bool hole, CallContext context);
+  // Copies a range of another file, or another range of this one; not atomically. Where both offsets are multiples of
+  // 4 MiB, no data moves. Length 0: up to the source's end. Each step has a deadline of its own.
+  struct CloneRange {
+    Node source;
+    uint64_t source_offset = 0;
+    uint64_t offset = 0;
+    uint64_t length = 0;
+  };
+  Task<Reply> clone(Request request, CloneRange range, CancelToken cancel);
 
   Loop& loop() { return context_.loop; }
   client::Client& client() { return context_.client; }
@@ -67,6 +78,9 @@ class FileClient {
   Task<void> write_chunk(Request& request, const Piece& piece, Reply& reply, CallContext context);
   Task<Result<void>> change_chunk(const ChunkPlan& plan, const Piece& piece, CallContext context);
   Task<Result<void>> make_copy(const Reply& planned, CallContext context);
+  // False: the bytes have to be copied.
+  Task<FsResult<bool>> share_chunk(Request request, CloneRange piece, CallContext context);
+  Task<Status> copy_bytes(const Request& request, CloneRange piece, CallContext context);
 
   Context context_;
   Id128 next_id_{};

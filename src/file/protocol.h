@@ -33,6 +33,13 @@ struct Hold {
   auto fields(this auto& self) { return std::tie(self.session, self.sequence); }
 };
 
+struct HeldFile {
+  uint64_t inode = 0;
+  Share share{};
+
+  auto fields(this auto& self) { return std::tie(self.inode, self.share); }
+};
+
 // The range of one chunk that a write, or a hole, covers.
 struct ChunkWrite {
   uint64_t ticket = 0;  // random
@@ -57,9 +64,10 @@ struct ChunkPlan {
   Id128 source{};
   uint64_t stamp = 0;  // of the mapping that is being replaced
   int64_t due = 0;     // when the copy is discarded, unless it has been installed
+  uint64_t units = 0;  // of a clone's source: see Mapping
 
   auto fields(this auto& self) {
-    return std::tie(self.step, self.id, self.length, self.since, self.source, self.stamp, self.due);
+    return std::tie(self.step, self.id, self.length, self.since, self.source, self.stamp, self.due, self.units);
   }
 };
 constexpr ChunkPlan::Step last_value(ChunkPlan::Step /*unused*/) { return ChunkPlan::Step::copy; }
@@ -157,24 +165,33 @@ struct SetXattr {
 // Reply::data has each name, followed by a zero byte.
 struct ListXattrs {};
 
+// Ends the sessions of the claimant's earlier boots.
 struct BeginSession {
   Id128 session{};
   uint32_t lease_seconds = 0;
-  auto fields(this auto& self) { return std::tie(self.session, self.lease_seconds); }
+  Claimant claimant{};
+  bool ends_reclaim = false;  // also ends its other sessions, with what has not been reclaimed
+  auto fields(this auto& self) { return std::tie(self.session, self.lease_seconds, self.claimant, self.ends_reclaim); }
 };
 // Several times in each lease. A new leader learns from it which files are open.
 struct RenewSession {
   Hold hold{};
-  std::vector<uint64_t> open_inodes{};
-  auto fields(this auto& self) { return std::tie(self.hold, self.open_inodes); }
+  std::vector<HeldFile> open_files{};
+  bool ends_reclaim = false;
+  auto fields(this auto& self) { return std::tie(self.hold, self.open_files, self.ends_reclaim); }
 };
 struct EndSession {
   Id128 session{};
   auto fields(this auto& self) { return std::tie(self.session); }
 };
+// Also when the session's share reservation shrinks.
 struct Open {
   Hold hold{};
-  auto fields(this auto& self) { return std::tie(self.hold); }
+  Share share{};        // of all its opens of the file
+  Share added{};        // by this one; checked against other sessions
+  uint32_t rights = 0;  // that the caller needs: kMayRead, kMayWrite
+  bool reclaim = false;
+  auto fields(this auto& self) { return std::tie(self.hold, self.share, self.added, self.rights, self.reclaim); }
 };
 // The session's last use of the file has ended.
 struct Close {
@@ -185,7 +202,29 @@ struct Close {
 struct SetLock {
   Lock lock{};
   bool only_test = false;
-  auto fields(this auto& self) { return std::tie(self.lock, self.only_test); }
+  bool reclaim = false;  // its owner must hold it already, under any of its claimant's sessions
+  auto fields(this auto& self) { return std::tie(self.lock, self.only_test, self.reclaim); }
+};
+
+// These three are FileClient's own, too. Reply::offset is where the data or hole begins, or with Reply::more_entries
+// where the search goes on. The end of the file counts as a hole.
+struct Seek {
+  uint64_t offset = 0;
+  bool hole = false;
+  auto fields(this auto& self) { return std::tie(self.offset, self.hole); }
+};
+// Plans a copy of the source's chunk at that offset. Step::none: it has none there.
+struct BeginClone {
+  Node source{};
+  uint64_t source_offset = 0;
+  uint64_t map_epoch = 0;
+  auto fields(this auto& self) { return std::tie(self.source, self.source_offset, self.map_epoch); }
+};
+// The copy replaces the chunk in which the range is. The range begins with the chunk, and ends with it or the file.
+struct InstallClone {
+  ChunkWrite range{};
+  ChunkPlan plan{};
+  auto fields(this auto& self) { return std::tie(self.range, self.plan); }
 };
 
 // The rest is about the whole file system.
@@ -233,7 +272,8 @@ using Operation =
                  op::ReadLink, op::ReadDirectory, op::BeginRead, op::BeginWrite, op::InstallChunk, op::EndWrite,
                  op::GetXattr, op::SetXattr, op::ListXattrs, op::BeginSession, op::RenewSession, op::EndSession,
                  op::Open, op::Close, op::SetLock, op::Format, op::Describe, op::SetQuota, op::SetExport,
-                 op::CreateSnapshot, op::AwaitSnapshot, op::RemoveSnapshot, op::Destroy>;
+                 op::CreateSnapshot, op::AwaitSnapshot, op::RemoveSnapshot, op::Destroy, op::Seek, op::BeginClone,
+                 op::InstallClone>;
 
 // Whether a second execution could have another result. Such a request has an id.
 bool needs_id(const Operation& operation);
@@ -275,10 +315,13 @@ struct Reply {
   std::optional<Lock> conflict{};
   std::optional<Config> config{};
   Usage usage{};
+  uint64_t offset = 0;
+  bool holds_locks = false;  // the lock's owner, on this file, afterwards
 
   auto fields(this auto& self) {
     return std::tie(self.status, self.node, self.file, self.directory, self.to_directory, self.data, self.entries,
-                    self.more_entries, self.chunk, self.conflict, self.config, self.usage);
+                    self.more_entries, self.chunk, self.conflict, self.config, self.usage, self.offset,
+                    self.holds_locks);
   }
   bool ok() const { return status == Status::ok; }
 };

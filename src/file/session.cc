@@ -44,7 +44,7 @@ Task<Status> Session::replace_expired(Id128 expired, client::CallContext context
 
 Task<Status> Session::renew(client::CallContext context) {
   op::RenewSession renewal{next_hold()};
-  for (const auto& [inode, count] : open_counts_) renewal.open_inodes.push_back(inode);
+  for (const auto& [inode, count] : open_counts_) renewal.open_files.push_back({inode});
   const Id128 id = id_;
   const Reply reply = co_await call({}, std::move(renewal), context);
   if (reply.status == Status::session_expired) co_return co_await replace_expired(id, context);

@@ -48,12 +48,16 @@ int errno_of(Status status) {
       return E2BIG;
     case Status::too_many_open_files:
       return ENFILE;
+    case Status::share_denied:
+      return EACCES;
+    case Status::in_grace:
     case Status::locked:
       return EAGAIN;
     case Status::too_many_locks:
       return ENOLCK;
     case Status::io_error:
     case Status::session_expired:
+    case Status::not_reclaimable:
     case Status::changed:
     case Status::unavailable:
     case Status::exports_changed:

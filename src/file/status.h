@@ -39,6 +39,9 @@ enum class Status : uint8_t {
   changed,          // since the time that the caller named
   unavailable,      // no leader responded in time; a change may still take effect
   exports_changed,  // the gateway must check its client's access again
+  share_denied,     // by another open's share reservation
+  in_grace,         // the leader doesn't know all share reservations yet
+  not_reclaimable,  // the session that held it has expired
   // The rest never leaves this module.
   try_again,
   not_cached,

@@ -95,8 +95,10 @@ struct Caller {
   std::vector<uint32_t> groups{};
   // The gateway's kernel has checked permissions, and holds the file open if it has been unlinked.
   bool trusted = false;
+  // Its client opens files, and goes on using them after they have been unlinked.
+  bool sees_unlinked = false;
 
-  auto fields(this auto& self) { return std::tie(self.uid, self.gid, self.groups, self.trusted); }
+  auto fields(this auto& self) { return std::tie(self.uid, self.gid, self.groups, self.trusted, self.sees_unlinked); }
   bool is_privileged() const { return trusted || uid == 0; }
   bool owns(const Attributes& file) const { return is_privileged() || uid == file.uid; }
   bool is_in(uint32_t group) const;
@@ -104,12 +106,37 @@ struct Caller {
   bool may(uint32_t wanted, const Attributes& file) const;
 };
 
+// A share reservation: what an open does with a file, and what it denies to others. Both are of kMayRead and kMayWrite.
+struct Share {
+  uint8_t access = 0;
+  uint8_t deny = 0;
+
+  bool operator==(const Share&) const = default;
+  auto fields(this auto& self) { return std::tie(self.access, self.deny); }
+  Share operator|(Share other) const {
+    return {static_cast<uint8_t>(access | other.access), static_cast<uint8_t>(deny | other.deny)};
+  }
+  bool conflicts_with(Share other) const { return (access & other.deny) != 0 || (deny & other.access) != 0; }
+};
+
+// The NFSv4 client for which a gateway has a session. After a failover, the client's new session reclaims what its
+// earlier ones hold. Each field is a hash.
+struct Claimant {
+  uint64_t client = 0;   // 0: the session is the gateway's own, and can't be reclaimed
+  uint64_t boot = 0;     // changes when the client restarts
+  uint64_t address = 0;  // that the client has mounted
+
+  bool operator==(const Claimant&) const = default;
+  auto fields(this auto& self) { return std::tie(self.client, self.boot, self.address); }
+  bool is_same_boot(const Claimant& other) const { return client != 0 && client == other.client && boot == other.boot; }
+};
+
 // A POSIX byte-range lock. It lasts as long as its session.
 struct Lock {
   enum class Kind : uint8_t { none, shared, exclusive };
 
   Id128 session{};
-  uint64_t owner = 0;  // within the session
+  uint64_t owner = 0;  // within the session, or within the sessions of one Claimant
   Kind kind = Kind::none;
   uint64_t first = 0;
   uint64_t last = UINT64_MAX;  // inclusive

@@ -119,7 +119,9 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
                   .store = storage_.objects(),
                   .first = index == 0}),
       volume_front_(shared.volume_front, index, worker_.reactor(), pool_, registry_, volumes_, *rng_),
-      nfs_front_(worker_.reactor(), nfs::Server::Context{worker_.reactor(), pool_, registry_, storage_.files()}) {
+      nfs_front_(worker_.reactor(), nfs::Server::Context{worker_.reactor(), pool_, registry_, storage_.files(),
+                                                         shared.wall_clock, shared.directory.identity().cluster_id,
+                                                         shared.settings.nfs_lease, index, shared.resources.reactors}) {
   storage_.on_map([this](const control::ClusterMap& map) {
     volume_client_.set_map(map);
     if (index_ == 0) shared_.volumes.on_map();

@@ -332,7 +332,7 @@ Result<void> Process::open_gateways() {
     if (nfs_port_.address().valid()) TRY(listen(*part, Service::nfs, nfs_port_.address()));
   }
   if (nfs_port_.address().valid()) endpoints_["nfs"] = nfs_port_.address().to_string();
-  nfs_port_.announce(line_.settings.values());
+  TRY(nfs_port_.announce(line_.settings.values(), static_cast<uint32_t>(parts_.size())));
   TRY(listen(*parts_.front(), Service::admin, admin_port_.address()));
   Part& first = *parts_.front();
   TRY(wait_for(first.worker().call(&Part::listen_nvmf_rdma, &first, nvmf_port_.address())));

@@ -59,6 +59,7 @@ struct NodeSettings {
   std::optional<uint64_t> ports_etcd_peer;
 
   std::string nfs_server;
+  Duration nfs_lease;
   std::string nfs_rpcbind_socket;
   std::string cluster_address;  // empty: loopback
   std::optional<uint64_t> cluster_groups;

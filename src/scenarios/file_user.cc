@@ -251,7 +251,7 @@ void FileUser::plan_open_or_close(uint64_t inode) {
   if (rng_.chance(1, 3)) {
     op::RenewSession renewal{hold};
     for (const auto& [number, file] : model_.files) {
-      if (file.open) renewal.open_inodes.push_back(number);
+      if (file.open) renewal.open_files.push_back({number});
     }
     add("renew", {}, renewal);
   } else if (std::exchange(model_.files.at(inode).open, true)) {

@@ -11,9 +11,20 @@ bool Activity::has_expired(const SessionRecord& session) const {
   return (renewed == renewed_.end() ? began_ : renewed->second) + seconds(session.lease_seconds) < clock_->now();
 }
 
-void Activity::open(uint64_t inode, const Hold& hold, const SessionRecord& session) {
-  OpenFile& file = open_[{inode, hold.session}];
-  file = {.sequence = std::max(file.sequence, hold.sequence), .until = clock_->now() + seconds(session.lease_seconds)};
+void Activity::open(const HeldFile& file, ShareChange change, const Hold& hold, const SessionRecord& session) {
+  OpenFile& known = open_[{file.inode, hold.session}];
+  const bool replaces = change == ShareChange::replace && hold.sequence > known.sequence;
+  known = {.sequence = std::max(known.sequence, hold.sequence),
+           .until = clock_->now() + seconds(session.lease_seconds),
+           .share = replaces ? file.share : known.share | file.share};
+}
+
+std::vector<Id128> Activity::conflicts(uint64_t inode, Share share) const {
+  std::vector<Id128> sessions;
+  for (auto at = open_.lower_bound({inode, Id128()}); at != open_.end() && at->first.first == inode; ++at) {
+    if (at->second.share.conflicts_with(share)) sessions.push_back(at->first.second);
+  }
+  return sessions;
 }
 
 void Activity::close(uint64_t inode, const Hold& hold) {

@@ -27,9 +27,15 @@ class Activity {
 
   void renew(Id128 session) { renewed_[session] = clock_->now(); }
   bool has_expired(const SessionRecord& session) const;
-  void open(uint64_t inode, const Hold& hold, const SessionRecord& session);
+  // False: this leader doesn't know the session's open files yet.
+  bool has_renewed(Id128 session) const { return renewed_.contains(session); }
+  // Adds to the session's share reservation, or replaces it if the hold is its newest.
+  enum class ShareChange : uint8_t { add, replace };
+  void open(const HeldFile& file, ShareChange change, const Hold& hold, const SessionRecord& session);
   void close(uint64_t inode, const Hold& hold);
   bool is_open(uint64_t inode, const Settings& settings) const;
+  // The sessions whose share reservations conflict with this one. Some may have ended.
+  std::vector<Id128> conflicts(uint64_t inode, Share share) const;
 
   // A write that has been admitted. Until its gateway says that it has ended, it may land at any time.
   struct Write {
@@ -59,6 +65,7 @@ class Activity {
   struct OpenFile {
     uint64_t sequence = 0;
     Time until;
+    Share share;
   };
   using WriteName = std::tuple<uint64_t, uint64_t, uint64_t>;  // inode, index of the chunk, ticket
   static WriteName name_of(uint64_t inode, const ChunkWrite& range);

@@ -42,8 +42,10 @@ struct Header {
 struct SessionRecord {
   Id128 id{};
   uint32_t lease_seconds = 0;
+  Claimant claimant{};
+  bool denies = false;  // it has used a deny mode, so a new leader lets no file be opened until it has renewed
 
-  auto fields(this auto& self) { return std::tie(self.id, self.lease_seconds); }
+  auto fields(this auto& self) { return std::tie(self.id, self.lease_seconds, self.claimant, self.denies); }
 };
 
 struct Settings {

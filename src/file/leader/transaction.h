@@ -63,6 +63,8 @@ class Transaction {
     uses_activity_ = true;
     return state_.activity;
   }
+  // For a check that may miss what an earlier leader knew.
+  const Activity& known_activity() const { return state_.activity; }
   uint64_t incarnation() const { return state_.incarnation; }
   uint64_t take_number() { return header.next_number++; }
 

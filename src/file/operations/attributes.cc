@@ -36,6 +36,7 @@ FsResult<void> perform(const Call& call, const op::SetAttributes& operation) {
   TRY(File file, load_to_change(call.transaction, call.request.node, call.request.caller));
   call.reply.file.before = file.attributes();
   if (operation.if_ctime && *operation.if_ctime != file.attributes().ctime) return Status::changed;
+  if (operation.changes.size) TRY(require_not_denied(call, file.node, kMayWrite));
   TRY(change_attributes(call.transaction, file, call.request.caller, operation.changes));
   save(call.transaction, file);
   call.reply.file.after = file.attributes();
@@ -81,11 +82,13 @@ FsResult<void> perform(const Call& call, const op::SetXattr& operation) {
     TRY(check_xattr_room(xattrs));
     TRY(transaction.grow(Transaction::Growth::metadata));
   }
+  call.reply.file.before = file.attributes();
   file.inode.has_xattrs = !xattrs.list.empty();
   std::string key = keys::xattrs(file.node.inode);
   file.inode.has_xattrs ? transaction.put(std::move(key), xattrs) : transaction.erase(std::move(key));
   touch_ctime(transaction, file);
   save(transaction, file);
+  call.reply.file.after = file.attributes();
   return {};
 }
 

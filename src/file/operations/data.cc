@@ -21,6 +21,7 @@ static_assert(kChunkBytes / kUnitBytes == 64, "Mapping::units has a bit for each
 constexpr Duration kCopyTime = seconds(30);
 // A write waits this long for an earlier one to the same bytes. Then that one's gateway is taken for dead.
 constexpr Duration kOverlapWait = seconds(1);
+constexpr uint64_t kMappingsOfSeek = 256;
 
 // A range within one chunk.
 struct Span {
@@ -138,11 +139,20 @@ FsResult<bool> write_in_metadata(Transaction& transaction, File& file, const std
   return true;
 }
 
+// The first byte from `begin` on that is in a hole, or that is not.
+std::optional<uint32_t> seek_in(const std::optional<Mapping>& mapping, uint32_t begin, bool hole) {
+  const uint64_t units = !mapping ? 0 : mapping->is_inline() ? 1 : mapping->units;
+  const auto unit =
+      static_cast<uint32_t>(std::countr_zero((hole ? ~units : units) & Span::units(begin / kUnitBytes, 64)));
+  return unit == 64 ? std::nullopt : std::optional(std::max(begin, unit * kUnitBytes));
+}
+
 }  // namespace
 
 FsResult<void> perform(const Call& call, const op::BeginRead& operation) {
   TRY(const File file, load_file(call.transaction, call.request.node, call.request.caller));
   TRY(require_data_access(file, call.request.caller, kMayRead));
+  TRY(require_not_denied(call, file.node, kMayRead));
   call.reply.file.after = file.attributes();
   if (operation.offset >= file.attributes().size) return {};
   TRY(const auto mapping, find_mapping(call.transaction, file, operation.offset / kChunkBytes));
@@ -160,6 +170,7 @@ FsResult<void> perform(const Call& call, const op::BeginWrite& operation) {
   Transaction& transaction = call.transaction;
   TRY(File file, load_to_change(transaction, call.request.node, call.request.caller));
   TRY(require_data_access(file, call.request.caller, kMayWrite));
+  TRY(require_not_denied(call, file.node, kMayWrite));
   TRY(const Span span, span_of(operation.write));
   if (span.index >= file.inode.cut && !operation.write.punches_hole) return Status::try_again;
   TRY(auto mapping, find_mapping(transaction, file, span.index));
@@ -258,6 +269,82 @@ FsResult<void> perform(const Call& call, const op::EndWrite& operation) {
     if (marked && (before.mode & (kSetUid | kSetGid)) == 0) transaction.defer();
   }
   finish_write(call, file, write);
+  return {};
+}
+
+FsResult<void> perform(const Call& call, const op::Seek& operation) {
+  TRY(const File file, load_file(call.transaction, call.request.node, call.request.caller));
+  TRY(require_data_access(file, call.request.caller, kMayRead));
+  call.reply.file.after = file.attributes();
+  const uint64_t size = file.attributes().size;
+  const uint64_t mapped_bytes = std::min(size, std::min(file.inode.chunks, file.inode.cut) * kChunkBytes);
+  uint64_t offset = operation.offset;
+  FsResult<void> loaded;
+  for (uint64_t count = 0; offset < mapped_bytes && count < kMappingsOfSeek; ++count) {
+    const uint64_t index = offset / kChunkBytes;
+    const auto mapping = find_mapping(call.transaction, file, index);
+    // It goes on after a miss, so that all mappings are loaded at once.
+    if (!mapping) loaded = mapping.error();
+    const auto found = loaded ? seek_in(*mapping, offset % kChunkBytes, operation.hole) : std::nullopt;
+    if (found) {
+      call.reply.offset = std::min(size, index * kChunkBytes + *found);
+      return {};
+    }
+    offset = (index + 1) * kChunkBytes;
+  }
+  call.reply.more_entries = offset < mapped_bytes;
+  call.reply.offset = call.reply.more_entries || operation.hole ? std::min(offset, size) : size;
+  return loaded;
+}
+
+FsResult<void> perform(const Call& call, const op::BeginClone& operation) {
+  Transaction& transaction = call.transaction;
+  const Caller& caller = call.request.caller;
+  TRY(const File file, load_to_change(transaction, call.request.node, caller));
+  TRY(require_data_access(file, caller, kMayWrite));
+  TRY(require_not_denied(call, file.node, kMayWrite));
+  TRY(const File source, load_file(transaction, operation.source, caller));
+  TRY(require_data_access(source, caller, kMayRead));
+  TRY(require_not_denied(call, source.node, kMayRead));
+  TRY(const auto mapping, find_mapping(transaction, source, operation.source_offset / kChunkBytes));
+  if (!mapping || mapping->is_inline() || mapping->length == 0) return {};
+  TRY(transaction.grow(Transaction::Growth::metadata));
+  ChunkPlan& plan = call.reply.chunk;
+  plan = {.step = ChunkPlan::Step::copy,
+          .id = new_version_of(transaction, mapping->chunk),
+          .length = mapping->length,
+          .since = operation.map_epoch,
+          .source = mapping->chunk,
+          .due = transaction.now + kCopyTime.ns,
+          .units = mapping->units};
+  transaction.put(keys::scheduled(keys::kCopy, plan.due, plan.id), Job());
+  transaction.wake_worker();
+  return {};
+}
+
+FsResult<void> perform(const Call& call, const op::InstallClone& operation) {
+  Transaction& transaction = call.transaction;
+  const ChunkPlan& plan = operation.plan;
+  TRY(File file, load_to_change(transaction, call.request.node, call.request.caller));
+  TRY(const Span span, span_of(operation.range));
+  if (span.index >= file.inode.cut) return Status::try_again;
+  std::string copy_key = keys::scheduled(keys::kCopy, plan.due, plan.id);
+  TRY(const auto copy, transaction.find<Job>(copy_key));
+  TRY(const auto old, find_mapping(transaction, file, span.index));
+  // The copy has been given up, or one of the files has grown beyond the range.
+  if (!copy || span.begin != 0 || plan.length > span.end || (old && old->length > span.end)) return Status::changed;
+  const Mapping mapping{.chunk = plan.id,
+                        .length = plan.length,
+                        .units = plan.units,
+                        .born = transaction.header.epoch,
+                        .since = plan.since,
+                        .stamp = transaction.take_number(),
+                        .writable_in = transaction.incarnation()};
+  TRY(check_quota(transaction, mapping.allocated() - std::min(mapping.allocated(), old ? old->allocated() : 0)));
+  transaction.erase(std::move(copy_key));
+  TRY(drop_mapping(transaction, file, span.index));
+  save_mapping(transaction, file, span.index, mapping, 0);
+  finish_write(call, file, operation.range);
   return {};
 }
 

@@ -169,6 +169,7 @@ FsResult<void> reuse_file(const Call& call, File& file, const op::Create& wanted
   if (wanted.verifier != 0 && wanted.verifier == file.inode.verifier) return {};
   if (!wanted.reuse) return Status::exists;
   if (!wanted.initial.size) return {};
+  TRY(require_not_denied(call, file.node, kMayWrite));
   TRY(change_attributes(call.transaction, file, call.request.caller,
                         {.size = wanted.initial.size, .mtime = AttributeChanges::kNow}));
   save(call.transaction, file);

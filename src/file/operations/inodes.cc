@@ -95,7 +95,8 @@ FsResult<File> load_file(Transaction& transaction, Node node, const Caller& call
   if (node.snapshot != 0 && !transaction.settings().has_snapshot_between(node.snapshot, node.snapshot + 1))
     return Status::stale;
   TRY(auto inode, transaction.find<Inode>(keys::inode(node.inode), node.snapshot));
-  if (!inode || inode->dead || (inode->attributes.links == 0 && !caller.trusted)) return Status::stale;
+  if (!inode || inode->dead || (inode->attributes.links == 0 && !caller.trusted && !caller.sees_unlinked))
+    return Status::stale;
   File file{node, *std::move(inode)};
   if (node.snapshot == 0 && file.inode.writer != 0 && file.inode.writer != transaction.incarnation()) {
     // Clients must not go on using data that they have cached under the stored times.

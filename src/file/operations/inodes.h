@@ -18,7 +18,7 @@ struct File {
   const Attributes& attributes() const { return inode.attributes; }
 };
 
-// Errors: stale, also for an unlinked file unless the caller is trusted.
+// Errors: stale, also for an unlinked file unless the caller is trusted or sees such files.
 FsResult<File> load_file(Transaction& transaction, Node node, const Caller& caller);
 // The same. Errors also: read_only, in a snapshot.
 FsResult<File> load_to_change(Transaction& transaction, Node node, const Caller& caller);

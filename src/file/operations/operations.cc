@@ -39,6 +39,7 @@ FsResult<void> repeat_operation(const Call& call, uint64_t inode) {
   call.reply.node = {inode};
   TRY(add_attributes(call, call.reply.node, call.reply.file.after));
   if (call.request.node != call.reply.node) TRY(add_attributes(call, call.request.node, call.reply.directory.after));
+  call.reply.holds_locks = true;  // It may, and nothing is lost by saying so.
   const auto* create = std::get_if<op::Create>(&call.request.operation);
   if (create != nullptr && create->hold) return hold_open(call.transaction, inode, *create->hold);
   return {};

@@ -42,14 +42,20 @@ FsResult<void> perform(const Call& call, const op::BeginRead& operation);
 FsResult<void> perform(const Call& call, const op::BeginWrite& operation);
 FsResult<void> perform(const Call& call, const op::InstallChunk& operation);
 FsResult<void> perform(const Call& call, const op::EndWrite& operation);
+FsResult<void> perform(const Call& call, const op::Seek& operation);
+FsResult<void> perform(const Call& call, const op::BeginClone& operation);
+FsResult<void> perform(const Call& call, const op::InstallClone& operation);
 // sessions.cc
 FsResult<void> perform(const Call& call, const op::BeginSession& operation);
 FsResult<void> perform(const Call& call, const op::RenewSession& operation);
 FsResult<void> perform(const Call& call, const op::EndSession& operation);
 FsResult<void> perform(const Call& call, const op::Open& operation);
 FsResult<void> perform(const Call& call, const op::Close& operation);
-FsResult<void> perform(const Call& call, const op::SetLock& operation);
 FsResult<void> hold_open(Transaction& transaction, uint64_t inode, const Hold& hold);
+// For reads, writes and truncations. Errors: share_denied, by another session than the request's.
+FsResult<void> require_not_denied(const Call& call, Node node, uint32_t access);
+// locks.cc
+FsResult<void> perform(const Call& call, const op::SetLock& operation);
 // administration.cc
 FsResult<void> perform(const Call& call, const op::Format& operation);
 FsResult<void> perform(const Call& call, const op::Describe& operation);

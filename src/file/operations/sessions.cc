@@ -1,43 +1,53 @@
-// Operations on the sessions of gateways, and on what those hold: open files and byte-range locks.
+// Operations on the sessions of gateways, and on the files that those hold open.
 #include <algorithm>
-#include <utility>
 
-#include "file/leader/keys.h"
 #include "file/operations/inodes.h"
 #include "file/operations/operations.h"
 
 namespace cairn::file {
 namespace {
 
-bool have_one_owner(const Lock& a, const Lock& b) { return a.session == b.session && a.owner == b.owner; }
-bool overlap(const Lock& a, const Lock& b) { return a.first <= b.last && b.first <= a.last; }
-bool adjoin(const Lock& a, const Lock& b) {
-  return (a.last != UINT64_MAX && a.last + 1 == b.first) || (b.last != UINT64_MAX && b.last + 1 == a.first);
+// A client that has mounted two addresses has a live session for each, so only those of one address are replaced.
+void end_replaced_sessions(Transaction& transaction, const SessionRecord& successor, bool ends_reclaim) {
+  const Claimant& now = successor.claimant;
+  const auto is_replaced = [&](const SessionRecord& other) {
+    if (now.client == 0 || other.claimant.client != now.client || other.id == successor.id) return false;
+    return other.claimant.address == now.address && (ends_reclaim || other.claimant.boot != now.boot);
+  };
+  if (std::ranges::none_of(transaction.settings().sessions, is_replaced)) return;
+  std::erase_if(transaction.edit_settings().sessions, is_replaced);
+  transaction.wake_worker();
 }
 
-bool conflict(const Lock& held, const Lock& wanted) {
-  return wanted.kind != Lock::Kind::none && !have_one_owner(held, wanted) && overlap(held, wanted) &&
-         (held.kind == Lock::Kind::exclusive || wanted.kind == Lock::Kind::exclusive);
-}
-
-// The new lock replaces what its owner has in its range, and absorbs adjoining locks of its kind.
-std::vector<Lock> with_lock(const std::vector<Lock>& locks, const Lock& wanted) {
-  std::vector<Lock> result;
-  Lock merged = wanted;
-  for (const Lock& held : locks) {
-    const bool own = have_one_owner(held, wanted);
-    if (own && held.kind == wanted.kind && (overlap(held, wanted) || adjoin(held, wanted))) {
-      merged.first = std::min(merged.first, held.first);
-      merged.last = std::max(merged.last, held.last);
-    } else if (own && overlap(held, wanted)) {
-      if (held.first < wanted.first) result.emplace_back(held).last = wanted.first - 1;
-      if (held.last > wanted.last) result.emplace_back(held).first = wanted.last + 1;
-    } else {
-      result.push_back(held);
-    }
+FsResult<void> check_share(Transaction& transaction, uint64_t inode, const SessionRecord& session,
+                           const op::Open& operation) {
+  const Settings& settings = transaction.settings();
+  const Activity& activity = transaction.activity();
+  const auto is_predecessor = [&](const SessionRecord& other) {
+    return other.id != session.id && other.claimant.is_same_boot(session.claimant);
+  };
+  // Only NFSv4 clients have share reservations, and a plain open conflicts only with a deny mode.
+  const auto may_conflict_unseen = [&](const SessionRecord& other) {
+    return (other.denies || (operation.added.deny != 0 && other.claimant.client != 0)) &&
+           !activity.has_renewed(other.id) && other.id != session.id;
+  };
+  if (operation.reclaim && std::ranges::none_of(settings.sessions, is_predecessor)) return Status::not_reclaimable;
+  for (const Id128 id : activity.conflicts(inode, operation.added)) {
+    const SessionRecord* other = settings.find_session(id);
+    if (other != nullptr && id != session.id && !(operation.reclaim && is_predecessor(*other)))
+      return Status::share_denied;
   }
-  if (merged.kind != Lock::Kind::none) result.push_back(merged);
-  return result;
+  if (!operation.reclaim && std::ranges::any_of(settings.sessions, may_conflict_unseen)) return Status::in_grace;
+  return {};
+}
+
+FsResult<void> check_open(const File& file, const Caller& caller, const op::Open& operation) {
+  TRY(require_regular(file));
+  if ((operation.added.access & kMayWrite) != 0 && file.node.snapshot != 0) return Status::read_only;
+  // A client reads a program to execute it.
+  const uint32_t rights = caller.may(kMayExecute, file.attributes()) ? operation.rights & ~kMayRead : operation.rights;
+  if (!caller.may(rights, file.attributes())) return Status::access_denied;
+  return {};
 }
 
 }  // namespace
@@ -45,7 +55,18 @@ std::vector<Lock> with_lock(const std::vector<Lock>& locks, const Lock& wanted) 
 FsResult<void> hold_open(Transaction& transaction, uint64_t inode, const Hold& hold) {
   const SessionRecord* session = transaction.settings().find_session(hold.session);
   if (session == nullptr) return Status::session_expired;
-  transaction.activity().open(inode, hold, *session);
+  transaction.activity().open({inode}, Activity::ShareChange::add, hold, *session);
+  return {};
+}
+
+FsResult<void> require_not_denied(const Call& call, Node node, uint32_t access) {
+  if (node.snapshot != 0) return {};
+  for (const Id128 id : call.transaction.known_activity().conflicts(node.inode, {static_cast<uint8_t>(access)})) {
+    // A request with a session has opened the file, so the denial is its own or its predecessor's.
+    const SessionRecord* own = call.transaction.settings().find_session(call.request.session);
+    if (own != nullptr && own->claimant.client != 0) return {};
+    if (call.transaction.settings().find_session(id) != nullptr) return Status::share_denied;
+  }
   return {};
 }
 
@@ -53,19 +74,24 @@ FsResult<void> perform(const Call& call, const op::BeginSession& operation) {
   Transaction& transaction = call.transaction;
   if (operation.lease_seconds == 0) return Status::invalid;
   if (transaction.settings().find_session(operation.session) != nullptr) return {};
+  const SessionRecord session{operation.session, operation.lease_seconds, operation.claimant};
+  end_replaced_sessions(transaction, session, operation.ends_reclaim);
   if (transaction.settings().sessions.size() >= kMaxSessions) return Status::no_space;
-  transaction.edit_settings().sessions.push_back({operation.session, operation.lease_seconds});
+  transaction.edit_settings().sessions.push_back(session);
   transaction.activity().renew(operation.session);
   return {};
 }
 
 FsResult<void> perform(const Call& call, const op::RenewSession& operation) {
-  const SessionRecord* session = call.transaction.settings().find_session(operation.hold.session);
-  if (session == nullptr) return Status::session_expired;
-  if (operation.open_inodes.size() > kMaxOpenFilesOfSession) return Status::invalid;
+  const SessionRecord* found = call.transaction.settings().find_session(operation.hold.session);
+  if (found == nullptr) return Status::session_expired;
+  if (operation.open_files.size() > kMaxOpenFilesOfSession) return Status::invalid;
+  const SessionRecord session = *found;
   Activity& activity = call.transaction.activity();
-  for (const uint64_t inode : operation.open_inodes) activity.open(inode, operation.hold, *session);
-  activity.renew(session->id);
+  for (const HeldFile& file : operation.open_files)
+    activity.open(file, Activity::ShareChange::add, operation.hold, session);
+  activity.renew(session.id);
+  if (operation.ends_reclaim) end_replaced_sessions(call.transaction, session, true);
   return {};
 }
 
@@ -77,45 +103,25 @@ FsResult<void> perform(const Call& call, const op::EndSession& operation) {
 }
 
 FsResult<void> perform(const Call& call, const op::Open& operation) {
-  TRY(const File file, load_file(call.transaction, call.request.node, call.request.caller));
+  Transaction& transaction = call.transaction;
+  TRY(const File file, load_file(transaction, call.request.node, call.request.caller));
   call.reply.file.after = file.attributes();
+  const bool adds = operation.added != Share();
+  if (adds) TRY(check_open(file, call.request.caller, operation));
   if (file.node.snapshot != 0) return {};
-  return hold_open(call.transaction, file.node.inode, operation.hold);
+  const SessionRecord* found = transaction.settings().find_session(operation.hold.session);
+  if (found == nullptr) return Status::session_expired;
+  const SessionRecord session = *found;
+  if (adds) TRY(check_share(transaction, file.node.inode, session, operation));
+  if (operation.added.deny != 0 && !session.denies)
+    std::ranges::find(transaction.edit_settings().sessions, session.id, &SessionRecord::id)->denies = true;
+  transaction.activity().open({file.node.inode, operation.share}, Activity::ShareChange::replace, operation.hold,
+                              session);
+  return {};
 }
 
 FsResult<void> perform(const Call& call, const op::Close& operation) {
   if (call.request.node.snapshot == 0) call.transaction.activity().close(call.request.node.inode, operation.hold);
-  return {};
-}
-
-FsResult<void> perform(const Call& call, const op::SetLock& operation) {
-  Transaction& transaction = call.transaction;
-  const Lock& wanted = operation.lock;
-  const Settings& settings = transaction.settings();
-  if (wanted.first > wanted.last) return Status::invalid;
-  if (settings.find_session(wanted.session) == nullptr) return Status::session_expired;
-  TRY(File file, load_file(transaction, call.request.node, call.request.caller));
-  TRY(require_regular(file));
-  // Nobody can write to a snapshot, so a lock there has nothing to keep out.
-  if (file.node.snapshot != 0) return {};
-  std::string key = keys::locks(file.node.inode);
-  Locks locks;
-  if (file.inode.has_locks) {
-    TRY(auto stored, transaction.find<Locks>(key));
-    if (stored) locks = *std::move(stored);
-  }
-  std::erase_if(locks.list, [&](const Lock& held) { return settings.find_session(held.session) == nullptr; });
-  const auto in_the_way = std::ranges::find_if(locks.list, [&](const Lock& held) { return conflict(held, wanted); });
-  if (in_the_way != locks.list.end()) {
-    call.reply.conflict = *in_the_way;
-    return Status::locked;
-  }
-  if (operation.only_test || (wanted.kind == Lock::Kind::none && !file.inode.has_locks)) return {};
-  locks.list = with_lock(locks.list, wanted);
-  if (locks.list.size() > kMaxLocksOfFile) return Status::too_many_locks;
-  const bool has_locks = !locks.list.empty();
-  has_locks ? transaction.put(std::move(key), locks) : transaction.erase(std::move(key));
-  if (std::exchange(file.inode.has_locks, has_locks) != has_locks) save(transaction, file);
   return {};
 }
 

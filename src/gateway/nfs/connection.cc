@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gateway/nfs/v3/wire.h"
+#include "gateway/nfs/v4/wire.h"
 #include "reactor/deadline.h"
 
 namespace cairn::nfs {
@@ -16,13 +17,21 @@ constexpr std::array<char, 3> kPadding{};
 
 void cancel_calls(void* scope) { static_cast<Scope*>(scope)->cancel(Errc::closed); }
 
+// The most that the reply to a call may carry, beyond its fixed part.
+uint32_t reply_data_bytes(const CallHead& head, std::string_view arguments) {
+  if (head.version != kVersion4) return v3::reply_bytes_of(head, arguments);
+  XdrReader reader(arguments);
+  return v4::length_of_plain_read(reader).value_or(0);
+}
+
 }  // namespace
 
-Connection::Connection(Server& server, Stream& stream, Address peer)
+Connection::Connection(Server& server, Stream& stream, Address peer, Address local)
     : server_(server),
       loop_(server.context_.loop),
       stream_(stream),
       peer_(peer),
+      local_(local),
       reader_(loop_, stream, server.context_.pool, server.fragmented_calls_),
       share_bytes_(std::min(server.memory_bytes_ / 2, kMaxShareBytes)),
       share_(loop_, share_bytes_),
@@ -45,8 +54,9 @@ Task<Result<void>> Connection::read_calls() {
     XdrReader reader(next.head);
     std::optional<CallHead> head = read_call_head(reader);
     if (!head) co_return Error(Errc::protocol_error, "it sent something that is not an RPC call");
-    const uint64_t cost =
-        std::max<uint64_t>({share_bytes_ / kMaxCalls, next.data_bytes, v3::reply_bytes_of(*head, reader.rest())});
+    const uint64_t cost = std::max<uint64_t>({share_bytes_ / kMaxCalls, next.data_bytes,
+                                              std::min<size_t>(next.head.size(), kMaxTransferBytes),
+                                              reply_data_bytes(*head, reader.rest())});
     next.head.erase(0, next.head.size() - reader.rest().size());
     std::optional<Turn> on_probation;
     if (next.data_bytes > 0 && !admitted_) {
@@ -55,13 +65,14 @@ Task<Result<void>> Connection::read_calls() {
     }
     CO_TRY(co_await reserve(cost, cancel));
     Result<mem::BufChain> data;
-    if (next.data_bytes > 0) data = co_await reader_.data(cancel);
+    if (next.data_bytes > 0) data = co_await reader_.data(next.head, cancel);
     if (!data) {
       release(cost);
       co_return data.error();
     }
     calls_.spawn(&Connection::answer, this,
-                 RpcCall{*std::move(head), std::move(next.head), *std::move(data), peer_, calls_.token()}, cost);
+                 RpcCall{*std::move(head), std::move(next.head), *std::move(data), peer_, local_, cost, calls_.token()},
+                 cost);
   }
 }
 
@@ -94,7 +105,8 @@ Task<void> Connection::answer(RpcCall call, uint64_t cost) {
   constexpr size_t kMarkBytes = 4;
   call.reply.set_u32(
       0, kLastFragment | static_cast<uint32_t>(call.reply.size() - kMarkBytes + xdr_padded(call.data.size())));
-  replies_.push_back({call.reply.take(), std::move(call.data), cost});
+  const size_t data_at = std::min(call.data_at, call.reply.size());
+  replies_.push_back({call.reply.take(), std::move(call.data), data_at, cost});
   if (!std::exchange(sending_, true)) calls_.spawn(&Connection::send_replies, this);
 }
 
@@ -114,9 +126,10 @@ Task<Result<void>> Connection::send(const std::vector<Outgoing>& replies) {
     if (size > 0) vectors_.push_back({const_cast<void*>(bytes), size});
   };
   for (const Outgoing& reply : replies) {
-    add(reply.head.data(), reply.head.size());
+    add(reply.head.data(), reply.data_at);
     reply.data.for_each([&add](std::span<const std::byte> slice) { add(slice.data(), slice.size()); });
     add(kPadding.data(), xdr_padded(reply.data.size()) - reply.data.size());
+    add(reply.head.data() + reply.data_at, reply.head.size() - reply.data_at);
   }
   Deadline limit(loop_, loop_.now() + kSendTime, calls_.token());
   for (std::span<iovec> left(vectors_); !left.empty();) {

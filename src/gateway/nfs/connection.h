@@ -15,7 +15,7 @@ class Connection {
   // Further calls wait in the socket.
   static constexpr uint64_t kMaxCalls = 256;
 
-  Connection(Server& server, Stream& stream, Address peer);
+  Connection(Server& server, Stream& stream, Address peer, Address local);
 
   // Until the client, an error or the server ends it, and nothing is in flight any more.
   Task<Result<void>> run();
@@ -24,6 +24,7 @@ class Connection {
   struct Outgoing {
     std::string head;
     mem::BufChain data;
+    size_t data_at = 0;  // in the head
     uint64_t cost = 0;
   };
 
@@ -40,6 +41,7 @@ class Connection {
   Loop& loop_;
   Stream& stream_;
   const Address peer_;
+  const Address local_;
   RecordReader reader_;
   // A client that doesn't read its replies holds no more than this.
   const uint64_t share_bytes_;

@@ -1,7 +1,6 @@
 #include "gateway/nfs/export_table.h"
 
 #include <algorithm>
-#include <bit>
 #include <utility>
 
 #include "base/log.h"
@@ -14,17 +13,6 @@ namespace {
 constexpr size_t kMaxCachedFileSystems = 4096;
 constexpr size_t kMaxCachedClients = 4096;
 constexpr uint16_t kFirstUnprivilegedPort = 1024;
-
-std::array<uint8_t, 16> host_of(const Address& peer) {
-  in6_addr host{};
-  if (peer.family() == AF_INET) {
-    host.s6_addr32[2] = htonl(0xffff);
-    host.s6_addr32[3] = reinterpret_cast<const sockaddr_in*>(peer.raw())->sin_addr.s_addr;
-  } else if (peer.valid()) {
-    host = reinterpret_cast<const sockaddr_in6*>(peer.raw())->sin6_addr;
-  }
-  return std::bit_cast<std::array<uint8_t, 16>>(host);
-}
 
 void squash_root(file::Caller& caller) {
   if (caller.uid == 0) caller.uid = kNobody;

@@ -49,7 +49,7 @@ class ExportTable {
   struct Entry {
     file::Config config;
     // By the client's address, without its port. Null: none applies.
-    std::map<std::array<uint8_t, 16>, const file::Export*> by_client{};
+    std::map<Host, const file::Export*> by_client{};
   };
   static const file::Export* export_for(Entry& entry, const Address& peer);
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "gateway/nfs/v3/wire.h"
+#include "gateway/nfs/v4/wire.h"
 #include "mem/copy.h"
 #include "reactor/deadline.h"
 
@@ -20,21 +21,37 @@ constexpr size_t kMaxFragments = 4096;
 
 Error bad_record(std::string why) { return {Errc::protocol_error, std::move(why)}; }
 
+// What is before and behind the data is the call's head.
 struct DataPlace {
   size_t offset = 0;
   uint32_t bytes = 0;
+  size_t bytes_behind = 0;
 };
 
-// Where the data is, if the bytes begin with the whole head of a WRITE.
-std::optional<DataPlace> find_write_data(std::string_view call) {
+// The version, if the bytes begin an NFS call that can have data.
+std::optional<uint32_t> version_if_write(std::string_view call) {
   constexpr size_t kProgramAt = 12;
   XdrReader numbers(call.substr(std::min(call.size(), kProgramAt)));
-  if (numbers.u32() != kNfsProgram || numbers.u32() != kVersion3 || numbers.u32() != v3::kWrite) return std::nullopt;
+  if (numbers.u32() != kNfsProgram) return std::nullopt;
+  const uint32_t version = numbers.u32();
+  const uint32_t procedure = numbers.u32();
+  if (version == kVersion3 ? procedure == v3::kWrite : version == kVersion4 && procedure == v4::kCompoundProcedure)
+    return version;
+  return std::nullopt;
+}
+
+// Where the data is, if the bytes begin with all that is before a WRITE's data. `size`: of the whole call.
+std::optional<DataPlace> find_write_data(std::string_view call, size_t size) {
+  const std::optional<uint32_t> version = version_if_write(call);
   XdrReader reader(call);
-  if (!read_call_head(reader)) return std::nullopt;
-  const uint32_t bytes = v3::read_write_arguments(reader).data_bytes;
-  if (!reader.ok()) return std::nullopt;
-  return DataPlace{call.size() - reader.rest().size(), bytes};
+  if (!version || !read_call_head(reader)) return std::nullopt;
+  const uint32_t bytes = *version == kVersion3 ? v3::read_write_arguments(reader).data_bytes
+                                               : v4::length_of_plain_write(reader).value_or(0);
+  const size_t offset = call.size() - reader.rest().size();
+  const size_t end = offset + xdr_padded(bytes);
+  if (!reader.ok() || bytes == 0 || end > size || size - xdr_padded(bytes) > kMaxHeadBytes) return std::nullopt;
+  if (*version == kVersion3 && end != size) return std::nullopt;
+  return DataPlace{offset, bytes, size - end};
 }
 
 }  // namespace
@@ -43,17 +60,13 @@ Result<std::optional<RecordReader::Next>> RecordReader::cut() {
   XdrReader reader(unread());
   const uint32_t size = reader.u32() & ~kLastFragment;
   if (!reader.ok()) return std::optional<Next>();
-  if (size == 0 || size > kMaxHeadBytes + kMaxTransferBytes) return bad_record("a call is empty or too large");
+  if (size == 0 || size > kMaxCallBytes) return bad_record("a call is empty or too large");
   const std::string_view call = reader.rest().substr(0, size);
-  DataPlace data{.offset = size};
-  if (const auto place = find_write_data(call); place && place->offset + xdr_padded(place->bytes) == size)
-    data = *place;
-  if (data.offset > call.size()) {
-    if (call.size() == kMaxHeadBytes) return bad_record("a call is too large");
-    return std::optional<Next>();
-  }
+  const DataPlace data = find_write_data(call, size).value_or(DataPlace{.offset = size});
+  if (data.offset > call.size()) return std::optional<Next>();
   begin_ += kMarkBytes + data.offset;
   data_bytes_ = data.bytes;
+  bytes_behind_data_ = data.bytes_behind;
   return std::optional(Next{std::string(call.substr(0, data.offset)), data.bytes});
 }
 
@@ -72,6 +85,10 @@ Task<Result<RecordReader::Next>> RecordReader::next(CancelToken cancel) {
       co_return co_await join_fragments(cancel);
     CO_TRY(std::optional<Next> call, cut());
     if (call) co_return *std::move(call);
+    if (unread().size() == buffer_.size()) {
+      if (version_if_write(unread().substr(kMarkBytes)) != kVersion4) co_return bad_record("a call is too large");
+      co_return co_await join_fragments(cancel);
+    }
     CO_TRY(co_await take_seen(cancel));
     if (seen_ > 0 && deadline == Time::never()) deadline = loop_.now() + kCallReceiveTime;
     Deadline limit(loop_, deadline, cancel);
@@ -82,7 +99,7 @@ Task<Result<RecordReader::Next>> RecordReader::next(CancelToken cancel) {
   }
 }
 
-Task<Result<mem::BufChain>> RecordReader::data(CancelToken cancel) {
+Task<Result<mem::BufChain>> RecordReader::data(std::string& head, CancelToken cancel) {
   CO_TRY(mem::BufChain chain, co_await pool_.alloc_chain(data_bytes_, mem::Purpose::client, cancel));
   if (!joined_data_.empty()) {
     mem::copy_payload(pool_.copied(), chain, std::as_bytes(std::span(joined_data_)));
@@ -91,10 +108,12 @@ Task<Result<mem::BufChain>> RecordReader::data(CancelToken cancel) {
     co_return chain;
   }
   ASSERT(taken_ <= begin_);  // Bytes are taken only while the head is incomplete.
-  std::vector<iovec> vectors(chain.slices().size() + 2);
+  std::vector<iovec> vectors(chain.slices().size() + 3);
   vectors.front() = {buffer_.data(), begin_ - taken_};
   (void)chain.to_iovecs(std::span(vectors).subspan(1));
-  vectors.back() = {buffer_.data(), xdr_padded(data_bytes_) - data_bytes_};
+  vectors[vectors.size() - 2] = {buffer_.data(), xdr_padded(data_bytes_) - data_bytes_};
+  head.resize(head.size() + bytes_behind_data_);
+  vectors.back() = {head.data() + head.size() - bytes_behind_data_, bytes_behind_data_};
   begin_ = taken_ = seen_ = 0;
   Deadline limit(loop_, loop_.now() + kCallReceiveTime, cancel);
   std::span<iovec> left(vectors);
@@ -135,17 +154,18 @@ Task<Result<RecordReader::Next>> RecordReader::join_fragments(CancelToken cancel
     CO_TRY(co_await read_exactly(mark, kMarkBytes, limit.token()));
     word = XdrReader(mark).u32();
     const size_t size = word & ~kLastFragment;
-    if (count == kMaxFragments || call.size() + size > kMaxHeadBytes + kMaxTransferBytes)
-      co_return bad_record("a call is too large");
+    if (count == kMaxFragments || call.size() + size > kMaxCallBytes) co_return bad_record("a call is too large");
     CO_TRY(co_await read_exactly(call, size, limit.token()));
   }
   data_bytes_ = 0;
-  if (const auto place = find_write_data(call); place && place->offset + xdr_padded(place->bytes) == call.size()) {
+  if (const auto place = find_write_data(call, call.size())) {
     data_bytes_ = place->bytes;
     joined_data_ = call.substr(place->offset, place->bytes);
-    call = call.substr(0, place->offset);
+    call = call.substr(0, place->offset) + call.substr(call.size() - place->bytes_behind);
   }
-  if (call.empty() || call.size() > kMaxHeadBytes) co_return bad_record("a call is empty or too large");
+  // A COMPOUND may have its data anywhere.
+  if (call.empty() || (call.size() > kMaxHeadBytes && version_if_write(call) != kVersion4))
+    co_return bad_record("a call is empty or too large");
   if (data_bytes_ == 0) joining_.reset();
   co_return Next{std::move(call), data_bytes_};
 }

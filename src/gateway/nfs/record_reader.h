@@ -1,7 +1,7 @@
 // RecordReader: cuts a TCP stream into RPC calls (RFC 5531 section 11).
 //
 // It peeks first and then takes what it has understood, so a WRITE's data goes from the socket straight into aligned
-// memory. Calls that come in several fragments are rare, and are put together by copying.
+// memory. Calls that come in several fragments, and other large ones, are rare, and are put together by copying.
 #pragma once
 
 #include <array>
@@ -30,8 +30,8 @@ class RecordReader {
 
   // Errors: protocol_error, timed_out (within a call), the stream's.
   Task<Result<Next>> next(CancelToken cancel);
-  // After each next() that announces data.
-  Task<Result<mem::BufChain>> data(CancelToken cancel);
+  // After each next() that announces data. What follows the data is appended to `head`, unless that has it already.
+  Task<Result<mem::BufChain>> data(std::string& head, CancelToken cancel);
 
  private:
   // Cuts the next call off what has been seen. None: more has to be seen.
@@ -52,6 +52,7 @@ class RecordReader {
   size_t taken_ = 0;
   size_t seen_ = 0;
   uint32_t data_bytes_ = 0;
+  size_t bytes_behind_data_ = 0;
   std::string joined_data_;
 };
 

@@ -1,5 +1,6 @@
 #include "gateway/nfs/rpc.h"
 
+#include <bit>
 #include <utility>
 
 namespace cairn::nfs {
@@ -14,18 +15,27 @@ constexpr uint32_t kMaxAuthBytes = 400;
 constexpr uint32_t kMaxMachineNameBytes = 255;
 constexpr uint32_t kMaxAuthGroups = 16;
 
-bool read_auth_sys(std::string_view body, file::Caller& caller) {
-  XdrReader reader(body);
-  (void)reader.u32();  // a stamp
-  (void)reader.opaque(kMaxMachineNameBytes);
-  caller.uid = reader.u32();
-  caller.gid = reader.u32();
-  caller.groups.resize(reader.at_most(kMaxAuthGroups));
-  for (uint32_t& group : caller.groups) group = reader.u32();
-  return reader.ok();
+}  // namespace
+
+Host host_of(const Address& address) {
+  in6_addr host{};
+  if (address.family() == AF_INET) {
+    host.s6_addr32[2] = htonl(0xffff);
+    host.s6_addr32[3] = reinterpret_cast<const sockaddr_in*>(address.raw())->sin_addr.s_addr;
+  } else if (address.valid()) {
+    host = reinterpret_cast<const sockaddr_in6*>(address.raw())->sin6_addr;
+  }
+  return std::bit_cast<Host>(host);
 }
 
-}  // namespace
+file::Caller read_auth_sys(XdrReader& reader) {
+  (void)reader.u32();  // a stamp
+  (void)reader.opaque(kMaxMachineNameBytes);
+  file::Caller caller{.uid = reader.u32(), .gid = reader.u32()};
+  caller.groups.resize(reader.at_most(kMaxAuthGroups));
+  for (uint32_t& group : caller.groups) group = reader.u32();
+  return caller;
+}
 
 std::optional<CallHead> read_call_head(XdrReader& reader) {
   CallHead head;
@@ -45,8 +55,9 @@ std::optional<CallHead> read_call_head(XdrReader& reader) {
   (void)reader.u32();  // The verifier means nothing with these two flavors.
   (void)reader.opaque(kMaxAuthBytes);
   if (!reader.ok()) return std::nullopt;
-  if (flavor != kAuthNone && (flavor != kAuthSys || !read_auth_sys(credentials, head.caller)))
-    head.problem = CallHead::Problem::credentials;
+  XdrReader body(credentials);
+  if (flavor == kAuthSys) head.caller = read_auth_sys(body);
+  if (flavor != kAuthNone && (flavor != kAuthSys || !body.ok())) head.problem = CallHead::Problem::credentials;
   return head;
 }
 
@@ -60,7 +71,7 @@ void RpcCall::accept(Accept status) {
       .u32(kAuthNone)
       .opaque({})
       .u32(std::to_underlying(status));
-  if (status == Accept::wrong_version) reply.u32(kVersion3).u32(kVersion3);
+  if (status == Accept::wrong_version) reply.u32(kVersion3).u32(head.program == kNfsProgram ? kVersion4 : kVersion3);
 }
 
 void RpcCall::deny() {

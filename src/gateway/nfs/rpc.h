@@ -1,11 +1,13 @@
 // ONC RPC (RFC 5531): the head of a call, and of its reply.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 
+#include "base/time.h"
 #include "file/types.h"
 #include "gateway/nfs/xdr.h"
 #include "mem/buf_chain.h"
@@ -17,11 +19,26 @@ namespace cairn::nfs {
 inline constexpr uint32_t kNfsProgram = 100'003;
 inline constexpr uint32_t kMountProgram = 100'005;
 inline constexpr uint32_t kVersion3 = 3;
+inline constexpr uint32_t kVersion4 = 4;
 
 inline constexpr uint32_t kLastFragment = uint32_t{1} << 31;  // in a record mark
 inline constexpr uint32_t kMaxTransferBytes = 1 << 20;        // of one READ or WRITE
 inline constexpr uint32_t kMaxHeadBytes = 8 << 10;            // of a call, without a WRITE's data
+inline constexpr uint32_t kMaxCallBytes = kMaxHeadBytes + kMaxTransferBytes;
 inline constexpr uint32_t kNobody = 65'534;
+
+// No acknowledged write is ever lost, so clients never have to be told to send theirs again.
+inline constexpr uint32_t kFileSync = 2;
+inline constexpr uint64_t kWriteVerifier = 1;
+// A client that has moved to another gateway must not be overtaken by its old write.
+inline constexpr Duration kWriteTime = seconds(10);
+
+// An address without its port, as IPv6.
+using Host = std::array<uint8_t, 16>;
+Host host_of(const Address& address);
+inline std::string_view bytes_of(const std::array<uint8_t, 16>& bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
 
 enum class Accept : uint32_t { success, no_program, wrong_version, no_procedure, garbage_arguments, system_error };
 
@@ -36,6 +53,7 @@ struct CallHead {
   Problem problem = Problem::none;
 };
 
+file::Caller read_auth_sys(XdrReader& reader);
 // None: the bytes are too few, or are no call.
 std::optional<CallHead> read_call_head(XdrReader& reader);
 
@@ -45,9 +63,12 @@ struct RpcCall {
   std::string arguments;
   mem::BufChain data;  // of a WRITE; then of the reply to a READ
   Address peer;
-  CancelToken cancel;     // its connection has ended
-  XdrWriter reply{};      // begins with room for the record mark
-  bool admitted = false;  // an export has let its client in
+  Address local;
+  uint64_t reserved_bytes = 0;         // for `data`
+  CancelToken cancel;                  // its connection has ended
+  XdrWriter reply{};                   // begins with room for the record mark
+  size_t data_at = std::string::npos;  // where in the reply the data belongs, if not at its end
+  bool admitted = false;               // an export has let its client in
   // Its outcome is unknown. Any reply would make the client try again under a new XID, which could take effect twice.
   bool hangs_up = false;
 

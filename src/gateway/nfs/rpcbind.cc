@@ -49,7 +49,7 @@ Result<std::string> RpcbindRegistration::call(uint32_t procedure, const Entry& e
   // The record mark; a call with the number 1, in RPC version 2; no credentials and no verifier.
   out.u32(0).u32(1).u32(0).u32(2).u32(kRpcbindProgram).u32(kVersion3).u32(procedure).u64(0).u64(0);
   if (procedure != kDumpAll)
-    out.u32(entry.program).u32(kVersion3).opaque(entry.network).opaque(entry.address).opaque("");
+    out.u32(entry.program).u32(entry.version).opaque(entry.network).opaque(entry.address).opaque("");
   out.set_u32(0, kLastFragment | static_cast<uint32_t>(out.size() - 4));
   const std::string request = out.take();
   if (::send(socket.get(), request.data(), request.size(), MSG_NOSIGNAL) < 0)
@@ -83,7 +83,7 @@ Result<void> RpcbindRegistration::add(Entry entry) {
     const std::string_view network = reader.opaque(kMaxRpcbindReplyBytes);
     const std::string_view address = reader.opaque(kMaxRpcbindReplyBytes);
     (void)reader.opaque(kMaxRpcbindReplyBytes);
-    if (program != entry.program || version != kVersion3 || network != entry.network) continue;
+    if (program != entry.program || version != entry.version || network != entry.network) continue;
     if (address != entry.address) return Error(Errc::already_exists, "another NFS server is registered");
     ours = true;
   }
@@ -97,11 +97,10 @@ Result<void> RpcbindRegistration::add(Entry entry) {
 
 Result<void> RpcbindRegistration::add(std::string socket_path, const Address& listener) {
   socket_path_ = std::move(socket_path);
-  for (const uint32_t program : {kNfsProgram, kMountProgram}) {
-    Result<void> added = add({program, listener.family() == AF_INET ? "tcp" : "tcp6", universal_address(listener)});
-    // A listener on "::" takes IPv4, too.
-    if (added && listener.to_string().starts_with("[::]:"))
-      added = add({program, "tcp", universal_address(*Address::parse("0.0.0.0", listener.port()))});
+  for (const auto& [program, version] :
+       {std::pair(kNfsProgram, kVersion3), {kNfsProgram, kVersion4}, {kMountProgram, kVersion3}}) {
+    Result<void> added =
+        add({program, version, listener.family() == AF_INET ? "tcp" : "tcp6", universal_address(listener)});
     if (added) continue;
     remove();
     return added;

@@ -22,6 +22,7 @@ class RpcbindRegistration {
  private:
   struct Entry {
     uint32_t program = 0;
+    uint32_t version = 0;
     std::string network;  // "tcp" or "tcp6"
     std::string address;  // universal
   };

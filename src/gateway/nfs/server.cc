@@ -28,6 +28,8 @@ Server::Server(const Context& context)
     : context_(context),
       exports_(context.files),
       procedures_(context.files, exports_, context.registry),
+      compounds_({context.files, context.pool, exports_, context.registry, context.wall_clock, context.cluster,
+                  context.lease_time}),
       open_connections_(context.registry.gauge("nfs_connections", "Open NFS connections")),
       malformed_(context.registry.counter("nfs_malformed_total", "NFS connections closed because of a malformed call")),
       memory_bytes_(std::max<uint64_t>(context.pool.total_bytes() / 4, 2 * kMaxTransferBytes)),
@@ -39,21 +41,24 @@ Server::Server(const Context& context)
 Task<void> Server::accept_from(Listener* listener) {
   return accept_all(context_.loop, "nfs", *listener, stopping_, [this](Socket socket) {
     const Address peer = socket.peer();
+    const Address local = socket.local();
+    // It came before all reactors were listening. The client connects again.
+    if (reactor_of(peer, context_.reactors) != context_.reactor) return;
     enable_keepalive(socket.fd());
-    serve(std::make_unique<SocketStream>(std::move(socket)), peer);
+    serve(std::make_unique<SocketStream>(std::move(socket)), peer, local);
   });
 }
 
-void Server::serve(std::unique_ptr<Stream> stream, Address peer) {
-  if (connections() < kMaxConnections) return scope_.spawn(&Server::run, this, std::move(stream), peer);
+void Server::serve(std::unique_ptr<Stream> stream, Address peer, Address local) {
+  if (connections() < kMaxConnections) return scope_.spawn(&Server::run, this, std::move(stream), peer, local);
   if (const auto left_out = complaints_.open(context_.loop.now()))
     LOG(warn, "nfs: refused {}: a reactor serves at most {} connections{}", peer.to_string(), kMaxConnections,
         *left_out);
 }
 
-Task<void> Server::run(std::unique_ptr<Stream> stream, Address peer) {
+Task<void> Server::run(std::unique_ptr<Stream> stream, Address peer, Address local) {
   open_connections_.add(1);
-  Connection connection(*this, *stream, peer);
+  Connection connection(*this, *stream, peer, local);
   const Result<void> ended = co_await connection.run();
   open_connections_.add(-1);
   if (ended.code() != Errc::protocol_error) co_return;
@@ -68,6 +73,9 @@ Task<void> Server::answer(RpcCall& call) {
     call.deny();
   } else if (head.program != kNfsProgram && head.program != kMountProgram) {
     call.accept(Accept::no_program);
+  } else if (head.program == kNfsProgram && head.version == kVersion4) {
+    co_await compounds_.serve(call);
+    co_return;
   } else if (head.version != kVersion3) {
     call.accept(Accept::wrong_version);
   } else if (head.program == kMountProgram) {
@@ -85,6 +93,7 @@ Task<void> Server::stop(Duration grace) {
   context_.loop.arm_in(timer, grace);
   co_await scope_.join();
   context_.loop.disarm(timer);
+  co_await compounds_.stop();
 }
 
 }  // namespace cairn::nfs

@@ -7,7 +7,9 @@
 #include "base/metrics.h"
 #include "file/file_client.h"
 #include "gateway/nfs/export_table.h"
+#include "gateway/nfs/steering.h"
 #include "gateway/nfs/v3/procedures.h"
+#include "gateway/nfs/v4/service.h"
 #include "reactor/listener.h"
 #include "reactor/scope.h"
 #include "reactor/stream.h"
@@ -24,12 +26,17 @@ class Server {
     mem::Pool& pool;
     Registry& registry;
     file::FileClient& files;
+    const WallClock& wall_clock;
+    Id128 cluster;
+    Duration lease_time;   // of NFSv4 clients
+    uint32_t reactor = 0;  // see steering.h
+    uint32_t reactors = 1;
   };
 
   explicit Server(const Context& context);
 
   Task<void> accept_from(Listener* listener);
-  void serve(std::unique_ptr<Stream> stream, Address peer);
+  void serve(std::unique_ptr<Stream> stream, Address peer, Address local);
   // Reads no more calls, and answers those in flight within `grace`.
   Task<void> stop(Duration grace);
   size_t connections() const { return scope_.running(); }
@@ -37,12 +44,13 @@ class Server {
  private:
   friend class Connection;
 
-  Task<void> run(std::unique_ptr<Stream> stream, Address peer);
+  Task<void> run(std::unique_ptr<Stream> stream, Address peer, Address local);
   Task<void> answer(RpcCall& call);
 
   Context context_;
   ExportTable exports_;
   v3::Procedures procedures_;
+  v4::Service compounds_;
   Gauge& open_connections_;
   Counter& malformed_;
   // Bytes of READs and WRITEs in flight. A call may need its memory in two steps, so they must not use up the pool.

@@ -34,6 +34,9 @@ class XdrReader {
   }
   std::string_view opaque(uint32_t max_size) { return fixed(at_most(max_size)); }
 
+  // For a value that the caller finds malformed.
+  void fail() { ok_ = false; }
+
   bool ok() const { return ok_; }
   std::string_view rest() const { return rest_; }
 
@@ -62,6 +65,7 @@ class XdrWriter {
   XdrWriter& opaque(std::string_view bytes) { return u32(static_cast<uint32_t>(bytes.size())).fixed(bytes); }
 
   size_t size() const { return bytes_.size(); }
+  std::string_view bytes() const { return bytes_; }
   // Takes back what was written behind `size` bytes.
   void truncate(size_t size) { bytes_.resize(size); }
   // Replaces a word that was written.

@@ -1,6 +1,7 @@
 #include "node/file/nfs_port.h"
 
 #include "base/log.h"
+#include "gateway/nfs/steering.h"
 #include "node/ports.h"
 
 namespace cairn::node {
@@ -18,14 +19,17 @@ Result<void> NfsPort::take(const NodeSettings& settings) {
   return {};
 }
 
-void NfsPort::announce(const NodeSettings& settings) {
-  if (!address().valid() || settings.nfs_rpcbind_socket.empty()) return;
+Result<void> NfsPort::announce(const NodeSettings& settings, uint32_t reactors) {
+  if (!address().valid()) return {};
+  TRY(nfs::steer_connections(address(), reactors));
+  if (settings.nfs_rpcbind_socket.empty()) return {};
   const Result<void> added = rpcbind_.add(settings.nfs_rpcbind_socket, address());
   if (added) {
     LOG(info, "nfs: registered with rpcbind");
   } else if (added.code() != Errc::not_found) {
     LOG(warn, "nfs: not registered with rpcbind: {}; clients must name the port", added.error().message());
   }
+  return {};
 }
 
 }  // namespace cairn::node

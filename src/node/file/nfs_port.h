@@ -16,7 +16,7 @@ class NfsPort {
   const Address& address() const { return port_.address(); }
 
   // When the reactors listen.
-  void announce(const NodeSettings& settings);
+  Result<void> announce(const NodeSettings& settings, uint32_t reactors);
   void withdraw() { rpcbind_.remove(); }
 
  private:

@@ -19,18 +19,15 @@ constexpr std::array<std::string_view, kProcedures> kProcedureNames = {
 
 // Linux sends a call again after 60 s, and this one should have ended by then.
 constexpr Duration kProcedureTime = seconds(45);
-// A client that has moved to another gateway must not be overtaken by its old write.
-constexpr Duration kWriteTime = seconds(10);
 
 // The same on every gateway and connection, so that a retransmission is recognized after a failover.
 Id128 id_of_call(const RpcCall& call) {
-  Address host = call.peer;
-  host.set_port(0);
-  std::string text = host.to_string();
-  // A listener on "::" sees an IPv4 client as "[::ffff:192.0.2.1]:0".
-  if (host.is_ipv4() && text.starts_with('[')) text = text.substr(8, text.size() - 11).append(":0");
   XdrWriter all;
-  all.opaque(text).u32(call.head.xid).u32(call.head.procedure).u32(call.head.caller.uid).fixed(call.arguments);
+  all.fixed(bytes_of(host_of(call.peer)))
+      .u32(call.head.xid)
+      .u32(call.head.procedure)
+      .u32(call.head.caller.uid)
+      .fixed(call.arguments);
   const Sha256 digest = sha256(all.take());
   Id128 id;
   for (size_t i = 0; i < id.bytes.size(); ++i) id.bytes[i] = static_cast<uint8_t>(digest[i]);

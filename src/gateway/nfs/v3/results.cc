@@ -2,33 +2,11 @@
 
 #include <algorithm>
 
+#include "gateway/nfs/access.h"
 #include "gateway/nfs/v3/wire.h"
 
 namespace cairn::nfs::v3 {
 namespace {
-
-using file::kMayExecute;
-using file::kMayRead;
-using file::kMayWrite;
-
-// No acknowledged write is ever lost, so clients never have to be told to send theirs again.
-constexpr uint64_t kWriteVerifier = 1;
-
-uint32_t granted_access(const Success& done) {
-  enum Right : uint32_t { kReadData = 1, kSearch = 2, kModify = 4, kExtend = 8, kDelete = 16, kExecute = 32 };
-  const file::Attributes& file = *done.reply.file.after;
-  const file::Caller& caller = done.grant.caller;
-  const bool writable = !done.grant.read_only && done.node.snapshot == 0 && done.node.inode != file::kSnapshotsInode;
-  uint32_t rights = 0;
-  if (caller.may(kMayRead, file)) rights |= kReadData;
-  if (caller.may(kMayExecute, file)) rights |= file.is_directory() ? kSearch : kExecute;
-  if (file.is_directory()) {
-    if (writable && caller.may(kMayWrite | kMayExecute, file)) rights |= kModify | kExtend | kDelete;
-  } else if ((writable || file.type != file::FileType::regular) && caller.may(kMayWrite, file)) {
-    rights |= kModify | kExtend;  // Writing to a device or a pipe doesn't change the file system.
-  }
-  return rights & done.arguments.count;
-}
 
 // False: not even one entry fits.
 bool write_listing(XdrWriter& out, size_t begin, const Success& done, bool plus) {
@@ -68,7 +46,6 @@ void write_limits(XdrWriter& out) {
 
 // False: the procedure only reads.
 bool write_change(XdrWriter& out, uint32_t procedure, const Success& done) {
-  constexpr uint32_t kFileSync = 2;
   const file::Reply& reply = done.reply;
   const Id128 id = done.grant.file_system;
   switch (procedure) {
@@ -116,7 +93,7 @@ void write_success(RpcCall& call, const Success& done) {
     case kLookup:
       return write_attributes_if_known(out, id, done.node, reply.directory.after);
     case kAccess:
-      out.u32(granted_access(done));
+      out.u32(rights_to(done.grant, done.node, *reply.file.after) & done.arguments.count);
       return;
     case kReadLink:
       out.opaque(reply.data);

@@ -36,6 +36,7 @@ uint32_t status_code(Status status) {
     case Status::not_found:
       return 2;
     case Status::access_denied:
+    case Status::share_denied:
       return 13;
     case Status::exists:
       return 17;

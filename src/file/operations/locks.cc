@@ -1,0 +1,107 @@
+// Byte-range locks. They are stored, so they outlive the leader, and need no grace period.
+#include <algorithm>
+#include <utility>
+
+#include "file/leader/keys.h"
+#include "file/operations/inodes.h"
+#include "file/operations/operations.h"
+
+namespace cairn::file {
+namespace {
+
+bool overlap(const Lock& a, const Lock& b) { return a.first <= b.last && b.first <= a.last; }
+bool adjoin(const Lock& a, const Lock& b) {
+  return (a.last != UINT64_MAX && a.last + 1 == b.first) || (b.last != UINT64_MAX && b.last + 1 == a.first);
+}
+
+bool conflict(const Lock& held, const Lock& wanted) {
+  return wanted.kind != Lock::Kind::none && overlap(held, wanted) &&
+         (held.kind == Lock::Kind::exclusive || wanted.kind == Lock::Kind::exclusive);
+}
+
+// A file's locks whose sessions are alive.
+struct LocksByOwner {
+  std::vector<Lock> own;
+  std::vector<Lock> others;
+};
+
+LocksByOwner sort_out(const Locks& locks, const Lock& wanted, const Settings& settings) {
+  const SessionRecord* session = settings.find_session(wanted.session);
+  LocksByOwner sorted;
+  for (const Lock& held : locks.list) {
+    const SessionRecord* holder = settings.find_session(held.session);
+    if (holder == nullptr) continue;
+    const bool same_client =
+        holder == session || (session != nullptr && holder->claimant.is_same_boot(session->claimant));
+    (same_client && held.owner == wanted.owner ? sorted.own : sorted.others).push_back(held);
+  }
+  return sorted;
+}
+
+bool covers(std::vector<Lock> own, const Lock& wanted) {
+  std::ranges::sort(own, {}, &Lock::first);
+  uint64_t next = wanted.first;
+  for (const Lock& held : own) {
+    if (held.kind < wanted.kind || held.first > next || held.last < next) continue;
+    if (held.last >= wanted.last) return true;
+    next = held.last + 1;
+  }
+  return false;
+}
+
+// The new lock replaces what its owner has in its range, and absorbs adjoining locks of its kind and session.
+std::vector<Lock> with_lock(const std::vector<Lock>& own, const Lock& wanted) {
+  std::vector<Lock> result;
+  Lock merged = wanted;
+  for (const Lock& held : own) {
+    const bool alike = held.kind == wanted.kind && held.session == wanted.session;
+    if (alike && (overlap(held, wanted) || adjoin(held, wanted))) {
+      merged.first = std::min(merged.first, held.first);
+      merged.last = std::max(merged.last, held.last);
+    } else if (overlap(held, wanted)) {
+      if (held.first < wanted.first) result.emplace_back(held).last = wanted.first - 1;
+      if (held.last > wanted.last) result.emplace_back(held).first = wanted.last + 1;
+    } else {
+      result.push_back(held);
+    }
+  }
+  if (merged.kind != Lock::Kind::none) result.push_back(merged);
+  return result;
+}
+
+}  // namespace
+
+FsResult<void> perform(const Call& call, const op::SetLock& operation) {
+  Transaction& transaction = call.transaction;
+  const Lock& wanted = operation.lock;
+  const Settings& settings = transaction.settings();
+  if (wanted.first > wanted.last) return Status::invalid;
+  if (!operation.only_test && settings.find_session(wanted.session) == nullptr) return Status::session_expired;
+  TRY(File file, load_file(transaction, call.request.node, call.request.caller));
+  TRY(require_regular(file));
+  // Nobody can write to a snapshot, so a lock there has nothing to keep out.
+  if (file.node.snapshot != 0) return {};
+  std::string key = keys::locks(file.node.inode);
+  LocksByOwner sorted;
+  if (file.inode.has_locks) {
+    TRY(const auto stored, transaction.find<Locks>(key));
+    if (stored) sorted = sort_out(*stored, wanted, settings);
+  }
+  if (operation.reclaim && !covers(sorted.own, wanted)) return Status::not_reclaimable;
+  const auto in_the_way = std::ranges::find_if(sorted.others, [&](const Lock& held) { return conflict(held, wanted); });
+  if (in_the_way != sorted.others.end()) {
+    call.reply.conflict = *in_the_way;
+    return Status::locked;
+  }
+  if (operation.only_test || (wanted.kind == Lock::Kind::none && !file.inode.has_locks)) return {};
+  Locks locks{with_lock(sorted.own, wanted)};
+  call.reply.holds_locks = !locks.list.empty();
+  locks.list.insert(locks.list.begin(), sorted.others.begin(), sorted.others.end());
+  if (locks.list.size() > kMaxLocksOfFile) return Status::too_many_locks;
+  const bool has_locks = !locks.list.empty();
+  has_locks ? transaction.put(std::move(key), locks) : transaction.erase(std::move(key));
+  if (std::exchange(file.inode.has_locks, has_locks) != has_locks) save(transaction, file);
+  return {};
+}
+
+}  // namespace cairn::file

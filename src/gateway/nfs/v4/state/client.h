@@ -1,0 +1,70 @@
+// Client: one client ID with its opens and locks (RFC 8881 sections 2.4 and 8.2).
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <unordered_map>
+
+#include "gateway/nfs/v4/state/lease.h"
+#include "gateway/nfs/v4/wire.h"
+
+namespace cairn::nfs::v4 {
+
+// A client's own name counts only together with its address, so that no host can replace another's state. Each of the
+// node's addresses acts as a server of its own, since each can move to another node by itself.
+struct ClientName {
+  Host host{};
+  Host server{};
+  uint64_t owner = 0;  // a hash
+
+  auto operator<=>(const ClientName&) const = default;
+};
+
+class Client {
+ public:
+  static constexpr size_t kMaxStates = 32'768;
+
+  Client(uint64_t client_id, const ClientName& client_name, uint64_t boot_verifier, uint32_t uid)
+      : id(client_id), name(client_name), verifier(boot_verifier), principal(uid) {}
+
+  const uint64_t id;
+  const ClientName name;
+  const uint64_t verifier;
+  const uint32_t principal;
+  Time renewed;
+  bool confirmed = false;
+  bool reclaim_complete = false;
+  bool ended = false;
+  uint32_t sessions = 0;
+  uint32_t calls_in_flight = 0;
+  // The slot of CREATE_SESSION.
+  uint32_t creation_sequence = 0;
+  std::string creation_result;
+  std::map<Id128, std::shared_ptr<Lease>> leases;  // by file system
+
+  file::Claimant claimant() const;
+  bool has_state() const { return !states_.empty(); }
+  bool has_room_for_state() const { return states_.size() < kMaxStates; }
+  bool has_lost_state() const;
+  // Forgets all states.
+  void end(Lease::Phase how);
+
+  // Errors: bad_stateid, old_stateid.
+  Outcome<std::shared_ptr<State>> find(const StateId& state) const;
+  StateId id_of(const State& state) const { return {state.sequence, static_cast<uint32_t>(id), state.number}; }
+  // The owner's state for that file, or a new one with the sequence number 0. `open`: null for an open.
+  std::shared_ptr<State> find_or_add(const std::shared_ptr<Lease>& lease, file::Node node, uint64_t owner,
+                                     const std::shared_ptr<State>& open);
+  std::vector<std::shared_ptr<State>> locks_under(const State& open) const;
+  // It may have been removed already.
+  void remove(const State& state);
+
+ private:
+  std::unordered_map<uint64_t, std::shared_ptr<State>> states_;
+  uint64_t last_state_ = 0;
+};
+
+}  // namespace cairn::nfs::v4

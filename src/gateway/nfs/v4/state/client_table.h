@@ -1,0 +1,81 @@
+// ClientTable: one reactor's client IDs and sessions (RFC 8881 sections 2.10, 18.35 and 18.36). They are kept in memory
+// only: a client that doesn't find its session makes a new one, and reclaims its state from the file systems.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "base/metrics.h"
+#include "gateway/nfs/v4/arguments.h"
+#include "gateway/nfs/v4/state/client.h"
+#include "reactor/scope.h"
+
+namespace cairn::nfs::v4 {
+
+struct Session {
+  struct Slot {
+    uint32_t sequence = 0;
+    bool used = false;
+    bool in_flight = false;
+    size_t request_hash = 0;
+    std::string reply{};  // empty: not cached
+  };
+
+  Id128 id{};
+  std::shared_ptr<Client> client{};
+  ChannelLimits limits{};
+  std::vector<Slot> slots{};
+};
+
+class ClientTable {
+ public:
+  static constexpr size_t kMaxClients = 4096;
+  static constexpr size_t kMaxClientsOfHost = 256;
+  static constexpr uint32_t kMaxSessionsOfClient = 4;
+  static constexpr uint32_t kMaxSlots = 128;
+  static constexpr uint32_t kMaxCachedReplyBytes = 2560;
+
+  ClientTable(file::FileClient& files, Registry& registry, Duration lease_time);
+  // Leaves the clients' state with the leaders, to be reclaimed.
+  Task<void> stop();
+
+  Outcome<std::shared_ptr<Client>> exchange_id(const ClientName& name, const args::ExchangeId& exchange, uint32_t uid);
+  // Returns the operation's encoded result.
+  Outcome<std::string> create_session(const Host& host, const args::CreateSession& wanted, uint32_t uid);
+  // Errors: badsession.
+  Outcome<std::shared_ptr<Session>> find_session(const Host& host, Id128 id);
+  void destroy_session(const Session& session);
+  Done destroy_client(const Host& host, uint64_t id);
+
+  std::shared_ptr<Lease> lease_of(Client& client, Id128 file_system);
+
+ private:
+  struct Records {
+    std::shared_ptr<Client> confirmed;
+    std::shared_ptr<Client> unconfirmed;
+  };
+
+  Outcome<std::shared_ptr<Client>> add_client(const ClientName& name, uint64_t verifier, uint32_t uid);
+  Outcome<std::shared_ptr<Client>> find_client(const Host& host, uint64_t id) const;
+  void remove_client(std::shared_ptr<Client> client, Lease::Phase how);
+  Records records_of(const ClientName& name) const;
+  Task<void> expire_clients();
+
+  file::FileClient& files_;
+  Loop& loop_;
+  const Duration lease_time_;
+  std::map<ClientName, Records> by_name_;
+  std::unordered_map<uint64_t, std::shared_ptr<Client>> clients_;
+  std::unordered_map<Id128, std::shared_ptr<Session>> sessions_;
+  size_t slots_ = 0;
+  bool expiring_ = false;
+  Gauge& client_count_;
+  Counter& expired_;
+  Scope background_;
+};
+
+}  // namespace cairn::nfs::v4

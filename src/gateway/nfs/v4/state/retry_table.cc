@@ -1,0 +1,76 @@
+#include "gateway/nfs/v4/state/retry_table.h"
+
+#include <array>
+#include <bit>
+#include <utility>
+
+namespace cairn::nfs::v4 {
+namespace {
+
+// If the client never sends it again, a later and equal operation is taken for it. So this is short, though longer
+// than a client needs to recover its session.
+constexpr Duration kRetryTime = seconds(60);
+constexpr size_t kMaxRetries = 65'536;
+
+// What stays the same in a new session: the caller, the handles and the names.
+std::optional<uint64_t> fingerprint_of(const RpcCall& call, const CompoundArguments& compound, size_t index) {
+  const Operation& operation = compound.operations[index];
+  const auto* open = std::get_if<args::Open>(&operation.arguments);
+  XdrWriter all;
+  if (open != nullptr && open->creation != args::Open::Creation::none) {
+    all.opaque(open->name);
+  } else if (const auto* create = std::get_if<args::Create>(&operation.arguments)) {
+    all.opaque(create->name).u32(create->type).opaque(create->target);
+  } else if (const auto* link = std::get_if<args::Link>(&operation.arguments)) {
+    all.opaque(link->name);
+  } else if (const auto* remove = std::get_if<args::Remove>(&operation.arguments)) {
+    all.opaque(remove->name);
+  } else if (const auto* rename = std::get_if<args::Rename>(&operation.arguments)) {
+    all.opaque(rename->name).opaque(rename->to_name);
+  } else if (const auto* xattr = std::get_if<args::SetXattr>(&operation.arguments)) {
+    all.opaque(xattr->name).u32(xattr->mode).opaque(xattr->value.value_or(""));
+  } else {
+    return std::nullopt;
+  }
+  all.u32(std::to_underlying(operation.opcode)).fixed(bytes_of(host_of(call.peer))).u32(call.head.caller.uid);
+  for (size_t i = 0; i < index; ++i) {
+    const Arguments& earlier = compound.operations[i].arguments;
+    if (const auto* put = std::get_if<args::PutHandle>(&earlier)) all.opaque(put->handle);
+    if (const auto* lookup = std::get_if<args::Lookup>(&earlier)) all.opaque(lookup->name);
+  }
+  return hash_of(all.take());
+}
+
+}  // namespace
+
+Id128 request_id_of(const args::Sequence& sequence, size_t index) {
+  auto halves = std::bit_cast<std::array<uint64_t, 2>>(sequence.session);
+  halves[0] ^= uint64_t{sequence.sequence} << 32 | uint64_t{sequence.slot} << 16 | index << 4;
+  halves[0] &= ~uint64_t{15};
+  return std::bit_cast<Id128>(halves);
+}
+
+void RetryTable::forget_expired() {
+  const Time now = clock_.now();
+  if (now < next_cleaning_) return;
+  next_cleaning_ = now + seconds(1);
+  std::erase_if(entries_, [now](const auto& entry) { return entry.second.until < now; });
+}
+
+void RetryTable::note(const RpcCall& call, const CompoundArguments& compound, size_t index, Id128 id) {
+  forget_expired();
+  if (entries_.size() >= kMaxRetries) return;
+  // The first copy is the one that may have taken effect.
+  if (const auto fingerprint = fingerprint_of(call, compound, index))
+    entries_.try_emplace(*fingerprint, id, clock_.now() + kRetryTime);
+}
+
+std::optional<Id128> RetryTable::take(const RpcCall& call, const CompoundArguments& compound, size_t index) {
+  if (entries_.empty()) return std::nullopt;
+  forget_expired();
+  const auto fingerprint = fingerprint_of(call, compound, index);
+  const auto entry = fingerprint ? entries_.extract(*fingerprint) : decltype(entries_)::node_type();
+  return entry ? std::optional(entry.mapped().id) : std::nullopt;
+}
+
+}  // namespace cairn::nfs::v4
