@@ -34,6 +34,8 @@ class Api {
     VolumeForwarder* forwarder = nullptr;  // null: a single node
     file::FileClient* files = nullptr;
     std::function<std::string()> nfs_address{};  // empty: this node serves no NFS
+    // An error says why this node could not serve it.
+    std::function<Task<Result<void>>(Address)> check_floating_address{};
   };
 
   // Every path under /v1 asks for `token` as bearer.

@@ -1,9 +1,13 @@
-// The handlers for file systems. Internal to admin/.
+// The handlers for file systems and floating addresses. Internal to admin/.
 #pragma once
 
 #include "admin/object_routes.h"
 
 namespace cairn::admin {
+
+JsonTask list_addresses(const ObjectCall& call);
+JsonTask add_address(const ObjectCall& call);
+JsonTask remove_address(const ObjectCall& call);
 
 JsonTask list_file_systems(const ObjectCall& call);
 JsonTask create_file_system(const ObjectCall& call);

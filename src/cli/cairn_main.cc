@@ -97,6 +97,7 @@ int run(int argc, char** argv) {
   add_target_commands(app, chosen);
   add_gateway_commands(app, chosen);
   add_file_system_commands(app, chosen, locate);
+  add_address_commands(app, chosen);
   add_show_commands(app, chosen);
   add_verb_aliases(app);
   auto* completions = app.add_subcommand("completion", "print a completion script for a shell");

@@ -59,11 +59,9 @@ std::string render_mount_commands(const json& file_system, const Style& style) {
   } else {
     std::string host = address.substr(0, address.rfind(':'));
     if (host == "0.0.0.0" || host == "[::]") host = "127.0.0.1";
-    out += fmt::format(
-        "  {}\n", style(Tone::strong,
-                        fmt::format("mount -t nfs -o vers=3,{0},port={1},mountport={1},nolock {2}:/{3} DIR",
-                                    host.starts_with('[') ? "proto=tcp6,mountproto=tcp6" : "proto=tcp,mountproto=tcp",
-                                    address.substr(address.rfind(':') + 1), host, name)));
+    const std::string port = address.substr(address.rfind(':') + 1);
+    out += fmt::format("  {}\n", style(Tone::strong, fmt::format("mount -t nfs -o vers=4.2{} {}:/{} DIR",
+                                                                 port == "2049" ? "" : ",port=" + port, host, name)));
     out += fmt::format("  {}\nLet other machines in with: cairn fs allow {} NETWORK\n",
                        style(Tone::strong, fmt::format("cairn fs mount {} DIR", name)), name);
     return out + loopback_note(file_system);

@@ -1,4 +1,4 @@
-// The commands below "fs".
+// The commands below "fs" and "address".
 #pragma once
 
 #include <functional>
@@ -14,6 +14,7 @@ namespace cairn::cli {
 using Locate = std::function<std::expected<Target, Failure>()>;
 
 void add_file_system_commands(CLI::App& app, Action& chosen, Locate locate);
+void add_address_commands(CLI::App& app, Action& chosen);
 void add_mount_command(CLI::App& fs, Action& chosen, Locate locate);
 
 // Where the API has a file system.

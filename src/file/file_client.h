@@ -43,14 +43,14 @@ class FileClient {
   // Reply::offset is where the next data or hole begins, or the file's size. Holes are found in units of 64 KiB.
   Task<Reply> seek(Request request, uint64_t offset, bool hole, CallContext context);
   // Copies a range of another file, or another range of this one; not atomically. Where both offsets are multiples of
-  // 4 MiB, no data moves. Length 0: up to the source's end. Each step has a deadline of its own.
+  // 4 MiB, no data moves. Length 0: up to the source's end. Without a deadline, each step gets one.
   struct CloneRange {
     Node source;
     uint64_t source_offset = 0;
     uint64_t offset = 0;
     uint64_t length = 0;
   };
-  Task<Reply> clone(Request request, CloneRange range, CancelToken cancel);
+  Task<Reply> clone(Request request, CloneRange range, CallContext context);
 
   Loop& loop() { return context_.loop; }
   client::Client& client() { return context_.client; }

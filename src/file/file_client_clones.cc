@@ -1,5 +1,8 @@
 // The part of FileClient that finds holes and clones ranges.
 #include <algorithm>
+#include <array>
+#include <bit>
+#include <utility>
 
 #include "engine/geometry.h"
 #include "file/file_client.h"
@@ -17,7 +20,17 @@ constexpr uint32_t kCopyStepBytes = 256 << 10;
 
 Request about(Request request, Node node, Operation operation) {
   request.node = node;
+  request.id = {};
   request.operation = std::move(operation);
+  return request;
+}
+
+// Each step has an id of its own, so that a late copy of it can't undo newer writes.
+enum class CloneStep : uint8_t { share, write, punch };
+Request for_step(Request request, CloneStep step, uint64_t offset) {
+  auto halves = std::bit_cast<std::array<uint64_t, 2>>(request.id);
+  halves[1] ^= ((offset + 1) * 3 + std::to_underlying(step)) * 0x9e37'79b9'7f4a'7c15;
+  request.id = std::bit_cast<Id128>(halves);
   return request;
 }
 
@@ -36,10 +49,9 @@ Task<Reply> FileClient::seek(Request request, uint64_t offset, bool hole, CallCo
   }
 }
 
-Task<Reply> FileClient::clone(Request request, CloneRange range, CancelToken cancel) {
-  request.id = {};
-  request.operation = op::GetAttributes();
-  const CallContext context{.cancel = cancel};
+Task<Reply> FileClient::clone(Request request, CloneRange range, CallContext context) {
+  if (request.id.is_zero()) request.id = new_id();
+  const Request query = about(request, request.node, op::GetAttributes());
   Reply source = co_await call(about(request, range.source, op::Seek{UINT64_MAX}), context);
   if (!source.ok()) co_return source;
   const uint64_t source_size = source.file.after->size;
@@ -49,7 +61,7 @@ Task<Reply> FileClient::clone(Request request, CloneRange range, CancelToken can
   if (range.offset > kMaxFileBytes - range.length) co_return Reply{.status = Status::file_too_large};
   const uint64_t distance = std::max(range.offset, range.source_offset) - std::min(range.offset, range.source_offset);
   if (range.source == request.node && distance < range.length) co_return Reply{.status = Status::invalid};
-  Reply file = co_await call(request, context);
+  Reply file = co_await call(query, context);
   if (!file.ok()) co_return file;
 
   for (CloneRange rest = range; rest.length > 0;) {
@@ -66,7 +78,7 @@ Task<Reply> FileClient::clone(Request request, CloneRange range, CancelToken can
   }
   // The range may end with a hole.
   for (const uint64_t end = range.offset + range.length;;) {
-    file = co_await call(request, context);
+    file = co_await call(query, context);
     if (!file.ok() || file.file.after->size >= end || range.length == 0) co_return file;
     const op::SetAttributes extension{.changes = {.size = end}, .if_ctime = file.file.after->ctime};
     file = co_await call(about(request, request.node, extension), context);
@@ -75,8 +87,8 @@ Task<Reply> FileClient::clone(Request request, CloneRange range, CancelToken can
 }
 
 Task<FsResult<bool>> FileClient::share_chunk(Request request, CloneRange piece, CallContext context) {
-  request.operation = op::BeginClone{piece.source, piece.source_offset, context_.client.epoch()};
-  const Reply planned = co_await call(request, context);
+  const op::BeginClone begin{piece.source, piece.source_offset, context_.client.epoch()};
+  const Reply planned = co_await call(about(request, request.node, begin), context);
   if (!planned.ok()) co_return planned.status;
   if (planned.chunk.step != ChunkPlan::Step::copy) co_return false;
   const Result<void> made = co_await make_copy(planned, context);
@@ -84,7 +96,7 @@ Task<FsResult<bool>> FileClient::share_chunk(Request request, CloneRange piece, 
   if (!made) co_return status_of(made.error());
   request.operation =
       op::InstallClone{{.offset = piece.offset, .length = static_cast<uint32_t>(piece.length)}, planned.chunk};
-  const Reply installed = co_await call(std::move(request), context);
+  const Reply installed = co_await call(for_step(std::move(request), CloneStep::share, piece.offset), context);
   if (!installed.ok() && installed.status != Status::changed) co_return installed.status;
   co_return installed.ok();
 }
@@ -98,7 +110,8 @@ Task<Status> FileClient::copy_bytes(const Request& request, CloneRange piece, Ca
     uint64_t bytes = std::min(piece.length - done, found.offset - std::min(found.offset, from));
     Reply reply;
     if (bytes > 0) {
-      reply = co_await punch_hole(request, piece.offset + done, bytes, context);
+      reply = co_await punch_hole(for_step(request, CloneStep::punch, piece.offset + done), piece.offset + done, bytes,
+                                  context);
     } else {
       mem::BufChain data;
       const auto wanted = static_cast<uint32_t>(std::min<uint64_t>(piece.length - done, kCopyStepBytes));
@@ -113,7 +126,8 @@ Task<Status> FileClient::copy_bytes(const Request& request, CloneRange piece, Ca
         mem::copy_payload(context_.pool.copied(), copy->slice(copied, slice.size()), slice);
         copied += slice.size();
       });
-      reply = co_await write(request, piece.offset + done, *std::move(copy), context);
+      reply = co_await write(for_step(request, CloneStep::write, piece.offset + done), piece.offset + done,
+                             *std::move(copy), context);
     }
     if (!reply.ok()) co_return reply.status;
     done += bytes;

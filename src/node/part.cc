@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/units.h"
 #include "cluster/join/token.h"
+#include "node/file/floating_addresses.h"
 #include "node/listen_error.h"
 #include "node/reactor_settings.h"
 
@@ -66,7 +67,8 @@ http::Options admin_http_options() {
 
 Part::Admin::Admin(Part& part, const Shared& shared)
     : api({shared.node, part.storage_.objects(), part.reactor(), shared.wall_clock, *part.rng_, &shared.volumes,
-           &part.storage_.files(), [&part] { return part.nfs_address_; }},
+           &part.storage_.files(), [&part] { return part.nfs_address_; },
+           [&part](Address address) { return part.check_floating_address(address); }},
           shared.directory.admin_token()),
       handler(api),
       front(part.reactor(), http::Server::Context{part.reactor(), part.pool_, part.registry_, shared.wall_clock},
@@ -232,7 +234,12 @@ Task<Result<void>> Part::listen(Service service, Address at) {
         return volume_front_.open(service, at);
       case Service::nfs:
         nfs_address_ = at.to_string();
-        return nfs_front_.open(at);
+        TRY(nfs_front_.open(at));
+        if (index_ != 0) return {};
+        floating_ = std::make_unique<FloatingAddresses>(reactor(), storage_, shared_.wall_clock,
+                                                        shared_.directory.identity().node_id, at);
+        floating_->start();
+        return {};
       default:
         return Error(Errc::unsupported, "no such gateway");
     }
@@ -325,11 +332,17 @@ Task<Result<void>> Part::stop_moves() {
 }
 
 Task<Result<void>> Part::stop_serving(Duration grace) {
+  if (floating_) co_await floating_->stop();
   co_await web_front_.close(grace);
   co_await volume_front_.close(grace);
   co_await nfs_front_.close(grace);
   if (admin_) co_await admin_->front.close(grace);
   co_return Result<void>();
+}
+
+Task<Result<void>> Part::check_floating_address(Address address) {
+  if (!floating_) co_return Error(Errc::invalid_argument, "this node serves no NFS, and so holds no floating address");
+  co_return co_await floating_->check(address);
 }
 
 Task<Result<void>> Part::close_clients() {

@@ -49,6 +49,7 @@
 
 namespace cairn::node {
 
+class FloatingAddresses;
 class Part final : private block::CatalogKeeper {
  public:
   // What all parts of a node share; outlives them.
@@ -148,6 +149,8 @@ class Part final : private block::CatalogKeeper {
 
  private:
   // The admin API and its front.
+  Task<Result<void>> check_floating_address(Address address);
+
   struct Admin {
     Admin(Part& part, const Shared& shared);
     admin::Api api;
@@ -198,6 +201,7 @@ class Part final : private block::CatalogKeeper {
   Front<nfs::Server> nfs_front_;
   std::string nfs_address_;  // once it listens
   std::unique_ptr<Admin> admin_;
+  std::unique_ptr<FloatingAddresses> floating_;  // on reactor 0, if NFS is served
 };
 
 }  // namespace cairn::node

@@ -52,6 +52,7 @@ Task<file::Reply> FileUser::send(ClusterMachine& machine, const Step& step) {
   const uint64_t length = step.range.end - step.range.begin;
   if (step.kind == Kind::call) co_return co_await files.call(step.request, context);
   if (step.kind == Kind::punch) co_return co_await files.punch_hole(step.request, step.range.begin, length, context);
+  if (step.kind == Kind::clone) co_return co_await files.clone(step.request, {step.source}, context);
   if (step.kind == Kind::read) {
     mem::BufChain data;
     file::Reply reply =
@@ -110,7 +111,8 @@ FileModel::Fill FileUser::draw_range() {
 
 void FileUser::plan_something() {
   const uint64_t regular = draw_file(model_, false);
-  const uint64_t dice = rng_.below(48);
+  const uint64_t dice = rng_.below(52);
+  if (dice >= 48 && regular != 0) return dice < 51 ? plan_clone(regular) : plan_seek(regular);
   if (dice >= 40) return plan_stripe_write();
   if (regular == 0 || dice < 10) return plan_name_change(regular);
   if (dice < 25) return plan_data_change(regular);
@@ -186,6 +188,36 @@ void FileUser::plan_data_change(uint64_t inode) {
     add("set xattr", {inode}, op::SetXattr{"user.a", file.xattr});
   }
   if (rng_.chance(1, 2)) plan_read(model_, {inode}, {range.begin / 8192 * 8192, range.end + 5000});
+}
+
+// Of a whole file, which may be in a snapshot, over the beginning of this one.
+void FileUser::plan_clone(uint64_t inode) {
+  const Snapshot* snapshot = snapshots_.empty() || rng_.chance(2, 3) ? nullptr : &snapshots_.begin()->second;
+  const FileModel& model = snapshot == nullptr ? model_ : snapshot->model;
+  const file::Node source{draw_file(model, false), snapshot == nullptr ? 0 : snapshot->number};
+  if (source.inode == 0 || source == file::Node{inode}) return;
+  const FileModel::File& from = model.files.at(source.inode);
+  FileModel::File& file = model_.files.at(inode);
+  file.fills.push_back({0, from.size, 0});
+  for (const FileModel::Fill& fill : from.fills)
+    file.fills.push_back({std::min(fill.begin, from.size), std::min(fill.end, from.size), fill.byte});
+  std::erase_if(file.fills, [](const FileModel::Fill& fill) { return fill.begin == fill.end; });
+  file.size = std::max(file.size, from.size);
+  file.fills.push_back({file.size, UINT64_MAX, 0});  // so that no overwrite repeats a range of megabytes
+  Step& step = add("clone", {inode}, {});
+  step.request.id = Id128::random(rng_);
+  step.kind = Kind::clone;
+  step.source = source;
+  plan_check(model_, {inode});
+}
+
+void FileUser::plan_seek(uint64_t inode) {
+  const uint64_t offset = draw_range().begin;
+  add("seek", {inode}, op::Seek{offset}, [this, inode, offset](const file::Reply& reply) {
+    const uint64_t skipped = std::min(reply.offset - std::min(reply.offset, offset), kFileWindowBytes);
+    shared_.world.check.that(model_.files.at(inode).read(offset, skipped).find_first_not_of('\0') == std::string::npos,
+                             "a seek from {} in inode {} skips data", offset, inode);
+  });
 }
 
 void FileUser::plan_read(const FileModel& model, file::Node node, FileModel::Fill range) {

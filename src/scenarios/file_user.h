@@ -34,7 +34,7 @@ class FileUser {
   void proceed(ClusterMachine& machine);
 
  private:
-  enum class Kind : uint8_t { call, read, write, punch };
+  enum class Kind : uint8_t { call, read, write, punch, clone };
   using Done = std::function<void(const file::Reply& reply)>;
   struct Step {
     std::string what;
@@ -43,6 +43,7 @@ class FileUser {
     Done done{};  // with the expected status; a read's bytes are in Reply::data
     Kind kind = Kind::call;
     FileModel::Fill range{};
+    file::Node source{};  // of a clone
   };
   struct Snapshot {
     uint32_t number = 0;
@@ -61,6 +62,8 @@ class FileUser {
   void plan_name_change(uint64_t regular);
   void plan_remove(const FileModel::Name& name, bool directory);
   void plan_data_change(uint64_t inode);
+  void plan_clone(uint64_t inode);
+  void plan_seek(uint64_t inode);
   void plan_read(const FileModel& model, file::Node node, FileModel::Fill range);
   void plan_check(const FileModel& model, file::Node node);
   void plan_snapshot();

@@ -1,25 +1,28 @@
 #!/usr/bin/env python3
-"""What test_nfs.py runs inside a guest."""
+"""What test_nfs.py runs inside a guest: nfs_guest.py VERSION ADDRESS OTHER_ADDRESS [CHECK...]"""
 
+import fcntl
 import os
 import pathlib
 import re
 import subprocess
+import sys
 
-from initiator import TREE, arguments, ask_host, cairn, end_of, run, sh, until
+from initiator import TREE, ask_host, cairn, end_of, run, sh, until
 
-ARGS = arguments(__doc__)
+VERSION, ADDRESSES, CHECKS = sys.argv[1], sys.argv[2:4], sys.argv[4:]
 FIRST, SECOND = pathlib.Path("/tmp/first"), pathlib.Path("/tmp/second")
 
 
 def mount():
-    """With the command that `cairn fs create` prints, but for the address by which the guest knows the host."""
-    printed = re.search(r"mount -t nfs .*", cairn("fs create projects"))[0].replace("127.0.0.1", ARGS.address)
-    cairn("fs allow projects 127.0.0.0/8 --no-root-squash")
-    for directory, port in ((FIRST, ARGS.port), (SECOND, ARGS.other_port)):
+    """With the command that `cairn fs create` prints. Each address is another server to the client."""
+    printed = re.search(r"mount -t nfs .*", cairn("fs create projects"))[0]
+    cairn(f"fs allow projects {ADDRESSES[0].rpartition('.')[0]}.0/24 --no-root-squash")
+    port = re.search(r"port=(\d+)", printed)[1]
+    options = f"3,proto=tcp,mountproto=tcp,mountport={port},nolock" if VERSION == "3" else f"{VERSION},nconnect=2"
+    for directory, address in zip((FIRST, SECOND), ADDRESSES):
         directory.mkdir()
-        sh(printed.replace(f"port={ARGS.port}", f"port={port}").replace("nolock", "nolock,nosharecache")
-           .replace("DIR", str(directory)))
+        sh(printed.replace("4.2", options).replace("127.0.0.1", address).replace("DIR", str(directory)))
 
 
 def source_tree():
@@ -46,24 +49,67 @@ def stressors():
         sh(f"stress-ng --temp-path {FIRST} --verify --timeout 2 --hdd-bytes 8m --dentries 64 --dir-dirs 64 --{name} 1")
 
 
+def is_locked(path):
+    with open(path, "r+b") as file:
+        try:
+            fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, 5)
+        except BlockingIOError:
+            return True
+    return False
+
+
+def locks():
+    with open(FIRST / "locked", "w+b") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX, 10)
+        assert is_locked(SECOND / "locked")
+        fcntl.lockf(file, fcntl.LOCK_UN, 2, 4)
+        assert not is_locked(SECOND / "locked")
+        os.unlink(SECOND / "locked")
+        os.pwrite(file.fileno(), b"still there", 0)
+        os.fsync(file.fileno())
+    for name in ("lockf", "flock", "locka"):
+        sh(f"stress-ng --temp-path {FIRST} --verify --timeout 2 --{name} 1")
+
+
+def version_42():
+    sh(f"head -c 9000000 /dev/urandom > {FIRST}/source && cp --reflink=always {FIRST}/source {FIRST}/clone")
+    sh(f"cmp {FIRST}/source {SECOND}/clone && fallocate --punch-hole -o 1M -l 1M {FIRST}/clone")
+    with open(SECOND / "clone", "rb") as file:
+        assert os.lseek(file.fileno(), 0, os.SEEK_HOLE) == 1 << 20
+        assert os.lseek(file.fileno(), 1 << 20, os.SEEK_DATA) == 2 << 20
+    os.setxattr(FIRST / "source", "user.colour", b"green" * 10_000)
+    assert os.listxattr(SECOND / "source") == ["user.colour"]
+    assert os.getxattr(SECOND / "source", "user.colour") == b"green" * 10_000
+
+
 def each_node_dies():
-    """Under verified writes and renames, which get no error. The first node is the one that the client talks to."""
-    for node in range(3):
-        load = subprocess.Popen(
-            f"fio --name=check --filename={FIRST}/disk --direct=1 --ioengine=libaio --verify=crc32c --verify_fatal=1 "
-            f"--iodepth=8 --rw=randwrite --bsrange=1k-64k --size=9m --rate=,600k --randseed={node + 1} "
-            "--verify_state_save=0", shell=True, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        until(lambda: (FIRST / "disk").exists() and (FIRST / "disk").stat().st_blocks > 0, "the first writes")
-        ask_host(f"crash_node {node}")
-        (FIRST / "0").mkdir()
-        count = 0
-        while load.poll() is None:
-            os.rename(FIRST / str(count), FIRST / str(count + 1))
-            count += 1
-        end_of(load)
-        (FIRST / str(count)).rmdir()
-        (FIRST / "disk").unlink()
+    """Under verified writes, renames and exclusive creates, which get no error, and with a lock that holds."""
+    with open(FIRST / "held", "w+b", buffering=0) as held:
+        fcntl.lockf(held, fcntl.LOCK_EX, 10)
+        for turn, which in enumerate(("holder", 0, 1, "holder")):
+            change_during(turn, f"power_off {which}")
+            held.write(b"x")
+            os.fsync(held.fileno())
+            assert VERSION == "3" or is_locked(SECOND / "held")
+
+
+def change_during(turn, fault):
+    load = subprocess.Popen(
+        f"fio --name=check --filename={FIRST}/disk --direct=1 --ioengine=libaio --verify=crc32c --verify_fatal=1 "
+        f"--iodepth=8 --rw=randwrite --bsrange=1k-64k --size=9m --rate=,600k --randseed={turn + 1} "
+        "--verify_state_save=0", shell=True, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    until(lambda: (FIRST / "disk").exists() and (FIRST / "disk").stat().st_blocks > 0, "the first writes")
+    ask_host(fault)
+    while load.poll() is None:
+        (FIRST / "old").mkdir()
+        (FIRST / "old/file").touch(exist_ok=False)
+        os.rename(FIRST / "old", FIRST / "new")
+        (FIRST / "new/file").unlink()
+        (FIRST / "new").rmdir()
+    end_of(load)
+    (FIRST / "disk").unlink()
 
 
 mount()
-run((source_tree, snapshot, stressors, each_node_dies), ARGS.checks)
+BY_VERSION = {"3": (), "4.1": (locks,), "4.2": (locks, version_42)}
+run((source_tree, snapshot, stressors, *BY_VERSION[VERSION], each_node_dies), CHECKS)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Linux's own NFS client on the three nodes of a cluster, which die in turn."""
+"""Linux's own NFS client on the floating addresses of three nodes, which die in turn."""
 
 import os
 import pathlib
@@ -7,42 +7,61 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "lib"))
-import volume_node  # noqa: E402
-from cairntest import suite  # noqa: E402
-from cairntest.cluster import Cluster  # noqa: E402
+from cairntest import guest, network, suite  # noqa: E402
+from cairntest import node as nodes  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
 
-
-class NfsCluster(volume_node.VolumeNode):
-    """The guest mounts from the first node, and from the second one as another client."""
-
-    def __init__(self, cluster):
-        self.cluster, self.node = cluster, cluster.nodes[0]
-        self.node.settings["ports.admin"] = self.node.endpoint("admin").rpartition(":")[2]
-        self.port, other = (int(node.endpoint("nfs").rpartition(":")[2]) for node in cluster.nodes[:2])
-        self.path = volume_node.Path(other)
-        self.requests = {"crash_node": self.crash_node}
-
-    def crash_node(self, number):
-        self.cluster.wait_healthy()
-        node = self.cluster.nodes[int(number)]
-        node.kill()
-        self.cluster.any().s3().request("GET")  # It waits for a leader, if the node was one.
-        node.start()
+ADDRESSES = [f"{network.SUBNET}.{host}" for host in (101, 102)]
 
 
 class NfsTest(suite.unittest.TestCase):
-    def test_the_kernels_client(self):
+    def holder(self):
+        return next((node for node in self.cluster.nodes if ADDRESSES[0] in node.machine.addresses()), None)
+
+    def power_off(self, which):
+        """The node that has the first address, or another one. It comes back when the rest has recovered."""
+        self.cluster.wait_healthy()
+        holder = eventually(self.holder, "a node has the address")
+        node = holder if which == "holder" else [one for one in self.cluster.nodes if one is not holder][int(which)]
+        node.machine.drop("meta l4proto tcp", "meta l4proto tcp")
+        node.kill()
+        self.cluster.any().s3().request("GET")  # It waits for a leader, if the node was one.
+        eventually(lambda: self.holder() not in (None, node), "a live node has the address")
+        node.machine.drop()
+        node.start()
+
+    def run_guest(self, version):
         for program in ("mount.nfs", "fio", "dbench", "stress-ng", "git"):
             suite.need(program)
-        with Cluster(3) as cluster:
-            served = NfsCluster(cluster)
-            self.addCleanup(served.path.cut)
-            checks = os.environ.get("CAIRN_CHECKS", "").split()
-            status, said = served.run_guest(HERE / "nfs_guest.py", checks, ["nfsv3"])
-            self.assertEqual(status, 0, said)
-            self.assertTrue(said.endswith("all is well\n"), said)
-            self.assertTrue(all(node.alive() for node in cluster.nodes))
+        self.cluster = self.enterContext(network.NetworkCluster(3, settings={"listen.nfs": "0.0.0.0"}))
+        first = self.cluster.nodes[0]
+        for address in ADDRESSES:
+            first.answer("address", "add", address)
+        machine = guest.Guest(modules=["nfsv3", "nfsv4"])
+        self.addCleanup(machine.close)
+        machine.start(["env", f"CAIRN_ENDPOINT=http://{first.endpoint('admin')}", f"CAIRN_BIN={nodes.bin_folder()}",
+                       f"CAIRN_TOKEN={first.ready['admin_token']}", sys.executable, HERE / "nfs_guest.py", version,
+                       *ADDRESSES, *os.environ.get("CAIRN_CHECKS", "").split()])
+        said = []
+        for line in machine.output:
+            said.append(line.decode(errors="replace"))
+            print(said[-1], end="", flush=True)
+            if said[-1].startswith("@host "):
+                self.power_off(said[-1].split()[-1])
+        self.assertEqual(machine.wait(60)[0], 0, "".join(said))
+        self.assertEqual(said[-1], "all is well\n")
+        self.assertTrue(all(node.alive() for node in self.cluster.nodes))
+
+    def test_version_3(self):
+        self.run_guest("3")
+
+    def test_version_41(self):
+        self.run_guest("4.1")
+
+    def test_version_42(self):
+        self.run_guest("4.2")
 
 
 if __name__ == "__main__":
+    network.enter_own_network()
     suite.main()

@@ -80,6 +80,7 @@ Task<Result<void>> RecordReader::take_seen(CancelToken cancel) {
 }
 
 Task<Result<RecordReader::Next>> RecordReader::next(CancelToken cancel) {
+  joining_.reset();  // The last call has got its share of memory.
   for (Time deadline = Time::never();;) {
     if (unread().size() >= kMarkBytes && (XdrReader(unread()).u32() & kLastFragment) == 0)
       co_return co_await join_fragments(cancel);
@@ -104,7 +105,6 @@ Task<Result<mem::BufChain>> RecordReader::data(std::string& head, CancelToken ca
   if (!joined_data_.empty()) {
     mem::copy_payload(pool_.copied(), chain, std::as_bytes(std::span(joined_data_)));
     std::string().swap(joined_data_);
-    joining_.reset();
     co_return chain;
   }
   ASSERT(taken_ <= begin_);  // Bytes are taken only while the head is incomplete.
@@ -166,7 +166,6 @@ Task<Result<RecordReader::Next>> RecordReader::join_fragments(CancelToken cancel
   // A COMPOUND may have its data anywhere.
   if (call.empty() || (call.size() > kMaxHeadBytes && version_if_write(call) != kVersion4))
     co_return bad_record("a call is empty or too large");
-  if (data_bytes_ == 0) joining_.reset();
   co_return Next{std::move(call), data_bytes_};
 }
 

@@ -3,6 +3,7 @@
 The test itself moves into a new namespace first, so nothing here can reach a real network or outlive the test.
 """
 
+import json
 import os
 import pathlib
 import subprocess
@@ -37,6 +38,10 @@ class Machine:
         suite.run(["ip", "link", "set", self.link, "master", "switch", "up"])
         for command in ("link set lo up", f"addr add {self.address}/24 dev eth0", "link set eth0 up"):
             suite.run([*self.enter, "ip", *command.split()])
+
+    def addresses(self):
+        listed = json.loads(suite.run([*self.enter, "ip", "-json", "address", "show", "eth0"]).stdout)
+        return [one["local"] for one in listed[0]["addr_info"]]
 
     def drop(self, incoming=None, outgoing=None):
         """Silently drops the packets that match these nftables expressions, and no others."""

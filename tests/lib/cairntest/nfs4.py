@@ -1,4 +1,4 @@
-"""An NFSv4.1 and 4.2 client that sends exactly what a test says. An operation is its bytes and a reader of its result."""
+"""An NFSv4 client that sends exactly what a test says. An operation is its bytes and a reader of its result."""
 
 import collections
 import itertools

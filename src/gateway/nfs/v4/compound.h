@@ -49,8 +49,8 @@ class Compound {
   const CompoundArguments& arguments;
   const Host host;
   std::shared_ptr<Session> session;
-  size_t index = 0;  // of the operation that runs
-  Id128 request_id;  // of the same
+  size_t index = 0;      // of the operation that runs
+  Id128 request_id;      // of the same
   bool changes = false;  // the same has called target_to_change()
   std::optional<Target> current;
   std::optional<Target> saved;

@@ -52,6 +52,9 @@ class Service::Exchange {
 
   Outcome<Start> take_slot(const args::Sequence& sequence);
   void release_slot();
+  RetryTable::Place place_of(size_t index) const {
+    return {compound_.call, compound_.arguments, compound_.written, index};
+  }
   void note_retries(const args::Sequence& sequence);
   Task<Done> start(const Operation& operation);
   Done check_reply_size() const;
@@ -97,7 +100,7 @@ Done Service::Exchange::check_reply_size() const {
 
 void Service::Exchange::note_retries(const args::Sequence& sequence) {
   for (size_t i = 1; i < compound_.arguments.operations.size(); ++i)
-    compound_.shared.retries.note(compound_.call, compound_.arguments, i, request_id_of(sequence, i));
+    compound_.shared.retries.note(place_of(i), request_id_of(sequence, i));
 }
 
 Outcome<Service::Exchange::Start> Service::Exchange::take_slot(const args::Sequence& sequence) {
@@ -159,8 +162,8 @@ Task<Done> Service::Exchange::start(const Operation& operation) {
   static constexpr args::Refused kNotAlone{Code::not_only_op};
   compound_.changes = false;
   if (compound_.session) {
-    compound_.request_id = compound_.shared.retries.take(compound_.call, compound_.arguments, compound_.index)
-                               .value_or(request_id_of(*sequence_, compound_.index));
+    compound_.request_id =
+        compound_.shared.retries.take(place_of(compound_.index)).value_or(request_id_of(*sequence_, compound_.index));
   } else if (!std::holds_alternative<args::Refused>(operation.arguments)) {
     if (!needs_no_session(operation.opcode)) return perform(compound_, kOutsideSession);
     if (compound_.arguments.announced_operations > 1) return perform(compound_, kNotAlone);
@@ -188,7 +191,7 @@ Task<void> Service::Exchange::run() {
     // The client will send it again under another sequence number, and it may have taken effect.
     const bool comes_again = done.code() == Code::delay || done.code() == Code::grace || done.code() == Code::expired;
     if (comes_again && compound_.session)
-      compound_.shared.retries.note(compound_.call, arguments, compound_.index, compound_.request_id);
+      compound_.shared.retries.note(place_of(compound_.index), compound_.request_id);
     if (!end_result(done.code())) break;
   }
   if (is_retry) note_retries(*sequence_);

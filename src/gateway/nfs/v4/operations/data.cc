@@ -71,7 +71,7 @@ Task<Done> perform(Compound& compound, const args::Read& operation) {
 }
 
 Task<Done> perform(Compound& compound, const args::Write& operation) {
-  mem::BufChain data = std::move(compound.written);
+  mem::BufChain data = compound.written;
   if (operation.data) {
     CO_TRY(data, co_await copy_into_pool(compound, *operation.data));
   }
@@ -130,7 +130,7 @@ Task<Done> perform(Compound& compound, const args::Clone& operation) {
   const file::FileClient::CloneRange range{compound.saved->node, operation.source_offset, operation.offset,
                                            operation.length};
   const auto clone = [&](file::Request request) {
-    return compound.shared.files.clone(std::move(request), range, compound.call.cancel);
+    return compound.shared.files.clone(std::move(request), range, {.cancel = compound.call.cancel});
   };
   const Outcome<file::Reply> reply = co_await run_io(compound, operation.state, file::kMayWrite, clone);
   if (!reply) co_return reply.error() == Code::isdir ? Code::wrong_type : reply.error();

@@ -19,6 +19,11 @@ void write_channel(XdrWriter& out, const ChannelLimits& limits) {
   out.u32(limits.operations).u32(limits.slots).u32(0);
 }
 
+// The high half of a client ID, which is the same on every node.
+uint32_t mark_of(const ClientName& name, uint64_t verifier) {
+  return static_cast<uint32_t>(name.owner ^ hash_of(XdrWriter().fixed(bytes_of(name.server)).u64(verifier).bytes()));
+}
+
 Done check_session_request(const args::CreateSession& wanted) {
   constexpr uint32_t kKnownFlags = 7;
   if ((wanted.flags & ~kKnownFlags) != 0) return Code::inval;
@@ -54,6 +59,8 @@ Outcome<std::shared_ptr<Client>> ClientTable::exchange_id(const ClientName& name
   constexpr uint32_t kUpdate = 0x4000'0000;
   constexpr uint32_t kClientFlags = kUpdate | 0x7'0103;
   if ((exchange.flags & ~kClientFlags) != 0) return Code::inval;
+  if (const auto known = records_of(name).confirmed; known && known->has_lost_state())
+    remove_client(known, Lease::Phase::abandoned);
   const auto [confirmed, unconfirmed] = records_of(name);
   if ((exchange.flags & kUpdate) != 0) {
     if (!confirmed) return Code::noent;
@@ -77,7 +84,8 @@ Outcome<std::shared_ptr<Client>> ClientTable::add_client(const ClientName& name,
   for (auto at = by_name_.lower_bound({name.host}); at != by_name_.end() && at->first.host == name.host; ++at)
     ++of_host;
   if (clients_.size() >= kMaxClients || of_host >= kMaxClientsOfHost) return Code::delay;
-  auto client = std::make_shared<Client>(loop_.rng().next() | 1, name, verifier, uid);
+  auto client = std::make_shared<Client>(
+      uint64_t{mark_of(name, verifier)} << 32 | static_cast<uint32_t>(loop_.rng().next() | 1), name, verifier, uid);
   client->renewed = loop_.now();
   clients_.emplace(client->id, client);
   by_name_[name].unconfirmed = client;
@@ -106,7 +114,16 @@ void ClientTable::remove_client(std::shared_ptr<Client> client, Lease::Phase how
   client_count_.add(-1);
 }
 
+// Its address has been on another node meanwhile, so what this one has is outdated, and it has to reclaim.
+void ClientTable::forget_returning_client(const Host& host, uint64_t foreign_id) {
+  for (auto at = by_name_.lower_bound({host}); at != by_name_.end() && at->first.host == host; ++at) {
+    const std::shared_ptr<Client> known = at->second.confirmed;
+    if (known && known->id >> 32 == foreign_id >> 32) return remove_client(known, Lease::Phase::abandoned);
+  }
+}
+
 Outcome<std::string> ClientTable::create_session(const Host& host, const args::CreateSession& wanted, uint32_t uid) {
+  if (!find_client(host, wanted.client)) forget_returning_client(host, wanted.client);
   TRY(const std::shared_ptr<Client> client, find_client(host, wanted.client));
   if (!client->confirmed && client->principal != uid) return Code::clid_inuse;
   if (client->confirmed && wanted.sequence == client->creation_sequence) return client->creation_result;

@@ -62,6 +62,7 @@ class ClientTable {
   Outcome<std::shared_ptr<Client>> add_client(const ClientName& name, uint64_t verifier, uint32_t uid);
   Outcome<std::shared_ptr<Client>> find_client(const Host& host, uint64_t id) const;
   void remove_client(std::shared_ptr<Client> client, Lease::Phase how);
+  void forget_returning_client(const Host& host, uint64_t foreign_id);
   Records records_of(const ClientName& name) const;
   Task<void> expire_clients();
 

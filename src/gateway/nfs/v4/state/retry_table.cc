@@ -4,6 +4,8 @@
 #include <bit>
 #include <utility>
 
+#include "base/crc32c.h"
+
 namespace cairn::nfs::v4 {
 namespace {
 
@@ -12,8 +14,15 @@ namespace {
 constexpr Duration kRetryTime = seconds(60);
 constexpr size_t kMaxRetries = 65'536;
 
-// What stays the same in a new session: the caller, the handles and the names.
-std::optional<uint64_t> fingerprint_of(const RpcCall& call, const CompoundArguments& compound, size_t index) {
+uint64_t checksum_of(const mem::BufChain& data) {
+  uint32_t crc = 0;
+  data.for_each([&crc](std::span<const std::byte> slice) { crc = crc32c(slice, crc); });
+  return uint64_t{data.size()} << 32 | crc;
+}
+
+// What stays the same in a new session: the caller, the handles, the names and the data.
+std::optional<uint64_t> fingerprint_of(const RetryTable::Place& place) {
+  const auto& [call, compound, written, index] = place;
   const Operation& operation = compound.operations[index];
   const auto* open = std::get_if<args::Open>(&operation.arguments);
   XdrWriter all;
@@ -29,6 +38,15 @@ std::optional<uint64_t> fingerprint_of(const RpcCall& call, const CompoundArgume
     all.opaque(rename->name).opaque(rename->to_name);
   } else if (const auto* xattr = std::get_if<args::SetXattr>(&operation.arguments)) {
     all.opaque(xattr->name).u32(xattr->mode).opaque(xattr->value.value_or(""));
+  } else if (const auto* change = std::get_if<args::SetAttributes>(&operation.arguments)) {
+    write_bitmap(all, change->attributes.mask);
+    all.opaque(change->attributes.values);
+  } else if (const auto* write = std::get_if<args::Write>(&operation.arguments)) {
+    all.u64(write->offset).u64(write->data ? hash_of(*write->data) : checksum_of(written));
+  } else if (const auto* hole = std::get_if<args::Deallocate>(&operation.arguments)) {
+    all.u64(hole->offset).u64(hole->length);
+  } else if (const auto* clone = std::get_if<args::Clone>(&operation.arguments)) {
+    all.u64(clone->source_offset).u64(clone->offset).u64(clone->length);
   } else {
     return std::nullopt;
   }
@@ -57,18 +75,17 @@ void RetryTable::forget_expired() {
   std::erase_if(entries_, [now](const auto& entry) { return entry.second.until < now; });
 }
 
-void RetryTable::note(const RpcCall& call, const CompoundArguments& compound, size_t index, Id128 id) {
+void RetryTable::note(const Place& place, Id128 id) {
   forget_expired();
   if (entries_.size() >= kMaxRetries) return;
   // The first copy is the one that may have taken effect.
-  if (const auto fingerprint = fingerprint_of(call, compound, index))
-    entries_.try_emplace(*fingerprint, id, clock_.now() + kRetryTime);
+  if (const auto fingerprint = fingerprint_of(place)) entries_.try_emplace(*fingerprint, id, clock_.now() + kRetryTime);
 }
 
-std::optional<Id128> RetryTable::take(const RpcCall& call, const CompoundArguments& compound, size_t index) {
+std::optional<Id128> RetryTable::take(const Place& place) {
   if (entries_.empty()) return std::nullopt;
   forget_expired();
-  const auto fingerprint = fingerprint_of(call, compound, index);
+  const auto fingerprint = fingerprint_of(place);
   const auto entry = fingerprint ? entries_.extract(*fingerprint) : decltype(entries_)::node_type();
   return entry ? std::optional(entry.mapped().id) : std::nullopt;
 }

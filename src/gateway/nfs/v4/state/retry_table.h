@@ -21,11 +21,18 @@ Id128 request_id_of(const args::Sequence& sequence, size_t index);
 
 class RetryTable {
  public:
+  struct Place {
+    const RpcCall& call;
+    const CompoundArguments& compound;
+    const mem::BufChain& written;  // the data of a WRITE that came apart
+    size_t index = 0;              // of the operation
+  };
+
   explicit RetryTable(const Clock& clock) : clock_(clock) {}
 
-  // The operation at `index` will come again. Only those are noted whose repetition would fail.
-  void note(const RpcCall& call, const CompoundArguments& compound, size_t index, Id128 id);
-  std::optional<Id128> take(const RpcCall& call, const CompoundArguments& compound, size_t index);
+  // The operation will come again. Only those are noted whose repetition would fail or undo a later change.
+  void note(const Place& place, Id128 id);
+  std::optional<Id128> take(const Place& place);
 
  private:
   struct Entry {
