@@ -239,7 +239,7 @@ class Malformed(files.FileTest):
         root, call = opaque(self.root), self.nfs.call
         handle = self.nfs.create(self.root, b"\xff\x01 not UTF-8")
         self.assert_fails("RPC 1", call, 0, program=100021)
-        self.assert_fails("RPC 2", call, 0, version=4)
+        self.assert_fails("RPC 2", call, 0, version=2)
         self.assert_fails("RPC 3", call, 22)
         self.assert_fails("RPC 4", call, nfs.LOOKUP, root + words(0xffffffff))
         self.assert_fails("RPC 4", call, nfs.WRITE, opaque(handle) + hyper(0) + words(8, 0, 8) + b"half")

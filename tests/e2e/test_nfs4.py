@@ -51,7 +51,7 @@ class Sessions(Nfs4Test):
         self.fs("allow", self.name, "127.0.0.0/8", "--read-only")
         self.assert_fails("ROFS", self.a.fill, file, 0, b"x")
         self.assert_fails("ROFS", self.a.open, self.root, "f")
-        self.a.open(self.root, "f", access=READ, create=0)
+        file = self.a.open(self.root, "f", access=READ, create=0)
         self.fs("revoke", self.name, "127.0.0.0/8")
         self.assert_fails("ACCES", self.a.content, file)
 
@@ -91,6 +91,14 @@ class Sessions(Nfs4Test):
             self.assertIn(status_of(client.on, self.root, *change), ("EXIST", "NOENT"))
         self.assertEqual(self.nfs.names(self.root), ["d", "f", "new"])
 
+    def test_aligned_data_is_not_copied(self):
+        file, data = self.a.open(self.root, "f", create=0), payload.make(1, MIB)
+        before = self.node.metric("mem_payload_bytes_copied_total")
+        self.assertEqual(self.a.on(file.handle, nfs4.write(file.state, 4096, data), nfs4.SIZE), MIB + 4096)
+        _, read, size = self.a.run(nfs4.putfh(file.handle), nfs4.read(file.state, 4096), nfs4.SIZE)
+        self.assertTrue((read, size) == (data, MIB + 4096))
+        self.assertEqual(self.node.metric("mem_payload_bytes_copied_total"), before)
+
     def test_bad_calls_get_their_errors(self):
         self.assert_fails("MINOR_VERS_MISMATCH", self.a.compound, nfs4.PUTROOTFH, minor=0)
         self.assert_fails("BADXDR", self.a.run, nfs4.Op(words(22, 100)))
@@ -114,14 +122,6 @@ class Sessions(Nfs4Test):
 
 
 class Data(Nfs4Test):
-    def test_aligned_data_is_not_copied(self):
-        file, data = self.a.open(self.root, "f", create=0), payload.make(1, MIB)
-        before = self.node.metric("mem_payload_bytes_copied_total")
-        self.assertEqual(self.a.on(file.handle, nfs4.write(file.state, 4096, data), nfs4.SIZE), MIB + 4096)
-        _, read, size = self.a.run(nfs4.putfh(file.handle), nfs4.read(file.state, 4096), nfs4.SIZE)
-        self.assertTrue((read, size) == (data, MIB + 4096))
-        self.assertEqual(self.node.metric("mem_payload_bytes_copied_total"), before)
-
     def test_one_compound_may_have_several_writes_and_reads(self):
         file = self.a.open(self.root, "f", create=0)
         for size in (3, 70_001):
