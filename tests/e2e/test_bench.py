@@ -108,8 +108,8 @@ class OfANode(srpc.ProgramTest):
             self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_help_and_manual(self):
-        self.assert_help_teaches("nvme", "replication")
-        self.assert_man_page_is_complete("nvme", "replication")
+        self.assert_help_teaches("nvme", "replication", "nfs")
+        self.assert_man_page_is_complete("nvme", "replication", "nfs")
 
 
 class OfNoTarget(srpc.ProgramTest):

@@ -1,4 +1,4 @@
-# Of gateway/nvmf only headers with what stands on the wire: who measures needn't link what serves.
+# Of the gateways only headers with what stands on the wire: who measures needn't link what serves.
 find_package(CURL REQUIRED)
 cairn_module(tools/bench DEPS cairn_tools_srpc cairn_srpc_verbs cairn_reactor cairn_base dep_uring fmt::fmt
              nlohmann_json::nlohmann_json CURL::libcurl)

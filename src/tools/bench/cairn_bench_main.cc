@@ -12,6 +12,8 @@
 #include "base/version.h"
 #include "tools/bench/command_support.h"
 #include "tools/bench/local_load.h"
+#include "tools/bench/nfs_command.h"
+#include "tools/bench/nfs_load.h"
 #include "tools/bench/nvme_load.h"
 #include "tools/bench/nvme_report.h"
 #include "tools/bench/replication_command.h"
@@ -29,6 +31,8 @@ Examples:
   cairn-bench replication                                one replica against three, on locally started nodes
   cairn-bench replication --address 10.0.0.7             the same over TCP and this address's RDMA device
   cairn-bench replication --overwrite --target tcp=10.0.0.7 --target rdma=10.0.1.7   existing clusters
+  cairn-bench nfs --export /projects --op write,read     4 KiB writes and reads on a local node's file system
+  cairn-bench nfs 10.0.0.7 --export /srv --op create,stat,readdir,unlink --files 100k --depth 32
 
 cairn-bench is a single-threaded user-space initiator. It polls for completions; with nvme --sleep it sleeps instead.
 It works with any NVMe/TCP target that requires neither authentication nor TLS. Writes are durable (FUA on the target,
@@ -38,6 +42,9 @@ Reads of unwritten blocks don't reach a device: fill the volume first, or measur
 
 replication runs one seeded workload at each queue depth on each cluster, and plots IOPS and latency as an SVG. A curve
 is labelled RDMA only if the nodes' metrics show that RDMA carried it.
+
+nfs works with any NFSv3 server over TCP. It uses a new directory in the export, and removes it at the end. Its writes
+are durable (FILE_SYNC).
 
 Exit codes: 0 ok, 1 something failed, 2 wrong usage, 3 no target reachable.)text";
 
@@ -235,9 +242,43 @@ const CLI::App* add_replication(CLI::App& app, ReplicationOptions& options) {
   return command;
 }
 
+const CLI::App* add_nfs(CLI::App& app, NfsOptions& options) {
+  auto* command = app.add_subcommand("nfs", "measure an NFSv3 server");
+  command->add_option("server", options.server, "the server's address (127.0.0.1; the port from rpcbind, else 2049)")
+      ->type_name("HOST[:PORT]");
+  command->add_option("--export", options.path, "the exported directory, such as /projects")
+      ->type_name("PATH")
+      ->required();
+  command->add_option("--mount-port", options.mount_port, "the port of MOUNT (found with the NFS port, else the same)")
+      ->type_name("PORT")
+      ->check(CLI::Range(1, 65535));
+  command
+      ->add_option("--op", options.operations,
+                   "any of read, write, create, lookup, stat, readdir, readdirplus, unlink (read)")
+      ->type_name("NAME,...")
+      ->delimiter(',');
+  command->add_option("--size", options.size, "size of each read or write (4KiB)")->type_name("SIZE");
+  command->add_option("--depth", options.depths, "operations in flight; may be a list (1,32)")
+      ->type_name("N,...")
+      ->delimiter(',')
+      ->check(CLI::Range(uint32_t{1}, kMaxNfsDepth));
+  command->add_flag("--sequential", options.sequential, "take offsets and files in order instead of at random");
+  command->add_flag("--sleep", options.sleeps, "sleep instead of polling while waiting for responses");
+  command->add_option("--seconds", options.seconds, "how long to measure each combination but create and unlink (3)")
+      ->type_name("N")
+      ->check(CLI::Range(0.05, 3600.0));
+  command->add_option("--span", options.span, "size of the file that is read and written (256MiB)")->type_name("SIZE");
+  command->add_option("--files", options.files, "how many files to create, unlink, look up or list (10000)")
+      ->type_name("N");
+  command->add_option("--keep", options.keep, "work in this directory of the export, and keep it for further runs")
+      ->type_name("NAME");
+  command->add_flag("--json", options.json, "print JSON instead of a table");
+  return command;
+}
+
 int run(int argc, char** argv) {
   log::setup(log::Level::warn, log::Format::text);
-  CLI::App app("cairn-bench: measure the performance of NVMe/TCP targets", "cairn-bench");
+  CLI::App app("cairn-bench: measure the performance of NVMe/TCP targets and NFS servers", "cairn-bench");
   app.footer(kFooter);
   app.failure_message(kUsageError);
   app.set_version_flag("--version", fmt::format("cairn-bench {}", kVersion));
@@ -246,11 +287,14 @@ int run(int argc, char** argv) {
   add_nvme(app, words);
   ReplicationOptions options;
   const CLI::App* replication = add_replication(app, options);
+  NfsOptions nfs_options;
+  const CLI::App* nfs = add_nfs(app, nfs_options);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : static_cast<int>(Exit::usage);
   }
+  if (nfs->parsed()) return run_nfs(nfs_options);
   return replication->parsed() ? run_replication(options) : run_nvme(words);
 }
 

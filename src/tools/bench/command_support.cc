@@ -8,22 +8,17 @@
 #include "reactor/resolve.h"
 
 namespace cairn::bench {
-namespace {
-
-constexpr uint16_t kNvmePort = 4420;
-
-}  // namespace
 
 int fail(Exit exit, const Error& error) {
   fmt::print(stderr, "cairn-bench: {}\n", printable(error.message().empty() ? error.to_string() : error.message()));
   return static_cast<int>(exit);
 }
 
-Result<Address> find_target(const std::string& text) {
+Result<Address> find_target(const std::string& text, uint16_t default_port) {
   if (auto address = Address::parse(text)) return address;
-  if (auto address = Address::parse(text, kNvmePort)) return address;
+  if (auto address = Address::parse(text, default_port)) return address;
   const size_t colon = text.rfind(':');
-  uint16_t port = kNvmePort;
+  uint16_t port = default_port;
   if (colon != std::string::npos) {
     TRY(const Address numbers, Address::parse("0.0.0.0" + text.substr(colon)));
     port = numbers.port();
