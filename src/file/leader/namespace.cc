@@ -2,6 +2,7 @@
 #include "file/leader/namespace.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "file/leader/keys.h"
@@ -155,13 +156,28 @@ Task<Result<void>> Namespace::list(const Request& request, Reply& reply, CancelT
   const auto& wanted = std::get<op::ReadDirectory>(request.operation);
   if (request.node.inode != kSnapshotsInode) {
     const size_t most = std::clamp<size_t>(wanted.max_entries, 1, kMaxEntriesOfListing);
-    const Result<bool> more = co_await store_.list(request.node, wanted.cookie, most, reply.entries, cancel);
+    const Result<bool> more = request.node.snapshot == 0
+                                  ? co_await list_live(wanted.cookie, most, reply, cancel)
+                                  : co_await store_.list(request.node, wanted.cookie, most, reply.entries, cancel);
     if (!more) co_return refusal(more.error(), cancel);
     reply.more_entries = *more;
   }
   CO_TRY(reply.status,
          co_await transact([&](Transaction& on) { return finish_listing({on, request, reply}); }, cancel));
   co_return Result<void>{};
+}
+
+// A scan that has seen later changes is cached under a ctime that those have ended, so no later request finds it.
+Task<Result<bool>> Namespace::list_live(uint64_t cookie, size_t max_entries, Reply& reply, CancelToken cancel) {
+  constexpr uint64_t kUnstoredCookies = 2;  // of "." and ".."
+  if (cookie <= kUnstoredCookies) cookie = 0;
+  const ListingCache::Version version{reply.node.inode, reply.file.after->ctime};
+  const ListingCache::Rest rest = listings_.read(version, cookie, max_entries, reply.entries);
+  if (!rest.more || rest.max_entries == 0) co_return rest.more;
+  const size_t cached = reply.entries.size();
+  CO_TRY(const bool more, co_await store_.list(reply.node, rest.cookie, rest.max_entries, reply.entries, cancel));
+  listings_.add(version, rest.cookie, std::span(reply.entries).subspan(cached), more);
+  co_return more;
 }
 
 // A replica that can't read may have missed renewals, so its sessions must start over.
@@ -172,7 +188,9 @@ Error Namespace::refusal(const Error& error, CancelToken cancel) {
 }
 
 void Namespace::trim_if_idle() {
-  if (!std::exchange(used_, false)) state_.cache.trim(committed_, 0);
+  if (std::exchange(used_, false)) return;
+  state_.cache.trim(committed_, 0);
+  listings_.clear();
 }
 
 void Namespace::wake_workers() {

@@ -23,6 +23,7 @@
 
 #include "file/leader/completion_log.h"
 #include "file/leader/keys.h"
+#include "file/leader/listing_cache.h"
 #include "file/leader/record_store.h"
 #include "file/leader/transaction.h"
 #include "file/protocol.h"
@@ -62,7 +63,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   bool has_failed() const { return failure_.has_value(); }
   bool exists() const { return state_.header.sequence != 0; }
   const RecordStore& store() const { return store_; }
-  // Frees the cache if no request has come since the last call.
+  // Frees the caches if no request has come since the last call.
   void trim_if_idle();
 
  private:
@@ -83,6 +84,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   Task<Result<void>> load(std::vector<Transaction::Miss> misses, CancelToken cancel);
   FsResult<void> run(Transaction& transaction, const Request& request, Reply& reply);
   Task<Result<void>> list(const Request& request, Reply& reply, CancelToken cancel);
+  Task<Result<bool>> list_live(uint64_t cookie, size_t max_entries, Reply& reply, CancelToken cancel);
 
   // Returns the batch that the result depends on.
   uint64_t finish(Transaction& transaction, bool succeeded);
@@ -98,6 +100,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   const Context& context_;
   RecordStore store_;
   LeaderState state_;
+  ListingCache listings_;
   // Apart, so that a stream of writes doesn't push the others out.
   CompletionLog completions_{keys::kCompletions, 100'000};
   CompletionLog completed_writes_{keys::kCompletedWrites, 32'768};
