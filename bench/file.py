@@ -125,16 +125,25 @@ def beside_nvme(ctx: lib.Context, scale: Scale, cairn: Cairn) -> Case:
 
 
 def directory_sizes(ctx: lib.Context, scale: Scale, small: Cairn, large: Cairn) -> list[Case]:
-    """On two nodes, so that the size of the metadata store counts too."""
+    """On two nodes, so that the size of the metadata store counts too. The leader's cache holds the records of the
+    small directory only, so lookups are measured twice: of as many names as that has, and of all."""
+    def turn(server: NfsServer, files: int) -> dict[str, Figures]:
+        def lookups(names: int) -> Figures:
+            return server.measure("lookup", 32, "--files", names, "--seconds", scale.seconds)
+        found = {"lookup of any name": lookups(files)}
+        server.load("lookup", 32, "--files", scale.files, "--sequential", "--sleep", "--seconds", 2 * scale.seconds)
+        found[f"lookup of {scale.files:,} names"] = lookups(scale.files)
+        found["create"] = server.measure("create", 32, "--files", scale.files)
+        server.measure("unlink", 32, "--files", scale.files)
+        return found
     prepare(small, scale.files)
     prepare(large, scale.many_files)
-    turns = {side: functools.partial(one_turn, server, scale, ("lookup", "create", "unlink"), 0, 32)
-             for side, server in (("small", small), ("large", large))}
+    turns = {"small": lambda: turn(small, scale.files), "large": lambda: turn(large, scale.many_files)}
     return [case(f"{title} among {scale.many_files:,} files, CPU of the server", "us/op", "lower",
                  column(found["large"], "server_cpu_us"), column(found["small"], "server_cpu_us"),
                  f"Cairn with {scale.files:,} files", f"gate: a ratio of at most {DIRECTORY_RATIO_MAX}",
                  meets_gate=lambda made: made["ratio"] <= DIRECTORY_RATIO_MAX)
-            for title, found in take_turns(ctx, turns).items() if not title.startswith("unlink")]
+            for title, found in take_turns(ctx, turns).items()]
 
 
 def failover(ctx: lib.Context, scale: Scale, cairn: Cairn) -> list[Case]:

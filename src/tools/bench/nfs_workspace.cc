@@ -98,7 +98,7 @@ Result<NfsMeasured> NfsWorkspace::run(const NfsWorkload& workload) {
                      workload.files - file_count_));
   }
   if (workload.operation == NfsOperation::unlink) return unlink_files(std::move(load), workload.files);
-  load.items = file_count_;
+  load.items = workload.files;
   return measure(load);
 }
 

@@ -22,7 +22,7 @@ struct NfsWorkload {
   bool sleeps = false;
   double seconds = 0;
   uint64_t span_bytes = 0;
-  // So many are created or unlinked. The other operations on files need at least so many.
+  // So many are created, unlinked or looked up. A listing has at least so many.
   uint64_t files = 0;
 };
 
