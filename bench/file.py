@@ -11,6 +11,7 @@ import contextlib
 import dataclasses
 import functools
 import pathlib
+import statistics
 import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -87,8 +88,9 @@ def beside_ganesha(ctx: lib.Context, scale: Scale, cairn: Cairn, economy: Cairn,
                  *((ops, 0, depth) for ops in (("create", "unlink"), ("stat",)) for depth in (1, 32)),
                  (("readdir", "readdirplus"), 0, 1)]
     for server in (cairn, economy, ganesha):
-        server.load("read", 8, "--size", MIB, "--sequential", "--seconds", scale.seconds)
+        server.warm_up("read", SPAN // MIB, "--size", MIB)
         prepare(server, scale.files)
+        server.warm_up("lookup", scale.files, "--files", scale.files)
     cases = []
     for ops, size, depth in workloads:
         servers: dict[str, NfsServer] = {"": cairn, **({ECONOMY: economy} if depth == 1 else {}), "theirs": ganesha}
@@ -114,33 +116,37 @@ def beside_nvme(ctx: lib.Context, scale: Scale, cairn: Cairn) -> Case:
     cairn.node.answer("volume", "import", "bench", str(image), "--format", "raw")
     image.unlink()
     span = SPAN // 4  # The cache holds the file and the volume together.
-
-    def by_nvme() -> Any:
-        return ctx.json(ctx.program("cairn-bench"), "nvme", cairn.node.endpoint("nvmf"), "--depth", 1, "--span", span,
-                        "--seconds", scale.seconds, "--json", timeout=120)["runs"][0]["p50_us"]
+    nvme = [ctx.program("cairn-bench"), "nvme", cairn.node.endpoint("nvmf"), "--span", span, "--depth", 1, "--seconds",
+            scale.seconds, "--json"]
+    ctx.json(*nvme, "--size", MIB, "--sequential", timeout=120)
+    cairn.warm_up("read", SPAN // MIB, "--size", MIB)
     made: Case = ctx.compare("read 4 KiB depth 1, p50, beside NVMe/TCP", "us", "lower",
                              lambda: cairn.load("read", 1, "--seconds", scale.seconds, span=span)["p50_us"],
-                             by_nvme, "Cairn by NVMe/TCP", "aim: a ratio of 1.3")
+                             lambda: ctx.json(*nvme, timeout=120)["runs"][0]["p50_us"], "Cairn by NVMe/TCP",
+                             "aim: a ratio of 1.3")
     return made
 
 
 def directory_sizes(ctx: lib.Context, scale: Scale, small: Cairn, large: Cairn) -> list[Case]:
     """On two nodes, so that the size of the metadata store counts too. The leader's cache holds the records of the
-    small directory only, so lookups are measured twice: of as many names as that has, and of all."""
+    small directory only, so lookups are measured twice: of as many names as that has, and of all. The figures are
+    means, since a median would leave out the store's rare and large compactions."""
     def turn(server: NfsServer, files: int) -> dict[str, Figures]:
         def lookups(names: int) -> Figures:
             return server.measure("lookup", 32, "--files", names, "--seconds", scale.seconds)
         found = {"lookup of any name": lookups(files)}
-        server.load("lookup", 32, "--files", scale.files, "--sequential", "--sleep", "--seconds", 2 * scale.seconds)
+        server.warm_up("lookup", 2 * scale.files, "--files", scale.files)
         found[f"lookup of {scale.files:,} names"] = lookups(scale.files)
         found["create"] = server.measure("create", 32, "--files", scale.files)
-        server.measure("unlink", 32, "--files", scale.files)
+        if server is small:
+            server.measure("unlink", 32, "--files", scale.files)
         return found
     prepare(small, scale.files)
     prepare(large, scale.many_files)
+    large.load("lookup", 32, "--files", scale.many_files, "--sleep", "--seconds", 10 * scale.seconds)
     turns = {"small": lambda: turn(small, scale.files), "large": lambda: turn(large, scale.many_files)}
     return [case(f"{title} among {scale.many_files:,} files, CPU of the server", "us/op", "lower",
-                 column(found["large"], "server_cpu_us"), column(found["small"], "server_cpu_us"),
+                 *([statistics.mean(column(found[side], "server_cpu_us"))] for side in ("large", "small")),
                  f"Cairn with {scale.files:,} files", f"gate: a ratio of at most {DIRECTORY_RATIO_MAX}",
                  meets_gate=lambda made: made["ratio"] <= DIRECTORY_RATIO_MAX)
             for title, found in take_turns(ctx, turns).items()]

@@ -50,6 +50,12 @@ class NfsServer:
                                          *options, timeout=1800)["runs"][0]
         return figures
 
+    def warm_up(self, op: str, operations: int, *options: object) -> None:
+        """At least so many operations in order, however slow the machine is."""
+        seconds = 0.1
+        while self.load(op, 16, "--sequential", "--sleep", "--seconds", seconds, *options)["operations"] < operations:
+            seconds *= 3
+
     def measure(self, op: str, depth: int, *options: object) -> Figures:
         """The files must exist already, or making them is counted too. A listing counts entries, not calls."""
         before = cpu_seconds(self.pids())
