@@ -97,8 +97,11 @@ struct Caller {
   bool trusted = false;
   // Its client opens files, and goes on using them after they have been unlinked.
   bool sees_unlinked = false;
+  bool smb = false;  // a node's own Samba; see Config::smb_only
 
-  auto fields(this auto& self) { return std::tie(self.uid, self.gid, self.groups, self.trusted, self.sees_unlinked); }
+  auto fields(this auto& self) {
+    return std::tie(self.uid, self.gid, self.groups, self.trusted, self.sees_unlinked, self.smb);
+  }
   bool is_privileged() const { return trusted || uid == 0; }
   bool owns(const Attributes& file) const { return is_privileged() || uid == file.uid; }
   bool is_in(uint32_t group) const;
@@ -160,6 +163,9 @@ struct Export {
   }
 };
 
+// In place of a network, it makes op::SetExport set Config::smb_only, or clear it with `remove`.
+inline constexpr std::string_view kSmbOnlyExport = "smb-only";
+
 struct Snapshot {
   std::string name{};
   uint32_t number = 0;  // Node::snapshot
@@ -178,10 +184,12 @@ struct Config {
   uint64_t exports_revision = 1;
   std::vector<Export> exports{};
   std::vector<Snapshot> snapshots{};  // oldest first
+  // Only SMB may change files. Its clients cache under leases, which no other gateway could break.
+  bool smb_only = false;
 
   auto fields(this auto& self) {
     return std::tie(self.name, self.created_unix_ns, self.handle_key, self.quota_bytes, self.quota_files,
-                    self.exports_revision, self.exports, self.snapshots);
+                    self.exports_revision, self.exports, self.snapshots, self.smb_only);
   }
 };
 

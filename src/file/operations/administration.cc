@@ -49,6 +49,10 @@ FsResult<void> perform(const Call& call, const op::SetQuota& operation) {
 
 FsResult<void> perform(const Call& call, const op::SetExport& operation) {
   Config& config = call.transaction.edit_settings().config;
+  if (operation.network == kSmbOnlyExport) {
+    config.smb_only = !operation.remove;
+    return {};
+  }
   ++config.exports_revision;
   auto found = std::ranges::find(config.exports, operation.network, &Export::network);
   if (operation.remove) {

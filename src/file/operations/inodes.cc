@@ -110,6 +110,7 @@ FsResult<File> load_file(Transaction& transaction, Node node, const Caller& call
 FsResult<File> load_to_change(Transaction& transaction, Node node, const Caller& caller) {
   FsResult<File> file = load_file(transaction, node, caller);
   if (file && (node.snapshot != 0 || node.inode == kSnapshotsInode)) return Status::read_only;
+  if (file && transaction.settings().config.smb_only && !caller.smb) return Status::read_only;
   return file;
 }
 
