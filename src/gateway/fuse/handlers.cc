@@ -56,10 +56,11 @@ struct statvfs statvfs_of(const file::Reply& reply) {
 
 }  // namespace
 
-Handlers::Handlers(mem::Pool& pool, file::FileClient& files, Id128 file_system)
+Handlers::Handlers(mem::Pool& pool, file::FileClient& files, Id128 file_system, bool smb)
     : pool_(pool),
       files_(files),
       file_system_(file_system),
+      smb_(smb),
       session_(files, file_system, [this] { lose_locks(); }),
       requests_(files.loop()) {}
 
@@ -84,7 +85,7 @@ file::Request Handlers::request_for(fuse_req_t request, fuse_ino_t id, file::Ope
   const fuse_ctx& caller = *::fuse_req_ctx(request);
   return {.file_system = file_system_,
           .node = node_of(id),
-          .caller = {.uid = caller.uid, .gid = caller.gid, .trusted = true},
+          .caller = {.uid = caller.uid, .gid = caller.gid, .trusted = true, .smb = smb_},
           .operation = std::move(operation)};
 }
 

@@ -19,7 +19,7 @@ namespace cairn::fuse {
 
 class Handlers {
  public:
-  Handlers(mem::Pool& pool, file::FileClient& files, Id128 file_system);
+  Handlers(mem::Pool& pool, file::FileClient& files, Id128 file_system, bool smb);
 
   // Their user data is a Handlers.
   static fuse_lowlevel_ops operations();
@@ -80,6 +80,7 @@ class Handlers {
   mem::Pool& pool_;
   file::FileClient& files_;
   const Id128 file_system_;
+  const bool smb_;
   file::Session session_;
   Scope requests_;
   std::unordered_map<fuse_ino_t, Known> snapshot_files_;

@@ -51,7 +51,7 @@ Mount::~Mount() {
 
 Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   CO_TRY(check_mount_point(options.directory));
-  handlers_ = std::make_unique<Handlers>(pool_, files_, file_system.id);
+  handlers_ = std::make_unique<Handlers>(pool_, files_, file_system.id, options.smb);
   // Only root may let other users in. A file system's name has no character that means something here.
   std::string flags = fmt::format("-odefault_permissions,noatime,subtype=cairn,fsname={}{}{}", file_system.config.name,
                                   ::geteuid() == 0 ? ",allow_other" : "", options.read_only ? ",ro" : "");

@@ -21,6 +21,7 @@ class Mount {
   struct Options {
     std::string directory;
     bool read_only = false;
+    bool smb = false;  // for the node's own Samba
   };
 
   // All outlive the mount.
