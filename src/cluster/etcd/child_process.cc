@@ -18,7 +18,11 @@
 namespace cairn::cluster {
 namespace {
 
-constexpr int kTerminateMs = 2'000;
+bool ends_within(pid_t pid, Duration limit) {
+  const Fd process(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+  pollfd ended{.fd = process.get(), .events = POLLIN, .revents = 0};
+  return ::poll(&ended, 1, static_cast<int>(limit.ms())) == 1;
+}
 
 }  // namespace
 
@@ -75,12 +79,21 @@ bool ChildProcess::running() {
   return pid_ != 0;
 }
 
-void ChildProcess::stop() {
+bool ChildProcess::succeeds_within(Duration limit) {
+  ASSERT(pid_ != 0);
+  int status = 0;
+  if (!ends_within(pid_, limit) || ::waitpid(pid_, &status, 0) != pid_) {
+    stop();
+    return false;
+  }
+  pid_ = 0;
+  return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+}
+
+void ChildProcess::stop(Duration grace) {
   if (!running()) return;
-  const Fd process(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
   ::kill(pid_, SIGTERM);
-  pollfd ended{.fd = process.get(), .events = POLLIN, .revents = 0};
-  if (::poll(&ended, 1, kTerminateMs) != 1) ::kill(pid_, SIGKILL);
+  if (!ends_within(pid_, grace)) ::kill(pid_, SIGKILL);
   while (::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
   }
   pid_ = 0;

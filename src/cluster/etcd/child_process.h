@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "base/time.h"
 
 namespace cairn::cluster {
 
@@ -26,8 +27,10 @@ class ChildProcess {
   // With an empty environment, in a process group of its own, and its output appended to `log_path`.
   Result<void> start(std::vector<std::string> command, const std::string& log_path);
   bool running();
-  // SIGTERM, and SIGKILL if that takes more than two seconds.
-  void stop();
+  // For a program that ends by itself. False: it has failed, or was stopped for taking longer than `limit`.
+  bool succeeds_within(Duration limit);
+  // SIGTERM, and SIGKILL if that takes longer than `grace`.
+  void stop(Duration grace = seconds(2));
 
  private:
   pid_t pid_ = 0;
