@@ -17,16 +17,17 @@ BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build cca
   libjemalloc-dev libfuse3-dev robin-map-dev python3 etcd-server"
 TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 mypy git python3-swiftclient
   awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin
-  libnfs-utils"
+  libnfs-utils samba samba-vfs-modules smbclient"
 DEB_PACKAGES="debhelper"
 FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
   libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs chromium nfs-common rpcbind dbench stress-ng
-  $DEB_PACKAGES lintian debootstrap prometheus"
+  ctdb cifs-utils $DEB_PACKAGES lintian debootstrap prometheus"
 NODE_PACKAGES="nodejs npm"
 # This has all of Keystone's programs. The package `keystone` would add a system service that runs them.
 FULL_PACKAGES="$FULL_PACKAGES python3-keystone"
 # nginx starts a server on port 80, and all of them are large: only for those who ask for them.
-BENCH_PACKAGES="nginx-light ucx-utils libgrpc++-dev libcapnp-dev capnproto ceph-mon ceph-osd ceph-common radosgw tgt"
+BENCH_PACKAGES="nginx-light ucx-utils libgrpc++-dev libcapnp-dev capnproto ceph-mon ceph-osd ceph-common radosgw tgt
+  nfs-ganesha nfs-ganesha-vfs"
 
 # A node and an npm from elsewhere do as well, and Debian's npm would want to replace them.
 if command -v node >/dev/null && command -v npm >/dev/null; then
@@ -65,15 +66,15 @@ else
   exit 1
 fi
 
-# Debian's etcd-server and prometheus enable and start a system service each. cairnd runs an etcd of its own and the
-# tests a Prometheus of their own, so these services are stopped and disabled again, unless the machine had one by
+# Several of these packages enable and start system services. cairnd runs an etcd and a Samba of its own, and tests
+# and benchmarks their own servers, so these services are stopped and disabled again, unless the machine had one by
 # that name before.
 has_service() {
   [ -e "/etc/init.d/$1" ] || [ -e "/etc/systemd/system/$1.service" ] || [ -e "/lib/systemd/system/$1.service" ] ||
     [ -e "/usr/local/lib/systemd/system/$1.service" ]
 }
 unwanted_services=""
-for service in etcd prometheus rpcbind; do
+for service in etcd prometheus rpcbind smbd nmbd samba-ad-dc ctdb nfs-ganesha; do
   has_service "$service" || unwanted_services="$unwanted_services $service"
 done
 finish() {
