@@ -9,6 +9,7 @@
 #include "admin/file_routes.h"
 #include "admin/object_routes.h"
 #include "admin/secrets.h"
+#include "admin/share_routes.h"
 #include "base/log.h"
 #include "base/units.h"
 #include "gateway/s3/uri.h"
@@ -58,6 +59,8 @@ const Api::Route Api::kRoutes[] = {
     {"GET", "/v1/users/{}/policy", Access::token, &Api::with_json<show_user_policy>},
     {"POST", "/v1/users/{}/policy", Access::token, &Api::with_json<set_user_policy>, Input::body},
     {"DELETE", "/v1/users/{}/policy", Access::token, &Api::with_json<delete_user_policy>},
+    {"POST", "/v1/users/{}/password", Access::token, &Api::with_json<set_user_password>, Input::body},
+    {"DELETE", "/v1/users/{}/password", Access::token, &Api::with_json<delete_user_password>},
     {"GET", "/v1/kms/keys", Access::token, &Api::with_json<list_encryption_keys>},
     {"POST", "/v1/kms/keys", Access::token, &Api::with_json<create_encryption_key, 201>, Input::body},
     {"DELETE", "/v1/kms/keys/{}", Access::token, &Api::with_json<delete_encryption_key>},
@@ -76,6 +79,12 @@ const Api::Route Api::kRoutes[] = {
     {"POST", "/v1/file-systems/{}/revoke", Access::token, &Api::with_json<revoke_network>, Input::body},
     {"POST", "/v1/file-systems/{}/snapshots", Access::token, &Api::with_json<create_file_snapshot, 201>, Input::body},
     {"DELETE", "/v1/file-systems/{}/snapshots", Access::token, &Api::with_json<delete_file_snapshot>, Input::query},
+    {"GET", "/v1/shares", Access::token, &Api::with_json<list_shares>},
+    {"POST", "/v1/shares", Access::token, &Api::with_json<create_share, 201>, Input::body},
+    {"GET", "/v1/shares/{}", Access::token, &Api::with_json<show_share>},
+    {"DELETE", "/v1/shares/{}", Access::token, &Api::with_json<delete_share>},
+    {"POST", "/v1/shares/{}/allow", Access::token, &Api::with_json<allow_share_user>, Input::body},
+    {"POST", "/v1/shares/{}/revoke", Access::token, &Api::with_json<revoke_share_user>, Input::body},
     {"GET", "/v1/keys", Access::token, &Api::list_keys},
     {"POST", "/v1/keys", Access::token, &Api::create_key, Input::body},
     {"DELETE", "/v1/keys/{}", Access::token, &Api::delete_key},

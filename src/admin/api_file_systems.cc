@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "admin/file_routes.h"
+#include "admin/share_routes.h"
 #include "file/catalog.h"
 
 namespace cairn::admin {
@@ -32,6 +33,7 @@ json file_system_json(const file::FileSystem& file_system) {
           {"created_unix_ns", config.created_unix_ns},
           {"usage", {{"bytes", usage.bytes}, {"files", usage.files}, {"available_bytes", usage.available_bytes}}},
           {"quota", {{"bytes", limit(config.quota_bytes)}, {"files", limit(config.quota_files)}}},
+          {"smb_only", config.smb_only},
           {"exports", std::move(exports)},
           {"snapshots", std::move(snapshots)}};
 }
@@ -85,6 +87,7 @@ JsonTask show_file_system(const ObjectCall& call) {
 
 JsonTask delete_file_system(const ObjectCall& call) {
   CO_TRY(const bool force, flag_parameter(call.request, "force"));
+  CO_TRY(co_await check_has_no_shares(call));
   CO_TRY(co_await catalog_of(call).remove(call.name, force, catalog_context(call)));
   co_return json{{"deleted", call.name}};
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "admin/api_routes.h"
+#include "admin/share_routes.h"
 #include "base/units.h"
 #include "base/version.h"
 
@@ -188,6 +189,11 @@ Task<Response> Api::status(const Call&) {
   const auto status = co_await context_.node.status();
   if (!status) co_return error_response(status.error());
   json answer = to_json(*status);
+  answer["smb"] = smb_status_json(context_.node);
+  if (const json problem = answer["smb"]["problem"]; problem.is_string()) {
+    answer["problems"].push_back("SMB: " + problem.get<std::string>());
+    answer["health"] = "degraded";
+  }
   const block::VolumeManager& volumes = context_.node.volumes();
   const auto lost = std::ranges::count_if(volumes.catalog().volumes,
                                           [&](const auto& entry) { return volumes.may_have_lost(entry.second); });

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "admin/object_routes.h"
+#include "admin/share_routes.h"
 #include "base/printable.h"
 #include "base/typed_text.h"
 
@@ -147,6 +148,7 @@ JsonTask show_user(const ObjectCall& call) {
   CO_TRY(const auto buckets, co_await call.store().list_buckets(call.within()));
   CO_TRY(const auto keys, co_await call.store().list_access_keys(call.within()));
   json answer = co_await user_with_usage(call.store(), *user, buckets, call.within(kUsageTimeout));
+  CO_TRY(answer["smb"], co_await smb_account_json(call));
   json& own_keys = answer["keys"] = json::array();
   for (const auto& key : keys) {
     if (key.user == user->name && key.user_id == user->id) own_keys.push_back(key.access_key);
@@ -195,6 +197,7 @@ JsonTask delete_user(const ObjectCall& call) {
                     call.name, owned.front(), owned.size() > 1 ? fmt::format(" and {} more", owned.size() - 1) : ""));
   }
   // The user goes last, so that the request can be repeated after a failure.
+  CO_TRY(co_await update_smb_account(call, true));
   CO_TRY(const auto keys, co_await call.store().list_access_keys(call.within()));
   json deleted_keys = json::array();
   for (const auto& key : keys) {
@@ -214,10 +217,12 @@ JsonTask update_user(const ObjectCall& call) {
   CO_TRY(const bool disabled, flag_member(body, "disabled"));
   const bool switches = body.contains("disabled") && !body["disabled"].is_null();
   CO_TRY(const Contact contact, co_await contact_of(call, body, call.name));
-  co_return co_await edit_user(call, [&](User& user) {
+  auto answer = co_await edit_user(call, [&](User& user) {
     if (switches) user.disabled = disabled;
     contact.apply_to(user);
   });
+  if (answer && switches) CO_TRY(co_await update_smb_account(call, false));
+  co_return answer;
 }
 
 JsonTask set_user_quota(const ObjectCall& call) {

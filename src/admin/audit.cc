@@ -12,8 +12,8 @@ namespace {
 
 constexpr size_t kMaxLoggedBytes = 1024;
 constexpr size_t kMaxLoggedUserBytes = 128;
-constexpr std::array<std::string_view, 5> kSecretMembers = {"secret", "secret_key", "target_secret", "tls_key",
-                                                            "token"};
+constexpr std::array<std::string_view, 6> kSecretMembers = {"password",      "secret",  "secret_key",
+                                                            "target_secret", "tls_key", "token"};
 
 // Many services put a webhook's credential into its path or query.
 std::string without_path(const std::string& url) {

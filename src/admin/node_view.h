@@ -14,6 +14,10 @@
 #include "object/sweep.h"
 #include "reactor/task.h"
 
+namespace cairn::smb {
+class Server;
+}
+
 namespace cairn::admin {
 
 struct ReactorStatus {
@@ -165,6 +169,7 @@ class NodeView {
   // On the reactor of the admin API.
   virtual cluster::Operations& cluster() = 0;
   virtual block::VolumeManager& volumes() = 0;
+  virtual smb::Server* smb() { return nullptr; }
 };
 
 }  // namespace cairn::admin

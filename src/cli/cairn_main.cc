@@ -14,6 +14,7 @@
 #include "cli/command_words.h"
 #include "cli/commands.h"
 #include "cli/file_systems.h"
+#include "cli/shares.h"
 
 namespace cairn::cli {
 namespace {
@@ -97,6 +98,7 @@ int run(int argc, char** argv) {
   add_target_commands(app, chosen);
   add_gateway_commands(app, chosen);
   add_file_system_commands(app, chosen, locate);
+  add_share_commands(app, chosen);
   add_address_commands(app, chosen);
   add_show_commands(app, chosen);
   add_verb_aliases(app);

@@ -86,6 +86,7 @@ std::string render_file_system(const json& file_system, const Style& style) {
          labelled("size", format_size(number_of(usage, "bytes"))) +
          labelled("available", format_size(number_of(usage, "available_bytes"))) +
          labelled("quota", file_quota_text(file_system)) +
+         labelled("writers", is_set(file_system, "smb_only") ? "SMB only" : "") +
          labelled("snapshots", std::to_string(list_of(file_system, "snapshots").size())) + "\n" +
          render_exports(file_system, style) + "\n" + render_mount_commands(file_system, style);
 }

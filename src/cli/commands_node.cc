@@ -45,6 +45,8 @@ std::string render_status(const json& answer, const Style& style) {
       fmt::format("cluster  {}\nnode     {}\nup       {}\n", text_of(answer, "cluster_id"), text_of(answer, "node_id"),
                   format_duration(seconds(static_cast<int64_t>(number_of(answer, "uptime_seconds")))));
   out += fmt::format("groups   {}\n", list_of(answer, "groups").size());
+  if (const std::string smb = text_of(part_of(answer, "smb"), "state"); !smb.empty() && smb != "idle" && smb != "off")
+    out += fmt::format("smb      {}\n", smb);
   for (const auto& problem : list_of(answer, "problems")) {
     if (problem.is_string()) out += style(Tone::bad, "problem  " + problem.get<std::string>()) + "\n";
   }

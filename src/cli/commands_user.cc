@@ -27,6 +27,12 @@ std::string joined_texts(const json& list) {
   return out.empty() ? "none" : out;
 }
 
+std::string smb_account_text(const json& account) {
+  if (account.empty()) return "";
+  return fmt::format("uid {}, {}", number_of(account, "uid"),
+                     is_set(account, "has_password") ? "password set" : "no password");
+}
+
 std::string render_user_state(const json& user, const Style&) {
   return fmt::format("user {} is {}\n", text_of(user, "user"),
                      is_set(user, "disabled") ? "disabled; no gateway accepts its keys" : "enabled");
@@ -65,13 +71,14 @@ std::string render_user(const json& user, const Style& style) {
          labelled("created", is_set(user, "administrator") ? "" : created_of(user)) +
          labelled("display name", text_of(user, "display_name")) + labelled("email", text_of(user, "email")) +
          labelled("keys", joined_texts(list_of(user, "keys"))) +
-         labelled("buckets", joined_texts(list_of(user, "buckets"))) + usage_lines(user) +
+         labelled("buckets", joined_texts(list_of(user, "buckets"))) +
+         labelled("SMB", smb_account_text(part_of(user, "smb"))) + usage_lines(user) +
          labelled("quota", quota_text(user)) +
          labelled("policy", is_set(user, "has_policy") ? "yes; see cairn user policy show " + name : "none");
 }
 
 void add_user_commands(CLI::App& app, Action& chosen) {
-  auto* user = app.add_subcommand("user", "manage the users of S3 and Swift, their quotas and policies");
+  auto* user = app.add_subcommand("user", "manage the users of S3, Swift and SMB, their quotas and policies");
   user->require_subcommand(1);
   user->footer(
       "Examples:\n  cairn user create alice\n  cairn user quota alice --size 500GiB\n"

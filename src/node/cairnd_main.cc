@@ -5,8 +5,10 @@
 
 #include "base/log.h"
 #include "base/printable.h"
+#include "gateway/smb/supervisor.h"
 #include "node/command_line.h"
 #include "node/file/mount_command.h"
+#include "node/file/smb_lock_command.h"
 #include "node/gateway_process.h"
 #include "node/process.h"
 #include "reactor/stop_signals.h"
@@ -56,6 +58,9 @@ int run(const CommandLine& line) {
 
 int main(int argc, char** argv) {
   if (argc > 1 && std::string_view(argv[1]) == "mount") return run_mount_command(argc - 1, argv + 1);
+  // A node runs these two for SMB.
+  if (argc == 3 && std::string_view(argv[1]) == "smb") return smb::run_supervisor(argv[2]);
+  if (argc == 4 && std::string_view(argv[1]) == "smb-lock") return run_smb_lock_command(argv[2], argv[3]);
   const CommandLine line = parse_command_line(argc, argv);
   switch (line.action) {
     case CommandLine::Action::done:

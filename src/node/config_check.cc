@@ -36,7 +36,7 @@ Result<void> check_devices(const NodeSettings& settings) {
 
 Result<void> check_config(const NodeSettings& settings, const std::string& data_directory) {
   TRY(check_cluster_address(settings));
-  for (const Service service : {Service::s3, Service::admin, Service::nvmf, Service::iscsi, Service::nfs})
+  for (const Service service : {Service::s3, Service::admin, Service::nvmf, Service::iscsi, Service::nfs, Service::smb})
     TRY(listen_at(settings, service));
   TRY(const Address srpc, listen_at(settings, Service::srpc));
   TRY(VolumeAccess::of(settings, Address(), Address()));

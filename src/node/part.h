@@ -134,6 +134,7 @@ class Part final : private block::CatalogKeeper {
   client::Client& volume_client() { return volume_client_; }
   VolumeFront& volume_front() { return volume_front_; }
   client::Client& client() { return storage_.client(); }
+  StorageNode& storage() { return storage_; }
   // Of the first part; null: another one.
   block::GatewayService* gateways() { return gateways_.get(); }
   Task<Result<void>> serve_until(Id128 client, Time until);

@@ -26,9 +26,10 @@ constexpr std::array<Row, kServices> kRows = {{
     {"nvmf", 4420, &NodeSettings::ports_nvmf, &NodeSettings::listen_nvmf},
     {"iscsi", 3260, &NodeSettings::ports_iscsi, &NodeSettings::listen_iscsi},
     {"nfs", 2049, &NodeSettings::ports_nfs, &NodeSettings::listen_nfs},
-    {"smb", 445, nullptr, nullptr},
+    {"smb", 445, &NodeSettings::ports_smb, &NodeSettings::listen_smb},
     {"etcd", 7401, &NodeSettings::ports_etcd, &NodeSettings::cluster_address},
     {"etcd_peer", 7402, &NodeSettings::ports_etcd_peer, &NodeSettings::cluster_address},
+    {"ctdb", 4379, &NodeSettings::ports_ctdb, &NodeSettings::cluster_address},
 }};
 
 }  // namespace

@@ -13,8 +13,8 @@
 namespace cairn::node {
 
 // In the order in which ports.base counts; never reordered, scripts rely on it.
-enum class Service : uint8_t { s3, admin, srpc, nvmf, iscsi, nfs, smb, etcd, etcd_peer };
-inline constexpr size_t kServices = 9;
+enum class Service : uint8_t { s3, admin, srpc, nvmf, iscsi, nfs, smb, etcd, etcd_peer, ctdb };
+inline constexpr size_t kServices = 10;
 
 // "s3", "admin", ...: the key in the ready file and behind "ports." and "listen.".
 std::string_view service_name(Service service);

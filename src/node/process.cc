@@ -77,6 +77,7 @@ Result<void> Process::start() {
   TRY(const bool access_key_valid, wait_for(first.worker().call(&Part::ensure_access_key, &first)));
   TRY(wait_for(first.worker().call(&VolumeKeeper::start, &volumes_,
                                    VolumeKeeper::Ports{volume_access_, nvmf_port_.address(), iscsi_port_.address()})));
+  TRY(start_smb());
   TRY(open_gateways());
   return announce(access_key_valid);
 }
@@ -90,6 +91,7 @@ Result<void> Process::take_ports() {
   TRY(nvmf_port_, take_port(settings, Service::nvmf));
   TRY(iscsi_port_, take_port(settings, Service::iscsi));
   TRY(nfs_port_.take(settings));
+  TRY(smb_port_.take(settings, line_.data_directory));
   TRY(volume_access_, VolumeAccess::of(settings, nvmf_port_.address(), iscsi_port_.address()));
   return {};
 }
@@ -318,6 +320,19 @@ void Process::fence_device(Id128 device, const Error& why) {
   }
 }
 
+Result<void> Process::start_smb() {
+  Part& first = *parts_.front();
+  StorageNode& storage = first.storage();
+  smb::Server::Options options = smb_port_.options();
+  options.data_directory = directory_->absolute_path();
+  options.node = directory_->identity().node_id;
+  options.srpc_address = srpc_port_.address();
+  smb_.emplace(smb::Server::Context{first.worker().reactor(), storage.files(), storage.objects().directory(),
+                                    [&storage]() -> const auto& { return storage.groups().map(); }},
+               std::move(options));
+  return wait_for(first.worker().call(&smb::Server::start, &*smb_));
+}
+
 Result<void> Process::open_gateways() {
   const auto listen = [this](Part& part, Service service, const Address& at) {
     return wait_for(part.worker().call(&Part::listen, &part, service, at));
@@ -332,6 +347,7 @@ Result<void> Process::open_gateways() {
     if (nfs_port_.address().valid()) TRY(listen(*part, Service::nfs, nfs_port_.address()));
   }
   if (nfs_port_.address().valid()) endpoints_["nfs"] = nfs_port_.address().to_string();
+  if (smb_port_.is_usable()) endpoints_["smb"] = smb_->address().to_string();
   TRY(nfs_port_.announce(line_.settings.values(), static_cast<uint32_t>(parts_.size())));
   TRY(listen(*parts_.front(), Service::admin, admin_port_.address()));
   Part& first = *parts_.front();
@@ -370,6 +386,8 @@ void Process::stop() {
     one.push_back(parts_.front()->worker().call(step, &volumes_));
     finish(std::move(one));
   };
+  // Its mounts need the node to release their locks.
+  if (smb_) (void)parts_.front()->worker().call(&smb::Server::stop, &*smb_).get();
   finish_volumes(&VolumeKeeper::cancel);
   finish(call_all(&Part::stop_serving, line_.settings.values().stop_timeout));
   if (agent_) (void)parts_.front()->worker().call(&ClusterAgent::stop, &*agent_).get();
@@ -389,6 +407,7 @@ void Process::stop() {
     }
   }
   for (const auto& part : parts_) part->worker().stop();
+  smb_.reset();
   agent_.reset();
   keeper_.reset();
   parts_.clear();

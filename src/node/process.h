@@ -28,6 +28,7 @@
 #include "node/data_directory.h"
 #include "node/device_keeper.h"
 #include "node/file/nfs_port.h"
+#include "node/file/smb_port.h"
 #include "node/own_device.h"
 #include "node/part.h"
 #include "node/process_metrics.h"
@@ -66,6 +67,7 @@ class Process final : private admin::NodeView {
   Result<void> open_parts();
   Result<DeviceKeeper::Figures> open_devices(kv::OrderedStore& control);
   Result<void> open_gateways();
+  Result<void> start_smb();
   Result<void> announce(bool access_key_valid);
 
   // On any part's thread.
@@ -94,6 +96,7 @@ class Process final : private admin::NodeView {
   Task<Result<admin::DeviceCheck>> check_device(Id128 device) override;
   cluster::Operations& cluster() override { return agent_->operations(); }
   block::VolumeManager& volumes() override { return volumes_.manager(); }
+  smb::Server* smb() override { return smb_ ? &*smb_ : nullptr; }
 
   CommandLine line_;  // with the settings that follow from the cluster
   StopSignals& signals_;
@@ -112,6 +115,7 @@ class Process final : private admin::NodeView {
   HeldPort nvmf_port_;
   HeldPort iscsi_port_;
   NfsPort nfs_port_;
+  SmbPort smb_port_;
   VolumeAccess volume_access_;
   std::unique_ptr<WebFront::Shared> web_;
   // Until the keeper has them.
@@ -132,6 +136,7 @@ class Process final : private admin::NodeView {
   std::optional<Registry> keeper_registry_;
   std::optional<DeviceKeeper> keeper_;
   std::optional<ClusterAgent> agent_;
+  std::optional<smb::Server> smb_;
   std::optional<srpc::inproc::Hub> hub_;
   std::optional<srpc::ReactorPlacement> placement_;
   std::optional<ProcessMetrics> metrics_;

@@ -42,6 +42,7 @@ struct NodeSettings {
   std::string listen_nvmf;
   std::string listen_iscsi;
   std::string listen_nfs;
+  std::string listen_smb;
   std::string nvmf_rdma;
   std::string srpc_keys;
   std::string srpc_tls;
@@ -55,12 +56,16 @@ struct NodeSettings {
   std::optional<uint64_t> ports_nvmf;
   std::optional<uint64_t> ports_iscsi;
   std::optional<uint64_t> ports_nfs;
+  std::optional<uint64_t> ports_smb;
   std::optional<uint64_t> ports_etcd;
   std::optional<uint64_t> ports_etcd_peer;
+  std::optional<uint64_t> ports_ctdb;
 
   std::string nfs_server;
   Duration nfs_lease;
   std::string nfs_rpcbind_socket;
+  std::string smb_server;
+  std::string smb_signing;
   std::string cluster_address;  // empty: loopback
   std::optional<uint64_t> cluster_groups;
   Duration cluster_rebuild_after;

@@ -139,8 +139,8 @@ TEST(Ports, WellKnownByBaseAndSingly) {
   EXPECT_EQ(at({}, Service::admin), "127.0.0.1:7070");
   EXPECT_EQ(at({}, Service::srpc), "127.0.0.1:7400");
   EXPECT_EQ(at({}, Service::smb), "127.0.0.1:445");
-  const Service order[] = {Service::s3,  Service::admin, Service::srpc, Service::nvmf,     Service::iscsi,
-                           Service::nfs, Service::smb,   Service::etcd, Service::etcd_peer};
+  const Service order[] = {Service::s3,  Service::admin, Service::srpc, Service::nvmf,      Service::iscsi,
+                           Service::nfs, Service::smb,   Service::etcd, Service::etcd_peer, Service::ctdb};
   for (size_t i = 0; i < kServices; ++i) {
     EXPECT_EQ(at({"ports.base=9100"}, order[i]), "127.0.0.1:" + std::to_string(9100 + i));
   }

@@ -30,6 +30,7 @@ class RemoteFiles final : private client::SrpcClient::Connectors {
   // The rest: on the reactor's thread.
   Task<Result<void>> connect();
   file::FileClient& files() { return *files_; }
+  Id128 cluster() const { return client_->map().cluster; }
   // Also after a failed connect().
   Task<void> close();
 

@@ -1,0 +1,226 @@
+// share list, create, show, remove, allow, revoke; user password.
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <iostream>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "cli/object_settings.h"
+#include "cli/shares.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+
+// What the parser writes after the commands have been added.
+struct ShareOptions {
+  std::string name;
+  std::vector<std::string> users;
+  json body = json::object();
+  std::optional<uint32_t> uid;
+  bool removes = false;
+};
+
+std::string share_path(std::string_view name) { return "/v1/shares/" + percent_encode(name); }
+
+std::string smb_state_note(const json& answer, const Style& style) {
+  const json& smb = part_of(answer, "smb");
+  const std::string state = text_of(smb, "state");
+  if (state == "failed") return style(Tone::bad, "SMB has failed on this node: " + text_of(smb, "problem")) + "\n";
+  if (state == "starting") return "Samba is still starting on this node; 'cairn status' shows when it serves.\n";
+  return state == "off" ? "This node serves no SMB, because smb.server is off.\n" : "";
+}
+
+std::string render_share_users(const json& share, const Style& style) {
+  if (list_of(share, "users").empty())
+    return fmt::format("nobody has access; add a user with: cairn share allow {} USER\n", text_of(share, "name"));
+  Table table({{"USER"}, {"ACCESS"}, {"UID", Table::Align::right}, {"PASSWORD"}});
+  for (const json& user : list_of(share, "users")) {
+    const std::string name = text_of(user, "user");
+    table.add({{name, Tone::strong},
+               text_of(user, "access"),
+               std::to_string(number_of(user, "uid")),
+               is_set(user, "has_password") ? Table::Cell("set")
+                                            : Table::Cell("none; run: cairn user password " + name, Tone::warning)});
+  }
+  return table.render(style);
+}
+
+std::string render_share_clients(const json& share, const Style& style) {
+  const std::string address = text_of(part_of(share, "smb"), "address");
+  if (address.empty()) return smb_state_note(share, style);
+  std::string host = address.substr(0, address.rfind(':'));
+  const bool is_loopback = host.starts_with("127.") || host == "[::1]";
+  if (host == "0.0.0.0" || host == "[::]") host = "127.0.0.1";
+  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
+  const std::string port = address.substr(address.rfind(':') + 1);
+  const std::string path = fmt::format("//{}/{}", host, text_of(share, "name"));
+  const json& users = list_of(share, "users");
+  const std::string user = users.empty() ? "USER" : text_of(users.front(), "user");
+  return fmt::format(
+      "Connect with:\n  {}\n  {}\n{}{}", style(Tone::strong, fmt::format("smbclient {} -p {} -U {}", path, port, user)),
+      style(Tone::strong, fmt::format("mount -t cifs -o port={},user={}{} {} DIR", port, user,
+                                      is_set(share, "encrypt") ? ",seal" : "", path)),
+      is_loopback ? "SMB listens on loopback only; for other machines, start cairnd with --set listen.smb=ADDRESS.\n"
+                  : "",
+      smb_state_note(share, style));
+}
+
+std::string render_share(const json& share, const Style& style) {
+  return labelled("share", style(Tone::strong, text_of(share, "name"))) +
+         labelled("file system", text_of(share, "file_system")) + labelled("created", created_of(share)) +
+         labelled("profile", text_of(share, "profile")) +
+         labelled("encryption", is_set(share, "encrypt") ? "required" : "optional") + "\n" +
+         render_share_users(share, style) + "\n" + render_share_clients(share, style);
+}
+
+std::string render_new_share(const json& share, const Style& style) {
+  return fmt::format("created share {}\n\n{}\n{}", text_of(share, "name"), render_share_users(share, style),
+                     render_share_clients(share, style));
+}
+
+std::string render_shares(const json& answer, const Style& style) {
+  if (list_of(answer, "shares").empty())
+    return "no shares; create one with: cairn share create NAME --fs FS --user USER\n";
+  Table table({{"SHARE"}, {"FILE SYSTEM"}, {"PROFILE"}, {"ENCRYPTION"}, {"USERS", Table::Align::right}, {"CREATED"}});
+  for (const json& share : list_of(answer, "shares")) {
+    table.add({{text_of(share, "name"), Tone::strong},
+               text_of(share, "file_system"),
+               text_of(share, "profile"),
+               std::string(is_set(share, "encrypt") ? "required" : "optional"),
+               std::to_string(list_of(share, "users").size()),
+               created_of(share)});
+  }
+  return table.render(style) + smb_state_note(answer, style);
+}
+
+// Up to the end of the line or of the input. Blanks count.
+std::string read_password_line() {
+  constexpr size_t kMoreThanAnyPassword = 1024;
+  std::string line;
+  for (char c = 0; line.size() < kMoreThanAnyPassword && std::cin.get(c) && c != '\n';) line += c;
+  if (line.ends_with('\r')) line.pop_back();
+  return line;
+}
+
+std::expected<std::string, Failure> read_password() {
+  // getpass() turns the echo off.
+  const auto ask = [](const char* prompt) {
+    const char* typed = ::getpass(prompt);
+    return std::string(typed == nullptr ? "" : typed);
+  };
+  const bool is_terminal = ::isatty(STDIN_FILENO) == 1;
+  std::string password = is_terminal ? ask("Password: ") : read_password_line();
+  const auto refuse = [](const char* why) { return std::unexpected(Failure{Exit::error, "invalid_argument", why}); };
+  if (password.empty()) return refuse("the password is empty; it is read from the first line of standard input");
+  if (is_terminal && ask("The same again: ") != password) return refuse("the two passwords differ");
+  const json text = password;
+  if (text.dump(-1, ' ', false, json::error_handler_t::ignore) !=
+      text.dump(-1, ' ', false, json::error_handler_t::replace))
+    return refuse("the password is not text in UTF-8");
+  return password;
+}
+
+std::expected<std::string, Failure> change_password(const Session& session, const ShareOptions& options) {
+  const std::string user_path = "/v1/users/" + percent_encode(options.name);
+  if (options.removes) {
+    return show(session, session.client.remove(user_path + "/password"), [](const json& answer, const Style&) {
+      return fmt::format("removed the password of user {}\n", text_of(answer, "user"));
+    });
+  }
+  // Nobody should type a password for a user that doesn't exist.
+  if (::isatty(STDIN_FILENO) == 1) {
+    if (const auto user = session.client.get(user_path); !user) return std::unexpected(user.error());
+  }
+  const auto password = read_password();
+  if (!password) return std::unexpected(password.error());
+  json body = {{"password", *password}};
+  if (options.uid) body["uid"] = *options.uid;
+  return show(session, session.client.post(user_path + "/password", body), [](const json& answer, const Style&) {
+    return fmt::format("set the SMB password of user {}, whose uid is {}\n", text_of(answer, "user"),
+                       number_of(answer, "uid"));
+  });
+}
+
+void add_password_command(CLI::App& user, Action& chosen) {
+  const auto options = std::make_shared<ShareOptions>();
+  auto* password = user.add_subcommand("password", "set a user's password for SMB, from standard input");
+  password->add_option("name", options->name, "the user's name")->required()->type_name("NAME");
+  auto* uid = password
+                  ->add_option_function<uint32_t>(
+                      "--uid", [options](uint32_t value) { options->uid = value; },
+                      "the owner of the user's files, as NFS and FUSE show it; default: a new number")
+                  ->type_name("N");
+  password->add_flag("--remove", options->removes, "remove the password, so that the user can't use SMB")
+      ->excludes(uid);
+  password->footer("Examples:\n  cairn user password alice\n  cairn user password alice --uid 1000 < password.txt");
+  password->callback([&chosen, options] { chosen = [options](Session& s) { return change_password(s, *options); }; });
+}
+
+}  // namespace
+
+void add_share_commands(CLI::App& app, Action& chosen) {
+  add_password_command(*app.get_subcommand("user"), chosen);
+  auto* share = app.add_subcommand("share", "manage SMB shares and their users");
+  share->require_subcommand(1);
+  share->footer(
+      "Examples:\n  cairn user password alice\n  cairn share create projects --fs projects --user alice\n"
+      "  cairn share allow projects bob --read-only");
+  const auto options = std::make_shared<ShareOptions>();
+  const auto add = [&](const char* verb, const char* help, auto action) {
+    auto* command = share->add_subcommand(verb, help);
+    command->add_option("name", options->name, "the share's name")->required()->type_name("NAME");
+    command->callback(
+        [&chosen, options, action] { chosen = [options, action](Session& s) { return action(s, *options); }; });
+    return command;
+  };
+  share->add_subcommand("list", "list all shares")->callback([&chosen] {
+    chosen = [](Session& s) { return show(s, s.client.get("/v1/shares"), &render_shares); };
+  });
+
+  auto* create = add("create", "serve a file system by SMB", [](const Session& s, ShareOptions its) {
+    its.body["name"] = its.name;
+    its.body["users"] = its.users;
+    return show(s, s.client.post("/v1/shares", its.body), &render_new_share);
+  });
+  add_member_option(*create, "--fs", options->body, "file_system", "the file system")->required()->type_name("FS");
+  create->add_option("--user", options->users, "a user who may read and write; can be repeated")
+      ->allow_extra_args(false)
+      ->type_name("USER");
+  add_member_option(*create, "--profile", options->body, "profile",
+                    "shared (default): NFS and FUSE may write too; smb-only: they may not, and clients cache")
+      ->type_name("PROFILE");
+  create->add_flag_callback(
+      "--encrypt", [options] { options->body["encrypt"] = true; }, "refuse clients that don't encrypt");
+
+  add("show", "show a share's users, and how to connect", [](const Session& s, const ShareOptions& its) {
+    return show(s, s.client.get(share_path(its.name)), &render_share);
+  });
+  add("remove", "remove a share and disconnect its clients; the files stay",
+      [](const Session& s, const ShareOptions& its) {
+        return show(s, s.client.remove(share_path(its.name)), [](const json& answer, const Style&) {
+          return fmt::format("deleted share {}\n", text_of(answer, "deleted"));
+        });
+      });
+
+  const auto add_for_user = [&](const char* verb, const char* help) {
+    auto* command = add(verb, help, [verb](const Session& s, const ShareOptions& its) {
+      return show(s, s.client.post(share_path(its.name) + "/" + verb, its.body), &render_share_users);
+    });
+    add_member_option(*command, "user", options->body, "user", "the user's name")->required()->type_name("USER");
+    return command;
+  };
+  auto* allow = add_for_user("allow", "let a user read and write, or change its access");
+  auto* read_only = allow->add_flag_callback(
+      "--read-only,--ro", [options] { options->body["access"] = "read-only"; }, "refuse the user's changes");
+  allow
+      ->add_flag_callback(
+          "--admin", [options] { options->body["access"] = "admin"; }, "the user acts as root, whatever ACLs say")
+      ->excludes(read_only);
+  add_for_user("revoke", "take a user's access away, and disconnect it");
+}
+
+}  // namespace cairn::cli

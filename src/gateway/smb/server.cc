@@ -1,0 +1,229 @@
+#include "gateway/smb/server.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <utility>
+
+#include "base/log.h"
+#include "file/codec.h"
+#include "gateway/smb/samba_config.h"
+#include "gateway/smb/sandbox.h"
+#include "gateway/smb/share_catalog.h"
+#include "reactor/deadline.h"
+#include "reactor/held_port.h"
+
+namespace cairn::smb {
+namespace {
+
+constexpr Duration kCatalogInterval = seconds(1);
+constexpr Duration kCatalogTime = seconds(5);
+constexpr Duration kWaiterInterval = milliseconds(50);
+constexpr Duration kRefreshTime = seconds(25);
+// Only for a node that died between disabling a user and noting that in the catalog.
+constexpr Duration kUserCheckInterval = seconds(30);
+constexpr Duration kSandboxRestartPause = seconds(2);
+constexpr Duration kSandboxStopTime = seconds(8);
+
+// The map is known also while the catalog can't be read.
+Plan with_site(Plan plan, const control::ClusterMap& map, const Server::Options& options) {
+  plan.site = {.cluster = map.cluster,
+               .address = options.address.to_string(),
+               .srpc_address = reachable(options.srpc_address).to_string(),
+               .requires_signing = options.requires_signing};
+  if (map.is_cluster()) plan.site.set_cluster(map, options.node, plan.shares.ctdb_port);
+  if (map.find_node(options.node) == nullptr) plan.shares.shares.clear();  // It has been removed from the cluster.
+  return plan;
+}
+
+}  // namespace
+
+std::string_view name_of(Server::State state) {
+  constexpr std::array<std::string_view, 5> kNames = {"off", "idle", "starting", "serving", "failed"};
+  return kNames[std::to_underlying(state)];
+}
+
+Server::Server(Context context, Options options)
+    : context_(std::move(context)),
+      options_(std::move(options)),
+      directory_(options_.data_directory + kOwnDirectory),
+      background_(context_.reactor),
+      wake_(context_.reactor),
+      status_{options_.enabled ? State::idle : State::off} {}
+
+Task<Result<void>> Server::start() {
+  if (options_.enabled) background_.spawn(&Server::run, this);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Server::stop() {
+  co_await background_.close();
+  if (thread_) co_await offload(*thread_, context_.reactor, [this] { stop_sandbox(); });
+  co_return Result<void>{};
+}
+
+OffloadPool& Server::thread() {
+  if (!thread_) thread_.emplace("cairn-smb", 1);
+  return *thread_;
+}
+
+Task<Result<void>> Server::check() {
+  const bool is_cluster = context_.map().is_cluster();
+  if (!options_.enabled && is_cluster) co_return Result<void>{};
+  if (!options_.enabled) co_return Error(Errc::unsupported, "this node serves no SMB: start it with smb.server=on");
+  co_return co_await offload(thread(), context_.reactor, [&] { return check_machine(is_cluster); });
+}
+
+Result<uint16_t> Server::choose_ctdb_port() const {
+  if (options_.ctdb_address.port() != 0) return options_.ctdb_address.port();
+  TRY(const HeldPort any, HeldPort::take(options_.ctdb_address));
+  return any.address().port();
+}
+
+Task<void> Server::refresh() {
+  Loop& loop = context_.reactor;
+  const uint64_t wanted = ++refreshes_wanted_;
+  const Time until = loop.now() + kRefreshTime;
+  ++waiters_;
+  wake_.set();
+  while (background_.running() > 0 && loop.now() < until &&
+         (refreshes_done_ < wanted || status_.state == State::starting))
+    (void)co_await loop.sleep(kWaiterInterval);
+  --waiters_;
+}
+
+Task<void> Server::run() {
+  Reactor& reactor = context_.reactor;
+  while (!background_.token().cancelled()) {
+    wake_.reset();
+    const uint64_t wanted = refreshes_wanted_;
+    const bool has_shares = !plan_.shares.shares.empty();
+    // On a single node, nobody else can create a share.
+    const bool may_have_changed = has_shares || context_.map().is_cluster() || refreshes_done_ < wanted;
+    const bool is_current = may_have_changed && (co_await read_catalog()).has_value();
+    if (has_shares || !plan_.shares.shares.empty()) {
+      const Plan plan = with_site(plan_, context_.map(), options_);
+      Status status = co_await offload(thread(), reactor, [&] { return apply(plan); });
+      if (status.problem != status_.problem && !status.problem.empty()) LOG(warn, "smb: {}", status.problem);
+      status_ = std::move(status);
+    }
+    if (is_current) refreshes_done_ = wanted;
+    Deadline pause(reactor, reactor.now() + (waiters_ > 0 ? kWaiterInterval : kCatalogInterval), background_.token());
+    (void)co_await wake_.wait(pause.token());
+  }
+}
+
+Task<Result<void>> Server::read_catalog() {
+  const Time now = context_.reactor.now();
+  const client::CallContext call{.deadline = now + kCatalogTime, .cancel = background_.token()};
+  Plan plan;
+  CO_TRY(plan.shares, co_await ShareCatalog(context_.files, call).read());
+  Shares& shares = plan.shares;
+  if (!shares.shares.empty() && (shares.revision != plan_.shares.revision || now >= next_user_check_)) {
+    CO_TRY(const auto users, co_await context_.users.list_users({.deadline = call.deadline, .cancel = call.cancel}));
+    enabled_users_.clear();
+    for (const object::User& user : users) {
+      if (!user.disabled) enabled_users_[user.name] = user.id;
+    }
+    next_user_check_ = now + kUserCheckInterval;
+  }
+  for (const Account& account : std::vector(shares.accounts)) {
+    const auto user = enabled_users_.find(account.user);
+    if (user == enabled_users_.end() || user->second != account.user_id) shares.remove_account(account.user);
+  }
+  co_await read_snapshots(plan, call);
+  plan_ = std::move(plan);
+  co_return Result<void>{};
+}
+
+// A file system that doesn't respond keeps the snapshots that it had, and must not hold up the others' changes.
+Task<void> Server::read_snapshots(Plan& plan, client::CallContext context) {
+  for (const Share& share : plan.shares.shares) {
+    const Id128 id = share.file_system_id;
+    if (std::ranges::count(plan.file_systems, id, &SharedFileSystem::id) > 0) continue;
+    file::Reply reply = co_await context_.files.call({.file_system = id, .operation = file::op::Describe()}, context);
+    SharedFileSystem& file_system = plan.file_systems.emplace_back(id, share.file_system);
+    const auto known = std::ranges::find(plan_.file_systems, id, &SharedFileSystem::id);
+    if (reply.ok()) {
+      file_system.snapshots = std::move(reply.config->snapshots);
+    } else if (known != plan_.file_systems.end()) {
+      file_system.snapshots = known->snapshots;
+    }
+  }
+}
+
+Result<void> Server::check_machine(bool is_cluster) {
+  TRY(check_requirements(is_cluster));
+  if (running_site_) return {};
+  // smbd would share the port with another Samba, and each would get some of the connections.
+  const Result<HeldPort> port = HeldPort::take(options_.address);
+  if (port) return {};
+  return Error(Errc::unsupported,
+               fmt::format("SMB can't listen on {}: {}; if that is the system's Samba, stop it with 'systemctl disable "
+                           "--now smbd', or else set ports.smb or listen.smb",
+                           options_.address.to_string(), port.error().message()));
+}
+
+Server::Status Server::apply(const Plan& plan) {
+  if (plan.shares.shares.empty() || running_site_.value_or(plan.site) != plan.site) stop_sandbox();
+  if (plan.shares.shares.empty()) {
+    last_failure_.clear();
+    return {State::idle};
+  }
+  const std::string encoded = file::encode(plan);
+  const bool runs = sandbox_.running();
+  Report report;
+  if (running_site_ && !file::decode(read_file(directory_ + kReportFile), report)) report = {};
+  const auto with_place = [&](std::string_view problem) { return fmt::format("{} (logs: {})", problem, directory_); };
+  if (!runs) {
+    if (running_site_) last_failure_ = with_place(report.problem.empty() ? "its supervisor has ended" : report.problem);
+    stop_sandbox();
+    if (clock_.now() >= next_start_) {
+      next_start_ = clock_.now() + kSandboxRestartPause;
+      if (const Result<void> started = start_sandbox(plan, encoded); !started)
+        last_failure_ = started.error().message();
+    }
+  } else if (!report.problem.empty()) {
+    last_failure_ = with_place(report.problem);
+  } else if (report.plan_digest == digest_of(encoded)) {
+    last_failure_.clear();
+    return {State::serving};
+  }
+  if (runs && encoded != written_plan_) {
+    const Result<void> written = replace_file(directory_ + kPlanFile, encoded, 0600);
+    if (written) {
+      written_plan_ = encoded;
+    } else {
+      // The old plan may admit users who have lost their access.
+      last_failure_ = written.error().message();
+      stop_sandbox();
+    }
+  }
+  return {last_failure_.empty() ? State::starting : State::failed, last_failure_};
+}
+
+Result<void> Server::start_sandbox(const Plan& plan, const std::string& encoded) {
+  TRY(check_machine(plan.site.is_cluster()));
+  // Samba reads its configuration as any user. The data directory around it keeps the machine's users out.
+  if ((::mkdir(directory_.c_str(), 0755) != 0 && errno != EEXIST) || ::chmod(directory_.c_str(), 0755) != 0)
+    return error_from_errno(errno, "creating " + directory_);
+  ::unlink((directory_ + kReportFile).c_str());
+  TRY(replace_file(directory_ + kPlanFile, encoded, 0600));
+  TRY(sandbox_.start({own_program(), "smb", options_.data_directory}, directory_ + "/supervisor.log"));
+  written_plan_ = encoded;
+  running_site_ = plan.site;
+  LOG(info, "smb: starting Samba at {}", plan.site.address);
+  return {};
+}
+
+void Server::stop_sandbox() {
+  if (!std::exchange(running_site_, std::nullopt)) return;
+  sandbox_.stop(kSandboxStopTime);
+  ::unlink((directory_ + kPlanFile).c_str());  // It has the hashes of passwords.
+}
+
+}  // namespace cairn::smb

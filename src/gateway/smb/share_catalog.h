@@ -1,0 +1,31 @@
+// ShareCatalog: reads and changes the record of all shares, and keeps file systems in step with it.
+#pragma once
+
+#include <functional>
+
+#include "file/file_client.h"
+#include "gateway/smb/records.h"
+
+namespace cairn::smb {
+
+class ShareCatalog {
+ public:
+  ShareCatalog(file::FileClient& files, client::CallContext context) : files_(files), context_(context) {}
+
+  Task<Result<Shares>> read();
+  // Atomically; `edit` may be called more than once. Returns what is stored afterwards.
+  Task<Result<Shares>> change(std::function<Result<void>(Shares&)> edit);
+
+  // Gives the top directory the ACL that new files inherit, unless it has one.
+  Task<Result<void>> prepare_top_directory(Id128 file_system);
+  // After its shares have changed: the file system refuses other writers if they are SMB only.
+  Task<Result<void>> apply_profile(Id128 file_system);
+
+ private:
+  Task<file::Reply> call(Id128 file_system, file::Operation operation);
+
+  file::FileClient& files_;
+  const client::CallContext context_;
+};
+
+}  // namespace cairn::smb

@@ -1,0 +1,195 @@
+#!/usr/bin/env python3
+"""SMB on one node, with smbclient: shares, users, and the life of Samba's processes."""
+
+import errno
+import os
+import pathlib
+import re
+import signal
+import socket
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import cluster, files, payload, smb, suite, tenants  # noqa: E402
+from cairntest import node as nodes  # noqa: E402
+from cairntest.cluster import FULL, eventually  # noqa: E402
+
+
+@unittest.skipUnless(smb.can_serve(), "Samba needs root and /dev/fuse")
+class Shares(files.FileTest, smb.Assertions):
+    settings = {"reactors": 1, "mode": "economy"}
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.uid = smb.add_user(cls.node, "alice")["uid"]
+        smb.add_user(cls.node, "bob")
+
+    def cairn(self, *arguments):
+        return tenants.answer(self.node, *arguments)
+
+    def refusal(self, *arguments):
+        done = self.node.cli(*arguments)
+        self.assertNotEqual(done.returncode, 0, done.stdout)
+        return done.stderr
+
+    def settle(self):
+        eventually(lambda: smb.state(self.node) == "serving", "Samba serves")
+
+    def share(self, *options):
+        self.cairn("share", "create", self.name, "--fs", self.name, "--user", "alice", *options)
+        self.settle()
+
+    def client(self, commands, *options, **more):
+        return smb.smbclient(self.node, self.name, commands, *options, **more)
+
+    def session(self, user="alice", **more):
+        return self.enterContext(smb.Client(self.node, self.name, user, **more))
+
+    def test_files_streams_and_previous_versions(self):
+        self.share("--user", "bob")
+        data = payload.make(1, 5 << 20)
+        (self.tmp / "old").write_bytes(data)
+        (self.tmp / "new").write_bytes(b"new")
+        self.client(f"lcd {self.tmp}; mkdir d; put old d/f; put new d/f:note; put new top", "-m", "SMB2_10")
+        handle = self.nfs.lookup(self.nfs.lookup(self.root, "d"), "f")
+        self.assertTrue(self.nfs.read(handle, 4 << 20, 4096) == data[4 << 20:][:4096])
+        self.fs("snapshot", "create", f"{self.name}@monday")
+        version = eventually(lambda: re.search(r"@GMT-[-.\d]+", self.client("allinfo d/f")), "it is offered")[0]
+        self.client(f"lcd {self.tmp}; get d/f:note note; put new d/f; get {version}/d/f back; rm top",
+                    "--client-protection=sign", user="bob")
+        self.assertEqual((self.tmp / "note").read_bytes(), b"new")
+        self.assertTrue((self.tmp / "back").read_bytes() == data)
+        self.assertIn("has the share", self.refusal("fs", "remove", self.name, "--force"))
+
+    def test_access_ends_with_its_reason(self):
+        # To Samba, this name could be everybody's SID, and the password has all that means something in its files.
+        user, password = "S-1-1-0", "%U [global]\t\\ #;: é😀 "
+        smb.add_user(self.node, user, password)
+        self.share("--user", user)
+        self.assert_status("ACCESS_DENIED", self.session, "bob")
+        self.assert_status("LOGON_FAILURE", self.session, user)
+        own, other = self.session(user, password=password), self.session()
+        kept = other.open("f")
+        self.cairn("share", "allow", self.name, "bob", "--read-only")
+        self.settle()
+        reader = self.session("bob")
+        self.assert_status("ACCESS_DENIED", reader.open, "f")
+        reader.open("f", smb.READ)
+
+        def is_cut_off(client):
+            try:
+                client.open("f", smb.READ)
+            except smb.SmbError as error:
+                return error.args[0] == "NETWORK_NAME_DELETED"
+        self.cairn("user", "disable", user)
+        self.cairn("share", "revoke", self.name, "bob")
+        self.settle()
+        for client in (own, reader):
+            eventually(lambda: is_cut_off(client), "it is disconnected")
+            self.assert_status("ACCESS_DENIED", client.connect, self.name)
+        self.assert_status("LOGON_FAILURE", self.session, user, password=password)
+        other.write(kept, 0, b"undisturbed")
+        self.cairn("user", "enable", user)
+        self.settle()
+        self.session(user, password=password)
+        self.cairn("user", "remove", user)
+        smb.add_user(self.node, user)
+        self.settle()
+        self.assert_status("ACCESS_DENIED", self.session, user)
+        self.assertEqual([one["user"] for one in self.cairn("share", "show", self.name)["users"]], ["alice"])
+        self.assertNotIn("[global]", self.node.log())
+
+    def test_a_share_for_smb_only_with_encryption(self):
+        self.share("--profile", "smb-only", "--encrypt")
+        self.assert_status("ACCESS_DENIED", self.session)  # SMB 2.1 can't encrypt.
+        self.client("mkdir d")
+        with files.mounted(self.node, self.name) as (top, _):
+            self.assertEqual((top / "d").stat().st_uid, self.uid)
+            with self.assertRaises(OSError) as caught:
+                (top / "f").touch()
+            self.assertEqual(caught.exception.errno, errno.EROFS)
+            self.assertIn("same profile", self.refusal("share", "create", "second", "--fs", self.name))
+            self.cairn("share", "remove", self.name)
+            (top / "f").touch()
+
+    def test_bad_requests(self):
+        for name in ("global", "Homes", "a]b", "a%U", "a\nb", "IPC$", "", "x" * 64):
+            self.assertIn("name", self.refusal("share", "create", name, "--fs", self.name))
+        self.assertIn("no file system", self.refusal("share", "create", "a", "--fs", "none"))
+        self.assertIn("nobody", self.refusal("share", "create", "a", "--fs", self.name, "--user", "nobody"))
+        self.assertIn("profile", self.refusal("share", "create", "a", "--fs", self.name, "--profile", "fast"))
+        self.assertIn("no share", self.refusal("share", "show", "a"))
+        self.cairn("user", "create", "Alice")
+        self.assertIn("ignores case", self.refusal("share", "create", "a", "--fs", self.name, "--user", "Alice"))
+        for password, options in (("", ()), ("x" * 257, ()), ("x", ("--uid", 0)), ("x", ("--uid", self.uid))):
+            self.assertRaises(suite.ProgramFailed, smb.set_password, self.node, "bob", password, *options)
+
+    def test_no_process_outlives_the_node_or_the_last_share(self):
+        accounts = pathlib.Path("/etc/passwd").read_text()
+        self.share()
+
+        def assert_all_end(end):
+            self.session().open("f", share=0)
+            processes = smb.descendants(self.node.process.pid)
+            self.assertIn("/usr/sbin/smbd", [words[0] for words in processes.values()])
+            end()
+            eventually(lambda: all(map(smb.has_ended, processes)), "Samba and its mounts have ended")
+
+        def remove_all():
+            for share in self.cairn("share", "list")["shares"]:
+                self.cairn("share", "remove", share["name"])
+
+        def kill(word):
+            os.kill(min(pid for pid, words in smb.descendants(self.node.process.pid).items() if word in words),
+                    signal.SIGKILL)
+        ends = [self.crash]
+        if FULL:
+            ends += [self.node.restart, lambda: kill("/usr/sbin/smbd"), lambda: kill("mount")]
+        for end in ends:
+            assert_all_end(end)
+            eventually(lambda: "blocks" in self.client("ls", check=False), "Samba serves again")
+            self.settle()
+        assert_all_end(remove_all)
+        self.assertEqual(smb.state(self.node), "idle")
+        self.assertEqual(pathlib.Path("/etc/passwd").read_text(), accounts)
+        self.assertNotIn("/run/cairn/files", pathlib.Path("/proc/mounts").read_text())
+
+
+@unittest.skipUnless(smb.can_serve(), "hiding files needs root")
+class Lacking(unittest.TestCase):
+    def assert_refused(self, node, *causes):
+        tenants.answer(node, "fs", "create", "projects")
+        said = node.cli("share", "create", "projects", "--fs", "projects").stderr
+        for cause in causes:
+            self.assertIn(cause, said)
+        self.assertNotIn("smb", node.ready["endpoints"])
+        self.assertEqual(tenants.answer(node, "status")["health"], "ok")
+
+    def test_a_machine_without_samba_fuse_and_rights(self):
+        hide = 'mount -t tmpfs none /usr/sbin; mount --bind -o nodev /dev/null /dev/fuse; ' \
+               'exec setpriv --bounding-set -sys_admin "$@"'
+        command = [suite.need("unshare"), "--mount", "sh", "-ec", hide, "sh", str(nodes.bin_folder() / "cairnd")]
+        with cluster.Member(command=command) as node:
+            self.assert_refused(node, "apt-get install samba", "/dev/fuse", "as root")
+
+    @unittest.skipUnless(FULL, "only in the full run")
+    def test_a_port_in_use(self):
+        with socket.create_server(("127.0.0.1", 0), reuse_port=True) as other:
+            port = other.getsockname()[1]
+            with cluster.Member(settings={"ports.smb": port}) as node:
+                self.assert_refused(node, "in use")
+                other.close()
+                tenants.answer(node, "share", "create", "projects", "--fs", "projects")
+                node.stop()
+                with socket.create_server(("127.0.0.1", port)):
+                    node.start()
+                    eventually(lambda: smb.state(node) == "failed", "the node reports it")
+                    self.assertIn("in use", tenants.answer(node, "status")["problems"][0])
+                    self.assertEqual(node.health()["problems"][0]["code"], "smb_failed")
+                eventually(lambda: smb.state(node) == "serving", "Samba starts")
+
+
+if __name__ == "__main__":
+    suite.main()
