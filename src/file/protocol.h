@@ -317,11 +317,12 @@ struct Reply {
   Usage usage{};
   uint64_t offset = 0;
   bool holds_locks = false;  // the lock's owner, on this file, afterwards
+  bool created = false;      // by this Create, or by one with its verifier
 
   auto fields(this auto& self) {
     return std::tie(self.status, self.node, self.file, self.directory, self.to_directory, self.data, self.entries,
                     self.more_entries, self.chunk, self.conflict, self.config, self.usage, self.offset,
-                    self.holds_locks);
+                    self.holds_locks, self.created);
   }
   bool ok() const { return status == Status::ok; }
 };

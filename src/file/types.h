@@ -123,14 +123,16 @@ struct Share {
 };
 
 // The NFSv4 client for which a gateway has a session. After a failover, the client's new session reclaims what its
-// earlier ones hold. Each field is a hash.
+// earlier ones hold. The first three fields are hashes.
 struct Claimant {
   uint64_t client = 0;   // 0: the session is the gateway's own, and can't be reclaimed
   uint64_t boot = 0;     // changes when the client restarts
   uint64_t address = 0;  // that the client has mounted
+  // When its gateway met it. A session replaces no newer one, so that a late request of an earlier gateway does no
+  // harm.
+  int64_t since_unix_ns = 0;
 
-  bool operator==(const Claimant&) const = default;
-  auto fields(this auto& self) { return std::tie(self.client, self.boot, self.address); }
+  auto fields(this auto& self) { return std::tie(self.client, self.boot, self.address, self.since_unix_ns); }
   bool is_same_boot(const Claimant& other) const { return client != 0 && client == other.client && boot == other.boot; }
 };
 

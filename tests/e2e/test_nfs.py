@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """NFSv3 with libnfs, and with a client that sends what real ones don't."""
 
+import concurrent.futures
 import pathlib
 import socket
 import sys
@@ -59,6 +60,22 @@ class Libnfs(files.FileTest):
         self.assertEqual(len(seen), len(set(seen)))
         self.assertLessEqual(set(names) - removed, set(seen))
         self.assert_fails("TOOSMALL", self.nfs.readdir, self.root, 0, 100)
+
+    def test_listings_and_lookups_in_flight_together_agree_on_who_a_file_is(self):
+        composed, decomposed = "\u00e9", "e\u0301"
+        self.nfs.create_all(self.root, [composed, decomposed])
+        known = self.nfs.getattr(self.root)
+
+        def identities(client):
+            found = set()
+            for _ in range(30):
+                found |= {(one.attributes.fsid, one.attributes.fileid, one.attributes.type)
+                          for one in client.readdir(self.root, plus=True)[0]}
+                self.assertEqual(client.getattr(self.root), known)
+            return frozenset(found)
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            (seen,) = set(pool.map(identities, [self.connect(source=f"127.0.0.{host}") for host in range(1, 17)]))
+        self.assertEqual([fsid for fsid, _, _ in seen], [known.fsid] * 3)
 
     def test_a_retransmission_happens_once_even_after_a_crash(self):
         made = self.nfs.create(self.root, "a", xid=1 << 30)

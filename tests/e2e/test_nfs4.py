@@ -5,11 +5,13 @@ import fcntl
 import os
 import pathlib
 import random
+import signal
 import sys
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import files, nfs4, payload, suite  # noqa: E402
+from cairntest import files, nfs, nfs4, payload, suite  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.nfs import opaque, words  # noqa: E402
 from cairntest.nfs4 import ANONYMOUS, READ, TO_END, WRITE, status_of  # noqa: E402
@@ -98,6 +100,30 @@ class Sessions(Nfs4Test):
         _, read, size = self.a.run(nfs4.putfh(file.handle), nfs4.read(file.state, 4096), nfs4.SIZE)
         self.assertTrue((read, size) == (data, MIB + 4096))
         self.assertEqual(self.node.metric("mem_payload_bytes_copied_total"), before)
+
+    def test_a_frozen_node_runs_no_call_that_has_waited(self):
+        self.nfs.create(self.root, "f")
+        call = self.nfs.message(nfs.REMOVE, opaque(self.root) + opaque("f"))
+        self.node.process.send_signal(signal.SIGSTOP)
+        try:
+            clients = (self.nfs, self.connect())
+            for client in clients:
+                client.send(call)
+            time.sleep(3.5)
+        finally:
+            self.node.process.send_signal(signal.SIGCONT)
+        for client in clients:
+            self.assertRaises(ConnectionError, client.receive)
+        self.assertEqual(self.connect().names(self.root), ["f"])
+
+    def test_an_open_names_the_type_of_what_is_no_file(self):
+        self.nfs.call(nfs.MKNOD, opaque(self.root) + opaque("fifo") + words(7) + nfs.changes(0o666))
+        self.nfs.mkdir(self.root, "directory")
+        for _ in range(2):
+            for create in (None, 0):
+                self.assert_fails("SYMLINK", self.a.open, self.root, "fifo", create=create)
+                self.assert_fails("ISDIR", self.a.open, self.root, "directory", create=create)
+            self.fs("allow", self.name, "127.0.0.0/8", "--read-only")
 
     def test_bad_calls_get_their_errors(self):
         self.assert_fails("MINOR_VERS_MISMATCH", self.a.compound, nfs4.PUTROOTFH, minor=0)
@@ -249,6 +275,20 @@ class State(Nfs4Test):
         self.assert_fails("DENIED", c.lock, theirs, 19, 1)
         self.a.on(file.handle, nfs4.unlock(held, 0, TO_END))
         c.lock(theirs, 19, 1)
+
+    def test_a_downgrade_whose_reply_was_lost_is_reclaimed_as_it_is_stored(self):
+        file = self.a.open(self.root, "f", create=0)
+        self.a.lock(file, 0, 20)
+        self.a.lock(file, 0, 10, shared=True)
+        self.crash()
+        b = self.client()
+        theirs = b.open(self.root, "f")
+        b.lock(theirs, 0, 5, shared=True)
+        self.come_back(self.a)
+        self.a.lock(self.a.reclaim(file), 0, 20, reclaim=True)
+        self.a.end_reclaim()
+        self.assert_fails("DENIED", b.lock, theirs, 9, 1)
+        self.assert_fails("DENIED", b.lock, theirs, 10, 1, shared=True)
 
     def test_a_deny_mode_means_a_grace_period_for_its_file_system_only(self):
         self.fs("create", "unrelated")

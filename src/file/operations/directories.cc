@@ -236,6 +236,7 @@ FsResult<void> perform(const Call& call, const op::Create& operation) {
   Transaction& transaction = call.transaction;
   TRY(Place place, load_place(call, call.request.node, operation.name, Status::exists));
   call.reply.directory = {place.directory.attributes(), place.directory.attributes()};
+  call.reply.created = !place.file || (operation.verifier != 0 && operation.verifier == place.file->inode.verifier);
   if (place.file) {
     TRY(reuse_file(call, *place.file, operation));
   } else {

@@ -42,7 +42,7 @@ bool covers(std::vector<Lock> own, const Lock& wanted) {
   std::ranges::sort(own, {}, &Lock::first);
   uint64_t next = wanted.first;
   for (const Lock& held : own) {
-    if (held.kind < wanted.kind || held.first > next || held.last < next) continue;
+    if (held.first > next || held.last < next) continue;
     if (held.last >= wanted.last) return true;
     next = held.last + 1;
   }
@@ -69,6 +69,18 @@ std::vector<Lock> with_lock(const std::vector<Lock>& own, const Lock& wanted) {
   return result;
 }
 
+// The range moves to the new session, with the kinds that are stored. They differ from the client's only if the reply
+// to its last change was lost, and it sends that change again.
+std::vector<Lock> with_reclaimed(const std::vector<Lock>& own, const Lock& wanted) {
+  std::vector<Lock> result = own;
+  for (const Lock& held : own) {
+    if (!overlap(held, wanted)) continue;
+    result = with_lock(result, {wanted.session, wanted.owner, held.kind, std::max(held.first, wanted.first),
+                                std::min(held.last, wanted.last)});
+  }
+  return result;
+}
+
 }  // namespace
 
 FsResult<void> perform(const Call& call, const op::SetLock& operation) {
@@ -88,13 +100,14 @@ FsResult<void> perform(const Call& call, const op::SetLock& operation) {
     if (stored) sorted = sort_out(*stored, wanted, settings);
   }
   if (operation.reclaim && !covers(sorted.own, wanted)) return Status::not_reclaimable;
-  const auto in_the_way = std::ranges::find_if(sorted.others, [&](const Lock& held) { return conflict(held, wanted); });
+  const auto in_the_way = std::ranges::find_if(
+      sorted.others, [&](const Lock& held) { return !operation.reclaim && conflict(held, wanted); });
   if (in_the_way != sorted.others.end()) {
     call.reply.conflict = *in_the_way;
     return Status::locked;
   }
   if (operation.only_test || (wanted.kind == Lock::Kind::none && !file.inode.has_locks)) return {};
-  Locks locks{with_lock(sorted.own, wanted)};
+  Locks locks{operation.reclaim ? with_reclaimed(sorted.own, wanted) : with_lock(sorted.own, wanted)};
   call.reply.holds_locks = !locks.list.empty();
   locks.list.insert(locks.list.begin(), sorted.others.begin(), sorted.others.end());
   if (locks.list.size() > kMaxLocksOfFile) return Status::too_many_locks;

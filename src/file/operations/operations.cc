@@ -41,6 +41,10 @@ FsResult<void> repeat_operation(const Call& call, uint64_t inode) {
   if (call.request.node != call.reply.node) TRY(add_attributes(call, call.request.node, call.reply.directory.after));
   call.reply.holds_locks = true;  // It may, and nothing is lost by saying so.
   const auto* create = std::get_if<op::Create>(&call.request.operation);
+  if (create != nullptr && call.reply.file.after) {
+    TRY(const File file, load_file(call.transaction, call.reply.node, call.request.caller));
+    call.reply.created = !create->reuse || (create->verifier != 0 && create->verifier == file.inode.verifier);
+  }
   if (create != nullptr && create->hold) return hold_open(call.transaction, inode, *create->hold);
   return {};
 }

@@ -12,6 +12,7 @@ void end_replaced_sessions(Transaction& transaction, const SessionRecord& succes
   const Claimant& now = successor.claimant;
   const auto is_replaced = [&](const SessionRecord& other) {
     if (now.client == 0 || other.claimant.client != now.client || other.id == successor.id) return false;
+    if (other.claimant.since_unix_ns > now.since_unix_ns) return false;
     return other.claimant.address == now.address && (ends_reclaim || other.claimant.boot != now.boot);
   };
   if (std::ranges::none_of(transaction.settings().sessions, is_replaced)) return;
@@ -76,7 +77,10 @@ FsResult<void> perform(const Call& call, const op::BeginSession& operation) {
   if (transaction.settings().find_session(operation.session) != nullptr) return {};
   const SessionRecord session{operation.session, operation.lease_seconds, operation.claimant};
   end_replaced_sessions(transaction, session, operation.ends_reclaim);
-  if (transaction.settings().sessions.size() >= kMaxSessions) return Status::no_space;
+  // A client needs a second one to reclaim.
+  const auto is_predecessor = [&](const SessionRecord& other) { return other.claimant.is_same_boot(session.claimant); };
+  const std::vector<SessionRecord>& all = transaction.settings().sessions;
+  if (all.size() >= kMaxSessions * (std::ranges::any_of(all, is_predecessor) ? 2 : 1)) return Status::no_space;
   transaction.edit_settings().sessions.push_back(session);
   transaction.activity().renew(operation.session);
   return {};

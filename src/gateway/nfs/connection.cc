@@ -39,6 +39,7 @@ Connection::Connection(Server& server, Stream& stream, Address peer, Address loc
       on_abort_(server.scope_.token(), &cancel_calls, &calls_) {}
 
 Task<Result<void>> Connection::run() {
+  const Fence::Guarded guarded(server_.fence_, local_, [this] { hang_up(); });
   Result<void> ended = co_await read_calls();
   // A client sends its calls again on its next connection, and the old ones must not race with those.
   if (!CancelToken(server_.stopping_).cancelled()) calls_.cancel(Errc::closed);
@@ -50,6 +51,7 @@ Task<Result<void>> Connection::read_calls() {
   const CancelToken cancel = server_.stopping_;
   for (;;) {
     CO_TRY(RecordReader::Next next, co_await reader_.next(cancel));
+    server_.fence_.check_for_stall();
     if (next.head.empty() || calls_.token().cancelled()) co_return Result<void>{};
     XdrReader reader(next.head);
     std::optional<CallHead> head = read_call_head(reader);

@@ -12,7 +12,6 @@ namespace {
 
 constexpr size_t kMaxCachedFileSystems = 4096;
 constexpr size_t kMaxCachedClients = 4096;
-constexpr uint16_t kFirstUnprivilegedPort = 1024;
 
 void squash_root(file::Caller& caller) {
   if (caller.uid == 0) caller.uid = kNobody;

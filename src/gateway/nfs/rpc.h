@@ -26,6 +26,7 @@ inline constexpr uint32_t kMaxTransferBytes = 1 << 20;        // of one READ or 
 inline constexpr uint32_t kMaxHeadBytes = 8 << 10;            // of a call, without a WRITE's data
 inline constexpr uint32_t kMaxCallBytes = kMaxHeadBytes + kMaxTransferBytes;
 inline constexpr uint32_t kNobody = 65'534;
+inline constexpr uint16_t kFirstUnprivilegedPort = 1024;
 
 // No acknowledged write is ever lost, so clients never have to be told to send theirs again.
 inline constexpr uint32_t kFileSync = 2;

@@ -30,6 +30,7 @@ Server::Server(const Context& context)
       procedures_(context.files, exports_, context.registry),
       compounds_({context.files, context.pool, exports_, context.registry, context.wall_clock, context.cluster,
                   context.lease_time}),
+      fence_(context.loop, [this](const Host& address) { compounds_.abandon_clients_of(address); }),
       open_connections_(context.registry.gauge("nfs_connections", "Open NFS connections")),
       malformed_(context.registry.counter("nfs_malformed_total", "NFS connections closed because of a malformed call")),
       memory_bytes_(std::max<uint64_t>(context.pool.total_bytes() / 4, 2 * kMaxTransferBytes)),
@@ -44,6 +45,7 @@ Task<void> Server::accept_from(Listener* listener) {
     const Address local = socket.local();
     // It came before all reactors were listening. The client connects again.
     if (reactor_of(peer, context_.reactors) != context_.reactor) return;
+    if (Fence::is_outdated(socket.fd())) return;
     enable_keepalive(socket.fd());
     serve(std::make_unique<SocketStream>(std::move(socket)), peer, local);
   });
@@ -93,6 +95,7 @@ Task<void> Server::stop(Duration grace) {
   context_.loop.arm_in(timer, grace);
   co_await scope_.join();
   context_.loop.disarm(timer);
+  co_await fence_.stop();
   co_await compounds_.stop();
 }
 

@@ -7,6 +7,7 @@
 #include "base/metrics.h"
 #include "file/file_client.h"
 #include "gateway/nfs/export_table.h"
+#include "gateway/nfs/fence.h"
 #include "gateway/nfs/steering.h"
 #include "gateway/nfs/v3/procedures.h"
 #include "gateway/nfs/v4/service.h"
@@ -51,6 +52,7 @@ class Server {
   ExportTable exports_;
   v3::Procedures procedures_;
   v4::Service compounds_;
+  Fence fence_;
   Gauge& open_connections_;
   Counter& malformed_;
   // Bytes of READs and WRITEs in flight. A call may need its memory in two steps, so they must not use up the pool.

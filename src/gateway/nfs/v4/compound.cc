@@ -113,6 +113,8 @@ Task<Code> Compound::explain(Status failure) {
   const file::FileType type = found.file.after->type;
   if (type == file::FileType::symlink) co_return Code::symlink;
   const bool is_special = type != file::FileType::regular && type != file::FileType::directory;
+  // Only after this code does Linux look a FIFO or a device up, and open it itself.
+  if (failure == Status::invalid && is_special && what == Opcode::open) co_return Code::symlink;
   co_return failure == Status::invalid&& is_special ? Code::wrong_type : code_of(failure);
 }
 

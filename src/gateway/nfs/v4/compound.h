@@ -41,13 +41,13 @@ struct Target {
 class Compound {
  public:
   Compound(Shared& all, RpcCall& rpc_call, const CompoundArguments& decoded)
-      : shared(all), call(rpc_call), out(rpc_call.reply), arguments(decoded), host(host_of(rpc_call.peer)) {}
+      : shared(all), call(rpc_call), out(rpc_call.reply), arguments(decoded), peer(Peer::of(rpc_call.peer)) {}
 
   Shared& shared;
   RpcCall& call;
   XdrWriter& out;
   const CompoundArguments& arguments;
-  const Host host;
+  const Peer peer;
   std::shared_ptr<Session> session;
   size_t index = 0;      // of the operation that runs
   Id128 request_id;      // of the same

@@ -22,6 +22,8 @@ constexpr std::string_view kOperationNames =
     "- clone getxattr setxattr listxattrs removexattr";
 
 constexpr size_t kWordBytes = 4;
+// Of a reply without the data of its first READ. The connection has reserved no memory for more.
+constexpr size_t kMaxCopiedReplyBytes = kMaxListingBytes + kMaxHeadBytes;
 // Of a call with AUTH_NONE.
 constexpr size_t kMinCallHeadBytes = 40;
 
@@ -93,7 +95,7 @@ bool Service::Exchange::end_result(Code code) {
 Done Service::Exchange::check_reply_size() const {
   if (!compound_.session) return {};
   const size_t bytes = out_.size() - kWordBytes + xdr_padded(compound_.call.data.size());
-  if (bytes > compound_.session->limits.reply_bytes) return Code::rep_too_big;
+  if (bytes > compound_.session->limits.reply_bytes || out_.size() > kMaxCopiedReplyBytes) return Code::rep_too_big;
   if (sequence_->cache_reply && bytes > compound_.session->limits.cached_reply_bytes) return Code::rep_too_big_to_cache;
   return {};
 }
@@ -105,7 +107,7 @@ void Service::Exchange::note_retries(const args::Sequence& sequence) {
 
 Outcome<Service::Exchange::Start> Service::Exchange::take_slot(const args::Sequence& sequence) {
   const CompoundArguments& arguments = compound_.arguments;
-  Outcome<std::shared_ptr<Session>> found = compound_.shared.clients.find_session(compound_.host, sequence.session);
+  Outcome<std::shared_ptr<Session>> found = compound_.shared.clients.find_session(compound_.peer, sequence.session);
   if (!found) {
     note_retries(sequence);
     return found.error();
@@ -205,7 +207,7 @@ Service::Service(const Context& context)
               context.wall_clock,
               context.cluster,
               context.lease_time,
-              ClientTable(context.files, context.registry, context.lease_time),
+              ClientTable(context.files, context.wall_clock, context.registry, context.lease_time),
               RetryTable(context.files.loop())},
       failures_(context.registry.counter("nfs4_failures_total",
                                          "NFSv4 operations that failed with an I/O error or were put off")) {

@@ -28,6 +28,7 @@ class Service {
   Task<void> serve(RpcCall& call);
   // When no call is in flight any more.
   Task<void> stop() { return shared_.clients.stop(); }
+  void abandon_clients_of(const Host& server) { shared_.clients.abandon_clients_of(server); }
 
  private:
   class Exchange;

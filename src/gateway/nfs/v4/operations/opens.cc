@@ -38,29 +38,29 @@ struct Arrival {
   std::optional<uint64_t> size{};  // to be set once the file is open, since a deny mode may forbid it
 };
 
-Task<Outcome<file::Reply>> create_file(Compound& compound, const args::Open& operation, Arrival& arrival) {
+Task<Outcome<file::Reply>> create_file(Compound& compound, const args::Open& operation, Id128 id, Arrival& arrival) {
   CO_TRY(co_await compound.target_to_change());
   op::Create create{.name = std::string(operation.name),
                     .reuse = operation.creation == Creation::unchecked,
                     .verifier = operation.verifier};
+  // So that a repetition can tell whether the file is its own.
+  if (create.reuse) create.verifier = hash_of(bytes_of(id.bytes)) | 1;
   CO_TRY(create.initial, read_changes(operation.attributes, compound.arguments.minor_version));
   const std::optional<uint64_t> size = std::exchange(create.initial.size, std::nullopt);
-  CO_TRY(file::Reply reply, co_await compound.require(create));
+  CO_TRY(file::Reply reply, co_await compound.require(create, id));
   if (!reply.file.after) co_return Code::stale;
-  const file::Transition& directory = reply.directory;
-  const bool is_repeated = !directory.before;
-  arrival.created = !create.reuse || is_repeated || directory.before->ctime != directory.after->ctime;
+  arrival.created = reply.created;
   // Of a file that exists, only a truncation counts.
-  if (size && (*size == 0 ? !arrival.created || (is_repeated && create.reuse) : arrival.created)) arrival.size = size;
+  if (size && (*size == 0) != arrival.created) arrival.size = size;
   co_return reply;
 }
 
 // Makes the named file the current one.
-Task<Outcome<Arrival>> find_or_create(Compound& compound, const args::Open& operation) {
+Task<Outcome<Arrival>> find_or_create(Compound& compound, const args::Open& operation, Id128 id) {
   CO_TRY(std::string name, entry_name(operation.name));
   Arrival arrival;
   Outcome<file::Reply> reply = Code::noent;
-  if (operation.creation != Creation::none) reply = co_await create_file(compound, operation, arrival);
+  if (operation.creation != Creation::none) reply = co_await create_file(compound, operation, id, arrival);
   // What can't be created may exist, as a file that can be read or as one of another type.
   const bool may_exist = reply.code() == Code::exist || reply.code() == Code::rofs;
   if (operation.creation == Creation::none || (operation.creation == Creation::unchecked && may_exist)) {
@@ -106,8 +106,19 @@ Task<Done> ask_to_open(Compound& compound, Lease& lease, op::Open open, const Ar
   co_return compound.client().ended ? Code::expired : Done();
 }
 
+// A client follows a symlink, and opens a device itself, only if it is told that the file is none of ours to open.
+Task<Code> refusal_to_write(Compound& compound, Code refusal) {
+  compound.changes = false;
+  if (!co_await compound.load_attributes()) co_return refusal;
+  const file::FileType type = compound.current->attributes->type;
+  co_return type == file::FileType::regular ? refusal : type == file::FileType::directory ? Code::isdir : Code::symlink;
+}
+
 Task<Outcome<std::shared_ptr<State>>> open_current(Compound& compound, uint64_t owner, op::Open open, Arrival arrival) {
-  if ((open.added.access & file::kMayWrite) != 0) CO_TRY(co_await compound.target_to_change());
+  if ((open.added.access & file::kMayWrite) != 0) {
+    const Outcome<Target*> writable = co_await compound.target_to_change();
+    if (!writable) co_return co_await refusal_to_write(compound, writable.error());
+  }
   Client& client = compound.client();
   CO_TRY(check_phase(client, open.reclaim));
   const file::Node node = compound.current->node;
@@ -126,6 +137,17 @@ Task<Outcome<std::shared_ptr<State>>> open_current(Compound& compound, uint64_t 
   state->share = state->share | open.added;
   state->advance();
   co_return state;
+}
+
+Task<Outcome<std::shared_ptr<State>>> find_and_open(Compound& compound, const args::Open& operation, op::Open open,
+                                                    Id128 id, Arrival& arrival) {
+  if (operation.claim == Claim::name) {
+    CO_TRY(arrival, co_await find_or_create(compound, operation, id));
+  }
+  CO_TRY(compound.file());
+  // Its creator may use a file whatever its mode. Before a reclaim, the mode may have been changed.
+  open.rights = arrival.created || open.reclaim ? 0 : open.added.access;
+  co_return co_await open_current(compound, hash_of(operation.owner), open, arrival);
 }
 
 void write_no_delegation(XdrWriter& out, uint32_t access) {
@@ -178,16 +200,15 @@ Task<Done> perform(Compound& compound, const args::Open& operation) {
   op::Open open{.reclaim = operation.claim == Claim::previous};
   CO_TRY(open.added, share_of(operation.access, operation.deny));
   CO_TRY(check_phase(compound.client(), open.reclaim));
+  if (operation.claim == Claim::handle && operation.creation != Creation::none) co_return Code::inval;
   Arrival arrival;
-  if (operation.claim == Claim::name) {
-    CO_TRY(arrival, co_await find_or_create(compound, operation));
-  } else if (operation.claim == Claim::handle && operation.creation != Creation::none) {
-    co_return Code::inval;
+  const Target start = *compound.current;
+  auto state = co_await find_and_open(compound, operation, open, compound.request_id, arrival);
+  // Somebody has replaced the file between the two steps. The first two ids are taken.
+  for (uint8_t step = 2; step < 16 && state.code() == Code::stale && operation.claim == Claim::name; ++step) {
+    compound.current = start;
+    state = co_await find_and_open(compound, operation, open, compound.id_of_step(step), arrival);
   }
-  CO_TRY(compound.file());
-  // Its creator may use a file whatever its mode. Before a reclaim, the mode may have been changed.
-  open.rights = arrival.created || open.reclaim ? 0 : open.added.access;
-  const auto state = co_await open_current(compound, hash_of(operation.owner), open, arrival);
   if (!state) co_return state.error();
   compound.return_state(**state);
   write_change(compound.out, arrival.directory);

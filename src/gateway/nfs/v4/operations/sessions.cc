@@ -8,7 +8,7 @@ namespace cairn::nfs::v4 {
 Task<Done> perform(Compound& compound, const args::ExchangeId& operation) {
   constexpr uint32_t kNoParallelNfs = 0x1'0000;
   constexpr uint32_t kConfirmed = 0x8000'0000;
-  const ClientName name{compound.host, host_of(compound.call.local), hash_of(operation.owner)};
+  const ClientName name{compound.peer, host_of(compound.call.local), hash_of(operation.owner)};
   CO_TRY(const auto client, compound.shared.clients.exchange_id(name, operation, compound.call.head.caller.uid));
   XdrWriter& out = compound.out;
   out.u64(client->id).u32(client->creation_sequence + 1).u32(kNoParallelNfs | (client->confirmed ? kConfirmed : 0));
@@ -22,13 +22,13 @@ Task<Done> perform(Compound& compound, const args::ExchangeId& operation) {
 
 Task<Done> perform(Compound& compound, const args::CreateSession& operation) {
   CO_TRY(const std::string result,
-         compound.shared.clients.create_session(compound.host, operation, compound.call.head.caller.uid));
+         compound.shared.clients.create_session(compound.peer, operation, compound.call.head.caller.uid));
   compound.out.fixed(result);
   co_return Done();
 }
 
 Task<Done> perform(Compound& compound, const args::DestroySession& operation) {
-  CO_TRY(const auto session, compound.shared.clients.find_session(compound.host, operation.session));
+  CO_TRY(const auto session, compound.shared.clients.find_session(compound.peer, operation.session));
   if (session == compound.session && compound.index + 1 < compound.arguments.operations.size())
     co_return Code::not_only_op;
   compound.shared.clients.destroy_session(*session);
@@ -39,14 +39,14 @@ Task<Done> perform(Compound& compound, const args::DestroySession& operation) {
 Task<Done> perform(Compound& compound, const args::BindConnection& operation) {
   enum Direction : uint32_t { kFore = 1, kForeOrBoth = 3 };
   if (compound.index > 0) co_return Code::not_only_op;
-  CO_TRY(compound.shared.clients.find_session(compound.host, operation.session));
+  CO_TRY(compound.shared.clients.find_session(compound.peer, operation.session));
   if (operation.direction != kFore && operation.direction != kForeOrBoth) co_return Code::inval;
   compound.out.fixed(bytes_of(operation.session.bytes)).u32(kFore).flag(false);
   co_return Done();
 }
 
 Task<Done> perform(Compound& compound, const args::DestroyClient& operation) {
-  co_return compound.shared.clients.destroy_client(compound.host, operation.client);
+  co_return compound.shared.clients.destroy_client(compound.peer, operation.client);
 }
 
 Task<Done> perform(Compound& compound, const args::ReclaimComplete& operation) {

@@ -6,8 +6,11 @@ namespace cairn::nfs::v4 {
 
 file::Claimant Client::claimant() const {
   XdrWriter identity;
-  identity.fixed(bytes_of(name.host)).u64(name.owner);
-  return {.client = hash_of(identity.take()) | 1, .boot = verifier, .address = hash_of(bytes_of(name.server))};
+  identity.fixed(bytes_of(name.peer.host)).flag(name.peer.privileged).u64(name.owner);
+  return {.client = hash_of(identity.take()) | 1,
+          .boot = verifier,
+          .address = hash_of(bytes_of(name.server)),
+          .since_unix_ns = created_unix_ns};
 }
 
 bool Client::has_lost_state() const {

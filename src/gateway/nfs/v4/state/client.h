@@ -13,10 +13,19 @@
 
 namespace cairn::nfs::v4 {
 
+// Where a call comes from. Only root can use a port below 1024, so a machine's other users are another peer.
+struct Peer {
+  Host host{};
+  bool privileged = false;
+
+  static Peer of(const Address& address) { return {host_of(address), address.port() < kFirstUnprivilegedPort}; }
+  auto operator<=>(const Peer&) const = default;
+};
+
 // A client's own name counts only together with its address, so that no host can replace another's state. Each of the
 // node's addresses acts as a server of its own, since each can move to another node by itself.
 struct ClientName {
-  Host host{};
+  Peer peer{};
   Host server{};
   uint64_t owner = 0;  // a hash
 
@@ -27,13 +36,14 @@ class Client {
  public:
   static constexpr size_t kMaxStates = 32'768;
 
-  Client(uint64_t client_id, const ClientName& client_name, uint64_t boot_verifier, uint32_t uid)
-      : id(client_id), name(client_name), verifier(boot_verifier), principal(uid) {}
+  Client(uint64_t client_id, const ClientName& client_name, uint64_t boot_verifier, uint32_t uid, int64_t unix_ns)
+      : id(client_id), name(client_name), verifier(boot_verifier), principal(uid), created_unix_ns(unix_ns) {}
 
   const uint64_t id;
   const ClientName name;
   const uint64_t verifier;
   const uint32_t principal;
+  const int64_t created_unix_ns;
   Time renewed;
   bool confirmed = false;
   bool reclaim_complete = false;

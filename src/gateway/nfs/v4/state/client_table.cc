@@ -36,9 +36,10 @@ Done check_session_request(const args::CreateSession& wanted) {
 
 }  // namespace
 
-ClientTable::ClientTable(file::FileClient& files, Registry& registry, Duration lease_time)
+ClientTable::ClientTable(file::FileClient& files, const WallClock& wall_clock, Registry& registry, Duration lease_time)
     : files_(files),
       loop_(files.loop()),
+      wall_clock_(wall_clock),
       lease_time_(lease_time),
       client_count_(registry.gauge("nfs_clients", "NFSv4 clients that have a lease")),
       expired_(registry.counter("nfs_expired_clients_total", "NFSv4 clients that lost open files with their lease")),
@@ -47,6 +48,13 @@ ClientTable::ClientTable(file::FileClient& files, Registry& registry, Duration l
 Task<void> ClientTable::stop() {
   while (!clients_.empty()) remove_client(clients_.begin()->second, Lease::Phase::abandoned);
   co_await background_.close();
+}
+
+void ClientTable::abandon_clients_of(const Host& server) {
+  for (auto at = clients_.begin(); at != clients_.end();) {
+    const std::shared_ptr<Client> client = at++->second;
+    if (client->name.server == server) remove_client(client, Lease::Phase::abandoned);
+  }
 }
 
 ClientTable::Records ClientTable::records_of(const ClientName& name) const {
@@ -81,11 +89,12 @@ Outcome<std::shared_ptr<Client>> ClientTable::exchange_id(const ClientName& name
 
 Outcome<std::shared_ptr<Client>> ClientTable::add_client(const ClientName& name, uint64_t verifier, uint32_t uid) {
   size_t of_host = 0;
-  for (auto at = by_name_.lower_bound({name.host}); at != by_name_.end() && at->first.host == name.host; ++at)
+  for (auto at = by_name_.lower_bound({name.peer}); at != by_name_.end() && at->first.peer == name.peer; ++at)
     ++of_host;
   if (clients_.size() >= kMaxClients || of_host >= kMaxClientsOfHost) return Code::delay;
-  auto client = std::make_shared<Client>(
-      uint64_t{mark_of(name, verifier)} << 32 | static_cast<uint32_t>(loop_.rng().next() | 1), name, verifier, uid);
+  auto client =
+      std::make_shared<Client>(uint64_t{mark_of(name, verifier)} << 32 | static_cast<uint32_t>(loop_.rng().next() | 1),
+                               name, verifier, uid, wall_clock_.unix_ns());
   client->renewed = loop_.now();
   clients_.emplace(client->id, client);
   by_name_[name].unconfirmed = client;
@@ -94,9 +103,9 @@ Outcome<std::shared_ptr<Client>> ClientTable::add_client(const ClientName& name,
   return client;
 }
 
-Outcome<std::shared_ptr<Client>> ClientTable::find_client(const Host& host, uint64_t id) const {
+Outcome<std::shared_ptr<Client>> ClientTable::find_client(const Peer& peer, uint64_t id) const {
   const auto found = clients_.find(id);
-  if (found == clients_.end() || found->second->name.host != host) return Code::stale_clientid;
+  if (found == clients_.end() || found->second->name.peer != peer) return Code::stale_clientid;
   return found->second;
 }
 
@@ -115,16 +124,16 @@ void ClientTable::remove_client(std::shared_ptr<Client> client, Lease::Phase how
 }
 
 // Its address has been on another node meanwhile, so what this one has is outdated, and it has to reclaim.
-void ClientTable::forget_returning_client(const Host& host, uint64_t foreign_id) {
-  for (auto at = by_name_.lower_bound({host}); at != by_name_.end() && at->first.host == host; ++at) {
+void ClientTable::forget_returning_client(const Peer& peer, uint64_t foreign_id) {
+  for (auto at = by_name_.lower_bound({peer}); at != by_name_.end() && at->first.peer == peer; ++at) {
     const std::shared_ptr<Client> known = at->second.confirmed;
     if (known && known->id >> 32 == foreign_id >> 32) return remove_client(known, Lease::Phase::abandoned);
   }
 }
 
-Outcome<std::string> ClientTable::create_session(const Host& host, const args::CreateSession& wanted, uint32_t uid) {
-  if (!find_client(host, wanted.client)) forget_returning_client(host, wanted.client);
-  TRY(const std::shared_ptr<Client> client, find_client(host, wanted.client));
+Outcome<std::string> ClientTable::create_session(const Peer& peer, const args::CreateSession& wanted, uint32_t uid) {
+  if (!find_client(peer, wanted.client)) forget_returning_client(peer, wanted.client);
+  TRY(const std::shared_ptr<Client> client, find_client(peer, wanted.client));
   if (!client->confirmed && client->principal != uid) return Code::clid_inuse;
   if (client->confirmed && wanted.sequence == client->creation_sequence) return client->creation_result;
   if (wanted.sequence != client->creation_sequence + 1) return Code::seq_misordered;
@@ -154,9 +163,9 @@ Outcome<std::string> ClientTable::create_session(const Host& host, const args::C
   return client->creation_result = result.take();
 }
 
-Outcome<std::shared_ptr<Session>> ClientTable::find_session(const Host& host, Id128 id) {
+Outcome<std::shared_ptr<Session>> ClientTable::find_session(const Peer& peer, Id128 id) {
   const auto found = sessions_.find(id);
-  if (found == sessions_.end() || found->second->client->name.host != host) return Code::badsession;
+  if (found == sessions_.end() || found->second->client->name.peer != peer) return Code::badsession;
   if (!found->second->client->has_lost_state()) return found->second;
   // To the client this looks like a restart. It reclaims what the other file systems still have, and learns the rest.
   LOG(warn, "nfs: a client lost its locks, because this node could not reach a file system for a whole lease");
@@ -171,8 +180,8 @@ void ClientTable::destroy_session(const Session& session) {
   sessions_.erase(Id128(session.id));
 }
 
-Done ClientTable::destroy_client(const Host& host, uint64_t id) {
-  TRY(const std::shared_ptr<Client> client, find_client(host, id));
+Done ClientTable::destroy_client(const Peer& peer, uint64_t id) {
+  TRY(const std::shared_ptr<Client> client, find_client(peer, id));
   if (client->sessions > 0 || client->has_state()) return Code::clientid_busy;
   remove_client(client, Lease::Phase::released);
   return {};

@@ -39,17 +39,19 @@ class ClientTable {
   static constexpr uint32_t kMaxSlots = 128;
   static constexpr uint32_t kMaxCachedReplyBytes = 2560;
 
-  ClientTable(file::FileClient& files, Registry& registry, Duration lease_time);
+  ClientTable(file::FileClient& files, const WallClock& wall_clock, Registry& registry, Duration lease_time);
   // Leaves the clients' state with the leaders, to be reclaimed.
   Task<void> stop();
+  // The same for those of an address that has left this node.
+  void abandon_clients_of(const Host& server);
 
   Outcome<std::shared_ptr<Client>> exchange_id(const ClientName& name, const args::ExchangeId& exchange, uint32_t uid);
   // Returns the operation's encoded result.
-  Outcome<std::string> create_session(const Host& host, const args::CreateSession& wanted, uint32_t uid);
+  Outcome<std::string> create_session(const Peer& peer, const args::CreateSession& wanted, uint32_t uid);
   // Errors: badsession.
-  Outcome<std::shared_ptr<Session>> find_session(const Host& host, Id128 id);
+  Outcome<std::shared_ptr<Session>> find_session(const Peer& peer, Id128 id);
   void destroy_session(const Session& session);
-  Done destroy_client(const Host& host, uint64_t id);
+  Done destroy_client(const Peer& peer, uint64_t id);
 
   std::shared_ptr<Lease> lease_of(Client& client, Id128 file_system);
 
@@ -60,14 +62,15 @@ class ClientTable {
   };
 
   Outcome<std::shared_ptr<Client>> add_client(const ClientName& name, uint64_t verifier, uint32_t uid);
-  Outcome<std::shared_ptr<Client>> find_client(const Host& host, uint64_t id) const;
+  Outcome<std::shared_ptr<Client>> find_client(const Peer& peer, uint64_t id) const;
   void remove_client(std::shared_ptr<Client> client, Lease::Phase how);
-  void forget_returning_client(const Host& host, uint64_t foreign_id);
+  void forget_returning_client(const Peer& peer, uint64_t foreign_id);
   Records records_of(const ClientName& name) const;
   Task<void> expire_clients();
 
   file::FileClient& files_;
   Loop& loop_;
+  const WallClock& wall_clock_;
   const Duration lease_time_;
   std::map<ClientName, Records> by_name_;
   std::unordered_map<uint64_t, std::shared_ptr<Client>> clients_;

@@ -13,6 +13,7 @@ namespace {
 // than a client needs to recover its session.
 constexpr Duration kRetryTime = seconds(60);
 constexpr size_t kMaxRetries = 65'536;
+constexpr size_t kMaxRetriesOfHost = 4096;
 
 uint64_t checksum_of(const mem::BufChain& data) {
   uint32_t crc = 0;
@@ -47,10 +48,17 @@ std::optional<uint64_t> fingerprint_of(const RetryTable::Place& place) {
     all.u64(hole->offset).u64(hole->length);
   } else if (const auto* clone = std::get_if<args::Clone>(&operation.arguments)) {
     all.u64(clone->source_offset).u64(clone->offset).u64(clone->length);
+  } else if (const auto* lock = std::get_if<args::Lock>(&operation.arguments)) {
+    // The stateid keeps it to one client ID: what an earlier one was granted may have been released since.
+    all.u32(lock->state.client).u64(lock->state.number).u32(std::to_underlying(lock->kind));
+    all.u64(lock->offset).u64(lock->length).opaque(lock->owner.value_or(""));
   } else {
     return std::nullopt;
   }
-  all.u32(std::to_underlying(operation.opcode)).fixed(bytes_of(host_of(call.peer))).u32(call.head.caller.uid);
+  all.u32(std::to_underlying(operation.opcode))
+      .fixed(bytes_of(host_of(call.peer)))
+      .u32(call.head.caller.uid)
+      .flag(call.peer.port() < kFirstUnprivilegedPort);
   for (size_t i = 0; i < index; ++i) {
     const Arguments& earlier = compound.operations[i].arguments;
     if (const auto* put = std::get_if<args::PutHandle>(&earlier)) all.opaque(put->handle);
@@ -73,13 +81,17 @@ void RetryTable::forget_expired() {
   if (now < next_cleaning_) return;
   next_cleaning_ = now + seconds(1);
   std::erase_if(entries_, [now](const auto& entry) { return entry.second.until < now; });
+  counts_.clear();
+  for (const auto& [fingerprint, entry] : entries_) ++counts_[entry.host];
 }
 
 void RetryTable::note(const Place& place, Id128 id) {
   forget_expired();
-  if (entries_.size() >= kMaxRetries) return;
+  const Host host = host_of(place.call.peer);
+  const auto fingerprint = entries_.size() < kMaxRetries ? fingerprint_of(place) : std::nullopt;
   // The first copy is the one that may have taken effect.
-  if (const auto fingerprint = fingerprint_of(place)) entries_.try_emplace(*fingerprint, id, clock_.now() + kRetryTime);
+  if (fingerprint && ++counts_[host] <= kMaxRetriesOfHost)
+    entries_.try_emplace(*fingerprint, id, host, clock_.now() + kRetryTime);
 }
 
 std::optional<Id128> RetryTable::take(const Place& place) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <unordered_map>
 
@@ -37,6 +38,7 @@ class RetryTable {
  private:
   struct Entry {
     Id128 id;
+    Host host;
     Time until;
   };
 
@@ -44,6 +46,7 @@ class RetryTable {
 
   const Clock& clock_;
   std::unordered_map<uint64_t, Entry> entries_;
+  std::map<Host, size_t> counts_;  // exact after each cleaning
   Time next_cleaning_;
 };
 
