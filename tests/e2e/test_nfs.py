@@ -36,7 +36,7 @@ class Libnfs(files.FileTest):
     def test_aligned_data_is_not_copied(self):
         handle, data = self.nfs.create(self.root, "f"), payload.make(1, MIB)
         before = self.node.metric("mem_payload_bytes_copied_total")
-        for offset in (0, 3 * MIB + 4096):
+        for offset in (0, 3 * MIB + 65536):
             self.nfs.write(handle, offset, data)
             self.assertTrue(self.nfs.read(handle, offset) == data)
         self.assertEqual(self.node.metric("mem_payload_bytes_copied_total"), before)

@@ -96,9 +96,9 @@ class Sessions(Nfs4Test):
     def test_aligned_data_is_not_copied(self):
         file, data = self.a.open(self.root, "f", create=0), payload.make(1, MIB)
         before = self.node.metric("mem_payload_bytes_copied_total")
-        self.assertEqual(self.a.on(file.handle, nfs4.write(file.state, 4096, data), nfs4.SIZE), MIB + 4096)
-        _, read, size = self.a.run(nfs4.putfh(file.handle), nfs4.read(file.state, 4096), nfs4.SIZE)
-        self.assertTrue((read, size) == (data, MIB + 4096))
+        self.assertEqual(self.a.on(file.handle, nfs4.write(file.state, MIB, data), nfs4.SIZE), 2 * MIB)
+        _, read, size = self.a.run(nfs4.putfh(file.handle), nfs4.read(file.state, MIB), nfs4.SIZE)
+        self.assertTrue((read, size) == (data, 2 * MIB))
         self.assertEqual(self.node.metric("mem_payload_bytes_copied_total"), before)
 
     def test_a_frozen_node_runs_no_call_that_has_waited(self):

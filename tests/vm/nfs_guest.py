@@ -11,13 +11,15 @@ import sys
 from initiator import TREE, ask_host, cairn, end_of, run, sh, until
 
 VERSION, ADDRESSES, CHECKS = sys.argv[1], sys.argv[2:4], sys.argv[4:]
+NETWORK = ADDRESSES[0].rpartition(".")[0] + ".0/24"
 FIRST, SECOND = pathlib.Path("/tmp/first"), pathlib.Path("/tmp/second")
 
 
 def mount():
     """With the command that `cairn fs create` prints. Each address is another server to the client."""
+    sh(f"ip route replace {NETWORK} via 10.0.2.2")
     printed = re.search(r"mount -t nfs .*", cairn("fs create projects"))[0]
-    cairn(f"fs allow projects {ADDRESSES[0].rpartition('.')[0]}.0/24 --no-root-squash")
+    cairn(f"fs allow projects {NETWORK} --no-root-squash")
     port = re.search(r"port=(\d+)", printed)[1]
     options = f"3,proto=tcp,mountproto=tcp,mountport={port},nolock" if VERSION == "3" else f"{VERSION},nconnect=2"
     for directory, address in zip((FIRST, SECOND), ADDRESSES):
