@@ -77,17 +77,11 @@ class Shares(files.FileTest, smb.Assertions):
         reader = self.session("bob")
         self.assert_status("ACCESS_DENIED", reader.open, "f")
         reader.open("f", smb.READ)
-
-        def is_cut_off(client):
-            try:
-                client.open("f", smb.READ)
-            except smb.SmbError as error:
-                return error.args[0] == "NETWORK_NAME_DELETED"
         self.cairn("user", "disable", user)
         self.cairn("share", "revoke", self.name, "bob")
         self.settle()
         for client in (own, reader):
-            eventually(lambda: is_cut_off(client), "it is disconnected")
+            eventually(client.is_disconnected, "it is disconnected")
             self.assert_status("ACCESS_DENIED", client.connect, self.name)
         self.assert_status("LOGON_FAILURE", self.session, user, password=password)
         other.write(kept, 0, b"undisturbed")

@@ -6,6 +6,7 @@ import fcntl
 import itertools
 import os
 import pathlib
+import re
 import struct
 import sys
 import unittest
@@ -156,6 +157,29 @@ class Clients(files.FileTest, smb.Assertions):
         self.change("allow", self.name, "bob", "--admin")
         self.session("bob").open("private")
 
+    def test_connections_end_with_a_role_or_a_password(self):
+        self.share()
+        for change in (("share", "allow", self.name, "bob"), ("share", "revoke", self.name, "bob"),
+                       ("user", "password", "bob", "--remove")):
+            self.change("allow", self.name, "bob", "--admin")
+            client = self.session("bob")
+            tenants.answer(self.node, *change)
+            eventually(client.is_disconnected, f"{change} ends the connection")
+        self.assert_status("LOGON_FAILURE", self.session, "bob")
+        smb.set_password(self.node, "bob")
+
+    def test_symbolic_links_stay_within_the_share(self):
+        self.share()
+        top = self.mount()
+        (top / "file").write_text("inside")
+        os.symlink("file", top / "near")
+        os.symlink("/etc/passwd", top / "far")
+        self.fs("snapshot", "create", f"{self.name}@monday")
+        version = eventually(lambda: re.search(r"@GMT-[-.\d]+", self.client("allinfo file")), "it is offered")[0]
+        self.assertIn("inside", self.client("get near -"))
+        for directory in ("", f"{version}/", ".snapshots/monday/"):
+            self.assertIn("NT_STATUS_", self.client(f"get {directory}far -", check=False))
+
     def test_users_see_their_own_shares_until_those_are_removed(self):
         self.share("--user", "carol@example.org")
         self.assertIn(f"Disk|{self.name}|", smb.smbclient(self.node, None, ""))
@@ -166,7 +190,7 @@ class Clients(files.FileTest, smb.Assertions):
         listed = smb.smbclient(self.node, None, "")
         self.assertIn("Disk|later|", listed)
         self.assertNotIn(self.name, listed)
-        self.assert_status("NETWORK_NAME_DELETED", client.open, "f")
+        eventually(client.is_disconnected, "the connection ends")
         self.assert_status("BAD_NETWORK_NAME", client.connect, self.name)
 
 

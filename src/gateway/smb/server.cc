@@ -27,7 +27,7 @@ constexpr Duration kRefreshTime = seconds(25);
 // Only for a node that died between disabling a user and noting that in the catalog.
 constexpr Duration kUserCheckInterval = seconds(30);
 constexpr Duration kSandboxRestartPause = seconds(2);
-constexpr Duration kSandboxStopTime = seconds(8);
+constexpr Duration kSandboxStopTime = seconds(10);
 
 // The map is known also while the catalog can't be read.
 Plan with_site(Plan plan, const control::ClusterMap& map, const Server::Options& options) {

@@ -27,6 +27,7 @@ namespace {
 constexpr Duration kRoundPause = milliseconds(100);
 constexpr Duration kMountRetryPause = seconds(2);
 constexpr Duration kCtdbCheckPause = milliseconds(500);
+constexpr Duration kCtdbStopTime = seconds(4);
 constexpr Duration kToolTime = seconds(60);
 // A start that takes longer is reported as a problem.
 constexpr Duration kUsualStartTime = seconds(60);
@@ -57,7 +58,8 @@ void limit_logs() {
 std::map<uint32_t, Role> roles_in(const Shares& all, const Share& share) {
   std::map<uint32_t, Role> roles;
   for (const Grant& grant : share.grants) {
-    if (const Account* account = all.find_account(grant.user)) roles[account->uid] = grant.role;
+    const Account* account = all.find_account(grant.user);
+    if (account != nullptr && !account->nt_hash.empty()) roles[account->uid] = grant.role;
   }
   return roles;
 }
@@ -266,7 +268,7 @@ Result<std::string> Supervisor::start_smbd() {
 // Mounts that end by themselves release their locks at once, and CTDB hands over the cluster lock.
 void Supervisor::stop() {
   smbd_.stop();
-  ctdbd_.stop();
+  ctdbd_.stop(kCtdbStopTime);
   mounts_.clear();
 }
 

@@ -178,6 +178,14 @@ class Client:
             at += step
         return reply[128:144]
 
+    def is_disconnected(self):
+        """From its share."""
+        try:
+            self.close(self.open("f", READ))
+        except SmbError as error:
+            return error.args[0] == "NETWORK_NAME_DELETED"
+        return False
+
     def lease(self):
         """That the last open got."""
         return int.from_bytes(self.granted.get(b"RqLs", b"")[16:20], "little")
