@@ -134,10 +134,9 @@ def directory_sizes(ctx: lib.Context, scale: Scale, small: Cairn, large: Cairn) 
     def turn(server: NfsServer, files: int) -> dict[str, Figures]:
         def lookups(names: int) -> Figures:
             return server.measure("lookup", 32, "--files", names, "--seconds", scale.seconds)
-        found = {"lookup of any name": lookups(files)}
         server.warm_up("lookup", 2 * scale.files, "--files", scale.files)
-        found[f"lookup of {scale.files:,} names"] = lookups(scale.files)
-        found["create"] = server.measure("create", 32, "--files", scale.files)
+        found = {f"lookup of {scale.files:,} names": lookups(scale.files), "lookup of any name": lookups(files),
+                 "create": server.measure("create", 32, "--files", scale.files)}
         if server is small:
             server.measure("unlink", 32, "--files", scale.files)
         return found
