@@ -4,7 +4,9 @@ Writes, creates and unlinks are durable on both sides when they are acknowledged
 cache. The client sleeps while it waits. CPU time runs until the server is at rest again. It is that of all threads of
 the server, and for ganesha also of ext4's journal thread. The kernel's shared workers, which run the loop devices and
 write pages back, count for neither side. A node in its default mode polls between requests, so at depth 1 one in
-economy mode is measured too."""
+economy mode is measured too.
+
+Large transfers by SMB are measured with smbclient, beside the same Samba on that ext4."""
 
 import concurrent.futures
 import contextlib
@@ -16,6 +18,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+import file_smb
 import lib
 import storage
 from file_sides import SPAN, Cairn, Ext4, Figures, Ganesha, NfsServer, cpu_seconds_at_rest
@@ -127,6 +130,16 @@ def beside_nvme(ctx: lib.Context, scale: Scale, cairn: Cairn) -> Case:
     return made
 
 
+def beside_samba(ctx: lib.Context, cairn: Cairn, samba: file_smb.Samba) -> list[Case]:
+    source = ctx.scratch / "large"
+    storage.write_out(source, 4 if ctx.quick else SPAN // MIB)
+    turns = {side: functools.partial(server.one_turn, source)
+             for side, server in (("ours", file_smb.cairn_share(ctx, cairn)), ("theirs", samba))}
+    return [case(title + suffix, "MB/s", "higher", column(found["ours"], key), column(found["theirs"], key),
+                 samba.name, note) for title, found in take_turns(ctx, turns).items()
+            for suffix, key, note in (("", "rate", "aim: a ratio of 0.7"), (" per CPU second", "per_cpu_second", ""))]
+
+
 def directory_sizes(ctx: lib.Context, scale: Scale, small: Cairn, large: Cairn) -> list[Case]:
     """On two nodes, so that the size of the metadata store counts too. The leader's cache holds the records of the
     small directory only, so lookups are measured twice: of as many names as that has, and of all. The figures are
@@ -183,6 +196,10 @@ def beside_peers(ctx: lib.Context, scale: Scale, devices: Sequence[pathlib.Path]
     else:
         print("  nfs-ganesha is missing: scripts/setup.sh --bench")
     cases.append(beside_nvme(ctx, scale, cairn))
+    if lib.have("smbd") and lib.have("smbclient"):
+        cases += beside_samba(ctx, cairn, file_smb.Samba(ctx, ext4, stack))
+    else:
+        print("  Samba is missing: scripts/setup.sh --bench")
     return cases
 
 
