@@ -55,6 +55,11 @@ rocksdb::Options rocks_options(const RocksStore::Options& options, const std::sh
   db.max_bgerror_resume_count = 0;
   db.bytes_per_sync = 1 << 20;
   db.level_compaction_dynamic_level_bytes = true;
+  // Each flushed file spans all keys, so compacting it rewrites the whole first level, which must therefore be small.
+  // Below that, small files confine a compaction to the ranges that have changed.
+  db.max_bytes_for_level_base = db.write_buffer_size;
+  db.target_file_size_base = db.write_buffer_size / 4;
+  db.target_file_size_multiplier = 4;
 
   // Many deleted keys in a row make every scan over them slow: a file full of them is compacted soon.
   db.table_properties_collector_factories.push_back(rocksdb::NewCompactOnDeletionCollectorFactory(1024, 512, 0.5));
