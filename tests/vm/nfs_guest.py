@@ -74,9 +74,9 @@ def locks():
 
 
 def version_42():
-    sh(f"head -c 9000000 /dev/urandom > {FIRST}/source && cp --reflink=always {FIRST}/source {FIRST}/clone")
-    sh(f"cmp {FIRST}/source {SECOND}/clone && fallocate --punch-hole -o 1M -l 1M {FIRST}/clone")
-    with open(SECOND / "clone", "rb") as file:
+    sh(f"head -c 9000000 /dev/urandom > {FIRST}/source && cp --reflink=always {FIRST}/source {FIRST}/copy")
+    sh(f"cmp {FIRST}/source {SECOND}/copy && fallocate --punch-hole -o 1M -l 1M {FIRST}/copy")
+    with open(SECOND / "copy", "rb") as file:
         assert os.lseek(file.fileno(), 0, os.SEEK_HOLE) == 1 << 20
         assert os.lseek(file.fileno(), 1 << 20, os.SEEK_DATA) == 2 << 20
     os.setxattr(FIRST / "source", "user.colour", b"green" * 10_000)
