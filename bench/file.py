@@ -141,14 +141,11 @@ def beside_samba(ctx: lib.Context, cairn: Cairn, samba: file_smb.Samba) -> list[
 
 
 def directory_sizes(ctx: lib.Context, scale: Scale, small: Cairn, large: Cairn) -> list[Case]:
-    """On two nodes, so that the size of the metadata store counts too. The leader's cache holds the records of the
-    small directory only, so lookups are measured twice: of as many names as that has, and of all. The figures are
-    means, since a median would leave out the store's rare and large compactions."""
+    """On two nodes, so that the size of the metadata store counts too. Lookups are of random names. The figures
+    are means, since a median would leave out the store's rare and large compactions."""
     def turn(server: NfsServer, files: int) -> dict[str, Figures]:
-        def lookups(names: int) -> Figures:
-            return server.measure("lookup", 32, "--files", names, "--seconds", scale.seconds)
         server.warm_up("lookup", 2 * scale.files, "--files", scale.files)
-        found = {f"lookup of {scale.files:,} names": lookups(scale.files), "lookup of any name": lookups(files),
+        found = {"lookup": server.measure("lookup", 32, "--files", files, "--seconds", scale.seconds),
                  "create": server.measure("create", 32, "--files", scale.files)}
         if server is small:
             server.measure("unlink", 32, "--files", scale.files)

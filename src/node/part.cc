@@ -105,7 +105,7 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
                    .node = shared.directory.identity().node_id,
                    .poll_group = static_cast<uint16_t>(index)}),
       webhooks_(*shared.web.webhook_threads, worker_.reactor()),
-      storage_({worker_.reactor(), registry_, pool_, shared.wall_clock, transports_, &lease_clock_},
+      storage_({worker_.reactor(), registry_, pool_, shared.wall_clock, transports_, &lease_clock_, &shared.file_cache},
                storage_options(shared, index, &keys_)),
       volume_client_(storage_.client(),
                      {worker_.reactor(), registry_, pool_, storage_.connectors(), shared.life, &storage_.groups()},

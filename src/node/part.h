@@ -69,6 +69,7 @@ class Part final : private block::CatalogKeeper {
     VolumeKeeper& volumes;
     VolumeFront::Shared& volume_front;
     const WebFront::Shared& web;
+    CacheBudget& file_cache;
     Id128 life;  // of this process
     // Called on a part's thread when a shard has taken its device for failed: the others of that device must follow.
     std::function<void(Id128 device, const Error& why)> on_device_failed;

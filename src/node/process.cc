@@ -214,6 +214,7 @@ Result<void> Process::make_parts() {
                    .volumes = volumes_,
                    .volume_front = *volume_front_,
                    .web = *web_,
+                   .file_cache = file_cache_.emplace(resources_.file_cache_bytes),
                    .life = Id128::random(rng_),
                    .on_device_failed = [this](Id128 device, const Error& why) { fence_device(device, why); }});
   for (uint32_t i = 0; i < count; ++i) {

@@ -123,6 +123,7 @@ class Process final : private admin::NodeView {
   std::vector<MissingDevice> missing_devices_;
   control::ClusterMap map_;
   Resources resources_;
+  std::optional<CacheBudget> file_cache_;
   std::optional<OffloadPool> helpers_;
   std::unique_ptr<kv::RocksStore> store_;
   std::optional<mem::Arena> arena_;

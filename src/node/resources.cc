@@ -112,6 +112,7 @@ Result<Resources> resolve_resources(const NodeSettings& settings, const Machine&
                     "ulimit -d, or the container's), or lower memory.arena or store.cache",
                     format_size(needed), format_size(machine.memory_bytes)));
   }
+  r.file_cache_bytes = std::min(r.store_cache_bytes, machine.memory_bytes - needed) / 2;
   return r;
 }
 

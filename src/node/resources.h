@@ -23,6 +23,7 @@ struct Resources {
   uint64_t engine_cache_bytes = 0;
   uint64_t engine_map_bytes = 0;
   uint64_t store_cache_bytes = 0;
+  uint64_t file_cache_bytes = 0;
 };
 
 // `shards` of the device, or 0 while they aren't known; no reactor goes without one. Errors: invalid_argument when

@@ -59,7 +59,7 @@ StorageNode::StorageNode(const Context& context, Options options)
               {.keys = options_.keys, .bug = options_.bug}),
       objects_({context.loop, client_, context.pool, context.registry, context.wall_clock}, identity_of(options_)),
       janitor_({context.loop, client_, context.registry, context.wall_clock}, janitor_options(options_)),
-      file_service_({context.loop, context.registry, context.wall_clock, host_, service_, client_}),
+      file_service_({context.loop, context.registry, context.wall_clock, host_, service_, client_, context.file_cache}),
       files_({context.loop, context.pool, client_, &file_service_}) {
   host_.set_map(options_.map);
   server_.set_map_epoch(options_.map.epoch);

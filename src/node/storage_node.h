@@ -51,6 +51,7 @@ class StorageNode {
     const WallClock& wall_clock;
     client::SrpcClient::Connectors& connectors;  // to every poll group but this one
     const Clock* clock = nullptr;                // for leader leases: see replica::Peers::Context
+    CacheBudget* file_cache = nullptr;
   };
   struct Options {
     Id128 node;  // in the map

@@ -25,7 +25,7 @@ Namespace::Namespace(const Context& context, engine::GroupId group, Id128 id, co
       store_(context.host, group, id),
       state_{.header = {},
              .settings = {},
-             .cache = {},
+             .cache = RecordCache(context.cache_budget),
              .activity = Activity(context.loop),
              .incarnation = context.loop.rng().next() | 1},
       opening_(context.loop, 1),
@@ -81,7 +81,8 @@ Task<Result<void>> Namespace::load_completions(CompletionLog& log, CancelToken c
 
 Task<Result<void>> Namespace::load(std::vector<Transaction::Miss> misses, CancelToken cancel) {
   for (Transaction::Miss& miss : misses) {
-    const uint64_t evictions = state_.cache.evictions();
+    const std::string cached_as = RecordCache::key_in(miss.snapshot, miss.key);
+    const uint64_t evictions = state_.cache.evictions(cached_as);
     Result<std::optional<std::string>> value;
     if (miss.snapshot == 0) {
       value = co_await store_.get(miss.key, cancel);
@@ -90,8 +91,7 @@ Task<Result<void>> Namespace::load(std::vector<Transaction::Miss> misses, Cancel
       value = co_await store_.get_in(miss.snapshot, miss.key, cancel);
     }
     if (!value) co_return refusal(value.error(), cancel);
-    if (evictions != state_.cache.evictions()) continue;
-    state_.cache.add_loaded(RecordCache::key_in(miss.snapshot, miss.key), *std::move(value));
+    if (evictions == state_.cache.evictions(cached_as)) state_.cache.add_loaded(cached_as, *value);
   }
   co_return Result<void>{};
 }
@@ -130,7 +130,7 @@ FsResult<void> Namespace::run(Transaction& transaction, const Request& request, 
 }
 
 Task<Result<void>> Namespace::execute(const Request& request, Reply& reply, CancelToken cancel) {
-  used_ = true;
+  idle_checks_ = 0;
   // One pointer keeps the function from allocating.
   const auto arguments = std::tie(request, reply);
   const auto body = [this, &arguments](Transaction& transaction) {
@@ -188,8 +188,10 @@ Error Namespace::refusal(const Error& error, CancelToken cancel) {
 }
 
 void Namespace::trim_if_idle() {
-  if (std::exchange(used_, false)) return;
-  state_.cache.trim(committed_, 0);
+  // A large cache takes long to refill, and the budget bounds it.
+  constexpr uint32_t kIdleChecksOfLargeCache = 30;
+  if (idle_checks_++ < (state_.cache.bytes() > RecordCache::kOwnBytes ? kIdleChecksOfLargeCache : 1)) return;
+  state_.cache.clear(committed_);
   listings_.clear();
 }
 

@@ -46,6 +46,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
     client::Client& client;
     Scope& background;
     Counter& batches;
+    CacheBudget* cache_budget = nullptr;
   };
   using Body = std::function<FsResult<void>(Transaction&)>;
 
@@ -63,7 +64,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   bool has_failed() const { return failure_.has_value(); }
   bool exists() const { return state_.header.sequence != 0; }
   const RecordStore& store() const { return store_; }
-  // Frees the caches if no request has come since the last call.
+  // Frees the caches if no request has come for a while.
   void trim_if_idle();
 
  private:
@@ -106,7 +107,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   CompletionLog completed_writes_{keys::kCompletedWrites, 32'768};
   Semaphore opening_;
   bool open_ = false;
-  bool used_ = false;
+  uint32_t idle_checks_ = 0;
   std::optional<Error> failure_;
   Time full_until_;  // until then, whatever needs space is refused
   // The header with which a namespace has failed for want of space. If it is still stored, no other leader has been

@@ -18,10 +18,13 @@ constexpr Duration kWatchInterval = seconds(10);
 Service::Service(const Context& context)
     : groups_(context.groups),
       background_(context.loop),
-      shared_{
-          context.loop, context.wall_clock,
-          context.host, context.client,
-          background_,  context.registry.counter("file_batches_total", "Batches of metadata changes of file systems")},
+      shared_{context.loop,
+              context.wall_clock,
+              context.host,
+              context.client,
+              background_,
+              context.registry.counter("file_batches_total", "Batches of metadata changes of file systems"),
+              context.cache_budget},
       requests_(context.registry.counter("file_requests_total", "Requests to file systems that this reactor leads")) {}
 
 void Service::register_with(srpc::Server& server) {

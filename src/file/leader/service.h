@@ -19,6 +19,7 @@ class Service {
     replica::GroupHost& host;
     replica::Service& groups;
     client::Client& client;
+    CacheBudget* cache_budget = nullptr;
   };
 
   explicit Service(const Context& context);

@@ -7,19 +7,19 @@
 
 namespace cairn::file {
 
-FsResult<const std::optional<std::string>*> Transaction::find_bytes(const std::string& key, uint32_t snapshot) {
+FsResult<RecordCache::Value> Transaction::find_bytes(const std::string& key, uint32_t snapshot) {
   if (snapshot == 0) {
     const auto own = std::ranges::find(writes_, key, &kv::Mutation::key);
-    if (own != writes_.end()) return &own->value;
+    if (own != writes_.end()) return RecordCache::Value(own->value);
   }
-  const RecordCache::Entry* entry =
+  const std::optional<RecordCache::Entry> entry =
       snapshot == 0 ? state_.cache.find(key) : state_.cache.find(RecordCache::key_in(snapshot, key));
-  if (entry == nullptr) {
+  if (!entry) {
     misses_.push_back({key, snapshot});
     return Status::not_cached;
   }
   await(entry->awaited_batch);
-  return &entry->value;
+  return entry->value;
 }
 
 void Transaction::write(std::string key, std::optional<std::string> value) {
@@ -53,12 +53,13 @@ FsResult<void> Transaction::preserve_for_snapshots() {
   if (newest == 0) return {};
   for (size_t i = 0, count = writes_.size(); i < count; ++i) {
     if (!keys::is_versioned(writes_[i].key)) continue;
-    const RecordCache::Entry* old = state_.cache.find(writes_[i].key);
-    if (old == nullptr) misses_.push_back({writes_[i].key});
-    if (old == nullptr || !old->value) continue;
+    const std::optional<RecordCache::Entry> old = state_.cache.find(writes_[i].key);
+    if (!old) misses_.push_back({writes_[i].key});
+    if (!old || !old->value) continue;
     const Result<uint32_t> written_in = epoch_of_record(*old->value);
     if (!written_in) return unreadable(written_in.error());
-    if (*written_in <= newest) writes_.push_back({keys::history(writes_[i].key, header.epoch), old->value});
+    if (*written_in <= newest)
+      writes_.push_back({keys::history(writes_[i].key, header.epoch), std::string(*old->value)});
   }
   if (!misses_.empty()) return Status::not_cached;
   return {};

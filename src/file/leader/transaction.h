@@ -43,9 +43,9 @@ class Transaction {
 
   template <typename Record>
   FsResult<std::optional<Record>> find(const std::string& key, uint32_t snapshot = 0) {
-    TRY(const std::optional<std::string>* bytes, find_bytes(key, snapshot));
-    if (!*bytes) return std::optional<Record>();
-    Result<Record> record = unseal_record<Record>(**bytes);
+    TRY(const RecordCache::Value bytes, find_bytes(key, snapshot));
+    if (!bytes) return std::optional<Record>();
+    Result<Record> record = unseal_record<Record>(*bytes);
     if (!record) return unreadable(record.error());
     return std::optional(*std::move(record));
   }
@@ -83,7 +83,7 @@ class Transaction {
  private:
   friend class Namespace;
 
-  FsResult<const std::optional<std::string>*> find_bytes(const std::string& key, uint32_t snapshot);
+  FsResult<RecordCache::Value> find_bytes(const std::string& key, uint32_t snapshot);
   void write(std::string key, std::optional<std::string> value);
   // Adds the values that are being replaced to the history, if a snapshot has them.
   FsResult<void> preserve_for_snapshots();
