@@ -22,7 +22,7 @@ struct Handle {
   Le32 snapshot;
   Le64 inode;
   Id128 file_system;
-  std::array<uint8_t, 12> signature{};  // HMAC-SHA256 of the above, cut short
+  std::array<uint8_t, 12> signature{};  // SipHash-2-4 of the above, cut short
 
   static Handle make(Id128 file_system, Id128 key, file::Node node);
   // None: it is not of this layout. The signature is not checked.
