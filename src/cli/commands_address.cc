@@ -18,10 +18,13 @@ std::string render_addresses(const json& answer, const Style& style) {
   Table table({{"ADDRESS"}, {"NODE"}, {"CONNECTIONS", Table::Align::right}});
   bool all_held = true;
   for (const json& one : list_of(answer, "addresses")) {
-    const std::string node = text_of(one, "node");
+    const std::string node = text_of(one, "node").substr(0, 8);
+    const std::string name = text_of(one, "node_name");
     all_held &= !node.empty();
     table.add({{text_of(one, "address"), Tone::strong},
-               node.empty() ? "none" : fmt::format("{} ({})", text_of(one, "node_name"), node.substr(0, 8)),
+               node.empty()   ? "none"
+               : name == node ? name
+                              : fmt::format("{} ({})", name, node),
                std::to_string(number_of(one, "connections"))});
   }
   return table.render(style) + (all_held ? "" : "If no node takes an address within seconds, their logs say why.\n");
@@ -33,8 +36,9 @@ void add_address_commands(CLI::App& app, Action& chosen) {
   auto* address = app.add_subcommand("address", "manage floating addresses, which move when their node fails");
   address->require_subcommand(1);
   address->footer(
-      "NFS and SMB clients that mount a floating address go on when a node dies. Add one for each node to spread the\n"
-      "load. The nodes need listen.nfs=0.0.0.0, CAP_NET_ADMIN and CAP_NET_RAW.\n\n"
+      "When a node dies, NFS clients of a floating address go on, and SMB clients reconnect. Add one for each node to\n"
+      "spread the load. The nodes need listen.nfs=0.0.0.0, for SMB also listen.smb=0.0.0.0, CAP_NET_ADMIN and\n"
+      "CAP_NET_RAW.\n\n"
       "Examples:\n  cairn address add 192.0.2.100\n  mount -t nfs 192.0.2.100:/projects /mnt/projects");
   const auto typed = std::make_shared<std::string>();
   const auto add = [&](const char* verb, const char* help, auto action) {

@@ -152,7 +152,8 @@ void add_password_command(CLI::App& user, Action& chosen) {
   auto* uid = password
                   ->add_option_function<uint32_t>(
                       "--uid", [options](uint32_t value) { options->uid = value; },
-                      "the owner of the user's files, as NFS and FUSE show it; default: a new number")
+                      "the owner of the user's files, as NFS and FUSE show it; default: a new number; existing files "
+                      "keep their owner")
                   ->type_name("N");
   password->add_flag("--remove", options->removes, "remove the password, so that the user can't use SMB")
       ->excludes(uid);
@@ -189,6 +190,7 @@ void add_share_commands(CLI::App& app, Action& chosen) {
   add_member_option(*create, "--fs", options->body, "file_system", "the file system")->required()->type_name("FS");
   create->add_option("--user", options->users, "a user who may read and write; can be repeated")
       ->allow_extra_args(false)
+      ->delimiter(',')
       ->type_name("USER");
   add_member_option(*create, "--profile", options->body, "profile",
                     "shared (default): NFS and FUSE may write too; smb-only: they may not, and clients cache")

@@ -35,7 +35,7 @@ std::string smb_account_text(const json& account) {
 
 std::string render_user_state(const json& user, const Style&) {
   return fmt::format("user {} is {}\n", text_of(user, "user"),
-                     is_set(user, "disabled") ? "disabled; no gateway accepts its keys" : "enabled");
+                     is_set(user, "disabled") ? "disabled; no gateway accepts its keys or its password" : "enabled");
 }
 
 void add_contact_options(CLI::App& command, json& body) {
@@ -135,13 +135,14 @@ void add_user_commands(CLI::App& app, Action& chosen) {
   add_switch("disable", "refuse a user's requests on all gateways; its buckets and keys stay", true);
   add_switch("enable", "accept a disabled user's requests again", false);
 
-  add_named("remove", "remove a user that owns no buckets, and its keys")->callback([&chosen, name] {
-    chosen = [name](Session& s) {
-      return show(s, s.client.remove(user_path(*name)), [](const json& answer, const Style&) {
-        return fmt::format("deleted user {} and its access keys\n", text_of(answer, "deleted"));
+  add_named("remove", "remove a user that owns no buckets, with its keys, SMB password and uid")
+      ->callback([&chosen, name] {
+        chosen = [name](Session& s) {
+          return show(s, s.client.remove(user_path(*name)), [](const json& answer, const Style&) {
+            return fmt::format("deleted user {} and its access keys\n", text_of(answer, "deleted"));
+          });
+        };
       });
-    };
-  });
 
   add_quota_command(*user, chosen);
   add_policy_commands(*user, chosen,
