@@ -10,9 +10,10 @@ constexpr Duration kRenewalInterval = seconds(2);
 
 }  // namespace
 
-Session::Session(FileClient& files, Id128 file_system, std::function<void()> on_expired)
+Session::Session(FileClient& files, Id128 file_system, uint32_t lease_seconds, std::function<void()> on_expired)
     : files_(files),
       file_system_(file_system),
+      lease_seconds_(lease_seconds),
       on_expired_(std::move(on_expired)),
       id_(files.new_id()),
       renewals_(files.loop()) {}
@@ -24,7 +25,7 @@ Task<Reply> Session::call(Node node, Operation operation, client::CallContext co
 }
 
 Task<Status> Session::begin(client::CallContext context) {
-  const Reply reply = co_await call({}, op::BeginSession{id_, kLeaseSeconds}, context);
+  const Reply reply = co_await call({}, op::BeginSession{id_, lease_seconds_}, context);
   if (reply.ok() && renewals_.running() == 0) renewals_.spawn(&Session::renew_regularly, this);
   co_return reply.status;
 }
@@ -54,7 +55,7 @@ Task<Status> Session::renew(client::CallContext context) {
 Task<void> Session::renew_regularly() {
   Loop& loop = files_.loop();
   while (co_await loop.sleep(kRenewalInterval, renewals_.token()))
-    (void)co_await renew({.deadline = loop.now() + seconds(kLeaseSeconds), .cancel = renewals_.token()});
+    (void)co_await renew({.deadline = loop.now() + seconds(lease_seconds_), .cancel = renewals_.token()});
 }
 
 Task<Reply> Session::open(Request request, client::CallContext context) {
@@ -70,7 +71,7 @@ Task<Reply> Session::open(Request request, client::CallContext context) {
     Reply reply = co_await files_.call(request, context);
     if (reply.ok() && create != nullptr) ++open_counts_[reply.node.inode];
     if (!reply.ok() && counted && --open_counts_[request.node.inode] == 0) open_counts_.erase(request.node.inode);
-    if (reply.status != Status::session_expired) co_return reply;
+    if (reply.status != Status::session_expired || !request.session.is_zero()) co_return reply;
     if (const Status begun = co_await replace_expired(hold.session, context); begun != Status::ok)
       co_return Reply{.status = begun};
   }

@@ -14,10 +14,8 @@ namespace cairn::file {
 
 class Session {
  public:
-  static constexpr uint32_t kLeaseSeconds = 20;
-
   // `on_expired` is called when the locks have been lost.
-  Session(FileClient& files, Id128 file_system, std::function<void()> on_expired);
+  Session(FileClient& files, Id128 file_system, uint32_t lease_seconds, std::function<void()> on_expired);
 
   Task<Status> begin(client::CallContext context);
   // Releases everything.
@@ -40,6 +38,7 @@ class Session {
 
   FileClient& files_;
   const Id128 file_system_;
+  const uint32_t lease_seconds_;
   std::function<void()> on_expired_;
   Id128 id_;
   uint64_t sequence_ = 0;

@@ -5,6 +5,7 @@ import pathlib
 import sys
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import network, payload, smb, suite  # noqa: E402
@@ -45,6 +46,14 @@ class SmbCluster(unittest.TestCase, smb.Assertions):
             self.assertEqual(other.read(reader, 0, 10), b"shared")
             self.assert_status("LOCK_NOT_GRANTED", other.lock, reader, 105, 1)
 
+    def take_over(self, client, name):
+        def reopen():
+            try:
+                return client.open(name)
+            except smb.SmbError as error:
+                self.assertEqual(error.args[0], "SHARING_VIOLATION")
+        return eventually(reopen, "the lost node's share modes are gone")
+
     def lose(self, cluster, victim, name):
         """As by a power cut: its peers get no reset."""
         survivors = [node for node in cluster.nodes if node is not victim]
@@ -57,13 +66,7 @@ class SmbCluster(unittest.TestCase, smb.Assertions):
         victim.kill()
         began = time.monotonic()
         successor = self.session(survivors[1])
-
-        def reopen():
-            try:
-                return successor.open(f"{name}-0")
-            except smb.SmbError as error:
-                self.assertEqual(error.args[0], "SHARING_VIOLATION")
-        successor.write(eventually(reopen, "the dead node's share modes are gone"), 60000, b"more")
+        successor.write(self.take_over(successor, f"{name}-0"), 60000, b"more")
         pause = time.monotonic() - began
         print(f"{name}: writes resumed after {pause:.1f} s")
         self.assertLess(pause, RESUME_SECONDS)
@@ -88,6 +91,24 @@ class SmbCluster(unittest.TestCase, smb.Assertions):
             cluster.nodes[0].answer("user", "disable", "alice")
             for node in cluster.nodes:
                 eventually(lambda: "LOGON_FAILURE" in smb.smbclient(node, "projects", "ls", check=False), "a refusal")
+
+    def test_a_node_that_was_cut_off_writes_no_more_through_old_handles(self):
+        with network.NetworkCluster(3, settings={"reactors": 1}) as cluster, ThreadPoolExecutor() as pool:
+            self.serve(cluster)
+            victim, other, _ = cluster.nodes
+            client = self.session(victim)
+            old = client.open("f", share=0)
+            cluster.cut(victim)
+            late = pool.submit(client.write, old, 0, b"old")
+            successor = self.session(other)
+            new = self.take_over(successor, "f")
+            successor.write(new, 0, b"new")
+            cluster.reconnect(victim)
+            self.assertRaises((smb.SmbError, ConnectionError), late.result)
+            self.assertEqual(successor.read(new, 0, 3), b"new")
+            eventually(client.is_disconnected, "its clients must open their files again")
+            eventually(lambda: "blocks of size" in smb.smbclient(victim, "projects", "ls", check=False), "it serves")
+            self.assert_one_server(cluster.nodes, "back")
 
     def test_a_node_with_a_share_grows_into_a_cluster_on_loopback(self):
         cluster = Cluster(3)

@@ -82,11 +82,12 @@ class Shares(files.FileTest, smb.Assertions):
         self.settle()
         for client in (own, reader):
             eventually(client.is_disconnected, "it is disconnected")
-            self.assert_status("ACCESS_DENIED", client.connect, self.name)
+        self.assert_status("ACCESS_DENIED", reader.connect, self.name)
         self.assert_status("LOGON_FAILURE", self.session, user, password=password)
         other.write(kept, 0, b"undisturbed")
         self.cairn("user", "enable", user)
         self.settle()
+        self.assertRaises(ConnectionError, own.connect, self.name)
         self.session(user, password=password)
         self.cairn("user", "remove", user)
         smb.add_user(self.node, user)

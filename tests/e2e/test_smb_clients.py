@@ -82,6 +82,25 @@ class Clients(files.FileTest, smb.Assertions):
         self.assertEqual(client.read(handle, 0, 10), b"posix")
         self.assertEqual(client.file_system_name(handle), "NTFS")
 
+    def test_names_that_are_not_utf8(self):
+        self.share()
+        top, client = self.mount(), self.session()
+        shown = {b"caf\xe9": "caf\uefe9", "\uefe9".encode(): "\uefee\uefbf\uefa9", "café".encode(): "café"}
+        for stored in shown:
+            (top / os.fsdecode(stored)).write_bytes(stored)
+        listing = self.client("ls").split()
+        for stored, name in shown.items():
+            self.assertIn(name, listing)
+            self.assertEqual(client.read(client.open(name, smb.READ), 0, 10), stored)
+        client.close(client.open("new\uefff"))
+        self.assertEqual((top / os.fsdecode(b"new\xff")).stat().st_mode & 0o777, 0o666)
+
+    def test_file_systems_with_similar_names_share_no_share_modes(self):
+        for name in ("team-a-vol2", "team-c-vol1"):  # Samba's hash of these is the same.
+            tenants.answer(self.node, "fs", "create", name)
+            self.change("create", name, "--fs", name, "--user", "alice")
+            self.enterContext(smb.Client(self.node, name)).open("f", share=0)
+
     def test_saving_as_office_does(self):
         self.share("--profile", "smb-only", "--user", "bob")
         first, word, preview = self.session(), self.session("bob"), self.session()

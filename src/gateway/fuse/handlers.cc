@@ -9,9 +9,15 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/log.h"
+#include "gateway/fuse/smb_names.h"
+
 namespace cairn::fuse {
 namespace {
 
+constexpr uint32_t kLeaseSeconds = 20;
+// With an election, it must still end before CTDB takes the node for dead and lets others open its files.
+constexpr uint32_t kSmbLeaseSeconds = 8;
 constexpr Duration kSessionTime = seconds(10);
 constexpr int64_t kSecond = 1'000'000'000;
 
@@ -61,8 +67,21 @@ Handlers::Handlers(mem::Pool& pool, file::FileClient& files, Id128 file_system, 
       files_(files),
       file_system_(file_system),
       smb_(smb),
-      session_(files, file_system, [this] { lose_locks(); }),
+      session_(files, file_system, smb ? kSmbLeaseSeconds : kLeaseSeconds, [this] { on_expiry(); }),
+      smb_session_(smb ? session_.id() : Id128()),
       requests_(files.loop()) {}
+
+void Handlers::on_expiry() {
+  if (smb_) {
+    LOG(warn, "this mount could not reach the file system for {} s, and ends", kSmbLeaseSeconds);
+    requests_.cancel();
+    return;
+  }
+  LOG(warn,
+      "this mount could not reach the file system for {} s; files that it had locked fail until they are reopened",
+      kLeaseSeconds);
+  for (const auto& [owner, handle] : std::exchange(lock_owners_, {})) broken_handles_.insert(handle);
+}
 
 Task<Result<void>> Handlers::begin() {
   const file::Status status = co_await session_.begin({.deadline = files_.loop().now() + kSessionTime});
@@ -83,10 +102,13 @@ file::Node Handlers::node_of(fuse_ino_t id) const {
 
 file::Request Handlers::request_for(fuse_req_t request, fuse_ino_t id, file::Operation operation) const {
   const fuse_ctx& caller = *::fuse_req_ctx(request);
-  return {.file_system = file_system_,
-          .node = node_of(id),
-          .caller = {.uid = caller.uid, .gid = caller.gid, .trusted = true, .smb = smb_},
-          .operation = std::move(operation)};
+  if (smb_) unescape_names(operation);
+  file::Request wanted{.file_system = file_system_,
+                       .node = node_of(id),
+                       .caller = {.uid = caller.uid, .gid = caller.gid, .trusted = true, .smb = smb_},
+                       .operation = std::move(operation)};
+  wanted.session = smb_session_;
+  return wanted;
 }
 
 client::CallContext Handlers::context() {
@@ -156,7 +178,8 @@ Task<void> Handlers::list(fuse_req_t request, fuse_ino_t id, size_t room, uint64
     struct stat kind{};
     kind.st_ino = entry.node.file_id();
     kind.st_mode = mode_of(entry.type);
-    const size_t size = ::fuse_add_direntry(request, bytes.data() + used, room - used, entry.name.c_str(), &kind,
+    const std::string name = smb_ ? escape_name(entry.name) : entry.name;
+    const size_t size = ::fuse_add_direntry(request, bytes.data() + used, room - used, name.c_str(), &kind,
                                             static_cast<off_t>(entry.cookie));
     if (size > room - used) break;
     used += size;

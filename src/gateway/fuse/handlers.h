@@ -25,6 +25,8 @@ class Handlers {
   static fuse_lowlevel_ops operations();
 
   Task<Result<void>> begin();
+  // Cancelled if the mount must end.
+  CancelToken ended() { return requests_.token(); }
   // Fails the requests in flight, and ends the session.
   Task<void> end();
 
@@ -49,6 +51,7 @@ class Handlers {
   static void add_data_operations(fuse_lowlevel_ops& table);
 
   // handlers.cc
+  void on_expiry();
   file::Node node_of(fuse_ino_t id) const;
   file::Request request_for(fuse_req_t request, fuse_ino_t id, file::Operation operation) const;
   // For what no process waits for.
@@ -75,13 +78,14 @@ class Handlers {
   Task<void> unlock_all(LockOwner owner);
   Task<void> flush(fuse_req_t request, LockOwner owner);
   Task<void> release(fuse_req_t request, fuse_ino_t id, uint64_t handle);
-  void lose_locks();
 
   mem::Pool& pool_;
   file::FileClient& files_;
   const Id128 file_system_;
   const bool smb_;
   file::Session session_;
+  // All of Samba's requests depend on its first session, since its share modes and leases may have ended with that.
+  const Id128 smb_session_;
   Scope requests_;
   std::unordered_map<fuse_ino_t, Known> snapshot_files_;
   uint64_t last_handle_ = 0;

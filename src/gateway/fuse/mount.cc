@@ -53,7 +53,9 @@ Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   CO_TRY(check_mount_point(options.directory));
   handlers_ = std::make_unique<Handlers>(pool_, files_, file_system.id, options.smb);
   // Only root may let other users in. A file system's name has no character that means something here.
-  std::string flags = fmt::format("-odefault_permissions,noatime,subtype=cairn,fsname={}{}{}", file_system.config.name,
+  // Samba tells file systems apart by a weak hash of fsname, under which similar names collide.
+  std::string flags = fmt::format("-odefault_permissions,noatime,subtype=cairn,fsname={}{}{}",
+                                  options.smb ? file_system.id.to_string() : file_system.config.name,
                                   ::geteuid() == 0 ? ",allow_other" : "", options.read_only ? ",ro" : "");
   std::string program = "cairn";
   std::array<char*, 3> words{program.data(), flags.data(), nullptr};
@@ -77,6 +79,12 @@ Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
 Task<void> Mount::serve(CancelToken cancel) {
   fuse_buf buffer{};
   {
+    CancelSource stop;
+    const auto end = [](void* source) { static_cast<CancelSource*>(source)->cancel(); };
+    const CancelCallback when_asked(cancel, end, &stop);
+    const CancelCallback when_ended(handlers_->ended(), end, &stop);
+    if (cancel.cancelled()) stop.cancel();
+    cancel = stop;
     FdWatch watch(reactor_, ::fuse_session_fd(session_));
     for (int served = 0; ::fuse_session_exited(session_) == 0 && !cancel.cancelled();) {
       const int received = ::fuse_session_receive_buf(session_, &buffer);

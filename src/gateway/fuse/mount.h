@@ -21,7 +21,7 @@ class Mount {
   struct Options {
     std::string directory;
     bool read_only = false;
-    bool smb = false;  // for the node's own Samba
+    bool smb = false;  // for the node's own Samba; such a mount ends with its lease
   };
 
   // All outlive the mount.

@@ -6,7 +6,6 @@
 #include <climits>
 #include <vector>
 
-#include "base/log.h"
 #include "gateway/fuse/handlers.h"
 #include "mem/copy.h"
 
@@ -39,7 +38,7 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
 
 bool Handlers::rely_on_locks(file::Request& request, fuse_ino_t id, uint64_t handle) const {
   const auto owner = lock_owners_.lower_bound({id, 0});
-  if (owner != lock_owners_.end() && owner->first.first == id) request.session = session_.id();
+  if (!smb_ && owner != lock_owners_.end() && owner->first.first == id) request.session = session_.id();
   return !broken_handles_.contains(handle);
 }
 
@@ -149,13 +148,6 @@ Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle)
   broken_handles_.erase(handle);
   fail(request, Status::ok);
   co_await session_.close(node, context());
-}
-
-void Handlers::lose_locks() {
-  LOG(warn,
-      "this mount could not reach the file system for {} s; files that it had locked fail until they are reopened",
-      file::Session::kLeaseSeconds);
-  for (const auto& [owner, handle] : std::exchange(lock_owners_, {})) broken_handles_.insert(handle);
 }
 
 }  // namespace cairn::fuse

@@ -51,6 +51,8 @@ vfs objects = fileid catia fruit streams_xattr acl_xattr shadow_copy2
 fileid:algorithm = fsname
 # The file system has no POSIX ACLs.
 acl_xattr:ignore system acls = yes
+# Otherwise each new file would be executable.
+create mask = 0666
 fruit:encoding = native
 fruit:metadata = stream
 fruit:nfs_aces = no
@@ -93,6 +95,7 @@ level2 oplocks = {caches}
 durable handles = {caches}
 posix locking = {shared}
 strict locking = {strict}
+fileid:mntdir allow = {path}
 shadow:mountpoint = {path}
 shadow:snapdir = {versions}
 )",
@@ -245,8 +248,9 @@ std::string lock_script(const Site& site) {
 }
 
 // By default, CTDB takes 25 s to notice a dead node, and shuts out for 5 minutes one that has failed in a recovery.
+// The limit must exceed the lease of Samba's mounts (gateway/fuse/handlers.cc).
 std::string ctdb_tunables() {
-  return "KeepaliveInterval=1\nKeepaliveLimit=6\nRecoveryBanPeriod=10\nRerecoveryTimeout=2\n";
+  return "KeepaliveInterval=1\nKeepaliveLimit=12\nRecoveryBanPeriod=10\nRerecoveryTimeout=2\n";
 }
 
 }  // namespace cairn::smb

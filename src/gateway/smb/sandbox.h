@@ -14,6 +14,7 @@ namespace cairn::smb {
 
 inline constexpr const char* kSmbd = "/usr/sbin/smbd";
 inline constexpr const char* kSmbcontrol = "/usr/bin/smbcontrol";
+inline constexpr const char* kSmbstatus = "/usr/bin/smbstatus";
 inline constexpr const char* kNet = "/usr/bin/net";
 inline constexpr const char* kCtdbd = "/usr/sbin/ctdbd";
 inline constexpr const char* kCtdb = "/usr/bin/ctdb";

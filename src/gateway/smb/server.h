@@ -62,7 +62,8 @@ class Server {
  private:
   Task<void> run();
   Task<Result<void>> read_catalog();
-  Task<void> read_snapshots(Plan& plan, client::CallContext context);
+  Task<void> read_snapshots(Plan& plan);
+  Task<void> update_snapshots(SharedFileSystem* file_system);
   OffloadPool& thread();
 
   // On that thread.

@@ -11,7 +11,9 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <csignal>
 #include <filesystem>
+#include <sstream>
 #include <utility>
 
 #include "base/fd.h"
@@ -78,6 +80,38 @@ const char* message_for_change(const Shares& before, const Share& old, Shares& n
     message = "close-denied-share";
   }
   return message;
+}
+
+// The uids of the accounts whose logins a change has made invalid.
+std::set<uint32_t> ended_logins(const Shares& before, const Shares& now) {
+  std::set<uint32_t> uids;
+  for (const Account& old : before.accounts) {
+    const Account* kept = now.find_account(old.user);
+    const bool stays =
+        kept != nullptr && !kept->nt_hash.empty() && kept->uid == old.uid && kept->user_id == old.user_id;
+    if (!old.nt_hash.empty() && !stays) uids.insert(old.uid);
+  }
+  return uids;
+}
+
+// No message ends a session, and one that stayed would get the rights of whoever has its uid next.
+bool end_sessions(const Site& site, const std::set<uint32_t>& uids) {
+  if (uids.empty()) return true;
+  const std::string listing = "/run/cairn/sessions";
+  ::unlink(listing.c_str());
+  if (!run_tool({kSmbstatus, "--processes", "--numeric"}, listing)) return false;
+  // A line begins with the process and the uid. In a cluster, the number of its node comes first.
+  const auto own_node = std::ranges::find(site.ctdb_nodes, site.ctdb_address) - site.ctdb_nodes.begin();
+  const std::string prefix = site.is_cluster() ? fmt::format("{}:", own_node) : "";
+  std::istringstream lines(read_file(listing));
+  for (std::string line; std::getline(lines, line);) {
+    if (!line.starts_with(prefix)) continue;
+    std::istringstream words(line.substr(prefix.size()));
+    pid_t process = 0;
+    uint32_t uid = 0;
+    if (words >> process >> uid && process > 1 && uids.contains(uid)) ::kill(process, SIGTERM);
+  }
+  return true;
 }
 
 int fail_with(const std::string& directory, const Error& error) {
@@ -214,6 +248,7 @@ Result<void> Supervisor::reload(const Shares& before) {
     if (const char* message = message_for_change(before, old, configured_))
       told = told && run_tool({kSmbcontrol, "smbd", message, old.name});
   }
+  told = told && end_sessions(plan_.site, ended_logins(before, configured_));
   // smbd takes its messages in order, so it has acted on the others when it responds to this one.
   if (told && run_tool({kSmbcontrol, "--timeout=30", "smbd", "ping"}, "/dev/null")) return {};
   return Error(Errc::io_error, "smbd did not take its new configuration; see supervisor.log");

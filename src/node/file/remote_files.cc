@@ -69,7 +69,13 @@ Task<Result<void>> RemoteFiles::connect() {
       settings_.srpc_tls = without;
     }
   }
-  if (!map) co_return std::move(map).error().with_context(fmt::format("the node at {}", node_.to_string()));
+  if (!map) {
+    co_return Error(
+        map.code(),
+        fmt::format(
+            "the node at {}: {}; check --key-file, and that --node is the SRPC address that 'cairn status' shows",
+            node_.to_string(), map.error().to_string()));
+  }
   client_.emplace(client::SrpcClient::Context{context_.reactor, context_.registry, context_.pool, *this,
                                               Id128::random(context_.reactor.rng())},
                   *std::move(map), client::SrpcClient::Options{.keys = &keys_});

@@ -179,11 +179,13 @@ class Client:
         return reply[128:144]
 
     def is_disconnected(self):
-        """From its share."""
+        """From its share, or from the server."""
         try:
             self.close(self.open("f", READ))
         except SmbError as error:
             return error.args[0] == "NETWORK_NAME_DELETED"
+        except ConnectionError:
+            return True
         return False
 
     def lease(self):
