@@ -53,10 +53,10 @@ def case(*arguments: Any, meets_gate: Callable[[Case], bool] | None = None) -> C
     return made
 
 
-def take_turns(ctx: lib.Context, sides: Mapping[str, Turn]) -> dict[str, dict[str, list[Figures]]]:
+def take_turns(ctx: lib.Context, sides: Mapping[str, Turn], times: int = 1) -> dict[str, dict[str, list[Figures]]]:
     """The figures of each run, by workload and side. The first turn warms up."""
     found: dict[str, dict[str, list[Figures]]] = {}
-    for turn in range(0 if ctx.quick else -1, ctx.runs):
+    for turn in range(0 if ctx.quick else -1, ctx.runs * times):
         for side, measure in sides.items():
             for workload, figures in measure().items():
                 if turn >= 0:
@@ -140,25 +140,33 @@ def beside_samba(ctx: lib.Context, cairn: Cairn, samba: file_smb.Samba) -> list[
             for suffix, key, note in (("", "rate", "aim: a ratio of 0.7"), (" per CPU second", "per_cpu_second", ""))]
 
 
-def directory_sizes(ctx: lib.Context, scale: Scale, small: Cairn, large: Cairn) -> list[Case]:
-    """On two nodes, so that the size of the metadata store counts too. Lookups are of random names. The figures
-    are means, since a median would leave out the store's rare and large compactions."""
+def directory_sizes(ctx: lib.Context, scale: Scale, large: Cairn, other_node: Cairn) -> list[Case]:
+    """Lookups are of random names. A small directory on another node shows what the size of the metadata store costs.
+    The figures are means of many runs, since a median would leave out the store's rare and large compactions."""
     def turn(server: NfsServer, files: int) -> dict[str, Figures]:
         server.warm_up("lookup", 2 * scale.files, "--files", scale.files)
         found = {"lookup": server.measure("lookup", 32, "--files", files, "--seconds", scale.seconds),
                  "create": server.measure("create", 32, "--files", scale.files)}
-        if server is small:
+        if server is not large:
             server.measure("unlink", 32, "--files", scale.files)
         return found
-    prepare(small, scale.files)
-    prepare(large, scale.many_files)
+    small = large.through(large.node)
+    small.directory = "small"
+    sides = {"large": (large, scale.many_files), "small": (small, scale.files), "other": (other_node, scale.files)}
+    for server, files in sides.values():
+        prepare(server, files)
     large.load("lookup", 32, "--files", scale.many_files, "--sleep", "--seconds", 10 * scale.seconds)
-    turns = {"small": lambda: turn(small, scale.files), "large": lambda: turn(large, scale.many_files)}
-    return [case(f"{title} among {scale.many_files:,} files, CPU of the server", "us/op", "lower",
-                 *([statistics.mean(column(found[side], "server_cpu_us"))] for side in ("large", "small")),
-                 f"Cairn with {scale.files:,} files", f"gate: a ratio of at most {DIRECTORY_RATIO_MAX}",
-                 meets_gate=lambda made: made["ratio"] <= DIRECTORY_RATIO_MAX)
-            for title, found in take_turns(ctx, turns).items()]
+    cases = []
+    turns = {side: functools.partial(turn, *its) for side, its in sides.items()}
+    for title, found in take_turns(ctx, turns, times=2).items():
+        cost = {side: [statistics.mean(column(runs, "server_cpu_us"))] for side, runs in found.items()}
+        title += f" among {scale.many_files:,} files, CPU of the server"
+        cases += [case(title, "us/op", "lower", cost["large"], cost["small"], f"a directory of {scale.files:,} files",
+                       f"gate: a ratio of at most {DIRECTORY_RATIO_MAX}",
+                       meets_gate=lambda made: made["ratio"] <= DIRECTORY_RATIO_MAX),
+                  case(f"{title}, beside a small node", "us/op", "lower", cost["large"], cost["other"],
+                       f"a node with only {scale.files:,} files", "")]
+    return cases
 
 
 def failover(ctx: lib.Context, scale: Scale, cairn: Cairn) -> list[Case]:

@@ -42,12 +42,12 @@ class NfsServer:
 
     def __init__(self, ctx: lib.Context, address: str, path: object, pids: Callable[[], list[int]],
                  inside: Sequence[str] = ()) -> None:
-        self.ctx, self.pids = ctx, pids
+        self.ctx, self.pids, self.directory = ctx, pids, "load"
         self.command = [*inside, ctx.program("cairn-bench"), "nfs", address, "--export", path, "--json"]
 
     def load(self, op: str, depth: int, *options: object, span: int = SPAN) -> Figures:
-        figures: Figures = self.ctx.json(*self.command, "--keep", "load", "--span", span, "--op", op, "--depth", depth,
-                                         *options, timeout=1800)["runs"][0]
+        figures: Figures = self.ctx.json(*self.command, "--keep", self.directory, "--span", span, "--op", op,
+                                         "--depth", depth, *options, timeout=1800)["runs"][0]
         return figures
 
     def warm_up(self, op: str, operations: int, *options: object) -> None:
