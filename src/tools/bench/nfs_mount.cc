@@ -50,7 +50,7 @@ Result<void> find_ports(NfsMount::Name& name) {
 Result<std::string> root_handle(const NfsMount::Name& name) {
   constexpr uint32_t kMnt = 1;
   TRY(OncConnection connection, OncConnection::open(with_port(name.server, name.mount_port), kMountService));
-  const Result<std::string> results = connection.call(kMnt, nfs::XdrWriter().opaque(name.path).take());
+  Result<std::string> results = connection.call(kMnt, nfs::XdrWriter().opaque(name.path).take());
   if (results.code() == Errc::unsupported)
     return Error(Errc::unsupported, results.error().message() + ": specify the port of MOUNT with --mount-port");
   if (!results) return results;

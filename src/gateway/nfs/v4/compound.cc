@@ -63,8 +63,9 @@ Task<Done> Compound::enter(Id128 file_system, file::Node node) {
 
 Task<Status> Compound::admit_again() {
   file::FsResult<Grant> admitted = co_await shared.exports.admit(current->grant.file_system, call, context());
-  if (admitted) current->grant = *std::move(admitted);
-  co_return admitted.status();
+  if (!admitted) co_return admitted.status();
+  current->grant = *std::move(admitted);
+  co_return file::Status::ok;
 }
 
 file::Request Compound::request(file::Operation operation) const {
