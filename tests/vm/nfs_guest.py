@@ -46,8 +46,9 @@ def snapshot():
 
 def stressors():
     sh(f"dbench -D {FIRST} -t 5 2")
-    names = ("dentry", "dir", "link", "symlink", "rename", "hdd", "seek", "chmod", "chown", "utime", "fstat")
-    for name in names:
+    # The stressors of links make 25,000 requests each, whatever their timeout, which takes a guest minutes.
+    sh(f"cd {FIRST} && echo one > linked && ln linked hard && ln -s hard soft && rm linked && grep -x one soft")
+    for name in ("dentry", "dir", "rename", "hdd", "seek", "chmod", "chown", "utime", "fstat"):
         sh(f"stress-ng --temp-path {FIRST} --verify --timeout 2 --hdd-bytes 8m --dentries 64 --dir-dirs 64 --{name} 1")
 
 

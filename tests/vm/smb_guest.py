@@ -44,7 +44,9 @@ def verified_writes():
 
 def stressors():
     sh(f"dbench -D {SHARED} -t 5 2")
-    for name in ("dentry", "dir", "link", "rename", "hdd", "seek", "utime", "fstat"):
+    # Its stressor of links makes 25,000 requests, whatever its timeout, which takes a guest minutes.
+    sh(f"cd {SHARED} && echo one > linked && ln linked hard && rm linked && grep -x one {SECOND}/hard")
+    for name in ("dentry", "dir", "rename", "hdd", "seek", "utime", "fstat"):
         sh(f"stress-ng --temp-path {SHARED} --verify --timeout 2 --hdd-bytes 4m --dentries 16 --dir-dirs 64 --{name} 1")
 
 
