@@ -87,6 +87,8 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   // Whether the voters that keep up, and those that a quorum needs, have space for a write of so many bytes. Errors:
   // no_space, busy (not before the entries in flight have arrived).
   Result<void> followers_have_room(uint64_t bytes) const;
+  // Whether a follower has space for the entries that it lacks, as far as it has reported.
+  bool has_room_to_catch_up(raft::MemberId member) const;
   LeaderHint leader_hint() const;
   FollowerReport report() const;
   // The time by which Raft goes; not the loop's.

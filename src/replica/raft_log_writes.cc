@@ -11,6 +11,11 @@ namespace {
 
 constexpr size_t kMaxFencedClients = 4096;  // in one term
 
+// Each entry may begin a unit.
+uint64_t bytes_to_come(const raft::Raft& raft, const raft::Progress& follower) {
+  return follower.bytes + (raft.log().last() - follower.match) * engine::kUnitBytes;
+}
+
 }  // namespace
 
 RaftLog::Proposal::Proposal(RaftLog& log, raft::Index its_index, const WriteContext& its_write)
@@ -150,9 +155,7 @@ Result<void> RaftLog::followers_have_room(uint64_t bytes) const {
   for (const auto& [member, room] : rooms_) {
     const raft::Progress* progress = raft_->progress(member);
     if (progress == nullptr) continue;
-    // Each entry may begin a unit.
-    const uint64_t in_flight = progress->bytes + (raft_->log().last() - progress->match) * engine::kUnitBytes;
-    if (room > bytes + in_flight || !members.votes(member)) continue;
+    if (room > bytes + bytes_to_come(*raft_, *progress) || !members.votes(member)) continue;
     const bool is_needed = members.agreed<int>([&](raft::MemberId other) {
       const bool answers = keeps_up(other) && now() < raft_->progress(other)->confirmed + options_.heartbeat * 2;
       return other == options_.self || (other != member && answers) ? 1 : 0;
@@ -164,6 +167,13 @@ Result<void> RaftLog::followers_have_room(uint64_t bytes) const {
       return Error(Errc::busy, "another replica is nearly full");
   }
   return {};
+}
+
+bool RaftLog::has_room_to_catch_up(raft::MemberId member) const {
+  const raft::Progress* progress = raft_->progress(member);
+  const auto room = rooms_.find(member);
+  if (progress == nullptr || room == rooms_.end()) return false;
+  return progress->match >= raft_->commit() || room->second > bytes_to_come(*raft_, *progress);
 }
 
 LeaderHint RaftLog::leader_hint() const {

@@ -42,8 +42,11 @@ raft::Members next_members(const RaftLog& log, const control::GroupEntry& entry)
   for (const uint32_t number : entry.members) {
     const MemberId member(number);
     if (entry.is_leaving(number)) continue;
-    // Who is new learns first, so that a quorum never waits for a copy.
-    (now.votes(member) || is_caught_up(log, member) ? next.voters : next.learners).push_back(member);
+    // Who is new learns first, so that a quorum never waits for a copy. Writes are admitted without regard to a
+    // learner's space, so it may be unable to take the entries that it lacks.
+    const bool may_vote =
+        is_caught_up(log, member) && (member == log.raft().self() || log.has_room_to_catch_up(member));
+    (now.votes(member) || may_vote ? next.voters : next.learners).push_back(member);
   }
   // Where space is short, a follower may never take the entries that it still lacks; a quorum mustn't depend on it.
   const bool is_short = !log.followers_have_room(0);
