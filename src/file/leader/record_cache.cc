@@ -116,7 +116,7 @@ RecordCache::Header& RecordCache::put(std::string_view key, Value value) {
     slot = segment.append(slot_hash(hash), header.words());
   }
   Header& entry = segment.entry(slot) = header;
-  std::ranges::copy(bytes, std::ranges::copy(key, entry.text()).out);
+  std::ranges::copy(bytes, std::ranges::copy(key, entry.text()).out);  // cairn-allow(memcpy): a record
   bytes_ += segment.bytes();
   return entry;
 }

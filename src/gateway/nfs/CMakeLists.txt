@@ -1,1 +1,1 @@
-cairn_module(gateway/nfs DEPS cairn_base cairn_reactor cairn_mem cairn_file OpenSSL::Crypto)
+cairn_module(gateway/nfs DEPS cairn_base cairn_reactor cairn_mem cairn_file)
