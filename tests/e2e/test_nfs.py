@@ -90,6 +90,16 @@ class Libnfs(files.FileTest):
         self.assertEqual(self.nfs.names(self.root), ["b", "c"])
         self.assert_fails("EXIST", self.nfs.create, self.root, "b", xid=1 << 30)
 
+    def test_a_late_copy_of_a_refused_request_has_no_effect(self):
+        self.nfs.create(self.root, "a")
+        self.assert_fails("EXIST", self.nfs.create, self.root, "a", xid=1 << 30)
+        self.assert_fails("NOENT", self.nfs.remove, self.root, "b", xid=2 << 30)
+        self.nfs.rename(self.root, "a", self.root, "b")
+        self.crash()
+        self.assert_fails("EXIST", self.nfs.create, self.root, "a", xid=1 << 30)
+        self.assert_fails("NOENT", self.nfs.remove, self.root, "b", xid=2 << 30)
+        self.assertEqual(self.nfs.names(self.root), ["b"])
+
     def test_a_late_copy_of_a_write_undoes_nothing(self):
         handle = self.nfs.create(self.root, "f")
         for offset in (0, MIB):

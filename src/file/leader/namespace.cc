@@ -2,6 +2,7 @@
 #include "file/leader/namespace.h"
 
 #include <algorithm>
+#include <array>
 #include <span>
 #include <utility>
 
@@ -17,6 +18,26 @@ namespace {
 // Each run loads at least one record. Only moving a directory reads many, one for each ancestor.
 constexpr uint32_t kMaxRuns = 3 * kMaxDirectoryDepth;
 constexpr size_t kMaxBatchesInMemory = 8;
+// A refused request's Completion has this plus the status in place of an inode.
+constexpr uint64_t kRefused = uint64_t{1} << 63;
+
+// Whether the caller takes the refusal for the request's outcome, so that a delayed copy of the request must not
+// succeed. A full store could not record it, and a clone sends its steps again.
+bool is_final_refusal(const Request& request, Status status) {
+  constexpr std::array kNotFinal = {Status::not_cached,      Status::try_again, Status::unavailable,
+                                    Status::exports_changed, Status::in_grace,  Status::session_expired,
+                                    Status::no_space,        Status::io_error,  Status::stale};
+  return needs_id(request.operation) && !std::holds_alternative<op::InstallClone>(request.operation) &&
+         std::ranges::find(kNotFinal, status) == kNotFinal.end();
+}
+
+Status repeat_refusal(const Request& request, Reply& reply, uint64_t recorded) {
+  const auto status = static_cast<Status>(recorded - kRefused);
+  // The lock that was in the way is not recorded, and may be gone.
+  if (const auto* wanted = std::get_if<op::SetLock>(&request.operation); wanted != nullptr && status == Status::locked)
+    reply.conflict = wanted->lock;
+  return status;
+}
 
 }  // namespace
 
@@ -108,7 +129,15 @@ Task<Result<Status>> Namespace::transact(Body body, CancelToken cancel) {
       CO_TRY(co_await load(std::move(transaction.misses_), cancel));
       continue;
     }
-    CO_TRY(co_await confirm(finish(transaction, status == Status::ok), cancel));
+    const bool records_refusal = transaction.completion_ && transaction.completion_->inode >= kRefused;
+    if (records_refusal) {
+      transaction.header = state_.header;
+      transaction.writes_.clear();
+      transaction.new_settings_.reset();
+      transaction.growth_ = Transaction::Growth::none;
+      transaction.deferred_ = false;
+    }
+    CO_TRY(co_await confirm(finish(transaction, status == Status::ok || records_refusal), cancel));
     co_return status;
   }
   co_return Error(Errc::busy, "the operation's records don't stay in the cache; try again");
@@ -121,9 +150,14 @@ FsResult<void> Namespace::run(Transaction& transaction, const Request& request, 
   const CompletionLog& log = transaction.completes_write_ ? completed_writes_ : completions_;
   if (const CompletionLog::Known* known = log.find(request.id)) {
     transaction.await(known->batch);
+    if (known->inode >= kRefused) return repeat_refusal(request, reply, known->inode);
     return repeat_operation({transaction, request, reply}, known->inode);
   }
-  TRY(run_operation({transaction, request, reply}));
+  if (const FsResult<void> done = run_operation({transaction, request, reply}); !done) {
+    if (exists() && !state_.header.destroyed && is_final_refusal(request, done.status()))
+      transaction.completion_ = {.request = request.id, .inode = kRefused + std::to_underlying(done.status())};
+    return done;
+  }
   if (reply.chunk.step != ChunkPlan::Step::none) return {};  // A write has only begun.
   transaction.completion_ = {.request = request.id, .inode = reply.node.inode};
   return {};

@@ -156,7 +156,7 @@ Task<Done> perform(Compound& compound, const args::Remove& operation) {
   CO_TRY(co_await compound.target_to_change());
   CO_TRY(const std::string name, entry_name(operation.name));
   Outcome<file::Reply> reply = co_await compound.require(op::Remove{name, false});
-  if (reply.code() == Code::isdir) reply = co_await compound.require(op::Remove{name, true});
+  if (reply.code() == Code::isdir) reply = co_await compound.require(op::Remove{name, true}, compound.id_of_step(1));
   if (!reply) co_return reply.error();
   write_change(compound.out, reply->directory);
   co_return Done();

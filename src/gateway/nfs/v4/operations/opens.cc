@@ -68,7 +68,7 @@ Task<Outcome<Arrival>> find_or_create(Compound& compound, const args::Open& oper
     const Code refusal = reply.code();
     compound.changes = false;
     reply = co_await compound.require(op::Lookup{std::move(name)});
-    if (reply.code() == Code::noent) co_return refusal == Code::exist ? Code::delay : refusal;
+    if (reply.code() == Code::noent) co_return refusal;
     if (reply) reply->directory.before = reply->directory.after;
   }
   if (!reply) co_return reply.error();
