@@ -1,5 +1,5 @@
-// CompletionLog: the requests that have succeeded lately, so that a retransmission has no second effect. Each batch
-// stores those that it completes in one record, and a new leader reads all of them.
+// CompletionLog: the requests that were recently completed or refused, so that a retransmission has no effect. Each
+// batch stores those that it completes in one record, and a new leader reads all of them.
 #pragma once
 
 #include <cstdint>
