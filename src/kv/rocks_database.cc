@@ -4,7 +4,6 @@
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/table.h>
-#include <rocksdb/utilities/table_properties_collectors.h>
 #include <rocksdb/write_buffer_manager.h>
 
 #include <algorithm>
@@ -55,14 +54,15 @@ rocksdb::Options rocks_options(const RocksStore::Options& options, const std::sh
   db.max_bgerror_resume_count = 0;
   db.bytes_per_sync = 1 << 20;
   db.level_compaction_dynamic_level_bytes = true;
-  // Each flushed file spans all keys, so compacting it rewrites the whole first level, which must therefore be small.
-  // Below that, small files confine a compaction to the ranges that have changed.
-  db.max_bytes_for_level_base = db.write_buffer_size;
+  // Each flushed file spans all keys, so compacting it rewrites the whole first level: that level is small, and many
+  // files share one rewrite. Below it, small files confine a compaction to the ranges that have changed.
+  db.max_bytes_for_level_base = 3 * db.write_buffer_size;
+  db.level0_file_num_compaction_trigger = 12;
+  db.level0_slowdown_writes_trigger = 28;
   db.target_file_size_base = db.write_buffer_size / 4;
   db.target_file_size_multiplier = 4;
-
-  // Many deleted keys in a row make every scan over them slow: a file full of them is compacted soon.
-  db.table_properties_collector_factories.push_back(rocksdb::NewCompactOnDeletionCollectorFactory(1024, 512, 0.5));
+  // Deleted keys are compacted early only where a scan meets them (rocks_view.cc). RocksDB's CompactOnDeletionCollector
+  // would take each flush that has some to the last level, and so rewrite every large range that the flush touches.
 
   db.info_log = std::make_shared<RocksLog>();
   db.stats_dump_period_sec = 0;

@@ -221,6 +221,22 @@ TEST_F(OneLevelOfFiles, ACorruptFirstBlockOfAFileIsAnErrorAndNotTheEnd) {
   EXPECT_EQ(rocks.scan(rocks.view(), {}).code(), Errc::corrupt);
 }
 
+TEST_F(OneLevelOfFiles, DeletesInOneRangeDoNotCauseARewriteOfAnother) {
+  rocks.open(kLargeCache);
+  std::vector<Mutation> mutations{{numbered_key(0), "changed"}, {numbered_key(kKeys - 1), "changed"}};
+  for (uint64_t i = 0; i < 2000; ++i) mutations.push_back({"queue/" + numbered_key(i), std::nullopt});
+  rocks.write(mutations);
+  ASSERT_TRUE(rocks.db().SetOptions({{"max_bytes_for_level_base", "16777216"}}).ok());
+  ASSERT_TRUE(rocks.flush());
+  ASSERT_TRUE(rocks.db().PauseBackgroundWork().ok());  // Waits for a compaction that has begun.
+  uint64_t pending = 0;
+  ASSERT_TRUE(rocks.db().GetIntProperty(rocksdb::DB::Properties::kCompactionPending, &pending));
+  EXPECT_EQ(pending, 0u);
+  EXPECT_EQ(rocks.files().size(), files.size() + 1);
+  EXPECT_EQ(std::ranges::count(rocks.files(), 0, &rocksdb::LiveFileMetaData::level), 1);
+  ASSERT_TRUE(rocks.db().ContinueBackgroundWork().ok());
+}
+
 // With RocksDB's default options, under which release 7.8 drops the rest of the level in this situation.
 TEST_F(OneLevelOfFiles, TheBackwardPassNoticesWhatAnIteratorDrops) {
   rocks.open(kLargeCache);

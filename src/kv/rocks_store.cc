@@ -46,7 +46,8 @@ Result<void> write_mark(RocksDatabase& database) {
   if (auto s = database.db->Put(options, rocksdb::Slice(kMarkKey.data(), kMarkKey.size()), value); !s.ok()) {
     return rocks_error(s, database.path);
   }
-  if (auto s = database.db->Flush({}); !s.ok()) return rocks_error(s, database.path);
+  // Into the last level: while all files are in level 0, RocksDB ignores SuggestCompactRange().
+  if (auto s = database.db->CompactRange({}, nullptr, nullptr); !s.ok()) return rocks_error(s, database.path);
   return {};
 }
 

@@ -46,8 +46,7 @@ rocksdb::Status scan_range(rocksdb::DB& db, const ScanOptions& options, size_t p
 }
 
 // After a scan that passed over many deleted keys: without this every page of a listing would pass over them again.
-// Flushing brings those in memory into a file, which is compacted soon because it is full of them (rocks_options);
-// suggesting the range does the same for older files. Neither waits.
+// Each call takes them one step down, from memory into a file or from a level to the next, and doesn't wait.
 void trim_deleted_keys(RocksDatabase& database, const ScanOptions& options) {
   rocksdb::FlushOptions flush;
   flush.wait = false;

@@ -105,7 +105,7 @@ Result<void> Process::set_up() {
                                     .create = first_start,
                                     .cache_bytes = store_cache,
                                     .write_buffer_bytes = line_.settings.values().store_write_buffer,
-                                    .reserve_bytes = 2 * line_.settings.values().store_write_buffer}));
+                                    .reserve_bytes = 4 * line_.settings.values().store_write_buffer}));
   const auto view = store_->view(kControlPrefix, *helpers_, setup->worker().reactor(), setup->registry(), "");
   control::EmbeddedMapStore maps(setup->worker().reactor(), *view);
   if (Result<void> ready = set_up_devices(*setup, maps); !ready) {
