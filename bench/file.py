@@ -12,6 +12,7 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import functools
+import itertools
 import pathlib
 import statistics
 import time
@@ -141,31 +142,37 @@ def beside_samba(ctx: lib.Context, cairn: Cairn, samba: file_smb.Samba) -> list[
 
 
 def directory_sizes(ctx: lib.Context, scale: Scale, large: Cairn, other_node: Cairn) -> list[Case]:
-    """Lookups are of random names. A small directory on another node shows what the size of the metadata store costs.
-    The figures are means of many runs, since a median would leave out the store's rare and large compactions."""
-    def turn(server: NfsServer, files: int) -> dict[str, Figures]:
-        server.warm_up("lookup", 2 * scale.files, "--files", scale.files)
-        found = {"lookup": server.measure("lookup", 32, "--files", files, "--seconds", scale.seconds),
-                 "create": server.measure("create", 32, "--files", scale.files)}
+    """Lookups are of random names, and creates of names that the directory has never had. Small directories on another
+    node show what the size of the metadata store costs. The figures are means, since a median would leave out the
+    store's rare and large compactions; and a side creates for a long time before the next, so that it pays its own."""
+    def lookups(server: NfsServer, files: int) -> dict[str, Figures]:
+        return {"lookup": server.measure("lookup", 32, "--files", files, "--seconds", scale.seconds)}
+
+    def creates(server: NfsServer) -> Figures:
         if server is not large:
-            server.measure("unlink", 32, "--files", scale.files)
-        return found
+            server.directory = f"small{next(numbers)}"
+            prepare(server, scale.files)
+        return server.measure("create", 32, "--files", scale.files)
+    numbers = itertools.count()
     small = large.through(large.node)
     small.directory = "small"
     sides = {"large": (large, scale.many_files), "small": (small, scale.files), "other": (other_node, scale.files)}
     for server, files in sides.values():
         prepare(server, files)
     large.load("lookup", 32, "--files", scale.many_files, "--sleep", "--seconds", 10 * scale.seconds)
+    results = take_turns(ctx, {side: functools.partial(lookups, *its) for side, its in sides.items()}, times=2)
+    results["create"] = {side: [] for side in sides}
+    for side in [*sides, *sides]:
+        results["create"][side] += [creates(sides[side][0]) for _ in range(2 * ctx.runs)]
     cases = []
-    turns = {side: functools.partial(turn, *its) for side, its in sides.items()}
-    for title, found in take_turns(ctx, turns, times=2).items():
+    for title, found in results.items():
         cost = {side: [statistics.mean(column(runs, "server_cpu_us"))] for side, runs in found.items()}
         title += f" among {scale.many_files:,} files, CPU of the server"
         cases += [case(title, "us/op", "lower", cost["large"], cost["small"], f"a directory of {scale.files:,} files",
                        f"gate: a ratio of at most {DIRECTORY_RATIO_MAX}",
                        meets_gate=lambda made: made["ratio"] <= DIRECTORY_RATIO_MAX),
-                  case(f"{title}, beside a small node", "us/op", "lower", cost["large"], cost["other"],
-                       f"a node with only {scale.files:,} files", "")]
+                  case(f"{title}, beside another node", "us/op", "lower", cost["large"], cost["other"],
+                       f"a node with only directories of {scale.files:,} files", "")]
     return cases
 
 
