@@ -52,7 +52,8 @@ raft::Members next_members(const RaftLog& log, const control::GroupEntry& entry)
   const bool is_short = !log.followers_have_room(0);
   const auto caught_up = [&log, is_short](MemberId member) {
     if (!is_caught_up(log, member)) return false;
-    return !is_short || member == log.raft().self() || log.raft().progress(member)->match >= log.raft().commit();
+    if (member == log.raft().self()) return true;
+    return is_short ? log.raft().progress(member)->match >= log.raft().commit() : log.has_room_to_catch_up(member);
   };
   const bool has_quorum = 2 * static_cast<size_t>(std::ranges::count_if(next.voters, caught_up)) > next.voters.size();
   const bool stays = std::ranges::find(next.voters, log.raft().self()) != next.voters.end();
