@@ -3,6 +3,7 @@
 #include <sys/eventfd.h>
 
 #include <cerrno>
+#include <thread>
 
 #include "base/assert.h"
 
@@ -14,13 +15,19 @@ Result<Fd> RemoteQueue::make_event_fd() {
   return Fd(fd);
 }
 
+RemoteQueue::~RemoteQueue() {
+  while (pushers_.load(std::memory_order_acquire) != 0) std::this_thread::yield();
+}
+
 void RemoteQueue::push(RemoteWork& work) noexcept {
+  pushers_.fetch_add(1, std::memory_order_relaxed);
   RemoteWork* head = head_.load(std::memory_order_relaxed);
   do {
     work.next = head;
   } while (!head_.compare_exchange_weak(head, &work));
   // Whoever clears the flag wakes; the others rely on it.
   if (sleeping_.load() && sleeping_.exchange(false)) wake();
+  pushers_.fetch_sub(1, std::memory_order_release);
 }
 
 void RemoteQueue::wake() noexcept {

@@ -28,6 +28,8 @@ class RemoteQueue {
   explicit RemoteQueue(Fd event) : event_(std::move(event)) {}
   RemoteQueue(const RemoteQueue&) = delete;
   RemoteQueue& operator=(const RemoteQueue&) = delete;
+  // Waits for threads that are still in push(): their work may have run, and ended the reactor, before they return.
+  ~RemoteQueue();
 
   // Any thread.
   void push(RemoteWork& work) noexcept;
@@ -50,6 +52,7 @@ class RemoteQueue {
  private:
   // On lines of their own: the head is written by others at any time, the flag only around sleeping.
   alignas(64) std::atomic<RemoteWork*> head_{nullptr};
+  std::atomic<uint32_t> pushers_{0};
   alignas(64) std::atomic<bool> sleeping_{false};
   Fd event_;
   RemoteWork* fetched_ = nullptr;  // oldest first
