@@ -132,7 +132,7 @@ foreach(check format layers names bans hygiene docs sizes python headers tidy)
   set_tests_properties(check_${check}_selftest PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
-# The checks, over the tree. clang-tidy on every file takes most of an hour, so `make test` looks at the new files.
+# The checks, over the tree. clang-tidy on every file is slow, so `make test` looks at the new files.
 set(check_environment "CAIRN_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
 foreach(check format layers names bans hygiene docs sizes python headers tidy)
   add_test(NAME check_${check} COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-${check})
