@@ -47,6 +47,8 @@ class LeasedClient final : public client::Client {
   // No call is in flight.
   bool idle() const { return in_flight_ == 0; }
 
+  const control::ClusterMap& map() const override { return direct_.map(); }
+  uint32_t group_count() const override { return direct_.group_count(); }
   engine::GroupId group_of_chunk(engine::ChunkId chunk) const override { return direct_.group_of_chunk(chunk); }
   engine::GroupId group_of_key(Id128 salt) const override { return direct_.group_of_key(salt); }
   engine::GroupId system_group() const override { return direct_.system_group(); }

@@ -38,6 +38,10 @@
 #include "reactor/cancel.h"
 #include "reactor/task.h"
 
+namespace cairn::control {
+struct ClusterMap;
+}
+
 namespace cairn::client {
 
 struct CallContext {
@@ -87,11 +91,17 @@ class Client {
  public:
   virtual ~Client() = default;
 
+  // The newest one that this client has seen. Any call may replace its content.
+  virtual const control::ClusterMap& map() const = 0;
   // Which group holds a chunk, and which one a bucket's index or other keyed state (`salt`: the bucket's id).
   virtual engine::GroupId group_of_chunk(engine::ChunkId chunk) const = 0;
   virtual engine::GroupId group_of_key(Id128 salt) const = 0;
   // The group of cluster-wide state: bucket names, access keys.
   virtual engine::GroupId system_group() const = 0;
+  // Groups are numbered from 0, and a split or a new pool adds some at any time. Whoever looks for chunks in all groups
+  // must go on until it has reached group_count() as it is then: a split moves chunks only to a higher number, and
+  // chunk_list() leaves them out only once this client knows the new group.
+  virtual uint32_t group_count() const = 0;
   virtual std::vector<engine::GroupId> all_groups() const = 0;
   // Whether this reactor leads the group now, and reaches it without a message.
   virtual bool is_near(engine::GroupId group) const = 0;

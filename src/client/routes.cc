@@ -22,7 +22,6 @@ Routes::Routes(const Context& context, Id128 client_id)
     : context_(context),
       client_id_(client_id),
       channel_metrics_(context.registry),
-      routes_(context.map.group_count()),
       watchdog_(&watch, this),
       probes_(context.loop) {
   map_changed();
@@ -48,6 +47,7 @@ void Routes::open_again(Id128 client_id) {
 }
 
 void Routes::map_changed() {
+  while (routes_.size() < context_.map.group_count()) routes_.emplace_back();
   for (size_t number = 0; number < routes_.size(); ++number) {
     Route& route = routes_[number];
     const control::GroupEntry& entry = context_.map.groups[number];
@@ -70,6 +70,8 @@ void Routes::aim(Route& route, raft::MemberId member) {
 Result<Routes::Target> Routes::target(engine::GroupId group) {
   if (closing_) return Error(Errc::closed, "the client is closed");
   const control::GroupEntry* entry = context_.map.find_group(group);
+  // An id may name a group that is newer than this map. Any server that knows it responds with the newer map.
+  if (entry == nullptr && context_.map.format >= control::kGrowthFormat) return target(control::kSystemGroup);
   if (entry == nullptr) return Error(Errc::invalid_argument, fmt::format("there is no group {}", group.value));
   Target& target = routes_[group.value].target;
   if (target.channel != nullptr) return target;

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <boost/intrusive/list.hpp>
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -124,7 +125,7 @@ class Routes {
   // By node and poll group. A channel whose address the map has changed stays until close(): calls may wait in it.
   std::map<std::pair<Id128, uint16_t>, Link> links_;
   std::vector<std::unique_ptr<srpc::Channel>> retired_;
-  std::vector<Route> routes_;               // by group
+  std::deque<Route> routes_;                // by group; they stay in place when groups are added
   boost::intrusive::list<Flight> flights_;  // oldest first
   replica::WriteId last_write_;
   Timer watchdog_;  // armed while there are flights

@@ -73,7 +73,7 @@ replica::Group* SrpcClient::own_group(engine::GroupId group, const CallContext& 
 
 void SrpcClient::set_map(control::ClusterMap map) {
   if (map.epoch <= map_.epoch) return;
-  ASSERT(map.group_count() == map_.group_count());  // fixed when the cluster was formed
+  ASSERT(map.group_count() >= map_.group_count());
   map_ = std::move(map);
   routes_.map_changed();
   metrics_.map_updates.add();
@@ -82,7 +82,7 @@ void SrpcClient::set_map(control::ClusterMap map) {
 void SrpcClient::take_map(const mem::BufChain& bytes) {
   if (bytes.empty()) return;
   Result<control::ClusterMap> map = control::ClusterMap::decode(replica::metadata_bytes(bytes));
-  if (!map || map->cluster != map_.cluster || map->group_count() != map_.group_count()) {
+  if (!map || map->cluster != map_.cluster) {
     LOG(warn, "a server sent a cluster map that can't be used: {}",
         map ? std::string("it belongs to another cluster") : map.error().to_string());
     return;

@@ -62,17 +62,20 @@ class SrpcClient final : public Client {
     closing_ = false;
   }
 
-  const control::ClusterMap& map() const { return map_; }
+  const control::ClusterMap& map() const override { return map_; }
   // A newer one is taken, an older one ignored.
   void set_map(control::ClusterMap map);
 
   engine::GroupId group_of_chunk(engine::ChunkId chunk) const override { return map_.group_of_chunk(chunk); }
   engine::GroupId group_of_key(Id128 salt) const override { return map_.group_of_key(salt); }
   engine::GroupId system_group() const override { return control::kSystemGroup; }
+  uint32_t group_count() const override { return map_.group_count(); }
   std::vector<engine::GroupId> all_groups() const override;
   bool is_near(engine::GroupId group) const override { return own_group(group, {}) != nullptr; }
   uint64_t epoch() const override { return map_.epoch; }
-  uint64_t lost_chunks(engine::GroupId group) const override { return map_.groups.at(group.value).lost_chunks; }
+  uint64_t lost_chunks(engine::GroupId group) const override {
+    return group.value < map_.group_count() ? map_.groups[group.value].lost_chunks : 0;
+  }
 
   Task<Result<void>> chunk_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
                                  CallContext context) override;

@@ -54,7 +54,7 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
   Retry retry(context_.loop, repeat, options_.lost_tries);
   // Whoever waits while the client is closed mustn't go on when it is open again.
   const uint64_t life = life_;
-  const uint64_t lost = map_.find_group(group) == nullptr ? 0 : lost_chunks(group);
+  const uint64_t lost = lost_chunks(group);
   for (;;) {
     if (life != life_) co_return Error(Errc::closed, "the client was closed during the call");
     const bool replicated = is_replicated(group);

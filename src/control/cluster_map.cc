@@ -3,9 +3,11 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "control/cluster_map.pb.h"
+#include "control/pools.h"
 #include "control/sealed_message.h"
 
 namespace cairn::control {
@@ -13,8 +15,9 @@ namespace {
 
 constexpr uint8_t kSealType = 1;
 // Version 1 knows one device for each node, whose shards are numbered from 0. What needs no more is still written so,
-// and a node of an older release reads it. Version 2 knows one replica for each group, version 3 no cluster.
-constexpr uint8_t kMapVersion = 4;
+// and a node of an older release reads it. Version 2 knows one replica for each group, version 3 no cluster,
+// version 4 only cluster format 1.
+constexpr uint8_t kMapVersion = 5;
 // Far above what is planned for; keeps a damaged or hostile map from being worked with.
 constexpr uint32_t kMaxNodes = 4096;
 constexpr uint32_t kMaxDevices = 65'536;
@@ -31,6 +34,7 @@ bool shard_numbers_differ(std::vector<DeviceEntry> devices) {
 
 // What the first release with this format could read.
 uint8_t version_for(const ClusterMap& map) {
+  if (map.format > kFirstFormat) return 5;
   if (map.is_cluster()) return 4;
   if (std::ranges::any_of(map.groups, &GroupEntry::replicated)) return 3;
   std::set<Id128> nodes;
@@ -53,6 +57,34 @@ Error wrong(std::string what) { return {Errc::invalid_argument, "cluster map: " 
 }  // namespace
 
 bool GroupEntry::is_leaving(uint32_t member) const { return std::ranges::find(leaving, member) != leaving.end(); }
+
+engine::GroupId ClusterMap::group_of_chunk(const engine::ChunkId& chunk) const {
+  if (pools.empty()) return control::group_of_chunk(chunk, group_count());
+  const PoolId pool = pool_of(chunk);
+  if (pool.value >= pools.size()) return kSystemGroup;
+  const auto end_of = [this](engine::GroupId group) { return groups[group.value].range.last; };
+  return *std::ranges::lower_bound(pools[pool.value].groups, engine::chunk_hash(chunk), {}, end_of);
+}
+
+bool ClusterMap::holds(engine::GroupId group, const engine::ChunkId& chunk) const {
+  if (pools.empty()) return pool_of(chunk) == kDefaultPool && group_of_chunk(chunk) == group;
+  const GroupEntry* entry = find_group(group);
+  return entry != nullptr && entry->pool == pool_of(chunk) && entry->range.contains(engine::chunk_hash(chunk));
+}
+
+engine::GroupId ClusterMap::group_of_key(const Id128& salt) const {
+  if (const auto named = group_named_by(salt)) return *named;
+  return group_of(salt, pools.empty() ? group_count() : first_groups);
+}
+
+engine::HashRange ClusterMap::range_of(engine::GroupId group) const {
+  return pools.empty() ? equal_range(group.value, group_count()) : groups.at(group.value).range;
+}
+
+uint32_t ClusterMap::replicas_of(PoolId pool) const {
+  const uint32_t own = pool.value < pools.size() ? pools[pool.value].replicas : 0;
+  return std::max(own != 0 ? own : replicas, 1U);
+}
 
 const NodeEntry* ClusterMap::find_node(const Id128& id) const {
   const auto found = std::ranges::find(nodes, id, &NodeEntry::id);
@@ -99,7 +131,9 @@ Result<void> ClusterMap::check() const {
     if (node.id.is_zero() || !ids.insert(node.id).second) return wrong("two nodes have the same id");
     if (node.poll_groups == 0) return wrong(fmt::format("node '{}' has no poll groups", node.name));
   }
+  std::map<Id128, uint32_t> shards_of;
   for (const DeviceEntry& device : devices) {
+    shards_of[device.id] = device.shards;
     if (device.id.is_zero() || !ids.insert(device.id).second) return wrong("two devices have the same id");
     if (find_node(device.node) == nullptr) return wrong("a device belongs to an unknown node");
     if (device.shards == 0) return wrong("a device has no shards");
@@ -115,14 +149,14 @@ Result<void> ClusterMap::check() const {
       return wrong(fmt::format("group {} is newer than the map", i));
     std::set<Id128> used;
     for (const ReplicaEntry& replica : group.replicas) {
-      const DeviceEntry* device = find_device(replica.device);
-      if (device == nullptr || replica.shard >= device->shards) {
+      const auto device = shards_of.find(replica.device);
+      if (device == shards_of.end() || replica.shard >= device->second) {
         return wrong(fmt::format("group {} is placed on a shard that doesn't exist", i));
       }
       if (!used.insert(replica.device).second) return wrong(fmt::format("group {} has two replicas on one device", i));
     }
   }
-  return {};
+  return check_pools(*this);
 }
 
 std::string ClusterMap::encode() const {
@@ -133,6 +167,15 @@ std::string ClusterMap::encode() const {
   for (const Id128& node : removed_nodes) message.add_removed_nodes(id_bytes(node));
   message.set_rebuild_rate(rebuild_rate);
   message.set_etcd_generation(etcd_generation);
+  if (format > kFirstFormat) message.set_format(format);
+  message.set_first_groups(first_groups);
+  for (const PoolEntry& pool : pools) {
+    proto::Pool& out = *message.add_pools();
+    out.set_name(pool.name);
+    out.set_replicas(pool.replicas);
+    out.set_domain(static_cast<uint32_t>(pool.domain));
+    out.set_device_class(pool.device_class);
+  }
   for (const NodeEntry& node : nodes) {
     proto::Node& out = *message.add_nodes();
     out.set_id(id_bytes(node.id));
@@ -144,6 +187,8 @@ std::string ClusterMap::encode() const {
     out.set_etcd_client(node.etcd_client);
     out.set_etcd_peer(node.etcd_peer);
     out.set_runs_etcd(node.runs_etcd);
+    out.set_rack(node.rack);
+    out.set_zone(node.zone);
   }
   for (const DeviceEntry& device : devices) {
     proto::Device& out = *message.add_devices();
@@ -152,6 +197,7 @@ std::string ClusterMap::encode() const {
     out.set_shards(device.shards);
     out.set_first_shard(device.first_shard);
     out.set_draining(device.draining);
+    out.set_device_class(device.device_class);
   }
   for (const GroupEntry& group : groups) {
     proto::Group& out = *message.add_groups();
@@ -161,6 +207,13 @@ std::string ClusterMap::encode() const {
     out.set_founders(group.founders);
     out.mutable_leaving()->Assign(group.leaving.begin(), group.leaving.end());
     out.set_last_member(group.last_member);
+    if (!pools.empty()) {
+      out.set_pool(group.pool.value);
+      out.set_first_hash(group.range.first);
+      out.set_last_hash(group.range.last);
+      out.set_split_epoch(group.split_epoch);
+      out.set_parent(group.parent.value);
+    }
     for (const ReplicaEntry& replica : group.replicas) {
       proto::Replica& added = *out.add_replicas();
       added.set_device(id_bytes(replica.device));
@@ -183,6 +236,21 @@ Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
   }
   map.rebuild_rate = message.rebuild_rate();
   map.etcd_generation = message.etcd_generation();
+  map.format = std::max(message.format(), kFirstFormat);
+  if (map.format > kLatestFormat) {
+    return Error(Errc::unsupported, fmt::format("the cluster uses format {}, and this release knows only up to {}: "
+                                                "install a newer one",
+                                                map.format, kLatestFormat));
+  }
+  map.first_groups = message.first_groups();
+  for (const proto::Pool& pool : message.pools()) {
+    if (pool.domain() > static_cast<uint32_t>(FailureDomain::zone))
+      return Error(Errc::corrupt, "cluster map: a pool has an unknown failure domain");
+    map.pools.push_back({.name = pool.name(),
+                         .replicas = pool.replicas(),
+                         .domain = static_cast<FailureDomain>(pool.domain()),
+                         .device_class = pool.device_class()});
+  }
   for (const proto::Node& node : message.nodes()) {
     if (node.poll_groups() > UINT16_MAX) return Error(Errc::corrupt, "cluster map: too many poll groups");
     TRY(const Id128 id, parse_id(node.id(), kWhat));
@@ -194,7 +262,9 @@ Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
                          .removing = node.removing(),
                          .etcd_client = node.etcd_client(),
                          .etcd_peer = node.etcd_peer(),
-                         .runs_etcd = node.runs_etcd()});
+                         .runs_etcd = node.runs_etcd(),
+                         .rack = node.rack(),
+                         .zone = node.zone()});
   }
   for (const proto::Device& device : message.devices()) {
     TRY(const Id128 id, parse_id(device.id(), kWhat));
@@ -203,7 +273,8 @@ Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
                            .node = node,
                            .shards = device.shards(),
                            .first_shard = device.first_shard(),
-                           .draining = device.draining()});
+                           .draining = device.draining(),
+                           .device_class = device.device_class()});
   }
   for (const proto::Group& group : message.groups()) {
     GroupEntry entry{.epoch = group.epoch(),
@@ -213,12 +284,21 @@ Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
                      .founders = group.founders(),
                      .leaving = {group.leaving().begin(), group.leaving().end()},
                      .last_member = group.last_member()};
+    if (!map.pools.empty()) {
+      if (group.pool() >= std::min<size_t>(map.pools.size(), kMaxPools))
+        return Error(Errc::corrupt, "cluster map: a group belongs to an unknown pool");
+      entry.pool = PoolId(static_cast<uint8_t>(group.pool()));
+      entry.range = {.first = group.first_hash(), .last = group.last_hash()};
+      entry.split_epoch = group.split_epoch();
+      entry.parent = engine::GroupId(group.parent());
+    }
     for (const proto::Replica& replica : group.replicas()) {
       TRY(const Id128 device, parse_id(replica.device(), kWhat));
       entry.replicas.push_back({.device = device, .shard = replica.shard()});
     }
     map.groups.push_back(std::move(entry));
   }
+  index_pools(map);
   if (Result<void> checked = map.check(); !checked) return Error(Errc::corrupt, checked.error().message());
   return map;
 }

@@ -1,7 +1,7 @@
 // ClusterMap: which nodes, devices and groups there are, and where each group's replicas live. Small and explicit: a
 // value that is copied, compared and handed around; whoever changes it makes a new one with the next epoch.
 //
-//   group ──▶ replicas ──▶ (device, shard) ──▶ node ──▶ poll group
+//   chunk ──▶ pool, hash ──▶ group ──▶ replicas ──▶ (device, shard) ──▶ node ──▶ poll group
 //
 // Shards of a node are numbered through all its devices; shard s is served by poll group s modulo the node's poll
 // groups. So a node may be started with another number of reactors without moving any data. A device keeps its numbers
@@ -21,6 +21,12 @@
 
 namespace cairn::control {
 
+// The cluster format says which stored and sent formats the nodes may use. Only the operator raises it, once every node
+// has a release that knows it. Format 2 has pools, splits, and devices with their own metadata stores.
+inline constexpr uint32_t kFirstFormat = 1;
+inline constexpr uint32_t kGrowthFormat = 2;
+inline constexpr uint32_t kLatestFormat = 2;
+
 struct NodeEntry {
   Id128 id;
   std::string name;
@@ -32,6 +38,9 @@ struct NodeEntry {
   std::string etcd_client = {};
   std::string etcd_peer = {};
   bool runs_etcd = false;
+  // Empty: not set.
+  std::string rack = {};
+  std::string zone = {};
 
   bool operator==(const NodeEntry&) const = default;
 };
@@ -40,8 +49,9 @@ struct DeviceEntry {
   Id128 id;
   Id128 node;
   uint32_t shards = 0;
-  uint32_t first_shard = 0;  // the number of its shard 0 on the node
-  bool draining = false;     // its groups are to move to other devices, and none to it
+  uint32_t first_shard = 0;       // the number of its shard 0 on the node
+  bool draining = false;          // its groups are to move to other devices, and none to it
+  std::string device_class = {};  // empty: none
 
   bool operator==(const DeviceEntry&) const = default;
 };
@@ -68,11 +78,31 @@ struct GroupEntry {
   std::vector<uint32_t> leaving = {};
   // The highest member number ever given out; 0: the highest of `members`.
   uint32_t last_member = 0;
+  // From format 2 on. The group holds the pool's chunks whose hash is in `range`.
+  PoolId pool = {};
+  engine::HashRange range = {};
+  // The epoch of the map that split it off `parent`; 0: it began empty.
+  uint64_t split_epoch = 0;
+  engine::GroupId parent = {};
 
   bool is_leaving(uint32_t member) const;
   bool replicated() const { return !members.empty(); }
 
   bool operator==(const GroupEntry&) const = default;
+};
+
+// No two replicas of a group are in the same one.
+enum class FailureDomain : uint8_t { node, rack, zone };
+
+struct PoolEntry {
+  std::string name = {};
+  uint32_t replicas = 0;  // 0: the map's; always so in the default pool
+  FailureDomain domain = FailureDomain::node;
+  std::string device_class = {};  // empty: any device
+  // Invariant: ascending by range, and the ranges cover all hashes. Derived from the groups' entries (pools.h).
+  std::vector<engine::GroupId> groups = {};
+
+  bool operator==(const PoolEntry&) const = default;
 };
 
 struct ClusterMap {
@@ -89,15 +119,24 @@ struct ClusterMap {
   uint64_t rebuild_rate = 0;
   // Grows each time etcd is founded anew; data of an earlier generation is worthless.
   uint32_t etcd_generation = 0;
+  uint32_t format = kFirstFormat;
+  // From format 2 on, by number. In format 1 the groups have equal ranges, in the order of their numbers.
+  std::vector<PoolEntry> pools = {};
+  // From format 2 on: the number of groups in format 1. An id that names no group has its keys in one of these.
+  uint32_t first_groups = 0;
 
   bool is_cluster() const { return replicas != 0; }
   bool operator==(const ClusterMap&) const = default;
 
   uint32_t group_count() const { return static_cast<uint32_t>(groups.size()); }
-  engine::GroupId group_of_chunk(const engine::ChunkId& chunk) const {
-    return control::group_of_chunk(chunk, group_count());
-  }
-  engine::GroupId group_of_key(const Id128& salt) const { return group_of(salt, group_count()); }
+  // The system group if the chunk's pool is newer than this map; holds() is false then.
+  engine::GroupId group_of_chunk(const engine::ChunkId& chunk) const;
+  bool holds(engine::GroupId group, const engine::ChunkId& chunk) const;
+  // Never changes for a given id. The group may be newer than this map.
+  engine::GroupId group_of_key(const Id128& salt) const;
+  engine::HashRange range_of(engine::GroupId group) const;
+  // How many replicas the pool's groups are to have; at least 1.
+  uint32_t replicas_of(PoolId pool) const;
 
   const NodeEntry* find_node(const Id128& id) const;
   const DeviceEntry* find_device(const Id128& id) const;

@@ -81,7 +81,7 @@ TEST(ClusterMap, FindsEveryDamage) {
     EXPECT_EQ(ClusterMap::decode(bad).code(), Errc::corrupt) << i;
     EXPECT_EQ(ClusterMap::decode(good.substr(0, i)).code(), Errc::corrupt) << i;
   }
-  const std::string newer = seal(1, 5, "");
+  const std::string newer = seal(1, 6, "");
   EXPECT_EQ(ClusterMap::decode(newer).code(), Errc::unsupported);
   EXPECT_EQ(ClusterMap::decode(seal(7, 1, "")).code(), Errc::corrupt);
 }

@@ -1,41 +1,44 @@
 #include "control/placement.h"
 
 #include "base/assert.h"
-#include "base/endian.h"
 
 namespace cairn::control {
 namespace {
 
-// The finalizer of MurmurHash3: every bit of the input changes every bit of the output with a probability near half.
-constexpr uint64_t mix(uint64_t x) {
-  x ^= x >> 33;
-  x *= 0xff51afd7ed558ccd;
-  x ^= x >> 33;
-  x *= 0xc4ceb9fe1a85ec53;
-  x ^= x >> 33;
-  return x;
+struct IdWithGroup {
+  static constexpr uint64_t kMarker = 0xca12'6b65'7973;
+
+  Be<7> random{};
+  Be<6> marker{};
+  Be<3> group{};
+};
+static_assert(kMaxGroups <= 1 << 24);
+
+// The hash, scaled: no modulo bias to speak of and no division.
+engine::GroupId scale(uint64_t hash, uint32_t groups) {
+  ASSERT(groups > 0);
+  return engine::GroupId(static_cast<uint32_t>(hash * groups >> 32));
 }
 
 }  // namespace
 
-engine::GroupId group_of(const Id128& id, uint32_t groups) {
-  ASSERT(groups > 0);
-  struct {
-    Le64 low;
-    Le64 high;
-  } halves;
-  static_assert(sizeof halves == sizeof id.bytes);
-  std::memcpy(&halves, id.bytes.data(), sizeof halves);
-  const uint64_t hash = mix(halves.low ^ mix(halves.high + 0x9e3779b97f4a7c15));
-  // The high bits, scaled: no modulo bias to speak of and no division.
-  return engine::GroupId(static_cast<uint32_t>((hash >> 32) * groups >> 32));
-}
+engine::GroupId group_of(const Id128& id, uint32_t groups) { return scale(engine::placement_hash(id), groups); }
 
 engine::GroupId group_of_chunk(const engine::ChunkId& chunk, uint32_t groups) {
-  if (!VersionedChunk::is(chunk)) return group_of(chunk, groups);
-  VersionedChunk any = VersionedChunk::of(chunk);
-  any.version = 0;
-  return group_of(any.id(), groups);
+  return scale(engine::chunk_hash(chunk), groups);
+}
+
+Id128 id_naming_group(engine::GroupId group, Id128 random) {
+  auto id = std::bit_cast<IdWithGroup>(random);
+  id.marker = IdWithGroup::kMarker;
+  id.group = group.value;
+  return std::bit_cast<Id128>(id);
+}
+
+std::optional<engine::GroupId> group_named_by(const Id128& id) {
+  const auto fields = std::bit_cast<IdWithGroup>(id);
+  if (fields.marker != IdWithGroup::kMarker) return std::nullopt;
+  return engine::GroupId(static_cast<uint32_t>(fields.group));
 }
 
 }  // namespace cairn::control

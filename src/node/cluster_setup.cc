@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "control/pools.h"
+
 namespace cairn::node {
 namespace {
 
@@ -76,6 +78,7 @@ Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optiona
     CO_TRY(auto formed, control::make_single_node_map(cluster, self, entries_of(devices, self.id),
                                                       static_cast<uint32_t>(groups.value_or(groups_for(devices)))));
     spread_by_capacity(formed, devices);
+    control::upgrade_format(formed);
     CO_TRY(co_await maps.replace(formed));
     co_return formed;
   }
@@ -87,6 +90,8 @@ Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optiona
                     "don't belong together; restore both from the same point in time");
   }
   const auto node = std::ranges::find(map.nodes, self.id, &control::NodeEntry::id);
+  self.rack = node->rack;
+  self.zone = node->zone;
   if (*node == self) co_return map;
   *node = std::move(self);
   ++map.epoch;

@@ -271,7 +271,7 @@ Task<void> GatewayProcess::enter_cluster(control::ClusterMap map) {
 }
 
 Task<void> GatewayProcess::set_map(control::ClusterMap map) {
-  if (map.cluster != place_.map.cluster || map.group_count() != place_.map.group_count()) co_return;
+  if (map.cluster != place_.map.cluster) co_return;
   (void)co_await ask_all(&GatewayPart::set_map, std::move(map));
 }
 

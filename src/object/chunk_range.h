@@ -28,8 +28,7 @@ struct ChunkRange {
 constexpr engine::ChunkId last_chunk() {
   engine::ChunkId id;
   id.bytes.fill(0xff);
-  --id.bytes[0];
-  static_assert(control::VersionedChunk::kTag == 0xff);
+  id.bytes[0] = engine::kFirstVersionedTag - 1;
   return id;
 }
 

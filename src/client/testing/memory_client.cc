@@ -14,17 +14,29 @@ uint64_t pages_of(uint64_t bytes) { return (bytes + 4095) / 4096 * 4096; }
 }  // namespace
 
 MemoryClient::MemoryClient(Loop& loop, mem::Pool& pool, Options options)
-    : loop_(loop), pool_(pool), options_(options), groups_(options.groups), powered_since_(loop.now()) {}
-
-engine::GroupId MemoryClient::group_of_chunk(engine::ChunkId chunk) const {
-  return control::group_of_chunk(chunk, options_.groups);
+    : loop_(loop), pool_(pool), options_(options), groups_(options.groups), powered_since_(loop.now()) {
+  const Id128 node{{1}};
+  map_ = *control::make_single_node_map(Id128{{2}}, {.id = node, .name = "memory", .address = ""},
+                                        {{.id = Id128{{3}}, .node = node, .shards = 1}}, options.groups);
 }
-engine::GroupId MemoryClient::group_of_key(Id128 salt) const { return control::group_of(salt, options_.groups); }
+
+void MemoryClient::set_map(control::ClusterMap map) {
+  ASSERT(map.group_count() >= map_.group_count());
+  map_ = std::move(map);
+  for (size_t group = groups_.size(); group < map_.groups.size(); ++group) {
+    const control::GroupEntry& entry = map_.groups[group];
+    const uint64_t lost = entry.split_epoch == 0 ? 0 : lost_chunks(entry.parent);
+    groups_.emplace_back().lost_chunks = lost;
+  }
+}
+
+engine::GroupId MemoryClient::group_of_chunk(engine::ChunkId chunk) const { return map_.group_of_chunk(chunk); }
+engine::GroupId MemoryClient::group_of_key(Id128 salt) const { return map_.group_of_key(salt); }
 
 std::vector<engine::GroupId> MemoryClient::all_groups() const {
   std::vector<engine::GroupId> all;
-  all.reserve(options_.groups);
-  for (uint32_t i = 0; i < options_.groups; ++i) all.emplace_back(i);
+  all.reserve(group_count());
+  for (uint32_t i = 0; i < group_count(); ++i) all.emplace_back(i);
   return all;
 }
 

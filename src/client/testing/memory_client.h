@@ -11,6 +11,7 @@
 #pragma once
 
 #include <array>
+#include <deque>
 #include <functional>
 #include <map>
 #include <set>
@@ -18,6 +19,7 @@
 #include <vector>
 
 #include "client/client.h"
+#include "control/cluster_map.h"
 #include "mem/pool.h"
 #include "reactor/loop.h"
 
@@ -54,6 +56,8 @@ class MemoryClient final : public Client {
   MemoryClient(Loop& loop, mem::Pool& pool, Options options);
   MemoryClient(Loop& loop, mem::Pool& pool) : MemoryClient(loop, pool, Options{}) {}
 
+  const control::ClusterMap& map() const override { return map_; }
+  uint32_t group_count() const override { return map_.group_count(); }
   engine::GroupId group_of_chunk(engine::ChunkId chunk) const override;
   engine::GroupId group_of_key(Id128 salt) const override;
   engine::GroupId system_group() const override { return engine::GroupId(0); }
@@ -85,6 +89,8 @@ class MemoryClient final : public Client {
   Task<Result<void>> lease_renew(engine::GroupId group, Id128 what, Duration ttl, CallContext context) override;
   Task<Result<LeaseCheck>> lease_check(engine::GroupId group, std::vector<Id128> what, CallContext context) override;
 
+  // A map that is derived from map(): upgraded from format 1, with groups split, or with more pools.
+  void set_map(control::ClusterMap map);
   void power_off() { ++power_losses_, powered_ = false; }
   void power_on();
   bool powered() const { return powered_; }
@@ -144,7 +150,8 @@ class MemoryClient final : public Client {
   Loop& loop_;
   mem::Pool& pool_;
   Options options_;
-  std::vector<Group> groups_;
+  control::ClusterMap map_;
+  std::deque<Group> groups_;  // they stay in place when more are added
   std::map<engine::ChunkId, Chunk> chunks_;
   uint64_t used_ = 0;
   uint64_t epoch_ = 1;

@@ -77,7 +77,7 @@ const control::ClusterMap& ClusterAgent::map() const { return devices_->map(); }
 Task<Result<void>> ClusterAgent::adopt(control::ClusterMap next) {
   const control::ClusterMap& now = map();
   if (removed_ || next.epoch <= now.epoch || next.etcd_generation < now.etcd_generation) co_return Result<void>();
-  if (next.cluster != now.cluster || !next.is_cluster() || next.group_count() != now.group_count() ||
+  if (next.cluster != now.cluster || !next.is_cluster() || next.group_count() < now.group_count() ||
       context_.enrolment.plane() == nullptr) {
     co_return Error(Errc::invalid_argument, "the cluster map belongs to another cluster");
   }

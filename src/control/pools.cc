@@ -1,0 +1,147 @@
+#include "control/pools.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <numeric>
+#include <set>
+#include <utility>
+
+#include "base/assert.h"
+
+namespace cairn::control {
+namespace {
+
+Error invalid_map(std::string_view what) { return {Errc::invalid_argument, fmt::format("cluster map: {}", what)}; }
+
+bool covers_all_hashes(const ClusterMap& map, PoolId pool) {
+  uint64_t next = 0;
+  for (const engine::GroupId group : map.pools[pool.value].groups) {
+    const GroupEntry* entry = map.find_group(group);
+    if (entry == nullptr || entry->pool != pool) return false;
+    if (entry->range.first != next || entry->range.last < entry->range.first) return false;
+    next += entry->range.size();
+  }
+  return next == engine::HashRange().size();
+}
+
+}  // namespace
+
+engine::HashRange equal_range(uint32_t index, uint32_t parts) {
+  ASSERT(index < parts);
+  const auto begin_of = [parts](uint64_t part) { return ((part << 32) + parts - 1) / parts; };
+  return {.first = static_cast<uint32_t>(begin_of(index)), .last = static_cast<uint32_t>(begin_of(index + 1) - 1)};
+}
+
+void upgrade_format(ClusterMap& map) {
+  if (map.format >= kGrowthFormat) return;
+  map.format = kGrowthFormat;
+  map.first_groups = map.group_count();
+  map.pools = {{.name = std::string(kDefaultPoolName)}};
+  for (uint32_t group = 0; group < map.group_count(); ++group) {
+    map.groups[group].range = equal_range(group, map.group_count());
+  }
+  index_pools(map);
+}
+
+PoolId add_pool(ClusterMap& map, PoolEntry pool, const std::vector<std::vector<ReplicaEntry>>& groups) {
+  ASSERT(map.format >= kGrowthFormat);
+  ASSERT(map.pools.size() < kMaxPools);
+  const PoolId id(static_cast<uint8_t>(map.pools.size()));
+  const auto count = static_cast<uint32_t>(groups.size());
+  pool.groups.clear();
+  for (uint32_t index = 0; index < count; ++index) {
+    GroupEntry entry{.epoch = map.epoch + 1, .replicas = groups[index], .pool = id, .range = equal_range(index, count)};
+    if (map.is_cluster()) {
+      entry.members.resize(entry.replicas.size());
+      std::iota(entry.members.begin(), entry.members.end(), 1);
+      entry.founders = entry.last_member = static_cast<uint32_t>(entry.members.size());
+    }
+    pool.groups.emplace_back(map.group_count());
+    map.groups.push_back(std::move(entry));
+  }
+  map.pools.push_back(std::move(pool));
+  return id;
+}
+
+engine::GroupId split_group(ClusterMap& map, engine::GroupId parent) {
+  ASSERT(map.format >= kGrowthFormat);
+  GroupEntry& lower = map.groups.at(parent.value);
+  ASSERT(lower.range.size() >= 2);
+  ASSERT(lower.leaving.empty());
+  lower.epoch = map.epoch + 1;
+  GroupEntry upper = lower;
+  upper.range.first += static_cast<uint32_t>(lower.range.size() / 2);
+  lower.range.last = upper.range.first - 1;
+  upper.split_epoch = upper.epoch;
+  upper.parent = parent;
+  upper.founders = 0;  // a replica gets its first state from the parent's log or from a copy, never from nothing
+
+  const engine::GroupId child(map.group_count());
+  std::vector<engine::GroupId>& order = map.pools[upper.pool.value].groups;
+  const auto begin_of = [&](engine::GroupId group) { return map.groups[group.value].range.first; };
+  order.insert(std::ranges::upper_bound(order, upper.range.first, {}, begin_of), child);
+  map.groups.push_back(std::move(upper));
+  return child;
+}
+
+std::optional<PoolId> find_pool(const ClusterMap& map, std::string_view name) {
+  if (name == kDefaultPoolName) return kDefaultPool;
+  const auto found = std::ranges::find(map.pools, name, &PoolEntry::name);
+  if (found == map.pools.end()) return std::nullopt;
+  return PoolId(static_cast<uint8_t>(found - map.pools.begin()));
+}
+
+std::string_view name_of(const ClusterMap& map, PoolId pool) {
+  if (pool == kDefaultPool) return kDefaultPoolName;
+  return pool.value < map.pools.size() ? std::string_view(map.pools[pool.value].name) : std::string_view();
+}
+
+Id128 new_keyed_id(const ClusterMap& map, PoolId pool, Id128 random) {
+  if (map.pools.empty()) return random;
+  const std::vector<engine::GroupId>& groups = map.pools.at(pool.value).groups;
+  return id_naming_group(groups[group_of(random, static_cast<uint32_t>(groups.size())).value], random);
+}
+
+std::optional<PoolId> pool_of_keyed_id(const ClusterMap& map, const Id128& id) {
+  const GroupEntry* entry = map.find_group(map.group_of_key(id));
+  return entry == nullptr ? std::nullopt : std::optional(entry->pool);
+}
+
+void index_pools(ClusterMap& map) {
+  if (map.pools.empty()) return;
+  for (PoolEntry& pool : map.pools) pool.groups.clear();
+  for (uint32_t group = 0; group < map.group_count(); ++group) {
+    map.pools.at(map.groups[group].pool.value).groups.emplace_back(group);
+  }
+  const auto begin_of = [&](engine::GroupId group) { return map.groups[group.value].range.first; };
+  for (PoolEntry& pool : map.pools) std::ranges::sort(pool.groups, {}, begin_of);
+}
+
+Result<void> check_pools(const ClusterMap& map) {
+  if (map.pools.empty() != (map.format == kFirstFormat)) return invalid_map("the pools do not match the format");
+  if (map.pools.empty()) return {};
+  if (map.pools.size() > kMaxPools) return invalid_map(fmt::format("{} pools", map.pools.size()));
+  if (map.pools.front().name != kDefaultPoolName) return invalid_map("the first pool is not the default pool");
+  if (map.first_groups == 0 || map.first_groups > map.group_count()) return invalid_map("the first groups are missing");
+  std::set<std::string_view> names;
+  size_t listed = 0;
+  for (size_t number = 0; number < map.pools.size(); ++number) {
+    const PoolEntry& pool = map.pools[number];
+    if (pool.name.empty() || !names.insert(pool.name).second) return invalid_map("two pools have the same name");
+    if (!covers_all_hashes(map, PoolId(static_cast<uint8_t>(number)))) {
+      return invalid_map(fmt::format("the groups of pool {} leave a gap or overlap", number));
+    }
+    listed += pool.groups.size();
+  }
+  if (listed != map.groups.size()) return invalid_map("a group belongs to no pool");
+  for (uint32_t group = 0; group < map.group_count(); ++group) {
+    const GroupEntry& entry = map.groups[group];
+    if (entry.split_epoch != 0 && (entry.parent.value >= group || entry.split_epoch > entry.epoch)) {
+      return invalid_map(fmt::format("group {} is older than the split that made it", group));
+    }
+  }
+  return {};
+}
+
+}  // namespace cairn::control

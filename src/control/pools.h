@@ -1,0 +1,43 @@
+// The pools of a cluster map, and the hash ranges of their groups. A function that edits a map leaves its epoch as it
+// is, and marks what it changes with the next one; the caller raises it.
+#pragma once
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "control/cluster_map.h"
+
+namespace cairn::control {
+
+inline constexpr std::string_view kDefaultPoolName = "default";
+
+// Part `index` of `parts`: the hashes that group_of() gives that number.
+engine::HashRange equal_range(uint32_t index, uint32_t parts);
+
+// To format 2: the groups become those of the default pool, and keep their chunks and keys.
+void upgrade_format(ClusterMap& map);
+
+// Adds a pool with one empty group for each element of `groups`, which says where its replicas are. In a cluster they
+// are all founders of their group. The map has format 2 and fewer than kMaxPools pools.
+PoolId add_pool(ClusterMap& map, PoolEntry pool, const std::vector<std::vector<ReplicaEntry>>& groups);
+
+// Gives the upper half of the group's range to a new group with the same replicas, and returns that one. The keys stay
+// with the parent. The parent has no change of members in flight, and its previous split is complete.
+engine::GroupId split_group(ClusterMap& map, engine::GroupId parent);
+
+// The default pool exists in every format.
+std::optional<PoolId> find_pool(const ClusterMap& map, std::string_view name);
+std::string_view name_of(const ClusterMap& map, PoolId pool);
+
+// An id for a new bucket or file system, with its keys in a group of the pool that `random` chooses.
+Id128 new_keyed_id(const ClusterMap& map, PoolId pool, Id128 random);
+// None: its group is newer than this map.
+std::optional<PoolId> pool_of_keyed_id(const ClusterMap& map, const Id128& id);
+
+// Fills PoolEntry::groups from the groups' entries.
+void index_pools(ClusterMap& map);
+// The part of ClusterMap::check() that is about pools and ranges.
+Result<void> check_pools(const ClusterMap& map);
+
+}  // namespace cairn::control

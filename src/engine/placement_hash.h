@@ -1,0 +1,49 @@
+// The hash that assigns chunks to groups. It is part of the on-disk format. The engine needs it to tell which chunks a
+// split has given to a new group; control/placement.h has the rest of the placement.
+#pragma once
+
+#include <array>
+#include <bit>
+#include <cstdint>
+
+#include "base/endian.h"
+#include "engine/types.h"
+
+namespace cairn::engine {
+
+// Both ends are included.
+struct HashRange {
+  uint32_t first = 0;
+  uint32_t last = UINT32_MAX;
+
+  bool contains(uint32_t hash) const { return first <= hash && hash <= last; }
+  uint64_t size() const { return uint64_t{last} - first + 1; }
+  bool operator==(const HashRange&) const = default;
+};
+
+// Uniform for identifiers that are random, and for ones that count.
+inline uint32_t placement_hash(const Id128& id) {
+  // The finalizer of MurmurHash3: each bit of the input flips each bit of the output with a probability near one half.
+  const auto mix = [](uint64_t x) {
+    x ^= x >> 33;
+    x *= 0xff51afd7ed558ccd;
+    x ^= x >> 33;
+    x *= 0xc4ceb9fe1a85ec53;
+    return x ^ x >> 33;
+  };
+  const auto halves = std::bit_cast<std::array<Le64, 2>>(id.bytes);
+  return static_cast<uint32_t>(mix(halves[0] ^ mix(halves[1] + 0x9e3779b97f4a7c15)) >> 32);
+}
+
+// Ids that begin with this byte or a higher one have a version in bytes 8 to 11 (control::VersionedChunk).
+inline constexpr uint8_t kFirstVersionedTag = 0xc0;
+
+// The versions of a chunk share units, so they must stay in one group: the version is not hashed.
+inline uint32_t chunk_hash(ChunkId chunk) {
+  if (chunk.bytes[0] >= kFirstVersionedTag) {
+    for (size_t i = 8; i < 12; ++i) chunk.bytes[i] = 0;
+  }
+  return placement_hash(chunk);
+}
+
+}  // namespace cairn::engine
