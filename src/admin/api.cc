@@ -36,6 +36,7 @@ const Api::Route Api::kRoutes[] = {
     {"POST", "/v1/cluster/init", Access::token, &Api::init_cluster, Input::body},
     {"POST", "/v1/cluster/token", Access::token, &Api::issue_token, Input::body},
     {"POST", "/v1/cluster/restore", Access::token, &Api::restore_cluster},
+    {"POST", "/v1/cluster/upgrade", Access::token, &Api::upgrade_cluster, Input::body},
     {"POST", "/v1/cluster/rebuild-rate", Access::token, &Api::limit_rebuild, Input::body},
     {"GET", "/v1/nodes", Access::token, &Api::list_nodes},
     {"POST", "/v1/nodes/{}/drain", Access::token, &Api::drain_node, Input::body},

@@ -80,6 +80,7 @@ class Api {
   Task<Response> init_cluster(const Call& call);
   Task<Response> issue_token(const Call& call);
   Task<Response> restore_cluster(const Call& call);
+  Task<Response> upgrade_cluster(const Call& call);
   Task<Response> limit_rebuild(const Call& call);
   Task<Response> list_nodes(const Call& call);
   Task<Response> drain_node(const Call& call);

@@ -20,10 +20,14 @@ int64_t whole_seconds(Duration duration) { return duration.ms() / 1000; }
 json nodes_of(const cluster::Health& health) {
   json nodes = json::array();
   for (const cluster::NodeSummary& node : health.nodes) {
+    const auto known = health.formats.releases.find(node.entry.id);
+    const auto release = known == health.formats.releases.end() ? cluster::Formats::Release() : known->second;
     nodes.push_back({{"id", node.entry.id.to_string()},
                      {"name", node.entry.name},
                      {"state", cluster::name_of(node.state)},
                      {"address", node.entry.address},
+                     {"version", release.version},
+                     {"format", release.format},
                      {"silent_seconds", whole_seconds(node.silent_for)},
                      {"draining", node.entry.draining},
                      {"removing", node.entry.removing},
@@ -36,6 +40,15 @@ json nodes_of(const cluster::Health& health) {
                      {"used_bytes", node.used_bytes}});
   }
   return nodes;
+}
+
+json format_json(const cluster::Formats& formats) {
+  const Result<void> checked = formats.is_latest() ? Result<void>() : cluster::check_format_step(formats, false);
+  return {{"current", formats.current},
+          {"latest", control::kLatestFormat},
+          {"can_upgrade", !formats.is_latest() && checked.has_value()},
+          {"obstacle", checked ? "" : checked.error().message()},
+          {"old_clients", formats.old_clients}};
 }
 
 json health_json(const cluster::Health& health) {
@@ -51,6 +64,7 @@ json health_json(const cluster::Health& health) {
           {"settled", health.settled},
           {"cluster", health.is_cluster},
           {"epoch", health.epoch},
+          {"format", format_json(health.formats)},
           {"replicas", health.replicas},
           {"groups",
            {{"total", health.groups},
@@ -118,6 +132,16 @@ Task<Response> Api::restore_cluster(const Call& call) {
   const auto restored = co_await context_.node.cluster().restore();
   if (!restored) co_return error_response(restored.error());
   co_return json_response(health_json(co_await context_.node.cluster().health()));
+}
+
+Task<Response> Api::upgrade_cluster(const Call& call) {
+  const auto body = parse_body(call.request, {"force"});
+  if (!body) co_return error_response(body.error());
+  const auto force = flag_member(*body, "force");
+  if (!force) co_return error_response(force.error());
+  const auto before = co_await context_.node.cluster().upgrade(*force);
+  if (!before) co_return error_response(before.error());
+  co_return json_response({{"format", control::kLatestFormat}, {"previous_format", *before}});
 }
 
 Task<Response> Api::limit_rebuild(const Call& call) {

@@ -150,6 +150,8 @@ json to_json(const NodeStatus& status) {
   return {{"cluster_id", status.cluster_id.to_string()},
           {"node_id", status.node_id.to_string()},
           {"version", kVersion},
+          {"format", status.cluster.formats.current},
+          {"latest_format", control::kLatestFormat},
           {"uptime_seconds", status.uptime_seconds},
           {"health", problems.empty() ? "ok" : "degraded"},
           {"problems", std::move(problems)},

@@ -7,6 +7,7 @@
 #include "block/gateway_steps.h"
 #include "block/gateway_wire.h"
 #include "reactor/deadline.h"
+#include "replica/old_clients.h"
 #include "replica/small_or_data.h"
 #include "srpc/server.h"
 
@@ -37,7 +38,8 @@ std::shared_ptr<srpc::Channel> GatewayLink::connect(Id128 client) const {
                                                               .backoff_max = kLinkRetryPause,
                                                               .keepalive = seconds(1),
                                                               .silence_timeout = seconds(3),
-                                                              .keys = context_.keys});
+                                                              .keys = context_.keys,
+                                                              .protocol = replica::kClusterProtocol});
 }
 
 Task<Result<GatewayLink::Place>> GatewayLink::find_place(Id128 gateway, Time deadline) {

@@ -65,6 +65,7 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
   if (retired_) {
     co_return Error(Errc::unsupported, "the node is part of a cluster: upgrade this gateway to the node's release");
   }
+  if (context_.old_clients != nullptr) context_.old_clients->note(context);
   CO_TRY(Gateway gateway, decode_gateway(replica::metadata_bytes(request.data)));
   CO_TRY(const uint16_t number, co_await number_of_gateway(context_.client, request.meta.id,
                                                            {.deadline = context.deadline, .cancel = context.cancel}));

@@ -22,6 +22,7 @@
 #include "reactor/loop.h"
 #include "reactor/scope.h"
 #include "reactor/sync.h"
+#include "replica/old_clients.h"
 #include "srpc/server.h"
 
 namespace cairn::block {
@@ -39,6 +40,7 @@ class GatewayService {
     std::function<Task<void>(Id128 client, Time until)> serve_until;
     // This client gets no data any more, anywhere. Returns when all that it has begun has ended.
     std::function<Task<void>(Id128 client)> expel;
+    replica::OldClients* old_clients = nullptr;
   };
   explicit GatewayService(Context context)
       : context_(std::move(context)), gone_(context_.loop), scope_(context_.loop) {}

@@ -1,4 +1,4 @@
-// cluster init, token, restore, rebuild-rate; health.
+// cluster init, token, restore, rebuild-rate, upgrade; health.
 #include <fmt/format.h>
 
 #include <chrono>
@@ -7,6 +7,7 @@
 
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/input.h"
 #include "cli/progress_line.h"
 
 namespace cairn::cli {
@@ -93,6 +94,49 @@ Outcome set_rebuild_rate(const Session& session, const std::string& text) {
               });
 }
 
+std::string render_upgraded(const json& answer, const Style&) {
+  const uint64_t format = number_of(answer, "format");
+  const uint64_t before = number_of(answer, "previous_format");
+  if (before == format) return fmt::format("format {} is in use already; nothing was changed\n", format);
+  return fmt::format("upgraded from format {} to {}; older releases can no longer be used here\n", before, format);
+}
+
+Outcome upgrade_format(const Session& session, bool force) {
+  if (session.asks) {
+    const auto health = session.client.get("/v1/health");
+    if (!health) return std::unexpected(health.error());
+    const json& format = part_of(*health, "format");
+    if (number_of(format, "current") < number_of(format, "latest") && (force || is_set(format, "can_upgrade"))) {
+      const auto agreed = confirm(
+          fmt::format("There is no way back: older releases can't open the data afterwards. Upgrade to format {}?",
+                      number_of(format, "latest")));
+      if (!agreed) return std::unexpected(agreed.error());
+    }
+  }
+  return show(session, session.client.post("/v1/cluster/upgrade", {{"force", force}}), &render_upgraded);
+}
+
+// Nothing while the latest format is in use, and all use it.
+std::string format_note(const json& format) {
+  const uint64_t current = number_of(format, "current");
+  const uint64_t latest = number_of(format, "latest");
+  if (is_set(format, "can_upgrade")) {
+    return fmt::format("format {} is in use, and all nodes know format {}; to switch for good: cairn cluster upgrade\n",
+                       current, latest);
+  }
+  if (current < latest) {
+    return fmt::format("format {} is in use; format {} has to wait: {}\n", current, latest,
+                       text_of(format, "obstacle"));
+  }
+  std::string note;
+  for (const json& host : list_of(format, "old_clients")) {
+    if (!host.is_string()) continue;
+    note += fmt::format("a gateway process or mount on {} does not know format {}; restart it with this release\n",
+                        printable(host.get<std::string>()), current);
+  }
+  return note;
+}
+
 std::string render_restored(const json& answer, const Style& style) {
   return "etcd was restored from the nodes' newest cluster map. The other nodes rejoin it automatically.\n\n" +
          render_health(answer, style);
@@ -112,6 +156,7 @@ std::string render_health(const json& answer, const Style& style) {
   std::string out = fmt::format("{}: {} of {} nodes up, {} groups, {} {} per group\n", verdict, up, nodes.size(),
                                 number_of(groups, "total"), replicas, replicas == 1 ? "replica" : "replicas");
   if (number_of(groups, "copying") > 0) out += copying_text(answer) + "\n";
+  out += format_note(part_of(answer, "format"));
   for (const auto& problem : list_of(answer, "problems")) {
     out += "\n" + style(Tone::strong, text_of(problem, "what")) + "\n";
     if (const uint64_t since = number_of(problem, "since_seconds"); since > 0) {
@@ -128,6 +173,7 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
     std::string valid = "24h";
     std::string rate;
     std::string wait = "0";
+    bool force = false;
   };
   const auto given = std::make_shared<Arguments>();
 
@@ -157,6 +203,11 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
       cluster->add_subcommand("rebuild-rate", "limit the bandwidth that each node uses to rebuild or move replicas");
   rate->add_option("rate", given->rate, "such as 200MiB/s; auto: the bandwidth that clients leave free")->required();
   rate->callback([&chosen, given] { chosen = [given](Session& s) { return set_rebuild_rate(s, given->rate); }; });
+
+  auto* upgrade = cluster->add_subcommand("upgrade", "switch to the latest format once every node runs this release");
+  upgrade->add_flag("--force", given->force, "even if gateway processes or mounts of an older release are connected");
+  upgrade->footer("There is no way back: older releases can't open the data afterwards. A single node needs it too.");
+  upgrade->callback([&chosen, given] { chosen = [given](Session& s) { return upgrade_format(s, given->force); }; });
 
   auto* restore =
       cluster->add_subcommand("restore", "recreate etcd from the nodes' cluster maps after etcd's data was lost");

@@ -26,6 +26,14 @@ struct NodeArguments {
   bool no_wait = false;
 };
 
+// With the highest format that the node knows, since builds between two releases have the same version.
+std::string release_of(const json& node) {
+  const uint64_t format = number_of(node, "format");
+  if (format == 0) return "-";
+  const std::string version = text_of(node, "version");
+  return fmt::format("{} (format {})", version.empty() ? "older" : version, format);
+}
+
 // Why replicas can't move now, or "".
 std::string obstacle_of(const json& health) {
   for (const auto& problem : list_of(health, "problems")) {
@@ -108,6 +116,7 @@ std::string render_nodes(const json& answer, const Style& style) {
                {"LEADERS", kRight},
                {"USED", kRight},
                {"SIZE", kRight},
+               {"VERSION"},
                {"NOTES"}});
   for (const auto& node : list_of(answer, "nodes")) {
     const bool up = text_of(node, "state") == "up";
@@ -122,6 +131,7 @@ std::string render_nodes(const json& answer, const Style& style) {
                std::to_string(number_of(node, "leaders")),
                up ? format_size(number_of(node, "used_bytes")) : "-",
                up ? format_size(number_of(node, "total_bytes")) : "-",
+               release_of(node),
                notes});
   }
   return table.render(style);

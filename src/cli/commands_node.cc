@@ -44,6 +44,10 @@ std::string render_status(const json& answer, const Style& style) {
   out +=
       fmt::format("cluster  {}\nnode     {}\nup       {}\n", text_of(answer, "cluster_id"), text_of(answer, "node_id"),
                   format_duration(seconds(static_cast<int64_t>(number_of(answer, "uptime_seconds")))));
+  if (const uint64_t format = number_of(answer, "format"); format != 0) {
+    const bool behind = format < number_of(answer, "latest_format");
+    out += fmt::format("format   {}{}\n", format, behind ? " (a newer one exists: cairn cluster upgrade)" : "");
+  }
   out += fmt::format("groups   {}\n", list_of(answer, "groups").size());
   if (const std::string smb = text_of(part_of(answer, "smb"), "state"); !smb.empty() && smb != "idle" && smb != "off")
     out += fmt::format("smb      {}\n", smb);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "replica/old_clients.h"
 #include "replica/tagged_methods.h"
 #include "srpc/server.h"
 
@@ -98,6 +99,7 @@ srpc::Channel* Routes::channel_to(const control::ReplicaEntry& replica) {
   if (link.channel != nullptr && link.address == node.address) return link.channel.get();
   if (link.channel != nullptr) retired_.push_back(std::move(link.channel));
   srpc::ChannelOptions options{.poll_group = location->poll_group, .client_id = client_id_, .keys = context_.keys};
+  options.protocol = replica::kClusterProtocol;
   // Others can lead in place of a node that is silent, or hosts take another path.
   if (context_.map.nodes.size() > 1 || srpc::is_limited(client_id_)) {
     options.keepalive = seconds(1);

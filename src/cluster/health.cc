@@ -245,6 +245,7 @@ Health health_of(const Survey& survey) {
                 .groups_without_place = next.without_place,
                 .capacity = capacity_of(survey, groups),
                 .nodes = summarise_nodes(survey, groups)};
+  health.formats = formats_of(survey);
   count_groups(survey, groups, health);
   explain_groups(survey, groups, health);
   explain_nodes(survey, is_outage(survey, groups), health);

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/format_step.h"
 #include "cluster/survey.h"
 
 namespace cairn::cluster {
@@ -55,6 +56,7 @@ struct Health {
   Capacity capacity{};
   std::vector<Problem> problems{};
   std::vector<NodeSummary> nodes{};
+  Formats formats{};
 };
 
 Health health_of(const Survey& survey);

@@ -7,8 +7,10 @@
 
 #include "base/log.h"
 #include "cluster/join/token.h"
+#include "control/pools.h"
 #include "reactor/address.h"
 #include "reactor/turn.h"
+#include "replica/old_clients.h"
 #include "replica/small_or_data.h"
 
 namespace cairn::cluster {
@@ -95,6 +97,23 @@ Task<Result<void>> Member::init(uint32_t replicas) {
   co_return Result<void>();
 }
 
+Task<Result<uint32_t>> Member::upgrade(bool force) {
+  CO_TRY(co_await founding_.take());
+  const Turn turn(founding_);
+  const Formats formats = formats_of(co_await controller_.survey());
+  if (formats.is_latest()) co_return formats.current;
+  if (Result<void> checked = check_format_step(formats, force); !checked) {
+    co_return std::move(checked).error().with_context("the format can't be upgraded yet");
+  }
+  if (local_.map().is_cluster()) {
+    CO_TRY(co_await change([&formats](control::ClusterMap& map) { return take_format_step(map, formats); }));
+  } else {
+    CO_TRY(co_await context_.founder.change_alone(&control::upgrade_format));
+  }
+  LOG(info, "the cluster format was upgraded from {} to {}", formats.current, control::kLatestFormat);
+  co_return formats.current;
+}
+
 Result<IssuedToken> Member::token(Duration valid_for) {
   TRY(require_cluster());
   const control::ClusterMap& map = local_.map();
@@ -113,6 +132,13 @@ Task<Result<srpc::Message<srpc::None>>> Member::on_join(srpc::CallContext& conte
                                                         srpc::Message<methods::JoinRequest> request) {
   if (plane_ == nullptr) co_return Error(Errc::unavailable, "the node is starting or stopping");
   CO_TRY(const srpc::SharedKey secret, check_request(request.meta, context_.watch.keys.accepted(), now_unix_s()));
+  if (local_.map().format > control::kFirstFormat && (context.features & replica::kFeatureGrowthFormat) == 0) {
+    // The only code with which an older release shows the message as it is, and tries no other node.
+    co_return Error(Errc::permission_denied,
+                    fmt::format("the cluster uses format {}, which this cairnd does not know; install the release that "
+                                "the other nodes run, and join again",
+                                local_.map().format));
+  }
   // Said now, the joiner has changed nothing yet.
   for (const Time until = context_.reactor.now() + kEtcdGraceTime; !controller_.etcd_problem().empty();) {
     if (context_.reactor.now() >= until || plane_ == nullptr) {

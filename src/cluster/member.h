@@ -14,7 +14,7 @@
 
 namespace cairn::cluster {
 
-// What turning a single node into a cluster takes of the node.
+// What the member needs of a single node, mainly to turn it into a cluster.
 class Founder {
  public:
   struct Prepared {
@@ -25,6 +25,8 @@ class Founder {
   virtual Task<Result<Prepared>> prepare() = 0;
   // After prepare(), always: takes it back unless the node's map is a cluster's by now.
   virtual Task<void> conclude() = 0;
+  // Changes the map of a node that has formed no cluster.
+  virtual Task<Result<void>> change_alone(std::function<void(control::ClusterMap&)> change) = 0;
 
  protected:
   ~Founder() = default;
@@ -54,6 +56,7 @@ class Member final : public Operations {
 
   Task<Health> health() override;
   Task<Result<void>> init(uint32_t replicas) override;
+  Task<Result<uint32_t>> upgrade(bool force) override;
   Result<IssuedToken> token(Duration valid_for) override;
   Task<Result<Id128>> depart(std::string node, Departure how) override;
   Task<Result<void>> set_rebuild_rate(uint64_t bytes_per_second) override;

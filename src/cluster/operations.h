@@ -22,6 +22,8 @@ class Operations {
   virtual Task<Health> health() = 0;
   // Turns this single node into a cluster of one. Errors: already_exists.
   virtual Task<Result<void>> init(uint32_t replicas) = 0;
+  // Raises the cluster format to the latest, and returns the one before. Errors: as check_format_step().
+  virtual Task<Result<uint32_t>> upgrade(bool force) = 0;
 
   // These fail with condition_failed on a single node.
   virtual Result<IssuedToken> token(Duration valid_for) = 0;

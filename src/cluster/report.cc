@@ -54,6 +54,9 @@ std::string NodeReport::encode() const {
   message.set_volume_problem(volume_problem);
   message.set_volumes_pending(volumes_pending);
   message.set_full_directory(full_directory);
+  message.set_version(version);
+  message.set_format(format);
+  for (const std::string& client : old_clients) message.add_old_clients(client);
   for (const ShardReport& shard : shards) {
     proto::Shard& out = *message.add_shards();
     out.set_device(control::id_bytes(shard.place.device));
@@ -91,6 +94,9 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                     .volume_problem = message.volume_problem(),
                     .volumes_pending = message.volumes_pending(),
                     .full_directory = message.full_directory()};
+  report.version = message.version();
+  report.format = std::max(message.format(), control::kFirstFormat);
+  report.old_clients = {message.old_clients().begin(), message.old_clients().end()};
   for (const proto::Shard& shard : message.shards()) {
     TRY(const Id128 device, control::parse_id(shard.device(), kWhat));
     report.shards.push_back({.place = {.device = device, .shard = shard.shard()},

@@ -60,6 +60,10 @@ struct NodeReport {
   std::string volume_problem{};
   bool volumes_pending = false;
   std::string full_directory{};  // the data directory, if its file system is nearly full
+  // Its release, and the highest cluster format that this knows. Releases with only format 1 report neither.
+  std::string version{};
+  uint32_t format = control::kFirstFormat;
+  std::vector<std::string> old_clients{};  // see replica::OldClients
 
   bool operator==(const NodeReport&) const = default;
 

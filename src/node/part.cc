@@ -137,7 +137,8 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
       .pool = pool_,
       .map = [this] { return storage_.groups().map().encode(); },
       .serve_until = [&shared](Id128 client, Time until) { return shared.volumes.serve_until(client, until); },
-      .expel = [&shared](Id128 client) { return shared.volumes.expel(client); }});
+      .expel = [&shared](Id128 client) { return shared.volumes.expel(client); },
+      .old_clients = &storage_.old_clients()});
   gateways_->register_with(storage_.server());
   shared.volumes.attach(
       {.storage = storage_,

@@ -18,6 +18,7 @@ srpc::ServerOptions server_options(const StorageNode::Options& options) {
   server.server_id = options.life;
   server.keys = options.keys;
   server.owner = options.owner;
+  server.protocol = replica::kClusterProtocol;
   return server;
 }
 

@@ -124,6 +124,7 @@ class StorageNode {
   object::Janitor& janitor() { return janitor_; }
   srpc::Server& server() { return server_; }
   replica::GroupHost& groups() { return host_; }
+  replica::OldClients& old_clients() { return service_.old_clients(); }
   struct OwnShard {
     Id128 device;
     uint32_t number = 0;  // on its device

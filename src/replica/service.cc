@@ -63,6 +63,7 @@ Task<Result<void>> start_change(Group& group, const methods::ChunkChangeRequest&
 
 void Service::register_with(srpc::Server& server) {
   using namespace methods;
+  old_clients_.watch(server.options().protocol);
   server.register_method<ChunkWrite>(*this, &Service::chunk_write, {.max_data = engine::kChunkBytes});
   server.register_method<ChunkRead>(*this, &Service::chunk_read, kNoPayload);
   server.register_method<ChunkDelete>(*this, &Service::chunk_delete, kNoPayload);
@@ -95,8 +96,13 @@ Error Service::add_hint(Le32 group, const Error& refusal) const {
 Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
   host_.client_load().count_request();
   Result<Group*> found = host_.find(engine::GroupId(group), context.map_epoch);
+  if (context.map_epoch != 0) old_clients_.note(context);
+  if (found.code() != Errc::stale_epoch) return found;
+  if (host_.map().format > control::kFirstFormat && old_clients_.is_old(context)) {
+    return Error(Errc::unsupported, "the cluster's format was upgraded: restart this process with the nodes' release");
+  }
   // Without it the client asks the map's store.
-  if (found.code() == Errc::stale_epoch) set_error_data(context, host_.map().encode());
+  set_error_data(context, host_.map().encode());
   return found;
 }
 

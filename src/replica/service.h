@@ -3,6 +3,7 @@
 
 #include "mem/pool.h"
 #include "replica/group_host.h"
+#include "replica/old_clients.h"
 #include "replica/tagged_methods.h"
 #include "srpc/server.h"
 
@@ -17,6 +18,8 @@ class Service {
 
   // Before the server accepts anything.
   void register_with(srpc::Server& server);
+
+  OldClients& old_clients() { return old_clients_; }
 
   // Tells a client with an old map the new one.
   Result<Group*> find(srpc::CallContext& context, Le32 group);
@@ -65,6 +68,7 @@ class Service {
   Result<Group*> find_for_chunk(srpc::CallContext& context, Le32 group, const Id128& chunk);
 
   GroupHost& host_;
+  OldClients old_clients_;
 };
 
 }  // namespace cairn::replica

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include "reactor/deadline.h"
+#include "replica/old_clients.h"
 #include "replica/small_or_data.h"
 #include "srpc/reactor_host.h"
 
@@ -26,7 +27,10 @@ Task<Result<Invitation>> call_join(srpc::ReactorHost* host, srpc::Channel* chann
 Task<Result<Invitation>> ask_node(srpc::ReactorHost* host, const JoinToken* token, Address node, bool tls) {
   const srpc::KeyRing keys({token->guest_key});
   srpc::Channel channel(host->reactor(), host->metrics(), host->connector(node, srpc::Way::tcp, tls ? &keys : nullptr),
-                        {.poll_group = 0, .client_id = Id128::random(host->reactor().rng()), .keys = &keys});
+                        {.poll_group = 0,
+                         .client_id = Id128::random(host->reactor().rng()),
+                         .keys = &keys,
+                         .protocol = replica::kClusterProtocol});
   auto invitation = co_await call_join(host, &channel, token);
   co_await channel.close();
   co_return invitation;

@@ -6,6 +6,7 @@
 
 #include "base/hex.h"
 #include "base/log.h"
+#include "base/version.h"
 #include "node/device_keeper.h"
 #include "node/part.h"
 #include "replica/catch_ups.h"
@@ -32,6 +33,7 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
     if (group->raft() != nullptr)
       replica.membership_committed &= group->raft()->raft().log().members().map_epoch >= epoch;
   }
+  for (std::string& client : node->old_clients().addresses()) report->old_clients.push_back(std::move(client));
   if (const replica::CopyStatus copies = node->groups().copies(); copies.groups > 0 && copies.began != Time{}) {
     report->copied_bytes += copies.done_bytes;
     report->copying_for = std::max(report->copying_for, node->loop().now() - copies.began);
@@ -91,8 +93,12 @@ Task<Result<void>> ClusterAgent::adopt(control::ClusterMap next) {
   co_return stored;
 }
 
+Task<Result<void>> ClusterAgent::change_alone(std::function<void(control::ClusterMap&)> change) {
+  return devices_->change_map(std::move(change));
+}
+
 Task<cluster::NodeReport> ClusterAgent::report() {
-  cluster::NodeReport report{.epoch = map().epoch};
+  cluster::NodeReport report{.epoch = map().epoch, .version = std::string(kVersion), .format = control::kLatestFormat};
   const Reactors::Step step = [&report](StorageNode& node) { return add_to_report(&node, &report); };
   for (const auto& part : context_.parts) {
     if (part->index() == 0) {

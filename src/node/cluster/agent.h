@@ -42,6 +42,7 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder 
   cluster::Secrets secrets() const override;
   Task<Result<Prepared>> prepare() override;
   Task<void> conclude() override;
+  Task<Result<void>> change_alone(std::function<void(control::ClusterMap&)> change) override;
 
   Reactor& reactor() const;
   // Reactors know what has failed; since when is remembered here.

@@ -1,0 +1,48 @@
+// OldClients: the gateway processes, mounts and tools of a release that knows only cluster format 1, as far as they
+// have called this reactor on a connection that is still open. They report no version, so they are recognized by a bit
+// that their SRPC hello lacks.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "srpc/call_context.h"
+#include "srpc/wire.h"
+
+namespace cairn::replica {
+
+// SRPC's own features use the lower 32 bits.
+inline constexpr uint64_t kFeatureGrowthFormat = uint64_t{1} << 32;
+// For servers that send cluster maps, and channels that receive them.
+inline constexpr srpc::Protocol kClusterProtocol{.features = srpc::kFeatures | kFeatureGrowthFormat};
+
+class OldClients {
+ public:
+  // A server that doesn't offer the feature can't tell its clients apart, and takes none for old.
+  void watch(const srpc::Protocol& server) { watching_ = (server.features & kFeatureGrowthFormat) != 0; }
+  bool is_old(const srpc::CallContext& call) const { return watching_ && (call.features & kFeatureGrowthFormat) == 0; }
+
+  void note(const srpc::CallContext& call) {
+    if (!is_old(call) || connections_.contains(call.client)) return;
+    std::erase_if(connections_, [](const auto& item) { return item.first.expired(); });
+    connections_.emplace(call.client, call.peer);
+  }
+
+  // The address of each connection.
+  std::vector<std::string> addresses() const {
+    std::vector<std::string> open;
+    for (const auto& [connection, address] : connections_) {
+      if (!connection.expired()) open.push_back(address);
+    }
+    return open;
+  }
+
+ private:
+  bool watching_ = false;
+  std::map<std::weak_ptr<srpc::PushTarget>, std::string, std::owner_less<>> connections_;
+};
+
+}  // namespace cairn::replica
