@@ -16,6 +16,7 @@ json bucket_json(const object::BucketInfo& bucket) {
   return {{"name", bucket.name},
           {"owner", bucket.owner},
           {"user", bucket.user},
+          {"pool", bucket.pool},
           {"created_unix_ns", bucket.created_unix_ns}};
 }
 
@@ -32,17 +33,19 @@ Task<Response> Api::list_buckets(const Call&) {
 }
 
 Task<Response> Api::create_bucket(const Call& call) {
-  const auto body = parse_body(call.request, {"name", "user"});
+  const auto body = parse_body(call.request, {"name", "user", "pool"});
   if (!body) co_return error_response(body.error());
   const auto name = text_member(*body, "name", 255);
   if (!name) co_return error_response(name.error());
   if (const auto valid = s3::check_bucket_name(*name); !valid) {
     co_return error_response(Error(Errc::invalid_argument, std::string(valid.error().message())));
   }
+  const auto pool = text_member(*body, "pool", 255);
+  if (!pool) co_return error_response(pool.error());
   const ObjectCall object_call{context_, call.request, *name};
   const auto user = co_await user_member(object_call, *body);
   if (!user) co_return error_response(user.error());
-  object::BucketInfo info{.name = *name, .user = (*user)->name};
+  object::BucketInfo info{.name = *name, .user = (*user)->name, .pool = *pool};
   const auto created = co_await context_.objects.add_bucket(std::move(info), {}, call_context());
   if (created.code() == Errc::already_exists) {
     co_return error_response(Error(Errc::already_exists, fmt::format("bucket '{}' already exists", *name)));
@@ -63,6 +66,8 @@ Task<Response> Api::show_bucket(const Call& call) {
   const object::CallContext counting{.deadline = context_.clock.now() + (*count ? kFirstCountTimeout : kUsageTimeout)};
   const auto usage = co_await context_.objects.usage(name, counting);
   answer["usage"] = usage ? usage_json(*usage) : json();
+  const auto ranges = co_await context_.objects.index_ranges(name, {.deadline = context_.clock.now() + kUsageTimeout});
+  answer["index_ranges"] = ranges ? json(*ranges) : json();
   if (*count) {
     if (!usage) co_return error_response(naming("bucket", name, usage.error()));
     answer["objects"] = usage->objects;

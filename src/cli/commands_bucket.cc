@@ -25,13 +25,21 @@ std::string encryption_text(const json& encryption) {
   return text_of(encryption, "mode") + (key.empty() ? "" : " with key " + key);
 }
 
+std::string index_text(const json& bucket) {
+  const uint64_t ranges = number_of(bucket, "index_ranges");
+  return ranges == 0 ? "unknown" : fmt::format("{} key range{}", ranges, ranges == 1 ? "" : "s");
+}
+
 }  // namespace
 
 std::string render_buckets(const json& answer, const Style& style) {
   if (list_of(answer, "buckets").empty()) return "no buckets; create one with: cairn bucket create NAME\n";
-  Table table({{"BUCKET"}, {"CREATED"}, {"OWNER"}});
+  Table table({{"BUCKET"}, {"CREATED"}, {"OWNER"}, {"POOL"}});
   for (const auto& bucket : list_of(answer, "buckets")) {
-    table.add({{text_of(bucket, "name"), Tone::strong}, created_of(bucket), text_of(bucket, "user")});
+    table.add({{text_of(bucket, "name"), Tone::strong},
+               created_of(bucket),
+               text_of(bucket, "user"),
+               text_of(bucket, "pool")});
   }
   return table.render(style);
 }
@@ -40,8 +48,8 @@ std::string render_bucket(const json& answer, const Style& style) {
   const std::string name = text_of(answer, "name");
   return labelled("bucket", style(Tone::strong, name)) + labelled("owner", text_of(answer, "user")) +
          labelled("created", created_of(answer)) + labelled("created by", text_of(answer, "owner")) +
-         usage_lines(answer) + labelled("quota", quota_text(answer)) +
-         labelled("versioning", text_of(answer, "versioning")) +
+         labelled("pool", text_of(answer, "pool")) + usage_lines(answer) + labelled("index", index_text(answer)) +
+         labelled("quota", quota_text(answer)) + labelled("versioning", text_of(answer, "versioning")) +
          labelled("object lock", object_lock_text(part_of(answer, "object_lock"))) +
          labelled("encryption", encryption_text(part_of(answer, "encryption"))) +
          labelled("policy", is_set(answer, "has_policy") ? "yes; see cairn bucket policy show " + name : "none");
@@ -71,6 +79,8 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
   const auto body = std::make_shared<json>(json::object());
   auto* create = add_named("create", "create a bucket");
   add_member_option(*create, "--user", *body, "user", "its owner; default: the administrator")->type_name("NAME");
+  add_member_option(*create, "--pool", *body, "pool", "the pool that stores it; default: the default pool")
+      ->type_name("NAME");
   create->callback([&chosen, name, body] {
     (*body)["name"] = *name;
     chosen = [body](Session& s) {

@@ -26,9 +26,19 @@ object::Identity identity_of(const StorageNode::Options& options) {
   return {.owner = options.node, .life = options.life};
 }
 
-object::Janitor::Options janitor_options(const StorageNode::Options& options) {
-  return {
-      .sweeps = options.poll_group == 0, .identity = identity_of(options), .removed_nodes = options.map.removed_nodes};
+object::LocalGroups groups_of(const replica::GroupHost& host) {
+  return [&host] {
+    std::vector<engine::GroupId> ids;
+    for (const replica::Group* group : host.groups()) ids.push_back(group->id());
+    return ids;
+  };
+}
+
+object::Janitor::Options janitor_options(const StorageNode::Options& options, const replica::GroupHost& host) {
+  return {.sweeps = options.poll_group == 0,
+          .identity = identity_of(options),
+          .removed_nodes = options.map.removed_nodes,
+          .local_groups = groups_of(host)};
 }
 
 }  // namespace
@@ -59,7 +69,7 @@ StorageNode::StorageNode(const Context& context, Options options)
       client_({context.loop, context.registry, context.pool, routes_, options_.life, &host_}, options_.map,
               {.keys = options_.keys, .bug = options_.bug}),
       objects_({context.loop, client_, context.pool, context.registry, context.wall_clock}, identity_of(options_)),
-      janitor_({context.loop, client_, context.registry, context.wall_clock}, janitor_options(options_)),
+      janitor_({context.loop, client_, context.registry, context.wall_clock}, janitor_options(options_, host_)),
       file_service_({context.loop, context.registry, context.wall_clock, host_, service_, client_, context.file_cache}),
       files_({context.loop, context.pool, client_, &file_service_}) {
   host_.set_map(options_.map);
@@ -101,6 +111,11 @@ Task<void> StorageNode::stand_in(Id128 device, std::vector<EmptySeat> seats, boo
     shards_.push_back({device, number, std::move(absent)});
   }
   co_await host_.open(std::move(refs));
+}
+
+void StorageNode::start_bucket_worker(object::BucketWorker::Options options) {
+  options.local_groups = groups_of(host_);
+  objects_.start_worker(std::move(options));
 }
 
 void StorageNode::set_map(control::ClusterMap map) {

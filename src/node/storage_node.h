@@ -93,7 +93,7 @@ class StorageNode {
   // Removes what is left of deleted and unfinished objects, for the groups of this reactor.
   void start_background() { janitor_.start(); }
   // Lifecycle rules, expiry and event delivery, likewise.
-  void start_bucket_worker(object::BucketWorker::Options options) { objects_.start_worker(std::move(options)); }
+  void start_bucket_worker(object::BucketWorker::Options options);
   // What is left to do in the file systems that this reactor leads, likewise.
   void start_file_worker() { file_service_.start(); }
   // A newer cluster map: says which of the groups here are served from now on, and where others are.

@@ -1,8 +1,10 @@
 #include "object/buckets.h"
 
+#include "control/pools.h"
 #include "kv/prefix_store.h"
 #include "object/config/config_record.h"
 #include "object/freeze.h"
+#include "object/groups.h"
 #include "object/keys.h"
 #include "object/retry_budget.h"
 
@@ -73,6 +75,8 @@ Task<Result<bool>> Buckets::refresh(std::string name, Ref& ref, CallContext cont
 
 Task<Result<BucketInfo>> Buckets::create(BucketInfo info, BucketConfig config, CallContext context) {
   const std::string name = info.name;
+  CO_TRY(const control::PoolId pool, pool_by_name(core_.client.map(), info.pool));
+  info.pool = control::name_of(core_.client.map(), pool);
   CO_TRY(make_bucket({}, info, config));
   CO_TRY(check_config_change({}, config));
   const uint64_t mark = protects_objects(config) ? 1 : 0;  // see mark_protected()
@@ -85,8 +89,10 @@ Task<Result<BucketInfo>> Buckets::create(BucketInfo info, BucketConfig config, C
     Commit entry;
     CO_TRY(co_await guard_container_name(entry, info, context));
     info.created_unix_ns = core_.wall.unix_ns();
-    const BucketRecord record{.id = Id128::random(core_.loop.rng()), .info = info, .revision = mark};
+    const Id128 id = control::new_keyed_id(core_.client.map(), pool, Id128::random(core_.loop.rng()));
+    const BucketRecord record{.id = id, .info = info, .revision = mark};
     const Ref ref = ref_of(record);
+    CO_TRY(co_await register_index_group(core_, ref.group, context));
     Commit state;
     state.put(keys::bucket_state(ref.id),
               BucketRecord{.id = ref.id, .info = info, .revision = 1, .counted = true}.encode());
@@ -185,6 +191,7 @@ Task<Result<std::vector<BucketInfo>>> Buckets::list(CallContext context) {
            co_await core_.client.kv_scan(core_.client.system_group(), std::move(options), core_.call(context)));
     for (const kv::KeyValue& item : page.items) {
       CO_TRY(auto record, BucketRecord::decode(item.value));
+      record.info.pool = pool_name_of(core_.client.map(), record.id);
       out.push_back(std::move(record.info));
     }
     more = page.more;

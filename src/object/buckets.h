@@ -18,6 +18,7 @@
 #include <map>
 #include <string>
 
+#include "control/placement.h"
 #include "object/commit.h"
 #include "object/core.h"
 #include "object/records.h"
@@ -32,6 +33,7 @@ class Buckets {
     BucketRecord record;
     std::string bytes;  // of the record
     BucketPtr bucket;
+    control::PoolId pool;
   };
   struct Ref {
     Id128 id;

@@ -6,10 +6,11 @@ namespace cairn::object {
 
 Task<Result<ChunkRange>> ChunkRange::list(const Base& base, engine::ChunkId after, engine::ChunkId end, size_t most,
                                           Missing missing, client::CallContext context) {
-  const std::vector<engine::GroupId> groups = base.client.all_groups();
-  const size_t quota = std::max<size_t>(1, most / groups.size());
+  const size_t quota = std::max<size_t>(1, most / base.client.group_count());
   ChunkRange range{.chunks = {}, .last = end, .end = true};
-  for (const engine::GroupId group : groups) {
+  // The count is read anew each time: a split moves chunks to a new group with a higher number.
+  for (uint32_t number = 0; number < base.client.group_count(); ++number) {
+    const engine::GroupId group(number);
     engine::ChunkId from = after;
     for (size_t got = 0; got < quota;) {
       const size_t wanted = std::min<size_t>(quota - got, 10'000);
@@ -30,6 +31,8 @@ Task<Result<ChunkRange>> ChunkRange::list(const Base& base, engine::ChunkId afte
   }
   std::erase_if(range.chunks, [&](const engine::ChunkId& id) { return id > range.last; });
   std::ranges::sort(range.chunks);
+  // A chunk that has moved meanwhile may have been listed in both groups.
+  range.chunks.erase(std::ranges::unique(range.chunks).begin(), range.chunks.end());
   co_return range;
 }
 

@@ -2,7 +2,8 @@
 // bytes never change once they are referenced, and a reader can't get another object's bytes.
 //
 //   0    4 bytes  session of the writer (session.h), big-endian
-//   4    8 bytes  counter within the session, big-endian
+//   4    1 byte   pool of the chunks (control::kObjectPoolByte)
+//   5    7 bytes  counter within the session, big-endian
 //
 // Its chunks are named by these 12 bytes and the chunk's number. What a dead session left behind is therefore one range
 // of chunk ids.

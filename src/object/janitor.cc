@@ -30,8 +30,8 @@ void Janitor::start() {
 Task<void> Janitor::follow_leadership() {
   client::Client& client = base_.client;
   do {
-    for (const engine::GroupId group : client.all_groups()) {
-      if (client.is_near(group) && reaping_.insert(group).second) scope_.spawn(&Janitor::reap, this, group);
+    for (const engine::GroupId group : led_groups(client, options_.local_groups)) {
+      if (reaping_.insert(group).second) scope_.spawn(&Janitor::reap, this, group);
     }
     if (!options_.removed_nodes.empty() && base_.loop.now() >= next_removed_sweep_ &&
         client.is_near(client.system_group())) {

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "object/core.h"
+#include "object/groups.h"
 #include "object/lost_objects.h"
 #include "object/reaper.h"
 #include "object/sweep.h"
@@ -39,6 +40,7 @@ class Janitor {
     Identity identity;
     std::vector<Id128> removed_nodes{};
     uint64_t deletes_at_a_time = 8;
+    LocalGroups local_groups = nullptr;
   };
   Janitor(Context context, Options options);
   Janitor(const Janitor&) = delete;

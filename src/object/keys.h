@@ -2,6 +2,7 @@
 //
 //   system group
 //     B/ name                               BucketRecord: the directory of buckets
+//     G/                                    more than the number of any group with an index, in decimal (groups.h)
 //     K/ access key                         access key
 //     M/ name                               named encryption key; the managed key's name is empty
 //     N/                                    the last session number
@@ -45,6 +46,7 @@
 namespace cairn::object::keys {
 
 inline constexpr std::string_view kBuckets = "B/";
+inline constexpr std::string_view kGroupBound = "G/";
 inline constexpr std::string_view kAccessKeys = "K/";
 inline constexpr std::string_view kSessionCounter = "N/";
 inline constexpr std::string_view kSessions = "S/";

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/prefix_store.h"
+#include "object/groups.h"
 #include "object/keys.h"
 #include "object/small_data.h"
 
@@ -38,10 +39,12 @@ Task<Result<void>> LostObjects::list_buckets() {
 
 Task<Result<LostReport>> LostObjects::find() {
   CO_TRY(co_await list_buckets());
+  CO_TRY(co_await require_index_groups(base_, context_));
   do {
     CO_TRY(range_, co_await ChunkRange::list(base_, after_, last_chunk(), range_chunks_,
                                              ChunkRange::Missing::has_no_chunks, context_));
-    for (const engine::GroupId group : base_.client.all_groups()) {
+    for (uint32_t number = 0; number < base_.client.group_count(); ++number) {
+      const engine::GroupId group(number);
       Result<void> done = co_await look_at_group(group, keys::kObjects);
       if (done) done = co_await look_at_group(group, keys::kVersions);
       if (client::out_of_service(done.code())) {

@@ -1,5 +1,5 @@
 // ObjectStore: buckets and objects over client::Client. Stateless but for caches: any number of gateways may run one
-// each, since every change is one atomic, conditional batch on the group that holds the bucket's index.
+// each, since every change is one atomic, conditional batch on the group that holds the key's records.
 //
 // One instance per reactor. Names, keys and metadata are bytes as the protocol's gateway checked them; limits of a
 // protocol (bucket naming, 1,024-byte keys) are the gateway's.
@@ -104,6 +104,10 @@ inline bool is_quota_error(const Error& error) {
   return error.code() == Errc::no_space && error.message().starts_with("quota");
 }
 
+inline bool is_unknown_pool(const Error& error) {
+  return error.code() == Errc::invalid_argument && error.message().starts_with("no pool ");
+}
+
 struct Removed {
   std::optional<VersionId> version{};  // the delete marker that was made, or the version that was named
   bool delete_marker = false;
@@ -198,8 +202,10 @@ class ObjectStore {
  public:
   virtual ~ObjectStore() = default;
 
-  // Buckets. create: already_exists; remove: not_found, or condition_failed when it isn't empty (uploads in progress
-  // don't count and are aborted).
+  // The names of the pools that a bucket can be in, the default one first.
+  virtual std::vector<std::string> pools() const = 0;
+  // Buckets. create: already_exists, or see is_unknown_pool(); remove: not_found, or condition_failed
+  // when it isn't empty (uploads in progress don't count and are aborted).
   virtual Task<Result<BucketInfo>> add_bucket(BucketInfo info, BucketConfig config, CallContext context) = 0;
   // The administrator's, with the default configuration.
   Task<Result<BucketInfo>> create_bucket(std::string name, std::string owner, CallContext context) {
@@ -213,6 +219,8 @@ class ObjectStore {
   virtual Task<Result<BucketPtr>> update_bucket(std::string name, BucketEdit edit, CallContext context) = 0;
   // Exact. The first call for a bucket of the first release reads its whole index.
   virtual Task<Result<Usage>> usage(std::string name, CallContext context) = 0;
+  // Into how many key ranges the bucket's index is split.
+  virtual Task<Result<uint64_t>> index_ranges(std::string name, CallContext context) = 0;
   // Whether the commit of an object of this size would exceed a quota now. Errors: as Writer::commit.
   virtual Task<Result<void>> check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) = 0;
   virtual Task<Result<BucketInfo>> head_bucket(std::string name, CallContext context) = 0;

@@ -127,7 +127,7 @@ Task<Objects::Outcome> Objects::run(Buckets::Ref bucket, std::string_view key, C
   Commit& commit = change.commit;
   if (!change.data && !change.repeatable) {
     // It has no data, but needs the session to take effect at most once.
-    const Result<DataId> data = co_await session_.new_data(context);
+    const Result<DataId> data = co_await session_.new_data(bucket.state->pool, context);
     if (!data) co_return Outcome{.error = data.error()};
     change.data = *data;
   }

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "kv/prefix_store.h"
+#include "object/groups.h"
 #include "object/keys.h"
 #include "object/records.h"
 
@@ -72,8 +73,9 @@ void References::see(const DataId& id, State state) {
 }
 
 Task<Result<void>> References::mark(const Base& base, client::CallContext context) {
-  for (const engine::GroupId group : base.client.all_groups()) {
-    CO_TRY(co_await mark_group(base, group, Pass::first, context));
+  CO_TRY(co_await require_index_groups(base, context));
+  for (uint32_t group = 0; group < base.client.group_count(); ++group) {
+    CO_TRY(co_await mark_group(base, engine::GroupId(group), Pass::first, context));
   }
   co_return Result<void>{};
 }
@@ -85,12 +87,12 @@ Task<Result<void>> References::confirm_unreferenced(const Base& base, client::Ca
   }
   if (unreferenced.empty()) co_return Result<void>{};
   References again(std::move(unreferenced));
-  for (const engine::GroupId group : base.client.all_groups()) {
-    CO_TRY(co_await again.mark_group(base, group, Pass::confirming, context));
+  for (uint32_t group = 0; group < base.client.group_count(); ++group) {
+    CO_TRY(co_await again.mark_group(base, engine::GroupId(group), Pass::confirming, context));
     if (std::ranges::all_of(again.states_, [](State state) { return state == State::none; })) continue;
     co_return Error(Errc::corrupt, fmt::format("two scans of group {} disagree about which data is in use, so nothing "
                                                "is deleted. Check the disk of its metadata store",
-                                               group.value));
+                                               group));
   }
   co_return Result<void>{};
 }

@@ -27,7 +27,8 @@ class References {
   State state(const DataId& id) const;
   void see(const DataId& id, State state);
 
-  // Looks at everything. Errors: the client's, corrupt (a record that can't be read: then nothing is known).
+  // Looks at everything. Errors: the client's, corrupt (a record that can't be read: then nothing is known),
+  // unavailable (the client's map lacks a group with records).
   Task<Result<void>> mark(const Base& base, client::CallContext context);
   // Reads all records again before the data that mark() found no reference to is deleted. It uses another page size,
   // and takes only an empty page for the end of a range. Errors: as mark(); corrupt when it finds a reference.

@@ -1,9 +1,12 @@
 #include "object/session.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "base/log.h"
+#include "control/cluster_map.h"
+#include "object/groups.h"
 #include "object/keys.h"
 #include "object/records.h"
 #include "reactor/deadline.h"
@@ -17,20 +20,48 @@ constexpr Duration kFirstProbeTimeout = milliseconds(250);
 // these has room for some 32 MiB, which is more than most objects and parts.
 constexpr int kNamesToChooseFrom = 256;
 constexpr uint32_t kChunksToLookAt = 16;
+// These bound the probes of one request, whatever the number of groups.
+constexpr size_t kSampledGroups = 64;
+constexpr size_t kRetriesPerRequest = 16;
+constexpr uint32_t kChunksToProbe = 4;
+constexpr uint32_t kProbeRounds = 8;
+
+// Evenly spread over the pool; all of a small one.
+std::vector<engine::GroupId> sample_of_pool(const control::ClusterMap& map, control::PoolId pool) {
+  const size_t all = map.pools.empty() ? map.group_count() : map.pools.at(pool.value).groups.size();
+  const size_t count = std::min(all, kSampledGroups);
+  std::vector<engine::GroupId> sample;
+  for (size_t i = 0; i < count; ++i) {
+    const auto index = static_cast<uint32_t>(i * all / count);
+    sample.push_back(map.pools.empty() ? engine::GroupId(index) : map.pools[pool.value].groups[index]);
+  }
+  return sample;
+}
 
 }  // namespace
 
-Task<Result<DataId>> Session::new_data(CallContext context) {
-  // Each time, so that a group that is back is used again at once.
+Task<Result<DataId>> Session::new_data(control::PoolId pool, CallContext context) {
+  // Each time, so that a group that is back is used again soon.
   probe_avoided();
-  if (!fences_) {
-    CO_TRY(co_await opening_.take(1, context.cancel));
-    Result<void> opened;
-    if (!fences_) opened = co_await open(context);
-    opening_.give();
-    if (!opened) co_return std::move(opened).error().with_context("opening a write session");
+  for (uint32_t round = 1;; ++round) {
+    if (!fences_) {
+      CO_TRY(co_await opening_.take(1, context.cancel));
+      Result<void> opened;
+      if (!fences_) opened = co_await open(pool, context);
+      opening_.give();
+      if (!opened) co_return std::move(opened).error().with_context("opening a write session");
+    }
+    const DataId id = next_id(pool);
+    if (avoided_.empty() || round > kProbeRounds) co_return id;
+    // A failed device or node takes many groups with it, and the session knows only some of them.
+    std::vector<engine::GroupId> unknown;
+    for (uint32_t number = 0; number < kChunksToProbe; ++number) {
+      const engine::GroupId group = core_.client.group_of_chunk(id.chunk(number));
+      if (!probed_.contains(group)) unknown.push_back(group);
+    }
+    co_await probe_new(unknown, context.cancel);
+    if (std::ranges::none_of(unknown, [&](engine::GroupId group) { return avoided_.contains(group); })) co_return id;
   }
-  co_return next_id();
 }
 
 Task<CommitOutcome> Session::commit(Commit commit, DataId data, engine::GroupId group, RetryBudget& budget) {
@@ -41,8 +72,10 @@ Task<CommitOutcome> Session::commit(Commit commit, DataId data, engine::GroupId 
   co_return outcome;
 }
 
-DataId Session::next_id() {
-  const DataId next = DataId::make(fences_->session(), counter_);
+DataId Session::next_id(control::PoolId pool) {
+  static_assert(control::kObjectPoolByte == sizeof(uint32_t));
+  const uint64_t pool_bits = uint64_t{pool.value} << 56;
+  const DataId next = DataId::make(fences_->session(), pool_bits | counter_);
   if (avoided_.empty()) {
     ++counter_;
     return next;
@@ -51,7 +84,7 @@ DataId Session::next_id() {
   DataId best = next;
   uint32_t best_chunks = 0;
   for (int i = 0; i < kNamesToChooseFrom && best_chunks < kChunksToLookAt; ++i) {
-    const DataId id = DataId::make(fences_->session(), counter_++);
+    const DataId id = DataId::make(fences_->session(), pool_bits | counter_++);
     uint32_t chunks = 0;
     while (chunks < kChunksToLookAt && can_take(id.chunk(chunks))) ++chunks;
     if (chunks <= best_chunks) continue;
@@ -61,35 +94,48 @@ DataId Session::next_id() {
   return best;
 }
 
-Task<Result<void>> Session::open(CallContext context) {
+Task<Result<void>> Session::open(control::PoolId pool, CallContext context) {
   CO_TRY(std::shared_ptr<Fences> fences, co_await reserve_number(context));
-  for (const engine::GroupId group : core_.client.all_groups()) avoid(group);
-  probe_avoided();
-  Deadline soon(core_.loop, core_.loop.now() + kFirstProbeTimeout, context.cancel);
-  (void)co_await probes_ended_.wait(soon.token());
+  probed_.clear();
+  co_await probe_new(sample_of_pool(core_.client.map(), pool), context.cancel);
   fences_ = std::move(fences);
   counter_ = 1;
   co_return Result<void>{};
 }
 
+Task<void> Session::probe_new(std::vector<engine::GroupId> groups, CancelToken cancel) {
+  const auto probes = std::make_shared<Probes>(core_.loop);
+  std::erase_if(groups,
+                [&](engine::GroupId group) { return !probed_.insert(group).second || probing_.contains(group); });
+  probes->running = groups.size();
+  if (groups.empty()) co_return;
+  for (const engine::GroupId group : groups) {
+    avoid(group);
+    probing_.insert(group);
+    core_.background.spawn(&Session::probe, this, group, probes);
+  }
+  Deadline soon(core_.loop, core_.loop.now() + kFirstProbeTimeout, cancel);
+  (void)co_await probes->ended.wait(soon.token());
+}
+
 void Session::probe_avoided() {
-  // A copy, because a probe may end at once.
-  for (const engine::GroupId group : std::vector(avoided_.begin(), avoided_.end())) {
-    if (!probing_.insert(group).second) continue;
-    probes_ended_.reset();
-    core_.background.spawn(&Session::probe, this, group);
+  // No iterator is kept, because a probe may end at once.
+  for (size_t left = std::min(avoided_.size(), kRetriesPerRequest); left > 0 && !avoided_.empty(); --left) {
+    const auto next = avoided_.upper_bound(last_retried_);
+    last_retried_ = next == avoided_.end() ? *avoided_.begin() : *next;
+    if (probing_.insert(last_retried_).second) core_.background.spawn(&Session::probe, this, last_retried_, nullptr);
   }
 }
 
 // A write, because a group on a failed device still serves reads. No session has the number 0.
-Task<void> Session::probe(engine::GroupId group) {
+Task<void> Session::probe(engine::GroupId group, std::shared_ptr<Probes> probes) {
   kv::Batch batch;
   batch.mutations.push_back({keys::fence(0), std::nullopt});
   if (co_await core_.client.kv_batch(group, std::move(batch), mem::Purpose::internal, core_.background_call())) {
     avoided_.erase(group);
   }
   probing_.erase(group);
-  if (probing_.empty()) probes_ended_.set();
+  if (probes && --probes->running == 0) probes->ended.set();
 }
 
 Task<Result<std::shared_ptr<Fences>>> Session::reserve_number(CallContext context) {
@@ -140,8 +186,10 @@ Task<Result<void>> fence_session(const Base& base, uint32_t number, Id128 owner,
   mark.mutations.push_back(
       {keys::session(number), SessionRecord{.owner = owner, .life = {}, .opened_unix_ns = 0}.encode()});
   CO_TRY(co_await base.client.kv_batch(base.client.system_group(), std::move(mark), mem::Purpose::internal, context));
-  for (const engine::GroupId group : base.client.all_groups()) {
-    CO_TRY(co_await remove_fence(base, group, number, context));
+  // After the mark: the session can't place a fence in a group that is registered later.
+  CO_TRY(co_await require_index_groups(base, context));
+  for (uint32_t group = 0; group < base.client.group_count(); ++group) {
+    CO_TRY(co_await remove_fence(base, engine::GroupId(group), number, context));
   }
   co_return Result<void>{};
 }

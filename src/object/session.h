@@ -9,13 +9,16 @@
 //
 // Opening a session needs only the system group. The session avoids groups that take no writes, because their device
 // is missing or they have no leader: it gives out names whose data goes elsewhere as far as possible, until a probe
-// finds them back.
+// finds them back. It probes a bounded number of groups for each request: a sample when it opens, and while it avoids
+// any group, those that new data is about to use for the first time.
 #pragma once
 
 #include <cstdint>
 #include <memory>
 #include <set>
+#include <vector>
 
+#include "control/placement.h"
 #include "object/commit.h"
 #include "object/core.h"
 #include "object/data_id.h"
@@ -27,10 +30,10 @@ namespace cairn::object {
 
 class Session {
  public:
-  explicit Session(Core& core) : core_(core), opening_(core.loop, 1), probes_ended_(core.loop) {}
+  explicit Session(Core& core) : core_(core), opening_(core.loop, 1) {}
 
   // A name for new data; opens the session when it is the first one. Errors: the client's.
-  Task<Result<DataId>> new_data(CallContext context);
+  Task<Result<DataId>> new_data(control::PoolId pool, CallContext context);
   // For every commit that refers to `data` for the first time; see Fences::commit. Once one finds its session fenced,
   // the next data gets another session.
   Task<CommitOutcome> commit(Commit commit, DataId data, engine::GroupId group, RetryBudget& budget);
@@ -43,11 +46,19 @@ class Session {
   Task<void> close();
 
  private:
-  Task<Result<void>> open(CallContext context);
+  // Probes that somebody waits for.
+  struct Probes {
+    explicit Probes(Loop& loop) : ended(loop) {}
+    size_t running = 0;
+    Event ended;
+  };
+  Task<Result<void>> open(control::PoolId pool, CallContext context);
   Task<Result<std::shared_ptr<Fences>>> reserve_number(CallContext context);
-  DataId next_id();
+  DataId next_id(control::PoolId pool);
+  // Avoids the groups until they have responded, and waits briefly for that. Skips those that were probed before.
+  Task<void> probe_new(std::vector<engine::GroupId> groups, CancelToken cancel);
   void probe_avoided();
-  Task<void> probe(engine::GroupId group);
+  Task<void> probe(engine::GroupId group, std::shared_ptr<Probes> probes);
 
   Core& core_;
   Semaphore opening_;               // one at a time
@@ -56,10 +67,12 @@ class Session {
   bool clean_ = true;
   std::set<engine::GroupId> avoided_;
   std::set<engine::GroupId> probing_;
-  Event probes_ended_;  // set when probing_ becomes empty
+  std::set<engine::GroupId> probed_;  // at least once
+  engine::GroupId last_retried_{};    // avoided groups are probed again in turns
 };
 
 // Marks the session as dead and removes its fences in all groups. From then on none of its commits succeeds.
+// Errors also: as require_index_groups().
 Task<Result<void>> fence_session(const Base& base, uint32_t number, Id128 owner, client::CallContext context);
 
 }  // namespace cairn::object

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "object/encryption/decrypting_reader.h"
+#include "object/groups.h"
 #include "object/keys.h"
 #include "object/listing.h"
 #include "object/small_data.h"
@@ -41,6 +42,7 @@ Task<void> Store::close() {
   co_await session_.close();
 }
 
+std::vector<std::string> Store::pools() const { return pool_names(core_.client.map()); }
 Task<Result<BucketInfo>> Store::add_bucket(BucketInfo info, BucketConfig config, CallContext context) {
   return buckets_.create(std::move(info), std::move(config), context);
 }
@@ -59,6 +61,10 @@ Task<Result<Usage>> Store::usage(std::string name, CallContext context) {
   CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(std::move(name), context));
   co_return co_await usage_.read(ref, context);
 }
+Task<Result<uint64_t>> Store::index_ranges(std::string name, CallContext context) {
+  CO_TRY(co_await buckets_.resolve(std::move(name), context));
+  co_return 1;
+}
 Task<Result<void>> Store::check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) {
   return objects_.check_quota(std::move(bucket), std::move(key), size, context);
 }
@@ -73,7 +79,7 @@ Task<Result<std::vector<BucketInfo>>> Store::list_buckets(CallContext context) {
 Task<Result<std::unique_ptr<Writer>>> Store::put(std::string bucket, std::string key, CallContext context) {
   CO_TRY(check_key(key));
   CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
-  CO_TRY(const DataId data, co_await session_.new_data(context));
+  CO_TRY(const DataId data, co_await session_.new_data(ref.state->pool, context));
   auto writer = std::make_unique<ObjectWriter>(core_, session_, objects_, directory_, data, std::move(bucket),
                                                std::move(key), context);
   if (ref.config().encryption.mode != EncryptionMode::none) CO_TRY(co_await writer->encrypt(ref.config().encryption));
@@ -176,7 +182,7 @@ Task<Result<std::unique_ptr<Writer>>> Store::put_part(std::string bucket, std::s
     co_return Error(Errc::invalid_argument, fmt::format("the part number must be from 1 to {}", kMaxParts));
   }
   CO_TRY(auto found, co_await uploads_.find(std::move(bucket), key, std::move(upload_id), context));
-  CO_TRY(const DataId data, co_await session_.new_data(context));
+  CO_TRY(const DataId data, co_await session_.new_data(found.bucket.state->pool, context));
   ObjectKey upload_key{.stored = found.record.options.encryption};
   if (upload_key.stored.mode != EncryptionMode::none && upload_key.stored.mode != EncryptionMode::customer) {
     CO_TRY(upload_key.key, co_await recover_object_key(directory_, upload_key.stored, context));

@@ -53,10 +53,12 @@ class Store final : public ObjectStore {
   // Ends background work (what it had to delete is left to a sweep) and the write session.
   Task<void> close();
 
+  std::vector<std::string> pools() const override;
   Task<Result<BucketInfo>> add_bucket(BucketInfo info, BucketConfig config, CallContext context) override;
   Task<Result<BucketPtr>> find_bucket(std::string name, CallContext context) override;
   Task<Result<BucketPtr>> update_bucket(std::string name, BucketEdit edit, CallContext context) override;
   Task<Result<Usage>> usage(std::string name, CallContext context) override;
+  Task<Result<uint64_t>> index_ranges(std::string name, CallContext context) override;
   Task<Result<void>> check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) override;
   Task<Result<BucketInfo>> head_bucket(std::string name, CallContext context) override;
   Task<Result<void>> remove_bucket(std::string name, CallContext context) override;

@@ -240,7 +240,7 @@ Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::stri
                                                   const ObjectStore::Completion& completion, Freeze& freeze,
                                                   bool& try_again, CallContext context) {
   CO_TRY(Assembly assembly, co_await assemble(upload, completion, context));
-  CO_TRY(const DataId table_id, co_await session_.new_data(context));
+  CO_TRY(const DataId table_id, co_await session_.new_data(upload.bucket.state->pool, context));
   Objects::Replacement replacement{.key = key, .record = {}, .conditions = completion.conditions};
   replacement.record.data = {.id = table_id, .size = assembly.size};
   replacement.record.etag = completion.etag;

@@ -21,7 +21,6 @@ MemoryClient::MemoryClient(Loop& loop, mem::Pool& pool, Options options)
 }
 
 void MemoryClient::set_map(control::ClusterMap map) {
-  ASSERT(map.group_count() >= map_.group_count());
   map_ = std::move(map);
   for (size_t group = groups_.size(); group < map_.groups.size(); ++group) {
     const control::GroupEntry& entry = map_.groups[group];

@@ -81,13 +81,18 @@ Answer create_bucket(Call& call) {
   CO_TRY(check_unsupported_headers(call.headers(), {.acl = true}));
   CO_TRY(auto body, co_await read_document(call, kMaxConfigurationBody, {.etag = false}));
   // Any region's name is taken: there is one place here, and clients insist on sending the one they are configured for.
-  CO_TRY(parse_create_bucket(body));
+  CO_TRY(const std::string location, parse_create_bucket(body));
+  // "REGION:POOL" or ":POOL", as a placement target is named in Ceph's gateway.
+  const size_t colon = location.find(':');
+  const std::string pool = colon == std::string::npos ? "" : location.substr(colon + 1);
   CO_TRY(auto config, co_await config_of_new_bucket(call));
   call.bucket_state.reset();
   auto created = co_await call.store().add_bucket(
-      {.name = call.bucket, .owner = call.authorization.access_key, .user = call.user()}, std::move(config),
-      call.context());
+      {.name = call.bucket, .owner = call.authorization.access_key, .user = call.user(), .pool = pool},
+      std::move(config), call.context());
   if (!created) {
+    if (object::is_unknown_pool(created.error()))
+      co_return S3Error(Code::InvalidLocationConstraint, "There is " + created.error().message() + ".");
     if (created.code() != Errc::already_exists) co_return to_s3_error(created.error());
     auto existing = co_await call.store().head_bucket(call.bucket, call.context());
     const bool own = !existing || existing->user == call.user();

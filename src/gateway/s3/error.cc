@@ -41,6 +41,7 @@ constexpr std::array kCodes = {
     CodeInfo{Code::InvalidBucketState, "InvalidBucketState", 409,
              "The request is not valid for the current state of the bucket."},
     CodeInfo{Code::InvalidDigest, "InvalidDigest", 400, "The Content-MD5 or checksum value is not valid."},
+    CodeInfo{Code::InvalidLocationConstraint, "InvalidLocationConstraint", 400, "The location is not valid."},
     CodeInfo{Code::InvalidPart, "InvalidPart", 400,
              "A part was not found, or its ETag does not match the one that was uploaded."},
     CodeInfo{Code::InvalidPartOrder, "InvalidPartOrder", 400, "The parts are not listed in ascending order."},

@@ -35,6 +35,7 @@ enum class Code : uint8_t {
   InvalidBucketName,
   InvalidBucketState,
   InvalidDigest,
+  InvalidLocationConstraint,
   InvalidPart,
   InvalidPartOrder,
   InvalidPolicyDocument,

@@ -1,6 +1,7 @@
 #include "gateway/swift/containers.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
@@ -26,7 +27,19 @@ constexpr const char* kLastModified = "last-modified";
 struct ContainerChange {
   HeaderMap headers{};
   std::optional<bool> versioning{};
+  std::string pool{};  // empty: none is named
 };
+
+// A storage policy is a pool. Swift ignores the case of its name.
+Outcome<std::string> read_pool(const Call& call) {
+  const std::string_view policy = call.headers().value("x-storage-policy");
+  if (policy.empty()) return std::string();
+  const std::vector<std::string> pools = call.environment.store.pools();
+  for (const std::string& pool : pools) {
+    if (http::equals_ignoring_case(policy, pool)) return pool;
+  }
+  return Failure{400, fmt::format("Invalid X-Storage-Policy: choose one of {}.", fmt::join(pools, ", "))};
+}
 
 Outcome<void> read_locations(const http::Headers& headers, HeaderMap& changes) {
   add_change(changes, headers, kStackLocation);
@@ -46,11 +59,8 @@ Outcome<ContainerChange> read_container_change(const Call& call) {
   const http::Headers& headers = call.headers();
   if (!headers.value("x-container-sync-to").empty())
     return Failure{501, "Container synchronization is not implemented by this server."};
-  const std::string_view policy = headers.value("x-storage-policy");
-  if (!policy.empty() && !http::equals_ignoring_case(policy, "default")) {
-    return Failure{400, "Invalid X-Storage-Policy: this server has one, named default."};
-  }
   ContainerChange change;
+  TRY(change.pool, read_pool(call));
   TRY(change.headers, metadata_changes(headers, "container"));
   for (const char* const name : {"x-container-read", "x-container-write", "x-container-sync-key"})
     add_change(change.headers, headers, name);
@@ -223,7 +233,7 @@ Answer get_container(Call& call) {
   call.response.set_header("X-Timestamp", format_timestamp(bucket.info.created_unix_ns));
   if (!bucket.config.container_headers.contains(kLastModified))
     call.response.set_header("Last-Modified", last_modified_of(bucket));
-  call.response.set_header("X-Storage-Policy", "default");
+  call.response.set_header("X-Storage-Policy", bucket.info.pool);
   if (bucket.config.versioning != Versioning::off) {
     call.response.set_header("X-Versions-Enabled", bucket.config.versioning == Versioning::enabled ? "True" : "False");
   }
@@ -231,13 +241,13 @@ Answer get_container(Call& call) {
   co_return co_await send_listing(call, request, "container", call.container, entries);
 }
 
-Task<Outcome<bool>> create_container(Call& call, std::string name, object::BucketConfig config) {
+Task<Outcome<bool>> create_container(Call& call, std::string name, object::BucketConfig config, std::string pool) {
   if (!call.requester.may_in_account(Action::create_bucket, call.account, name)) co_return call.denied();
   if (!call.owner) co_return Failure{404};
   if (name.size() > kMaxContainerName) {
     co_return Failure{400, fmt::format("Container name length of {} longer than {}", name.size(), kMaxContainerName)};
   }
-  object::BucketInfo info{.name = name, .owner = call.access_key, .user = call.account};
+  object::BucketInfo info{.name = name, .owner = call.access_key, .user = call.account, .pool = std::move(pool)};
   Result<object::BucketInfo> created = Errc::already_exists;
   if (!name.contains(':')) created = co_await call.store().add_bucket(info, config, call.requester.context());
   if (created.code() == Errc::already_exists) {
@@ -258,10 +268,12 @@ Answer put_container(Call& call) {
     CO_TRY(authorize_change(call, change));
     object::BucketConfig config;
     CO_TRY(apply_container_change(change, config));
-    CO_TRY(const bool created, co_await create_container(call, call.container, std::move(config)));
+    CO_TRY(const bool created, co_await create_container(call, call.container, std::move(config), change.pool));
     if (created) co_return co_await send(call, 201);
     CO_TRY(call.bucket, co_await find_container(call, call.account, call.container, Action::create_bucket));
   }
+  if (!change.pool.empty() && change.pool != call.bucket->info.pool)
+    co_return Failure{409, "The container exists with another storage policy, which can't be changed."};
   CO_TRY(co_await change_container(call, change));
   co_return co_await send(call, 202);
 }

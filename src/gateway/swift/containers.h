@@ -18,7 +18,8 @@ Answer post_container(Call& call);
 Answer delete_container(Call& call);
 
 // In the call's account, if the requester may. False: it exists.
-Task<Outcome<bool>> create_container(Call& call, std::string name, object::BucketConfig config = {});
+Task<Outcome<bool>> create_container(Call& call, std::string name, object::BucketConfig config = {},
+                                     std::string pool = {});
 Answer remove_container(Call& call, object::BucketPtr bucket);
 // Of the call's container, which the requester may list.
 Task<Outcome<std::vector<ListingEntry>>> list_container(Call& call, ListingRequest request, bool versions);

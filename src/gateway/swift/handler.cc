@@ -116,7 +116,6 @@ Handler::Handler(const Context& context, Settings settings)
       s3_(context.s3),
       access_log_(context.access_log),
       keystone_(context.caller),
-      info_(render_info(settings_)),
       requests_(context.registry.counter("swift_requests_total", "Swift requests")),
       errors_(context.registry.counter("swift_errors_total", "Swift requests that failed")) {}
 
@@ -147,7 +146,7 @@ Answer Handler::serve(Call& call) {
       if (call.method() != "GET" && call.method() != "HEAD") call.response.set_header("Allow", "GET, HEAD, OPTIONS");
       if (call.method() == "OPTIONS") co_return co_await send(call, 200);
       co_return call.method() == "GET" || call.method() == "HEAD"
-          ? co_await send(call, 200, info_, "application/json; charset=UTF-8")
+          ? co_await send(call, 200, render_info(settings_, call.store().pools()), "application/json; charset=UTF-8")
           : Failure{405};
     }
     if (!is_storage_path(call.request.path())) co_return Failure{404, "Swift's paths begin with /v1/AUTH_NAME."};

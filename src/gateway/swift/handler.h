@@ -44,7 +44,6 @@ class Handler final : public http::Handler {
   s3::Handler& s3_;
   objects::AccessLog* access_log_;
   Keystone keystone_;
-  std::string info_;
   Counter& requests_;
   Counter& errors_;
 };

@@ -7,9 +7,12 @@
 
 namespace cairn::swift {
 
-std::string render_info(const Settings& settings) {
+std::string render_info(const Settings& settings, const std::vector<std::string>& pools) {
   using nlohmann::json;
   const json digests = {"sha1", "sha256", "sha512"};
+  json policies = json::array();
+  for (const std::string& pool : pools) policies.push_back({{"name", pool}, {"aliases", pool}});
+  policies.front()["default"] = true;
   json info = {
       {"swift",
        {{"version", "2.30.0"},  // of the API that is implemented
@@ -28,7 +31,7 @@ std::string render_info(const Settings& settings) {
         {"allow_account_management", false},
         {"account_autocreate", true},
         {"strict_cors_mode", true},
-        {"policies", json::array({{{"name", "default"}, {"aliases", "default"}, {"default", true}}})}}},
+        {"policies", policies}}},
       {"slo",
        {{"max_manifest_segments", objects::kMaxManifestSegments},
         {"max_manifest_size", objects::kMaxManifestBytes},

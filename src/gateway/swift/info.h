@@ -2,11 +2,13 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "gateway/swift/call.h"
 
 namespace cairn::swift {
 
-std::string render_info(const Settings& settings);
+// `pools` are listed as storage policies; the first is the default.
+std::string render_info(const Settings& settings, const std::vector<std::string>& pools);
 
 }  // namespace cairn::swift

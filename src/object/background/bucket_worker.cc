@@ -21,7 +21,7 @@ constexpr Duration kFirstLifecyclePass = seconds(60);
 }  // namespace
 
 BucketWorker::BucketWorker(Core& core, ObjectStore& store, Buckets& buckets, UsageCounters& usage, Options options)
-    : core_(core), store_(store), buckets_(buckets), usage_(usage) {
+    : core_(core), store_(store), buckets_(buckets), usage_(usage), local_groups_(std::move(options.local_groups)) {
   Scope& scope = core_.background;
   scope.spawn(&BucketWorker::repeat, this, &BucketWorker::delete_expired, kQueuePoll, kQueuePoll,
               "delete expired objects");
@@ -37,7 +37,7 @@ Task<void> BucketWorker::repeat(Step step, Duration first, Duration period, cons
   std::map<engine::GroupId, Errc> last;
   for (Time next = core_.next_tick(first); co_await core_.loop.sleep_until(next, context().cancel);
        next = core_.next_tick(period)) {
-    for (const engine::GroupId group : core_.client.all_groups()) {
+    for (const engine::GroupId group : led_groups(core_.client, local_groups_)) {
       if (!core_.client.is_near(group)) continue;
       const Result<void> done = co_await (this->*step)(group);
       if (context().cancel.cancelled()) co_return;
@@ -113,7 +113,7 @@ Task<void> BucketWorker::send_events() {
     if (!std::exchange(delivered, false) && !co_await core_.loop.sleep_until(next, context().cancel)) break;
     const bool all = core_.loop.now() >= next_full_poll;
     if (all) next_full_poll = core_.next_tick(kQueuePoll);
-    for (const engine::GroupId group : core_.client.all_groups()) {
+    for (const engine::GroupId group : led_groups(core_.client, local_groups_)) {
       if (!core_.client.is_near(group) || (!all && !busy_until.contains(group))) continue;
       // After an error of the group the events are still there for the next poll.
       if (!(co_await sender_->send(group, context())).value_or(false)) continue;

@@ -13,6 +13,7 @@
 #include "object/accounts/usage.h"
 #include "object/background/event_sender.h"
 #include "object/core.h"
+#include "object/groups.h"
 
 namespace cairn::object {
 
@@ -22,6 +23,7 @@ class BucketWorker {
     Duration lifecycle_interval = seconds(3600);
     HttpCaller* caller = nullptr;  // outlives the worker. Null: events stay stored
     std::string region{};
+    LocalGroups local_groups = nullptr;
   };
   // Runs in the core's background until that is closed.
   BucketWorker(Core& core, ObjectStore& store, Buckets& buckets, UsageCounters& usage, Options options);
@@ -39,6 +41,7 @@ class BucketWorker {
   ObjectStore& store_;
   Buckets& buckets_;
   UsageCounters& usage_;
+  LocalGroups local_groups_;
   std::optional<EventSender> sender_;
 };
 

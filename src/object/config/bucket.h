@@ -24,6 +24,8 @@ struct BucketInfo {
   std::string owner{};  // the access key that made it
   int64_t created_unix_ns = 0;
   std::string user{access::kAdministrator};  // who owns it
+  // Of its index and its data. Not stored: the bucket's id names a group of the pool. Empty for a new bucket: default.
+  std::string pool{};
 };
 
 struct Bucket {

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "control/pools.h"
 #include "object/buckets.h"
 #include "object/config/config_record.h"
 #include "object/keys.h"
@@ -33,9 +34,12 @@ Task<Result<std::optional<Buckets::Ref>>> Buckets::load(std::string name, Id128 
         }
       }
       if (stored.revision != record.revision) continue;  // changed or removed between the two reads
+      const std::optional<control::PoolId> pool = control::pool_of_keyed_id(core_.client.map(), id);
+      if (!pool) co_return Error(Errc::unavailable, "this node's cluster map doesn't have the bucket's group yet");
+      record.info.pool = control::name_of(core_.client.map(), *pool);
       CO_TRY(Bucket bucket, make_bucket(id, record.info, std::move(stored.config)));
-      ref.state =
-          std::make_shared<State>(std::move(record), *std::move(bytes), std::make_shared<Bucket>(std::move(bucket)));
+      ref.state = std::make_shared<State>(std::move(record), *std::move(bytes),
+                                          std::make_shared<Bucket>(std::move(bucket)), *pool);
     }
     // Rarely full; forgetting everything then costs a few reads per bucket in use.
     if (cache_.size() >= kMaxCachedBuckets) cache_.clear();
@@ -119,7 +123,8 @@ Task<Result<BucketPtr>> Buckets::update(std::string name, ObjectStore::BucketEdi
       CO_TRY(const bool marked, co_await mark_protected(ref, context));
       if (!marked) continue;
     }
-    const auto state = std::make_shared<State>(record, record.encode(), std::make_shared<Bucket>(std::move(bucket)));
+    const auto state =
+        std::make_shared<State>(record, record.encode(), std::make_shared<Bucket>(std::move(bucket)), ref.state->pool);
     Commit commit;
     commit.require_unchanged(Guard::bucket, keys::bucket_state(ref.id), ref.state->bytes);
     commit.put(keys::config(ref.id), std::move(config_bytes));

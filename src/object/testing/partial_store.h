@@ -17,6 +17,8 @@ class PartialStore : public ObjectStore {
     CO_TRY(Bucket bucket, make_bucket({}, std::move(info), {}));
     co_return std::make_shared<Bucket>(std::move(bucket));
   }
+  std::vector<std::string> pools() const override { return {"default"}; }
+  Task<Result<uint64_t>> index_ranges(std::string, CallContext) override { co_return 1; }
   Task<Result<void>> check_quota(std::string, std::string, uint64_t, CallContext) override { co_return Result<void>(); }
   Task<Result<ListResult>> list_versions(std::string bucket, ListQuery query, CallContext context) override {
     return list(std::move(bucket), std::move(query), context);
