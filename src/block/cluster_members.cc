@@ -135,11 +135,14 @@ Task<void> ClusterManager::flush_groups(CancelToken token) {
   const client::CallContext call = call_within(kFlushTimeout, token);
   Semaphore slots(context_.loop, kFlushesAtOnce);
   Scope flushes(context_.loop);
-  for (const engine::GroupId group : context_.client.all_groups()) {
-    (void)co_await slots.take();
-    flushes.spawn(&ClusterManager::flush_group, this, group, call, &slots);
+  // A response may bring a map with more groups.
+  for (engine::GroupId group; group.value < context_.client.group_count();) {
+    for (; group.value < context_.client.group_count(); ++group) {
+      (void)co_await slots.take();
+      flushes.spawn(&ClusterManager::flush_group, this, group, call, &slots);
+    }
+    co_await flushes.join();
   }
-  co_await flushes.join();
 }
 
 Task<void> ClusterManager::flush_group(engine::GroupId group, client::CallContext context, Semaphore* slots) {

@@ -46,7 +46,7 @@ Task<Result<void>> LayerCleaner::clean(LayerId layer, CancelToken token) {
 template <typename F>
 Task<Result<void>> LayerCleaner::for_each_chunk(LayerId layer, CancelToken token, F what) {
   const engine::ChunkId before = LayerId{layer.family, layer.number - 1}.chunk(UINT32_MAX);
-  for (const engine::GroupId group : client_.all_groups()) {
+  for (engine::GroupId group; group.value < client_.group_count(); ++group) {
     for (engine::ChunkId after = before;;) {
       CO_TRY(const auto chunks, co_await client_.chunk_list(group, after, kChunksCleanedPerList, call(token)));
       for (const engine::ChunkId& chunk : chunks) {

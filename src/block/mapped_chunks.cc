@@ -21,7 +21,7 @@ Task<Result<std::vector<uint32_t>>> mapped_chunks(client::Client& client, std::v
   ASSERT(!layers.empty());
   std::ranges::sort(layers, {}, &LayerRecord::id);
   std::vector<uint32_t> found;
-  for (const engine::GroupId group : client.all_groups()) {
+  for (engine::GroupId group; group.value < client.group_count(); ++group) {
     engine::ChunkId after = before(layers.front().id, range.first);
     for (;;) {
       CO_TRY(const auto chunks, co_await client.chunk_list(group, after, kPageOfChunks, context));
@@ -46,7 +46,7 @@ Task<Result<std::vector<uint32_t>>> mapped_chunks(client::Client& client, std::v
 }
 
 Task<Result<void>> check_empty(client::Client& client, LayerRecord layer, client::CallContext context) {
-  for (const engine::GroupId group : client.all_groups()) {
+  for (engine::GroupId group; group.value < client.group_count(); ++group) {
     CO_TRY(const auto next, co_await client.chunk_list(group, before(layer.id, 0), 1, context));
     if ((!next.empty() && LayerId::of_chunk(next.front()) == layer.id) || client.lost_chunks(group) > layer.since) {
       co_return Error(Errc::condition_failed, "the volume already contains data");

@@ -90,12 +90,18 @@ class Routes {
     // The tag of the next attempt. The one before is known to be dead.
     const replica::WriteTag& next_attempt(const replica::LeaderHint& leader);
     const replica::WriteTag& tag() const { return tag_; }
+    // Of the last attempt. It may change only while none is alive.
+    engine::GroupId group() const { return group_; }
+    void move_to(engine::GroupId group) {
+      if (group != group_) leave();
+      group_ = group;
+    }
 
    private:
     void leave();
 
     Routes& routes_;
-    const engine::GroupId group_;
+    engine::GroupId group_;
     replica::WriteTag tag_;
   };
 

@@ -123,7 +123,7 @@ bool SrpcClient::note_failure(engine::GroupId group, const Routes::Target& targe
 
 Task<Result<mem::BufChain>> SrpcClient::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                                    CallContext context) {
-  if (replica::Group* own = own_group(group_of_chunk(chunk), context)) {
+  if (replica::Group* own = own_group_of(chunk, context)) {
     OwnCall call(*this, context);
     auto data = co_await own->chunk_read(chunk, offset, length, call.token(), mem::Purpose::client);
     if (!is_refused(data.code())) co_return data;

@@ -156,10 +156,17 @@ class SrpcClient final : public Client {
   };
   // Null: to be asked by message.
   replica::Group* own_group(engine::GroupId group, const CallContext& context) const;
+  replica::Group* own_group_of(const engine::ChunkId& chunk, const CallContext& context) const {
+    const bool knows_pool = control::pool_of(chunk).value < std::max<size_t>(1, map_.pools.size());
+    return knows_pool ? own_group(group_of_chunk(chunk), context) : nullptr;
+  }
 
   bool is_replicated(engine::GroupId group) const {
     const control::GroupEntry* entry = map_.find_group(group);
     return entry != nullptr && entry->replicated();
+  }
+  bool has_become_replicated(Errc code, const engine::ChunkId& chunk) const {
+    return code == Errc::stale_epoch && is_replicated(group_of_chunk(chunk));
   }
   // The call's own, or the client's if that is earlier.
   Time deadline_of(const CallContext& context) const {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include "client/srpc_client.h"
@@ -12,6 +13,16 @@ namespace cairn::client {
 constexpr bool is_refused(Errc code) {
   return code == Errc::busy || code == Errc::unavailable || code == Errc::stale_epoch;
 }
+
+// Such a call follows its chunk when a split gives that to another group.
+template <typename M, typename... Of>
+inline constexpr bool kIsAnyOf = (std::is_same_v<M, Of> || ...);
+template <typename M>
+inline constexpr bool kIsChunkMethod =
+    kIsAnyOf<M, replica::methods::ChunkWrite, replica::methods::ChunkRead, replica::methods::ChunkDelete,
+             replica::methods::ChunkUpdate, replica::methods::ChunkCompareAndWrite, replica::methods::ChunkZero,
+             replica::methods::ChunkDiscard, replica::methods::ChunkClone, replica::methods::ChunkCloneRange,
+             replica::methods::ChunkChange>;
 
 // Whether a failed call is tried again, and when.
 class SrpcClient::Retry {
@@ -49,7 +60,6 @@ template <srpc::Method M>
 SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request, Repeat repeat, CallContext context,
                                       size_t reply_bytes, [[maybe_unused]] Routes::OpenWrite* write) {
   constexpr bool kTagged = requires { request->meta.tag; };
-  request->meta.group = group.value;
   const Time deadline = deadline_of(context);
   Retry retry(context_.loop, repeat, options_.lost_tries);
   // Whoever waits while the client is closed mustn't go on when it is open again.
@@ -57,6 +67,11 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
   const uint64_t lost = lost_chunks(group);
   for (;;) {
     if (life != life_) co_return Error(Errc::closed, "the client was closed during the call");
+    if constexpr (kIsChunkMethod<M>) {
+      group = map_.group_of_chunk(request->meta.chunk);
+      if (write != nullptr) write->move_to(group);
+    }
+    request->meta.group = group.value;
     const bool replicated = is_replicated(group);
     if (replicated && write == nullptr && repeat != Repeat::always) co_return Error(Errc::stale_epoch);
     CO_TRY(Routes::Target target, routes_.target(group));
@@ -68,6 +83,9 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
       CO_TRY(memory, co_await context_.pool.alloc_chain(reply_bytes, mem::Purpose::client, until.token()));
       if (life != life_) co_return Error(Errc::closed, "the client was closed during the call");
       CO_TRY(target, routes_.target(group));  // after the wait: it may be another now
+      if constexpr (kIsChunkMethod<M>) {
+        if (map_.group_of_chunk(request->meta.chunk) != group) continue;
+      }
     }
     srpc::ErrorDetail detail;
     Result<srpc::Message<typename M::Reply>> reply;

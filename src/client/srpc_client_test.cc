@@ -15,7 +15,7 @@ using Kind = kv::Condition::Kind;
 
 engine::ChunkId chunk(uint32_t number) {
   return {
-      {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 0, 0, static_cast<uint8_t>(number >> 8), static_cast<uint8_t>(number)}};
+      {1, 2, 3, 4, 0, 6, 7, 8, 9, 10, 11, 12, 0, 0, static_cast<uint8_t>(number >> 8), static_cast<uint8_t>(number)}};
 }
 
 struct SrpcClientTest : ::testing::Test {

@@ -42,7 +42,7 @@ Task<Result<void>> SrpcClient::write_once(engine::GroupId group, Request<M> requ
     const bool may_be_taken = tag.floor != raft::Index() || tag.term.value == replica::SoloLog::kTerm.value;
     Result<WriteOutcome> outcome = WriteOutcome::dead;
     const bool blind = options_.bug == raft::PlantedBug::retry_without_resolving;
-    if (may_be_taken && !blind) outcome = co_await resolve(group, tag, context);
+    if (may_be_taken && !blind) outcome = co_await resolve(write->group(), tag, context);
     const bool known = outcome && *outcome != WriteOutcome::unknown;
     (known ? metrics_.resolved : metrics_.unresolved).add();
     if (!outcome) co_return std::move(outcome).error();
@@ -102,7 +102,7 @@ Task<Result<void>> SrpcClient::change_chunk(Request<M> request, Change change, R
   if (!is_replicated(group)) {
     auto reply = co_await call<M>(group, &request, repeat, context);
     if (reply) co_return Result<void>{};
-    if (reply.code() != Errc::stale_epoch || !is_replicated(group)) co_return std::move(reply).error();
+    if (!has_become_replicated(reply.code(), request.meta.chunk)) co_return std::move(reply).error();
   }
   Routes::OpenWrite write(routes_, group);
   co_return co_await write_once<methods::ChunkChange>(group, {.meta = change, .data = std::move(request.data)}, context,
@@ -116,7 +116,7 @@ Task<Result<void>> SrpcClient::chunk_write(engine::ChunkId chunk, uint32_t offse
   const engine::GroupId group = group_of_chunk(chunk);
   Routes::OpenWrite write(routes_, group);
   std::optional<Error> attempted;
-  if (replica::Group* own = own_group(group, context)) {
+  if (replica::Group* own = own_group_of(chunk, context)) {
     const bool tagged = own->raft() != nullptr;
     if (tagged) {
       context.deadline = deadline_of(context);
@@ -133,7 +133,7 @@ Task<Result<void>> SrpcClient::chunk_write(engine::ChunkId chunk, uint32_t offse
                                                       .data = std::move(data)};
     auto reply = co_await call<methods::ChunkWrite>(group, &request, Repeat::when_refused, context);
     if (reply) co_return Result<void>{};
-    if (reply.code() != Errc::stale_epoch || !is_replicated(group)) co_return std::move(reply).error();
+    if (!has_become_replicated(reply.code(), request.meta.chunk)) co_return std::move(reply).error();
     data = std::move(request.data);
   }
   const Change change{.kind = Change::Kind::write, .chunk = chunk, .offset = offset};
@@ -164,7 +164,7 @@ Task<Result<void>> SrpcClient::chunk_zero(engine::ChunkId chunk, engine::Extent 
         .meta = {.group = {}, .chunk = chunk, .offset = range.offset, .length = range.length}};
     auto reply = co_await call<methods::ChunkZero>(group, &request, Repeat::when_refused, context);
     if (reply) co_return Result<void>{};
-    if (reply.code() != Errc::stale_epoch || !is_replicated(group)) co_return std::move(reply).error();
+    if (!has_become_replicated(reply.code(), request.meta.chunk)) co_return std::move(reply).error();
   }
   if (!valid) co_return Error(Errc::invalid_argument, "the range is empty, or goes beyond 4 MiB");
   // An attempt must be one log entry, or it could be applied in part.

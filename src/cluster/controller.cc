@@ -17,7 +17,10 @@ constexpr Duration kBusyRound = milliseconds(200);
 void log_plan(const control::ClusterMap& before, const control::ClusterMap& after) {
   size_t added = 0;
   size_t removed = 0;
-  for (size_t group = 0; group < after.groups.size(); ++group) {
+  if (after.groups.size() > before.groups.size()) {
+    LOG(info, "cluster map {}: {} groups are split", after.epoch, after.groups.size() - before.groups.size());
+  }
+  for (size_t group = 0; group < before.groups.size(); ++group) {
     const size_t had = before.groups[group].replicas.size();
     const size_t has = after.groups[group].replicas.size();
     (has > had ? added : removed) += std::max(had, has) - std::min(had, has);

@@ -23,7 +23,7 @@ ReplicaReport report_of(const replica::Group& group) {
   const replica::RaftLog* log = group.raft();
   if (log == nullptr) {
     report.leads = status.leads;
-    report.membership_committed = true;
+    report.membership_committed = !group.split_pending();
     report.voters = report.in_sync = {0};
     return report;
   }

@@ -100,6 +100,12 @@ std::vector<GroupCondition> assess(const Survey& survey) {
   groups.reserve(survey.map.group_count());
   for (uint32_t group = 0; group < survey.map.group_count(); ++group) {
     groups.push_back(assess_group(survey, index, group));
+    // A split is in flight until its child has a leader.
+    const control::GroupEntry& entry = survey.map.groups[group];
+    if (entry.split_epoch != 0 && !groups.back().leader &&
+        survey.map.groups[entry.parent.value].epoch == entry.split_epoch) {
+      groups[entry.parent.value].stable = false;
+    }
   }
   return groups;
 }

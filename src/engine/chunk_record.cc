@@ -24,7 +24,7 @@ std::span<const std::byte> bytes_of(std::string_view text) { return std::as_byte
 constexpr size_t kCrcOffset = 4;
 static_assert(offsetof(ChunkRecordOnDisk, crc) == kCrcOffset && offsetof(MarkOnDisk, crc) == kCrcOffset &&
               offsetof(IdentityOnDisk, crc) == kCrcOffset && offsetof(GroupStateOnDisk, crc) == kCrcOffset &&
-              offsetof(ChunkCountOnDisk, crc) == kCrcOffset);
+              offsetof(ChunkCountOnDisk, crc) == kCrcOffset && offsetof(SplitOnDisk, crc) == kCrcOffset);
 
 void seal(std::string& value) {
   const Le32 crc(crc_without_field(bytes_of(value), kCrcOffset));
@@ -229,6 +229,22 @@ Result<StoreIdentity> decode_identity(std::string_view value) {
   TRY(const auto disk, open<IdentityOnDisk>(value));
   return StoreIdentity{
       .device = disk.device, .shard = disk.shard, .checkpoint = disk.checkpoint, .shares_units = disk.version > 1};
+}
+
+std::string encode_split(SplitRecord split) {
+  std::string value;
+  SplitOnDisk disk{};
+  disk.version = SplitOnDisk::kVersion;
+  disk.parent = split.parent.value;
+  disk.first_hash = split.first_hash;
+  append(value, disk);
+  seal(value);
+  return value;
+}
+
+Result<SplitRecord> decode_split(std::string_view value) {
+  TRY(const auto disk, open<SplitOnDisk>(value));
+  return SplitRecord{.parent = GroupId(disk.parent), .first_hash = disk.first_hash};
 }
 
 std::string encode_chunk_count(ChunkCount count) {

@@ -9,6 +9,7 @@
 //   00 'p'                how far the scrub is (scrub_mark.h)
 //   00 'r' group(4, BE)   what the group remembers besides its log (EntryKind::group_state)
 //   00 's'                whose store this is, and the last checkpoint it has
+//   00 'x' group(4, BE)   the split that made the group (splits.h)
 #pragma once
 
 #include <cstdint>
@@ -89,6 +90,16 @@ struct ChunkCountOnDisk {
 };
 static_assert(sizeof(ChunkCountOnDisk) == 24);
 
+struct SplitOnDisk {
+  static constexpr uint16_t kVersion = 1;
+  Le16 version;
+  Le16 reserved;
+  Le32 crc;
+  Le32 parent;
+  Le32 first_hash;
+};
+static_assert(sizeof(SplitOnDisk) == 16);
+
 enum class KeySpace : char {
   chunk = 'c',
   effective_mark = 'e',
@@ -97,7 +108,8 @@ enum class KeySpace : char {
   chunk_count = 'n',
   scrub = 'p',
   group_state = 'r',
-  identity = 's'
+  identity = 's',
+  split = 'x'
 };
 std::string key_prefix(KeySpace space);
 std::string chunk_key(ChunkId chunk);
@@ -120,6 +132,13 @@ Result<LogMark> decode_mark(std::string_view value);
 
 std::string encode_group_state(std::string_view state);
 Result<std::string> decode_group_state(std::string_view value);
+
+struct SplitRecord {
+  GroupId parent;
+  uint32_t first_hash = 0;
+};
+std::string encode_split(SplitRecord split);
+Result<SplitRecord> decode_split(std::string_view value);
 
 struct StoreIdentity {
   Id128 device;

@@ -60,7 +60,6 @@ Task<bool> Mender::mend(ChunkId chunk, uint32_t index, CancelToken token) {
   auto memory = co_await state_.context.pool.alloc(kUnitBytes, mem::Purpose::internal, token);
   const auto places = places_of(state_, chunk, index);
   if (places.empty() || !memory) co_return false;
-  const GroupId group = state_.chunks.find(chunk)->second.group;
   UnitSlot whole = places.front();
   for (const UnitSlot& place : places) whole.present |= place.present;
   // Pages that the unit doesn't have are written, too, and must not tell what the memory held before.
@@ -76,7 +75,8 @@ Task<bool> Mender::mend(ChunkId chunk, uint32_t index, CancelToken token) {
   whole.unit = fresh;
   ++state_.units_in_hand;
   const bool written = co_await write_and_check(whole, *memory);
-  const GroupUnits counted(state_, group);
+  const auto owner = state_.chunks.find(chunk);
+  const GroupUnits counted(state_, owner == state_.chunks.end() ? GroupId() : owner->second.group);
   --state_.units_in_hand;
   if (!written || !take_over(chunk, index, places, whole)) {
     (void)state_.space.drop(fresh, journal_.next());

@@ -130,6 +130,7 @@ Task<Result<void>> Recovery::load_states() {
 
 Result<void> Recovery::add_chunk(ChunkId id, std::string_view value) {
   TRY(Chunk chunk, decode_chunk(value, state_.layout.unit_count));
+  chunk.group = state_.splits.owner(chunk.group, id);
   // Several may have one; if two disagree about what is in it, the checksums tell when it is read.
   const GroupUnits counted(state_, chunk.group);
   bool possible = true;
@@ -365,6 +366,7 @@ Task<Result<void>> Recovery::load_maps() {
   CO_TRY(co_await load_marks(KeySpace::kv_mark, kv_marks_));
   CO_TRY(co_await load_marks(KeySpace::effective_mark, effective_marks_));
   CO_TRY(co_await load_states());
+  CO_TRY(co_await state_.splits.load(state_.context.store));
   CO_TRY(co_await load_chunks());
   co_return co_await verify_chunk_count();
 }

@@ -10,8 +10,10 @@
 // two.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "base/metrics.h"
@@ -95,6 +97,15 @@ struct DamagedChunk {
   std::vector<uint32_t> pages;  // that can't be read, ascending
 };
 
+// The parent's chunks whose chunk_hash() is `first_hash` or higher become the child's.
+struct Split {
+  GroupId parent;
+  GroupId child;  // has a higher number
+  uint32_t first_hash = 0;
+  // The child's group state, given the index at which its log begins. Null: it has none.
+  std::function<std::string(Index)> state{};
+};
+
 // In the store, keys that start with this byte are the engine's; all others are the key-value machine's.
 inline constexpr char kEngineKeyByte = '\0';
 
@@ -168,6 +179,12 @@ class Shard {
   // What the key-value machine must put into the store with the effects of (group, index), in the same write, before it
   // calls apply().
   virtual kv::Mutation applied_mark(GroupId group, Index index) const = 0;
+
+  // Durable when it returns ok; the child takes no entry before that. All of the parent's entries for those chunks are
+  // applied, and none follows. May be repeated. Errors: those of checkpoint() and of the store.
+  virtual Task<Result<void>> split(Split split) = 0;
+  // The groups that were split off on this shard, ever.
+  virtual const std::set<GroupId>& split_children() const = 0;
 
   // Bytes [offset, offset + length) of the chunk, cut at its end, checked against their CRCs. Holes read as zeroes. The
   // result shares the cache's memory and may start inside a page. Errors: not_found, corrupt, io_error.

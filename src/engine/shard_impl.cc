@@ -308,7 +308,9 @@ SpaceUsage ShardImpl::usage() const {
 
 uint64_t ShardImpl::stored_bytes(GroupId group) const {
   const auto found = state_.groups.find(group);
-  return found == state_.groups.end() ? 0 : found->second.used_units * kUnitBytes;
+  if (found == state_.groups.end()) return 0;
+  // After a split the count may be an estimate, which deletes can take below zero.
+  return std::max<int64_t>(0, static_cast<int64_t>(found->second.used_units)) * kUnitBytes;
 }
 
 Task<Result<void>> ShardImpl::check_space() {

@@ -71,6 +71,8 @@ class ShardImpl final : public Shard,
   std::vector<DamagedChunk> damaged(size_t limit) const override { return state_.damaged.list(limit); }
   void fence(Error why) override { journal_.fence(std::move(why)); }
 
+  Task<Result<void>> split(Split split) override;
+  const std::set<GroupId>& split_children() const override { return state_.splits.children(); }
   Task<Result<void>> checkpoint() override;
   Task<void> close() override;
 
@@ -101,6 +103,8 @@ class ShardImpl final : public Shard,
   void prepare_write(PendingEntry& pending, const mem::BufChain& payload, Need need, std::vector<UnitRun>& runs);
   Task<Result<void>> append_state(Entry entry, Permit permit);
   uint32_t furthest_end(const GroupLog& log, ChunkId chunk) const;
+  Result<void> record_split(const Split& split);
+  Task<void> relabel_chunks(const Split& split);
   void note_change();
   void maybe_checkpoint();
   bool checkpoint_frees_something() const;

@@ -26,6 +26,7 @@
 #include "engine/slot_cache.h"
 #include "engine/space.h"
 #include "engine/space_alarm.h"
+#include "engine/splits.h"
 #include "engine/superblock.h"
 
 namespace cairn::engine {
@@ -99,6 +100,7 @@ struct ShardState {
   SlotCache slots;
   CheckpointPace pace;
   GroupLogs groups;
+  Splits splits;
   Superblock superblock;       // the last one written
   uint32_t units_in_hand = 0;  // taken for a unit that is being repaired, and in no map yet
   uint64_t applies = 0;        // entries applied in this life, or found applied when it began

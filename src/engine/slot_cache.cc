@@ -79,7 +79,7 @@ Task<Result<void>> SlotCache::fetch(ChunkId id) {
   CO_TRY(Chunk stored, decode_chunk(*value, map_.unit_count));
   Chunk& chunk = map_.chunks.at(id);
   ASSERT(!chunk.slots.loaded());
-  if (stored.last_change != chunk.last_change || stored.group != chunk.group) {
+  if (stored.last_change != chunk.last_change || stored.group > chunk.group) {  // a split raises the number
     co_return Error(Errc::corrupt, "the metadata store has a different version of it");
   }
   (void)shrink();

@@ -56,6 +56,8 @@ class AbsentShard final : public engine::Shard {
   std::vector<engine::DamagedChunk> damaged(size_t) const override { return {}; }
   void fence(Error) override {}
 
+  Task<Result<void>> split(engine::Split) override { co_return why_; }
+  const std::set<engine::GroupId>& split_children() const override { return no_groups_; }
   Task<Result<void>> checkpoint() override { co_return Result<void>{}; }
   Task<void> close() override { co_return; }
 
@@ -64,6 +66,7 @@ class AbsentShard final : public engine::Shard {
   const Error why_;
   const std::vector<engine::Entry> nothing_;
   const std::string no_state_;
+  const std::set<engine::GroupId> no_groups_;
   const engine::ReplayCases cases_;
 };
 

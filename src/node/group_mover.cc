@@ -145,7 +145,7 @@ Task<Result<void>> GroupMover::change_map(std::function<void(control::ClusterMap
     // Who no longer has a group must know before who has it now: a reader with the old map must not find old data
     // after a writer with the new one was answered.
     std::vector<bool> told(reactors_.count());
-    for (uint32_t group = 0; group < next.group_count(); ++group) {
+    for (uint32_t group = 0; group < map_.group_count(); ++group) {
       if (map_.groups[group].replicas == next.groups[group].replicas) continue;
       const uint16_t source = map_.locate(engine::GroupId(group))->poll_group;
       if (!told[source]) (void)co_await tell(source, next);

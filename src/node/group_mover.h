@@ -55,6 +55,7 @@ class GroupMover {
   GroupMover& operator=(const GroupMover&) = delete;
 
   const control::ClusterMap& map() const { return map_; }
+  Reactors& reactors() { return reactors_; }
 
   // Makes the change with the next epoch durable, and tells all reactors. Errors: the store's (nothing has changed),
   // closed (the node stops: nobody knows).

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/units.h"
+#include "node/group_splitter.h"
 #include "reactor/deadline.h"
 
 namespace cairn::node {
@@ -10,11 +11,12 @@ Task<void> Rebalancer::run() {
   while (!scope_.token().cancelled()) {
     if (!co_await turn_.take(1, scope_.token())) co_return;
     wanted_.reset();
-    const bool again = mover_.map().devices.size() > 1 && co_await step();
+    const bool splitting = (co_await split_groups(mover_, scope_.token())).value_or(false);
+    const bool again = !splitting && mover_.map().devices.size() > 1 && co_await step();
     turn_.give();
     if (again) continue;
     const Duration pause = stuck_.empty() && !problem_ ? options_.interval : options_.retry;
-    Deadline until(loop_, loop_.now() + pause, scope_.token());
+    Deadline until(loop_, loop_.now() + (splitting ? options_.split_poll : pause), scope_.token());
     (void)co_await wanted_.wait(until.token());
   }
 }

@@ -15,8 +15,9 @@ namespace cairn::node {
 class Rebalancer {
  public:
   struct Options {
-    Duration interval = seconds(60);  // between two looks when nothing calls for one
-    Duration retry = seconds(10);     // a group that couldn't move rests
+    Duration interval = seconds(60);          // between two looks when nothing calls for one
+    Duration retry = seconds(10);             // a group that couldn't move rests
+    Duration split_poll = milliseconds(100);  // while groups are being split
   };
 
   // The mover outlives it; both belong to `loop`.

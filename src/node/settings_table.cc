@@ -230,8 +230,7 @@ const Setting kTable[] = {
      .default_text = "auto",
      .min = 1,
      .max = 4096,
-     .help =
-         "number of placement groups, fixed at the first start of the first node; auto: four per shard, at least 16"},
+     .help = "placement groups at the first start, which split as needed; auto: four per shard, at least 16"},
     {.name = "cluster.rebuild_after",
      .member = &S::cluster_rebuild_after,
      .unit = Unit::duration,

@@ -61,20 +61,39 @@ Index Raft::propose(uint32_t bytes) {
   return log_.last();
 }
 
+Result<void> Raft::check_members_settled() const {
+  // The entry of this term says that what earlier leaders began is known here.
+  if (log_.members().is_joint() || log_.members_since() > commit_ || commit_ < term_begin_) {
+    return Error(Errc::busy, "another membership change is in progress");
+  }
+  return {};
+}
+
+Result<void> Raft::split(uint32_t child, uint32_t last_hash, uint64_t map_epoch) {
+  if (!leads()) return Error(Errc::unavailable, "this replica is not the group's leader");
+  TRY(check_members_settled());
+  Members next = log_.members();
+  ASSERT(last_hash < next.last_hash);
+  next.map_epoch = map_epoch;
+  next.last_hash = last_hash;
+  next.child = child;
+  append_own(std::make_shared<const Members>(std::move(next)));
+  advance_commit();
+  return {};
+}
+
 Result<void> Raft::change_members(std::vector<MemberId> voters, std::vector<MemberId> learners, uint64_t map_epoch) {
   if (!leads()) return Error(Errc::unavailable, "this replica is not the group's leader");
   if (std::max(voters.size(), learners.size()) > Members::kMost)
     return Error(Errc::invalid_argument, "too many members");
   if (voters.empty()) return Error(Errc::invalid_argument, "a group needs at least one voting member");
   const Members& now = log_.members();
-  // The entry of this term says that what earlier leaders began is known here.
-  if (now.is_joint() || log_.members_since() > commit_ || commit_ < term_begin_) {
-    return Error(Errc::busy, "another membership change is in progress");
-  }
+  TRY(check_members_settled());
   Members next{.voters = std::move(voters), .leaving = {}, .learners = std::move(learners), .map_epoch = map_epoch};
   std::ranges::sort(next.voters);
   std::ranges::sort(next.learners);
   std::erase_if(next.learners, [&](MemberId member) { return std::ranges::binary_search(next.voters, member); });
+  next.last_hash = now.last_hash;
   if (next == now) return {};
   if (next.voters != now.voters) next.leaving = now.voters;
   append_own(std::make_shared<const Members>(std::move(next)));
@@ -114,8 +133,11 @@ void Raft::advance_commit() {
   if (log_.members_since() > commit_) return;
   const Members& members = log_.members();
   if (members.is_joint()) {
-    append_own(std::make_shared<const Members>(Members{
-        .voters = members.voters, .leaving = {}, .learners = members.learners, .map_epoch = members.map_epoch}));
+    append_own(std::make_shared<const Members>(Members{.voters = members.voters,
+                                                       .leaving = {},
+                                                       .learners = members.learners,
+                                                       .map_epoch = members.map_epoch,
+                                                       .last_hash = members.last_hash}));
     meet_members();
     advance_commit();
   } else if (!members.votes(self())) {

@@ -20,6 +20,14 @@ struct MembersOnDisk {
 };
 static_assert(sizeof(MembersOnDisk) == 12);
 
+// Version 3, of a group that has been split, ends with this.
+struct SplitOnDisk {
+  static constexpr uint8_t kVersion = 3;
+  Le32 last_hash;
+  Le32 child;
+};
+static_assert(sizeof(SplitOnDisk) == 8);
+
 }  // namespace
 
 std::vector<MemberId> Members::all() const {
@@ -34,7 +42,8 @@ std::vector<MemberId> Members::all() const {
 
 std::string Members::encode() const {
   ASSERT(std::max({voters.size(), leaving.size(), learners.size()}) <= kMost);
-  const MembersOnDisk head{.version = MembersOnDisk::kVersion,
+  const bool is_split = last_hash != UINT32_MAX;
+  const MembersOnDisk head{.version = is_split ? SplitOnDisk::kVersion : MembersOnDisk::kVersion,
                            .voters = static_cast<uint8_t>(voters.size()),
                            .leaving = static_cast<uint8_t>(leaving.size()),
                            .learners = static_cast<uint8_t>(learners.size()),
@@ -46,6 +55,8 @@ std::string Members::encode() const {
       bytes.append(reinterpret_cast<const char*>(&number), sizeof number);
     }
   }
+  const SplitOnDisk tail{.last_hash = last_hash, .child = child};
+  if (is_split) bytes.append(reinterpret_cast<const char*>(&tail), sizeof tail);
   return bytes;
 }
 
@@ -54,12 +65,20 @@ Result<Members> Members::decode(std::string_view bytes) {
   MembersOnDisk head;
   std::memcpy(&head, bytes.data(), sizeof head);
   bytes.remove_prefix(sizeof head);
+  Members members;
+  if (head.version == SplitOnDisk::kVersion && bytes.size() >= sizeof(SplitOnDisk)) {
+    SplitOnDisk tail;
+    std::memcpy(&tail, bytes.data() + bytes.size() - sizeof tail, sizeof tail);
+    bytes.remove_suffix(sizeof tail);
+    members.last_hash = tail.last_hash;
+    members.child = tail.child;
+    if (members.last_hash != UINT32_MAX) head.version = MembersOnDisk::kVersion;
+  }
   const size_t count = size_t{head.voters} + head.leaving + head.learners;
   if (head.version != MembersOnDisk::kVersion || std::max({head.voters, head.leaving, head.learners}) > kMost ||
       bytes.size() != count * sizeof(Le32)) {
     return Error(Errc::corrupt, "members: unsupported format");
   }
-  Members members;
   members.map_epoch = head.map_epoch;
   const std::array lists = {std::pair(&members.voters, head.voters), std::pair(&members.leaving, head.leaving),
                             std::pair(&members.learners, head.learners)};

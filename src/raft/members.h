@@ -26,6 +26,10 @@ struct Members {
   std::vector<MemberId> learners;  // get the log, and don't count
   // Of the group's entry in the cluster map that asked for these members. No leader acts on an older entry afterwards.
   uint64_t map_epoch = 0;
+  // The group has given away its chunks with higher hashes. Raft only carries this from one membership to the next.
+  uint32_t last_hash = UINT32_MAX;
+  // In the entry that lowers `last_hash`: the group that gets those chunks. Else 0.
+  uint32_t child = 0;
 
   bool operator==(const Members&) const = default;
 

@@ -23,6 +23,11 @@ Raft::Raft(const Options& options, Rng& rng, Ballot ballot, Outline log, Time no
   if (ballot_.vote == self()) election_at_ = election_at_ + options_.election_timeout / 2;
 }
 
+void Raft::hasten_first_election(bool first, Time now) {
+  heard_ = Time{now.ns - options_.election_timeout.ns};
+  if (first) election_at_ = now;
+}
+
 Duration Raft::random_below(Duration limit) {
   return nanoseconds(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(limit.ns))));
 }

@@ -93,6 +93,11 @@ class Raft {
   // Makes these the members; the change is complete when members() isn't joint any more and is committed. Errors:
   // unavailable (doesn't lead), busy (another change isn't committed yet), invalid_argument (nobody would vote).
   Result<void> change_members(std::vector<MemberId> voters, std::vector<MemberId> learners, uint64_t map_epoch = 0);
+  // Logs the same members with a lower Members::last_hash. Errors: as above.
+  Result<void> split(uint32_t child, uint32_t last_hash, uint64_t map_epoch);
+  // For a member that has never had a leader, so that no lease rests on it: it votes at once, and campaigns at once if
+  // it is the `first` choice.
+  void hasten_first_election(bool first, Time now);
   // Leads `to` to leadership as soon as it has everything; meanwhile proposals aren't taken. False: it can't lead.
   bool transfer(MemberId to, Time now);
   // Entries up to `last`, which is of `term`, are on stable storage.
@@ -170,6 +175,7 @@ class Raft {
   void rest(Time now);
   Duration random_below(Duration limit);
   bool is_sole_voter() const;
+  Result<void> check_members_settled() const;
   bool can_lead() const { return may_lead_ && !copying_ && std::pair(log_.last_term(), log_.last()) >= vote_floor_; }
   void raise_settled(Index settled);
   void campaign(bool trial, bool called, Time now);

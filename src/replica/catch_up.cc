@@ -222,6 +222,12 @@ Task<Result<RaftLog::CopiedState>> CatchUp::finish() {
     co_return Error(Errc::busy, "the last copy round timed out");
   }
   CO_TRY(raft::Members members, raft::Members::decode(held.tail));
+  if (members.last_hash != UINT32_MAX) {
+    // A split that this replica has missed is in no list of changes.
+    note_seen(held.meta.index);
+    CO_TRY(co_await save_progress());
+    CO_TRY(co_await context_.copy.clear_chunks(members.last_hash + 1, context_.stopping));
+  }
   co_return RaftLog::CopiedState{.index = raft::Index(held.meta.index),
                                  .term = raft::Term(held.meta.term),
                                  .members = std::move(members),

@@ -53,6 +53,7 @@ Result<Group*> CopyService::leading(Le32 group, Le64 term, raft::Index seen) {
   if (applied_by(log) < seen || (is_new && !log.raft().has_applied_all())) {
     return Error(Errc::busy, "the new leader hasn't applied all entries yet");
   }
+  if (log.is_in_split()) return Error(Errc::busy, "the group is being split");
   log.note_copier();
   return found;
 }
@@ -73,8 +74,10 @@ CopyService::Reply<methods::CopyList> CopyService::list(srpc::CallContext& conte
     reply.meta.applied = applied_by(*group->raft()).value;
   }
   CopySource source(host_, engine::GroupId(request.meta.group), context.cancel);
+  const uint32_t last_hash = group->raft()->state().members.last_hash;
   CO_TRY(const ChunkList list, co_await source.list(request.meta.after, since));
-  CO_TRY(leading(request.meta.group, request.meta.term, {}));
+  CO_TRY(group, leading(request.meta.group, request.meta.term, {}));
+  if (group->raft()->state().members.last_hash != last_hash) co_return Error(Errc::busy, "the group was just split");
   std::string frames;
   for (const ListedChunk& chunk : list.chunks) {
     methods::ListedFrame frame;

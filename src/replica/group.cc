@@ -195,11 +195,13 @@ Task<Result<void>> Group::propose(engine::Entry&& entry, mem::Purpose purpose, c
     auto admitted = co_await context_.shard.admit(entry, purpose, cancel);
     if (!admitted) {
       context_.metrics.refused.add();
+      if (engine::is_of_chunk(entry.kind)) CO_TRY(check_owner(entry.chunk));
       co_return refusal(std::move(admitted).error());
     }
     permit = *std::move(admitted);
   }
   CO_TRY(may_log(write));  // it may have waited long
+  if (engine::is_of_chunk(entry.kind)) CO_TRY(check_owner(entry.chunk));
   if (raft_ != nullptr && purpose == mem::Purpose::client) {
     if (Result<void> room = raft_->followers_have_room(entry.length); !room && context_.shard.takes_space(entry)) {
       context_.metrics.refused.add();
@@ -220,6 +222,7 @@ Task<Result<mem::BufChain>> Group::chunk_read(engine::ChunkId chunk, uint32_t of
   const UnderWay under_way(*this);
   // As a rule there is nothing to wait for, and that needs no coroutine.
   if (!open_for_calls() || !log_->may_read()) CO_TRY(co_await before_read(cancel));
+  CO_TRY(check_owner(chunk));
   if (raft_ == nullptr) co_return co_await context_.shard.read(chunk, offset, length, cancel, purpose);
   const uint64_t began = tenure();
   co_return checked(co_await context_.shard.read(chunk, offset, length, cancel, purpose), began);

@@ -20,6 +20,7 @@
 
 #include "base/metrics.h"
 #include "base/status.h"
+#include "engine/placement_hash.h"
 #include "engine/shard.h"
 #include "kv/kv_machine.h"
 #include "reactor/loop.h"
@@ -181,6 +182,8 @@ class Group final : private StateMachine {
   // Deletes every chunk and every key.
   Task<Result<void>> clear(CancelToken cancel);
   Task<Result<void>> clear_keys(CancelToken cancel);
+  // Those whose hash is `first_hash` or higher.
+  Task<Result<void>> clear_chunks(uint32_t first_hash, CancelToken cancel);
   // The earlier version of a chunk that it shares most with (control::VersionedChunk); 0: with none, as far as a look
   // at the latest ones tells.
   Task<uint32_t> find_parent(engine::ChunkId chunk);
@@ -188,6 +191,18 @@ class Group final : private StateMachine {
   std::optional<engine::ChunkStat> chunk_stat(engine::ChunkId chunk) const;
   // What its chunks take on the device: holes nothing, what clones share once.
   uint64_t stored_bytes() const { return context_.shard.stored_bytes(id_); }
+
+  // Calls for chunks with a higher hash are refused: they are another group's, or about to be.
+  uint32_t last_hash() const { return raft_ == nullptr ? last_hash_ : raft_->raft().log().members().last_hash; }
+  // A group with one replica has no split in its log: it follows the map. While one is `pending`, the group still has
+  // the child's chunks and can't be copied.
+  void follow_range(uint32_t last_hash, bool pending) {
+    last_hash_ = last_hash;
+    split_pending_ = pending;
+  }
+  bool split_pending() const { return split_pending_; }
+  // Errors: unavailable, those of engine::Shard::split.
+  Task<Result<void>> split_alone(engine::GroupId child, uint32_t first_hash);
 
   // The part of the shard's store that is this group's.
   static std::string store_prefix(engine::GroupId id);
@@ -216,9 +231,13 @@ class Group final : private StateMachine {
   Task<Result<void>> apply(Committed entry) override;
   void apply_to_chunk(engine::Index index) override { context_.shard.apply(id_, index); }
 
-  Task<Result<void>> clear_chunks(CancelToken cancel);
   void note_changed_keys(const std::string& body);
 
+  Result<void> check_owner(const engine::ChunkId& chunk) const {
+    const uint32_t last = last_hash();
+    if (last == UINT32_MAX || engine::chunk_hash(chunk) <= last) return {};
+    return Error(Errc::unavailable, "a split has given the chunk to another group");
+  }
   Result<void> open_for_calls() const;
   // Errc::ok while this replica takes writes.
   Result<void> serving() const;
@@ -272,6 +291,8 @@ class Group final : private StateMachine {
   Time clones_held_until_{};
   size_t cloning_ = 0;
   Event clones_changed_;
+  uint32_t last_hash_ = UINT32_MAX;
+  bool split_pending_ = false;
   bool frozen_ = false;
   size_t proposing_ = 0;
   Event settled_;  // set while nothing is proposed

@@ -135,6 +135,7 @@ Task<Result<void>> Group::chunk_clone(ChunkId source, ChunkId chunk, CloneTo whe
   Hold hold(latches_, chunk, {}, Mode::alone);
   if (!hold.granted()) CO_TRY(co_await hold.wait(write.cancel));
   CO_TRY(co_await before_read(write.cancel));  // both refusals are reads
+  CO_TRY(check_owner(chunk));
   if (context_.shard.stat(chunk)) co_return Error(Errc::already_exists, "the chunk already exists");
   if (!context_.shard.stat(source)) co_return Error(Errc::not_found, "the source chunk of the clone does not exist");
   Entry entry = chunk_entry(EntryKind::chunk_clone, chunk);
@@ -149,6 +150,7 @@ Task<Result<void>> Group::chunk_clone_range(ChunkId source, Extent range, ChunkI
   CO_TRY(co_await cloning.begin(write.cancel));
   CO_TRY(begin_write(&write));
   CO_TRY(co_await before_read(write.cancel));  // not_found is a read
+  CO_TRY(check_owner(chunk));
   if (!context_.shard.stat(source)) co_return Error(Errc::not_found, "the source chunk of the clone does not exist");
   Entry entry = chunk_entry(EntryKind::chunk_clone, chunk, {offset, range.length});
   entry.source = source;
@@ -188,6 +190,7 @@ Task<Result<void>> Group::chunk_compare_and_write(ChunkId chunk, uint32_t offset
 // A chunk that doesn't exist reads as one without bytes.
 Task<Result<mem::BufChain>> Group::read_for_write(ChunkId chunk, Extent range, CancelToken cancel) {
   if (!log_->may_read()) CO_TRY(co_await before_read(cancel));
+  CO_TRY(check_owner(chunk));
   const uint64_t began = tenure();
   auto found =
       checked(co_await context_.shard.read(chunk, range.offset, range.length, cancel, mem::Purpose::request), began);

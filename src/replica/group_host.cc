@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "control/splits.h"
 #include "replica/catch_ups.h"
 #include "replica/steering.h"
 
@@ -23,7 +24,7 @@ GroupHost::GroupHost(Loop& loop, Registry& registry)
     : loop_(loop),
       clock_(&loop),
       metrics_(registry),
-      leftovers_(loop),
+      leftovers_(loop, [this] { begin_settling(); }),
       ticker_(&tick, this),
       give_up_(&give_up, this),
       settled_(loop),
@@ -70,7 +71,10 @@ void GroupHost::join(Group::Context* context, engine::GroupId group, const contr
   context->clock = clock_;
   const control::GroupEntry& entry = *map_.find_group(group);
   context->raft.map_epoch = entry.epoch;
+  context->raft.preferred = entry.replicated() && entry.members.front() == context->raft.self.value;
   if (context->raft.self.value > entry.founders) return;
+  // It was split while it had a single replica.
+  if (entry.founders == 1 && control::latest_child(map_, group)) context->raft.founders.last_hash = entry.range.last;
   for (uint32_t founder = 1; founder <= entry.founders; ++founder) {
     context->raft.founders.voters.emplace_back(founder);
   }
@@ -82,7 +86,11 @@ Task<std::unique_ptr<Group>> GroupHost::open_group(ShardRef ref, engine::GroupId
   context.is_copy =
       as == As::copy && peers_ != nullptr && (map_.find_group(id)->replicated() || !ref.shard->group_state(id).empty());
   if (as == As::owner) join(&context, id, {.device = ref.device, .shard = ref.number});
-  co_return co_await Group::open(std::move(context), id);
+  context.raft.on_split = [this] { begin_settling(); };
+  opened_.emplace(ref.device, ref.number, id);
+  std::unique_ptr<Group> group = co_await Group::open(std::move(context), id);
+  if (as == As::owner) follow_range(ref, *group);
+  co_return group;
 }
 
 void GroupHost::tick(void* self) {
@@ -93,7 +101,7 @@ void GroupHost::tick(void* self) {
     copy.group->raft()->tick();
     replicated = true;
     const control::GroupEntry& entry = *host.map_.find_group(id);
-    if (entry.epoch >= copy.group->raft()->state().map_epoch) steer(*copy.group->raft(), entry);
+    if (entry.epoch >= copy.group->raft()->state().map_epoch) steer(*copy.group->raft(), host.map_, id);
     // Not before its shard's other groups are open.
     if (copy.group->raft()->must_copy() && host.find_shard(copy.place) != nullptr) host.catch_ups_->begin(*copy.group);
   }
@@ -113,6 +121,7 @@ Task<void> GroupHost::open(std::vector<ShardRef> shards) {
       const engine::GroupId id(number);
       const bool ours = belongs(id, here) || member_ahead_of_map(*ref.shard, id) != raft::MemberId();
       if (!ours && ref.shard->last_index(id) == engine::Index(0)) continue;
+      if (ours && waits_for_split(ref, id)) continue;
       auto group = co_await open_group(ref, id, ours ? As::owner : As::copy);
       if (ours) {
         groups_.emplace(id, Copy{here, std::move(group)});
@@ -121,6 +130,9 @@ Task<void> GroupHost::open(std::vector<ShardRef> shards) {
       }
     }
     ref.shard->forget_recovered();
+    for (const auto& [id, copy] : groups_) {
+      if (copy.place == here) follow_range(ref, *copy.group);
+    }
     shards_.push_back(ref);
   }
   if (peers_ != nullptr && !ticker_.armed()) tick(this);
@@ -164,8 +176,8 @@ void GroupHost::share_rebuild_rate() {
 }
 
 void GroupHost::begin_settling() {
-  if (peers_ == nullptr || shards_.empty()) return;
-  share_rebuild_rate();
+  if (shards_.empty() || scope_.token().cancelled()) return;
+  if (peers_ != nullptr) share_rebuild_rate();
   settle_again_ = true;
   if (std::exchange(settling_, true)) return;
   settled_.reset();
@@ -190,9 +202,11 @@ Task<void> GroupHost::settle() {
       keep_ticking();
     }
     for (const engine::GroupId id : going) co_await retire(id);
-    for (size_t i = 0; i < shards_.size(); ++i) {
-      for (uint32_t number = 0; number < map_.group_count(); ++number) {
-        co_await open_new(shards_[i], engine::GroupId(number));
+    co_await settle_splits();
+    for (uint32_t number = 0; number < map_.group_count(); ++number) {
+      for (size_t i = 0; i < map_.groups[number].replicas.size(); ++i) {
+        const ShardRef* ref = find_shard(map_.groups[number].replicas[i]);
+        if (ref != nullptr) co_await open_new(*ref, engine::GroupId(number));
       }
     }
   }
@@ -207,9 +221,13 @@ void GroupHost::keep_ticking() {
 
 Task<void> GroupHost::open_new(ShardRef ref, engine::GroupId id) {
   const control::ReplicaEntry here{.device = ref.device, .shard = ref.number};
-  const auto is_missing = [&] { return !groups_.contains(id) && member_at(id, here) != raft::MemberId(); };
-  if (!is_missing() || !co_await leftovers_.wait_gone(here, id, scope_.token()) || !is_missing()) co_return;
+  const control::GroupEntry& entry = *map_.find_group(id);
+  // Any other group with a single replica comes here by a move.
+  const bool may_open = entry.replicated() ? peers_ != nullptr : !map_.pools.empty() && id.value >= map_.first_groups;
+  if (!may_open || groups_.contains(id) || leftovers_.has(here, id) || waits_for_split(ref, id)) co_return;
   auto group = co_await open_group(ref, id, As::owner);
+  follow_range(ref, *group);  // the map may have changed meanwhile
+  if (RaftLog* log = group->raft()) log->tick();
   groups_.emplace(id, Copy{here, std::move(group)});
   keep_ticking();
 }
@@ -319,6 +337,9 @@ void GroupHost::set_map(control::ClusterMap map) {
       continue;
     }
     groups_.insert(received_.extract(at++));
+  }
+  for (const auto& [id, copy] : groups_) {
+    if (const ShardRef* ref = find_shard(copy.place)) follow_range(*ref, *copy.group);
   }
   begin_settling();
 }

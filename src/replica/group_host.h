@@ -7,6 +7,8 @@
 
 #include <map>
 #include <memory>
+#include <set>
+#include <tuple>
 #include <vector>
 
 #include "control/cluster_map.h"
@@ -110,6 +112,18 @@ class GroupHost {
   Task<void> reopen(engine::GroupId id);
   const ShardRef* find_shard(const control::ReplicaEntry& place) const;
 
+  // In group_host_splits.cc.
+  Group* own_at(engine::GroupId group, const control::ReplicaEntry& place) const;
+  // The child that a group with one replica has yet to split off.
+  std::optional<engine::GroupId> pending_child(const ShardRef& ref, engine::GroupId group) const;
+  void follow_range(const ShardRef& ref, Group& group) const;
+  // An ancestor on the shard may still have chunks of the group's range.
+  bool waits_for_split(const ShardRef& ref, engine::GroupId group) const;
+  // A replica that was behind has split the group off after the map had moved it elsewhere.
+  bool is_stray(const ShardRef& ref, engine::GroupId group) const;
+  Task<void> settle_splits();
+  Task<void> split_alone(ShardRef ref, engine::GroupId parent, engine::GroupId child);
+
   Loop& loop_;
   const Clock* clock_;
   GroupMetrics metrics_;
@@ -119,6 +133,8 @@ class GroupHost {
   std::unique_ptr<Peers> peers_;
   Copies groups_;
   Copies received_;
+  std::set<std::tuple<Id128, uint32_t, engine::GroupId>> opened_;  // since the start, by device and shard
+  std::set<engine::GroupId> unflushed_splits_;                     // children of groups with one replica
   Leftovers leftovers_;
   Timer ticker_;  // while there are replicated groups
   Timer give_up_;

@@ -17,6 +17,7 @@ constexpr size_t kDeletesAtOnce = 16;  // so that several share a journal write
 }  // namespace
 
 Task<Result<void>> Group::before_copy(CancelToken cancel) {
+  if (split_pending_) co_return Error(Errc::unavailable, "the group is being split; try again");
   if (raft_ == nullptr) co_return co_await before_read(cancel);
   CO_TRY(open_for_calls());
   co_return raft_->health();
@@ -82,6 +83,16 @@ Task<void> Group::freeze() {
 void Group::thaw() {
   frozen_ = false;
   watch_.reset();
+}
+
+Task<Result<void>> Group::split_alone(engine::GroupId child, uint32_t first_hash) {
+  const UnderWay under_way(*this);
+  CO_TRY(serving());
+  ASSERT(raft_ == nullptr && last_hash_ < first_hash);
+  co_await freeze();  // until the writes that came before the limit are applied
+  frozen_ = false;
+  CO_TRY(log_->health());
+  co_return co_await context_.shard.split({.parent = id_, .child = child, .first_hash = first_hash});
 }
 
 Task<Result<void>> Group::note_copy(CancelToken cancel) {
@@ -150,11 +161,11 @@ Task<uint64_t> Group::bytes_to_copy(engine::ChunkId after, engine::Index since) 
 }
 
 Task<Result<void>> Group::clear(CancelToken cancel) {
-  CO_TRY(co_await clear_chunks(cancel));
+  CO_TRY(co_await clear_chunks(0, cancel));
   co_return co_await clear_keys(cancel);
 }
 
-Task<Result<void>> Group::clear_chunks(CancelToken cancel) {
+Task<Result<void>> Group::clear_chunks(uint32_t first_hash, CancelToken cancel) {
   struct Deletes {
     Group& group;
     std::vector<engine::ChunkId> chunks;
@@ -168,9 +179,11 @@ Task<Result<void>> Group::clear_chunks(CancelToken cancel) {
       }
     }
   };
-  for (;;) {
-    CO_TRY(auto chunks, co_await chunk_list({}, kStep, cancel));
+  for (engine::ChunkId after{};;) {
+    CO_TRY(auto chunks, co_await chunk_list(after, kStep, cancel));
     if (chunks.empty()) co_return Result<void>{};
+    after = chunks.back();
+    std::erase_if(chunks, [first_hash](const auto& chunk) { return engine::chunk_hash(chunk) < first_hash; });
     Deletes deletes{.group = *this, .chunks = std::move(chunks), .next = 0, .result = {}};
     Scope scope(context_.loop);
     for (size_t i = 0; i < kDeletesAtOnce; ++i) scope.spawn(&Deletes::run, &deletes, cancel);

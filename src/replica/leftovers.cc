@@ -48,6 +48,7 @@ Task<void> Leftovers::empty(Item* item) {
   item->ended = true;
   if (!item->stuck && !item->stop.cancelled()) {
     std::erase_if(items_, [item](const auto& other) { return other.get() == item; });
+    on_gone_();
   }
   changed_.set();
   changed_.reset();

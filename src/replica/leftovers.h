@@ -4,6 +4,7 @@
 // A shard that takes no more writes keeps its leftovers until it is opened anew.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -17,7 +18,9 @@ namespace cairn::replica {
 
 class Leftovers {
  public:
-  explicit Leftovers(Loop& loop) : loop_(loop), changed_(loop), scope_(loop) {}
+  // `on_gone` is called each time that one has been emptied.
+  Leftovers(Loop& loop, std::function<void()> on_gone)
+      : loop_(loop), on_gone_(std::move(on_gone)), changed_(loop), scope_(loop) {}
   Leftovers(const Leftovers&) = delete;
   Leftovers& operator=(const Leftovers&) = delete;
 
@@ -27,6 +30,7 @@ class Leftovers {
   Task<Result<void>> wait_gone(control::ReplicaEntry place, engine::GroupId group, CancelToken cancel);
   // Stops emptying what is on the device, which goes.
   Task<void> give_up(Id128 device);
+  bool has(control::ReplicaEntry place, engine::GroupId group) const { return find(place, group) != nullptr; }
   bool any_on(Id128 device) const;
   size_t size() const { return items_.size(); }
 
@@ -44,6 +48,7 @@ class Leftovers {
   Item* find(control::ReplicaEntry place, engine::GroupId group) const;
 
   Loop& loop_;
+  std::function<void()> on_gone_;
   Event changed_;  // set and reset at each change
   std::vector<std::unique_ptr<Item>> items_;
   Scope scope_;

@@ -125,6 +125,9 @@ Result<void> RaftLog::load_log() {
   shard_.pool().add_reclaimer(*this);
   raft_->set_vote_floor(state_.floor_term, state_.floor);
   if (state_.copying) raft_->begin_copy();
+  if (state_.ballot.term.value == SoloLog::kTerm.value && shard_.split_children().contains(group_)) {
+    raft_->hasten_first_election(options_.preferred, now());
+  }
   if (!state_.copying)
     raft_->know_committed(std::max(state_.committed, state_.of_group(shard_.effective_index(group_))));
   return {};
@@ -315,6 +318,7 @@ Task<void> RaftLog::apply() {
       break;
     }
     note_applied();
+    if (std::exchange(splitting_, std::nullopt) && options_.on_split) options_.on_split();
   }
   applying_ = false;
 }
@@ -325,8 +329,10 @@ Task<Result<void>> RaftLog::apply_next(raft::Index next) {
   if (entry.kind == EntryKind::kv_batch) committed.body = entry.body;
   if (entry.kind == EntryKind::chunk_clone) last_clone_ = next;
   if (entry.kind == EntryKind::noop && !entry.body.empty()) {
+    CO_TRY(raft::Members members, raft::Members::decode(entry.body));
+    if (members.child != 0) CO_TRY(co_await apply_split(next, members));
     // The shard may forget the entry from then on.
-    CO_TRY(state_.members, raft::Members::decode(entry.body));
+    state_.members = std::move(members);
     save_state();
     CO_TRY(co_await saved_.reach(saves_));
   }

@@ -14,6 +14,7 @@
 
 #include <boost/intrusive/list.hpp>
 #include <coroutine>
+#include <functional>
 #include <map>
 #include <optional>
 #include <vector>
@@ -52,6 +53,8 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
     Duration election_timeout = seconds(1);
     Duration heartbeat = milliseconds(200);
     uint64_t window_bytes = uint64_t{16} << 20;  // beyond it, entries that are applied here are forgotten
+    bool preferred = false;                      // the map's choice for the leader
+    std::function<void()> on_split{};            // state().members.last_hash may have changed
   };
 
   RaftLog(const Context& context, engine::GroupId group, Options options);
@@ -120,7 +123,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
     raft_->know_committed(index);
     act();
   }
-  // The last chunk_clone that was applied in this life.
+  // The last chunk_clone or split that was applied in this life.
   raft::Index last_clone() const { return last_clone_; }
 
   // Of the group. Nothing before recover().
@@ -128,6 +131,12 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   const ReplicaState& state() const { return state_; }
   Result<void> change_members(std::vector<raft::MemberId> voters, std::vector<raft::MemberId> learners,
                               uint64_t map_epoch);
+  // Gives the chunks from `first_hash` on to `child`. No entry for them is logged from now on.
+  Result<void> split(engine::GroupId child, uint32_t first_hash, uint64_t map_epoch);
+  // The child whose state is being written.
+  std::optional<engine::GroupId> splitting() const { return splitting_; }
+  // No copy may be made of this replica now.
+  bool is_in_split() const;
   bool transfer(raft::MemberId to);
   // To the responsive voter that has most of the log, and isn't in `except`. False: there is none.
   bool hand_over(const std::vector<uint32_t>& except = {});
@@ -241,6 +250,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   void apply_chunks();
   Task<void> apply();
   Task<Result<void>> apply_next(raft::Index next);
+  Task<Result<void>> apply_split(raft::Index index, raft::Members members);
   void note_applied();
   void save_commit_index();
   void trim();
@@ -290,6 +300,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   Event unvisited_;
   Time keep_until_{};  // of the loop
   raft::Index last_clone_{};
+  std::optional<engine::GroupId> splitting_;
   bool acting_ = false;  // act() is due
   bool applying_ = false;
   bool restoring_ = false;  // the state has been copied, and Raft doesn't know yet

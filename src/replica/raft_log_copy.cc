@@ -122,6 +122,7 @@ Task<Result<void>> RaftLog::end_copy(CopiedState copied) {
   restoring_ = false;
   LOG(info, "group {}: member {} has copied the state up to entry {}", group_.value, options_.self.value,
       copied.index.value);
+  if (state_.members.last_hash != UINT32_MAX && options_.on_split) options_.on_split();
   co_return Result<void>{};
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "control/splits.h"
 #include "engine/types.h"
 #include "replica/hint_text.h"
 #include "replica/kv_frames.h"
@@ -109,10 +110,16 @@ Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
 Result<Group*> Service::find_for_chunk(srpc::CallContext& context, Le32 group, const Id128& chunk) {
   TRY(Group * found, find(context, group));
   // A chunk under a wrong group would never be found again.
-  if (host_.map().group_of_chunk(chunk) != found->id()) {
-    return Error(Errc::invalid_argument, "the chunk belongs to another group");
+  const control::ClusterMap& map = host_.map();
+  if (map.holds(found->id(), chunk)) return found;
+  if (context.map_epoch != 0 && context.map_epoch < map.epoch) {
+    set_error_data(context, map.encode());
+    return Error(Errc::stale_epoch, "the chunk belongs to a pool that the caller's cluster map doesn't have");
   }
-  return found;
+  if (context.map_epoch > map.epoch || !map.holds(map.group_of_chunk(chunk), chunk)) {
+    return Error(Errc::unavailable, "this node's cluster map doesn't have the chunk's group yet; try again");
+  }
+  return Error(Errc::invalid_argument, "the chunk belongs to another group");
 }
 
 Service::Reply<methods::ChunkWrite> Service::chunk_write(srpc::CallContext& context,
@@ -148,6 +155,12 @@ Service::Reply<methods::ChunkList> Service::chunk_list(srpc::CallContext& contex
   const size_t limit = std::min<size_t>(request.meta.limit, kMaxListed);
   CO_TRY(const auto ids,
          hinted(request.meta.group, co_await group->chunk_list(request.meta.after, limit, context.cancel)));
+  // The chunks of a child are left out only for a caller that knows the child.
+  CO_TRY(group, find(context, request.meta.group));
+  const auto child = control::latest_child(host_.map(), group->id());
+  if (group->raft() != nullptr && group->last_hash() < (child ? host_.map().range_of(group->id()).last : UINT32_MAX)) {
+    co_return Error(Errc::unavailable, "this node's cluster map is older than the group's last split; try again");
+  }
   srpc::Message<methods::CountReply> reply;
   reply.meta.count = static_cast<uint32_t>(ids.size());
   const std::string_view bytes(reinterpret_cast<const char*>(ids.data()), ids.size() * sizeof(Id128));

@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "control/splits.h"
+
 namespace cairn::replica {
 namespace {
 
@@ -38,7 +40,7 @@ bool has_members_of(const raft::Members& members, const control::GroupEntry& ent
 // The membership after the next step.
 raft::Members next_members(const RaftLog& log, const control::GroupEntry& entry) {
   const raft::Members& now = log.raft().log().members();
-  raft::Members next{.voters = {}, .leaving = {}, .learners = {}, .map_epoch = entry.epoch};
+  raft::Members next{.voters = {}, .leaving = {}, .learners = {}, .map_epoch = entry.epoch, .last_hash = now.last_hash};
   for (const uint32_t number : entry.members) {
     const MemberId member(number);
     if (entry.is_leaving(number)) continue;
@@ -84,12 +86,21 @@ void place_leader(RaftLog& log, const control::GroupEntry& entry) {
 
 }  // namespace
 
-void steer(RaftLog& log, const control::GroupEntry& entry) {
+void steer(RaftLog& log, const control::ClusterMap& map, engine::GroupId group) {
+  const control::GroupEntry& entry = *map.find_group(group);
   if (!log.leads() || !entry.replicated()) return;
   const raft::Members& now = log.raft().log().members();
   const bool is_older = entry.epoch < now.map_epoch && !log.raft().has(raft::PlantedBug::older_map_sets_members);
   if (is_older || now.is_joint() || log.raft().log().members_since() > log.raft().commit()) return;
+  if (now.last_hash != log.state().members.last_hash) return;  // a split is being applied
   if (!has_members_of(now, entry)) {
+    // Before any later change of members, because the child begins with those that the parent had.
+    const auto child = control::latest_child(map, group);
+    const control::GroupEntry* split_off = child ? map.find_group(*child) : nullptr;
+    if (split_off != nullptr && split_off->range.first <= now.last_hash) {
+      (void)log.split(*child, split_off->range.first, split_off->split_epoch);
+      return;
+    }
     raft::Members next = next_members(log, entry);
     if (next != now) {
       (void)log.change_members(std::move(next.voters), std::move(next.learners), entry.epoch);

@@ -15,6 +15,6 @@
 namespace cairn::replica {
 
 // One step at most; to be called at every tick.
-void steer(RaftLog& log, const control::GroupEntry& entry);
+void steer(RaftLog& log, const control::ClusterMap& map, engine::GroupId group);
 
 }  // namespace cairn::replica

@@ -26,6 +26,7 @@ ClusterWorld::Shape draw_cluster_shape(uint64_t seed) {
   if (shape.replicas > shape.machines) shape.replicas = 3;
   shape.data_bytes = uint64_t{8} << 20;
   shape.checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30);
+  shape.format = rng.chance(1, 8) ? control::kFirstFormat : control::kLatestFormat;
   return shape;
 }
 
@@ -35,8 +36,7 @@ class ClusterScenario {
       : single_(fails_one_at_a_time(input.seed)),
         world_(input, draw_cluster_shape(input.seed)),
         workload_(world_),
-        troubles_(world_, &workload_, single_),
-        committed_epochs_(world_.shape.groups) {}
+        troubles_(world_, &workload_, single_) {}
   RunOutcome run();
 
  private:
@@ -47,6 +47,7 @@ class ClusterScenario {
   bool settle();
   void check_leaders();
   void compare_replicas(engine::GroupId group);
+  void check_chunk_owners();
   void count_what_happened();
 
   const bool single_;
@@ -54,7 +55,8 @@ class ClusterScenario {
   ClusterWorkload workload_;
   ClusterTroubles troubles_;
   std::map<std::pair<engine::GroupId, raft::Term>, raft::MemberId> leaders_;
-  std::vector<std::pair<raft::Index, uint64_t>> committed_epochs_;  // by group: the latest membership that was seen
+  std::map<uint32_t, std::pair<raft::Index, uint64_t>>
+      committed_epochs_;  // by group: the latest membership that was seen
 };
 
 void ClusterScenario::work_for(Duration time) {
@@ -68,7 +70,7 @@ void ClusterScenario::work_for(Duration time) {
 
 // A leader's first moments are too short for calls at random times to meet them.
 void ClusterScenario::let_time_pass(Duration time) {
-  for (uint32_t number = 0; number < world_.shape.groups; ++number) {
+  for (uint32_t number = 0; number < world_.map.group_count(); ++number) {
     const engine::GroupId group(number);
     const auto is_leader = [group](const auto& machine) {
       const replica::RaftLog* log = machine->loop().frozen() ? nullptr : machine->log(group);
@@ -86,7 +88,7 @@ void ClusterScenario::let_time_pass(Duration time) {
 }
 
 void ClusterScenario::check_leaders() {
-  for (uint32_t number = 0; number < world_.shape.groups; ++number) {
+  for (uint32_t number = 0; number < world_.map.group_count(); ++number) {
     const engine::GroupId group(number);
     for (const auto& machine : world_.machines) {
       const replica::RaftLog* log = machine->log(group);
@@ -144,6 +146,23 @@ void ClusterScenario::compare_replicas(engine::GroupId group) {
   world_.check.fail("group {} doesn't come to rest", group.value);
 }
 
+// A chunk that a split has left with the wrong group would take space for good, or come back.
+void ClusterScenario::check_chunk_owners() {
+  for (const auto& machine : world_.machines) {
+    engine::Shard& shard = *machine->node().shards().front().shard;
+    const auto is_misplaced = [&](const engine::ChunkId& chunk) {
+      const engine::GroupId group = shard.stat(chunk)->group;
+      return group != world_.map.group_of_chunk(chunk) || world_.member_of(group, *machine) == 0;
+    };
+    const bool clean =
+        world_.wait_until([&] { return std::ranges::none_of(shard.list({}, SIZE_MAX), is_misplaced); }, seconds(10));
+    world_.check.that(clean, "machine {} keeps a chunk under the wrong group:{}", machine->number(),
+                      clean ? "" : world_.describe());
+    const Result<void> space = world_.sim.run(machine->loop(), &engine::Shard::check_space, &shard);
+    world_.check.that(space.has_value(), "machine {}: {}", machine->number(), space ? "" : space.error().to_string());
+  }
+}
+
 void ClusterScenario::calm() {
   troubles_.repair();
   troubles_.control(true);
@@ -155,15 +174,19 @@ void ClusterScenario::calm() {
   workload_.read_everything();
   workload_.write_to_each_group();
   workload_.check_histories();
-  for (uint32_t group = 0; group < world_.shape.groups && world_.check.ok(); ++group)
+  check_chunk_owners();
+  for (uint32_t group = 0; group < world_.map.group_count() && world_.check.ok(); ++group)
     compare_replicas(engine::GroupId(group));
 }
 
 void ClusterScenario::count_what_happened() {
   for (const auto& machine : world_.machines) {
-    for (uint32_t group = 0; group < world_.shape.groups; ++group) {
+    for (uint32_t group = 0; group < world_.map.group_count(); ++group) {
       const replica::RaftLog* log = machine->log(engine::GroupId(group));
-      if (log == nullptr || log->state().copied_until == raft::Index()) continue;
+      if (log == nullptr || log->state().copied_until <= raft::Index(world_.map.groups[group].split_epoch != 0 ? 1 : 0))
+        continue;
+      const control::GroupEntry& entry = world_.map.groups[group];
+      if (entry.split_epoch == entry.epoch) world_.coverage.hit("cluster.split_missed");
       world_.coverage.hit(log->state().floor == raft::Index() ? "cluster.rebuilt" : "cluster.caught_up");
     }
   }
@@ -172,7 +195,8 @@ void ClusterScenario::count_what_happened() {
 RunOutcome ClusterScenario::run() {
   for (const auto* name : {"cluster.chunk", "cluster.key", "cluster.object", "cluster.cloned", "cluster.swapped",
                            "cluster.outcome_unknown", "cluster.failed", "cluster.filled", "cluster.converted",
-                           "cluster.member_left", "cluster.rebuilt", "cluster.caught_up", "trouble.clock_drift"}) {
+                           "cluster.member_left", "cluster.rebuilt", "cluster.caught_up", "trouble.clock_drift",
+                           "cluster.trouble_in_split", "cluster.split_missed"}) {
     world_.coverage.expect(name);
   }
   if (world_.rng.chance(1, 4)) world_.net.set_faults({.delay_max = milliseconds(2)});

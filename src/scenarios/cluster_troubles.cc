@@ -11,6 +11,8 @@ namespace cairn::scenarios {
 
 using MachineEnd = ClusterMachine::End;
 
+constexpr uint32_t kMostSplits = 6;
+
 std::span<const ClusterTroubles::Kind> ClusterTroubles::kinds() {
   using T = ClusterTroubles;
   static constexpr std::array kKinds = {
@@ -31,6 +33,7 @@ std::span<const ClusterTroubles::Kind> ClusterTroubles::kinds() {
       Kind{"trouble.full_disk", &T::fill, false},
       Kind{"trouble.membership", &T::change_members, false},
       Kind{"trouble.stale_map", &T::hold_map, false},
+      Kind{"trouble.split", &T::split, false},
   };
   return kKinds;
 }
@@ -47,6 +50,7 @@ ClusterTroubles::ClusterTroubles(ClusterWorld& world, ClusterWorkload* filler, b
   while (chosen_.empty()) {
     for (const Kind& kind : kinds()) {
       if (filler == nullptr && kind.strike == &ClusterTroubles::fill) continue;
+      if (world_.map.pools.empty() && kind.strike == &ClusterTroubles::split) continue;
       world_.coverage.expect(kind.name);
       if (world_.rng.chance(1, 3) && (kind.is_single || !single)) chosen_.push_back(&kind);
     }
@@ -56,6 +60,7 @@ ClusterTroubles::ClusterTroubles(ClusterWorld& world, ClusterWorkload* filler, b
     return std::ranges::find(chosen_, name, &Kind::name) != chosen_.end();
   };
   maps_lag_ = has("trouble.stale_map");
+  splits_ = has("trouble.split");
   for (const std::string_view name : {"trouble.membership", "trouble.membership", "trouble.transfer"}) {
     if (maps_lag_) chosen_.push_back(&*std::ranges::find(kinds(), name, &Kind::name));
   }
@@ -91,6 +96,19 @@ void ClusterTroubles::prepare() {
 
 void ClusterTroubles::strike() {
   const Kind& kind = *chosen_[world_.rng.below(chosen_.size())];
+  // So that the other troubles meet each step of a split.
+  if (splits_ && world_.rng.chance(2, 3) && split()) {
+    world_.coverage.hit("cluster.trouble_in_split");
+    control(!maps_lag_);
+    const auto has_begun = [this](const auto& machine) {
+      const engine::GroupId child(world_.map.group_count() - 1);
+      const replica::RaftLog* log = machine->log(world_.map.groups.back().parent);
+      return log != nullptr && log->splitting() == child;
+    };
+    if (world_.rng.chance(2, 3))
+      (void)world_.sim.run_until([&] { return std::ranges::any_of(world_.machines, has_begun); }, milliseconds(200));
+    world_.sim.run_for(microseconds(static_cast<int64_t>(world_.rng.below(world_.rng.chance(3, 4) ? 5'000 : 400'000))));
+  }
   world_.sim.trace().event(kind.name);
   if ((this->*kind.strike)()) world_.coverage.hit(kind.name);
 }
@@ -203,7 +221,7 @@ bool ClusterTroubles::lose_disk() {
   if (disk_lost_ || wanted_replicas_ < 3 || !is_settled()) return false;
   disk_lost_ = true;
   machine.stop(MachineEnd::power_loss);
-  for (uint32_t group = 0; group < world_.shape.groups; ++group) {
+  for (uint32_t group = 0; group < world_.map.group_count(); ++group) {
     if (world_.member_of(engine::GroupId(group), machine) != 0) world_.mark_leaving(engine::GroupId(group), machine);
   }
   machine.replace_disk(world_.shape.data_bytes);
@@ -256,7 +274,7 @@ bool ClusterTroubles::change_members() {
   const engine::GroupId group = any_group();
   const ClusterMachine& machine = victim();
   const uint32_t member = world_.member_of(group, machine);
-  if (member == 0 || world_.map.groups[group.value].is_leaving(member)) return false;
+  if (member == 0 || world_.map.groups[group.value].is_leaving(member) || world_.is_in_split(group)) return false;
   if (maps_lag_) (void)hold_map();
   if (world_.rng.chance(1, 4)) {
     world_.prefer(group, machine);
@@ -265,6 +283,13 @@ bool ClusterTroubles::change_members() {
   if (disk_lost_ || (!add_replica(group) && staying(group) < 3)) return false;
   world_.mark_leaving(group, machine);
   return true;
+}
+
+// Mostly the group of a chunk that is in use.
+bool ClusterTroubles::split() {
+  if (world_.map.group_count() >= world_.shape.groups + kMostSplits) return false;
+  const bool is_used = filler_ != nullptr && world_.rng.chance(3, 4);
+  return world_.split(is_used ? filler_->any_used_group() : any_group());
 }
 
 bool ClusterTroubles::hold_map() {
@@ -301,10 +326,11 @@ void ClusterTroubles::repair() {
 
 void ClusterTroubles::control(bool to_all) {
   if (world_.drop_departed()) world_.coverage.hit("cluster.member_left");
-  for (uint32_t number = 0; number < world_.shape.groups; ++number) {
+  for (uint32_t number = 0; number < world_.map.group_count(); ++number) {
     const engine::GroupId group(number);
     const bool single = !world_.map.groups[number].replicated();
     if (staying(group) >= wanted_replicas_ || world_.sim.now() < convert_at_ || world_.rng.chance(1, 2)) continue;
+    if (world_.is_in_split(group)) continue;
     if (add_replica(group) && single) world_.coverage.hit("cluster.converted");
   }
   const auto gets_it = [&] { return to_all || !maps_lag_ || world_.rng.chance(1, 4); };
@@ -317,10 +343,10 @@ void ClusterTroubles::control(bool to_all) {
 }
 
 bool ClusterTroubles::is_settled() const {
-  for (uint32_t number = 0; number < world_.shape.groups; ++number) {
+  for (uint32_t number = 0; number < world_.map.group_count(); ++number) {
     const engine::GroupId group(number);
     const bool complete = staying(group) >= wanted_replicas_ && world_.map.groups[number].leaving.empty();
-    if (!complete || !world_.has_members_of_map(group)) return false;
+    if (!complete || world_.is_in_split(group) || !world_.has_members_of_map(group)) return false;
   }
   return true;
 }

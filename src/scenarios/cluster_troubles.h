@@ -40,7 +40,9 @@ class ClusterTroubles {
   // A leader as often as not.
   ClusterMachine& victim();
   ClusterMachine& any() { return *world_.machines[world_.rng.below(world_.machines.size())]; }
-  engine::GroupId any_group() { return engine::GroupId(static_cast<uint32_t>(world_.rng.below(world_.shape.groups))); }
+  engine::GroupId any_group() {
+    return engine::GroupId(static_cast<uint32_t>(world_.rng.below(world_.map.group_count())));
+  }
   bool end(ClusterMachine::End how);
   bool kill() { return end(ClusterMachine::End::kill); }
   bool power_loss() { return end(ClusterMachine::End::power_loss); }
@@ -59,6 +61,7 @@ class ClusterTroubles {
   bool transfer();
   bool change_members();
   bool hold_map();
+  bool split();
   void squeeze_memory();
   bool add_replica(engine::GroupId group);
   uint32_t staying(engine::GroupId group) const;
@@ -69,6 +72,7 @@ class ClusterTroubles {
   std::vector<const Kind*> chosen_;
   const bool drift_;
   bool maps_lag_ = false;
+  bool splits_ = false;
   uint32_t wanted_replicas_;
   Time convert_at_{};
   bool disk_lost_ = false;

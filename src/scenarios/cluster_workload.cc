@@ -23,7 +23,7 @@ engine::ChunkId cell_chunk(uint32_t family, uint8_t chunk) {
   return control::VersionedChunk{.family = family + 1, .version = chunk + 1U, .number = 0}.id();
 }
 
-engine::ChunkId filler_chunk(uint32_t number) { return {.bytes = {0xf0, static_cast<uint8_t>(number)}}; }
+engine::ChunkId filler_chunk(uint32_t number) { return {.bytes = {0x70, static_cast<uint8_t>(number)}}; }
 
 // Every eight bytes are the value.
 Task<Result<mem::BufChain>> cell_payload(mem::Pool* pool, uint64_t value, size_t size, CancelToken cancel) {
@@ -47,6 +47,14 @@ ClusterWorkload::ClusterWorkload(ClusterWorld& world) : world_(world), gateway_s
   subjects_.push_back({Subject::Type::object, 0});
 }
 
+engine::GroupId ClusterWorkload::any_used_group() {
+  return world_.map.group_of_chunk(cell_chunk(static_cast<uint32_t>(world_.rng.below(2)), 0));
+}
+
+engine::GroupId ClusterWorkload::group_of(const Subject& subject, const control::ClusterMap& map) {
+  return subject.type == Subject::Type::chunks ? map.group_of_chunk(cell_chunk(subject.number, 0)) : subject.group;
+}
+
 void ClusterWorkload::make_bucket() {
   ClusterMachine& machine = *world_.machines.front();
   const auto made = world_.sim.run(machine.loop(), &object::ObjectStore::create_bucket, &machine.node().objects(),
@@ -67,7 +75,7 @@ void ClusterWorkload::fire(uint64_t count) {
     // A leader's own client takes a shortcut, and is the one that a deposed leader can still serve.
     ClusterMachine* machine = world_.machines[rng.below(world_.machines.size())].get();
     for (const auto& other : world_.machines) {
-      if (other->leads(subject.group) && rng.chance(1, 3)) machine = other.get();
+      if (other->leads(group_of(subject, other->map())) && rng.chance(1, 3)) machine = other.get();
     }
     if (subject.type != Subject::Type::object && rng.chance(1, 3)) machine = nullptr;
     if (machine != nullptr && !machine->running()) continue;
@@ -79,7 +87,7 @@ void ClusterWorkload::fire(uint64_t count) {
 void ClusterWorkload::fire_at(ClusterMachine& machine, engine::GroupId group) {
   const Caller caller = caller_of(&machine);
   for (Subject& subject : subjects_) {
-    if (subject.group != group) continue;
+    if (group_of(subject, machine.map()) != group) continue;
     for (int i = 0; i < 3; ++i) caller.scope->spawn(&ClusterWorkload::perform_later, this, &subject, caller);
   }
 }
@@ -109,7 +117,7 @@ Operation ClusterWorkload::draw(const Subject& subject, const Caller& caller) {
         discard, remove, clone, clone_cell};
     operation.kind = kKinds.at(rng.below(kKinds.size()));
     // A single replica's client repeats these blindly (client.h).
-    const bool replicated = caller.client->map().find_group(subject.group)->replicated();
+    const bool replicated = caller.client->map().find_group(group_of(subject, caller.client->map()))->replicated();
     if (!replicated && (operation.kind == remove || operation.kind == clone)) operation.kind = write;
     operation.chunk = operation.kind >= remove ? 1 : static_cast<uint8_t>(rng.below(2));
     operation.cell = static_cast<uint8_t>(rng.below(2));
@@ -299,6 +307,12 @@ void ClusterWorkload::reach_each_group() {
     world_.check.that(code == Errc::ok, "nothing is broken, and a read ends with {}:{}", errc_name(code),
                       code == Errc::ok ? "" : world_.describe());
   }
+  for (engine::GroupId group(world_.shape.groups); group.value < world_.map.group_count(); ++group) {
+    const auto read = world_.sim.run(world_.gateway_loop(), &client::Client::kv_get, &world_.gateway(), group,
+                                     std::string("~shared"), client::CallContext{});
+    world_.check.that(read.has_value(), "nothing is broken, and a child can't be read:{}",
+                      read ? "" : world_.describe());
+  }
 }
 
 void ClusterWorkload::delete_filling() {
@@ -346,7 +360,7 @@ void ClusterWorkload::read_everything() {
 
 // To another key than the shared one, which would hide what a replica has missed of that.
 void ClusterWorkload::write_to_each_group() {
-  for (uint32_t group = 0; group < world_.shape.groups && world_.check.ok(); ++group) {
+  for (uint32_t group = 0; group < world_.map.group_count() && world_.check.ok(); ++group) {
     const auto done = world_.sim.run(world_.gateway_loop(), &client::Client::kv_batch, &world_.gateway(),
                                      engine::GroupId(group), kv::Batch{.conditions = {}, .mutations = {{"~calm", "1"}}},
                                      mem::Purpose::client, client::CallContext{});

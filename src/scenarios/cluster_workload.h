@@ -16,6 +16,8 @@ class ClusterWorkload {
   explicit ClusterWorkload(ClusterWorld& world);
 
   void make_bucket();
+  // Of one of the chunks that the calls go to.
+  engine::GroupId any_used_group();
   // Starts so many operations, and doesn't wait for them.
   void fire(uint64_t count);
   // The same on what the group holds, through this machine.
@@ -57,6 +59,7 @@ class ClusterWorkload {
     bool attempted = true;  // false: it failed before anything could take effect
   };
 
+  static engine::GroupId group_of(const Subject& subject, const control::ClusterMap& map);
   Caller caller_of(ClusterMachine* machine);
   Operation draw(const Subject& subject, const Caller& caller);
   Task<Errc> perform(Subject* subject, Operation operation, Caller caller, Duration timeout);

@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "control/pools.h"
+#include "control/splits.h"
 
 namespace cairn::scenarios {
 
@@ -70,6 +72,7 @@ void ClusterWorld::make_first_map() {
     }
     map.groups.push_back(std::move(entry));
   }
+  if (shape.format >= control::kGrowthFormat) control::upgrade_format(map);
 }
 
 void ClusterWorld::start() {
@@ -91,7 +94,7 @@ bool ClusterWorld::wait_for_leaders(Duration limit) {
   const auto is_led = [this](uint32_t group) {
     return !map.groups[group].replicated() || leader_of(engine::GroupId(group)) != nullptr;
   };
-  return wait_until([&] { return std::ranges::all_of(std::views::iota(0U, shape.groups), is_led); }, limit);
+  return wait_until([&] { return std::ranges::all_of(std::views::iota(0U, map.group_count()), is_led); }, limit);
 }
 
 void ClusterWorld::isolate(const ClusterMachine& machine) {
@@ -156,9 +159,30 @@ const raft::Members* settled_members(const ClusterMachine* leader, engine::Group
 
 }  // namespace
 
+bool ClusterWorld::is_in_split(engine::GroupId group) {
+  std::erase_if(leaderless_children_, [this](engine::GroupId child) {
+    const auto serves = [child](const auto& machine) {
+      const replica::Group* own = machine->running() ? machine->node().groups().own(child) : nullptr;
+      return own != nullptr && own->status().leads && own->status().health;
+    };
+    return std::ranges::any_of(machines, serves);
+  });
+  const auto child = control::latest_child(map, group);
+  return leaderless_children_.contains(group) || (child && leaderless_children_.contains(*child));
+}
+
+// Unlike the planner it does not wait for replicas that are away: they may fail just after its look.
+bool ClusterWorld::split(engine::GroupId group) {
+  const control::GroupEntry& entry = map.groups[group.value];
+  if (map.pools.empty() || is_in_split(group) || !entry.leaving.empty() || !has_members_of_map(group)) return false;
+  leaderless_children_.insert(control::split_group(map, group));
+  ++map.epoch;
+  return true;
+}
+
 bool ClusterWorld::drop_departed() {
   const uint64_t before = map.epoch;
-  for (uint32_t number = 0; number < shape.groups; ++number) {
+  for (uint32_t number = 0; number < map.group_count(); ++number) {
     const engine::GroupId group(number);
     const std::vector<uint32_t> leaving = map.groups[number].leaving;
     const raft::Members* members = settled_members(leader_of(group), group, map.groups[number].epoch);
@@ -186,7 +210,7 @@ bool ClusterWorld::has_members_of_map(engine::GroupId group) const {
 }
 
 bool ClusterWorld::replicas_are_level() const {
-  for (uint32_t number = 0; number < shape.groups; ++number) {
+  for (uint32_t number = 0; number < map.group_count(); ++number) {
     const engine::GroupId group(number);
     const ClusterMachine* leader = leader_of(group);
     if (leader == nullptr) return false;
@@ -253,7 +277,7 @@ void ClusterWorld::publish_map() {
 
 std::string ClusterWorld::describe() const {
   std::string text;
-  for (uint32_t number = 0; number < shape.groups; ++number) {
+  for (uint32_t number = 0; number < map.group_count(); ++number) {
     const control::GroupEntry& entry = map.groups[number];
     text += fmt::format("\n  group {}: members {}, leaving {}, epoch {}", number, fmt::join(entry.members, " "),
                         fmt::join(entry.leaving, " "), entry.epoch);

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,7 @@ class ClusterWorld {
     uint32_t replicas = 3;
     uint64_t data_bytes = uint64_t{24} << 20;  // for which each disk has room
     Duration checkpoint_interval = milliseconds(500);
+    uint32_t format = control::kFirstFormat;
   };
 
   ClusterWorld(const RunInput& run_input, const Shape& world_shape);
@@ -48,6 +50,10 @@ class ClusterWorld {
   void add_replica(engine::GroupId group, const ClusterMachine& machine);
   void mark_leaving(engine::GroupId group, const ClusterMachine& machine);
   void prefer(engine::GroupId group, const ClusterMachine& machine);
+  // False: the controller would not split it now.
+  bool split(engine::GroupId group);
+  // The group is the parent or the child of a split whose child has had no leader yet. Its members must stay.
+  bool is_in_split(engine::GroupId group);
   // Those leaving that a leader has committed a membership without. False: there were none.
   bool drop_departed();
   // Everybody gets `map` as it is now.
@@ -95,6 +101,7 @@ class ClusterWorld {
   void make_first_map();
   control::GroupEntry& edit(engine::GroupId group);
 
+  std::set<engine::GroupId> leaderless_children_;
   Calendar wall_clock_{sim};
   SimLoop gateway_loop_{sim};
   Registry gateway_registry_;

@@ -1,8 +1,12 @@
 #include "scenarios/group_moves.h"
 
+#include "control/pools.h"
+#include "control/splits.h"
 #include "node/rebalancer.h"
 
 namespace cairn::scenarios {
+
+constexpr uint32_t kMostNodeSplits = 8;
 
 GroupMoves::GroupMoves(NodeWorld& world)
     : world_(world), rng_(world.sim.make_rng("group moves")), moves_(rng_.chance(2, 3)), scope_(world.loop) {}
@@ -24,9 +28,27 @@ void GroupMoves::join() {
 
 Task<void> GroupMoves::run(GroupMoves* self) {
   while (!self->stop_->cancelled() && self->world_.check.ok()) {
+    if (self->rng_.chance(1, 6)) co_await self->split_one();
     co_await self->move_one();
     (void)co_await self->world_.loop.sleep(microseconds(static_cast<int64_t>(self->rng_.below(5'000))), *self->stop_);
   }
+}
+
+Task<void> GroupMoves::split_one() {
+  const control::ClusterMap& map = world_.mover->map();
+  const engine::GroupId parent(static_cast<uint32_t>(rng_.below(map.group_count())));
+  const replica::GroupHost& host = world_.node->groups();
+  const auto child = control::latest_child(map, parent);
+  if (host.own(parent) == nullptr || host.own(parent)->split_pending() || (child && host.own(*child) == nullptr))
+    co_return;
+  if (map.group_count() >= map.first_groups + kMostNodeSplits && !map.pools.empty()) co_return;
+  const auto split = [parent](control::ClusterMap& next) {
+    --next.epoch;
+    control::upgrade_format(next);
+    control::split_group(next, parent);
+    ++next.epoch;
+  };
+  if (co_await world_.mover->change_map(split, *stop_)) world_.coverage.hit("move.split");
 }
 
 Task<void> GroupMoves::move_one() {
@@ -35,6 +57,8 @@ Task<void> GroupMoves::move_one() {
   const control::DeviceEntry& device = map.devices[rng_.below(map.devices.size())];
   const control::ReplicaEntry to{.device = device.id, .shard = static_cast<uint32_t>(rng_.below(device.shards))};
   if (map.find_group(group)->replicas.front() == to) co_return;
+  const replica::Group* source = world_.node->groups().own(group);
+  if (source == nullptr || source->split_pending()) co_return;
   node::GroupMover::Progress progress;
   const Result<void> moved = co_await world_.mover->move({.group = group, .to = to}, &progress, *stop_);
   if (moved) {

@@ -23,6 +23,7 @@ class GroupMoves {
 
  private:
   static Task<void> run(GroupMoves* self);
+  Task<void> split_one();
   Task<void> move_one();
 
   NodeWorld& world_;

@@ -150,6 +150,7 @@ RunOutcome NodeScenario::run() {
                            "object.upload_completed",
                            "object.no_space",
                            "move.done",
+                           "move.split",
                            "move.failed",
                            "move.cut_off",
                            "move.keys_twice",

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/planner/replica_planner.h"
+#include "cluster/planner/split_planner.h"
 
 namespace cairn::cluster {
 namespace {
@@ -135,6 +136,7 @@ bool etcd_matches(const ClusterMap& map, const std::vector<EtcdMember>& members)
 
 Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups) {
   if (!survey.map.is_cluster()) return {};
+  if (auto split = plan_splits(survey, groups)) return {.map = std::move(split)};
   ReplicaPlan replicas = plan_replicas(survey, groups);
   ClusterMap map = survey.map;
   map.groups = std::move(replicas.groups);

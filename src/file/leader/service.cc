@@ -97,7 +97,9 @@ Task<void> Service::watch_groups() {
     }
     std::erase_if(namespaces_, [](const auto& entry) { return entry.second->has_failed(); });
     // An error is met again by the next round, or by a request.
-    for (const engine::GroupId group : shared_.client.all_groups()) {
+    std::vector<engine::GroupId> here;
+    for (const replica::Group* group : shared_.host.groups()) here.push_back(group->id());
+    for (const engine::GroupId group : here) {
       if (leads(group)) (void)co_await open_all(group);
     }
   }

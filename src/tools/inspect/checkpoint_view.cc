@@ -1,6 +1,7 @@
 #include "tools/inspect/checkpoint_view.h"
 
 #include <fmt/format.h>
+#include "engine/splits.h"
 
 namespace cairn::inspect {
 namespace {
@@ -62,12 +63,16 @@ Task<Result<CheckpointView>> view_checkpoint(kv::OrderedStore& store, uint32_t u
       }
     }));
   }
+  engine::Splits splits;
+  if (const Result<void> loaded = co_await splits.load(store); !loaded)
+    view.problems.push_back(loaded.error().message());
   uint64_t records = 0;
   CO_TRY(co_await for_each(store, KeySpace::chunk, [&](const std::string& key, const std::string& value) {
     ++records;
     const auto id = engine::parse_chunk_key(key);
     auto chunk = engine::decode_chunk(value, unit_count);
     if (id && chunk) {
+      chunk->group = splits.owner(chunk->group, *id);
       view.chunks.emplace(*id, *std::move(chunk));
     } else {
       view.problems.push_back(fmt::format("the map of chunk {}: {}", id ? id->to_string() : "?",

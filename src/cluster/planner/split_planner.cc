@@ -1,0 +1,34 @@
+#include "cluster/planner/split_planner.h"
+
+#include <algorithm>
+
+#include "control/pools.h"
+#include "control/splits.h"
+
+namespace cairn::cluster {
+
+std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups) {
+  if (survey.map.format < control::kGrowthFormat) return std::nullopt;
+  control::SplitLoad load;
+  for (const auto& [id, node] : survey.nodes) {
+    if (!node.report) continue;
+    for (const ShardReport& shard : node.report->shards) load.shards.push_back({shard.place, shard.total_bytes});
+  }
+  for (size_t number = 0; number < groups.size(); ++number) {
+    const GroupCondition& group = groups[number];
+    if (std::ranges::any_of(group.replicas, &ReplicaCondition::absent)) return std::nullopt;
+    const control::GroupEntry& entry = survey.map.groups[number];
+    const size_t wanted = std::min<size_t>(survey.map.replicas_of(entry.pool), survey.map.nodes.size());
+    load.group_bytes.push_back(group.bytes);
+    load.ready.push_back(group.stable && entry.leaving.empty() && group.replicas.size() == wanted &&
+                         group.whole_replicas() == wanted);
+  }
+  const std::vector<engine::GroupId> parents = control::groups_to_split(survey.map, load);
+  if (parents.empty()) return std::nullopt;
+  control::ClusterMap map = survey.map;
+  for (const engine::GroupId parent : parents) control::split_group(map, parent);
+  ++map.epoch;
+  return map;
+}
+
+}  // namespace cairn::cluster

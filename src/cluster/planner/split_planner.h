@@ -1,0 +1,14 @@
+// The splits of a cluster's groups. They come before moves, so that the balancer works with groups of their final size.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "cluster/survey.h"
+
+namespace cairn::cluster {
+
+// The next map. None: no group is to be split now. Repairs come first, so there is none while a replica is absent.
+std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups);
+
+}  // namespace cairn::cluster
