@@ -190,7 +190,9 @@ Task<Result<void>> Part::start_background() {
   storage_.start_background();
   storage_.start_bucket_worker({.lifecycle_interval = shared_.settings.s3_lifecycle_interval,
                                 .caller = &webhooks_,
-                                .region = shared_.settings.s3_region});
+                                .region = shared_.settings.s3_region,
+                                .index_limits = {.versions = shared_.settings.s3_index_range_objects,
+                                                 .bytes = shared_.settings.s3_index_range_size}});
   storage_.start_file_worker();
   background_.spawn(&Part::watch_health, this);
   co_return Result<void>();

@@ -82,6 +82,8 @@ struct NodeSettings {
   Duration s3_stall_timeout;
   Duration s3_request_timeout;
   Duration s3_lifecycle_interval;
+  uint64_t s3_index_range_objects = 0;
+  uint64_t s3_index_range_size = 0;
   std::string s3_access_log;
 
   std::vector<std::string> swift_domains;

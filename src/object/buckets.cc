@@ -5,6 +5,7 @@
 #include "object/config/config_record.h"
 #include "object/freeze.h"
 #include "object/groups.h"
+#include "object/index/ranges.h"
 #include "object/keys.h"
 #include "object/retry_budget.h"
 
@@ -12,6 +13,7 @@ namespace cairn::object {
 namespace {
 
 constexpr Duration kBucketCacheTime = seconds(10);
+constexpr Duration kSplitWait = milliseconds(50);
 
 Error no_bucket() { return {Errc::not_found, "bucket"}; }
 
@@ -126,18 +128,8 @@ Task<Result<BucketInfo>> Buckets::head(std::string name, CallContext context) {
   co_return ref.state->record.info;
 }
 
-Task<Result<bool>> Buckets::is_empty(Ref ref, CallContext context) {
-  // In this order: a version moves only from the first to the second.
-  const std::string spaces[] = {keys::object(ref.id, ""), keys::version_prefix(ref.id, "")};
-  for (const std::string& begin : spaces) {
-    kv::ScanOptions options{.begin = begin, .end = kv::prefix_end(begin), .max_items = 1, .keys_only = true};
-    CO_TRY(const auto found, co_await core_.client.kv_scan(ref.group, std::move(options), core_.call(context)));
-    if (!found.items.empty()) co_return false;
-  }
-  co_return true;
-}
-
 Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
+  using Verdict = Emptiness::Verdict;
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     CO_TRY(auto found, co_await find_whole(name, context));
     if (!found) {
@@ -147,17 +139,20 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
     const Ref ref = ref_of(found->record);
     if (!context.bucket.is_zero() && ref.id != context.bucket) co_return no_bucket();
     // Cheap, and right in nearly all cases: a full bucket is not frozen first.
-    CO_TRY(const bool looks_empty, co_await is_empty(ref, context));
-    if (!looks_empty) co_return Error(Errc::condition_failed, "bucket");
+    CO_TRY(const Emptiness first_look, co_await check_empty(core_, ref.id, false, context));
+    if (first_look.verdict == Verdict::not_empty) co_return Error(Errc::condition_failed, "bucket");
 
     Freeze freeze(core_, ref.group, ref.id);
     CO_TRY(const auto missing, co_await freeze.take(Guard::bucket, keys::bucket_state(ref.id), context));
     if (missing) continue;  // gone meanwhile: look again
-    const Result<bool> still_empty = co_await is_empty(ref, context);
-    if (!still_empty || !*still_empty) {
+    const Result<Emptiness> frozen = co_await check_empty(core_, ref.id, true, context);
+    if (!frozen || frozen->verdict != Verdict::empty) {
       co_await freeze.thaw(context);
-      if (!still_empty) co_return still_empty.error();
-      co_return Error(Errc::condition_failed, "bucket");
+      if (!frozen) co_return frozen.error();
+      if (frozen->verdict == Verdict::not_empty) co_return Error(Errc::condition_failed, "bucket");
+      // A split ends as soon as it finds no more keys to move.
+      CO_TRY(co_await core_.loop.sleep(kSplitWait, context.cancel));
+      continue;
     }
     Commit decide;
     decide.erase(keys::bucket_state(ref.id));
@@ -166,6 +161,7 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
     GarbageRecord garbage;
     garbage.bucket = ref.id;
     garbage.bucket_uploads = true;
+    garbage.next_range = frozen->second_range;
     decide.put(keys::garbage(core_.wall.unix_ns(), ref.id), garbage.encode());
     CO_TRY(const auto blocked,
            co_await decide.run_repeatable(core_, ref.group, mem::Purpose::internal, context.deadline));

@@ -34,13 +34,26 @@ class Buckets {
     std::string bytes;  // of the record
     BucketPtr bucket;
     control::PoolId pool;
+    uint64_t config_revision = 0;  // of `bucket`
   };
+  // A range of a bucket's index. From this class always the first, whose id is the bucket's; see IndexRouter.
   struct Ref {
     Id128 id;
     engine::GroupId group;
     std::shared_ptr<const State> state{};
 
     const BucketConfig& config() const { return state->bucket->config; }
+    Id128 bucket_id() const { return state->bucket->id; }
+    const IndexRange& range() const { return state->record.range; }
+    bool is_split() const { return id != bucket_id() || !range().next.is_zero(); }
+    // Whether what was read through `other` would have been read the same through this one.
+    bool reads_like(const Ref& other) const {
+      return id == other.id && state->config_revision == other.state->config_revision;
+    }
+    // If not, see IndexRouter::prepare_write.
+    bool takes_writes(std::string_view key) const {
+      return !range().is_moving(key) && state->record.revision == state->config_revision;
+    }
   };
   // From the cache, or as fresh(). not_found "bucket".
   Task<Result<Ref>> resolve(std::string name, CallContext context);
@@ -68,6 +81,8 @@ class Buckets {
   };
   // Reads the state in the bucket's group. None: the bucket has been removed.
   Task<Result<std::optional<Ref>>> load(std::string name, Id128 id, Time name_until, CallContext context);
+  // Null: it has been changed or removed since the record was read.
+  Task<Result<BucketPtr>> load_config(const BucketRecord& record, CallContext context);
   // Adds the condition that keeps a user from having two buckets that Swift would call by one name.
   Task<Result<void>> guard_container_name(Commit& commit, const BucketInfo& info, CallContext context);
   Task<Result<void>> publish_user(Ref ref, CallContext context);
@@ -78,7 +93,6 @@ class Buckets {
   // Also sees that the bucket's own state is there, and removes the entry if it isn't.
   Task<Result<std::optional<Found>>> find_whole(std::string name, CallContext context);
   Task<Result<void>> drop_entry(std::string name, std::string bytes, CallContext context);
-  Task<Result<bool>> is_empty(Ref ref, CallContext context);
   Ref ref_of(const BucketRecord& record) const { return {record.id, core_.client.group_of_key(record.id)}; }
 
   Core& core_;

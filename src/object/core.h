@@ -6,6 +6,7 @@
 #include "base/id.h"
 #include "base/time.h"
 #include "client/client.h"
+#include "object/index/index_range.h"
 #include "object/metrics.h"
 #include "object/object_store.h"
 #include "reactor/loop.h"
@@ -41,6 +42,7 @@ struct Core : Base {
   mem::Pool& pool;
   Metrics& metrics;
   Identity identity;
+  IndexLimits index_limits{};
 
   // A short random pause, longer with each attempt, so that those who collided don't collide again.
   Task<Result<void>> pause(uint32_t attempt, CancelToken cancel) const;

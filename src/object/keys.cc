@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "client/client.h"
+#include "kv/prefix_store.h"
+
 namespace cairn::object::keys {
 namespace {
 
@@ -66,6 +69,8 @@ std::optional<std::string> unescaped_key(std::string_view stored, size_t suffix)
   }
   return key;
 }
+
+bool has_escaped_keys(std::string_view space) { return space.starts_with(kVersions) || space.starts_with(kUploads); }
 
 }  // namespace
 
@@ -196,6 +201,34 @@ std::string event(std::string_view webhook, int64_t unix_ns, Id128 unique) {
 }
 
 std::string_view webhook_of_event(std::string_view stored) { return stored.substr(kTag, stored.find(kZero) - kTag); }
+
+std::string split_request(Id128 range) { return tagged(kSplitRequests, range); }
+std::string space_prefix(std::string_view tag, Id128 bucket) { return tagged(tag, bucket); }
+Id128 bucket_of(std::string_view stored) { return id_at(stored, kTag); }
+void set_bucket(std::string& stored, Id128 bucket) { stored.replace(kTag, kId, tagged("", bucket)); }
+
+std::string bound(std::string_view tag, Id128 bucket, std::string_view key) {
+  std::string out = tagged(tag, bucket);
+  has_escaped_keys(tag) ? append_escaped(out, key) : void(out.append(key));
+  return out;
+}
+
+std::string key_at(std::string_view stored) {
+  const std::string_view rest = key_of_object(stored);
+  if (!has_escaped_keys(stored)) return std::string(rest);
+  std::string key;
+  for (size_t at = 0; at < rest.size(); at += rest[at] == kZero ? 2 : 1) {
+    if (rest[at] == kZero && !rest.substr(at + 1).starts_with(kEscaped)) break;
+    key += rest[at];
+  }
+  return key;
+}
+
+std::string fit(std::string limit) {
+  constexpr size_t kLongest = client::Client::kMaxKeyBytes;
+  // No stored key lies between the two, because it would be longer.
+  return limit.size() <= kLongest ? std::move(limit) : kv::prefix_end(std::string_view(limit).substr(0, kLongest));
+}
 
 std::optional<uint32_t> part_number(std::string_view stored) {
   if (stored.size() != kTag + 2 * kId + 4) return std::nullopt;

@@ -12,6 +12,8 @@
 //   a bucket's group
 //     b/ bucket                             BucketRecord: the bucket exists (every commit's condition)
 //     c/ bucket                             ConfigRecord
+//     i/ bucket key                         the id of the index range that begins at this key, or before it
+//     s/ bucket                             the splitter is to look at this range
 //     n/ bucket unique                      UsageRecord: a summand of the bucket's usage
 //     z/ bucket or upload                   frozen: about to be removed or completed (commits wait)
 //     o/ bucket key                         ObjectRecord: the current version, unless that is a delete marker
@@ -28,6 +30,9 @@
 //     f/ session                            the session lives (every commit's condition)
 //     f/ session slot                       the last commit in this slot
 //     q/ time unique                        GarbageRecord: the delete queue
+//
+// Each further range of a split index (index/index_range.h) has all of these but c/ and i/, with its own id in place of
+// the bucket's, in the group of that id.
 //
 // A bucket's group may be the system group, in which the block layer has all keys that begin with "v" or "gw/".
 //
@@ -61,6 +66,10 @@ inline constexpr std::string_view kEncryptionKeys = "M/";
 inline constexpr std::string_view kUsers = "U/";
 inline constexpr std::string_view kWebhooks = "W/";
 inline constexpr std::string_view kVersions = "r/";
+inline constexpr std::string_view kHistories = "h/";
+inline constexpr std::string_view kUploads = "u/";
+inline constexpr std::string_view kRangeStarts = "i/";
+inline constexpr std::string_view kSplitRequests = "s/";
 inline constexpr std::string_view kExpiries = "x/";
 inline constexpr std::string_view kEvents = "w/";
 
@@ -102,6 +111,18 @@ std::string version(Id128 bucket, std::string_view key, uint64_t sequence);
 std::string expiry(int64_t unix_s, Id128 bucket, std::string_view key);
 std::string event_prefix(std::string_view webhook);
 std::string event(std::string_view webhook, int64_t unix_ns, Id128 unique);
+std::string split_request(Id128 range);
+
+// For the spaces whose keys begin with a tag and a bucket's id.
+std::string space_prefix(std::string_view tag, Id128 bucket);
+Id128 bucket_of(std::string_view stored);
+void set_bucket(std::string& stored, Id128 bucket);
+// For those in which an object's key follows: separates the records of lesser keys from the others.
+std::string bound(std::string_view tag, Id128 bucket, std::string_view key);
+// The greatest key whose bound() is not above `stored`, which may be any bytes after its tag and bucket.
+std::string key_at(std::string_view stored);
+// An equivalent limit of a scan that is short enough for the client.
+std::string fit(std::string limit);
 
 // What comes after the bucket in an object's key.
 std::string_view key_of_object(std::string_view stored);

@@ -27,7 +27,6 @@ class Space {
 };
 
 struct Walk {
-  engine::GroupId group;
   std::string prefix;
   std::string delimiter;
   std::string begin;  // stored key to begin at, if that is beyond the prefix's first
@@ -37,7 +36,7 @@ struct Walk {
 };
 
 // Adds up to walk.limit keys and common prefixes. True when there are more.
-Task<Result<bool>> walk_keys(Core& core, Walk walk, Space& space, CallContext context) {
+Task<Result<bool>> walk_keys(IndexScan& index, Walk walk, Space& space) {
   if (walk.limit == 0) co_return false;
   std::string begin = std::max(space.stored_prefix(walk.prefix), walk.begin);
   std::string end = kv::prefix_end(space.stored_prefix(walk.prefix));
@@ -46,7 +45,7 @@ Task<Result<bool>> walk_keys(Core& core, Walk walk, Space& space, CallContext co
   size_t page_items = std::min(walk.limit + 1, kFirstPage);
   while (begin < end) {
     kv::ScanOptions options{.begin = begin, .end = end, .max_items = page_items, .reverse = walk.reverse};
-    CO_TRY(const auto page, co_await core.client.kv_scan(walk.group, std::move(options), core.call(context)));
+    CO_TRY(const auto page, co_await index.scan(std::move(options)));
     bool jumped = false;
     for (const kv::KeyValue& item : page.items) {
       if (item.key < begin || item.key >= end) continue;  // under a prefix that was jumped over within this page
@@ -146,11 +145,10 @@ bool is_common_prefix(const std::string& marker, const std::string& prefix, cons
 
 }  // namespace
 
-Task<Result<ListResult>> list_objects(Core& core, Buckets::Ref bucket, ListQuery query, CallContext context) {
+Task<Result<ListResult>> list_objects(IndexScan& index, ListQuery query) {
   ListResult out;
-  ObjectSpace space(bucket.id, out);
-  Walk walk{.group = bucket.group,
-            .prefix = std::move(query.prefix),
+  ObjectSpace space(index.bucket().id, out);
+  Walk walk{.prefix = std::move(query.prefix),
             .delimiter = std::move(query.delimiter),
             .begin = {},
             .limit = query.max_keys,
@@ -161,16 +159,14 @@ Task<Result<ListResult>> list_objects(Core& core, Buckets::Ref bucket, ListQuery
   } else if (!query.start_after.empty()) {
     walk.begin = space.stored_prefix(query.start_after) + '\0';
   }
-  CO_TRY(out.truncated, co_await walk_keys(core, std::move(walk), space, context));
+  CO_TRY(out.truncated, co_await walk_keys(index, std::move(walk), space));
   co_return out;
 }
 
-Task<Result<ObjectStore::UploadList>> list_uploads(Core& core, Buckets::Ref bucket, ObjectStore::UploadQuery query,
-                                                   CallContext context) {
+Task<Result<ObjectStore::UploadList>> list_uploads(IndexScan& index, ObjectStore::UploadQuery query) {
   ObjectStore::UploadList out;
-  UploadSpace space(bucket.id, out);
-  Walk walk{.group = bucket.group,
-            .prefix = std::move(query.prefix),
+  UploadSpace space(index.bucket().id, out);
+  Walk walk{.prefix = std::move(query.prefix),
             .delimiter = std::move(query.delimiter),
             .begin = {},
             .limit = query.max_uploads};
@@ -180,11 +176,11 @@ Task<Result<ObjectStore::UploadList>> list_uploads(Core& core, Buckets::Ref buck
   } else if (is_common_prefix(query.key_marker, walk.prefix, walk.delimiter)) {
     walk.begin = kv::prefix_end(space.stored_prefix(query.key_marker));
   } else if (id) {
-    walk.begin = keys::upload(bucket.id, query.key_marker, *id) + '\0';
+    walk.begin = keys::upload(index.bucket().id, query.key_marker, *id) + '\0';
   } else {
-    walk.begin = kv::prefix_end(keys::upload_key_prefix(bucket.id, query.key_marker));
+    walk.begin = kv::prefix_end(keys::upload_key_prefix(index.bucket().id, query.key_marker));
   }
-  CO_TRY(out.truncated, co_await walk_keys(core, std::move(walk), space, context));
+  CO_TRY(out.truncated, co_await walk_keys(index, std::move(walk), space));
   co_return out;
 }
 

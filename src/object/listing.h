@@ -4,13 +4,11 @@
 
 #include <string>
 
-#include "object/buckets.h"
-#include "object/core.h"
+#include "object/index/index_scan.h"
 
 namespace cairn::object {
 
-Task<Result<ListResult>> list_objects(Core& core, Buckets::Ref bucket, ListQuery query, CallContext context);
-Task<Result<ObjectStore::UploadList>> list_uploads(Core& core, Buckets::Ref bucket, ObjectStore::UploadQuery query,
-                                                   CallContext context);
+Task<Result<ListResult>> list_objects(IndexScan& index, ListQuery query);
+Task<Result<ObjectStore::UploadList>> list_uploads(IndexScan& index, ObjectStore::UploadQuery query);
 
 }  // namespace cairn::object

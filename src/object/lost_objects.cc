@@ -5,68 +5,77 @@
 
 #include "kv/prefix_store.h"
 #include "object/groups.h"
+#include "object/index/ranges.h"
 #include "object/keys.h"
 #include "object/small_data.h"
 
 namespace cairn::object {
-namespace {
-
-Id128 bucket_of(std::string_view stored) {
-  Id128 bucket;
-  for (size_t i = 0; i < bucket.bytes.size(); ++i) {
-    bucket.bytes[i] = static_cast<uint8_t>(stored[keys::kObjects.size() + i]);
-  }
-  return bucket;
-}
-
-}  // namespace
-
-Task<Result<void>> LostObjects::list_buckets() {
-  std::string begin(keys::kBuckets);
-  const std::string end = kv::prefix_end(begin);
-  for (bool more = true; more;) {
-    kv::ScanOptions options{.begin = begin, .end = end};
-    CO_TRY(const auto page, co_await base_.client.kv_scan(base_.client.system_group(), std::move(options), context_));
-    for (const kv::KeyValue& item : page.items) {
-      CO_TRY(const auto record, BucketRecord::decode(item.value));
-      buckets_[record.id] = item.key.substr(keys::kBuckets.size());
-    }
-    more = page.more;
-    if (more) begin = page.items.back().key + '\0';
-  }
-  co_return Result<void>{};
-}
 
 Task<Result<LostReport>> LostObjects::find() {
-  CO_TRY(co_await list_buckets());
   CO_TRY(co_await require_index_groups(base_, context_));
   do {
     CO_TRY(range_, co_await ChunkRange::list(base_, after_, last_chunk(), range_chunks_,
                                              ChunkRange::Missing::has_no_chunks, context_));
-    for (uint32_t number = 0; number < base_.client.group_count(); ++number) {
-      const engine::GroupId group(number);
-      Result<void> done = co_await look_at_group(group, keys::kObjects);
-      if (done) done = co_await look_at_group(group, keys::kVersions);
-      if (client::out_of_service(done.code())) {
-        if (is_first_range()) ++report_.hidden_groups;
-      } else if (!done) {
-        co_return done.error();
-      }
-    }
+    CO_TRY(co_await look_at_all());
     after_ = range_.last;
   } while (!range_.end);
   co_return std::move(report_);
 }
 
-Task<Result<void>> LostObjects::look_at_group(engine::GroupId group, std::string_view space) {
-  std::string begin(space);
-  const std::string end = kv::prefix_end(begin);
-  for (bool more = true; more;) {
-    kv::ScanOptions options{.begin = begin, .end = end};
-    CO_TRY(auto page, co_await base_.client.kv_scan(group, std::move(options), context_));
+Task<Result<void>> LostObjects::look_at_all() {
+  std::vector<Id128> chains;
+  for (uint32_t group = 0; group < base_.client.group_count(); ++group) {
+    const Result<void> done = co_await look_at_group(engine::GroupId(group), chains);
+    if (!done && !client::out_of_service(done.code())) co_return done;
+    if (!done && is_first_range()) ++report_.hidden_groups;
+  }
+  for (Id128 id : chains) {
+    while (!id.is_zero()) {
+      CO_TRY(id, co_await look_at_range(id));
+    }
+  }
+  // These follow a range that can't be read.
+  while (!later_.empty()) CO_TRY(co_await look_at_range(*later_.begin()));
+  co_return Result<void>{};
+}
+
+Task<Result<void>> LostObjects::look_at_group(engine::GroupId group, std::vector<Id128>& chains) {
+  CO_TRY(const auto before, co_await split_ranges_in(base_, group, context_));
+  for (const BucketRecord& record : before) {
+    if (!record.range.bucket.is_zero()) later_.insert(record.id);
+  }
+  CO_TRY(co_await look_at_records(group, std::string(keys::kObjects)));
+  CO_TRY(co_await look_at_records(group, std::string(keys::kVersions)));
+  CO_TRY(const auto after, co_await split_ranges_in(base_, group, context_));
+  for (const BucketRecord& record : after) {
+    if (record.range.bucket.is_zero()) chains.push_back(record.range.next);
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<Id128>> LostObjects::look_at_range(Id128 id) {
+  later_.erase(id);
+  const engine::GroupId group = base_.client.group_of_key(id);
+  Result<void> done = co_await look_at_records(group, keys::space_prefix(keys::kObjects, id));
+  if (done) done = co_await look_at_records(group, keys::space_prefix(keys::kVersions, id));
+  if (client::out_of_service(done.code())) co_return Id128();
+  if (!done) co_return done.error();
+  CO_TRY(const auto range, co_await read_range(base_, id, context_));
+  co_return range ? range->record.range.next : Id128();
+}
+
+Task<Result<void>> LostObjects::look_at_records(engine::GroupId group, std::string prefix) {
+  kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
+  for (bool more = true; more && options.begin < options.end;) {
+    CO_TRY(auto page, co_await base_.client.kv_scan(group, options, context_));
     more = page.more;
-    if (more) begin = page.items.back().key + '\0';
     for (kv::KeyValue& item : page.items) {
+      const Id128 range = keys::bucket_of(item.key);
+      if (later_.contains(range)) {
+        options.begin = kv::prefix_end(keys::space_prefix(prefix, range));
+        continue;
+      }
+      options.begin = item.key + '\0';
       CO_TRY(co_await look_at(group, std::move(item.key), std::move(item.value)));
     }
     co_await base_.loop.yield();
@@ -123,7 +132,7 @@ Task<Result<bool>> LostObjects::is_lost(engine::GroupId group, Id128 bucket, con
 
 Task<Result<void>> LostObjects::look_at(engine::GroupId group, std::string stored_key, std::string value) {
   CO_TRY(const auto record, ObjectRecord::decode(value));
-  const Id128 bucket = bucket_of(stored_key);
+  const Id128 bucket = keys::bucket_of(stored_key);
   const std::optional<std::string> version_of = keys::key_of_version(stored_key);
   if (record.delete_marker) co_return Result<void>{};
   if (version_of) {
@@ -137,12 +146,16 @@ Task<Result<void>> LostObjects::look_at(engine::GroupId group, std::string store
   if (!lost) co_return Result<void>{};
   CO_TRY(const auto now, co_await base_.client.kv_get(group, stored_key, context_));
   if (now != value) co_return Result<void>{};
+  std::string key = version_of.value_or(std::string(keys::key_of_object(stored_key)));
+  CO_TRY(const auto range, co_await read_range(base_, bucket, context_));
+  // A split erases a record's bytes before the record, which the next range has by then.
+  if (range && range->record.range.ends_before({key})) co_return Result<void>{};
   ++report_.lost;
-  if (!range_.end || !is_first_range()) known_.insert(record.data.id);
+  const bool may_be_seen_again = !range_.end || !is_first_range() || (range && range->record.range != IndexRange());
+  if (may_be_seen_again || report_.names.size() < LostReport::kMaxNames) known_.insert(record.data.id);
   if (report_.names.size() < LostReport::kMaxNames) {
-    const auto name = buckets_.find(bucket);
-    report_.names.push_back({.bucket = name == buckets_.end() ? bucket.to_string() : name->second,
-                             .key = version_of.value_or(std::string(keys::key_of_object(stored_key))),
+    report_.names.push_back({.bucket = range ? range->record.info.name : bucket.to_string(),
+                             .key = std::move(key),
                              .version = version_of ? format_version(record.version()) : ""});
   }
   co_return Result<void>{};

@@ -3,11 +3,11 @@
 //
 // Compares the records of all objects with the chunks that exist, a range of chunks at a time; the bytes of small ones,
 // which no scrub of a device sees, with their checksums. Objects come and go meanwhile, so what seems to be lost is
-// looked up again before it is reported.
+// looked up again before it is reported. The ranges of a split index are read in key order, the direction in which
+// splits move objects, so none is missed; one that moves may be counted twice.
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -42,8 +42,13 @@ class LostObjects {
   Task<Result<LostReport>> find();
 
  private:
-  Task<Result<void>> list_buckets();
-  Task<Result<void>> look_at_group(engine::GroupId group, std::string_view space);
+  Task<Result<void>> look_at_all();
+  // At the first ranges of its buckets. It notes the others, and adds the second ones to `chains`.
+  Task<Result<void>> look_at_group(engine::GroupId group, std::vector<Id128>& chains);
+  // Returns the next range; zero if there is none, or this one can't be read.
+  Task<Result<Id128>> look_at_range(Id128 id);
+  // Skips the ranges in `later_`.
+  Task<Result<void>> look_at_records(engine::GroupId group, std::string prefix);
   Task<Result<void>> look_at(engine::GroupId group, std::string stored_key, std::string value);
   Task<Result<bool>> is_lost(engine::GroupId group, Id128 bucket, const ObjectRecord& record);
   Task<Result<bool>> is_small_lost(engine::GroupId group, Id128 bucket, const ObjectRecord& record);
@@ -56,10 +61,10 @@ class LostObjects {
   const Base& base_;
   const client::CallContext context_;
   const size_t range_chunks_;
-  std::map<Id128, std::string> buckets_;  // names
-  engine::ChunkId after_;                 // the range is (after_, range_.last]
+  engine::ChunkId after_;  // the range is (after_, range_.last]
   ChunkRange range_;
   std::set<DataId> known_;  // lost ones that other ranges may find again
+  std::set<Id128> later_;   // index ranges that are still to be looked at
   LostReport report_;
 };
 

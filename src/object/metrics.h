@@ -17,7 +17,9 @@ struct Metrics {
         events_sent(registry.counter("object_events_sent_total", "Events that a webhook has accepted")),
         events_dropped(registry.counter("object_events_dropped_total",
                                         "Events dropped after seven days, or because their webhook was removed")),
-        webhook_failures(registry.counter("object_webhook_failures_total", "Requests to webhooks that failed")) {}
+        webhook_failures(registry.counter("object_webhook_failures_total", "Requests to webhooks that failed")),
+        index_splits(registry.counter("object_index_splits_total", "Completed splits of a range of a bucket's index")),
+        index_moved(registry.counter("object_index_moved_total", "Object versions that index splits have moved")) {}
 
   Counter& commits;
   Counter& conflicts;
@@ -28,6 +30,8 @@ struct Metrics {
   Counter& events_sent;
   Counter& events_dropped;
   Counter& webhook_failures;
+  Counter& index_splits;
+  Counter& index_moved;
 };
 
 struct JanitorMetrics {

@@ -2,6 +2,8 @@
 
 #include "object/background/events.h"
 #include "object/freeze.h"
+#include "object/index/ranges.h"
+#include "object/index/splitter.h"
 #include "object/keys.h"
 #include "object/small_data.h"
 #include "object/versions/object_lock.h"
@@ -16,7 +18,7 @@ Error no_key() { return {Errc::not_found, "key"}; }
 Task<Result<KeyState>> Objects::read(Buckets::Ref& ref, const ObjectName& name, CallContext context) {
   Result<KeyState> state = co_await KeyState::read(core_, ref, name.key, name.version, context);
   if (state.code() != Errc::stale_epoch) co_return state;
-  CO_TRY(co_await buckets_.refresh(ref.state->record.info.name, ref, context));
+  CO_TRY(co_await router_.relocate(name.key, ref, context));
   co_return co_await KeyState::read(core_, ref, name.key, name.version, context);
 }
 
@@ -55,7 +57,7 @@ Result<void> Objects::check(const WriteConditions& conditions, const KeyState& s
 
 Task<Result<Objects::FoundPtr>> Objects::find(std::string bucket, ObjectName name, CallContext context) {
   if (name.key.size() > keys::kMaxObjectKey) co_return no_key();
-  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
+  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), name.key, context));
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     FoundPtr result = std::make_unique<Found>(ref);
     Found& found = *result;
@@ -67,15 +69,15 @@ Task<Result<Objects::FoundPtr>> Objects::find(std::string bucket, ObjectName nam
     if (current) {
       found.info = found.record.to_info(name.key);
     } else if (!name.version && ref.config().versioning == Versioning::off) {
-      CO_TRY(const bool changed, co_await buckets_.refresh(bucket, ref, context));
+      CO_TRY(const bool changed, co_await router_.relocate(name.key, ref, context));
       if (changed) continue;
       co_return no_key();
     } else {
       CO_TRY(const KeyState state, co_await read(ref, name, context));
       if (state.target() == nullptr) {
         // The version may be in a history that began after the bucket was read.
-        CO_TRY(co_await buckets_.refresh(bucket, ref, context));
-        if (ref.state->bytes != found.bucket.state->bytes) continue;
+        CO_TRY(co_await router_.relocate(name.key, ref, context));
+        if (!ref.reads_like(found.bucket)) continue;
       }
       found.bucket = ref;
       CO_TRY(found.info, visible(state, name));
@@ -85,7 +87,8 @@ Task<Result<Objects::FoundPtr>> Objects::find(std::string bucket, ObjectName nam
     const Result<void> whole = co_await read_parts(found, context);
     if (whole) co_return result;
     if (whole.code() != Errc::not_found) co_return whole.error();
-    CO_TRY(co_await core_.pause(attempt, context.cancel));  // replaced, and its data deleted, in between
+    CO_TRY(co_await core_.pause(attempt, context.cancel));      // replaced, and its data deleted, in between
+    CO_TRY(co_await router_.relocate(name.key, ref, context));  // or moved
   }
   co_return Error(Errc::busy, "the object changes too often to be read");
 }
@@ -115,6 +118,8 @@ Task<Result<Objects::FoundPtr>> Objects::find_to_read(std::string bucket, Object
       co_return result;
     }
     // Both come and go in one batch, so the object was replaced in between, unless the record still says the same.
+    CO_TRY(const bool moved, co_await router_.relocate(name.key, found.bucket, context));
+    if (moved) continue;
     if (missed == data) co_return Error(Errc::corrupt, "lost");
     missed = data;
     CO_TRY(co_await core_.pause(attempt, context.cancel));
@@ -124,6 +129,7 @@ Task<Result<Objects::FoundPtr>> Objects::find_to_read(std::string bucket, Object
 
 Task<Objects::Outcome> Objects::run(Buckets::Ref bucket, std::string_view key, Change change, RetryBudget& budget,
                                     CallContext context) {
+  if (!bucket.takes_writes(key)) co_return Outcome{.blocked = Guard::bucket};
   Commit& commit = change.commit;
   if (!change.data && !change.repeatable) {
     // It has no data, but needs the session to take effect at most once.
@@ -136,6 +142,7 @@ Task<Objects::Outcome> Objects::run(Buckets::Ref bucket, std::string_view key, C
   std::optional<UsageCounters::Pending> counter;
   if (change.usage != Usage() && bucket.state->record.counts(key))
     counter = usage_.add_to(commit, bucket.id, change.usage);
+  if (change.usage.versions > 0) sometimes_request_split(core_, commit, bucket.id);
   Outcome outcome;
   bool repeated = false;
   if (change.repeatable) {
@@ -145,6 +152,12 @@ Task<Objects::Outcome> Objects::run(Buckets::Ref bucket, std::string_view key, C
     // The lost attempt may have applied, and this request must not delete a later object as well.
     if (outcome.blocked && repeated)
       outcome = {.error = Error(Errc::closed, "a response was lost, and the object has been replaced since")};
+    if (repeated && !outcome.error) {
+      // A record that is gone proves nothing if the key has moved to another range.
+      Buckets::Ref now = bucket;
+      if ((co_await router_.relocate(std::string(key), now, context)).value_or(true))
+        outcome = {.error = Error(Errc::closed, "a response was lost while the bucket's index was being split")};
+    }
   } else {
     outcome = co_await session_.commit(std::move(commit), *change.data, bucket.group, budget);
   }
@@ -153,6 +166,14 @@ Task<Objects::Outcome> Objects::run(Buckets::Ref bucket, std::string_view key, C
   if (outcome.blocked == Guard::record) core_.metrics.conflicts.add();
   if (!outcome.blocked && !outcome.error) core_.metrics.commits.add();
   co_return outcome;
+}
+
+Task<Objects::Outcome> Objects::refuse(Buckets::Ref ref, std::string key, const KeyState& old, Error error,
+                                       CallContext context) {
+  if (old.target() != nullptr) co_return Outcome{.error = std::move(error)};
+  const Result<bool> moved = co_await router_.relocate(std::move(key), ref, context);
+  if (!moved) co_return Outcome{.error = moved.error()};
+  co_return *moved ? Outcome{.blocked = Guard::bucket} : Outcome{.error = std::move(error)};
 }
 
 Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replacement, CallContext context) {
@@ -166,13 +187,14 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
     if (old.code() == Errc::stale_epoch) co_return Outcome{.blocked = Guard::bucket};
     if (!old) co_return fail(old.error());
     Result<void> ready = check(replacement.conditions, *old, name);
-    if (ready) ready = apply_lock_settings(bucket.config(), record.attributes, core_.wall.unix_ns());
+    if (!ready) co_return co_await refuse(bucket, name.key, *old, ready.error(), context);
+    ready = apply_lock_settings(bucket.config(), record.attributes, core_.wall.unix_ns());
     if (ready && replacement.sink != nullptr) ready = co_await replacement.sink->flush();
     if (!ready) co_return fail(ready.error());
     Change change{.data = record.data.id};
     change.usage = old->add(change.commit, record);
     if (Quotas::may_apply(*bucket.state->bucket)) ready = co_await quotas_.admit(bucket, change.usage, true, context);
-    if (!ready) co_return fail(ready.error());
+    if (!ready) co_return co_await refuse(bucket, name.key, *old, ready.error(), context);
     if (replacement.table) change.commit.put(keys::table(bucket.id, record.data.id), *replacement.table);
     if (replacement.bytes) change.commit.put_data(keys::small_data(bucket.id, record.data.id), *replacement.bytes);
     if (replacement.add) replacement.add(change.commit);
@@ -188,24 +210,31 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
 }
 
 Task<Result<void>> Objects::check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) {
-  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(std::move(bucket), context));
+  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
   const Bucket& state = *ref.state->bucket;
   CO_TRY(const Quota of_owner, co_await quotas_.of_owner(state, context));
   if (!of_owner.is_set() && !state.config.quota.is_set() && !state.container_quota.is_set()) co_return Result<void>{};
   const ObjectName name(std::move(key));
-  CO_TRY(const KeyState old, co_await read(ref, name, context));
-  Commit unused;
-  ObjectRecord record{.data = {.size = size}};
-  co_return co_await quotas_.admit(ref, old.add(unused, record), false, context);
+  for (;;) {
+    CO_TRY(const KeyState old, co_await read(ref, name, context));
+    Commit unused;
+    ObjectRecord record{.data = {.size = size}};
+    const Result<void> admitted = co_await quotas_.admit(ref, old.add(unused, record), false, context);
+    if (admitted || old.target() != nullptr) co_return admitted;
+    CO_TRY(const bool moved, co_await router_.relocate(name.key, ref, context));
+    if (!moved) co_return admitted;
+  }
 }
 
-Task<Result<void>> Objects::clear_way(Guard guard, std::string bucket, Buckets::Ref& ref, CallContext context) {
+Task<Result<void>> Objects::clear_way(Guard guard, std::string key, Buckets::Ref& ref, CallContext context) {
   switch (guard) {
     case Guard::bucket:
-      CO_TRY(co_await buckets_.refresh(std::move(bucket), ref, context));
-      co_return Result<void>{};
+      co_return co_await router_.prepare_write(std::move(key), ref, context);
     case Guard::frozen:
-      co_return co_await wait_until_thawed(core_, ref.group, ref.id, context);
+      CO_TRY(co_await thaw_range(core_, ref.bucket_id(), ref.id, context));
+      // Only the first range notices by itself that the bucket has been removed.
+      if (ref.id != ref.bucket_id()) CO_TRY(co_await router_.relocate(std::move(key), ref, context));
+      co_return Result<void>{};
     case Guard::session:
     case Guard::upload:
     case Guard::record:
@@ -236,7 +265,7 @@ Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, std::string key
                                              Encryption encryption, CallContext context) {
   Replacement replacement = replacement_of(key, sink, std::move(commit));
   replacement.record.encryption = std::move(encryption);
-  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
+  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     Outcome outcome = co_await replace(ref, replacement, context);
     if (outcome.error) {
@@ -255,7 +284,7 @@ Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, std::string key
       sink.keep();
       co_return replacement.record.to_info(std::move(key));
     }
-    CO_TRY(co_await clear_way(*outcome.blocked, bucket, ref, context));
+    CO_TRY(co_await clear_way(*outcome.blocked, key, ref, context));
   }
   co_return Error(Errc::busy, "bucket");
 }

@@ -15,6 +15,7 @@
 #include "object/commit.h"
 #include "object/core.h"
 #include "object/data_sink.h"
+#include "object/index/router.h"
 #include "object/records.h"
 #include "object/session.h"
 #include "object/versions/key_state.h"
@@ -23,8 +24,8 @@ namespace cairn::object {
 
 class Objects {
  public:
-  Objects(Core& core, Buckets& buckets, Session& session, UsageCounters& usage, Quotas& quotas)
-      : core_(core), buckets_(buckets), session_(session), usage_(usage), quotas_(quotas) {}
+  Objects(Core& core, IndexRouter& router, Session& session, UsageCounters& usage, Quotas& quotas)
+      : core_(core), router_(router), session_(session), usage_(usage), quotas_(quotas) {}
 
   struct Found {
     Buckets::Ref bucket;
@@ -57,7 +58,7 @@ class Objects {
   using Outcome = CommitOutcome;
   Task<Outcome> replace(Buckets::Ref bucket, Replacement& replacement, CallContext context);
   // Does what is needed before a commit that `guard` stopped can be tried again; an error when it can't.
-  Task<Result<void>> clear_way(Guard guard, std::string bucket, Buckets::Ref& ref, CallContext context);
+  Task<Result<void>> clear_way(Guard guard, std::string key, Buckets::Ref& ref, CallContext context);
 
   // Takes the data's ownership from the sink, or gives it up, as the outcome demands.
   Task<Result<ObjectInfo>> commit_put(std::string bucket, std::string key, DataSink& sink, Writer::Commit commit,
@@ -77,6 +78,8 @@ class Objects {
   // The version that a request is about, or why there is none.
   Result<ObjectInfo> visible(const KeyState& state, const ObjectName& name) const;
   Result<void> check(const WriteConditions& conditions, const KeyState& state, const ObjectName& name) const;
+  // Fails a replacement because of `old`, unless the key only seemed absent because it has moved to another range.
+  Task<Outcome> refuse(Buckets::Ref ref, std::string key, const KeyState& old, Error error, CallContext context);
   Replacement replacement_of(std::string key, DataSink& sink, Writer::Commit commit) const;
 
   struct Change {
@@ -94,7 +97,7 @@ class Objects {
                                const WriteConditions& conditions, const Origin* origin) const;
 
   Core& core_;
-  Buckets& buckets_;
+  IndexRouter& router_;
   Session& session_;
   UsageCounters& usage_;
   Quotas& quotas_;

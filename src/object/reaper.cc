@@ -1,11 +1,13 @@
 #include "object/reaper.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/log.h"
 #include "kv/prefix_store.h"
 #include "object/data_sink.h"
+#include "object/index/ranges.h"
 #include "object/keys.h"
 #include "object/stored_reader.h"
 
@@ -110,17 +112,28 @@ void Reaper::report(const Result<void>& result) {
 }
 
 Task<Result<void>> Reaper::check_leases(std::vector<Item>* items) {
-  std::vector<Id128> ids;
-  std::vector<Item*> asked;
+  std::map<engine::GroupId, std::vector<Item*>> by_group;
   for (Item& item : *items) {
-    const std::optional<DataId> data = readable(item.garbage);
-    if (!data) continue;
-    ids.push_back(data->lease());
-    asked.push_back(&item);
+    if (!readable(item.garbage)) continue;
+    item.leased = true;  // until its group says otherwise
+    const Id128 bucket = item.garbage.leased_at;
+    by_group[bucket.is_zero() ? group_ : base_.client.group_of_key(bucket)].push_back(&item);
   }
-  if (ids.empty()) co_return Result<void>{};
+  for (auto& [group, asked] : by_group) {
+    const Result<void> checked = co_await check_leases_in(group, std::move(asked));
+    if (group == group_) CO_TRY(checked);
+    // Another group's trouble holds up only its own items.
+    if (!checked) report(checked);
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Reaper::check_leases_in(engine::GroupId group, std::vector<Item*> asked) {
+  std::vector<Id128> ids;
+  ids.reserve(asked.size());
+  for (const Item* item : asked) ids.push_back(readable(item->garbage).value_or(DataId()).lease());
   for (;;) {
-    CO_TRY(const auto check, co_await base_.client.lease_check(group_, ids, base_.background_call()));
+    CO_TRY(const auto check, co_await base_.client.lease_check(group, ids, base_.background_call()));
     if (check.memory < kLeaseTime) {
       CO_TRY(co_await base_.loop.sleep(kLeaseTime - check.memory, base_.background.token()));
       continue;
@@ -141,6 +154,10 @@ Task<Result<void>> Reaper::delete_garbage(const GarbageRecord& garbage) {
   for (const DataRef& data : garbage.data) CO_TRY(co_await delete_data(data));
   if (garbage.table) CO_TRY(co_await delete_table(garbage.bucket, *garbage.table));
   if (!garbage.upload.is_zero()) CO_TRY(co_await delete_parts(garbage.bucket, garbage.upload, garbage.upload_data));
+  if (!garbage.next_range.is_zero()) {
+    CO_TRY(co_await remove_ranges_from(base_, garbage.next_range));
+    CO_TRY(co_await erase_prefix(keys::space_prefix(keys::kRangeStarts, garbage.bucket)));
+  }
   if (garbage.bucket_uploads) {
     CO_TRY(co_await abort_uploads(garbage.bucket));
     CO_TRY(co_await erase_prefix(keys::usage_prefix(garbage.bucket)));

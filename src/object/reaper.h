@@ -48,6 +48,7 @@ class Reaper {
   Task<void> work_off(std::vector<Item> items);
   Task<Result<void>> delete_batch(std::vector<Item>* items);
   Task<Result<void>> check_leases(std::vector<Item>* items);
+  Task<Result<void>> check_leases_in(engine::GroupId group, std::vector<Item*> asked);
   void report(const Result<void>& result);
   Task<void> delete_item(Item* item, Result<void>* first_error);
   Task<Result<void>> delete_garbage(const GarbageRecord& garbage);

@@ -16,6 +16,8 @@ namespace {
 using Type = RecordType;
 // Of an object's record whose bytes stand beside it: a release that doesn't know this would look for chunks.
 constexpr uint8_t kBesideVersion = 2;
+// Of a bucket's record with a range: a release that doesn't know this would take it for the whole index.
+constexpr uint8_t kRangeVersion = 4;
 constexpr size_t kMd5Bytes = 16;
 
 template <size_t N>
@@ -63,6 +65,41 @@ bool is_md5_hex(std::string_view etag) {
          std::ranges::all_of(etag, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
 }
 
+std::string id_or_empty(const Id128& id) { return id.is_zero() ? std::string() : std::string(view(id)); }
+
+void set_range(proto::IndexRange& out, const IndexRange& range) {
+  out.set_bucket(id_or_empty(range.bucket));
+  out.set_begin(range.begin);
+  out.set_end(range.end);
+  out.set_next(id_or_empty(range.next));
+  out.set_received_versions(range.received.versions);
+  out.set_received_bytes(range.received.bytes);
+  out.set_source(id_or_empty(range.source));
+  out.set_target(id_or_empty(range.target));
+  out.set_versions_to_move(range.versions_to_move);
+  out.set_moving_begin(range.moving_begin);
+  out.set_moving_end(range.moving_end);
+  out.set_moving_versions(range.moving.versions);
+  out.set_moving_bytes(range.moving.bytes);
+}
+
+Result<IndexRange> get_range(const proto::IndexRange& in) {
+  constexpr std::string_view kWhat = "index range";
+  IndexRange range{.begin = in.begin(),
+                   .end = in.end(),
+                   .received = {in.received_versions(), in.received_bytes()},
+                   .versions_to_move = in.versions_to_move(),
+                   .moving_begin = in.moving_begin(),
+                   .moving_end = in.moving_end(),
+                   .moving = {in.moving_versions(), in.moving_bytes()}};
+  TRY(range.bucket, parse_id<Id128>(in.bucket(), kWhat));
+  TRY(range.next, parse_id<Id128>(in.next(), kWhat));
+  TRY(range.source, parse_id<Id128>(in.source(), kWhat));
+  TRY(range.target, parse_id<Id128>(in.target(), kWhat));
+  if (range.end.empty() != range.next.is_zero()) return Error(Errc::corrupt, "index range: its end has no successor");
+  return range;
+}
+
 }  // namespace
 
 std::string BucketRecord::encode() const {
@@ -75,12 +112,16 @@ std::string BucketRecord::encode() const {
   message.set_revision(revision);
   message.set_counted(counted);
   message.set_counted_below(counted_below);
+  if (range != IndexRange()) {
+    set_range(*message.mutable_range(), range);
+    return seal(Type::bucket, message, kRangeVersion);
+  }
   const bool extended = !message.user().empty() || revision > 0 || counted || !counted_below.empty();
   return seal(Type::bucket, message, extended ? kExtendedVersion : kRecordVersion);
 }
 
 Result<BucketRecord> BucketRecord::decode(std::string_view bytes) {
-  TRY(const auto message, unseal<proto::Bucket>(Type::bucket, "bucket record", bytes, kExtendedVersion));
+  TRY(const auto message, unseal<proto::Bucket>(Type::bucket, "bucket record", bytes, kRangeVersion));
   BucketRecord record;
   TRY(record.id, parse_id<Id128>(message.id(), "bucket record"));
   record.info = {.name = message.name(), .owner = message.owner(), .created_unix_ns = message.created_unix_ns()};
@@ -88,6 +129,7 @@ Result<BucketRecord> BucketRecord::decode(std::string_view bytes) {
   record.revision = message.revision();
   record.counted = message.counted();
   record.counted_below = message.counted_below();
+  TRY(record.range, get_range(message.range()));
   return record;
 }
 
@@ -274,6 +316,8 @@ std::string GarbageRecord::encode() const {
   if (!upload.is_zero()) message.set_upload(std::string(view(upload)));
   message.set_upload_data(upload_data);
   message.set_bucket_uploads(bucket_uploads);
+  message.set_next_range(id_or_empty(next_range));
+  message.set_leased_at(id_or_empty(leased_at));
   return seal(Type::garbage, message);
 }
 
@@ -292,6 +336,8 @@ Result<GarbageRecord> GarbageRecord::decode(std::string_view bytes) {
   TRY(record.upload, parse_id<Id128>(message.upload(), kWhat));
   record.upload_data = message.upload_data();
   record.bucket_uploads = message.bucket_uploads();
+  TRY(record.next_range, parse_id<Id128>(message.next_range(), kWhat));
+  TRY(record.leased_at, parse_id<Id128>(message.leased_at(), kWhat));
   return record;
 }
 

@@ -11,6 +11,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "object/data_id.h"
+#include "object/index/index_range.h"
 #include "object/object_store.h"
 
 namespace cairn::object {
@@ -22,6 +23,9 @@ struct BucketRecord {
   uint64_t revision = 0;  // of its ConfigRecord; 0: it has none
   bool counted = false;   // its usage covers all keys, and not only those below the following
   std::string counted_below{};
+  // In a later range of a split index, `id` is the range's, `info` has only the name, and commits must be planned with
+  // the configuration of exactly `revision`.
+  IndexRange range{};
 
   bool counts(std::string_view key) const { return counted || key < counted_below; }
   std::string encode() const;
@@ -97,6 +101,8 @@ struct GarbageRecord {
   Id128 upload{};                 // an upload's part records,
   bool upload_data = false;       // with the data they name
   bool bucket_uploads = false;    // every upload of the bucket
+  Id128 next_range{};             // of a removed bucket: this range of its index, and all that follow
+  Id128 leased_at{};              // the bucket in whose group readers hold their leases; zero: in the queue's group
 
   std::string encode() const;
   static Result<GarbageRecord> decode(std::string_view bytes);

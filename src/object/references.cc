@@ -7,6 +7,7 @@
 
 #include "kv/prefix_store.h"
 #include "object/groups.h"
+#include "object/index/ranges.h"
 #include "object/keys.h"
 #include "object/records.h"
 
@@ -99,9 +100,25 @@ Task<Result<void>> References::confirm_unreferenced(const Base& base, client::Ca
 
 Task<Result<void>> References::mark_group(const Base& base, engine::GroupId group, Pass pass,
                                           client::CallContext context) {
+  CO_TRY(co_await mark_records(base, group, {}, pass, context));
+  CO_TRY(const auto split, co_await split_ranges_in(base, group, context));
+  for (const BucketRecord& first : split) {
+    if (!first.range.bucket.is_zero()) continue;
+    for (Id128 id = first.range.next; !id.is_zero();) {
+      CO_TRY(co_await mark_records(base, base.client.group_of_key(id), id, pass, context));
+      CO_TRY(const auto range, co_await read_range(base, id, context));
+      id = range ? range->record.range.next : Id128();
+    }
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> References::mark_records(const Base& base, engine::GroupId group, Id128 range, Pass pass,
+                                            client::CallContext context) {
   for (const ReferringSpace& space : kSpaces) {
-    std::string begin(space.prefix);
-    const std::string end = kv::prefix_end(space.prefix);
+    const bool whole = range.is_zero() || space.prefix == keys::kGarbage;
+    std::string begin = whole ? std::string(space.prefix) : keys::space_prefix(space.prefix, range);
+    const std::string end = kv::prefix_end(begin);
     for (bool more = true; more;) {
       kv::ScanOptions options{.begin = begin, .end = end};
       if (pass == Pass::confirming) options.max_items = kConfirmingPageItems;

@@ -5,6 +5,10 @@
 // from an object to a version, and from any of these into the delete queue, always within one group. Within each group
 // the walk looks at parts, tables, objects, versions and then the queue, so a reference that moves is seen where it was
 // or where it went. Data that left the queue is deleted already.
+//
+// A split of an index also moves references to another group, which the walk may have passed. But they move only to the
+// bucket's next range, and are erased only once that range is linked. So after a group the walk follows the ranges of
+// each bucket that begins there, and reads each link after the records that precede it.
 #pragma once
 
 #include <cstdint>
@@ -37,6 +41,9 @@ class References {
  private:
   enum class Pass : uint8_t { first, confirming };
   Task<Result<void>> mark_group(const Base& base, engine::GroupId group, Pass pass, client::CallContext context);
+  // `range`: only the records of this index range, and the group's queue; zero: all.
+  Task<Result<void>> mark_records(const Base& base, engine::GroupId group, Id128 range, Pass pass,
+                                  client::CallContext context);
 
   std::vector<DataId> ids_;  // sorted, each once
   std::vector<State> states_;

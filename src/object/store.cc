@@ -4,6 +4,7 @@
 
 #include "object/encryption/decrypting_reader.h"
 #include "object/groups.h"
+#include "object/index/ranges.h"
 #include "object/keys.h"
 #include "object/listing.h"
 #include "object/small_data.h"
@@ -29,12 +30,13 @@ Store::Store(Context context, Identity identity)
             metrics_,
             identity},
       buckets_(core_),
+      router_(core_, buckets_),
       session_(core_),
       directory_(core_),
       usage_(core_, buckets_),
       quotas_(core_, buckets_, usage_, directory_),
-      objects_(core_, buckets_, session_, usage_, quotas_),
-      uploads_(core_, buckets_, session_, objects_),
+      objects_(core_, router_, session_, usage_, quotas_),
+      uploads_(core_, router_, session_, objects_),
       access_keys_(core_) {}
 
 Task<void> Store::close() {
@@ -62,8 +64,9 @@ Task<Result<Usage>> Store::usage(std::string name, CallContext context) {
   co_return co_await usage_.read(ref, context);
 }
 Task<Result<uint64_t>> Store::index_ranges(std::string name, CallContext context) {
-  CO_TRY(co_await buckets_.resolve(std::move(name), context));
-  co_return 1;
+  CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(std::move(name), context));
+  CO_TRY(const auto ids, co_await ranges_from(core_, ref.id, core_.call(context)));
+  co_return ids.size();
 }
 Task<Result<void>> Store::check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) {
   return objects_.check_quota(std::move(bucket), std::move(key), size, context);
@@ -142,20 +145,37 @@ Task<Result<ObjectInfo>> Store::update_object(std::string bucket, ObjectName nam
   return objects_.update(std::move(bucket), std::move(name), std::move(edit), context);
 }
 
+Task<Result<bool>> Store::must_list_again(Buckets::Ref& first, bool was_empty, CallContext context) {
+  const bool was_split = first.is_split();
+  if (!was_empty) {
+    if (was_split) co_return false;
+    CO_TRY(const auto now, co_await read_range(core_, first.id, core_.call(context)));
+    if (!now || now->record.range.next.is_zero()) co_return false;
+  }
+  // Another bucket may have the name by now, or the first split may have moved keys away.
+  CO_TRY(const bool changed, co_await buckets_.refresh(first.state->record.info.name, first, context));
+  co_return changed || first.is_split() != was_split;
+}
+
 Task<Result<ListResult>> Store::list_versions(std::string bucket, ListQuery query, CallContext context) {
   Buckets::Ref ref;
   CO_TRY(co_await buckets_.refresh(std::move(bucket), ref, context));
-  co_return co_await object::list_versions(core_, ref, std::move(query), context);
+  for (;;) {
+    IndexScan index(core_, router_, ref, context);
+    CO_TRY(auto result, co_await object::list_versions(index, query));
+    CO_TRY(const bool again, co_await must_list_again(ref, false, context));
+    if (!again) co_return result;
+  }
 }
 
 Task<Result<ListResult>> Store::list(std::string bucket, ListQuery query, CallContext context) {
-  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
+  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(std::move(bucket), context));
   for (;;) {
-    CO_TRY(auto result, co_await list_objects(core_, ref, query, context));
-    if (!result.objects.empty() || !result.common_prefixes.empty()) co_return result;
-    // Nothing there, or another bucket has the name by now.
-    CO_TRY(const bool changed, co_await buckets_.refresh(bucket, ref, context));
-    if (!changed) co_return result;
+    IndexScan index(core_, router_, ref, context);
+    CO_TRY(auto result, co_await list_objects(index, query));
+    const bool empty = result.objects.empty() && result.common_prefixes.empty();
+    CO_TRY(const bool again, co_await must_list_again(ref, empty, context));
+    if (!again) co_return result;
   }
 }
 
@@ -195,8 +215,12 @@ Task<Result<std::unique_ptr<Writer>>> Store::put_part(std::string bucket, std::s
 
 Task<Result<ObjectStore::PartList>> Store::list_parts(std::string bucket, std::string key, std::string upload_id,
                                                       uint32_t after, size_t limit, CallContext context) {
-  CO_TRY(auto found, co_await uploads_.find(std::move(bucket), std::move(key), std::move(upload_id), context));
-  co_return co_await uploads_.list_parts(std::move(found), after, limit, context);
+  for (;;) {
+    CO_TRY(auto found, co_await uploads_.find(bucket, key, upload_id, context));
+    CO_TRY(PartList parts, co_await uploads_.list_parts(found, after, limit, context));
+    CO_TRY(const bool moved, co_await router_.relocate(key, found.bucket, context));
+    if (!moved) co_return parts;
+  }
 }
 
 Task<Result<ObjectInfo>> Store::complete_upload(std::string bucket, std::string key, std::string upload_id,
@@ -211,10 +235,11 @@ Task<Result<void>> Store::abort_upload(std::string bucket, std::string key, std:
 Task<Result<ObjectStore::UploadList>> Store::list_uploads(std::string bucket, UploadQuery query, CallContext context) {
   CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
   for (;;) {
-    CO_TRY(auto result, co_await object::list_uploads(core_, ref, query, context));
-    if (!result.uploads.empty() || !result.common_prefixes.empty()) co_return result;
-    CO_TRY(const bool changed, co_await buckets_.refresh(bucket, ref, context));
-    if (!changed) co_return result;
+    IndexScan index(core_, router_, ref, context);
+    CO_TRY(auto result, co_await object::list_uploads(index, query));
+    const bool empty = result.uploads.empty() && result.common_prefixes.empty();
+    CO_TRY(const bool again, co_await must_list_again(ref, empty, context));
+    if (!again) co_return result;
   }
 }
 

@@ -5,9 +5,9 @@
 //   ...
 //   co_await store.close();   // when its writers and readers are gone, before it and the client are destroyed
 //
-// Making visible is always one conditional batch on the bucket's group, so any number of Stores may work side by side.
-// What they leave behind (replaced and deleted data, finished uploads) is removed by a Janitor (janitor.h), of which
-// each reactor runs one, for the groups that it leads.
+// Making visible is always one conditional batch on the group of the key's range, so any number of Stores may work side
+// by side. What they leave behind (replaced and deleted data, finished uploads) is removed by a Janitor (janitor.h), of
+// which each reactor runs one, for the groups that it leads.
 #pragma once
 
 #include <memory>
@@ -46,8 +46,9 @@ class Store final : public ObjectStore {
   // Closed before.
   ~Store() override = default;
 
-  // Lifecycle rules, expiry and events, for the groups that this reactor leads. Once.
+  // Lifecycle rules, expiry, events and index splits, for the groups that this reactor leads. Once.
   void start_worker(BucketWorker::Options options) {
+    core_.index_limits = options.index_limits;
     worker_.emplace(core_, *this, buckets_, usage_, std::move(options));
   }
   // Ends background work (what it had to delete is left to a sweep) and the write session.
@@ -98,11 +99,14 @@ class Store final : public ObjectStore {
  private:
   Task<Result<std::unique_ptr<Reader>>> read_stored(std::string bucket, ObjectName name, Objects::Found& found,
                                                     ByteRange range, CallContext context);
+  // After a listing of `first`. True: it must be repeated, with the bucket as `first` has it now.
+  Task<Result<bool>> must_list_again(Buckets::Ref& first, bool was_empty, CallContext context);
 
   Metrics metrics_;
   Scope background_;
   Core core_;
   Buckets buckets_;
+  IndexRouter router_;
   Session session_;
   Directory directory_;
   UsageCounters usage_;

@@ -18,7 +18,8 @@ StoredReader::StoredReader(Core& core, Objects::Found found, ByteRange range, Ca
   start_fetch();
   if (position_ == end_) return;  // a single piece can't be caught half-way
   lease_ = std::make_shared<Lease>();
-  lease_->group = found.bucket.group;
+  // Not the group of the key's range, which may change while the reader reads.
+  lease_->group = core_.client.group_of_key(found.bucket.bucket_id());
   lease_->data = found.record.data.id.lease();
   core_.background.spawn(&StoredReader::keep_lease, &core_, lease_, found.looked_up + kLeaseRenewal);
 }

@@ -24,11 +24,16 @@ bool same_parts(const std::vector<PartInfo>& named, const std::vector<PartInfo>&
       named, stored, [](const PartInfo& a, const PartInfo& b) { return a.number == b.number && a.etag == b.etag; });
 }
 
+// So that nothing changes while a split moves the upload's records, or after it has.
+void require_range_unchanged(Commit& commit, const Buckets::Ref& ref) {
+  commit.require_unchanged(Guard::bucket, keys::bucket_state(ref.id), ref.state->bytes);
+}
+
 }  // namespace
 
 Task<Result<Uploads::Found>> Uploads::find(std::string bucket, std::string key, std::string upload_id,
                                            CallContext context) {
-  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
+  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
   const std::optional<Id128> id = Id128::parse(upload_id);
   for (;;) {
     std::optional<std::string> bytes;
@@ -39,7 +44,7 @@ Task<Result<Uploads::Found>> Uploads::find(std::string bucket, std::string key, 
       CO_TRY(auto record, UploadRecord::decode(*bytes));
       co_return Found{.bucket = ref, .id = *id, .record = std::move(record)};
     }
-    CO_TRY(const bool changed, co_await buckets_.refresh(bucket, ref, context));
+    CO_TRY(const bool changed, co_await router_.relocate(key, ref, context));
     if (!changed) co_return no_upload();
   }
 }
@@ -47,14 +52,15 @@ Task<Result<Uploads::Found>> Uploads::find(std::string bucket, std::string key, 
 Task<Result<std::string>> Uploads::create(std::string bucket, std::string key, ObjectStore::UploadOptions options,
                                           CallContext context) {
   const UploadRecord record{.options = std::move(options), .initiated_unix_ns = core_.wall.unix_ns()};
-  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
+  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
   RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    if (!ref.takes_writes(key)) CO_TRY(co_await router_.prepare_write(key, ref, context));
     // Never the same twice: a lost attempt that applied late would bring a completed upload back, whose abort then
     // deletes the object's data.
     const Id128 id = new_upload_id(record.initiated_unix_ns, core_.loop.rng());
     Commit commit;
-    commit.require_present(Guard::bucket, keys::bucket_state(ref.id));
+    require_range_unchanged(commit, ref);
     const std::string stored_key = keys::upload(ref.id, key, id);
     if (key.size() > keys::kMaxObjectKey || stored_key.size() > client::Client::kMaxKeyBytes) {
       co_return Error(Errc::too_large, "key");
@@ -66,7 +72,7 @@ Task<Result<std::string>> Uploads::create(std::string bucket, std::string key, O
       CO_TRY(const auto stored, co_await core_.client.kv_get(ref.group, stored_key, {.deadline = budget.deadline()}));
       if (!stored) continue;
     } else if (*blocked) {
-      CO_TRY(co_await objects_.clear_way(**blocked, bucket, ref, context));
+      CO_TRY(co_await objects_.clear_way(**blocked, key, ref, context));
       continue;
     }
     co_return id.to_string();
@@ -76,16 +82,23 @@ Task<Result<std::string>> Uploads::create(std::string bucket, std::string key, O
 
 Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uint32_t number, DataSink& sink,
                                               Writer::Commit commit, CallContext context) {
-  const Buckets::Ref ref = upload.bucket;
-  const std::string part_key = keys::part(ref.id, upload.id, number);
+  Buckets::Ref& ref = upload.bucket;
+  context.bucket = ref.bucket_id();
+  bool outdated = !ref.takes_writes(key);
   PartRecord record{.data = sink.data(), .etag = commit.etag, .modified_unix_ns = 0, .checksum = commit.checksum};
   RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     context.deadline = budget.deadline();
-    CO_TRY(auto old_bytes, co_await core_.client.kv_get(ref.group, part_key, core_.call(context)));
     CO_TRY(co_await sink.flush());
+    if (std::exchange(outdated, false)) {
+      const Result<void> prepared = co_await router_.prepare_write(key, ref, context);
+      if (!prepared) co_return prepared.code() == Errc::not_found ? no_upload() : prepared.error();
+    }
+    const std::string part_key = keys::part(ref.id, upload.id, number);
+    CO_TRY(auto old_bytes, co_await core_.client.kv_get(ref.group, part_key, core_.call(context)));
     record.modified_unix_ns = core_.wall.unix_ns();
     Commit batch;
+    require_range_unchanged(batch, ref);
     batch.require_present(Guard::upload, keys::upload(ref.id, key, upload.id));
     require_not_frozen(batch, upload.id);
     if (old_bytes) {
@@ -125,6 +138,8 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
         CO_TRY(co_await wait_until_thawed(core_, ref.group, upload.id, context));
         break;
       case Guard::bucket:
+        outdated = true;
+        continue;
       case Guard::record:
       case Guard::usage:
         break;
@@ -227,16 +242,21 @@ Task<Result<ObjectInfo>> Uploads::complete(std::string bucket, std::string key, 
            co_await freeze.take(Guard::upload, keys::upload(upload->bucket.id, key, upload->id), context));
     if (missing) continue;  // completed or aborted meanwhile: look again
     bool try_again = false;
-    auto completed = co_await complete_frozen(*upload, bucket, key, completion, freeze, try_again, context);
+    auto completed = co_await complete_frozen(*upload, key, completion, freeze, try_again, context);
     if (completed) co_return completed;
     co_await freeze.thaw(context);
+    if (completed.code() == Errc::invalid_argument) {
+      // Parts seem to be missing while a split deletes them in their old range.
+      Buckets::Ref now = upload->bucket;
+      CO_TRY(try_again, co_await router_.relocate(key, now, context));
+    }
     if (!try_again) co_return completed;
     CO_TRY(co_await core_.pause(attempt + 1, context.cancel));
   }
   co_return Error(Errc::busy, "too many concurrent attempts to complete the upload");
 }
 
-Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::string bucket, std::string key,
+Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::string key,
                                                   const ObjectStore::Completion& completion, Freeze& freeze,
                                                   bool& try_again, CallContext context) {
   CO_TRY(Assembly assembly, co_await assemble(upload, completion, context));
@@ -262,14 +282,20 @@ Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::stri
     commit.erase(keys::upload(upload.bucket.id, key, upload.id));
     commit.put(keys::garbage(core_.wall.unix_ns(), upload.id), garbage.encode());
   };
-  const Objects::Outcome outcome = co_await objects_.replace(upload.bucket, replacement, context);
+  Buckets::Ref ref = upload.bucket;
+  Objects::Outcome outcome = co_await objects_.replace(ref, replacement, context);
+  // A split changes the range's record more often than many parts can be read.
+  for (uint32_t attempt = 0; attempt < kMaxAttempts && outcome.blocked == Guard::bucket; ++attempt) {
+    CO_TRY(co_await router_.prepare_write(key, ref, context));
+    if (ref.id != upload.bucket.id) break;
+    outcome = co_await objects_.replace(ref, replacement, context);
+  }
   // After an unknown outcome the client asks again, and finds the upload or the object.
   if (outcome.error) co_return *outcome.error;
   if (outcome.blocked) {
     // The bucket may be about to go, or has gone, or we were slow and somebody broke our freeze. After a
     // fenced session the next attempt opens a new one.
-    Buckets::Ref ref = upload.bucket;
-    if (outcome.blocked != Guard::session) CO_TRY(co_await objects_.clear_way(*outcome.blocked, bucket, ref, context));
+    if (outcome.blocked != Guard::session) CO_TRY(co_await objects_.clear_way(*outcome.blocked, key, ref, context));
     try_again = true;
     co_return Error(Errc::busy, "upload");
   }
@@ -296,12 +322,14 @@ Task<Result<std::optional<ObjectInfo>>> Uploads::completed_before(std::string bu
 
 Task<Result<void>> Uploads::abort(std::string bucket, std::string key, std::string upload_id, CallContext context) {
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
-    CO_TRY(const Found upload, co_await find(bucket, key, upload_id, context));
+    CO_TRY(Found upload, co_await find(bucket, key, upload_id, context));
+    if (!upload.bucket.takes_writes(key)) CO_TRY(co_await router_.prepare_write(key, upload.bucket, context));
     GarbageRecord garbage;
     garbage.bucket = upload.bucket.id;
     garbage.upload = upload.id;
     garbage.upload_data = true;
     Commit commit;
+    require_range_unchanged(commit, upload.bucket);
     commit.require_present(Guard::upload, keys::upload(upload.bucket.id, key, upload.id));
     require_not_frozen(commit, upload.id);
     commit.put(keys::garbage(core_.wall.unix_ns(), upload.id), garbage.encode());
@@ -309,6 +337,7 @@ Task<Result<void>> Uploads::abort(std::string bucket, std::string key, std::stri
     CO_TRY(const auto blocked,
            co_await commit.run_repeatable(core_, upload.bucket.group, mem::Purpose::internal, context.deadline));
     if (!blocked) co_return Result<void>{};
+    if (*blocked == Guard::bucket) CO_TRY(co_await router_.prepare_write(key, upload.bucket, context));
     if (*blocked == Guard::frozen) CO_TRY(co_await wait_until_thawed(core_, upload.bucket.group, upload.id, context));
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }

@@ -14,8 +14,8 @@ namespace cairn::object {
 
 class Uploads {
  public:
-  Uploads(Core& core, Buckets& buckets, Session& session, Objects& objects)
-      : core_(core), buckets_(buckets), session_(session), objects_(objects) {}
+  Uploads(Core& core, IndexRouter& router, Session& session, Objects& objects)
+      : core_(core), router_(router), session_(session), objects_(objects) {}
 
   struct Found {
     Buckets::Ref bucket;
@@ -42,7 +42,7 @@ class Uploads {
     std::vector<DataRef> left_over;  // data of parts that were not named
   };
   Task<Result<Assembly>> assemble(const Found& upload, const ObjectStore::Completion& completion, CallContext context);
-  Task<Result<ObjectInfo>> complete_frozen(const Found& upload, std::string bucket, std::string key,
+  Task<Result<ObjectInfo>> complete_frozen(const Found& upload, std::string key,
                                            const ObjectStore::Completion& completion, class Freeze& freeze,
                                            bool& try_again, CallContext context);
   Task<Result<std::optional<ObjectInfo>>> completed_before(std::string bucket, std::string key, Id128 upload,
@@ -50,7 +50,7 @@ class Uploads {
                                                            CallContext context);
 
   Core& core_;
-  Buckets& buckets_;
+  IndexRouter& router_;
   Session& session_;
   Objects& objects_;
 };

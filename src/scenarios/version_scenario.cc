@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "control/pools.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 #include "scenarios/cluster_troubles.h"
@@ -122,6 +123,8 @@ Task<Result<object::Usage>> VersionScenario::read_everything(Access access) {
 Task<Result<void>> VersionScenario::usage_matches(Access access) {
   CO_TRY(const object::Usage listed, co_await read_everything(access));
   CO_TRY(const object::Usage counted, co_await access.store().usage(VersionWorkload::kBucket, access.context));
+  CO_TRY(const uint64_t ranges, co_await access.store().index_ranges(VersionWorkload::kBucket, access.context));
+  if (ranges > 1) world_.coverage.hit("versions.index_split");
   CO_TRY(const auto current, co_await access.store().list(VersionWorkload::kBucket, {}, access.context));
   if (counted == listed && std::cmp_equal(current.objects.size(), listed.objects)) co_return Result<void>{};
   co_return Error(
@@ -168,8 +171,8 @@ Task<Result<void>> VersionScenario::delete_everything(Access access) {
 }
 
 Task<Result<void>> VersionScenario::nothing_is_left(Access access) {
-  constexpr std::array<std::string_view, 11> kSpaces = {
-      "q/", "b/", "c/", "d/", "h/", "n/", "o/", "p/", "t/", "u/", object::keys::kVersions};
+  constexpr std::array<std::string_view, 12> kSpaces = {"q/", "b/", "c/", "d/", "h/", "i/",
+                                                        "n/", "o/", "p/", "t/", "u/", object::keys::kVersions};
   client::Client& client = access.machine->client();
   for (const engine::GroupId group : client.all_groups()) {
     for (const std::string_view space : kSpaces) {
@@ -205,13 +208,19 @@ void VersionScenario::calm() {
 }
 
 RunOutcome VersionScenario::run() {
-  for (const char* const name :
-       {"versions.marker", "versions.null_version", "versions.suspended", "versions.removed", "versions.protected",
-        "versions.expired", "versions.hidden_by_rule", "versions.outcome_unknown", "versions.webhook_failed"}) {
+  for (const char* const name : {"versions.marker", "versions.null_version", "versions.suspended", "versions.removed",
+                                 "versions.protected", "versions.expired", "versions.hidden_by_rule",
+                                 "versions.outcome_unknown", "versions.webhook_failed", "versions.index_split"}) {
     world_.coverage.expect(name);
   }
   if (world_.rng.chance(1, 3)) world_.net.set_faults({.delay_max = milliseconds(2)});
   world_.bucket_worker = {.lifecycle_interval = milliseconds(400), .caller = &workload_};
+  if (world_.input.seed % 8 < 4) {
+    control::upgrade_format(world_.map);
+    ++world_.map.epoch;
+    world_.publish_map();
+    world_.bucket_worker->index_limits.versions = 2 + world_.rng.below(12);
+  }
   troubles_.prepare();
   world_.start();
   if (world_.check.that(world_.wait_for_leaders(seconds(10)), "a new group has no leader")) {

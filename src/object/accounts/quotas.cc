@@ -9,8 +9,8 @@
 namespace cairn::object {
 namespace {
 
-constexpr Duration kUserUsageTime = seconds(1);
-constexpr size_t kMaxUsersWithUsage = 10'000;
+constexpr Duration kKeptSumTime = seconds(1);
+constexpr size_t kMaxKeptSums = 10'000;
 
 Result<void> check_limits(const Quota& quota, const Usage& used, const Usage& growth, std::string_view whose) {
   const auto exceeds = [](std::optional<uint64_t> limit, int64_t now, int64_t more) {
@@ -48,19 +48,36 @@ Task<Result<Usage>> Quotas::usage_of_user(std::string user, CallContext context)
     const Result<Buckets::Ref> ref = co_await buckets_.resolve(info.name, context);
     if (ref.code() == Errc::not_found) continue;
     if (!ref) co_return ref.error();
-    CO_TRY(const Usage used, co_await usage_.read(*ref, context));
-    sum += used;
+    const Result<Usage> used = co_await usage_.read(*ref, context);
+    if (!used && used.code() != Errc::not_found) co_return used.error();
+    sum += used.value_or(Usage());
   }
   co_return sum;
+}
+
+Task<Result<void>> Quotas::admit_to_bucket(Buckets::Ref bucket, Usage growth, bool commits, CallContext context) {
+  const Bucket& state = *bucket.state->bucket;
+  const auto check = [&](const Usage& used) -> Result<void> {
+    TRY(check_limits(state.config.quota, used, growth, "bucket"));
+    return check_limits(state.container_quota, used, growth, "bucket");
+  };
+  const auto kept = split_buckets_.find(state.id);
+  if (kept == split_buckets_.end() || kept->second.until <= core_.loop.now() || !check(kept->second.usage)) {
+    CO_TRY(const Usage used, co_await usage_.read(bucket, context));
+    if (!bucket.is_split()) co_return check(used);
+    if (split_buckets_.size() >= kMaxKeptSums) split_buckets_.clear();
+    split_buckets_[state.id] = {.usage = used, .until = core_.loop.now() + kKeptSumTime};
+    CO_TRY(check(used));
+  }
+  if (commits) split_buckets_[state.id].usage += growth;
+  co_return Result<void>{};
 }
 
 Task<Result<void>> Quotas::admit(Buckets::Ref bucket, Usage growth, bool commits, CallContext context) {
   const Bucket& state = *bucket.state->bucket;
   if (growth.versions <= 0 && growth.version_bytes <= 0) co_return Result<void>{};
   if (state.config.quota.is_set() || state.container_quota.is_set()) {
-    CO_TRY(const Usage used, co_await usage_.read(bucket, context));
-    CO_TRY(check_limits(state.config.quota, used, growth, "bucket"));
-    CO_TRY(check_limits(state.container_quota, used, growth, "bucket"));
+    CO_TRY(co_await admit_to_bucket(bucket, growth, commits, context));
   }
   CO_TRY(const Quota quota, co_await of_owner(state, context));
   if (!quota.is_set()) co_return Result<void>{};
@@ -70,8 +87,8 @@ Task<Result<void>> Quotas::admit(Buckets::Ref bucket, Usage growth, bool commits
   if (kept == users_.end() || kept->second.until <= core_.loop.now() ||
       !check_limits(quota, kept->second.usage, growth, "")) {
     CO_TRY(const Usage used, co_await usage_of_user(user, context));
-    if (users_.size() >= kMaxUsersWithUsage) users_.clear();
-    users_[user] = {.usage = used, .until = core_.loop.now() + kUserUsageTime};
+    if (users_.size() >= kMaxKeptSums) users_.clear();
+    users_[user] = {.usage = used, .until = core_.loop.now() + kKeptSumTime};
     CO_TRY(check_limits(quota, used, growth, "bucket's owner"));
   }
   if (commits) users_[user].usage += growth;

@@ -24,10 +24,11 @@ class Quotas {
 
  private:
   Task<Result<Usage>> usage_of_user(std::string user, CallContext context);
+  Task<Result<void>> admit_to_bucket(Buckets::Ref bucket, Usage growth, bool commits, CallContext context);
 
-  // Adding up a user's buckets is too slow for each write, so the sum is kept for a moment, with what this reactor
-  // adds.
-  struct UserUsage {
+  // Adding up a user's buckets, or the ranges of a split index, is too slow for each write. So the sum is kept for a
+  // moment, with what this reactor adds.
+  struct KeptUsage {
     Usage usage;
     Time until;
   };
@@ -36,7 +37,8 @@ class Quotas {
   Buckets& buckets_;
   UsageCounters& usage_;
   Directory& directory_;
-  std::map<std::string, UserUsage> users_;
+  std::map<std::string, KeptUsage> users_;
+  std::map<Id128, KeptUsage> split_buckets_;
 };
 
 }  // namespace cairn::object

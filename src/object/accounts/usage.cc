@@ -1,9 +1,11 @@
 #include "object/accounts/usage.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kv/prefix_store.h"
 #include "object/freeze.h"
+#include "object/index/ranges.h"
 #include "object/keys.h"
 #include "object/record_fields.h"
 
@@ -79,12 +81,27 @@ void UsageCounters::finish(Pending pending, const std::optional<Guard>& blocked)
 }
 
 Task<Result<Usage>> UsageCounters::read(Buckets::Ref bucket, CallContext context) {
-  context.bucket = bucket.id;
+  context.bucket = bucket.bucket_id();
   while (!bucket.state->record.counted) {
     CO_TRY(co_await count_page(bucket, context));
     CO_TRY(co_await buckets_.refresh(bucket.state->record.info.name, bucket, context));
     if (!bucket.state->record.counted) CO_TRY(co_await core_.loop.sleep(kCountingPause, context.cancel));
   }
+  Usage sum;
+  for (Id128 id = bucket.bucket_id(); !id.is_zero();) {
+    CO_TRY(const Usage part, co_await sum_of_range(id, context));
+    sum += part;
+    CO_TRY(const StoredRange range, co_await read_linked_range(core_, bucket.bucket_id(), id, core_.call(context)));
+    id = range.record.range.next;
+  }
+  // Ranges are read one after the other, so an object's removal may have been seen without its creation.
+  for (int64_t* count : {&sum.objects, &sum.bytes, &sum.versions, &sum.version_bytes})
+    *count = std::max<int64_t>(*count, 0);
+  co_return sum;
+}
+
+Task<Result<Usage>> UsageCounters::sum_of_range(Id128 range, CallContext context) {
+  const Buckets::Ref bucket{range, core_.client.group_of_key(range)};
   const std::string prefix = keys::usage_prefix(bucket.id);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     Usage sum;

@@ -1,8 +1,9 @@
 // UsageCounters: how much each bucket stores, exactly, and without making its writers wait for each other.
 //
-// A bucket's usage is the sum of its n/ records. A commit rewrites one of them that no other commit in flight uses, in
-// the same batch as the change that it counts. Each reactor keeps the records that it has made for its next commits.
-// merge() adds up those that nobody has written for a while; their writer notices by the commit's condition.
+// A bucket's usage is the sum of the n/ records of all ranges of its index. A commit rewrites one of them that no other
+// commit in flight uses, in the same batch as the change that it counts. Each reactor keeps the records that it has
+// made for its next commits. merge() adds up those that nobody has written for a while; their writer notices by the
+// commit's condition.
 //
 // A bucket of the first release has no such records. It is counted a page at a time while it is frozen, and b/ says how
 // far that has got: changes below that key are counted as they happen.
@@ -40,6 +41,8 @@ class UsageCounters {
 
   // Counts the bucket first, if that hasn't been done.
   Task<Result<Usage>> read(Buckets::Ref bucket, CallContext context);
+  // The sum of the records of one range of the index: of the changes that were committed there.
+  Task<Result<Usage>> sum_of_range(Id128 range, CallContext context);
   Task<Result<void>> merge(Buckets::Ref bucket, CallContext context);
 
  private:

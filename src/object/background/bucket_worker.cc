@@ -21,13 +21,21 @@ constexpr Duration kFirstLifecyclePass = seconds(60);
 }  // namespace
 
 BucketWorker::BucketWorker(Core& core, ObjectStore& store, Buckets& buckets, UsageCounters& usage, Options options)
-    : core_(core), store_(store), buckets_(buckets), usage_(usage), local_groups_(std::move(options.local_groups)) {
+    : core_(core),
+      store_(store),
+      buckets_(buckets),
+      usage_(usage),
+      local_groups_(std::move(options.local_groups)),
+      splitter_(core, buckets, usage) {
   Scope& scope = core_.background;
   scope.spawn(&BucketWorker::repeat, this, &BucketWorker::delete_expired, kQueuePoll, kQueuePoll,
               "delete expired objects");
   scope.spawn(&BucketWorker::repeat, this, &BucketWorker::maintain_buckets,
               std::min(kFirstLifecyclePass, options.lifecycle_interval), options.lifecycle_interval,
               "apply lifecycle rules");
+  const Duration split_poll = std::min(kQueuePoll, options.lifecycle_interval);
+  scope.spawn(&BucketWorker::repeat, this, &BucketWorker::split_indexes, split_poll, split_poll,
+              "split bucket indexes");
   if (options.caller == nullptr) return;
   sender_.emplace(core, store.directory(), *options.caller, std::move(options.region));
   scope.spawn(&BucketWorker::send_events, this);
@@ -63,9 +71,8 @@ Task<Result<void>> BucketWorker::delete_expired(engine::GroupId group) {
     for (const kv::KeyValue& item : page.items) {
       const std::optional<keys::ExpiryKey> expiry = keys::parse_expiry(item.key);
       if (!expiry) co_return Error(Errc::corrupt, "an expiry with a malformed key");
-      CallContext call = context();
-      call.bucket = expiry->bucket;
-      const Result<Removed> removed = co_await store_.remove(item.value, expiry->key, conditions, call);
+      // The id in the entry may be an index range's. In another bucket of this name the conditions would do no harm.
+      const Result<Removed> removed = co_await store_.remove(item.value, expiry->key, conditions, context());
       if (removed) core_.metrics.expired.add();
       if (!removed && removed.code() != Errc::condition_failed && removed.code() != Errc::not_found)
         co_return removed.error();
@@ -95,9 +102,15 @@ Task<Result<void>> BucketWorker::maintain_buckets(engine::GroupId group) {
 
 Task<Result<void>> BucketWorker::maintain_bucket(BucketRecord record) {
   CallContext call = context();
+  if (!record.range.bucket.is_zero()) {
+    // Lifecycle rules are applied to the whole bucket, with its first range.
+    CO_TRY(co_await usage_.merge({record.id, core_.client.group_of_key(record.id)}, call));
+    co_return co_await splitter_.request_if_large(std::move(record));
+  }
   call.bucket = record.id;
   CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(record.info.name, call));
   CO_TRY(co_await usage_.merge(ref, call));
+  CO_TRY(co_await splitter_.request_if_large(record));
   CO_TRY(const uint64_t removed, co_await apply_lifecycle(store_, ref.state->bucket, core_.wall, call.cancel));
   core_.metrics.expired.add(removed);
   if (removed > 0) LOG(info, "bucket {}: lifecycle rules expired {} versions and uploads", record.info.name, removed);

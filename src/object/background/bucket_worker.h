@@ -1,7 +1,8 @@
 // BucketWorker: what happens to buckets without a request, for the groups that this reactor leads.
 //
 //   every few seconds    objects whose time of deletion has come; events for webhooks, more often while there are any
-//   every interval       lifecycle rules; merging of usage records
+//                        index ranges that have grown
+//   every interval       lifecycle rules; merging of usage records; the size of every index range
 //
 // After a change of leader two workers may briefly do the same. Removals are conditional, and events may be repeated.
 #pragma once
@@ -14,6 +15,7 @@
 #include "object/background/event_sender.h"
 #include "object/core.h"
 #include "object/groups.h"
+#include "object/index/splitter.h"
 
 namespace cairn::object {
 
@@ -23,6 +25,7 @@ class BucketWorker {
     Duration lifecycle_interval = seconds(3600);
     HttpCaller* caller = nullptr;  // outlives the worker. Null: events stay stored
     std::string region{};
+    IndexLimits index_limits{};
     LocalGroups local_groups = nullptr;
   };
   // Runs in the core's background until that is closed.
@@ -32,6 +35,7 @@ class BucketWorker {
   using Step = Task<Result<void>> (BucketWorker::*)(engine::GroupId);
   Task<void> repeat(Step step, Duration first, Duration period, const char* what);
   Task<Result<void>> delete_expired(engine::GroupId group);
+  Task<Result<void>> split_indexes(engine::GroupId group) { return splitter_.poll(group); }
   Task<Result<void>> maintain_buckets(engine::GroupId group);
   Task<Result<void>> maintain_bucket(BucketRecord record);
   Task<void> send_events();
@@ -42,6 +46,7 @@ class BucketWorker {
   Buckets& buckets_;
   UsageCounters& usage_;
   LocalGroups local_groups_;
+  IndexSplitter splitter_;
   std::optional<EventSender> sender_;
 };
 

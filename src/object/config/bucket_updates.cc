@@ -6,6 +6,7 @@
 #include "control/pools.h"
 #include "object/buckets.h"
 #include "object/config/config_record.h"
+#include "object/index/ranges.h"
 #include "object/keys.h"
 
 namespace cairn::object {
@@ -15,6 +16,20 @@ constexpr size_t kMaxCachedBuckets = 10'000;
 
 }  // namespace
 
+Task<Result<BucketPtr>> Buckets::load_config(const BucketRecord& record, CallContext context) {
+  ConfigRecord stored;
+  if (record.revision > 0) {
+    CO_TRY(const auto config,
+           co_await core_.client.kv_get(ref_of(record).group, keys::config(record.id), core_.call(context)));
+    if (config) {
+      CO_TRY(stored, ConfigRecord::decode(*config));
+    }
+  }
+  if (stored.revision != record.revision) co_return BucketPtr();
+  CO_TRY(Bucket bucket, make_bucket(record.id, record.info, std::move(stored.config)));
+  co_return std::make_shared<Bucket>(std::move(bucket));
+}
+
 Task<Result<std::optional<Buckets::Ref>>> Buckets::load(std::string name, Id128 id, Time name_until,
                                                         CallContext context) {
   Ref ref{id, core_.client.group_of_key(id)};
@@ -22,24 +37,21 @@ Task<Result<std::optional<Buckets::Ref>>> Buckets::load(std::string name, Id128 
     const Time state_until = core_.loop.now() + kCacheLease;
     CO_TRY(auto bytes, co_await core_.client.kv_get(ref.group, keys::bucket_state(id), core_.call(context)));
     if (!bytes) co_return std::optional<Ref>();
-    if (const auto cached = cache_.find(name); cached != cache_.end() && cached->second.ref.state->bytes == *bytes) {
-      ref.state = cached->second.ref.state;
-    } else {
-      CO_TRY(BucketRecord record, BucketRecord::decode(*bytes));
-      ConfigRecord stored;
-      if (record.revision > 0) {
-        CO_TRY(const auto config, co_await core_.client.kv_get(ref.group, keys::config(id), core_.call(context)));
-        if (config) {
-          CO_TRY(stored, ConfigRecord::decode(*config));
-        }
-      }
-      if (stored.revision != record.revision) continue;  // changed or removed between the two reads
+    const auto cached = cache_.find(name);
+    ref.state = cached != cache_.end() && cached->second.ref.id == id ? cached->second.ref.state : nullptr;
+    if (!ref.state || ref.state->bytes != *bytes) {
       const std::optional<control::PoolId> pool = control::pool_of_keyed_id(core_.client.map(), id);
       if (!pool) co_return Error(Errc::unavailable, "this node's cluster map doesn't have the bucket's group yet");
+      CO_TRY(BucketRecord record, BucketRecord::decode(*bytes));
       record.info.pool = control::name_of(core_.client.map(), *pool);
-      CO_TRY(Bucket bucket, make_bucket(id, record.info, std::move(stored.config)));
-      ref.state = std::make_shared<State>(std::move(record), *std::move(bytes),
-                                          std::make_shared<Bucket>(std::move(bucket)), *pool);
+      const uint64_t revision = record.revision;
+      // Each step of a split changes the record, and leaves the configuration as it is.
+      BucketPtr bucket = ref.state && ref.state->config_revision == revision ? ref.state->bucket : nullptr;
+      if (!bucket) {
+        CO_TRY(bucket, co_await load_config(record, context));
+      }
+      if (!bucket) continue;
+      ref.state = std::make_shared<State>(std::move(record), *std::move(bytes), std::move(bucket), *pool, revision);
     }
     // Rarely full; forgetting everything then costs a few reads per bucket in use.
     if (cache_.size() >= kMaxCachedBuckets) cache_.clear();
@@ -123,8 +135,8 @@ Task<Result<BucketPtr>> Buckets::update(std::string name, ObjectStore::BucketEdi
       CO_TRY(const bool marked, co_await mark_protected(ref, context));
       if (!marked) continue;
     }
-    const auto state =
-        std::make_shared<State>(record, record.encode(), std::make_shared<Bucket>(std::move(bucket)), ref.state->pool);
+    const auto state = std::make_shared<State>(record, record.encode(), std::make_shared<Bucket>(std::move(bucket)),
+                                               ref.state->pool, record.revision);
     Commit commit;
     commit.require_unchanged(Guard::bucket, keys::bucket_state(ref.id), ref.state->bytes);
     commit.put(keys::config(ref.id), std::move(config_bytes));
@@ -138,6 +150,10 @@ Task<Result<BucketPtr>> Buckets::update(std::string name, ObjectStore::BucketEdi
     }
     ref.state = state;
     CO_TRY(co_await publish_user(ref, context));
+    // Versioning and object lock must not rely on the caches. For the rest, writers update the other ranges.
+    for (Id128 id = record.range.next; !id.is_zero() && ref.config().versioning != Versioning::off;) {
+      CO_TRY(id, co_await raise_revision(core_, ref.id, id, record.revision, context));
+    }
     co_await core_.settle();
     co_return state->bucket;
   }

@@ -155,6 +155,7 @@ Usage KeyState::discard(Commit& commit, const ObjectRecord& record) const {
     commit.erase(keys::small_data(bucket_.id, record.data.id));
   } else if (record.part_count > 0 || record.data.size > 0) {
     GarbageRecord garbage;
+    garbage.leased_at = bucket_.range().bucket;
     if (record.part_count > 0) {
       garbage.bucket = bucket_.id;
       garbage.table = record.data.id;

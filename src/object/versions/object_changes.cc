@@ -17,7 +17,7 @@ Task<Result<bool>> Objects::run_or_clear_way(Buckets::Ref& ref, std::string_view
   if (outcome.blocked == Guard::record || outcome.blocked == Guard::session) {
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   } else {
-    CO_TRY(co_await clear_way(*outcome.blocked, ref.state->record.info.name, ref, context));
+    CO_TRY(co_await clear_way(*outcome.blocked, std::string(key), ref, context));
   }
   co_return false;
 }
@@ -55,16 +55,16 @@ Result<Removed> Objects::plan_removal(Change& change, const Buckets::Ref& ref, c
 
 Task<Result<Removed>> Objects::remove(std::string bucket, ObjectName name, WriteConditions conditions,
                                       CallContext context) {
-  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
+  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), name.key, context));
   if (name.key.size() > keys::kMaxObjectKey) co_return Removed{};
   RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     context.deadline = budget.deadline();
     CO_TRY(const KeyState state, co_await read(ref, name, context));
     if (state.target() == nullptr) {
-      const auto known = ref.state;
-      CO_TRY(co_await buckets_.refresh(bucket, ref, context));
-      if (ref.state->bytes != known->bytes) continue;
+      const Buckets::Ref known = ref;
+      CO_TRY(co_await router_.relocate(name.key, ref, context));
+      if (!ref.reads_like(known)) continue;
     }
     Change change;
     CO_TRY(const Removed removed, plan_removal(change, ref, state, name, conditions, context.origin));
@@ -76,16 +76,16 @@ Task<Result<Removed>> Objects::remove(std::string bucket, ObjectName name, Write
 }
 
 Task<Result<ObjectInfo>> Objects::update(std::string bucket, ObjectName name, ObjectEdit edit, CallContext context) {
-  CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
+  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), name.key, context));
   if (name.key.size() > keys::kMaxObjectKey) co_return Error(Errc::not_found, "key");
   RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     context.deadline = budget.deadline();
     CO_TRY(const KeyState state, co_await read(ref, name, context));
     if (state.target() == nullptr) {
-      const auto known = ref.state;
-      CO_TRY(co_await buckets_.refresh(bucket, ref, context));
-      if (ref.state->bytes != known->bytes) continue;
+      const Buckets::Ref known = ref;
+      CO_TRY(co_await router_.relocate(name.key, ref, context));
+      if (!ref.reads_like(known)) continue;
     }
     CO_TRY(ObjectInfo info, visible(state, name));
     CO_TRY(edit.apply(info));

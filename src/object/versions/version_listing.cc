@@ -15,11 +15,10 @@ constexpr size_t kVersionsPerPage = 1000;
 
 class VersionWalk {
  public:
-  VersionWalk(Core& core, Buckets::Ref bucket, ListQuery query, CallContext context)
-      : core_(core),
-        bucket_(std::move(bucket)),
+  VersionWalk(IndexScan& index, ListQuery query)
+      : index_(index),
+        bucket_(index.bucket()),
         query_(std::move(query)),
-        context_(context),
         plain_{.begin = keys::object(bucket_.id, query_.prefix)},
         history_{.begin = keys::version_prefix(bucket_.id, query_.prefix)} {
     plain_.end = kv::prefix_end(plain_.begin);
@@ -38,8 +37,8 @@ class VersionWalk {
       plain_.max_items = history_.max_items =
           std::min(wanted, out_.next_is_prefix ? kVersionsAfterJump : kVersionsPerPage);
       // In this order, and both anew for each page: an object that gets a history in between is seen in one of them.
-      CO_TRY(const auto plain, co_await core_.client.kv_scan(bucket_.group, plain_, core_.call(context_)));
-      CO_TRY(const auto history, co_await core_.client.kv_scan(bucket_.group, history_, core_.call(context_)));
+      CO_TRY(const auto plain, co_await index_.scan(plain_));
+      CO_TRY(const auto history, co_await index_.scan(history_beside(plain)));
       CO_TRY(merge(plain, history));
       more = plain.more || history.more;
     }
@@ -47,6 +46,19 @@ class VersionWalk {
   }
 
  private:
+  // Only as far as the page of plain objects reaches, or each page would search all ranges for a history.
+  kv::ScanOptions history_beside(const kv::ScanResult& plain) const {
+    kv::ScanOptions options = history_;
+    if (!plain.more) return options;
+    const std::string last = keys::version_key_prefix(bucket_.id, keys::key_of_object(plain.items.back().key));
+    if (query_.reverse) {
+      options.begin = std::max(options.begin, last);
+    } else {
+      options.end = std::min(options.end, kv::prefix_end(last));
+    }
+    return options;
+  }
+
   void skip_prefix(const std::string& prefix) {
     plain_.begin = std::max(plain_.begin, kv::prefix_end(keys::object(bucket_.id, prefix)));
     history_.begin = std::max(history_.begin, kv::prefix_end(keys::version_prefix(bucket_.id, prefix)));
@@ -68,8 +80,7 @@ class VersionWalk {
   }
 
   Task<Result<void>> seek_end() {
-    CO_TRY(const KeyState named,
-           co_await KeyState::read(core_, bucket_, query_.end_before, query_.after_version, context_));
+    CO_TRY(const KeyState named, co_await index_.read_key(query_.end_before, query_.after_version));
     skip_back_to(query_.end_before, named.target() != nullptr ? named.target()->sequence : *query_.after_version);
     co_return Result<void>{};
   }
@@ -82,8 +93,8 @@ class VersionWalk {
     } else if (!query_.after_version || query_.reverse || bucket_.config().versioning == Versioning::off) {
       skip_to(key, std::nullopt);
     } else {
-      CO_TRY(const KeyState named, co_await KeyState::read(core_, bucket_, key, query_.after_version, context_));
-      CO_TRY(const KeyState newest, co_await KeyState::read(core_, bucket_, key, std::nullopt, context_));
+      CO_TRY(const KeyState named, co_await index_.read_key(key, query_.after_version));
+      CO_TRY(const KeyState newest, co_await index_.read_key(key, std::nullopt));
       // Where a null version stood is lost when it is deleted. Repeating the key's versions is safer than omitting
       // some.
       const uint64_t fallback = *query_.after_version == kNullVersion ? UINT64_MAX : *query_.after_version;
@@ -137,10 +148,9 @@ class VersionWalk {
     return {};
   }
 
-  Core& core_;
+  IndexScan& index_;
   const Buckets::Ref bucket_;
   const ListQuery query_;
-  const CallContext context_;
   kv::ScanOptions plain_;
   kv::ScanOptions history_;
   std::string previous_key_;
@@ -149,8 +159,8 @@ class VersionWalk {
 
 }  // namespace
 
-Task<Result<ListResult>> list_versions(Core& core, Buckets::Ref bucket, ListQuery query, CallContext context) {
-  VersionWalk walk(core, std::move(bucket), std::move(query), context);
+Task<Result<ListResult>> list_versions(IndexScan& index, ListQuery query) {
+  VersionWalk walk(index, std::move(query));
   co_return co_await walk.run();
 }
 

@@ -1,11 +1,10 @@
 // The listing of all versions: keys with a history come from r/, and all others from o/ (key_state.h).
 #pragma once
 
-#include "object/buckets.h"
-#include "object/core.h"
+#include "object/index/index_scan.h"
 
 namespace cairn::object {
 
-Task<Result<ListResult>> list_versions(Core& core, Buckets::Ref bucket, ListQuery query, CallContext context);
+Task<Result<ListResult>> list_versions(IndexScan& index, ListQuery query);
 
 }  // namespace cairn::object

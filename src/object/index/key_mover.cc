@@ -1,0 +1,179 @@
+#include "object/index/key_mover.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "kv/batch.h"
+#include "kv/prefix_store.h"
+#include "object/keys.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr size_t kMoveBatchBytes = kv::kMaxBatchBytes / 2;
+// Small objects and part tables are read one by one.
+constexpr size_t kReadsInFlight = 16;
+
+kv::ScanOptions keys_between(std::string_view tag, Id128 range, const std::string& begin, const std::string& end) {
+  return {
+      .begin = keys::fit(keys::bound(tag, range, begin)),
+      .end = end.empty() ? kv::prefix_end(keys::space_prefix(tag, range)) : keys::fit(keys::bound(tag, range, end))};
+}
+
+}  // namespace
+
+KeyMover::KeyMover(Core& core, const StoredRange& source)
+    : core_(core), id_(source.record.id), group_(source.group), source_(source.record) {
+  ASSERT(!source_.range.target.is_zero());
+  ASSERT(!source_.range.moving_begin.empty());
+}
+
+Task<Result<IndexSize>> KeyMover::copy() {
+  CO_TRY(co_await read_target());
+  CO_TRY(co_await visit_all());
+  co_return size_;
+}
+
+Task<Result<void>> KeyMover::erase() {
+  ASSERT(source_.range.end == source_.range.moving_begin);
+  ASSERT(!target_);
+  return visit_all();
+}
+
+Task<Result<void>> KeyMover::read_target() {
+  const Id128 bucket = source_.range.bucket.is_zero() ? id_ : source_.range.bucket;
+  CO_TRY(target_, co_await read_linked_range(core_, bucket, source_.range.target, core_.background_call()));
+  if (target_->record.range.begins_after({source_.range.moving_begin})) co_return Result<void>{};
+  co_return Error(Errc::condition_failed, "another node has moved the keys");
+}
+
+Task<Result<void>> KeyMover::visit_all() {
+  // Erased in this order, a key reads as it was or as absent: KeyState takes its versions from r/ while h/ exists.
+  for (const std::string_view tag : {keys::kObjects, keys::kHistories, keys::kVersions, keys::kUploads}) {
+    kv::ScanOptions options = keys_between(tag, id_, source_.range.moving_begin, source_.range.moving_end);
+    for (bool more = true; more && options.begin < options.end;) {
+      CO_TRY(auto page, co_await core_.client.kv_scan(group_, options, core_.background_call()));
+      more = page.more;
+      if (more) options.begin = keys::fit(page.items.back().key + '\0');
+      // What a record refers to comes first, or it couldn't be found to erase it after a crash.
+      if (tag == keys::kObjects || tag == keys::kVersions) CO_TRY(co_await visit_objects(tag, page.items));
+      for (kv::KeyValue& item : page.items) {
+        if (tag == keys::kUploads) CO_TRY(co_await visit_parts(item.key));
+        CO_TRY(co_await move(std::move(item.key), std::move(item.value)));
+      }
+    }
+  }
+  co_return co_await flush();
+}
+
+Task<Result<void>> KeyMover::visit_objects(std::string_view tag, const std::vector<kv::KeyValue>& items) {
+  std::vector<std::string> attached;
+  for (const kv::KeyValue& item : items) {
+    CO_TRY(const ObjectRecord record, ObjectRecord::decode(item.value));
+    if (const int64_t at = record.attributes.delete_at_unix_s; at != 0 && tag == keys::kObjects) {
+      kv::Mutation expiry{keys::expiry(at, target_ ? target_->record.id : id_, keys::key_of_object(item.key)), {}};
+      if (target_) expiry.value = source_.info.name;
+      CO_TRY(co_await add(std::move(expiry)));
+    }
+    // A current version with a sequence is also in r/.
+    if (record.delete_marker || (tag == keys::kObjects && record.sequence != 0)) continue;
+    ++size_.versions;
+    size_.bytes += static_cast<int64_t>(record.data.size);
+    if (record.beside_crc) attached.push_back(keys::small_data(id_, record.data.id));
+    if (record.part_count > 0) attached.push_back(keys::table(id_, record.data.id));
+  }
+  for (size_t at = 0; at < attached.size();) {
+    std::vector<kv::Mutation> records;
+    while (at < attached.size() && records.size() < kReadsInFlight) records.push_back({std::move(attached[at++]), {}});
+    if (target_) {
+      Result<void> first_error;
+      Scope reads(core_.loop);
+      for (kv::Mutation& record : records) reads.spawn(&KeyMover::fetch, this, &record, &first_error);
+      co_await reads.join();
+      CO_TRY(std::move(first_error));
+    }
+    for (kv::Mutation& record : records) {
+      // Bytes that are lost stay lost, and don't hold up the split.
+      if (target_ && !record.value) continue;
+      CO_TRY(co_await move(std::move(record.key), std::move(record.value).value_or("")));
+    }
+  }
+  co_return Result<void>{};
+}
+
+Task<void> KeyMover::fetch(kv::Mutation* record, Result<void>* first_error) {
+  auto value = co_await core_.client.kv_get(group_, record->key, core_.background_call());
+  if (value) {
+    record->value = *std::move(value);
+  } else if (*first_error) {
+    *first_error = std::move(value).error();
+  }
+}
+
+Task<Result<void>> KeyMover::visit_parts(const std::string& upload_key) {
+  const std::optional<keys::UploadKey> upload = keys::parse_upload(upload_key);
+  if (!upload) co_return Error(Errc::corrupt, "an upload record with a malformed key");
+  const std::string prefix = keys::part_prefix(id_, upload->upload);
+  kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
+  for (bool more = true; more;) {
+    CO_TRY(auto page, co_await core_.client.kv_scan(group_, options, core_.background_call()));
+    more = page.more;
+    if (more) options.begin = page.items.back().key + '\0';
+    for (kv::KeyValue& item : page.items) CO_TRY(co_await move(std::move(item.key), std::move(item.value)));
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> KeyMover::move(std::string key, std::string value) {
+  if (!target_) return add({std::move(key), std::nullopt});
+  keys::set_bucket(key, target_->record.id);
+  return add({std::move(key), std::move(value)});
+}
+
+Task<Result<void>> KeyMover::add(kv::Mutation mutation) {
+  const size_t bytes = sizeof(kv::MutationHeader) + mutation.key.size() + (mutation.value ? mutation.value->size() : 0);
+  if (batch_bytes_ + bytes > kMoveBatchBytes) CO_TRY(co_await flush());
+  batch_bytes_ += bytes;
+  batch_.push_back(std::move(mutation));
+  co_return Result<void>{};
+}
+
+Task<Result<void>> KeyMover::flush() {
+  while (!batch_.empty()) {
+    kv::Batch batch{.conditions = {}, .mutations = batch_};
+    // A copy that arrives late must not overwrite what has been written since the target took the keys.
+    if (target_)
+      batch.conditions.push_back({keys::bucket_state(target_->record.id), kv::Condition::Kind::equals, target_->bytes});
+    // Internal, because writers wait until the step ends. The splitter has seen that the target has room.
+    const Result<void> done = co_await core_.client.kv_batch(target_ ? target_->group : group_, std::move(batch),
+                                                             mem::Purpose::internal, core_.background_call());
+    if (done) break;
+    if (done.code() != Errc::condition_failed) co_return done;
+    CO_TRY(co_await read_target());
+  }
+  batch_.clear();
+  batch_bytes_ = 0;
+  co_return Result<void>{};
+}
+
+Task<Result<std::optional<std::string>>> find_step_begin(const Core& core, const StoredRange& range, size_t count) {
+  const IndexRange& bounds = range.record.range;
+  std::vector<std::string> last;
+  for (const std::string_view tag : {keys::kObjects, keys::kVersions, keys::kUploads}) {
+    kv::ScanOptions options = keys_between(tag, range.record.id, bounds.begin, bounds.end);
+    if (options.begin >= options.end) continue;
+    options.max_items = count + 1;
+    options.keys_only = options.reverse = true;
+    CO_TRY(const auto page, co_await core.client.kv_scan(range.group, std::move(options), core.background_call()));
+    for (const kv::KeyValue& item : page.items) last.push_back(keys::key_at(item.key));
+  }
+  if (last.empty()) co_return std::optional<std::string>();
+  std::ranges::sort(last, std::greater());
+  const std::string& stays = last[std::min(count, last.size() - 1)];
+  if (stays < last.front()) co_return std::optional(stays + '\0');
+  // The records of one key stay together. A range begins exactly at a key with many, so that it moves only once.
+  co_return last.size() > count&& stays > bounds.begin ? std::optional(stays) : std::nullopt;
+}
+
+}  // namespace cairn::object
