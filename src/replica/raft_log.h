@@ -147,7 +147,9 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
 
   // The state of this replica is no use: the leader's log doesn't reach back to it, or doesn't fit its shard.
   bool must_copy() const {
-    return (state_.copying || raft_->must_copy() || is_starved()) && !failed_ && !stopping_ && shard_.health();
+    // Orders that the leader sent before it learned of a copy's end still arrive after it.
+    const bool ordered = raft_->must_copy() && copied_at_ + options_.election_timeout < now();
+    return (state_.copying || ordered || is_starved()) && !failed_ && !stopping_ && shard_.health();
   }
   // From now on the shard's entries of the group are those that bring the copy. Votes go on. False: it isn't needed any
   // more.
@@ -295,6 +297,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   } limit_;
   size_t awaiting_credit_ = 0;  // appends
   Time transferred_at_{INT64_MIN};
+  Time copied_at_{INT64_MIN};
   Event asked_;  // somebody has answered: a read may go on
   size_t visits_ = 0;
   Event unvisited_;

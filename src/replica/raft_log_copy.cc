@@ -120,6 +120,7 @@ Task<Result<void>> RaftLog::end_copy(CopiedState copied) {
   persisted_.reset(copied.index.value);
   applied_.reset(copied.index.value);
   restoring_ = false;
+  copied_at_ = now();
   LOG(info, "group {}: member {} has copied the state up to entry {}", group_.value, options_.self.value,
       copied.index.value);
   if (state_.members.last_hash != UINT32_MAX && options_.on_split) options_.on_split();

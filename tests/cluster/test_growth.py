@@ -69,15 +69,17 @@ class Files(checked_load.Worker):
 
 
 def groups_of(node):
-    return len(node.answer("status")["groups"])
+    return node.health()["groups"]["total"]
 
 
 class Growth(unittest.TestCase):
     def released_node(self):
         node = Member("2GiB", {"memory.arena": "192MiB"}, command=[release.cairnd()]).start()
-        node.s3().create_bucket("old")
+        client = node.s3()
+        client.create_bucket("old")
         for key, body in OBJECTS.items():
-            node.s3().put("old", key, body)
+            client.put("old", key, body)
+        client.drop()
         node.answer("volume", "create", "disk", "1GiB")
         with iscsi.Initiator(node.endpoint("iscsi"), IQN, 0) as disk:
             for offset in OFFSETS:
@@ -91,9 +93,11 @@ class Growth(unittest.TestCase):
         return node.start()
 
     def check_old_data(self, node):
-        self.assertEqual(sorted(node.s3().list_keys("old")), sorted(OBJECTS))
+        client = node.s3()
+        self.assertEqual(sorted(client.list_keys("old")), sorted(OBJECTS))
         for key, body in OBJECTS.items():
-            self.assertEqual(node.s3().get("old", key).body, body, key)
+            self.assertEqual(client.get("old", key).body, body, key)
+        client.drop()
         for lun in (0, 1):
             with iscsi.Initiator(node.endpoint("iscsi"), IQN, lun) as disk:
                 for offset in OFFSETS:
@@ -119,7 +123,7 @@ class Growth(unittest.TestCase):
             load.workers.append(Files(cluster, root))
             with load:
                 second, third = cluster.add(), cluster.add()
-                self.kill_at(32, third, second, load)
+                self.kill_at(17, third, second, load)
                 cluster.wait_healthy(600)
                 fourth, fifth = cluster.add(), cluster.add()
                 self.kill_at(129, first, second, load)

@@ -45,7 +45,9 @@ class Upgrade(unittest.TestCase):
                 self.check(other)
 
     def test_the_release_refuses_a_bucket_whose_versions_it_would_destroy(self):
-        node = self.enterContext(Member())
+        node = self.enterContext(Member(command=[release.cairnd()]))
+        node._command = [str(nodes.bin_folder() / "cairnd")]
+        node.restart()
         client = tenants.User(node.endpoint(), "admin", node.access_key, node.secret_key)
         for bucket in ("plain", "versioned"):
             client.create_bucket(bucket)

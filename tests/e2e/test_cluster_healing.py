@@ -15,6 +15,7 @@ from cairntest.cluster import FULL, Cluster, eventually  # noqa: E402
 
 MIB = 1 << 20
 OBJECTS = {f"k{number}": payload.make(number, 300_000) for number in range(24)}
+SHARE_OF_FOUR = range(92, 101)  # A fourth node splits the groups to 128, and the balancer allows 5 %.
 
 
 def codes(node):
@@ -45,7 +46,9 @@ class Healing(unittest.TestCase):
         with CheckedLoad(cluster, block=FULL) as load:
             fourth = cluster.add()
             cluster.wait_healthy()
-            self.assertEqual([node["replicas"] for node in cluster.listed().values()], [12] * 4)
+            self.assertEqual(cluster.any().health()["groups"]["total"], 128)
+            for node in cluster.listed().values():
+                self.assertIn(node["replicas"], SHARE_OF_FOUR)
             self.assertTrue(second.answer("node", "drain", first.id[:8])["drained"])
             self.assertEqual(cluster.listed()[first.id]["replicas"], 0)
             self.check(first)
@@ -83,7 +86,7 @@ class Healing(unittest.TestCase):
         self.check(cluster.any())
         cluster.nodes[0].start()
         lost.start()
-        eventually(lambda: cluster.listed()[lost.id]["replicas"] == 12, "it takes its share again")
+        eventually(lambda: cluster.listed()[lost.id]["replicas"] in SHARE_OF_FOUR, "it takes its share again")
 
     def test_etcd_is_lost_on_one_node_and_then_on_all(self):
         cluster = self.form()

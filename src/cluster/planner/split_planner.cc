@@ -19,6 +19,8 @@ std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::
     if (std::ranges::any_of(group.replicas, &ReplicaCondition::absent)) return std::nullopt;
     const control::GroupEntry& entry = survey.map.groups[number];
     const size_t wanted = std::min<size_t>(survey.map.replicas_of(entry.pool), survey.map.nodes.size());
+    const auto voters = static_cast<size_t>(std::ranges::count_if(group.replicas, &ReplicaCondition::votes));
+    if (group.leader && voters < wanted && group.replicas.size() >= wanted) return std::nullopt;
     load.group_bytes.push_back(group.bytes);
     load.ready.push_back(group.stable && entry.leaving.empty() && group.replicas.size() == wanted &&
                          group.whole_replicas() == wanted);

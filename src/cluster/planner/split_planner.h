@@ -8,7 +8,8 @@
 
 namespace cairn::cluster {
 
-// The next map. None: no group is to be split now. Repairs come first, so there is none while a replica is absent.
+// The next map. None: no group is to be split now. Repairs come first, so there is none while a replica is absent
+// or being rebuilt.
 std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups);
 
 }  // namespace cairn::cluster
