@@ -8,6 +8,7 @@
 #include "admin/audit.h"
 #include "admin/file_routes.h"
 #include "admin/object_routes.h"
+#include "admin/pool_routes.h"
 #include "admin/secrets.h"
 #include "admin/share_routes.h"
 #include "base/log.h"
@@ -32,6 +33,7 @@ const Api::Route Api::kRoutes[] = {
     {"DELETE", "/v1/devices/{}", Access::token, &Api::remove_device, Input::query},
     {"POST", "/v1/devices/{}/drain", Access::token, &Api::drain_device, Input::body},
     {"POST", "/v1/devices/{}/check", Access::token, &Api::check_device},
+    {"POST", "/v1/devices/{}/update", Access::token, &Api::with_json<update_device>, Input::body},
     {"GET", "/v1/health", Access::token, &Api::health},
     {"POST", "/v1/cluster/init", Access::token, &Api::init_cluster, Input::body},
     {"POST", "/v1/cluster/token", Access::token, &Api::issue_token, Input::body},
@@ -41,6 +43,11 @@ const Api::Route Api::kRoutes[] = {
     {"GET", "/v1/nodes", Access::token, &Api::list_nodes},
     {"POST", "/v1/nodes/{}/drain", Access::token, &Api::drain_node, Input::body},
     {"DELETE", "/v1/nodes/{}", Access::token, &Api::remove_node, Input::query},
+    {"POST", "/v1/nodes/{}/update", Access::token, &Api::with_json<update_node>, Input::body},
+    {"GET", "/v1/pools", Access::token, &Api::with_json<list_pools>},
+    {"POST", "/v1/pools", Access::token, &Api::with_json<create_pool, 201>, Input::body},
+    {"GET", "/v1/pools/{}", Access::token, &Api::with_json<show_pool>},
+    {"POST", "/v1/pools/{}/update", Access::token, &Api::with_json<update_pool>, Input::body},
     {"GET", "/v1/buckets", Access::token, &Api::list_buckets},
     {"POST", "/v1/buckets", Access::token, &Api::create_bucket, Input::body},
     {"GET", "/v1/buckets/{}", Access::token, &Api::show_bucket},

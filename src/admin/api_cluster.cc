@@ -28,6 +28,8 @@ json nodes_of(const cluster::Health& health) {
                      {"address", node.entry.address},
                      {"version", release.version},
                      {"format", release.format},
+                     {"rack", node.entry.rack},
+                     {"zone", node.entry.zone},
                      {"silent_seconds", whole_seconds(node.silent_for)},
                      {"draining", node.entry.draining},
                      {"removing", node.entry.removing},

@@ -4,19 +4,16 @@
 #include "admin/api_routes.h"
 
 namespace cairn::admin {
-namespace {
 
 using nlohmann::json;
 
-Result<Id128> id_of(std::string_view text) {
+Result<Id128> parse_device_id(std::string_view text) {
   const auto id = Id128::parse(text);
   if (!id)
     return Error(Errc::invalid_argument,
                  fmt::format("'{}' is not a device id; GET /v1/devices lists the devices", text));
   return *id;
 }
-
-}  // namespace
 
 json to_json(const DeviceStatus& device) {
   json shards = json::array();
@@ -31,6 +28,7 @@ json to_json(const DeviceStatus& device) {
   }
   json out = {{"id", device.id.to_string()},
               {"path", device.path},
+              {"class", device.device_class},
               {"size_bytes", device.size_bytes},
               {"state", health == "ok" || device.state == "missing" ? device.state : "failed"},
               {"health", device.missing.empty() ? health : device.missing},
@@ -68,7 +66,7 @@ Task<Response> Api::add_device(const Call& call) {
 }
 
 Task<Response> Api::drain_device(const Call& call) {
-  const auto id = id_of(call.argument);
+  const auto id = parse_device_id(call.argument);
   if (!id) co_return error_response(id.error());
   const auto body = parse_body(call.request, {"stop"});
   if (!body) co_return error_response(body.error());
@@ -80,7 +78,7 @@ Task<Response> Api::drain_device(const Call& call) {
 }
 
 Task<Response> Api::check_device(const Call& call) {
-  const auto id = id_of(call.argument);
+  const auto id = parse_device_id(call.argument);
   if (!id) co_return error_response(id.error());
   const auto check = co_await context_.node.check_device(*id);
   if (!check) co_return error_response(check.error());
@@ -93,7 +91,7 @@ Task<Response> Api::check_device(const Call& call) {
 }
 
 Task<Response> Api::remove_device(const Call& call) {
-  const auto id = id_of(call.argument);
+  const auto id = parse_device_id(call.argument);
   if (!id) co_return error_response(id.error());
   const auto lost = flag_parameter(call.request, "lost");
   if (!lost) co_return error_response(lost.error());

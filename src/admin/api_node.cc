@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "admin/api_routes.h"
+#include "admin/pool_routes.h"
 #include "admin/share_routes.h"
 #include "base/units.h"
 #include "base/version.h"
@@ -32,16 +33,6 @@ json to_json(const ReactorStatus& reactor) {
           {"asleep_share", reactor.asleep_share},
           {"arena_bytes", reactor.arena_bytes},
           {"arena_free_bytes", reactor.arena_free_bytes}};
-}
-
-json pool_of(const NodeStatus& status) {
-  const cluster::Capacity& capacity = status.cluster.capacity;
-  return {{"name", "default"},
-          {"replicas", status.cluster.replicas},
-          {"total_bytes", capacity.total_bytes},
-          {"used_bytes", capacity.used_bytes},
-          {"reserve_bytes", capacity.reserve_bytes},
-          {"available_bytes", capacity.available_bytes}};
 }
 
 json problems_of(const NodeStatus& status) {
@@ -156,7 +147,7 @@ json to_json(const NodeStatus& status) {
           {"health", problems.empty() ? "ok" : "degraded"},
           {"problems", std::move(problems)},
           {"warnings", warnings_of(status)},
-          {"pools", json::array({pool_of(status)})},
+          {"pools", pools_json(status.cluster)},
           {"store",
            {{"disk_bytes", status.store.disk_bytes},
             {"nearly_full", status.store.nearly_full},

@@ -42,6 +42,7 @@ inline Response json_response(const nlohmann::json& body, int status = 200) {
 
 nlohmann::json to_json(const ShardStatus& shard);
 nlohmann::json to_json(const DeviceStatus& device);
+Result<Id128> parse_device_id(std::string_view text);
 // What a target is called, and the numbers of a volume in it.
 nlohmann::json names_of(const block::TargetRecord& target);
 nlohmann::json numbers_of(uint32_t number);

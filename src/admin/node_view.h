@@ -59,6 +59,7 @@ struct DeviceStatus {
   uint32_t groups = 0;
   DrainStatus drain{};
   std::vector<ShardStatus> shards{};
+  std::string device_class{};
 };
 
 struct DeviceAdded {

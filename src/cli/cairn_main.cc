@@ -14,6 +14,7 @@
 #include "cli/command_words.h"
 #include "cli/commands.h"
 #include "cli/file_systems.h"
+#include "cli/pools.h"
 #include "cli/shares.h"
 
 namespace cairn::cli {
@@ -93,6 +94,7 @@ int run(int argc, char** argv) {
   add_kms_commands(app, chosen);
   add_webhook_commands(app, chosen);
   add_device_commands(app, chosen);
+  add_pool_commands(app, chosen);
   add_volume_commands(app, chosen);
   add_snapshot_commands(app, chosen);
   add_target_commands(app, chosen);

@@ -34,6 +34,11 @@ std::string text_of(const nlohmann::json& object, const char* name) {
   return found != object.end() && found->is_string() ? printable(found->get_ref<const std::string&>()) : "";
 }
 
+std::string text_or(const nlohmann::json& object, const char* name, const char* fallback) {
+  const std::string text = text_of(object, name);
+  return text.empty() ? fallback : text;
+}
+
 uint64_t number_of(const nlohmann::json& object, const char* name) {
   const auto found = object.find(name);
   return found != object.end() && found->is_number_integer() && *found >= 0 ? found->get<uint64_t>() : 0;

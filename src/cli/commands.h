@@ -60,6 +60,7 @@ std::expected<std::string, Failure> show(const Session& session, const AdminClie
 // Members of an answer; what is missing or of another type (a newer node) reads as "" and 0 and never throws.
 // Texts come as printable() makes them, since users and hosts choose many of them.
 std::string text_of(const nlohmann::json& object, const char* name);
+std::string text_or(const nlohmann::json& object, const char* name, const char* fallback);
 uint64_t number_of(const nlohmann::json& object, const char* name);
 double real_of(const nlohmann::json& object, const char* name);
 bool is_set(const nlohmann::json& object, const char* name);

@@ -112,6 +112,8 @@ std::string render_nodes(const json& answer, const Style& style) {
   Table table({{"NAME"},
                {"STATE"},
                {"ADDRESS"},
+               {"RACK"},
+               {"ZONE"},
                {"REPLICAS", kRight},
                {"LEADERS", kRight},
                {"USED", kRight},
@@ -127,6 +129,8 @@ std::string render_nodes(const json& answer, const Style& style) {
     table.add({text_of(node, "name"),
                {text_of(node, "state"), up ? Tone::good : Tone::bad},
                text_of(node, "address"),
+               text_or(node, "rack", "-"),
+               text_or(node, "zone", "-"),
                std::to_string(number_of(node, "replicas")),
                std::to_string(number_of(node, "leaders")),
                up ? format_size(number_of(node, "used_bytes")) : "-",
@@ -139,7 +143,7 @@ std::string render_nodes(const json& answer, const Style& style) {
 
 void add_membership_commands(CLI::App& app, Action& chosen) {
   const auto given = std::make_shared<NodeArguments>();
-  auto* node = app.add_subcommand("node", "list, drain and remove the nodes of the cluster");
+  auto* node = app.add_subcommand("node", "list, label, drain and remove the nodes of the cluster");
   node->require_subcommand(1);
   node->add_subcommand("list", "list the nodes with their state and their replica and leader counts")
       ->callback([&chosen] { chosen = [](Session& s) { return show(s, s.client.get("/v1/nodes"), &render_nodes); }; });

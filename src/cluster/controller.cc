@@ -145,8 +145,7 @@ Task<bool> Controller::steer() {
     return planned;
   });
   unavailable_gauge_.set(std::ranges::count_if(groups, [](const GroupCondition& group) { return !group.leader; }));
-  degraded_gauge_.set(std::ranges::count_if(
-      groups, [&](auto& group) { return group.leader && group.whole_replicas() < seen.wanted_replicas(); }));
+  degraded_gauge_.set(std::ranges::count_if(groups, &GroupCondition::is_degraded));
   if (next.map) {
     const Result<void> changed = co_await change([&next](control::ClusterMap& map) -> Result<void> {
       if (map.epoch != next.map->epoch)

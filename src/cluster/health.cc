@@ -10,7 +10,10 @@
 #include <utility>
 
 #include "base/units.h"
+#include "cluster/planner/feasibility.h"
 #include "cluster/planner/planner.h"
+#include "cluster/planner/split_planner.h"
+#include "control/balance.h"
 
 namespace cairn::cluster {
 namespace {
@@ -20,31 +23,6 @@ constexpr Duration kClockTolerance = seconds(5);
 
 std::string count_of(size_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
-}
-
-Capacity capacity_of(const Survey& survey, const std::vector<GroupCondition>& groups) {
-  std::map<std::pair<Id128, uint32_t>, uint64_t> replicas;
-  for (const GroupCondition& group : groups) {
-    for (const ReplicaCondition& replica : group.replicas) {
-      if (!replica.leaving) ++replicas[{replica.place.device, replica.place.shard}];
-    }
-  }
-  Capacity capacity;
-  std::optional<uint64_t> per_group;
-  for (const auto& [id, node] : survey.nodes) {
-    if (!node.report) continue;
-    for (const ShardReport& shard : node.report->shards) {
-      capacity.total_bytes += shard.total_bytes;
-      capacity.used_bytes += shard.used_bytes;
-      capacity.reserve_bytes += shard.reserve_bytes;
-      const uint64_t sharing = replicas[{shard.place.device, shard.place.shard}];
-      if (sharing == 0 || !shard.problem.empty()) continue;
-      per_group = std::min(per_group.value_or(UINT64_MAX), shard.free_bytes() / sharing);
-    }
-  }
-  const auto serving = std::ranges::count_if(groups, [](const GroupCondition& group) { return !!group.leader; });
-  capacity.available_bytes = per_group.value_or(0) * static_cast<uint64_t>(serving);
-  return capacity;
 }
 
 std::vector<NodeSummary> summarise_nodes(const Survey& survey, const std::vector<GroupCondition>& groups) {
@@ -76,13 +54,11 @@ void count_groups(const Survey& survey, const std::vector<GroupCondition>& group
       ++health.unavailable_groups;
       continue;
     }
-    if (group.whole_replicas() < health.replicas) ++health.degraded_groups;
+    if (group.is_degraded()) ++health.degraded_groups;
     size_t copies = 0;
-    size_t moves = 0;
+    const size_t moves = is_misplaced(group) ? std::max(group.unplaced, 1U) : 0;
     for (const ReplicaCondition& replica : group.replicas) {
-      const control::NodeEntry& node = *survey.map.find_node(replica.node);
       if (!replica.absent && !replica.is_whole() && !replica.leaving) ++copies;
-      if (node.draining || node.removing || survey.map.find_device(replica.place.device)->draining) ++moves;
     }
     if (copies + moves > 0) ++health.copying_groups;
     health.bytes_to_copy += std::max(copies, moves) * group.bytes;
@@ -97,20 +73,76 @@ void count_groups(const Survey& survey, const std::vector<GroupCondition>& group
   }
 }
 
+// Rules that the cluster can't meet as it is. Returns whether there is one.
+bool explain_pools(const Survey& survey, const control::Topology& topology, Health& health) {
+  const auto staying = static_cast<size_t>(std::ranges::count(survey.map.nodes, false, &control::NodeEntry::removing));
+  bool unmet = false;
+  for (const control::PoolId pool : topology.pools()) {
+    const control::PoolEntry& rule = topology.pool(pool);
+    std::set<uint32_t> domains;
+    std::set<std::string> unlabelled;
+    for (uint32_t device = 0; device < survey.map.devices.size(); ++device) {
+      const uint32_t number = topology.node_of({.device = device});
+      const control::NodeEntry& node = survey.map.nodes[number];
+      if (topology.allows(pool, device)) domains.insert(topology.domain_of(pool, number));
+      if (rule.domain != control::FailureDomain::node && topology.has_class_of(pool, device) && !node.draining &&
+          label_of(node, rule.domain).empty()) {
+        unlabelled.insert(node.name);
+      }
+    }
+    if (!unlabelled.empty()) {
+      health.problems.emplace_back("node_unlabelled",
+                                   fmt::format("pool '{}' can't use nodes that have no {}: {}", rule.name,
+                                               name_of(rule.domain), fmt::join(unlabelled, ", ")),
+                                   Duration{}, "their space is unused",
+                                   fmt::format("cairn node set NODE --{} NAME", name_of(rule.domain)));
+    }
+    // Too few nodes are reported with the degraded groups.
+    const uint32_t wanted = survey.map.replicas_of(pool);
+    if (domains.size() >= wanted || staying < wanted) continue;
+    unmet = true;
+    Shortage shortage = shortage_of(topology, pool, static_cast<uint32_t>(domains.size()));
+    health.problems.emplace_back("no_place", std::move(shortage.what), Duration{},
+                                 "its groups have too few replicas, or have them in the wrong places",
+                                 std::move(shortage.cure));
+  }
+  return unmet;
+}
+
+// A single node has no controller, and splits and moves its groups by itself.
+bool single_node_has_work(const Survey& survey, const std::vector<GroupCondition>& groups) {
+  control::Load load;
+  for (const auto& [id, node] : survey.nodes) {
+    if (!node.report) continue;
+    for (const ShardReport& shard : node.report->shards) {
+      load.shards.push_back({shard.place, shard.total_bytes, shard.free_bytes(), shard.problem.empty()});
+    }
+  }
+  const auto is_splitting = [](const GroupCondition& group) { return group.leader && !group.stable; };
+  if (std::ranges::any_of(groups, is_splitting) || plan_splits(survey, groups)) return true;
+  for (const GroupCondition& group : groups) load.group_bytes.push_back(group.bytes);
+  return control::next_move(survey.map, load).value_or(std::nullopt).has_value();
+}
+
 void explain_groups(const Survey& survey, const std::vector<GroupCondition>& groups, Health& health) {
+  const control::Topology topology(survey.map);
+  uint32_t wanted = 0;  // by the degraded groups, at most
   std::set<std::string> needed;
   Duration unavailable_for{};
   Duration degraded_for{};
-  size_t fewest = health.replicas;
+  size_t fewest = SIZE_MAX;
   bool absences = false;
   for (const GroupCondition& group : groups) {
-    if (group.leader) fewest = std::min(fewest, group.whole_replicas());
+    if (group.is_degraded()) {
+      fewest = std::min(fewest, group.whole_replicas());
+      wanted = std::max(wanted, group.wanted);
+    }
     for (const ReplicaCondition& replica : group.replicas) {
       if (!replica.absent) continue;
       absences = true;
       Duration& longest = group.leader ? degraded_for : unavailable_for;
       longest = std::max(longest, replica.absent_for);
-      if (!group.leader) needed.insert(survey.map.find_node(replica.node)->name);
+      if (!group.leader) needed.insert(survey.map.nodes[topology.node_of(replica.slot)].name);
     }
   }
   if (health.unavailable_groups > 0 && !health.is_cluster) {
@@ -132,20 +164,20 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
   const auto staying = static_cast<size_t>(std::ranges::count(survey.map.nodes, false, &control::NodeEntry::removing));
   if (health.degraded_groups > 0) {
     const std::string cure =
-        staying < health.replicas
-            ? fmt::format("add {}: cairn cluster token", count_of(health.replicas - staying, "node"))
-        : absences                        ? "repair the nodes and devices listed here"
+        staying < wanted ? fmt::format("add {}: cairn cluster token", count_of(wanted - staying, "node"))
+        : absences       ? "repair the nodes and devices listed here"
         : health.groups_without_place > 0 ? "make room for the missing replicas"
                                           : "wait while the replicas catch up: cairn health --wait 1h";
     health.problems.emplace_back(
         "groups_degraded",
         fmt::format("{} of {} groups have fewer than {} replicas in sync", health.degraded_groups, health.groups,
-                    health.replicas),
+                    wanted),
         degraded_for,
         fewest <= 1 ? "some data has a single copy: one more failure loses it" : "one more failure can stop their I/O",
         cure);
   }
-  if (health.groups_without_place > 0 && staying >= health.replicas) {
+  const bool rule_unmet = explain_pools(survey, topology, health);
+  if (health.groups_without_place > 0 && staying >= wanted && !rule_unmet) {
     health.problems.emplace_back(
         "no_place", fmt::format("no node has room for a replica of {}", count_of(health.groups_without_place, "group")),
         Duration{}, "rebuilding and draining are blocked", "add a node or a device, or delete data");
@@ -239,11 +271,11 @@ Health health_of(const Survey& survey) {
   const Plan next = plan(survey, groups);
   Health health{.is_cluster = survey.map.is_cluster(),
                 .epoch = survey.map.epoch,
-                .replicas = survey.wanted_replicas(),
+                .replicas = survey.map.replicas_of(control::kDefaultPool),
                 .rebuild_rate = survey.map.rebuild_rate,
                 .groups = survey.map.group_count(),
                 .groups_without_place = next.without_place,
-                .capacity = capacity_of(survey, groups),
+                .pools = summarise_pools(survey, groups),
                 .nodes = summarise_nodes(survey, groups)};
   health.formats = formats_of(survey);
   count_groups(survey, groups, health);
@@ -257,7 +289,7 @@ Health health_of(const Survey& survey) {
         "start the nodes that run it (cairn node list); if its data is lost: cairn cluster restore");
   }
   health.healthy = std::ranges::all_of(groups, [&](const GroupCondition& group) {
-    return group.whole_replicas() >= health.replicas &&
+    return group.whole_replicas() >= group.wanted &&
            std::ranges::all_of(group.replicas, [](auto& replica) { return replica.leaving || replica.is_whole(); });
   });
   const bool at_rest = std::ranges::all_of(groups, [&](const GroupCondition& group) {
@@ -265,8 +297,9 @@ Health health_of(const Survey& survey) {
            std::ranges::none_of(group.replicas, &ReplicaCondition::leaving);
   });
   // Without etcd the controller does nothing, so there is nothing to wait for.
-  const bool idle =
-      !survey.map.is_cluster() || etcd_down || (at_rest && !next.map && etcd_matches(survey.map, survey.etcd.members));
+  const bool idle = survey.map.is_cluster()
+                        ? etcd_down || (at_rest && !next.map && etcd_matches(survey.map, survey.etcd.members))
+                        : !single_node_has_work(survey, groups);
   const bool volumes_pending = std::ranges::any_of(survey.nodes, [](const auto& node) {
     return node.second.state == NodeState::up && node.second.report->volumes_pending;
   });

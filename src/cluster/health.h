@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "cluster/format_step.h"
+#include "cluster/pool_summary.h"
 #include "cluster/survey.h"
 
 namespace cairn::cluster {
@@ -30,21 +31,12 @@ struct NodeSummary {
   uint64_t used_bytes = 0;
 };
 
-// The first three are raw bytes of the shards that answer.
-struct Capacity {
-  uint64_t total_bytes = 0;
-  uint64_t used_bytes = 0;
-  uint64_t reserve_bytes = 0;
-  // What clients can write, spread over all groups, until the first shard is full.
-  uint64_t available_bytes = 0;
-};
-
 struct Health {
   bool is_cluster = false;
   bool healthy = false;  // every group has all its replicas, in sync, on nodes that are up
-  bool settled = false;  // and the controller has nothing left to do
+  bool settled = false;  // and no replica or leader is left to move
   uint64_t epoch = 0;
-  uint32_t replicas = 1;
+  uint32_t replicas = 1;  // of the default pool
   uint64_t rebuild_rate = 0;
   uint32_t groups = 0;
   uint32_t degraded_groups = 0;     // serve, with fewer replicas than wanted
@@ -53,7 +45,7 @@ struct Health {
   uint32_t groups_without_place = 0;
   uint64_t bytes_to_copy = 0;
   Duration eta{};  // zero: unknown
-  Capacity capacity{};
+  std::vector<PoolSummary> pools{};
   std::vector<Problem> problems{};
   std::vector<NodeSummary> nodes{};
   Formats formats{};

@@ -23,15 +23,19 @@ TEST(Health, AvailableSpaceIsWhatFitsAfterReplication) {
   model.group_bytes = 0;
   Health health = health_of(model.survey());
   EXPECT_TRUE(health.healthy && health.settled);
-  EXPECT_EQ(health.capacity.total_bytes, 6 * kGiB);
-  EXPECT_EQ(health.capacity.available_bytes, 2 * kGiB);
+  EXPECT_EQ(health.pools[0].capacity.total_bytes, 6 * kGiB);
+  // Less a margin, because one shard gets more than its share of the chunks.
+  EXPECT_LT(health.pools[0].capacity.available_bytes, 2 * kGiB);
+  EXPECT_GT(health.pools[0].capacity.available_bytes, 2 * kGiB / 100 * 90);
   // Every group has a replica on the small node.
   ModelCluster uneven(32, 3);
   uneven.group_bytes = 0;
   uneven.add_node();
   uneven.add_node(2, kGiB / 4);
   uneven.settle();
-  EXPECT_EQ(health_of(uneven.survey()).capacity.available_bytes, kGiB / 2);
+  health = health_of(uneven.survey());
+  EXPECT_LT(health.pools[0].capacity.available_bytes, kGiB / 2);
+  EXPECT_GT(health.pools[0].capacity.available_bytes, kGiB / 2 / 100 * 80);
 }
 
 TEST(Health, SaysWhichNodeIsDownSinceWhenAndWhatToDo) {
@@ -51,7 +55,7 @@ TEST(Health, NamesTheNodesThatAQuorumNeeds) {
   const Health health = health_of(model.survey());
   ASSERT_THAT(codes_of(health), ElementsAre("groups_unavailable", "rebuild_paused", "node_down", "node_down"));
   EXPECT_THAT(health.problems[0].cure, HasSubstr("n0, n2"));
-  EXPECT_EQ(health.capacity.available_bytes, 0U);
+  EXPECT_EQ(health.pools[0].capacity.available_bytes, 0U);
 }
 
 TEST(Health, AClusterOfOneAsksForNodes) {

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "base/units.h"
+#include "cluster/planner/feasibility.h"
 #include "reactor/address.h"
 
 namespace cairn::cluster {
@@ -26,28 +26,14 @@ void take_addresses(control::NodeEntry& entry, const control::NodeEntry& self) {
   entry.etcd_peer = self.etcd_peer;
 }
 
-Result<void> check_room(const Survey& survey, const control::NodeEntry& node) {
-  uint64_t needed = 0;
-  for (const GroupCondition& group : assess(survey)) {
-    if (std::ranges::find(group.replicas, node.id, &ReplicaCondition::node) != group.replicas.end()) {
-      needed += group.bytes;
-    }
-  }
-  uint32_t others = 0;
-  uint64_t room = 0;
-  for (const control::NodeEntry& other : survey.map.nodes) {
-    if (other.id == node.id || other.draining || other.removing || !survey.is_up(other.id)) continue;
-    ++others;
-    for (const ShardReport& shard : survey.nodes.at(other.id).report->shards) room += shard.free_bytes();
-  }
-  if (others < survey.wanted_replicas()) {
-    return Error(Errc::condition_failed, fmt::format("{} replicas need as many nodes, but without {} only {} can store "
-                                                     "data; add a node first: cairn cluster token",
-                                                     survey.wanted_replicas(), node.name, others));
-  }
-  if (needed <= room) return {};
-  return Error(Errc::no_space, fmt::format("node {} holds {}, and the others have room for {}; add a node or a device",
-                                           node.name, format_size(needed), format_size(room)));
+// Also if the node is draining already.
+Result<void> check_room(Survey survey, const control::NodeEntry& node) {
+  control::ClusterMap next = survey.map;
+  TRY(set_departure(next, node.id, Departure::drain));
+  TRY(set_departure(survey.map, node.id, Departure::stay));
+  Result<void> feasible = check_feasible(survey, next);
+  if (feasible) return feasible;
+  return std::move(feasible).error().with_context(fmt::format("without node {}", node.name));
 }
 
 }  // namespace
@@ -148,6 +134,14 @@ Result<void> check_departure(const Survey& survey, const Id128& id, Departure ho
   return Error(Errc::condition_failed,
                fmt::format("{} groups have no quorum without node {}; cairn health names the nodes to bring back",
                            stuck, node->name));
+}
+
+Result<void> check_device_drain(const Survey& survey, const Id128& id) {
+  control::ClusterMap next = survey.map;
+  for (control::DeviceEntry& device : next.devices) device.draining = device.draining || device.id == id;
+  Result<void> feasible = check_feasible(survey, next);
+  if (feasible) return feasible;
+  return std::move(feasible).error().with_context("without this device");
 }
 
 Result<void> set_departure(control::ClusterMap& map, const Id128& id, Departure how) {

@@ -29,5 +29,7 @@ enum class Departure : uint8_t { stay, drain, remove, remove_dead };
 // Whether the data is safe without the node, and has room elsewhere. Errors: condition_failed, no_space.
 Result<void> check_departure(const Survey& survey, const Id128& node, Departure how);
 Result<void> set_departure(control::ClusterMap& map, const Id128& node, Departure how);
+// Whether the device's replicas have room elsewhere. Errors: condition_failed, no_space.
+Result<void> check_device_drain(const Survey& survey, const Id128& device);
 
 }  // namespace cairn::cluster

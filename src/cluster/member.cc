@@ -19,8 +19,20 @@ namespace {
 // Longer than etcd needs to start and elect a leader, and than a ping takes to bring the newest map.
 constexpr Duration kEtcdGraceTime = seconds(8);
 constexpr Duration kEtcdRetryPause = milliseconds(250);
+constexpr Duration kSpreadTime = seconds(10);
+constexpr Duration kSpreadPause = milliseconds(100);
 
 Result<void> no_change(control::ClusterMap&) { return {}; }
+
+// The nodes that are up have the epoch, and the groups of all but the first `old_pools` have leaders.
+bool has_spread(const Survey& survey, uint64_t epoch, size_t old_pools) {
+  const std::vector<GroupCondition> groups = assess(survey);
+  for (size_t group = 0; group < groups.size(); ++group) {
+    if (survey.map.groups[group].pool.value >= old_pools && !groups[group].leader) return false;
+  }
+  return std::ranges::all_of(survey.nodes,
+                             [&](auto& node) { return !node.second.report || node.second.report->epoch >= epoch; });
+}
 
 }  // namespace
 
@@ -69,6 +81,28 @@ Task<Result<void>> Member::change(MapChange change) {
 }
 
 Task<Health> Member::health() { co_return health_of(co_await controller_.survey()); }
+
+Task<Result<void>> Member::reconfigure(std::function<Result<MapChange>(const Survey&)> prepare) {
+  CO_TRY(co_await founding_.take());
+  const Turn turn(founding_);
+  const Survey before = co_await controller_.survey();
+  CO_TRY(const MapChange prepared, prepare(before));
+  if (before.map.is_cluster()) {
+    CO_TRY(require_cluster());
+    CO_TRY(co_await change(prepared));
+  } else {
+    Result<void> applied;
+    CO_TRY(co_await context_.founder.change_alone([&](control::ClusterMap& map) { applied = prepared(map); }));
+    CO_TRY(applied);
+  }
+  // The next command may go to another node.
+  const uint64_t epoch = local_.map().epoch;
+  for (const Time until = context_.reactor.now() + kSpreadTime; context_.reactor.now() < until;) {
+    if (has_spread(co_await controller_.survey(), epoch, before.map.pools.size())) break;
+    if (!co_await context_.reactor.sleep(kSpreadPause) || (before.map.is_cluster() && plane_ == nullptr)) break;
+  }
+  co_return Result<void>();
+}
 
 Task<Result<void>> Member::init(uint32_t replicas) {
   ASSERT(replicas >= 1 && replicas <= kMaxReplicas);

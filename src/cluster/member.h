@@ -55,6 +55,8 @@ class Member final : public Operations {
   bool etcd_member_failing() const { return controller_.etcd_member_failing(); }
 
   Task<Health> health() override;
+  Task<Survey> survey() override { return controller_.survey(); }
+  Task<Result<void>> reconfigure(std::function<Result<MapChange>(const Survey&)> prepare) override;
   Task<Result<void>> init(uint32_t replicas) override;
   Task<Result<uint32_t>> upgrade(bool force) override;
   Result<IssuedToken> token(Duration valid_for) override;
@@ -73,7 +75,7 @@ class Member final : public Operations {
   PeerWatch peers_;
   Controller controller_;
   ControlPlane* plane_ = nullptr;  // null: a single node, or closed
-  Semaphore founding_;
+  Semaphore founding_;             // also held while a change is checked and applied
 };
 
 }  // namespace cairn::cluster

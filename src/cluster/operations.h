@@ -2,10 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "cluster/health.h"
 #include "cluster/map_changes.h"
+#include "cluster/pool_changes.h"
 #include "reactor/task.h"
 
 namespace cairn::cluster {
@@ -20,6 +22,10 @@ class Operations {
  public:
   // Also of a single node.
   virtual Task<Health> health() = 0;
+  virtual Task<Survey> survey() = 0;
+  // Applies the change that `prepare` returns (pool_changes.h). Waits a while until the nodes that are up have it, and
+  // new groups have leaders.
+  virtual Task<Result<void>> reconfigure(std::function<Result<MapChange>(const Survey&)> prepare) = 0;
   // Turns this single node into a cluster of one. Errors: already_exists.
   virtual Task<Result<void>> init(uint32_t replicas) = 0;
   // Raises the cluster format to the latest, and returns the one before. Errors: as check_format_step().

@@ -12,26 +12,41 @@ bool lists(const std::vector<uint32_t>& members, uint32_t member) {
 
 // The reports, by what the map refers to.
 struct ReportIndex {
-  explicit ReportIndex(const Survey& survey) {
-    for (const auto& [id, node] : survey.nodes) {
+  ReportIndex(const Survey& survey, const control::Topology& topology)
+      : shards(topology.shard_count()), replicas(survey.map.groups.size()) {
+    for (uint32_t number = 0; number < survey.map.nodes.size(); ++number) {
+      const NodeObservation& node = *nodes.emplace_back(&survey.nodes.at(survey.map.nodes[number].id));
       if (!node.report) continue;
-      for (const ShardReport& shard : node.report->shards) shards[{shard.place.device, shard.place.shard}] = &shard;
-      for (const ReplicaReport& replica : node.report->replicas) replicas[{id, replica.group}] = &replica;
+      for (const ShardReport& shard : node.report->shards) {
+        if (const auto slot = topology.find(shard.place)) shards[topology.index_of(*slot)] = &shard;
+      }
+      for (const ReplicaReport& report : node.report->replicas) {
+        if (report.group < replicas.size()) replicas[report.group].emplace_back(number, &report);
+      }
     }
   }
 
-  const ShardReport* shard(const control::ReplicaEntry& place) const {
-    const auto found = shards.find({place.device, place.shard});
-    return found == shards.end() ? nullptr : found->second;
-  }
-  const ReplicaReport* replica(const Id128& node, uint32_t group) const {
-    const auto found = replicas.find({node, group});
-    return found == replicas.end() ? nullptr : found->second;
+  const ReplicaReport* replica(uint32_t node, uint32_t group) const {
+    const ReplicaReport* last = nullptr;
+    for (const auto& [from, report] : replicas[group]) {
+      if (from == node) last = report;
+    }
+    return last;
   }
 
-  std::map<std::pair<Id128, uint32_t>, const ShardReport*> shards;
-  std::map<std::pair<Id128, uint32_t>, const ReplicaReport*> replicas;
+  std::vector<const NodeObservation*> nodes;
+  std::vector<const ShardReport*> shards;
+  std::vector<std::vector<std::pair<uint32_t, const ReplicaReport*>>> replicas;  // by group, with the node's number
 };
+
+uint32_t count_unplaced(const control::Topology& topology, control::PoolId pool, const GroupCondition& group) {
+  std::vector<uint32_t> domains;
+  for (const ReplicaCondition& replica : group.replicas) {
+    const uint32_t domain = topology.domain_of(pool, topology.node_of(replica.slot));
+    if (!replica.leaving && !replica.misplaced && !lists(domains, domain)) domains.push_back(domain);
+  }
+  return group.wanted - std::min(group.wanted, static_cast<uint32_t>(domains.size()));
+}
 
 // For how long a replica has been unable to take part; none: it can.
 std::optional<Duration> absence_of(const NodeObservation& node, const ShardReport* shard,
@@ -42,20 +57,25 @@ std::optional<Duration> absence_of(const NodeObservation& node, const ShardRepor
   return std::nullopt;
 }
 
-GroupCondition assess_group(const Survey& survey, const ReportIndex& index, uint32_t number) {
-  const control::GroupEntry& entry = survey.map.groups[number];
-  GroupCondition group;
+GroupCondition assess_group(const control::Topology& topology, const ReportIndex& index, uint32_t number) {
+  const control::ClusterMap& map = topology.map();
+  const control::GroupEntry& entry = map.groups[number];
+  GroupCondition group{.wanted = map.replicas_of(entry.pool)};
+  group.replicas.reserve(entry.replicas.size());
   const ReplicaReport* leader = nullptr;
   for (size_t i = 0; i < entry.replicas.size(); ++i) {
-    const Id128 node_id = survey.map.find_device(entry.replicas[i].device)->node;
-    const NodeObservation& node = survey.nodes.at(node_id);
+    const control::Slot slot = topology.slot_of(entry.replicas[i]);
+    const Id128 node_id = map.devices[slot.device].node;
+    const NodeObservation& node = *index.nodes[topology.node_of(slot)];
     const uint32_t member = entry.replicated() ? entry.members[i] : 0;
-    const ReplicaReport* report = index.replica(node_id, number);
-    const auto absence = absence_of(node, index.shard(entry.replicas[i]), report);
+    const ReplicaReport* report = index.replica(topology.node_of(slot), number);
+    const auto absence = absence_of(node, index.shards[topology.index_of(slot)], report);
     group.replicas.push_back({.place = entry.replicas[i],
+                              .slot = slot,
                               .node = node_id,
                               .member = member,
                               .leaving = entry.is_leaving(member),
+                              .misplaced = !topology.allows(entry.pool, slot.device),
                               .absent = absence.has_value(),
                               .absent_for = absence.value_or(Duration{})});
     if (report == nullptr || report->member != member) continue;
@@ -66,6 +86,7 @@ GroupCondition assess_group(const Survey& survey, const ReportIndex& index, uint
     group.leader = node_id;
     group.stable = report->membership_committed && node.report->epoch >= entry.epoch;
   }
+  group.unplaced = count_unplaced(topology, entry.pool, group);
   if (leader == nullptr) return group;
   for (ReplicaCondition& replica : group.replicas) {
     replica.votes = lists(leader->voters, replica.member);
@@ -95,11 +116,12 @@ size_t GroupCondition::whole_replicas() const {
 }
 
 std::vector<GroupCondition> assess(const Survey& survey) {
-  const ReportIndex index(survey);
+  const control::Topology topology(survey.map);
+  const ReportIndex index(survey, topology);
   std::vector<GroupCondition> groups;
   groups.reserve(survey.map.group_count());
   for (uint32_t group = 0; group < survey.map.group_count(); ++group) {
-    groups.push_back(assess_group(survey, index, group));
+    groups.push_back(assess_group(topology, index, group));
     // A split is in flight until its child has a leader.
     const control::GroupEntry& entry = survey.map.groups[group];
     if (entry.split_epoch != 0 && !groups.back().leader &&
@@ -114,11 +136,14 @@ bool is_outage(const Survey& survey, const std::vector<GroupCondition>& groups) 
   const auto away = static_cast<size_t>(std::ranges::count_if(
       survey.map.nodes, [&](const control::NodeEntry& node) { return !node.removing && !survey.is_up(node.id); }));
   if (away < 2) return false;
-  const auto lacks_quorum = [](const GroupCondition& group) {
-    return 2 * static_cast<size_t>(std::ranges::count_if(group.replicas, &ReplicaCondition::absent)) >=
-           group.replicas.size();
+  // A pool with fewer replicas than the default pool is expected to lose its quorum sooner.
+  const auto lacks_quorum = [&](const GroupCondition& group) {
+    const auto absent = static_cast<size_t>(std::ranges::count_if(group.replicas, &ReplicaCondition::absent));
+    return group.wanted >= std::min(survey.map.replicas, 3U) && 2 * absent >= group.replicas.size();
   };
-  return 3 * away > survey.map.nodes.size() || std::ranges::any_of(groups, lacks_quorum);
+  // In a large cluster any two nodes share a group, and their loss must not stop all rebuilding.
+  const auto without_quorum = static_cast<size_t>(std::ranges::count_if(groups, lacks_quorum));
+  return 3 * away > survey.map.nodes.size() || 100 * without_quorum > groups.size();
 }
 
 }  // namespace cairn::cluster

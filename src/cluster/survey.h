@@ -11,6 +11,7 @@
 
 #include "cluster/report.h"
 #include "control/cluster_map.h"
+#include "control/topology.h"
 
 namespace cairn::cluster {
 
@@ -49,18 +50,19 @@ struct Survey {
   EtcdObservation etcd{};
   Duration rebuild_after = seconds(600);
 
-  uint32_t wanted_replicas() const { return std::max(map.replicas, 1U); }
   bool is_up(const Id128& node) const { return nodes.at(node).state == NodeState::up; }
 };
 
 struct ReplicaCondition {
   control::ReplicaEntry place{};
+  control::Slot slot{};
   Id128 node{};
   uint32_t member = 0;
   bool leaving = false;
-  bool votes = false;    // says the leader
-  bool in_sync = false;  // says the leader; never while it is absent
-  bool absent = false;   // its node does not answer, or it has failed
+  bool misplaced = false;  // its device is draining, or the pool's rule excludes it
+  bool votes = false;      // says the leader
+  bool in_sync = false;    // says the leader; never while it is absent
+  bool absent = false;     // its node does not answer, or it has failed
   Duration absent_for{};
 
   bool is_whole() const { return votes && in_sync; }
@@ -72,8 +74,12 @@ struct GroupCondition {
   // The leader knows this entry of the map, and has no change of membership in flight.
   bool stable = false;
   uint64_t bytes = 0;
+  uint32_t wanted = 1;  // replicas
+  // How many more it needs in order to have those on allowed devices, each in a failure domain of its own.
+  uint32_t unplaced = 0;
 
   size_t whole_replicas() const;
+  bool is_degraded() const { return leader && whole_replicas() < wanted; }
 };
 
 // By group number.

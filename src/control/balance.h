@@ -1,4 +1,4 @@
-// Balance: which group should move where, so that devices are filled evenly and those that are drained become empty.
+// Balance: which group of a single node should move where, so that shards fill evenly and each pool is on its devices.
 // One move at a time: whoever does it asks again with what has changed. Deterministic.
 #pragma once
 
@@ -20,7 +20,7 @@ struct Load {
     bool healthy = true;      // takes writes
   };
   std::vector<Shard> shards{};
-  std::vector<uint64_t> group_bytes{};  // by group: what it takes on its device
+  std::vector<uint64_t> group_bytes{};  // by group: what it takes on its device. May be shorter
   // By group, and maybe shorter: what a copy takes at least, where that is known to be more.
   std::vector<uint64_t> copy_bytes{};
   std::vector<bool> pinned{};  // by group: can't move now. May be shorter
@@ -33,14 +33,13 @@ struct Move {
   bool operator==(const Move&) const = default;
 };
 
-// None: nothing to do. Groups of draining devices come first; then the fullest device gives to the emptiest one, as
-// long as that one stays clearly emptier than the other was: so little is moved, and nothing back and forth. A group
-// counts a little more than its bytes, so that empty ones are spread, too. Errors: no_space (a group must leave a
-// draining device and fits nowhere).
+// None: nothing to do. Groups on draining devices and on devices of the wrong class come first; then the most loaded
+// shard gives to the least loaded one (shard_loads.h). Errors: no_space (a group must leave its device and fits
+// nowhere).
 Result<std::optional<Move>> next_move(const ClusterMap& map, const Load& load);
 
 // Where the groups of a device go that is lost with all their data: evenly onto the healthy shards of devices that are
-// not drained. Errors: no_space (there is none).
+// not drained and have the pool's class. Errors: no_space (there is none).
 Result<std::vector<Move>> homes_after_loss(const ClusterMap& map, const Load& load, const Id128& lost);
 
 }  // namespace cairn::control

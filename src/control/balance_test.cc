@@ -4,6 +4,8 @@
 
 #include <map>
 #include "base/units.h"
+#include "control/pools.h"
+#include "control/topology.h"
 
 namespace cairn::control {
 namespace {
@@ -50,12 +52,12 @@ struct Node {
   }
   // Until nothing is left to do; the last answer's code.
   Errc settle() {
-    for (int moves = 0; moves < 200; ++moves) {
+    for (int moves = 0; moves < 400; ++moves) {
       const auto move = next_move(map, load());
       if (!move) return move.code();
       if (!*move) return Errc::ok;
       ReplicaEntry& place = map.groups[(*move)->group.value].replicas.front();
-      EXPECT_NE(place.device, (*move)->to.device);
+      EXPECT_NE(place, (*move)->to);
       place = (*move)->to;
       ++moved;
     }
@@ -100,6 +102,41 @@ TEST(Balance, FillsDevicesOfDifferentSizesEvenly) {
   EXPECT_EQ(node.settle(), Errc::ok);
   EXPECT_NEAR(node.fill(0), node.fill(1), 0.03);
   EXPECT_LT(node.moved, 160u);
+}
+
+TEST(Balance, SpreadsSplitGroupsOverAllShards) {
+  Node node({16}, 1000 * kMiB, 16);
+  upgrade_format(node.map);
+  for (uint32_t count = 16; count < 192; count *= 2) {
+    for (uint32_t group = 0; group < count && node.map.group_count() < 192; ++group)
+      split_group(node.map, engine::GroupId(group));
+  }
+  node.group_bytes.resize(192);
+  node.add(1, 16, 1000 * kMiB);
+  node.add(2, 16, 1000 * kMiB);
+  EXPECT_EQ(node.settle(), Errc::ok);
+  std::map<std::pair<Id128, uint32_t>, double> shares;
+  for (uint32_t group = 0; group < 192; ++group) {
+    const ReplicaEntry& place = node.map.groups[group].replicas.front();
+    shares[{place.device, place.shard}] += share_of(node.map, engine::GroupId(group));
+  }
+  ASSERT_EQ(shares.size(), 48U);
+  for (const auto& [place, share] : shares) EXPECT_NEAR(share, 1.0 / 48, 1.0 / 128);
+  EXPECT_LE(node.moved, 141U) << "two thirds of the groups, and 10 %";
+}
+
+TEST(Balance, KeepsAPoolOnItsClass) {
+  Node node({2, 2}, 1000 * kMiB);
+  upgrade_format(node.map);
+  node.map.devices[1].device_class = "ssd";
+  add_pool(node.map, {.name = "fast", .device_class = "ssd"},
+           std::vector(4, std::vector{ReplicaEntry{Node::device(0), 0}}));
+  node.group_bytes.resize(20);
+  EXPECT_EQ(node.settle(), Errc::ok);
+  for (const engine::GroupId group : node.map.pools[1].groups)
+    EXPECT_EQ(node.map.locate(group)->device, Node::device(1));
+  EXPECT_EQ(node.moved, 4U);
+  EXPECT_EQ(homes_after_loss(node.map, node.load(), Node::device(1)).code(), Errc::no_space);
 }
 
 TEST(Balance, EmptiesADrainingDevice) {

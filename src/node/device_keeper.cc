@@ -91,6 +91,12 @@ Task<Result<void>> DeviceKeeper::change_map(std::function<void(control::ClusterM
   });
 }
 
+Task<Result<void>> DeviceKeeper::change_rules(std::function<void(control::ClusterMap&)> change) {
+  CO_TRY(co_await mover_.change_map(std::move(change), scope_.token()));
+  rebalancer_.wake();
+  co_return Result<void>{};
+}
+
 Task<Result<void>> DeviceKeeper::set_draining(Id128 device, bool on) {
   return change_map([device, on](control::ClusterMap& next) {
     const auto entry = std::ranges::find(next.devices, device, &control::DeviceEntry::id);
@@ -195,7 +201,7 @@ Task<Result<admin::DeviceAdded>> DeviceKeeper::add(std::string path) {
   co_return admin::DeviceAdded{.id = id, .shards = shards, .warning = warning.value_or("")};
 }
 
-Task<Result<void>> DeviceKeeper::drain(Id128 device, bool on) {
+Task<Result<void>> DeviceKeeper::drain(Id128 device, bool on, cluster::Operations* cluster) {
   CO_TRY(co_await changing_.take(1, scope_.token()));
   const Turn turn(changing_);
   CO_TRY(find(device));
@@ -211,6 +217,7 @@ Task<Result<void>> DeviceKeeper::drain(Id128 device, bool on) {
   if (on && others == 0 && !spare_node) {
     co_return Error(Errc::invalid_argument, "there is no other device to move its data to: add one first");
   }
+  if (on) CO_TRY(cluster::check_device_drain(co_await cluster->survey(), device));
   CO_TRY(co_await set_draining(device, on));
   rebalancer_.wake();
   co_return Result<void>{};

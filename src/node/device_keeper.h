@@ -61,10 +61,10 @@ class DeviceKeeper final : private Reactors {
   // The node's map. In a cluster, changes go through `change`, and come back by adopt().
   const control::ClusterMap& map() const { return mover_.map(); }
   void share_map(std::function<Task<Result<void>>(cluster::MapChange)> change) { shared_change_ = std::move(change); }
-  // `change` may run twice.
-  Task<Result<void>> change_map(std::function<void(control::ClusterMap&)> change);
   Task<Result<void>> adopt(control::ClusterMap map) { return mover_.adopt(std::move(map)); }
   Task<Result<void>> store_only(control::ClusterMap map) { return maps_.replace(std::move(map)); }
+  // On a single node: changes the format, pools or labels, and moves groups accordingly.
+  Task<Result<void>> change_rules(std::function<void(control::ClusterMap&)> change);
   // Moves between this node's devices, which a cluster's controller makes instead.
   Task<void> pause_moves() { return rebalancer_.rest(); }
   void resume_moves() { rebalancer_.go_on(); }
@@ -74,7 +74,7 @@ class DeviceKeeper final : private Reactors {
   void add_metrics(std::vector<Registry::Source>& sources) const;
 
   Task<Result<admin::DeviceAdded>> add(std::string path);
-  Task<Result<void>> drain(Id128 device, bool on);
+  Task<Result<void>> drain(Id128 device, bool on, cluster::Operations* cluster);
   // `lost`: although groups lie there whose data can't be had any more.
   Task<Result<admin::DeviceRemoved>> remove(Id128 device, bool lost);
   Task<Result<admin::DeviceCheck>> check(Id128 device);
@@ -120,6 +120,8 @@ class DeviceKeeper final : private Reactors {
   Reactor& reactor() const { return context_.parts.front()->worker().reactor(); }
   DeviceSetup setup() const;
   Result<OwnDevice*> find(Id128 device) const;
+  // `change` may run twice.
+  Task<Result<void>> change_map(std::function<void(control::ClusterMap&)> change);
   Task<Result<void>> set_draining(Id128 device, bool on);
   Task<Result<std::unique_ptr<OwnDevice>>> prepare(std::string path);
   Task<Result<void>> clear_store(uint32_t first_shard, uint32_t shards);

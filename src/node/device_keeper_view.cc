@@ -125,6 +125,7 @@ std::vector<admin::DeviceStatus> DeviceKeeper::status() const {
                                .size_bytes = own->disk.size_bytes(),
                                .state = entry->draining ? "draining" : "active",
                                .groups = groups_on(id)};
+    status.device_class = entry->device_class;
     if (entry->draining) status.drain = drain_status(id);
     if (const auto watch = watches_.find(id); watch != watches_.end()) {
       status.slow = watch->second.slow.value_or("");

@@ -114,7 +114,9 @@ Task<Result<admin::DeviceAdded>> Process::add_device(std::string path) {
   co_return co_await keeper_->add(std::move(path));
 }
 
-Task<Result<void>> Process::drain_device(Id128 device, bool on) { co_return co_await keeper_->drain(device, on); }
+Task<Result<void>> Process::drain_device(Id128 device, bool on) {
+  co_return co_await keeper_->drain(device, on, &cluster());
+}
 
 Task<Result<admin::DeviceRemoved>> Process::remove_device(Id128 device, bool lost) {
   co_return co_await keeper_->remove(device, lost);

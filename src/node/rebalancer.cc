@@ -12,7 +12,7 @@ Task<void> Rebalancer::run() {
     if (!co_await turn_.take(1, scope_.token())) co_return;
     wanted_.reset();
     const bool splitting = (co_await split_groups(mover_, scope_.token())).value_or(false);
-    const bool again = !splitting && mover_.map().devices.size() > 1 && co_await step();
+    const bool again = !splitting && co_await step();
     turn_.give();
     if (again) continue;
     const Duration pause = stuck_.empty() && !problem_ ? options_.interval : options_.retry;

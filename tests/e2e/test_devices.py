@@ -252,10 +252,7 @@ class Running(Devices):
         self.cli(node, "device", "add", str(small))
         full = node.cli("device", "drain", str(node.data / "device0"), timeout=300)
         self.assertEqual(full.returncode, 1, full.stdout)
-        self.assertIn("fits on no shard of the other devices", full.stderr)
-        self.assertIn("is stalled", self.cli(node, "device", "list"))
-        self.check_objects(node, objects)
-        self.cli(node, "device", "drain", "--stop", str(node.data / "device0"))
+        self.assertIn("too little room", full.stderr)
         self.assertEqual(self.devices(node)[str(node.data / "device0")]["state"], "active")
         self.check_objects(node, objects)
 

@@ -121,7 +121,9 @@ class FakeNode final : public NodeView {
   Task<Result<NodeStatus>> status() override {
     NodeStatus s;
     s.uptime_seconds = 5;
-    s.cluster.capacity = {.total_bytes = 80, .used_bytes = used + 7, .reserve_bytes = 10, .available_bytes = 53};
+    s.cluster.pools = {
+        {.name = "default",
+         .capacity = {.total_bytes = 80, .used_bytes = used + 7, .reserve_bytes = 10, .available_bytes = 53}}};
     s.store = store;
     ShardStatus first;
     first.total_bytes = 40;

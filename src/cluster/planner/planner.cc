@@ -1,9 +1,9 @@
 #include "cluster/planner/planner.h"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
+#include "cluster/planner/leader_planner.h"
 #include "cluster/planner/replica_planner.h"
 #include "cluster/planner/split_planner.h"
 
@@ -49,6 +49,17 @@ std::optional<uint64_t> removable_stray(const Survey& survey) {
   return std::nullopt;
 }
 
+// How many other members of etcd fail together with the node, by the widest failure domain that a pool has.
+size_t etcd_neighbours(const ClusterMap& map, const NodeEntry& node) {
+  control::FailureDomain domain = control::FailureDomain::node;
+  for (const control::PoolEntry& pool : map.pools) domain = std::max(domain, pool.domain);
+  if (domain == control::FailureDomain::node) return 0;
+  if (label_of(node, domain).empty()) return map.nodes.size();
+  return static_cast<size_t>(std::ranges::count_if(map.nodes, [&](const NodeEntry& other) {
+    return other.runs_etcd && other.id != node.id && label_of(other, domain) == label_of(node, domain);
+  }));
+}
+
 // One, three or five members, one change at a time. The node itself joins etcd when the map names it.
 void plan_etcd(const Survey& survey, ClusterMap& map) {
   const auto state_of = [&](const NodeEntry& node) { return survey.nodes.at(node.id).state; };
@@ -65,18 +76,22 @@ void plan_etcd(const Survey& survey, ClusterMap& map) {
   const ptrdiff_t wanted = staying >= 5 ? 5 : staying >= 3 ? 3 : 1;
   const auto is_fit = [&](const NodeEntry& node) { return !node.removing && state_of(node) != NodeState::out; };
   const auto fit = std::ranges::count_if(map.nodes, [&](auto& node) { return node.runs_etcd && is_fit(node); });
-  if (fit < wanted) {
-    const auto spare = std::ranges::find_if(map.nodes, [&](auto& node) {
-      return !node.runs_etcd && !node.removing && survey.is_up(node.id) && !fails(node);
-    });
-    if (spare != map.nodes.end()) {
-      spare->runs_etcd = true;
-      return;
-    }
-  }
   NodeEntry& worst = *std::ranges::max_element(map.nodes, {}, [&](const NodeEntry& node) {
-    return std::tuple(node.runs_etcd, node.removing, state_of(node), fails(node));
+    return std::tuple(node.runs_etcd, node.removing, state_of(node), fails(node),
+                      node.runs_etcd ? etcd_neighbours(map, node) : 0);
   });
+  const auto is_spare = [&](const NodeEntry& node) {
+    return !node.runs_etcd && !node.removing && survey.is_up(node.id) && !fails(node);
+  };
+  NodeEntry& spare = *std::ranges::min_element(
+      map.nodes, {}, [&](const NodeEntry& node) { return is_spare(node) ? etcd_neighbours(map, node) : SIZE_MAX; });
+  // One more than wanted, so that the member with the most neighbours can go.
+  const bool spreads = fit == wanted && is_fit(worst) && survey.is_up(worst.id) && !fails(worst) &&
+                       etcd_neighbours(map, spare) < etcd_neighbours(map, worst);
+  if (is_spare(spare) && (fit < wanted || spreads)) {
+    spare.runs_etcd = true;
+    return;
+  }
   // A member that fails goes first: without it the others may have a quorum to spare.
   if (fit > wanted && worst.removing) {
     const auto failing = std::ranges::find_if(map.nodes, [&](auto& node) { return node.runs_etcd && fails(node); });
@@ -88,39 +103,18 @@ void plan_etcd(const Survey& survey, ClusterMap& map) {
   if (fit > wanted || (fit > 0 && worst.removing) || (fit == wanted && !is_fit(worst))) worst.runs_etcd = false;
 }
 
-// Leaders do the reads and most of the work of a write. Not while replicas come and go: it would be done twice.
-void plan_leaders(const Survey& survey, const std::vector<GroupCondition>& groups, ClusterMap& map) {
-  const auto at_rest = [&](const GroupCondition& group) {
-    return group.stable && group.whole_replicas() == group.replicas.size();
-  };
-  if (map.groups != survey.map.groups || !std::ranges::all_of(groups, at_rest)) return;
-  std::map<Id128, uint32_t> led;
-  for (const GroupCondition& group : groups) ++led[group.replicas.front().node];
-  for (size_t number = 0; number < groups.size(); ++number) {
-    const auto& replicas = groups[number].replicas;
-    const auto idlest = std::ranges::min_element(replicas, {}, [&](auto& replica) { return led[replica.node]; });
-    if (led[idlest->node] + 1 >= led[replicas.front().node]) continue;
-    --led[replicas.front().node];
-    ++led[idlest->node];
-    control::GroupEntry& entry = map.groups[number];
-    const auto at = static_cast<size_t>(idlest - replicas.begin());
-    std::swap(entry.replicas.front(), entry.replicas[at]);
-    std::swap(entry.members.front(), entry.members[at]);
-    entry.epoch = survey.map.epoch + 1;
-  }
-}
-
 // A node stops when it finds itself removed, so its etcd member must have left before.
 void plan_removals(const Survey& survey, ClusterMap& map) {
   if (!etcd_matches(survey.map, survey.etcd.members)) return;
-  for (const NodeEntry& node : survey.map.nodes) {
-    const auto is_there = [&](const control::ReplicaEntry& place) {
-      return map.find_device(place.device)->node == node.id;
-    };
-    const auto uses_it = [&](const control::GroupEntry& group) {
-      return std::ranges::any_of(group.replicas, is_there);
-    };
-    if (!node.removing || node.runs_etcd || std::ranges::any_of(map.groups, uses_it)) continue;
+  if (std::ranges::none_of(map.nodes, &NodeEntry::removing)) return;
+  const control::Topology topology(survey.map);
+  std::vector<bool> in_use(map.nodes.size());
+  for (const control::GroupEntry& group : map.groups) {
+    for (const control::ReplicaEntry& place : group.replicas) in_use[topology.node_of(topology.slot_of(place))] = true;
+  }
+  for (size_t number = 0; number < in_use.size(); ++number) {
+    const NodeEntry& node = survey.map.nodes[number];
+    if (!node.removing || node.runs_etcd || in_use[number]) continue;
     std::erase_if(map.devices, [&](const control::DeviceEntry& device) { return device.node == node.id; });
     std::erase_if(map.nodes, [&](const NodeEntry& other) { return other.id == node.id; });
     map.removed_nodes.push_back(node.id);

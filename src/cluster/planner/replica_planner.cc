@@ -1,25 +1,30 @@
 #include "cluster/planner/replica_planner.h"
 
 #include <algorithm>
-#include <functional>
-#include <map>
-#include <numeric>
 #include <tuple>
+#include <utility>
 
 #include "base/assert.h"
-#include "cluster/planner/shard_loads.h"
+#include "cluster/planner/places.h"
 
 namespace cairn::cluster {
 namespace {
+
+using control::ShardLoads;
 
 // Copies assigned to one node at a time. It makes only a few at once; a short queue lets urgent ones overtake.
 constexpr uint32_t kCopiesPerNode = 16;
 // Groups that are a replica short because it moves within its node.
 constexpr uint32_t kLocalMoves = 4;
+// Such a move costs redundancy, so it must gain more than others; most of all if replicas can also change nodes.
+constexpr double kLocalTolerance = 0.05;
+constexpr double kLocalToleranceWithSpareNodes = 0.15;
+// The best replica to give up depends on what the other groups give up, so the choice is made several times.
+constexpr int kSurplusPasses = 4;
 
 enum class Fate : uint8_t {
   stays,
-  drains,    // works, and is to move
+  moves,     // works, and is misplaced
   lost,      // absent for too long: replaced if there is a place
   given_up,  // absent, and the operator says that it will not return
 };
@@ -29,119 +34,167 @@ class ReplicaPlanner {
   ReplicaPlanner(const Survey& survey, const std::vector<GroupCondition>& groups)
       : survey_(survey),
         groups_(groups),
-        wanted_(survey.wanted_replicas()),
         outage_(is_outage(survey, groups)),
-        loads_(survey),
-        surplus_(groups.size(), nullptr),
+        topology_(survey.map),
+        loads_(loads_of(survey, topology_, groups)),
+        surplus_(groups.size()),
+        copies_(survey.map.nodes.size()),
         plan_{.groups = survey.map.groups} {}
 
   ReplicaPlan run() && {
-    count_replicas();
-    std::vector<size_t> order(groups_.size());
-    std::iota(order.begin(), order.end(), 0);
-    std::ranges::sort(order, {}, [&](size_t group) { return std::pair(groups_[group].whole_replicas(), group); });
-    for (const size_t group : order) repair(group);
-    const bool all_up = std::ranges::all_of(survey_.map.nodes, [&](auto& node) { return survey_.is_up(node.id); });
-    if (all_up && !waiting_) balance();
+    for (uint32_t group = 0; group < groups_.size(); ++group) count_copies(group);
+    for (int pass = 0; pass < kSurplusPasses; ++pass) {
+      for (uint32_t group = 0; group < groups_.size(); ++group) choose_surplus(group);
+    }
+    // Those with the fewest copies first, and of those the largest, while there is most room.
+    std::vector<std::tuple<size_t, double, uint32_t>> order;
+    order.reserve(groups_.size());
+    for (uint32_t group = 0; group < groups_.size(); ++group) {
+      order.emplace_back(groups_[group].whole_replicas(), -share_of(survey_.map, engine::GroupId(group)), group);
+    }
+    std::ranges::sort(order);
+    for (const auto& [whole, share, group] : order) repair(group);
+    if (enough_nodes_are_up() && !outage_ && !waiting_) balance();
     return std::move(plan_);
   }
 
  private:
-  Fate fate_of(const ReplicaCondition& replica) const {
-    const control::NodeEntry& node = *survey_.map.find_node(replica.node);
-    const bool device_drains = survey_.map.find_device(replica.place.device)->draining;
-    if (replica.absent && (node.removing || (device_drains && survey_.is_up(node.id)))) return Fate::given_up;
-    if (replica.absent && replica.absent_for >= survey_.rebuild_after && !outage_) return Fate::lost;
-    return node.draining || node.removing || device_drains ? Fate::drains : Fate::stays;
+  // A node that returns gets its share back, so balancing waits for it. But a large cluster always lacks a few.
+  bool enough_nodes_are_up() const {
+    size_t out = 0;
+    for (const auto& [id, node] : survey_.nodes) {
+      if (node.state != NodeState::up && node.state != NodeState::out) return false;
+      out += node.state == NodeState::out ? 1 : 0;
+    }
+    return 20 * out <= survey_.nodes.size();
   }
 
-  bool changed(size_t group) const { return plan_.groups[group].epoch > survey_.map.epoch; }
+  uint32_t node_of(const ReplicaCondition& replica) const { return topology_.node_of(replica.slot); }
+  static ShardLoads::Replica held(uint32_t group, control::Slot slot) { return {engine::GroupId(group), slot}; }
+
+  Fate fate_of(const ReplicaCondition& replica) const {
+    if (replica.absent) {
+      const control::NodeEntry& node = survey_.map.nodes[node_of(replica)];
+      const bool device_drains = survey_.map.devices[replica.slot.device].draining;
+      if (node.removing || (device_drains && survey_.is_up(node.id))) return Fate::given_up;
+      if (replica.absent_for >= survey_.rebuild_after && !outage_) return Fate::lost;
+    }
+    return replica.misplaced ? Fate::moves : Fate::stays;
+  }
+
+  bool changed(uint32_t group) const { return plan_.groups[group].epoch > survey_.map.epoch; }
 
   // Has its replicas and no others, and nothing is in flight.
-  bool is_at_rest(size_t number) const {
+  bool is_at_rest(uint32_t number) const {
     const GroupCondition& group = groups_[number];
-    return group.stable && !changed(number) && group.replicas.size() == wanted_ &&
-           std::ranges::all_of(group.replicas, [&](const ReplicaCondition& replica) {
-             return replica.is_whole() && !replica.leaving && fate_of(replica) == Fate::stays;
-           });
+    return group.stable && !changed(number) && group.unplaced == 0 && group.replicas.size() == group.wanted &&
+           group.whole_replicas() == group.wanted;
   }
 
-  // The replica that the group misses least. Not the newest one for its load, or a move would undo itself.
-  const ReplicaCondition* most_dispensable(const GroupCondition& group, uint32_t newest) const {
-    const auto rank = [&](const ReplicaCondition& replica) {
-      return std::tuple(fate_of(replica), replica.absent, replica.member != newest, loads_.load(replica.place));
+  // The one of `kept` that the group misses least.
+  const ReplicaCondition* most_dispensable(uint32_t number, const std::vector<const ReplicaCondition*>& kept) const {
+    const control::GroupEntry& entry = plan_.groups[number];
+    const auto domain_of = [&](const ReplicaCondition* one) { return topology_.domain_of(entry.pool, node_of(*one)); };
+    const auto rank = [&](const ReplicaCondition* replica) {
+      const bool shares_domain = std::ranges::any_of(kept, [&](const ReplicaCondition* other) {
+        return other != replica && fate_of(*other) == Fate::stays && domain_of(other) == domain_of(replica);
+      });
+      // One surplus replica is most likely a move. It must not undo itself: its copy is finished, and the new replica
+      // goes only if moving it back would be worth it. More than one means that the count was lowered.
+      const bool by_state = replica->votes == (kept.size() == groups_[number].wanted + 1);
+      const double bias = replica->member == entry.last_member ? ShardLoads::kTolerance : 0;
+      return std::tuple(fate_of(*replica), shares_domain, replica->absent, by_state,
+                        loads_.load(held(number, replica->slot)) - bias);
     };
-    return &*std::ranges::max_element(group.replicas, {}, rank);
+    return *std::ranges::max_element(kept, {}, rank);
   }
 
-  // As they will be when the moves in flight have ended.
-  void count_replicas() {
-    for (const GroupCondition& group : groups_) {
-      for (const ReplicaCondition& replica : group.replicas) {
-        if (replica.leaving) continue;
-        const bool copies = group.leader && !replica.votes;
-        loads_.add(replica.place, copies ? group.bytes : 0);
-        if (copies) ++copies_[replica.node];
-      }
-    }
-    for (size_t number = 0; number < groups_.size(); ++number) {
-      const GroupCondition& group = groups_[number];
-      const control::GroupEntry& entry = plan_.groups[number];
-      if (group.whole_replicas() < wanted_ || !entry.leaving.empty()) ++short_groups_;
-      if (group.replicas.size() <= wanted_ || !entry.leaving.empty()) continue;
-      surplus_[number] = most_dispensable(group, entry.last_member);
-      loads_.remove(surplus_[number]->place);
-    }
-  }
-
-  void repair(size_t number) {
+  void count_copies(uint32_t number) {
     const GroupCondition& group = groups_[number];
-    if (!group.stable) return;
+    const bool has_leaving = !plan_.groups[number].leaving.empty();
+    if (group.whole_replicas() < group.wanted || has_leaving) ++short_groups_;
+    for (const ReplicaCondition& replica : group.replicas) {
+      if (!replica.leaving && group.leader && !replica.votes) ++copies_[node_of(replica)];
+    }
+  }
+
+  // Leaves the loads as they will be when the moves in flight have ended.
+  void choose_surplus(uint32_t number) {
+    const GroupCondition& group = groups_[number];
+    if (group.replicas.size() <= group.wanted) return;
+    for (const ReplicaCondition* chosen : std::exchange(surplus_[number], {}))
+      loads_.add(held(number, chosen->slot), 0);
+    std::vector<const ReplicaCondition*> kept;
+    for (const ReplicaCondition& replica : group.replicas) {
+      if (!replica.leaving) kept.push_back(&replica);
+    }
+    while (kept.size() > group.wanted) {
+      const ReplicaCondition* surplus = most_dispensable(number, kept);
+      surplus_[number].push_back(surplus);
+      loads_.remove(held(number, surplus->slot));
+      std::erase(kept, surplus);
+    }
+  }
+
+  // For a replica that is added to the group, or that replaces the one at `replaced`.
+  Exclusion exclusion_of(uint32_t number, std::optional<control::Slot> replaced = std::nullopt) const {
+    Exclusion excluded(topology_, engine::GroupId(number));
+    for (const ReplicaCondition& replica : groups_[number].replicas) {
+      excluded.add_node_of(replica.slot);
+      if (replica.slot != replaced && fate_of(replica) == Fate::stays) excluded.add_domain_of(replica.slot);
+    }
+    return excluded;
+  }
+
+  void repair(uint32_t number) {
+    const GroupCondition& group = groups_[number];
+    if (!group.stable || is_at_rest(number)) return;
     if (!plan_.groups[number].leaving.empty()) return erase_departed(number);
     for (const ReplicaCondition& replica : group.replicas) {
       const Fate fate = fate_of(replica);
       const bool useless = fate == Fate::given_up || (fate != Fate::stays && !replica.votes);
       if (useless && others_whole(group, replica) > 0) return retire(number, replica);
     }
-    const auto stays = [&](const ReplicaCondition& replica) { return fate_of(replica) == Fate::stays; };
-    for (auto have = static_cast<uint32_t>(std::ranges::count_if(group.replicas, stays)); have < wanted_; ++have) {
-      if (!find_place(number, false)) return make_room(number);
-      const auto place = find_place(number, true);
+    for (Exclusion excluded = exclusion_of(number); excluded.domain_count() < group.wanted;) {
+      const ShardLoads::NodeFilter allowed = excluded.filter();
+      auto place = loads_.best(engine::GroupId(number), group.bytes, allowed);
+      if (!place) return make_room(number, excluded);
+      if (is_busy(topology_.node_of(*place))) {
+        place = loads_.best(engine::GroupId(number), group.bytes,
+                            [&](uint32_t node) { return !is_busy(node) && allowed(node); });
+      }
       if (!place) {
         waiting_ = true;
         return;
       }
       assign(number, *place);
+      excluded.add_domain_of(*place);
     }
-    const ReplicaCondition* surplus = surplus_[number];
-    if (!changed(number) && surplus != nullptr && others_whole(group, *surplus) >= wanted_) retire(number, *surplus);
+    if (changed(number) || surplus_[number].empty()) return;
+    const ReplicaCondition& surplus = *surplus_[number].front();
+    if (others_whole(group, surplus) >= group.wanted) retire(number, surplus);
   }
+
+  bool is_busy(uint32_t node) const { return copies_[node] >= kCopiesPerNode; }
 
   static size_t others_whole(const GroupCondition& group, const ReplicaCondition& replica) {
     return group.whole_replicas() - (replica.is_whole() ? 1 : 0);
   }
 
-  // On a node without a replica of the group.
-  std::optional<control::ReplicaEntry> find_place(size_t number, bool within_limit) {
-    std::vector<Id128> taken;
-    for (const auto& place : plan_.groups[number].replicas)
-      taken.push_back(survey_.map.find_device(place.device)->node);
-    return loads_.best(groups_[number].bytes, [&](const Id128& node, const control::ReplicaEntry&) {
-      return std::ranges::find(taken, node) == taken.end() && (!within_limit || copies_[node] < kCopiesPerNode);
-    });
-  }
-
   // No other node can take a replica. One that must go may have a place on its own node, once it has left.
-  void make_room(size_t number) {
+  void make_room(uint32_t number, const Exclusion& excluded) {
     if (changed(number)) return;
     const GroupCondition& group = groups_[number];
     for (const ReplicaCondition& replica : group.replicas) {
       const Fate fate = fate_of(replica);
       const size_t others = others_whole(group, replica);
       if (fate == Fate::stays || others == 0) continue;
-      const auto own_node = [&](const Id128& node, const control::ReplicaEntry&) { return node == replica.node; };
-      if (!survey_.map.find_node(replica.node)->removing && !loads_.best(group.bytes, own_node)) continue;
-      if (fate == Fate::drains) {
+      const auto own_node = [&](uint32_t node) { return node == node_of(replica) && excluded.allows_domain_of(node); };
+      if (!survey_.map.nodes[node_of(replica)].removing &&
+          !loads_.best(engine::GroupId(number), group.bytes, own_node)) {
+        continue;
+      }
+      if (fate == Fate::moves) {
         if (others + 1 < group.replicas.size() || short_groups_ >= kLocalMoves) return;
         ++short_groups_;
       }
@@ -150,56 +203,54 @@ class ReplicaPlanner {
     ++plan_.without_place;
   }
 
-  // From the most loaded shard first, or shards would give replicas away that they must get back. False: no more now.
-  bool move_one() {
-    std::vector<std::pair<ShardLoads::Load, size_t>> sources;
-    for (size_t number = 0; number < groups_.size(); ++number) {
-      if (is_at_rest(number)) sources.emplace_back(loads_.load(most_dispensable(groups_[number], 0)->place), number);
-    }
-    std::ranges::sort(sources, std::greater());
-    for (const auto& [load, number] : sources) {
-      const auto place = find_place(number, false);
-      if (!place || loads_.load(*place, 1) >= load) continue;
-      if (copies_[survey_.map.find_device(place->device)->node] >= kCopiesPerNode) return false;
-      loads_.remove(most_dispensable(groups_[number], 0)->place);
-      assign(number, *place);
-      return true;
-    }
-    return false;
+  ShardLoads::Verdict move_to_another_node(ShardLoads::Replica replica) {
+    const uint32_t number = replica.group.value;
+    if (changed(number)) return ShardLoads::Verdict::stays;
+    const Exclusion excluded = exclusion_of(number, replica.slot);
+    const auto place = loads_.better(replica, groups_[number].bytes, excluded.filter());
+    if (!place) return ShardLoads::Verdict::stays;
+    // The second best place would have to pass the replica on later.
+    if (is_busy(topology_.node_of(*place))) return ShardLoads::Verdict::pool_waits;
+    loads_.remove(replica);
+    assign(number, *place);
+    return ShardLoads::Verdict::moved;
+  }
+
+  // Only with two replicas to spare: this costs redundancy while it runs.
+  ShardLoads::Verdict move_within_its_node(ShardLoads::Replica replica) {
+    const GroupCondition& group = groups_[replica.group.value];
+    if (group.wanted < 3 || short_groups_ >= kLocalMoves) return ShardLoads::Verdict::pool_waits;
+    if (changed(replica.group.value)) return ShardLoads::Verdict::stays;
+    const bool spare_nodes = loads_.nodes_for(plan_.groups[replica.group.value].pool).size() > group.wanted;
+    const double tolerance = spare_nodes ? kLocalToleranceWithSpareNodes : kLocalTolerance;
+    const auto place = loads_.better_on_its_node(replica, group.bytes, tolerance);
+    if (!place) return ShardLoads::Verdict::stays;
+    loads_.remove(replica);
+    loads_.add({replica.group, *place}, group.bytes);
+    ++short_groups_;
+    retire(replica.group.value, *std::ranges::find(group.replicas, replica.slot, &ReplicaCondition::slot));
+    return ShardLoads::Verdict::moved;
   }
 
   void balance() {
-    while (move_one()) {
+    std::vector<ShardLoads::Replica> movable;
+    for (uint32_t number = 0; number < groups_.size(); ++number) {
+      if (!is_at_rest(number)) continue;
+      for (const ReplicaCondition& replica : groups_[number].replicas) movable.push_back(held(number, replica.slot));
     }
-    // Last, and only with two replicas to spare: these moves cost redundancy while they run.
-    for (size_t number = 0; number < groups_.size(); ++number) {
+    loads_.offer(movable, [this](ShardLoads::Replica replica) { return move_to_another_node(replica); });
+    for (uint32_t number = 0; number < groups_.size(); ++number) {
       if (!is_at_rest(number)) return;
     }
-    if (wanted_ >= 3) balance_within_nodes();
+    loads_.offer(std::move(movable), [this](ShardLoads::Replica replica) { return move_within_its_node(replica); });
   }
 
-  void balance_within_nodes() {
-    for (size_t number = 0; number < groups_.size() && short_groups_ < kLocalMoves; ++number) {
-      for (const ReplicaCondition& replica : groups_[number].replicas) {
-        const auto place = loads_.best(groups_[number].bytes, [&](const Id128& node, const control::ReplicaEntry& to) {
-          return node == replica.node && to.device != replica.place.device;
-        });
-        if (!place || loads_.load(*place, 1).shard >= loads_.load(replica.place).shard) continue;
-        loads_.remove(replica.place);
-        loads_.add(*place, groups_[number].bytes);
-        ++short_groups_;
-        retire(number, replica);
-        break;
-      }
-    }
-  }
-
-  control::GroupEntry& edit(size_t number) {
+  control::GroupEntry& edit(uint32_t number) {
     plan_.groups[number].epoch = survey_.map.epoch + 1;
     return plan_.groups[number];
   }
 
-  void assign(size_t number, const control::ReplicaEntry& place) {
+  void assign(uint32_t number, control::Slot place) {
     control::GroupEntry& entry = edit(number);
     // The one replica that has the data is the only founder: empty founders could outvote it.
     if (!entry.replicated()) {
@@ -208,18 +259,18 @@ class ReplicaPlanner {
     }
     entry.last_member = std::max(entry.last_member, std::ranges::max(entry.members)) + 1;
     entry.members.push_back(entry.last_member);
-    entry.replicas.push_back(place);
-    loads_.add(place, groups_[number].bytes);
-    ++copies_[survey_.map.find_device(place.device)->node];
+    entry.replicas.push_back(topology_.entry_of(place));
+    loads_.add(held(number, place), groups_[number].bytes);
+    ++copies_[topology_.node_of(place)];
   }
 
-  void retire(size_t number, const ReplicaCondition& replica) {
+  void retire(uint32_t number, const ReplicaCondition& replica) {
     ASSERT(replica.member != 0);
     ASSERT(others_whole(groups_[number], replica) > 0);
     edit(number).leaving.push_back(replica.member);
   }
 
-  void erase_departed(size_t number) {
+  void erase_departed(uint32_t number) {
     for (const ReplicaCondition& replica : groups_[number].replicas) {
       if (!replica.leaving || replica.votes) continue;
       control::GroupEntry& entry = edit(number);
@@ -231,11 +282,11 @@ class ReplicaPlanner {
 
   const Survey& survey_;
   const std::vector<GroupCondition>& groups_;
-  const uint32_t wanted_;
   const bool outage_;
+  const control::Topology topology_;
   ShardLoads loads_;
-  std::vector<const ReplicaCondition*> surplus_;  // by group: the one that goes when the others are whole
-  std::map<Id128, uint32_t> copies_;              // by node
+  std::vector<std::vector<const ReplicaCondition*>> surplus_;  // by group: they go when the others are whole
+  std::vector<uint32_t> copies_;                               // by node
   uint32_t short_groups_ = 0;
   bool waiting_ = false;  // a repair waits for its turn
   ReplicaPlan plan_;

@@ -1,13 +1,14 @@
-// The next step toward a cluster in which every group has its replicas on as many nodes, spread by capacity.
+// The next step toward a cluster in which every group has the replicas that its pool asks for, spread by capacity.
 //
 //   add a replica ──▶ it votes and is in sync ──▶ mark the surplus one as leaving ──▶ the group has committed that
 //                                                                                      ──▶ take it out of the map
 //
 // All progress is in the map and in the groups, so any node can take over as controller at any step.
 //
-// Invariants: no node has two replicas of a group. A member number is never used twice. A replica leaves the map only
-// after its group has committed a membership without it. A working replica is given up before its replacement exists
-// only to move it between the devices of one node, while all others are in sync.
+// Invariants: no node has two replicas of a group. A replica is added to a failure domain that has one already only to
+// replace that one. A member number is never used twice. A replica leaves the map only after its group has committed a
+// membership without it. A working replica is given up before its replacement exists only to move it between the shards
+// of one node, while all others are in sync.
 #pragma once
 
 #include <cstdint>

@@ -15,6 +15,8 @@
 #include "base/units.h"
 #include "cluster/map_changes.h"
 #include "cluster/planner/planner.h"
+#include "cluster/pool_changes.h"
+#include "control/pools.h"
 
 namespace cairn::cluster {
 
@@ -38,6 +40,26 @@ class ModelCluster {
     device.first_shard = map.next_shard(device.node);
     map.devices.push_back(device);
     return device.id;
+  }
+
+  // As the operator's command does it.
+  Errc apply(const Result<MapChange>& change) {
+    if (!change) return change.code();
+    control::ClusterMap next = map;
+    ++next.epoch;
+    EXPECT_TRUE((*change)(next));
+    take(next);
+    return Errc::ok;
+  }
+  void split(uint32_t group) {
+    control::ClusterMap next = map;
+    control::split_group(next, engine::GroupId(group));
+    ++next.epoch;
+    take(next);
+  }
+  uint64_t bytes_of(uint32_t group) const {
+    if (pool_bytes == 0) return group_bytes;
+    return static_cast<uint64_t>(share_of(map, engine::GroupId(group)) * static_cast<double>(pool_bytes));
   }
 
   Survey survey() const {
@@ -92,6 +114,8 @@ class ModelCluster {
   std::map<Id128, Duration> failed;  // devices
   std::set<Id128> etcd_fails;        // nodes whose member ends at each start
   uint64_t group_bytes = kMiB;
+  uint64_t pool_bytes = 0;  // if set, each group has its share of this instead
+  uint64_t copied_bytes = 0;
   bool copies_finish = true;
   uint32_t copies = 0;          // replicas that were added
   size_t fewest_working = 100;  // voters of any group, after a change of membership
@@ -142,8 +166,10 @@ class ModelCluster {
   void add_shards(const control::DeviceEntry& device, std::optional<NodeReport>& report) const {
     for (uint32_t number = 0; report && number < device.shards; ++number) {
       ShardReport shard{.place = {device.id, number}, .total_bytes = shard_bytes_.at(device.id)};
-      for (const auto& group : map.groups)
-        shard.used_bytes += std::ranges::count(group.replicas, shard.place) * group_bytes;
+      for (uint32_t group = 0; group < map.group_count(); ++group) {
+        for (const auto& place : map.groups[group].replicas)
+          shard.used_bytes += place == shard.place ? bytes_of(group) : 0;
+      }
       if (failed.contains(device.id)) {
         shard.problem = "io_error";
         shard.failed_for = failed.at(device.id);
@@ -161,7 +187,7 @@ class ModelCluster {
       if (!alive.contains(member) || !voters_[group].contains(member)) continue;
       seen.nodes[node_of(entry.replicas[i])].report->replicas.push_back({.group = group,
                                                                          .member = member,
-                                                                         .bytes = group_bytes,
+                                                                         .bytes = bytes_of(group),
                                                                          .leads = true,
                                                                          .membership_committed = true,
                                                                          .voters = voters,
@@ -175,6 +201,12 @@ class ModelCluster {
     EXPECT_EQ(next.epoch, map.epoch + 1);
     for (uint32_t group = 0; group < next.group_count(); ++group) {
       const control::GroupEntry& entry = next.groups[group];
+      if (group >= map.group_count()) {
+        EXPECT_EQ(entry.epoch, next.epoch);
+        used_[group] = {entry.members.begin(), entry.members.end()};
+        voters_.push_back(entry.split_epoch != 0 ? voters_[entry.parent.value] : used_[group]);
+        continue;
+      }
       if (entry != map.groups[group]) EXPECT_EQ(entry.epoch, next.epoch);
       if (!entry.replicated()) continue;
       if (!map.groups[group].replicated()) {
@@ -188,6 +220,7 @@ class ModelCluster {
         if (member == 1 || std::ranges::count(map.groups[group].members, member) > 0) continue;
         EXPECT_TRUE(used_[group].insert(member).second) << "a member number is used again";
         ++copies;
+        copied_bytes += bytes_of(group);
       }
       for (const uint32_t voter : voters_[group])
         EXPECT_EQ(std::ranges::count(entry.members, voter), 1) << "a voter is erased";
@@ -235,6 +268,7 @@ inline ModelCluster cluster_of(uint32_t nodes, uint32_t groups = 32, uint32_t re
   for (uint32_t node = 1; node < nodes; ++node) model.add_node();
   model.settle();
   model.copies = 0;
+  model.copied_bytes = 0;
   model.fewest_working = 100;
   return model;
 }

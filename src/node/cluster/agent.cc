@@ -94,7 +94,7 @@ Task<Result<void>> ClusterAgent::adopt(control::ClusterMap next) {
 }
 
 Task<Result<void>> ClusterAgent::change_alone(std::function<void(control::ClusterMap&)> change) {
-  return devices_->change_map(std::move(change));
+  return devices_->change_rules(std::move(change));
 }
 
 Task<cluster::NodeReport> ClusterAgent::report() {

@@ -1,0 +1,40 @@
+// The changes of pools, and of the labels that pools refer to. Each function checks against a survey that the change
+// is valid and can be met, and returns it for the current map.
+//
+// Errors of all: invalid_argument, not_found, condition_failed (also in cluster format 1), no_space.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "cluster/etcd/control_plane.h"
+#include "cluster/survey.h"
+
+namespace cairn::cluster {
+
+// As a pool's device class, this means the same as none.
+inline constexpr std::string_view kAnyClass = "any";
+
+// What is not given stays as it is. A new pool has the default pool's replica count, on different nodes and any device.
+struct PoolRule {
+  std::optional<uint64_t> replicas{};
+  std::optional<control::FailureDomain> domain{};
+  std::optional<std::string> device_class{};
+};
+
+// What is not given stays as it is; an empty text removes a label.
+struct NodeLabels {
+  std::optional<std::string> rack{};
+  std::optional<std::string> zone{};
+};
+
+// Errors: also already_exists, too_large.
+Result<MapChange> create_pool(const Survey& survey, const std::string& name, const PoolRule& rule);
+Result<MapChange> change_pool(const Survey& survey, const std::string& name, const PoolRule& rule);
+// `node`: as find_node() takes it.
+Result<MapChange> label_node(const Survey& survey, std::string_view node, const NodeLabels& labels);
+Result<MapChange> label_device(const Survey& survey, const Id128& device, const std::string& device_class);
+
+}  // namespace cairn::cluster

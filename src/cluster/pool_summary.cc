@@ -1,0 +1,101 @@
+#include "cluster/pool_summary.h"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <map>
+
+namespace cairn::cluster {
+namespace {
+
+struct ReportedShard {
+  control::Slot slot;
+  const ShardReport* report = nullptr;
+};
+
+// Chunks fall on shards at random, so one fills sooner than its share says. This is the mean number of bytes that a
+// shard with `share` of all chunks has received when it is full, if it is `deviations` standard deviations ahead.
+double fair_bytes(double free_bytes, double share, double deviations) {
+  const double lead = deviations * std::sqrt(std::max(0.0, 1 - share) * engine::kChunkBytes);
+  return std::pow((std::sqrt(lead * lead + 4 * free_bytes) - lead) / 2, 2);
+}
+
+// `shares`: by shard, of the pool's hash range.
+Capacity capacity_of(const control::Topology& topology, control::PoolId pool, const std::vector<ReportedShard>& shards,
+                     const std::vector<double>& shares, double serving_share) {
+  // An upper bound for the expected maximum of so many normal variables.
+  const auto holding = static_cast<double>(std::ranges::count_if(shares, [](double share) { return share > 0; }));
+  const double deviations = holding < 2 ? 0 : std::sqrt(2 * std::log(holding));
+  Capacity capacity;
+  double writable = std::numeric_limits<double>::infinity();
+  for (const auto& [slot, report] : shards) {
+    const double share = shares[topology.index_of(slot)];
+    if (share == 0 && !topology.has_class_of(pool, slot.device)) continue;
+    capacity.total_bytes += report->total_bytes;
+    capacity.used_bytes += report->used_bytes;
+    capacity.reserve_bytes += report->reserve_bytes;
+    if (share == 0 || !report->problem.empty()) continue;
+    writable = std::min(writable, fair_bytes(static_cast<double>(report->free_bytes()), share, deviations) / share);
+  }
+  if (std::isfinite(writable)) capacity.available_bytes = static_cast<uint64_t>(std::round(writable * serving_share));
+  return capacity;
+}
+
+PoolSummary summarise_pool(const control::Topology& topology, control::PoolId pool,
+                           const std::vector<ReportedShard>& shards, const std::vector<GroupCondition>& groups) {
+  const control::ClusterMap& map = topology.map();
+  const control::PoolEntry& entry = topology.pool(pool);
+  PoolSummary summary{.name = entry.name,
+                      .replicas = map.replicas_of(pool),
+                      .domain = entry.domain,
+                      .device_class = entry.device_class,
+                      .groups = static_cast<uint32_t>(entry.groups.size())};
+  std::vector<double> shares(topology.shard_count());
+  std::map<uint32_t, PoolSummary::Device> devices;
+  double serving_share = 0;
+  for (const engine::GroupId id : entry.groups) {
+    const GroupCondition& group = groups[id.value];
+    summary.stored_bytes += group.bytes;
+    summary.degraded_groups += group.is_degraded() ? 1 : 0;
+    summary.unavailable_groups += group.leader ? 0 : 1;
+    summary.misplaced_groups += is_misplaced(group) ? 1 : 0;
+    if (group.leader) serving_share += share_of(map, id);
+    for (const ReplicaCondition& replica : group.replicas) {
+      if (!replica.leaving) shares[topology.index_of(replica.slot)] += share_of(map, id);
+      ++devices[replica.slot.device].replicas;
+      devices[replica.slot.device].stored_bytes += group.bytes;
+    }
+  }
+  for (auto& [number, device] : devices) {
+    device.id = map.devices[number].id;
+    device.node = map.nodes[topology.node_of({.device = number})].name;
+    device.device_class = map.devices[number].device_class;
+    summary.devices.push_back(std::move(device));
+  }
+  summary.capacity = capacity_of(topology, pool, shards, shares, serving_share);
+  return summary;
+}
+
+}  // namespace
+
+bool is_misplaced(const GroupCondition& group) {
+  const auto staying = static_cast<size_t>(std::ranges::count(group.replicas, false, &ReplicaCondition::leaving));
+  return std::ranges::any_of(group.replicas, &ReplicaCondition::misplaced) ||
+         (group.unplaced > 0 && staying + group.unplaced > group.wanted);
+}
+
+std::vector<PoolSummary> summarise_pools(const Survey& survey, const std::vector<GroupCondition>& groups) {
+  const control::Topology topology(survey.map);
+  std::vector<ReportedShard> shards;
+  for (const auto& [id, node] : survey.nodes) {
+    if (!node.report) continue;
+    for (const ShardReport& shard : node.report->shards) {
+      if (const auto slot = topology.find(shard.place)) shards.push_back({.slot = *slot, .report = &shard});
+    }
+  }
+  std::vector<PoolSummary> pools;
+  for (const control::PoolId pool : topology.pools()) pools.push_back(summarise_pool(topology, pool, shards, groups));
+  return pools;
+}
+
+}  // namespace cairn::cluster

@@ -1,0 +1,22 @@
+// The pool that a user has named.
+#pragma once
+
+#include <fmt/core.h>
+
+#include <string_view>
+
+#include "base/printable.h"
+#include "control/pools.h"
+
+namespace cairn::control {
+
+// An empty name means the default pool. Errors: not_found.
+inline Result<PoolId> pool_named(const ClusterMap& map, std::string_view name) {
+  if (const auto pool = find_pool(map, name.empty() ? kDefaultPoolName : name)) return *pool;
+  return Error(Errc::not_found,
+               fmt::format("there is no pool '{}'; {}", printable(name),
+                           map.format < kGrowthFormat ? "pools need cluster format 2: cairn cluster upgrade"
+                                                      : "cairn pool list shows them"));
+}
+
+}  // namespace cairn::control
