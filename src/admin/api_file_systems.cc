@@ -30,6 +30,7 @@ json file_system_json(const file::FileSystem& file_system) {
   const file::Usage& usage = file_system.usage;
   return {{"name", config.name},
           {"id", file_system.id.to_string()},
+          {"pool", file_system.pool},
           {"created_unix_ns", config.created_unix_ns},
           {"usage", {{"bytes", usage.bytes}, {"files", usage.files}, {"available_bytes", usage.available_bytes}}},
           {"quota", {{"bytes", limit(config.quota_bytes)}, {"files", limit(config.quota_files)}}},
@@ -74,11 +75,12 @@ JsonTask list_file_systems(const ObjectCall& call) {
 }
 
 JsonTask create_file_system(const ObjectCall& call) {
-  CO_TRY(const json body, parse_body(call.request, {"name", "bytes", "files"}));
+  CO_TRY(const json body, parse_body(call.request, {"name", "bytes", "files", "pool"}));
+  CO_TRY(std::string pool, text_member(body, "pool", kMaxNameBytes));
   CO_TRY(std::string name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(const file::op::SetQuota quota, quota_members(body));
-  co_return co_await with_nfs_address(
-      call, co_await catalog_of(call).create(std::move(name), quota, call.context.rng, catalog_context(call)));
+  co_return co_await with_nfs_address(call, co_await catalog_of(call).create(std::move(name), quota, call.context.rng,
+                                                                             catalog_context(call), std::move(pool)));
 }
 
 JsonTask show_file_system(const ObjectCall& call) {

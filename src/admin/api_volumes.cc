@@ -28,6 +28,7 @@ json record_json(const block::VolumeRecord& volume, const block::VolumeManager& 
           {"block_bytes", volume.block_bytes},
           {"created_unix_ns", volume.created_unix_ns},
           {"source", volume.source},
+          {"pool", volumes.pool_of(volume)},
           {"limits", describe(volume.limits)},
           {"snapshots", volumes.catalog().snapshots_of(volume.id).size()},
           {"may_have_lost", volumes.may_have_lost(volume)},
@@ -55,9 +56,10 @@ Result<SnapshotName> parse_snapshot(std::string_view text) {
 }
 
 Result<block::VolumeManager::NewVolume> parse_new_volume(const Request& request) {
-  TRY(const json body, parse_body(request, {"name", "bytes", "block_bytes", "source", "target"}));
+  TRY(const json body, parse_body(request, {"name", "bytes", "block_bytes", "source", "target", "pool"}));
   block::VolumeManager::NewVolume wanted;
   TRY(wanted.name, text_member(body, "name", kMaxNameBytes));
+  TRY(wanted.pool, text_member(body, "pool", kMaxNameBytes));
   TRY(wanted.bytes, size_member(body, "bytes", 0));
   TRY(const uint64_t block_bytes, size_member(body, "block_bytes", wanted.block_bytes));
   wanted.block_bytes = static_cast<uint32_t>(std::min<uint64_t>(block_bytes, UINT32_MAX));

@@ -9,7 +9,7 @@
 // nearest layer below (no data moves). Layers that may share space are a family: those with a common ancestor, and
 // those of volumes that began as copies of them. Its chunks of one number are in one group, whatever their layer.
 //
-// A chunk's id is a control::VersionedChunk: its version is the layer's number.
+// A chunk's id is a control::VersionedChunk: its version is the layer's number. A family is in one pool.
 #pragma once
 
 #include <compare>
@@ -20,23 +20,35 @@
 
 namespace cairn::block {
 
+// A family's number has its pool in the highest byte, and is random below that.
+inline constexpr int kFamilyBits = 56;
+inline constexpr uint64_t kFamilyMask = (uint64_t{1} << kFamilyBits) - 1;
+inline constexpr uint64_t kMaxFamily = (uint64_t{control::kMaxPools} << kFamilyBits) - 1;
+constexpr uint64_t family_in(control::PoolId pool, uint64_t random) {
+  return uint64_t{pool.value} << kFamilyBits | (random & kFamilyMask);
+}
+
 struct LayerId {
-  uint64_t family = 0;  // below 2^56
+  uint64_t family = 0;
   uint32_t number = 0;
 
   auto operator<=>(const LayerId&) const = default;
 
+  control::PoolId pool() const { return control::PoolId(static_cast<uint8_t>(family >> kFamilyBits)); }
   engine::ChunkId chunk(uint32_t number_of_chunk) const {
-    return control::VersionedChunk{.family = family, .version = number, .number = number_of_chunk}.id();
+    return control::VersionedChunk{.tag = control::VersionedChunk::tag_of(pool()),
+                                   .family = family & kFamilyMask,
+                                   .version = number,
+                                   .number = number_of_chunk}
+        .id();
   }
   static LayerId of_chunk(const engine::ChunkId& chunk) {
     const auto id = control::VersionedChunk::of(chunk);
-    return {.family = id.family, .number = id.version};
+    return {.family = family_in(control::pool_of(chunk), id.family), .number = id.version};
   }
   static uint32_t number_of_chunk(const engine::ChunkId& chunk) { return control::VersionedChunk::of(chunk).number; }
 };
 
-inline constexpr uint64_t kMaxFamily = (uint64_t{1} << 56) - 1;
 // Chunk numbers have 32 bits, and a block address of 512 bytes must fit every protocol: 1 PiB is beyond any need.
 inline constexpr uint64_t kMaxVolumeBytes = uint64_t{1} << 50;
 

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/log.h"
+#include "block/pool_groups.h"
 
 namespace cairn::block {
 namespace {
@@ -46,7 +47,9 @@ Task<Result<void>> LayerCleaner::clean(LayerId layer, CancelToken token) {
 template <typename F>
 Task<Result<void>> LayerCleaner::for_each_chunk(LayerId layer, CancelToken token, F what) {
   const engine::ChunkId before = LayerId{layer.family, layer.number - 1}.chunk(UINT32_MAX);
+  CO_TRY(co_await require_pool(client_, layer, call(token)));
   for (engine::GroupId group; group.value < client_.group_count(); ++group) {
+    if (!may_hold(client_, group, layer)) continue;
     for (engine::ChunkId after = before;;) {
       CO_TRY(const auto chunks, co_await client_.chunk_list(group, after, kChunksCleanedPerList, call(token)));
       for (const engine::ChunkId& chunk : chunks) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "block/pool_groups.h"
 
 namespace cairn::block {
 namespace {
@@ -19,9 +20,11 @@ engine::ChunkId before(LayerId layer, uint32_t chunk) {
 Task<Result<std::vector<uint32_t>>> mapped_chunks(client::Client& client, std::vector<LayerRecord> layers,
                                                   ChunkRange range, client::CallContext context) {
   ASSERT(!layers.empty());
+  CO_TRY(co_await require_pool(client, layers.front().id, context));
   std::ranges::sort(layers, {}, &LayerRecord::id);
   std::vector<uint32_t> found;
   for (engine::GroupId group; group.value < client.group_count(); ++group) {
+    if (!may_hold(client, group, layers.front().id)) continue;
     engine::ChunkId after = before(layers.front().id, range.first);
     for (;;) {
       CO_TRY(const auto chunks, co_await client.chunk_list(group, after, kPageOfChunks, context));
@@ -46,7 +49,9 @@ Task<Result<std::vector<uint32_t>>> mapped_chunks(client::Client& client, std::v
 }
 
 Task<Result<void>> check_empty(client::Client& client, LayerRecord layer, client::CallContext context) {
+  CO_TRY(co_await require_pool(client, layer.id, context));
   for (engine::GroupId group; group.value < client.group_count(); ++group) {
+    if (!may_hold(client, group, layer.id)) continue;
     CO_TRY(const auto next, co_await client.chunk_list(group, before(layer.id, 0), 1, context));
     if ((!next.empty() && LayerId::of_chunk(next.front()) == layer.id) || client.lost_chunks(group) > layer.since) {
       co_return Error(Errc::condition_failed, "the volume already contains data");

@@ -15,14 +15,18 @@ using control::parse_id;
 // Apart from those of the object layer, which stand in the same map.
 enum class RecordType : uint8_t { volume = 32, snapshot = 33, layer = 34, target = 35, reservations = 36 };
 constexpr uint8_t kRecordVersion = 1;
+// Of volumes and layers outside the default pool, whose family is too large for a release that has no pools.
+constexpr uint8_t kPooledRecordVersion = 2;
 
-std::string seal(RecordType type, const google::protobuf::MessageLite& message) {
-  return control::seal_message(type, kRecordVersion, message);
+std::string seal(RecordType type, const google::protobuf::MessageLite& message,
+                 control::PoolId pool = control::kDefaultPool) {
+  return control::seal_message(type, pool == control::kDefaultPool ? kRecordVersion : kPooledRecordVersion, message);
 }
 
 template <typename Message>
 Result<Message> unseal(RecordType type, std::string_view what, std::string_view bytes) {
-  return control::unseal_message<Message>(type, kRecordVersion, what, bytes);
+  const bool has_pool = type == RecordType::volume || type == RecordType::layer;
+  return control::unseal_message<Message>(type, has_pool ? kPooledRecordVersion : kRecordVersion, what, bytes);
 }
 
 bool is_size(uint64_t bytes, uint32_t block_bytes) {
@@ -46,7 +50,7 @@ std::string VolumeRecord::encode() const {
   out.set_burst_iops(limits.burst_iops);
   out.set_bytes_per_second(limits.bytes_per_second);
   out.set_burst_bytes_per_second(limits.burst_bytes_per_second);
-  return seal(RecordType::volume, out);
+  return seal(RecordType::volume, out, layer.pool());
 }
 
 Result<VolumeRecord> VolumeRecord::decode(std::string_view bytes) {
@@ -108,7 +112,7 @@ std::string LayerRecord::encode() const {
   out.set_number(id.number);
   out.set_parent(parent);
   out.set_since(since);
-  return seal(RecordType::layer, out);
+  return seal(RecordType::layer, out, id.pool());
 }
 
 Result<LayerRecord> LayerRecord::decode(std::string_view bytes) {

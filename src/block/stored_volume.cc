@@ -301,6 +301,7 @@ Task<Result<void>> StoredVolume::clone_from(Volume* source, Range range, CallCon
   if ((range.offset | range.length) % kCloneGrain != 0)
     co_return Error(Errc::invalid_argument, "the offsets and the length must be multiples of 64 KiB");
   const std::pair before(reservations_, other->reservations_);
+  if (data_.layers().front().id.pool() != other->data_.layers().front().id.pool()) co_return Error(Errc::unsupported);
   if (family() != other->family()) co_await try_to_join(other->info_.id, context);
 
   CO_TRY(co_await Gate::both_open(&gate_, &other->gate_, context.cancel));

@@ -7,8 +7,10 @@
 #include "base/typed_text.h"
 #include "block/mapped_chunks.h"
 #include "block/member_numbers.h"
+#include "block/pool_groups.h"
 #include "block/target_names.h"
 #include "block/volume_manager.h"
+#include "control/pool_names.h"
 
 namespace cairn::block {
 namespace {
@@ -119,7 +121,8 @@ Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) 
   const std::set<uint32_t> stale = co_await stale_numbers(wanted.target.value_or(""));
   const Id128 id = Id128::random(context_.loop.rng());
   const Id128 target_id = Id128::random(context_.loop.rng());
-  const uint64_t family = context_.loop.rng().next() & kMaxFamily;
+  CO_TRY(const control::PoolId pool, control::pool_named(context_.client.map(), wanted.pool));
+  const uint64_t family = family_in(pool, context_.loop.rng().next());
   const int64_t now = context_.wall.unix_ns();
   co_return co_await change(
       [=, wanted = std::move(wanted)](CatalogEdit& edit) -> Result<void> {
@@ -137,6 +140,11 @@ Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) 
         } else {
           TRY(const VolumeRecord source, find_volume(edit.next(), wanted.source_volume));
           TRY(const SnapshotRecord snapshot, find_snapshot(edit.next(), source, wanted.source_snapshot));
+          if (!wanted.pool.empty() && pool != source.layer.pool()) {
+            return Error(Errc::invalid_argument,
+                         "a clone shares its source's data, and stays in that pool; to copy a "
+                         "volume to another pool, use cairn volume export and import");
+          }
           if (volume.bytes == 0) volume.bytes = snapshot.bytes;
           if (volume.bytes != snapshot.bytes) {
             return Error(Errc::invalid_argument,
@@ -153,6 +161,10 @@ Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) 
         return add_member(edit, *wanted.target, id, 0, stale);
       },
       context);
+}
+
+std::string_view VolumeManager::pool_of(const VolumeRecord& volume) const {
+  return control::name_of(context_.client.map(), volume.layer.pool());
 }
 
 Task<Result<void>> VolumeManager::resize(std::string name, uint64_t bytes, bool may_shrink, CallContext context) {
@@ -213,7 +225,9 @@ bool VolumeManager::may_have_lost(const VolumeRecord& volume) const {
   const client::Client& client = context_.client;
   const auto layers = catalog_.chain(volume.layer);
   const uint64_t since = std::ranges::min(layers, {}, &LayerRecord::since).since;
-  return std::ranges::any_of(client.all_groups(), [&](auto group) { return client.lost_chunks(group) > since; });
+  return std::ranges::any_of(client.all_groups(), [&](engine::GroupId group) {
+    return client.lost_chunks(group) > since && may_hold(client, group, volume.layer);
+  });
 }
 
 Task<Result<void>> VolumeManager::accept_loss(std::string name, CallContext context) {
@@ -347,6 +361,9 @@ Task<Result<void>> VolumeManager::join_family(Id128 volume, Id128 relative, Call
         const VolumeRecord* other = edit.next().find(relative);
         if (found == nullptr || other == nullptr) return Error(Errc::not_found, "the volume has been deleted");
         if (found->layer.family == other->layer.family) return {};
+        if (found->layer.pool() != other->layer.pool()) {
+          return Error(Errc::condition_failed, "the volumes are in different pools");
+        }
         edit.if_empty = edit.next().layers.at(found->layer);
         if (edit.if_empty->parent != 0 || !edit.next().snapshots_of(volume).empty()) {
           return Error(Errc::condition_failed, "the volume has snapshots, or is a clone");

@@ -106,8 +106,10 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
     std::string source_volume{};  // with a snapshot: the volume begins as a clone of it
     std::string source_snapshot{};
     std::optional<std::string> target = "default";  // made if it doesn't exist; none: served by nobody yet
+    std::string pool{};                             // empty: the default pool, or the source's
   };
   Task<Result<void>> create(NewVolume wanted, CallContext context);
+  std::string_view pool_of(const VolumeRecord& volume) const;
   // What is beyond a smaller size is lost, so that must be meant.
   Task<Result<void>> resize(std::string name, uint64_t bytes, bool may_shrink, CallContext context);
   Task<Result<void>> rename(std::string name, std::string to, CallContext context);

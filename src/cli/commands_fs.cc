@@ -19,6 +19,7 @@ using nlohmann::json;
 struct FileSystemOptions {
   std::string name;
   std::string network;
+  std::string pool;
   json limits = json::object();  // as typed
   json rule = json::object();
   bool flag = false;
@@ -82,7 +83,8 @@ std::string render_file_snapshots(const json& file_system, const Style& style) {
 std::string render_file_system(const json& file_system, const Style& style) {
   const json& usage = part_of(file_system, "usage");
   return labelled("file system", style(Tone::strong, text_of(file_system, "name"))) +
-         labelled("created", created_of(file_system)) + labelled("files", std::to_string(number_of(usage, "files"))) +
+         labelled("pool", text_of(file_system, "pool")) + labelled("created", created_of(file_system)) +
+         labelled("files", std::to_string(number_of(usage, "files"))) +
          labelled("size", format_size(number_of(usage, "bytes"))) +
          labelled("available", format_size(number_of(usage, "available_bytes"))) +
          labelled("quota", file_quota_text(file_system)) +
@@ -93,13 +95,19 @@ std::string render_file_system(const json& file_system, const Style& style) {
 
 std::string render_file_systems(const json& answer, const Style& style) {
   if (list_of(answer, "file_systems").empty()) return "no file systems; create one with: cairn fs create NAME\n";
-  Table table({{"FILE SYSTEM"}, {"SIZE", Table::Align::right}, {"FILES", Table::Align::right}, {"QUOTA"}, {"CREATED"}});
+  Table table({{"FILE SYSTEM"},
+               {"SIZE", Table::Align::right},
+               {"FILES", Table::Align::right},
+               {"QUOTA"},
+               {"POOL"},
+               {"CREATED"}});
   for (const json& one : list_of(answer, "file_systems")) {
     const json& usage = part_of(one, "usage");
     table.add({{text_of(one, "name"), Tone::strong},
                format_size(number_of(usage, "bytes")),
                std::to_string(number_of(usage, "files")),
                file_quota_text(one),
+               text_of(one, "pool"),
                created_of(one)});
   }
   return table.render(style);
@@ -121,6 +129,7 @@ std::expected<std::string, Failure> create_file_system(const Session& session, c
   auto body = parse_file_limits(options.limits);
   if (!body) return std::unexpected(body.error());
   (*body)["name"] = options.name;
+  if (!options.pool.empty()) (*body)["pool"] = options.pool;
   return show(session, session.client.post("/v1/file-systems", *body), [](const json& answer, const Style& style) {
     return fmt::format("created file system {}\n{}", text_of(answer, "name"), render_mount_commands(answer, style));
   });
@@ -253,8 +262,9 @@ void add_file_system_commands(CLI::App& app, Action& chosen, Locate locate) {
   fs->add_subcommand("list", "list all file systems")->callback([&chosen] {
     chosen = [](Session& s) { return show(s, s.client.get("/v1/file-systems"), &render_file_systems); };
   });
-  add_file_limit_options(*add("create", "create a file system and print how to mount it", &create_file_system),
-                         *options);
+  auto* create = add("create", "create a file system and print how to mount it", &create_file_system);
+  add_file_limit_options(*create, *options);
+  create->add_option("--pool", options->pool, "store it in this pool (default)")->type_name("POOL");
   add("show", "show a file system's usage and exports, and how to mount it",
       [](const Session& s, const FileSystemOptions& its) {
         return show(s, s.client.get(file_system_path(its.name)), &render_file_system);

@@ -25,6 +25,7 @@ struct ImageOptions {
   std::string volume;
   std::string file;
   std::string format;
+  std::string pool;
   bool overwrite = false;
   bool backing_files = false;
 };
@@ -80,9 +81,12 @@ std::expected<void, Failure> fill_new_volume(const Session& session, const std::
 }
 
 // Both return the volume.
-AdminClient::Answer import_to_new(const Session& session, const std::string& name, const DiskImage& image,
+AdminClient::Answer import_to_new(const Session& session, const ImageOptions& options, const DiskImage& image,
                                   const HostAndPort& iscsi) {
-  auto volume = session.client.post("/v1/volumes", {{"name", name}, {"bytes", image.bytes}});
+  const std::string& name = options.volume;
+  json body = {{"name", name}, {"bytes", image.bytes}};
+  if (!options.pool.empty()) body["pool"] = options.pool;
+  auto volume = session.client.post("/v1/volumes", body);
   if (!volume) return volume;
   auto filled = fill_new_volume(session, name, image, iscsi);
   if (filled) return volume;
@@ -124,9 +128,15 @@ Outcome import_image(const Session& session, const ImageOptions& options) {
   const auto old = session.client.get(volume_path(options.volume));
   if (!old && old.error().exit != Exit::not_found) return std::unexpected(old.error());
   if (old && !options.overwrite) return std::unexpected(exists_already(fmt::format("volume '{}'", options.volume)));
+  if (old && !options.pool.empty() && options.pool != text_of(*old, "pool")) {
+    return std::unexpected(Failure{Exit::conflict, "condition_failed",
+                                   fmt::format("volume '{}' is in pool '{}' and stays there: omit --pool, or import "
+                                               "into a new volume",
+                                               options.volume, text_of(*old, "pool"))});
+  }
   if (const auto sound = check_image(*image); !sound) return std::unexpected(sound.error());
   const auto volume =
-      old ? import_over(session, *old, *image, *iscsi) : import_to_new(session, options.volume, *image, *iscsi);
+      old ? import_over(session, *old, *image, *iscsi) : import_to_new(session, options, *image, *iscsi);
   if (!volume) return std::unexpected(volume.error());
   if (session.json) return volume->dump(2) + "\n";
   if (const uint64_t rest = number_of(*volume, "bytes") - image->bytes; rest > 0) {
@@ -186,6 +196,7 @@ void add_image_commands(CLI::App& volume, Action& chosen) {
       add("import", "import a disk image into a new or existing volume",
           "raw, qcow2, vmdk, ...; default: raw for .raw and .iso files and block devices, else as the contents say");
   in->add_flag("--overwrite", options->overwrite, "allow overwriting an existing volume, up to the image's size");
+  in->add_option("--pool", options->pool, "store a new volume in this pool (default)")->type_name("POOL");
   in->add_flag("--allow-backing-files", options->backing_files,
                "read the backing files, data files and extents that the image names");
   in->footer(

@@ -68,6 +68,7 @@ struct NewVolume {
   std::string block;
   std::string source;
   std::string target;
+  std::string pool;
   bool no_target = false;
 };
 
@@ -112,6 +113,7 @@ Outcome make_volume(const Session& session, const NewVolume& wanted) {
   }
   if (!wanted.source.empty()) body["source"] = wanted.source;
   if (!wanted.target.empty()) body["target"] = wanted.target;
+  if (!wanted.pool.empty()) body["pool"] = wanted.pool;
   if (wanted.no_target) body["target"] = nullptr;
   const auto warning = warning_of_new_target(session, wanted.target);
   if (!warning) return std::unexpected(warning.error());
@@ -165,6 +167,8 @@ void add_create(CLI::App& volume, Action& chosen) {
                                   "attach the volume to this target, which is created if necessary (default)")
                      ->type_name("TARGET");
   create_volume->add_flag("--no-target", wanted->no_target, "don't attach the volume to a target")->excludes(target);
+  create_volume->add_option("--pool", wanted->pool, "store it in this pool (default); a clone stays in its source's")
+      ->type_name("POOL");
   create_volume->footer(
       "Examples:\n"
       "  cairn volume create vm1 20GiB\n"
@@ -177,12 +181,14 @@ void add_create(CLI::App& volume, Action& chosen) {
 
 std::string render_volumes(const json& answer, const Style& style) {
   if (list_of(answer, "volumes").empty()) return "no volumes; create one with: cairn volume create NAME 10GiB\n";
-  Table table({{"VOLUME"}, {"SIZE", Align::right}, {"SNAPSHOTS", Align::right}, {"TARGET"}, {"CREATED"}, {"FROM"}});
+  Table table(
+      {{"VOLUME"}, {"SIZE", Align::right}, {"SNAPSHOTS", Align::right}, {"TARGET"}, {"POOL"}, {"CREATED"}, {"FROM"}});
   for (const auto& volume : list_of(answer, "volumes")) {
     table.add({{text_of(volume, "name"), Tone::strong},
                format_size(number_of(volume, "bytes")),
                std::to_string(number_of(volume, "snapshots")),
                targets_of(volume),
+               text_of(volume, "pool"),
                created_of(volume),
                text_of(volume, "source")});
   }
@@ -197,6 +203,7 @@ std::string render_volume(const json& answer, const Style& style) {
   if (answer.contains("mapped_bytes")) {
     out += fmt::format("written    {}\n", format_size(number_of(answer, "mapped_bytes")));
   }
+  if (const auto pool = text_of(answer, "pool"); !pool.empty()) out += fmt::format("pool       {}\n", pool);
   if (const auto source = text_of(answer, "source"); !source.empty()) out += fmt::format("clone of   {}\n", source);
   if (is_set(answer, "may_have_lost")) {
     out += fmt::format(

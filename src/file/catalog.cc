@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "control/pool_names.h"
 #include "control/sealed_message.h"
 #include "file/exports.h"
 #include "kv/prefix_store.h"
@@ -79,7 +80,10 @@ Task<Result<FileSystem>> Catalog::describe(const std::string& name, std::optiona
   CO_TRY(const Id128 id, control::parse_id(bytes, "file system name"));
   Reply reply = co_await files_.call({.file_system = id, .operation = op::Describe()}, context);
   CO_TRY(as_result(reply.status, name));
-  co_return FileSystem{id, *std::move(reply.config), reply.usage};
+  const control::ClusterMap& map = files_.client().map();
+  const std::optional<control::PoolId> pool = control::pool_of_keyed_id(map, id);
+  co_return FileSystem{id, *std::move(reply.config), reply.usage,
+                       std::string(pool ? control::name_of(map, *pool) : "")};
 }
 
 Task<Status> Catalog::change(Id128 id, Operation operation, CallContext context) {
@@ -91,14 +95,16 @@ Task<Result<FileSystem>> Catalog::find(std::string name, CallContext context) {
   co_return co_await describe(name, std::move(entry), context);
 }
 
-Task<Result<FileSystem>> Catalog::create(std::string name, op::SetQuota quota, Rng& secrets, CallContext context) {
+Task<Result<FileSystem>> Catalog::create(std::string name, op::SetQuota quota, Rng& secrets, CallContext context,
+                                         std::string pool) {
   CO_TRY(check_catalog_name("a file system", name, "._-"));
+  CO_TRY(const control::PoolId pool_id, control::pool_named(files_.client().map(), pool));
   const Error taken(Errc::already_exists, fmt::format("file system '{}' exists already", name));
   CO_TRY(auto old, co_await read_entry(name, context));
   const Result<FileSystem> existing = co_await describe(name, old, context);
   if (existing.code() != Errc::not_found) co_return existing ? taken : existing.error();
 
-  const Id128 id = Id128::random(secrets);
+  const Id128 id = control::new_keyed_id(files_.client().map(), pool_id, Id128::random(secrets));
   const Config config{.name = name,
                       .handle_key = Id128::random(secrets),
                       .quota_bytes = quota.bytes.value_or(0),

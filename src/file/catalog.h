@@ -16,6 +16,7 @@ struct FileSystem {
   Id128 id{};
   Config config{};
   Usage usage{};
+  std::string pool{};
 };
 
 class Catalog {
@@ -24,8 +25,9 @@ class Catalog {
 
   explicit Catalog(FileClient& files) : files_(files) {}
 
-  // Exported to this machine only. `secrets`: fit for keys.
-  Task<Result<FileSystem>> create(std::string name, op::SetQuota quota, Rng& secrets, CallContext context);
+  // Exported to this machine only. `secrets`: fit for keys. An empty `pool` is the default pool.
+  Task<Result<FileSystem>> create(std::string name, op::SetQuota quota, Rng& secrets, CallContext context,
+                                  std::string pool = {});
   // Errors: not_found.
   Task<Result<FileSystem>> find(std::string name, CallContext context);
   Task<Result<std::vector<FileSystem>>> list(CallContext context);

@@ -118,7 +118,9 @@ Task<uint32_t> Group::find_parent(engine::ChunkId chunk) {
   const auto own_id = control::VersionedChunk::of(chunk);
   // From each version that has any chunk to the next: most numbers are of some that have gone.
   std::vector<engine::ChunkId> earlier;
-  for (auto at = control::VersionedChunk{.family = own_id.family, .version = 0, .number = UINT32_MAX};;) {
+  for (auto at =
+           control::VersionedChunk{.tag = own_id.tag, .family = own_id.family, .version = 0, .number = UINT32_MAX};
+       ;) {
     const auto next = context_.shard.list(at.id(), 1);
     if (next.empty()) break;
     at = control::VersionedChunk::of(next.front());

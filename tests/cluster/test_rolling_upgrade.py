@@ -2,21 +2,17 @@
 """A cluster of the first commit with clusters is upgraded node by node under load, and then takes the format step. That
 commit is built from this repository's history, once, into the build folder."""
 
-import http.client
-import itertools
 import pathlib
 import shutil
-import struct
 import sys
-import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import checked_load, nfs, payload, release, suite  # noqa: E402
+from cairntest import payload, release, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
+from cairntest.strict_load import strict_load  # noqa: E402
 
-BROKEN_CONNECTION = (ConnectionError, http.client.HTTPException, struct.error)
 NEW = str(nodes.bin_folder() / "cairnd")
 
 
@@ -25,8 +21,6 @@ def old() -> str:
 
 
 class Restartable(Member):
-    generation = 0  # Odd from the moment that it is told to stop until it is back.
-
     def __init__(self, program, settings=None, token=None):
         super().__init__(settings={"nfs.rpcbind_socket": "", **(settings or {})}, token=token, command=[program])
 
@@ -40,105 +34,6 @@ class Restartable(Member):
 class OldCluster(Cluster):
     def make_node(self, settings=None):
         return Restartable(old(), settings, self.token)
-
-
-class Strict:
-    """A client that goes to another node when its own node restarts. Any other failure is a lost request."""
-
-    def with_failover(self, attempt, node=None):
-        while True:
-            node = node or self.pick()
-            generation = self.generation_of(node)
-            try:
-                return attempt(node)
-            except ConnectionRefusedError:
-                pass  # A node opens its block ports only when it knows the volumes.
-            except checked_load.FAILURES as failure:
-                restarted = generation % 2 or generation != node.generation
-                checked_load.require(restarted and isinstance(failure, BROKEN_CONNECTION),
-                                     f"{self.name} lost a request at {node.endpoint()}: {failure!r}")
-            node = None
-            time.sleep(0.05)
-
-    def generation_of(self, node):
-        """When the connection to it was made."""
-        if node not in self.paths:
-            self.made[node] = node.generation
-        return self.made[node]
-
-
-class Objects(Strict, checked_load.Objects):
-    def generation_of(self, node):
-        return node.generation
-
-    def request(self, node, *arguments):
-        return self.with_failover(lambda at: checked_load.Objects.request(self, at, *arguments), node)
-
-
-class Disk(Strict, checked_load.Disk):
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.made = {}
-
-    def call(self, *arguments, node=None):
-        return self.with_failover(lambda at: checked_load.Disk.call(self, *arguments, node=at), node)
-
-
-class Files(Strict, checked_load.Worker):
-    """Creates, writes and renames a file, and reads an earlier one."""
-
-    def __init__(self, cluster, root):
-        super().__init__(cluster, "files")
-        self.root, self.paths, self.made, self.count = root, {}, {}, 0
-        self.xids = itertools.count(1 << 30)
-
-    @staticmethod
-    def content(number):
-        return payload.make(number, (100, 70_000)[number % 2])
-
-    def call(self, method, *arguments, **head):
-        def attempt(node):
-            if node not in self.paths:
-                self.paths[node] = nfs.Client(node.endpoint("nfs"))
-            try:
-                return getattr(self.paths[node], method)(*arguments, **head)
-            except checked_load.FAILURES:
-                self.paths.pop(node).__exit__()
-                raise
-        return self.with_failover(attempt)
-
-    def check(self, number):
-        read = self.call("read", self.call("lookup", self.root, str(number)))
-        checked_load.require(read == self.content(number), f"file {number} has wrong bytes")
-
-    def step(self):
-        self.call("write", self.call("create", self.root, "new", xid=next(self.xids)), 0, self.content(self.count))
-        self.call("rename", self.root, "new", self.root, str(self.count), xid=next(self.xids))
-        self.count += 1
-        self.check(self.rng.randrange(self.count))
-
-    def verify(self):
-        checked_load.require(self.call("names", self.root) == sorted(map(str, range(self.count))), "names differ")
-        for number in range(self.count):
-            self.check(number)
-
-    def close(self):
-        for client in self.paths.values():
-            client.__exit__()
-
-
-def strict_load(cluster):
-    node = cluster.any()
-    node.answer("fs", "create", "shared")
-    with nfs.Client(node.endpoint("nfs")) as client:
-        root = client.mount("/shared")
-    first, second = (node.answer("volume", "create", name, "64MiB") for name in ("first", "second"))
-    load = checked_load.CheckedLoad(cluster, block=False)
-    load.workers = [Objects(cluster, "objects"), Disk(cluster, "nvme disk", first, 1),
-                    Disk(cluster, "iscsi disk", second, 2), Files(cluster, root)]
-    for worker in load.workers:
-        worker.pause = 0.05
-    return load
 
 
 class RollingUpgrade(unittest.TestCase):

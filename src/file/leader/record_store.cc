@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "control/topology.h"
 #include "file/leader/keys.h"
 #include "kv/prefix_store.h"
 
@@ -104,13 +105,17 @@ uint64_t RecordStore::available_bytes() const {
   if (group == nullptr) return 0;
   const engine::SpaceUsage usage = group->status().usage;
   const uint64_t free = usage.free_bytes + usage.freeing_bytes;
-  // Chunks are spread evenly over the groups, and this shard fills with the share of those that it has.
   const control::ClusterMap& map = host_.map();
-  const control::ReplicaEntry& place = map.find_group(group_)->replicas.front();
-  const auto neighbours = std::ranges::count_if(map.groups, [&place](const control::GroupEntry& other) {
-    return std::ranges::find(other.replicas, place) != other.replicas.end();
-  });
-  return (free - std::min(free, usage.reserve_bytes)) / static_cast<uint64_t>(neighbours) * map.group_count();
+  if (std::exchange(share_epoch_, map.epoch) != map.epoch) {
+    const control::ReplicaEntry& place = map.find_group(group_)->replicas.front();
+    shard_share_ = 0;
+    for (uint32_t number = 0; number < map.group_count(); ++number) {
+      const control::GroupEntry& other = map.groups[number];
+      if (other.pool != pool() || std::ranges::count(other.replicas, place) == 0) continue;
+      shard_share_ += control::share_of(map, engine::GroupId(number));
+    }
+  }
+  return static_cast<uint64_t>(static_cast<double>(free - std::min(free, usage.reserve_bytes)) / shard_share_);
 }
 
 }  // namespace cairn::file

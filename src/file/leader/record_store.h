@@ -29,6 +29,8 @@ class RecordStore {
                           CancelToken cancel) const;
 
   bool leads() const;
+  // That of the file system's group, and so of its chunks.
+  control::PoolId pool() const { return host_.map().find_group(group_)->pool; }
   // The pool's free space, estimated from this shard's.
   uint64_t available_bytes() const;
 
@@ -36,6 +38,9 @@ class RecordStore {
   replica::GroupHost& host_;
   engine::GroupId group_;
   std::string prefix_;
+  // The fraction of the pool's chunks that go to this shard, in the map with that epoch.
+  mutable double shard_share_ = 1;
+  mutable uint64_t share_epoch_ = 0;
 };
 
 }  // namespace cairn::file

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "control/placement.h"
 #include "file/leader/activity.h"
 #include "file/leader/record_cache.h"
 #include "file/leader/records.h"
@@ -38,8 +39,8 @@ class Transaction {
   // What a change needs of the store, in ascending order.
   enum class Growth : uint8_t { none, metadata, data };
 
-  Transaction(LeaderState& state, int64_t unix_ns, bool store_is_full)
-      : header(state.header), now(unix_ns), state_(state), store_is_full_(store_is_full) {}
+  Transaction(LeaderState& state, int64_t unix_ns, bool store_is_full, control::PoolId chunk_pool)
+      : header(state.header), now(unix_ns), pool(chunk_pool), state_(state), store_is_full_(store_is_full) {}
 
   template <typename Record>
   FsResult<std::optional<Record>> find(const std::string& key, uint32_t snapshot = 0) {
@@ -78,7 +79,8 @@ class Transaction {
   Status unreadable(const Error& error) const;
 
   Header header;
-  const int64_t now;  // since 1970
+  const int64_t now;           // since 1970
+  const control::PoolId pool;  // for new chunks
 
  private:
   friend class Namespace;

@@ -56,8 +56,10 @@ bool needs_copy(const Transaction& transaction, const Mapping& mapping) {
 // The low 32 bits of the number are the chunk's, and the others continue the family.
 Id128 new_chunk_id(Transaction& transaction) {
   const uint64_t number = transaction.take_number();
-  return control::VersionedChunk{
-      .family = transaction.header.chunk_family + (number >> 32), .version = 1, .number = static_cast<uint32_t>(number)}
+  return control::VersionedChunk{.tag = control::VersionedChunk::tag_of(transaction.pool),
+                                 .family = transaction.header.chunk_family + (number >> 32),
+                                 .version = 1,
+                                 .number = static_cast<uint32_t>(number)}
       .id();
 }
 

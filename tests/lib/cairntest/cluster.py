@@ -57,6 +57,8 @@ def eventually(check, what, seconds=120):
 class Member(nodes.Node):
     """A node with fixed ports that may join a cluster."""
 
+    generation = 0  # A test makes it odd from the moment that it stops the node until the node is back.
+
     def __init__(self, device_size="1GiB", settings=None, token=None, **more):
         super().__init__(device_size, {**SETTINGS, "ports.base": free_ports(), **(settings or {})}, **more)
         self.token = token
