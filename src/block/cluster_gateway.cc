@@ -141,7 +141,9 @@ Task<void> ClusterGateway::watch() {
     wake_watch_.reset();
     const Time read_at = loop.now();
     const bool was_listed = listed_;
-    renewer_.follow(context_.map());
+    // Most nodes of a large cluster get no gateway number, and have no lease to pass to all the others.
+    const bool is_surplus = !listed_ && !context_.take_map && problem_ && problem_->code() == Errc::no_space;
+    is_surplus ? renewer_.follow_none() : renewer_.follow(context_.map());
     renewer_.prepare();
     // A reactor that stalls has old commands of hosts before it, so it must cost the whole gateway its lease.
     co_await check_reactors();

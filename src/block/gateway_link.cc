@@ -7,6 +7,7 @@
 #include "block/gateway_steps.h"
 #include "block/gateway_wire.h"
 #include "reactor/deadline.h"
+#include "replica/map_transfer.h"
 #include "replica/old_clients.h"
 #include "replica/small_or_data.h"
 #include "srpc/server.h"
@@ -46,10 +47,11 @@ Task<Result<GatewayLink::Place>> GatewayLink::find_place(Id128 gateway, Time dea
   const auto channel = connect(Id128::random(context_.loop.rng()));
   auto reply = co_await channel->call<methods::GatewayNumber>({.meta = {gateway}},
                                                               {.deadline = deadline, .cancel = scope_.token()});
+  auto map = reply ? co_await replica::receive_map(channel.get(), std::move(reply->data), scope_.token())
+                   : Result<control::ClusterMap>(reply.error());
   co_await channel->close();
-  if (!reply) co_return std::move(reply).error();
-  Place place{.number = reply->meta.number};
-  CO_TRY(place.map, control::ClusterMap::decode(replica::metadata_bytes(reply->data)));
+  if (!map) co_return std::move(map).error();
+  Place place{.number = reply->meta.number, .map = *std::move(map)};
   if (place.number == 0 || place.number > Paths::kMostGateways)
     co_return Error(Errc::protocol_error, "the node assigned an invalid gateway number");
   co_return place;

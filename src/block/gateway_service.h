@@ -34,7 +34,7 @@ class GatewayService {
     Loop& loop;
     client::Client& client;
     mem::Pool& pool;
-    // The cluster map as its own encode() has it.
+    // The cluster map as control::encode_inline() has it.
     std::function<std::string()> map;
     // This client gets data until then, everywhere, and no longer.
     std::function<Task<void>(Id128 client, Time until)> serve_until;

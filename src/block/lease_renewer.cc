@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "block/cluster_records.h"
 #include "reactor/deadline.h"
-#include "replica/small_or_data.h"
+#include "replica/map_transfer.h"
 
 namespace cairn::block {
 namespace {
@@ -20,6 +20,7 @@ constexpr Duration kMaxSampleAge = seconds(2);
 }  // namespace
 
 void LeaseRenewer::follow(const control::ClusterMap& map) {
+  map_ = &map;
   if (std::exchange(map_epoch_, map.epoch) == map.epoch) return;
   std::erase_if(nodes_, [&map](const auto& item) {
     const control::NodeEntry* entry = map.find_node(item.first);
@@ -33,6 +34,11 @@ void LeaseRenewer::follow(const control::ClusterMap& map) {
     nodes_[entry.id] = node;
     scope_.spawn(&LeaseRenewer::keep_renewing, this, node);
   }
+}
+
+void LeaseRenewer::follow_none() {
+  for (const auto& [id, node] : std::exchange(nodes_, {})) node->gone.cancel();
+  map_epoch_ = 0;
 }
 
 void LeaseRenewer::prepare() {
@@ -62,7 +68,7 @@ Time LeaseRenewer::quorum_contact() const {
 }
 
 Task<void> LeaseRenewer::close() {
-  for (const auto& [id, node] : std::exchange(nodes_, {})) node->gone.cancel();
+  follow_none();
   co_await scope_.close();
 }
 
@@ -81,7 +87,14 @@ Task<void> LeaseRenewer::keep_renewing(std::shared_ptr<Node> node) {
       node->latest = {.incarnation = reply->meta.incarnation, .there = Time{there}, .arrival = loop.now()};
       node->contact = sent;
       if (is_new) context_.on_new_node();
-      if (context_.take_map && reply->meta.map_epoch > map_epoch_) co_await fetch_map(node.get());
+      if (context_.take_map && reply->meta.map_epoch > map_->epoch) {
+        if (map_->format == control::kFirstFormat) {
+          co_await fetch_map(node.get());
+        } else if (!std::exchange(fetching_, true)) {
+          // From one node at a time, and beside the renewals, since a whole map may take long.
+          scope_.spawn(&LeaseRenewer::fetch_update, this, node);
+        }
+      }
     }
     if (renewal != renewals_) continue;
     Deadline next(loop, sent + kContactInterval, node->gone);
@@ -90,11 +103,17 @@ Task<void> LeaseRenewer::keep_renewing(std::shared_ptr<Node> node) {
   co_await node->channel->close();
 }
 
+Task<void> LeaseRenewer::fetch_update(std::shared_ptr<Node> node) {
+  auto map = co_await replica::fetch_map(node->channel.get(), map_, node->gone);
+  if (map && *map) co_await context_.take_map(**std::move(map));
+  fetching_ = false;
+}
+
 Task<void> LeaseRenewer::fetch_map(Node* node) {
   const auto reply = co_await node->channel->call<methods::VolumesMap>(
       {}, {.deadline = context_.loop.now() + kRenewalTimeout, .cancel = node->gone});
   if (!reply) co_return;
-  auto map = control::ClusterMap::decode(replica::metadata_bytes(reply->data));
+  auto map = co_await replica::receive_map(node->channel.get(), reply->data, node->gone);
   if (map) {
     co_await context_.take_map(*std::move(map));
   } else {

@@ -37,8 +37,9 @@ class LeaseRenewer {
   LeaseRenewer(const LeaseRenewer&) = delete;
   LeaseRenewer& operator=(const LeaseRenewer&) = delete;
 
-  // Talks to this map's nodes from now on.
+  // Talks to this map's nodes from now on. `map` is the gateway's own, and outlives the renewer.
   void follow(const control::ClusterMap& map);
+  void follow_none();
   void prepare();
   void renew(Id128 name, Time until);
   // More than half of the nodes have answered a call that was made at this time or later.
@@ -62,10 +63,13 @@ class LeaseRenewer {
   };
   Task<void> keep_renewing(std::shared_ptr<Node> node);
   Task<void> fetch_map(Node* node);
+  Task<void> fetch_update(std::shared_ptr<Node> node);
 
   Context context_;
   std::map<Id128, std::shared_ptr<Node>> nodes_;
-  uint64_t map_epoch_ = 0;
+  const control::ClusterMap* map_ = nullptr;
+  uint64_t map_epoch_ = 0;  // that `nodes_` follows
+  bool fetching_ = false;
   uint64_t renewals_ = 0;
   Event renewed_;  // pulsed
   Scope scope_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "block/cluster_records.h"
+#include "control/map_history.h"
 #include "replica/small_or_data.h"
 #include "srpc/leased_client.h"
 
@@ -37,7 +38,7 @@ Task<Result<srpc::Message<methods::VolumesLeaseReply>>> LeaseService::lease(
 
 Task<Result<srpc::Message<srpc::None>>> LeaseService::map(srpc::CallContext& call,
                                                           srpc::Message<srpc::None> /*request*/) {
-  const std::string bytes = context_.map().encode();
+  const std::string bytes = control::encode_inline(context_.map());
   srpc::Message<srpc::None> reply;
   CO_TRY(reply.data, co_await replica::metadata_chain(&call.pool, bytes, mem::Purpose::internal, call.cancel));
   co_return reply;

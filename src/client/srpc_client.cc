@@ -51,6 +51,7 @@ SrpcClient::~SrpcClient() { ASSERT(own_calls_ == 0); }
 
 Task<void> SrpcClient::close() {
   closing_ = true;
+  if (fetching_) co_await fetching_->close();
   co_await routes_.close();
   while (own_calls_ > 0) {
     idle_.reset();
@@ -79,15 +80,26 @@ void SrpcClient::set_map(control::ClusterMap map) {
   metrics_.map_updates.add();
 }
 
-void SrpcClient::take_map(const mem::BufChain& bytes) {
-  if (bytes.empty()) return;
-  Result<control::ClusterMap> map = control::ClusterMap::decode(replica::metadata_bytes(bytes));
-  if (!map || map->cluster != map_.cluster) {
-    LOG(warn, "a server sent a cluster map that can't be used: {}",
-        map ? std::string("it belongs to another cluster") : map.error().to_string());
-    return;
+void SrpcClient::take_map(const mem::BufChain& bytes, srpc::Channel* server) {
+  if (!bytes.empty()) {
+    auto map = control::apply_update(map_, replica::metadata_bytes(bytes));
+    if (map.code() != Errc::condition_failed) return take_map(std::move(map));
   }
-  set_map(*std::move(map));
+  if (closing_ || (fetching_ && fetching_->running() > 0)) return;
+  fetching_.emplace(context_.loop).spawn(&SrpcClient::fetch_map, this, server);
+}
+
+void SrpcClient::take_map(Result<std::optional<control::ClusterMap>> map) {
+  if (map && !*map) return;
+  if (map && (*map)->cluster == map_.cluster) return set_map(**std::move(map));
+  LOG(warn, "a server sent a cluster map that can't be used: {}",
+      map ? std::string("it belongs to another cluster") : map.error().to_string());
+}
+
+// The next call that is refused tries again.
+Task<void> SrpcClient::fetch_map(srpc::Channel* server) {
+  auto map = co_await replica::fetch_map(server, &map_, fetching_->token());
+  if (map || map.code() == Errc::corrupt) take_map(std::move(map));
 }
 
 std::vector<engine::GroupId> SrpcClient::all_groups() const {
@@ -112,7 +124,7 @@ bool SrpcClient::note_failure(engine::GroupId group, const Routes::Target& targe
   const Errc code = error.code();
   if (code == Errc::stale_epoch) {
     const uint64_t before = map_.epoch;
-    take_map(detail.data);
+    take_map(detail.data, target.channel);
     if (map_.epoch > before) return is_replicated(group);
   } else if (code != Errc::unavailable && code != Errc::closed) {
     return false;

@@ -193,14 +193,17 @@ class SrpcClient final : public Client {
   Task<Result<void>> change_chunk(Request<M> request, Change change, Repeat repeat, CallContext context);
   Task<Result<replica::WriteOutcome>> resolve(engine::GroupId group, replica::WriteTag tag, CallContext context);
   Task<replica::WriteOutcome> ask_each_replica(engine::GroupId group, replica::WriteTag tag, CallContext context);
-  // The newer map that came with stale_epoch.
-  void take_map(const mem::BufChain& bytes);
+  // What came with stale_epoch. If that doesn't bring a newer map, one is fetched from `server` in the background.
+  void take_map(const mem::BufChain& bytes, srpc::Channel* server);
+  void take_map(Result<std::optional<control::ClusterMap>> map);
+  Task<void> fetch_map(srpc::Channel* server);
 
   Context context_;
   control::ClusterMap map_;
   Options options_;
   Metrics metrics_;
   Routes routes_;
+  std::optional<Scope> fetching_;  // of one fetch_map()
   bool closing_ = false;
   uint64_t life_ = 0;  // grows each time that it is opened again
   size_t own_calls_ = 0;

@@ -100,11 +100,11 @@ Task<void> Controller::run() {
 Task<Result<void>> Controller::poll() {
   CO_TRY(co_await founding_.take(1, scope_.token()));
   const Turn turn(founding_);
-  const control::ClusterMap map = context_.local.map();
+  if (followed_.epoch != context_.local.map().epoch) followed_ = context_.local.map();
   std::vector<EtcdMember> members;
   bool member_failing = false;
   auto polled = co_await offload(context_.control_thread, context_.reactor, [&]() -> Result<ControlPlane::Round> {
-    plane_->follow(map);
+    plane_->follow(followed_);
     member_failing = plane_->member_failing();
     TRY(ControlPlane::Round round, plane_->poll());
     TRY(members, plane_->client().members());

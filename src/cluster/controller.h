@@ -55,6 +55,7 @@ class Controller {
   bool member_failing_ = false;
   Time etcd_failing_since_ = Time::never();
   std::vector<Id128> live_nodes_;
+  control::ClusterMap followed_;                    // a copy for the control thread
   std::optional<control::ClusterMap> not_adopted_;  // etcd tells of each map once
   Gauge& epoch_gauge_;
   Gauge& unreachable_gauge_;

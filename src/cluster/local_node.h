@@ -11,6 +11,8 @@ namespace cairn::cluster {
 class LocalNode {
  public:
   virtual const control::ClusterMap& map() const = 0;
+  // What brings a map of that epoch up to date, as control::MapHistory has it.
+  virtual std::string map_update_for(uint64_t epoch) = 0;
   // Stores a newer map durably, and then gives it to all reactors. An older one is ignored.
   virtual Task<Result<void>> adopt(control::ClusterMap map) = 0;
   virtual Task<NodeReport> report() = 0;

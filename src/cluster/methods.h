@@ -1,9 +1,11 @@
 // The SRPC methods by which nodes form and watch a cluster. All are served by poll group 0.
 //
-//   method           request: struct | data                        reply: struct | data
-//   cluster_ping     epoch | the map, if the callee's is older     node, epoch, time | the map, if the caller's is
-//   older cluster_report   None                                          None | a NodeReport; a small one is the tail
-//   cluster_join     expiry, nonce, proof                          None | the cluster's secrets, encrypted
+//   method           request: struct | data    reply: struct | data
+//   cluster_ping     epoch | an update         node, epoch, time | an update
+//   cluster_report   None                      None | a NodeReport; a small one is the tail
+//   cluster_join     expiry, nonce, proof      None | the cluster's secrets, encrypted
+//
+// An update (control::MapHistory) goes to the side with the older map.
 #pragma once
 
 #include <string_view>

@@ -5,18 +5,27 @@
 
 #include "base/log.h"
 #include "reactor/deadline.h"
+#include "replica/map_transfer.h"
 #include "replica/small_or_data.h"
 
 namespace cairn::cluster {
 namespace {
 
 constexpr Duration kPingInterval = seconds(1);
+constexpr Duration kLongestPingInterval = seconds(30);  // servers close a connection that is idle for 40 s
+constexpr int64_t kPingsPerSecond = 16;
 constexpr Duration kPingTimeout = seconds(2);
 constexpr Duration kDownAfter = seconds(3);
 
 Error not_open() { return {Errc::unavailable, "the node is starting or stopping"}; }
 
+Task<void> close_shared(std::shared_ptr<srpc::Channel> channel) { co_await channel->close(); }
+
 }  // namespace
+
+Duration ping_interval(size_t nodes) {
+  return std::clamp(seconds(static_cast<int64_t>(nodes) / kPingsPerSecond), kPingInterval, kLongestPingInterval);
+}
 
 PeerWatch::PeerWatch(const Context& context)
     : context_(context),
@@ -43,6 +52,7 @@ Task<void> PeerWatch::close() {
 void PeerWatch::follow_map() {
   if (!open_) return;
   const control::ClusterMap& map = context_.local.map();
+  if (std::exchange(followed_epoch_, map.epoch) == map.epoch) return;
   std::erase_if(peers_, [&](const auto& item) {
     const control::NodeEntry* entry = map.find_node(item.first);
     item.second->retired = entry == nullptr || entry->address != item.second->entry.address;
@@ -50,18 +60,32 @@ void PeerWatch::follow_map() {
   });
   for (const control::NodeEntry& node : map.nodes) {
     if (node.id == context_.node || peers_.contains(node.id)) continue;
-    const srpc::ChannelOptions options{.poll_group = 0,
-                                       .client_id = Id128::random(context_.loop.rng()),
-                                       .connect_timeout = kPingTimeout,
-                                       .backoff_max = milliseconds(500),
-                                       .keepalive = seconds(2),
-                                       .silence_timeout = seconds(5),
-                                       .keys = &context_.keys};
-    auto peer = std::make_shared<Peer>(
-        node, std::make_unique<srpc::Channel>(context_.loop, metrics_, context_.connectors.make(node, 0), options));
+    auto peer = std::make_shared<Peer>(node);
+    connect(*peer, false);
     peers_.emplace(node.id, peer);
     scope_.spawn(&PeerWatch::watch, this, std::move(peer));
   }
+}
+
+void PeerWatch::connect(Peer& peer, bool slow) {
+  if (peer.channel != nullptr) scope_.spawn(&close_shared, peer.channel);
+  const srpc::ChannelOptions options{.poll_group = 0,
+                                     .client_id = Id128::random(context_.loop.rng()),
+                                     .connect_timeout = kPingTimeout,
+                                     .backoff_max = milliseconds(500),
+                                     .keepalive = slow ? kLongestPingInterval + seconds(5) : seconds(2),
+                                     .silence_timeout = slow ? kLongestPingInterval * 3 : seconds(5),
+                                     .keys = &context_.keys};
+  peer.channel =
+      std::make_shared<srpc::Channel>(context_.loop, metrics_, context_.connectors.make(peer.entry, 0), options);
+  peer.is_slow = slow;
+}
+
+void PeerWatch::note_failure(Peer& peer, const Error& why) {
+  if (peer.failing_since != Time::never()) return;
+  LOG(warn, "node {} at {} does not respond: {}", peer.entry.name, peer.entry.address, why.to_string());
+  peer.failing_since = context_.loop.now();
+  peer.epoch = 0;
 }
 
 void PeerWatch::spread_map() {
@@ -76,7 +100,6 @@ bool PeerWatch::answers(const Id128& node) const {
 }
 
 Task<void> PeerWatch::watch(std::shared_ptr<Peer> peer) {
-  Loop& loop = context_.loop;
   while (!peer->retired && !scope_.token().cancelled()) {
     const uint64_t told = context_.local.map().epoch;
     const bool knew_epoch = peer->epoch != 0;
@@ -89,23 +112,34 @@ Task<void> PeerWatch::watch(std::shared_ptr<Peer> peer) {
       // It has just turned out to need the map, or the map has changed meanwhile.
       const uint64_t epoch = context_.local.map().epoch;
       if (peer->epoch < epoch && (!knew_epoch || told < epoch)) continue;
-    } else if (!was_failing) {
-      LOG(warn, "node {} at {} does not respond: {}", peer->entry.name, peer->entry.address,
-          pinged.error().to_string());
-      peer->failing_since = loop.now();
-      peer->epoch = 0;
+    } else {
+      note_failure(*peer, pinged.error());
     }
-    Deadline next(loop, loop.now() + kPingInterval, scope_.token());
-    (void)co_await news_.wait(next.token());
+    co_await wait_for_turn(peer.get(), pinged ? ping_interval(peers_.size() + 1) : kPingInterval);
   }
   co_await peer->channel->close();
+}
+
+Task<void> PeerWatch::wait_for_turn(Peer* peer, Duration interval) {
+  Loop& loop = context_.loop;
+  const bool slow = interval > kPingInterval;
+  if (slow != peer->is_slow) connect(*peer, slow);
+  // Spread out, so that a node's pings don't leave all at once.
+  const auto early = slow ? loop.rng().below(static_cast<uint64_t>(interval.ns / 4)) : 0;
+  const Time due = loop.now() + (interval - nanoseconds(static_cast<int64_t>(early)));
+  do {
+    Deadline next(loop, std::min(due, loop.now() + kPingInterval), scope_.token());
+    if (co_await news_.wait(next.token())) co_return;
+  } while (loop.now() < due && peer->failing_since == Time::never() && !peer->retired && !scope_.token().cancelled());
+  // It has had the changes since the last ping from others.
+  if (slow) peer->epoch = 0;
 }
 
 Task<Result<void>> PeerWatch::ping(Peer* peer) {
   Loop& loop = context_.loop;
   srpc::Message<methods::PingRequest> request{.meta = {.epoch = context_.local.map().epoch}};
   if (peer->epoch != 0 && peer->epoch < context_.local.map().epoch) {
-    CO_TRY(request.data, co_await encoded_map(scope_.token()));
+    CO_TRY(request.data, co_await update_for(peer->epoch, scope_.token()));
   }
   const Time sent = loop.now();
   CO_TRY(auto reply, co_await peer->channel->call<methods::Ping>(
@@ -116,32 +150,47 @@ Task<Result<void>> PeerWatch::ping(Peer* peer) {
   if (const Duration took = loop.now() - sent; took < kPingTimeout) {
     peer->clock_offset = nanoseconds(static_cast<int64_t>(reply.meta.unix_ns - context_.wall.unix_ns())) + took / 2;
   }
-  (void)co_await take_map(std::move(reply.data));
+  // A node in format 1 sends the whole map or nothing, and may not know the method.
+  const bool may_fetch = reply.data.empty() || context_.local.map().format > control::kFirstFormat;
+  (void)co_await take_update(std::move(reply.data));
+  if (may_fetch && peer->epoch > context_.local.map().epoch && !std::exchange(fetching_, true)) {
+    scope_.spawn(&PeerWatch::fetch_map, this, peer->channel);
+  }
   co_return Result<void>();
 }
 
-Task<Result<mem::BufChain>> PeerWatch::encoded_map(CancelToken cancel) {
-  const std::string bytes = context_.local.map().encode();
+Task<Result<mem::BufChain>> PeerWatch::update_for(uint64_t epoch, CancelToken cancel) {
+  const std::string bytes = context_.local.map_update_for(epoch);
   co_return co_await replica::metadata_chain(&context_.pool, bytes, mem::Purpose::internal, cancel);
 }
 
-Task<Result<void>> PeerWatch::take_map(mem::BufChain bytes) {
-  if (bytes.empty()) co_return Result<void>();
-  CO_TRY(control::ClusterMap map, control::ClusterMap::decode(replica::metadata_bytes(bytes)));
-  bytes.clear();
-  CO_TRY(co_await context_.local.adopt(std::move(map)));
+Task<Result<void>> PeerWatch::take_map(Result<std::optional<control::ClusterMap>> map) {
+  if (!map) co_return std::move(map).error();
+  if (*map) CO_TRY(co_await context_.local.adopt(**std::move(map)));
   follow_map();
   co_return Result<void>();
+}
+
+Task<Result<void>> PeerWatch::take_update(mem::BufChain bytes) {
+  if (bytes.empty()) co_return Result<void>();
+  auto map = control::apply_update(context_.local.map(), replica::metadata_bytes(bytes));
+  bytes.clear();
+  co_return co_await take_map(std::move(map));
+}
+
+Task<void> PeerWatch::fetch_map(std::shared_ptr<srpc::Channel> channel) {
+  (void)co_await take_map(co_await replica::fetch_map(channel.get(), &context_.local.map(), scope_.token()));
+  fetching_ = false;
 }
 
 Task<Result<srpc::Message<methods::PingReply>>> PeerWatch::on_ping(srpc::CallContext& context,
                                                                    srpc::Message<methods::PingRequest> request) {
   if (!open_) co_return not_open();
   ++answering_;
-  (void)co_await take_map(std::move(request.data));
+  (void)co_await take_update(std::move(request.data));
   const uint64_t epoch = context_.local.map().epoch;
   Result<mem::BufChain> map = mem::BufChain();
-  if (request.meta.epoch < epoch) map = co_await encoded_map(context.cancel);
+  if (request.meta.epoch < epoch) map = co_await update_for(request.meta.epoch, context.cancel);
   if (--answering_ == 0) answered_.set();
   if (!map) co_return std::move(map).error();
   co_return srpc::Message<methods::PingReply>{
@@ -161,8 +210,11 @@ Task<Result<srpc::Message<srpc::None>>> PeerWatch::on_report(srpc::CallContext& 
 }
 
 Task<void> PeerWatch::fetch_report(std::shared_ptr<Peer> peer, NodeObservation* seen) {
-  auto reply = co_await peer->channel->call<methods::Report>(
+  const std::shared_ptr<srpc::Channel> channel = peer->channel;
+  auto reply = co_await channel->call<methods::Report>(
       {}, {.deadline = context_.loop.now() + kPingTimeout, .cancel = scope_.token()});
+  // The next ping may be far away.
+  if (!reply && peer->is_slow && channel == peer->channel) note_failure(*peer, reply.error());
   if (!reply) co_return;
   auto report = NodeReport::decode(replica::take_small_or_data(*reply));
   if (!report) co_return;

@@ -1,7 +1,7 @@
-// PeerWatch: pings every other node once a second, and collects their reports when asked.
+// PeerWatch: pings every other node, and collects their reports when asked.
 //
-// The pings carry the map to whichever side has the older one. So a node learns of changes, and `cairn health` knows
-// who is up, also while etcd is down.
+// The pings carry the map's changes to whichever side has the older one. So a node learns of changes, and `cairn
+// health` knows who is up, also while etcd is down.
 #pragma once
 
 #include <map>
@@ -20,6 +20,10 @@
 #include "srpc/server.h"
 
 namespace cairn::cluster {
+
+// Between two pings of a node that responds: a second, and up to half a minute in a large cluster. The controller asks
+// all nodes for their reports each second, so it notices a failure as soon in a cluster of any size.
+Duration ping_interval(size_t nodes);
 
 class PeerWatch {
  public:
@@ -54,7 +58,8 @@ class PeerWatch {
  private:
   struct Peer {
     control::NodeEntry entry;
-    std::unique_ptr<srpc::Channel> channel;
+    std::shared_ptr<srpc::Channel> channel{};
+    bool is_slow = false;  // the channel sends no keepalives between pings that are far apart
     // Of the first ping in a row that failed. Not the last answer: this node may have been paused itself.
     Time failing_since = Time::never();
     uint64_t epoch = 0;  // of its map; 0: unknown
@@ -63,10 +68,15 @@ class PeerWatch {
   };
 
   Task<void> watch(std::shared_ptr<Peer> peer);
+  Task<void> wait_for_turn(Peer* peer, Duration interval);
   Task<Result<void>> ping(Peer* peer);
   Task<void> fetch_report(std::shared_ptr<Peer> peer, NodeObservation* seen);
-  Task<Result<void>> take_map(mem::BufChain bytes);
-  Task<Result<mem::BufChain>> encoded_map(CancelToken cancel);
+  void connect(Peer& peer, bool slow);
+  void note_failure(Peer& peer, const Error& why);
+  Task<Result<void>> take_map(Result<std::optional<control::ClusterMap>> map);
+  Task<Result<void>> take_update(mem::BufChain bytes);
+  Task<void> fetch_map(std::shared_ptr<srpc::Channel> channel);
+  Task<Result<mem::BufChain>> update_for(uint64_t epoch, CancelToken cancel);
   Task<Result<srpc::Message<methods::PingReply>>> on_ping(srpc::CallContext& context,
                                                           srpc::Message<methods::PingRequest> request);
   Task<Result<srpc::Message<srpc::None>>> on_report(srpc::CallContext& context, srpc::Message<srpc::None> request);
@@ -74,7 +84,9 @@ class PeerWatch {
   const Context context_;
   srpc::ChannelMetrics metrics_;
   std::map<Id128, std::shared_ptr<Peer>> peers_;
+  uint64_t followed_epoch_ = 0;
   bool open_ = false;
+  bool fetching_ = false;
   size_t answering_ = 0;  // requests that use the local node
   Event answered_;
   Event news_;  // set and reset

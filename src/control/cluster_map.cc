@@ -6,7 +6,7 @@
 #include <map>
 #include <set>
 
-#include "control/cluster_map.pb.h"
+#include "control/map_proto.h"
 #include "control/pools.h"
 #include "control/sealed_message.h"
 
@@ -159,24 +159,24 @@ Result<void> ClusterMap::check() const {
   return check_pools(*this);
 }
 
-std::string ClusterMap::encode() const {
+proto::Map to_proto(const ClusterMap& map) {
   proto::Map message;
-  message.set_cluster(id_bytes(cluster));
-  message.set_epoch(epoch);
-  message.set_replicas(replicas);
-  for (const Id128& node : removed_nodes) message.add_removed_nodes(id_bytes(node));
-  message.set_rebuild_rate(rebuild_rate);
-  message.set_etcd_generation(etcd_generation);
-  if (format > kFirstFormat) message.set_format(format);
-  message.set_first_groups(first_groups);
-  for (const PoolEntry& pool : pools) {
+  message.set_cluster(id_bytes(map.cluster));
+  message.set_epoch(map.epoch);
+  message.set_replicas(map.replicas);
+  for (const Id128& node : map.removed_nodes) message.add_removed_nodes(id_bytes(node));
+  message.set_rebuild_rate(map.rebuild_rate);
+  message.set_etcd_generation(map.etcd_generation);
+  if (map.format > kFirstFormat) message.set_format(map.format);
+  message.set_first_groups(map.first_groups);
+  for (const PoolEntry& pool : map.pools) {
     proto::Pool& out = *message.add_pools();
     out.set_name(pool.name);
     out.set_replicas(pool.replicas);
     out.set_domain(static_cast<uint32_t>(pool.domain));
     out.set_device_class(pool.device_class);
   }
-  for (const NodeEntry& node : nodes) {
+  for (const NodeEntry& node : map.nodes) {
     proto::Node& out = *message.add_nodes();
     out.set_id(id_bytes(node.id));
     out.set_name(node.name);
@@ -190,7 +190,7 @@ std::string ClusterMap::encode() const {
     out.set_rack(node.rack);
     out.set_zone(node.zone);
   }
-  for (const DeviceEntry& device : devices) {
+  for (const DeviceEntry& device : map.devices) {
     proto::Device& out = *message.add_devices();
     out.set_id(id_bytes(device.id));
     out.set_node(id_bytes(device.node));
@@ -199,7 +199,7 @@ std::string ClusterMap::encode() const {
     out.set_draining(device.draining);
     out.set_device_class(device.device_class);
   }
-  for (const GroupEntry& group : groups) {
+  for (const GroupEntry& group : map.groups) {
     proto::Group& out = *message.add_groups();
     out.set_epoch(group.epoch);
     out.set_lost_chunks(group.lost_chunks);
@@ -207,7 +207,7 @@ std::string ClusterMap::encode() const {
     out.set_founders(group.founders);
     out.mutable_leaving()->Assign(group.leaving.begin(), group.leaving.end());
     out.set_last_member(group.last_member);
-    if (!pools.empty()) {
+    if (!map.pools.empty()) {
       out.set_pool(group.pool.value);
       out.set_first_hash(group.range.first);
       out.set_last_hash(group.range.last);
@@ -220,12 +220,11 @@ std::string ClusterMap::encode() const {
       added.set_shard(replica.shard);
     }
   }
-  return seal_message(kSealType, version_for(*this), message);
+  return message;
 }
 
-Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
+Result<ClusterMap> from_proto(const proto::Map& message) {
   constexpr std::string_view kWhat = "cluster map";
-  TRY(const auto message, unseal_message<proto::Map>(kSealType, kMapVersion, kWhat, bytes));
   ClusterMap map;
   TRY(map.cluster, parse_id(message.cluster(), kWhat));
   map.epoch = message.epoch();
@@ -298,6 +297,14 @@ Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
     }
     map.groups.push_back(std::move(entry));
   }
+  return map;
+}
+
+std::string ClusterMap::encode() const { return seal_message(kSealType, version_for(*this), to_proto(*this)); }
+
+Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
+  TRY(const auto message, unseal_message<proto::Map>(kSealType, kMapVersion, "cluster map", bytes));
+  TRY(ClusterMap map, from_proto(message));
   index_pools(map);
   if (Result<void> checked = map.check(); !checked) return Error(Errc::corrupt, checked.error().message());
   return map;

@@ -9,13 +9,12 @@ namespace {
 
 // A group lives on one shard, so there must be at least as many. More leave room for devices and nodes to come.
 constexpr uint64_t kGroupsPerShard = 4;
-constexpr uint64_t kMostAutoGroups = 4096;
 
 uint32_t groups_for(const OwnDevices& devices) {
   uint64_t shards = 0;
   for (const auto& device : devices) shards += device->info.geometry.shard_count;
   const uint64_t each = std::max(kGroupsPerShard, (control::kDefaultGroups + shards - 1) / shards);
-  return static_cast<uint32_t>(shards * std::clamp<uint64_t>(kMostAutoGroups / shards, 1, each));
+  return static_cast<uint32_t>(shards * std::clamp<uint64_t>(control::kMaxGroups / shards, 1, each));
 }
 
 // So that shards of different sizes fill up together.

@@ -135,7 +135,7 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
       .loop = worker_.reactor(),
       .client = storage_.client(),
       .pool = pool_,
-      .map = [this] { return storage_.groups().map().encode(); },
+      .map = [this] { return storage_.groups().map_source().update_for(0); },
       .serve_until = [&shared](Id128 client, Time until) { return shared.volumes.serve_until(client, until); },
       .expel = [&shared](Id128 client) { return shared.volumes.expel(client); },
       .old_clients = &storage_.old_clients()});

@@ -1,4 +1,5 @@
 #include "base/units.h"
+#include "control/placement.h"
 #include "node/settings.h"
 
 namespace cairn::node {
@@ -229,7 +230,7 @@ const Setting kTable[] = {
      .member = &S::cluster_groups,
      .default_text = "auto",
      .min = 1,
-     .max = 4096,
+     .max = control::kMaxGroups,
      .help = "placement groups at the first start, which split as needed; auto: four per shard, at least 16"},
     {.name = "cluster.rebuild_after",
      .member = &S::cluster_rebuild_after,

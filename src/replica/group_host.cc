@@ -321,6 +321,7 @@ Task<void> GroupHost::leave(Id128 device) {
 
 void GroupHost::set_map(control::ClusterMap map) {
   if (map.epoch < map_.epoch) return;
+  map_source_.note_change(map);
   map_ = std::move(map);
   if (peers_ != nullptr) peers_->set_map(map_);
   for (auto at = groups_.begin(); at != groups_.end();) {

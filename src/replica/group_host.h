@@ -16,6 +16,7 @@
 #include "replica/client_load.h"
 #include "replica/group.h"
 #include "replica/leftovers.h"
+#include "replica/map_transfer.h"
 #include "replica/peers.h"
 
 namespace cairn::replica {
@@ -58,6 +59,7 @@ class GroupHost {
   // elsewhere now. A map older than the one it has is ignored.
   void set_map(control::ClusterMap map);
   const control::ClusterMap& map() const { return map_; }
+  MapSource& map_source() { return map_source_; }
   Loop& loop() { return loop_; }
   // Null: there are no other nodes.
   Peers* peers() { return peers_.get(); }
@@ -129,6 +131,7 @@ class GroupHost {
   GroupMetrics metrics_;
   ClientLoad client_load_;
   control::ClusterMap map_;
+  MapSource map_source_{map_};
   std::vector<ShardRef> shards_;
   std::unique_ptr<Peers> peers_;
   Copies groups_;

@@ -24,7 +24,7 @@ Error reserved_not_zero() { return {Errc::invalid_argument, "a reserved field is
 
 // Best effort.
 void set_error_data(srpc::CallContext& context, std::string_view bytes) {
-  if (bytes.size() > mem::kMaxBlock) return;
+  if (bytes.empty() || bytes.size() > mem::kMaxBlock) return;
   Result<mem::Buf> buf = context.pool.try_alloc(bytes.size(), mem::Purpose::internal);
   if (!buf) return;
   // cairn-allow(memcpy): the cluster map
@@ -65,6 +65,7 @@ Task<Result<void>> start_change(Group& group, const methods::ChunkChangeRequest&
 void Service::register_with(srpc::Server& server) {
   using namespace methods;
   old_clients_.watch(server.options().protocol);
+  host_.map_source().register_with(server);
   server.register_method<ChunkWrite>(*this, &Service::chunk_write, {.max_data = engine::kChunkBytes});
   server.register_method<ChunkRead>(*this, &Service::chunk_read, kNoPayload);
   server.register_method<ChunkDelete>(*this, &Service::chunk_delete, kNoPayload);
@@ -102,8 +103,8 @@ Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
   if (host_.map().format > control::kFirstFormat && old_clients_.is_old(context)) {
     return Error(Errc::unsupported, "the cluster's format was upgraded: restart this process with the nodes' release");
   }
-  // Without it the client asks the map's store.
-  set_error_data(context, host_.map().encode());
+  // Without it the client calls fetch_map().
+  set_error_data(context, host_.map_source().update_for(context.map_epoch));
   return found;
 }
 

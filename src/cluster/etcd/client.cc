@@ -39,6 +39,17 @@ uint64_t number_in(const json& value) {
   return number;
 }
 
+std::vector<EtcdClient::Item> items_in(const json& reply) {
+  std::vector<EtcdClient::Item> items;
+  for (const json& item : field(reply, "kvs")) {
+    items.push_back({.key = from_base64(text_in(field(item, "key"))).value_or(""),
+                     .value = from_base64(text_in(field(item, "value"))).value_or(""),
+                     .created = number_in(field(item, "create_revision")),
+                     .modified = number_in(field(item, "mod_revision"))});
+  }
+  return items;
+}
+
 std::vector<EtcdMember> members_in(const json& reply) {
   std::vector<EtcdMember> members;
   for (const json& member : field(reply, "members")) {
@@ -142,22 +153,31 @@ Result<std::vector<EtcdClient::Item>> EtcdClient::get(const std::string& key, bo
   json request = {{"key", encoded(key)}, {"min_mod_revision", std::to_string(after + 1)}};
   if (is_prefix) request["range_end"] = encoded(key + '\xff');
   TRY(const json reply, call("kv/range", request));
-  std::vector<Item> items;
-  for (const json& item : field(reply, "kvs")) {
-    items.push_back({.key = from_base64(text_in(field(item, "key"))).value_or(""),
-                     .value = from_base64(text_in(field(item, "value"))).value_or(""),
-                     .created = number_in(field(item, "create_revision")),
-                     .modified = number_in(field(item, "mod_revision"))});
-  }
-  return items;
+  return items_in(reply);
 }
 
-Result<bool> EtcdClient::put_if(const std::string& key, const std::string& value, uint64_t modified) {
+Result<std::vector<EtcdClient::Item>> EtcdClient::get_range(const std::string& begin, const std::string& end) {
+  TRY(const json reply, call("kv/range", {{"key", encoded(begin)}, {"range_end", encoded(end)}}));
+  return items_in(reply);
+}
+
+Result<bool> EtcdClient::write_if(const std::string& key, uint64_t modified, const Writes& writes) {
   const json compare = {
       {"key", encoded(key)}, {"target", "MOD"}, {"result", "EQUAL"}, {"mod_revision", std::to_string(modified)}};
-  const json write = {{"request_put", {{"key", encoded(key)}, {"value", encoded(value)}}}};
-  TRY(const json reply, call("kv/txn", {{"compare", json::array({compare})}, {"success", json::array({write})}}));
+  json operations = json::array();
+  for (const auto& [name, value] : writes.puts) {
+    operations.push_back({{"request_put", {{"key", encoded(name)}, {"value", encoded(value)}}}});
+  }
+  for (const auto& [begin, end] : writes.deletes) {
+    operations.push_back({{"request_delete_range", {{"key", encoded(begin)}, {"range_end", encoded(end)}}}});
+  }
+  TRY(const json reply, call("kv/txn", {{"compare", json::array({compare})}, {"success", std::move(operations)}}));
   return field(reply, "succeeded") == true;
+}
+
+Result<void> EtcdClient::compact(uint64_t revision) {
+  TRY(call("kv/compaction", {{"revision", std::to_string(revision)}}));
+  return {};
 }
 
 Result<void> EtcdClient::put(const std::string& key, uint64_t lease) {

@@ -10,6 +10,7 @@
 #include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/status.h"
@@ -37,9 +38,18 @@ class EtcdClient {
 
   // Linearizable. Only items modified after the revision `after`.
   Result<std::vector<Item>> get(const std::string& key, bool is_prefix, uint64_t after = 0);
-  // False: the key's revision is not `modified` (0: absent).
-  Result<bool> put_if(const std::string& key, const std::string& value, uint64_t modified);
+  // In the order of their keys, from `begin` up to but without `end`.
+  Result<std::vector<Item>> get_range(const std::string& begin, const std::string& end);
+  // At most 128 operations and 1.5 MiB. No key may be in two of them.
+  struct Writes {
+    std::vector<std::pair<std::string, std::string>> puts{};     // key and value
+    std::vector<std::pair<std::string, std::string>> deletes{};  // begin and end
+  };
+  // All or none. False: the key's revision is not `modified` (0: absent).
+  Result<bool> write_if(const std::string& key, uint64_t modified, const Writes& writes);
   Result<void> put(const std::string& key, uint64_t lease);
+  // Frees the space of what was overwritten or deleted up to that revision.
+  Result<void> compact(uint64_t revision);
   Result<void> erase(const std::string& key);
 
   Result<uint64_t> grant_lease(Duration ttl);

@@ -11,13 +11,13 @@
 namespace cairn::cluster {
 namespace {
 
-constexpr const char* kMapKey = "/cairn/map";
 constexpr std::string_view kNodesPrefix = "/cairn/nodes/";
 constexpr Duration kLeaseTime = seconds(6);
 constexpr Duration kFoundTime = seconds(30);
 constexpr int kChangeAttempts = 20;
-
-Error no_map() { return {Errc::unavailable, "etcd holds no cluster map"}; }
+// A node reads the list of all live nodes the less often, the more are before it in the line for the controller's role.
+constexpr size_t kPlacesPerSkippedRound = 16;
+constexpr size_t kMostSkippedRounds = 30;
 
 }  // namespace
 
@@ -46,7 +46,8 @@ ControlPlane::ControlPlane(const Options& options, const Certificate& own)
 
 void ControlPlane::follow(const control::ClusterMap& map) {
   // Revisions and leases of another etcd mean nothing.
-  if (std::exchange(generation_, map.etcd_generation) != map.etcd_generation) polled_revision_ = lease_ = 0;
+  if (std::exchange(generation_, map.etcd_generation) != map.etcd_generation) lease_ = 0;
+  stored_.offer(map);
   known_epoch_ = map.epoch;
   client_.set_endpoints(etcd_endpoints(map, node_));
   const Result<void> stepped = supervisor_.step(map);
@@ -64,7 +65,7 @@ Result<void> ControlPlane::found(const control::ClusterMap& map) {
   const SystemClock clock;
   for (const Time until = clock.now() + kFoundTime; supervisor_.running() && clock.now() < until;) {
     // The key is there only if an earlier attempt of this loop has put it.
-    if (client_.put_if(kMapKey, map.encode(), 0)) return {};
+    if (stored_.create(map)) return {};
     // cairn-allow(blocking): on the control thread, which is there to block
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
@@ -72,14 +73,15 @@ Result<void> ControlPlane::found(const control::ClusterMap& map) {
   return Error(Errc::unavailable, fmt::format("etcd did not start; see {}", supervisor_.log_path()));
 }
 
-Result<control::ClusterMap> ControlPlane::decode(const EtcdClient::Item& item) const {
-  TRY(control::ClusterMap map, control::ClusterMap::decode(item.value));
+Result<void> ControlPlane::read_map() {
+  TRY(stored_.read());
+  const control::ClusterMap& map = stored_.map();
   if (map.cluster != cluster_) return Error(Errc::unavailable, "etcd holds the map of another cluster");
   if (map.epoch < known_epoch_) {
     return Error(Errc::unavailable,
                  fmt::format("etcd holds epoch {} of the map, and this node has {}", map.epoch, known_epoch_));
   }
-  return map;
+  return {};
 }
 
 Result<void> ControlPlane::announce() {
@@ -87,27 +89,37 @@ Result<void> ControlPlane::announce() {
     TRY(const bool alive, client_.renew_lease(lease_));
     if (alive) return {};
   }
-  lease_ = 0;
+  lease_ = rounds_to_skip_ = 0;
   TRY(const uint64_t lease, client_.grant_lease(kLeaseTime));
   TRY(client_.put(std::string(kNodesPrefix) + node_.to_string(), lease));
   lease_ = lease;
   return {};
 }
 
-Result<ControlPlane::Round> ControlPlane::poll() {
-  TRY(announce());
-  Round round;
+Result<void> ControlPlane::read_live_nodes() {
   TRY(auto nodes, client_.get(std::string(kNodesPrefix), true));
   std::ranges::sort(nodes, {}, &EtcdClient::Item::created);
+  live_nodes_.clear();
   for (const EtcdClient::Item& item : nodes) {
     const auto id = Id128::parse(std::string_view(item.key).substr(std::min(item.key.size(), kNodesPrefix.size())));
-    if (id) round.live_nodes.push_back(*id);
+    if (id) live_nodes_.push_back(*id);
   }
-  if (std::ranges::find(round.live_nodes, node_) == round.live_nodes.end()) lease_ = 0;
-  TRY(const auto maps, client_.get(kMapKey, false, polled_revision_));
-  if (maps.empty()) return polled_revision_ == 0 ? Result<Round>(no_map()) : std::move(round);
-  TRY(round.map, decode(maps.front()));
-  polled_revision_ = maps.front().modified;
+  const auto place = static_cast<size_t>(std::ranges::find(live_nodes_, node_) - live_nodes_.begin());
+  if (place == live_nodes_.size()) lease_ = 0;
+  rounds_to_skip_ = std::min(place / kPlacesPerSkippedRound, kMostSkippedRounds);
+  return {};
+}
+
+Result<ControlPlane::Round> ControlPlane::poll() {
+  TRY(announce());
+  if (rounds_to_skip_ > 0) {
+    --rounds_to_skip_;
+  } else {
+    TRY(read_live_nodes());
+  }
+  TRY(read_map());
+  Round round{.map = {}, .live_nodes = live_nodes_};
+  if (stored_.map().epoch > known_epoch_) round.map = stored_.map();
   return round;
 }
 
@@ -119,22 +131,19 @@ void ControlPlane::resign() {
 Result<control::ClusterMap> ControlPlane::change(const MapChange& change) {
   std::optional<control::ClusterMap> attempted;
   for (int attempt = 0; attempt < kChangeAttempts; ++attempt) {
-    auto items = client_.get(kMapKey, false);
-    if (!items && attempted) break;
-    if (!items) return std::move(items).error();
-    if (items->empty()) return no_map();
-    TRY(control::ClusterMap stored, decode(items->front()));
+    Result<void> read = read_map();
+    if (!read && attempted) break;
+    TRY(std::move(read));
+    const control::ClusterMap& stored = stored_.map();
     if (stored == attempted) return stored;
     control::ClusterMap next = stored;
     ++next.epoch;
     TRY(change(next));
-    ++stored.epoch;
-    if (next == stored) {
-      --stored.epoch;
-      return stored;
-    }
+    --next.epoch;
+    if (next == stored) return next;
+    ++next.epoch;
     TRY(next.check());
-    if (client_.put_if(kMapKey, next.encode(), items->front().modified).value_or(false)) return next;
+    if (stored_.replace(next).value_or(false)) return next;
     attempted = std::move(next);
   }
   return Error(Errc::timed_out, "etcd did not confirm the change of the cluster map; it may or may not take effect");

@@ -1,6 +1,6 @@
 // ControlPlane: what a node keeps in etcd, and its own member of it.
 //
-//   /cairn/map          the cluster map, changed by compare-and-swap
+//   /cairn/map          the cluster map, changed by compare-and-swap (stored_map.h)
 //   /cairn/nodes/ID     under a lease that the node renews. The oldest key names the controller
 //
 // Two nodes may take themselves for the controller for a moment. That is harmless: each change of the map is made from
@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "cluster/etcd/client.h"
+#include "cluster/etcd/stored_map.h"
 #include "cluster/etcd/supervisor.h"
 #include "control/cluster_map.h"
 
@@ -50,7 +51,7 @@ class ControlPlane {
   Result<void> found(const control::ClusterMap& map);
 
   struct Round {
-    std::optional<control::ClusterMap> map;  // if it has changed since the last round
+    std::optional<control::ClusterMap> map;  // if it is newer than the one that follow() got
     std::vector<Id128> live_nodes;           // the controller first
   };
   // Renews this node's lease. Errors: unavailable.
@@ -66,16 +67,19 @@ class ControlPlane {
   void interrupt() { client_.interrupt(); }
 
  private:
-  Result<control::ClusterMap> decode(const EtcdClient::Item& item) const;
+  Result<void> read_map();
+  Result<void> read_live_nodes();
   Result<void> announce();
 
   const Id128 cluster_;
   const Id128 node_;
   EtcdClient client_;
   EtcdSupervisor supervisor_;
+  StoredMap stored_{client_};
   uint32_t generation_ = 0;
   uint64_t known_epoch_ = 0;  // of this node's map: etcd can't have an older one
-  uint64_t polled_revision_ = 0;
+  std::vector<Id128> live_nodes_;
+  size_t rounds_to_skip_ = 0;  // until live_nodes_ is read again
   uint64_t lease_ = 0;
   std::string last_problem_;
 };

@@ -10,6 +10,7 @@
 #include "base/sha256.h"
 #include "base/units.h"
 #include "cluster/messages.pb.h"
+#include "control/map_history.h"
 #include "control/sealed_message.h"
 #include "reactor/address.h"
 
@@ -69,6 +70,19 @@ Result<proto::Token> unseal_wrapped(std::string_view text) {
     text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t\r\n", end)));
   }
   return damaged_token();
+}
+
+// A joiner needs only the nodes; it gets the rest of a large map from etcd. One device and group make them a valid map.
+std::string encode_for_joiner(const control::ClusterMap& map) {
+  if (std::string whole = control::encode_inline(map); !whole.empty()) return whole;
+  const control::DeviceEntry& device = map.devices.front();
+  const control::ClusterMap nodes{.cluster = map.cluster,
+                                  .epoch = map.epoch,
+                                  .nodes = map.nodes,
+                                  .devices = {device},
+                                  .groups = {{.replicas = {{.device = device.id}}}},
+                                  .replicas = map.replicas};
+  return nodes.encode();
 }
 
 // AES-256-GCM in place, on `message` laid out as IV, text, tag. False: the tag does not match.
@@ -173,7 +187,7 @@ Result<std::string> seal_invitation(const Invitation& invitation, const srpc::Sh
   message.set_secret_key(invitation.secrets.secret_key);
   message.set_authority_certificate(invitation.secrets.authority.certificate);
   message.set_authority_key(invitation.secrets.authority.key);
-  message.set_map(invitation.map.encode());
+  message.set_map(encode_for_joiner(invitation.map));
   std::string sealed(kIvBytes, '\0');
   rng.fill(std::as_writable_bytes(std::span(sealed)));
   sealed.append(control::seal_message(kSecretsSeal, kJoinVersion, message)).append(kTagBytes, '\0');

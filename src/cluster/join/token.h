@@ -50,7 +50,7 @@ struct JoinToken {
 
 struct Invitation {
   Secrets secrets;
-  control::ClusterMap map;
+  control::ClusterMap map;  // of a large map, only the nodes arrive
 };
 
 // On a node of the cluster: the token's secret. Errors: permission_denied (wrong, or expired).

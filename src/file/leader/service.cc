@@ -83,7 +83,7 @@ Task<Result<srpc::Message<FileCall::Reply>>> Service::serve(srpc::CallContext& c
 
 Task<Result<srpc::Message<srpc::None>>> Service::fetch_map(srpc::CallContext& context,
                                                            srpc::Message<srpc::None> /*message*/) {
-  const std::string map = shared_.host.map().encode();
+  const std::string map = shared_.host.map_source().update_for(0);
   srpc::Message<srpc::None> response;
   CO_TRY(response.data, co_await replica::metadata_chain(&context.pool, map, mem::Purpose::request, context.cancel));
   co_return response;

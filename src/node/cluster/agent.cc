@@ -76,6 +76,10 @@ Task<Result<void>> ClusterAgent::stop() {
 
 const control::ClusterMap& ClusterAgent::map() const { return devices_->map(); }
 
+std::string ClusterAgent::map_update_for(uint64_t epoch) {
+  return context_.parts.front()->storage().groups().map_source().update_for(epoch);
+}
+
 Task<Result<void>> ClusterAgent::adopt(control::ClusterMap next) {
   const control::ClusterMap& now = map();
   if (removed_ || next.epoch <= now.epoch || next.etcd_generation < now.etcd_generation) co_return Result<void>();

@@ -37,6 +37,7 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder 
 
  private:
   const control::ClusterMap& map() const override;
+  std::string map_update_for(uint64_t epoch) override;
   Task<Result<void>> adopt(control::ClusterMap map) override;
   Task<cluster::NodeReport> report() override;
   cluster::Secrets secrets() const override;

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "reactor/deadline.h"
-#include "replica/small_or_data.h"
+#include "replica/map_transfer.h"
 
 namespace cairn::node {
 namespace {
@@ -53,9 +53,10 @@ Task<Result<control::ClusterMap>> RemoteFiles::fetch_map() {
   } else {
     reply = connected.error();
   }
+  auto map = reply ? co_await replica::receive_map(&channel, std::move(reply->data), {})
+                   : Result<control::ClusterMap>(reply.error());
   co_await channel.close();
-  if (!reply) co_return std::move(reply).error();
-  co_return control::ClusterMap::decode(replica::metadata_bytes(reply->data));
+  co_return map;
 }
 
 Task<Result<void>> RemoteFiles::connect() {

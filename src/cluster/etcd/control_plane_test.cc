@@ -1,0 +1,119 @@
+// Against a real etcd on loopback.
+#include "cluster/etcd/control_plane.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <filesystem>
+
+#include "control/pools.h"
+#include "reactor/held_port.h"
+
+namespace cairn::cluster {
+namespace {
+
+class ControlPlaneTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    const auto program = find_etcd("etcd");
+    if (!program) GTEST_SKIP() << program.error().message();
+    directory_ = ::testing::TempDir() + "cairn-etcd-XXXXXX";
+    ASSERT_NE(::mkdtemp(directory_.data()), nullptr);
+    options_ = {.cluster = {{1}},
+                .node = {{2}},
+                .host = "127.0.0.1",
+                .directory = directory_,
+                .program = *program,
+                .authority = make_authority().value()};
+    plane_ = ControlPlane::create(options_).value();
+  }
+  void TearDown() override {
+    plane_.reset();
+    if (!directory_.empty()) std::filesystem::remove_all(directory_);
+  }
+
+  void found(uint32_t groups, uint32_t format) {
+    control::NodeEntry node{.id = options_.node, .name = "node", .address = "127.0.0.1:1", .runs_etcd = true};
+    {
+      const HeldPort client = HeldPort::take(Address::loopback(0)).value();
+      const HeldPort peer = HeldPort::take(Address::loopback(0)).value();
+      node.etcd_client = client.address().to_string();
+      node.etcd_peer = peer.address().to_string();
+    }
+    first_ =
+        control::make_single_node_map(options_.cluster, node, {{.id = {{3}}, .node = node.id, .shards = 2}}, groups)
+            .value();
+    first_.replicas = first_.etcd_generation = 1;
+    if (format >= control::kGrowthFormat) control::upgrade_format(first_);
+    const Result<void> founded = plane_->found(first_);
+    ASSERT_TRUE(founded) << founded.error().message();
+  }
+  // Another node, which has no map.
+  std::unique_ptr<ControlPlane> other_node() {
+    ControlPlane::Options options = options_;
+    options.node = {{4}};
+    auto plane = ControlPlane::create(options).value();
+    plane->use_endpoints({first_.nodes.front().etcd_client});
+    return plane;
+  }
+  static control::ClusterMap count_up(ControlPlane& plane) {
+    const auto change = [](control::ClusterMap& map) {
+      ++map.rebuild_rate;
+      return Result<void>();
+    };
+    return plane.change(change).value();
+  }
+  size_t keys_of(const char* prefix) { return plane_->client().get(prefix, true).value().size(); }
+
+  std::string directory_;
+  ControlPlane::Options options_;
+  std::unique_ptr<ControlPlane> plane_;
+  control::ClusterMap first_;
+};
+
+TEST_F(ControlPlaneTest, StoresAMapThatIsLargerThanARequest) {
+  ASSERT_NO_FATAL_FAILURE(found(60'000, control::kGrowthFormat));
+  ASSERT_GT(first_.encode().size(), size_t{2} << 20);
+  const auto other = other_node();
+  EXPECT_TRUE(count_up(*plane_) == other->poll().value().map);
+  EXPECT_LT(plane_->client().get("/cairn/deltas/", true).value().at(0).value.size(), 200U);
+
+  const auto move_all = [](control::ClusterMap& map) {
+    for (control::GroupEntry& group : map.groups) group.epoch = map.epoch;
+    return Result<void>();
+  };
+  EXPECT_TRUE(other->change(move_all).value() == plane_->poll().value().map);
+  EXPECT_EQ(keys_of("/cairn/snapshots/"), 3U);
+  EXPECT_EQ(keys_of("/cairn/deltas/"), 0U);
+}
+
+TEST_F(ControlPlaneTest, KeepsOneValueUntilTheFormatStepAndLosesNoChangeAfterIt) {
+  ASSERT_NO_FATAL_FAILURE(found(16, control::kFirstFormat));
+  const auto other = other_node();
+  const control::ClusterMap old = count_up(*plane_);
+  EXPECT_EQ(plane_->client().get("/cairn/map", false).value().at(0).value, old.encode());
+  const auto step = [](control::ClusterMap& map) {
+    control::upgrade_format(map);
+    return Result<void>();
+  };
+  ASSERT_TRUE(other->change(step));
+  EXPECT_EQ(control::ClusterMap::decode(plane_->client().get("/cairn/map", false).value().at(0).value).code(),
+            Errc::unsupported);
+
+  // The other node gets in between each read and write.
+  constexpr uint64_t kRounds = StoredMap::kMaxDeltas / 2 + 10;
+  for (uint64_t round = 0; round < kRounds; ++round) {
+    bool overtaken = false;
+    ASSERT_TRUE(plane_->change([&](control::ClusterMap& map) {
+      if (!std::exchange(overtaken, true)) count_up(*other);
+      map.rebuild_rate += 1000;
+      return Result<void>();
+    }));
+  }
+  EXPECT_EQ(other_node()->poll().value().map->rebuild_rate, old.rebuild_rate + kRounds * 1001);
+  EXPECT_EQ(keys_of("/cairn/snapshots/"), 1U);
+  EXPECT_LT(keys_of("/cairn/deltas/"), 25U);
+}
+
+}  // namespace
+}  // namespace cairn::cluster
