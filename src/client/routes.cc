@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "replica/idle_channels.h"
 #include "replica/old_clients.h"
 #include "replica/tagged_methods.h"
 #include "srpc/server.h"
@@ -24,6 +25,7 @@ Routes::Routes(const Context& context, Id128 client_id)
       client_id_(client_id),
       channel_metrics_(context.registry),
       watchdog_(&watch, this),
+      idle_timer_(&close_idle, this),
       probes_(context.loop) {
   map_changed();
 }
@@ -33,6 +35,8 @@ Routes::~Routes() { ASSERT(links_.empty() && retired_.empty() && flights_.empty(
 Task<void> Routes::close() {
   closing_ = true;
   context_.loop.disarm(watchdog_);
+  context_.loop.disarm(idle_timer_);
+  std::erase_if(links_, [](const auto& item) { return item.second.channel == nullptr; });
   // Side by side: one that nobody answers takes its time.
   for (auto& [key, link] : links_) probes_.spawn(&srpc::Channel::close, link.channel.get());
   for (auto& channel : retired_) probes_.spawn(&srpc::Channel::close, channel.get());
@@ -96,6 +100,10 @@ srpc::Channel* Routes::channel_to(const control::ReplicaEntry& replica) {
   const auto location = context_.map.locate(replica);
   const control::NodeEntry& node = *context_.map.find_node(location->node);
   Link& link = links_[{location->node, location->poll_group}];
+  link.used = true;
+  if (context_.map.nodes.size() > 1 && !idle_timer_.armed()) {
+    context_.loop.arm_in(idle_timer_, replica::kIdleChannelInterval);
+  }
   if (link.channel != nullptr && link.address == node.address) return link.channel.get();
   if (link.channel != nullptr) retired_.push_back(std::move(link.channel));
   srpc::ChannelOptions options{.poll_group = location->poll_group, .client_id = client_id_, .keys = context_.keys};
@@ -114,6 +122,14 @@ srpc::Channel* Routes::channel_to(const control::ReplicaEntry& replica) {
   link.channel = std::make_unique<srpc::Channel>(context_.loop, channel_metrics_,
                                                  context_.connectors.make(node, location->poll_group), options);
   return link.channel.get();
+}
+
+void Routes::close_idle(void* self) {
+  Routes& routes = *static_cast<Routes*>(self);
+  // So that the next call of each group marks its link as used.
+  for (Route& route : routes.routes_) route.target.channel = nullptr;
+  for (auto& [key, link] : routes.links_) replica::close_if_idle(link.channel, link.used, routes.probes_);
+  routes.context_.loop.arm_in(routes.idle_timer_, replica::kIdleChannelInterval);
 }
 
 bool Routes::learn(engine::GroupId group, const replica::LeaderHint& hint) {

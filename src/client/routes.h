@@ -44,7 +44,7 @@ class Routes {
   void map_changed();
 
   struct Target {
-    srpc::Channel* channel = nullptr;  // valid until close()
+    srpc::Channel* channel = nullptr;  // valid while a call is in it, and else for kIdleChannelInterval
     replica::LeaderHint leader;        // the guess; its term and floor are the latest that are known
     uint64_t version = 0;              // of the route: it grows with each change
   };
@@ -114,7 +114,8 @@ class Routes {
   };
   struct Link {
     std::string address;
-    std::unique_ptr<srpc::Channel> channel;
+    std::unique_ptr<srpc::Channel> channel;  // null: closed for being idle
+    bool used = false;
   };
 
   srpc::Channel* channel_to(const control::ReplicaEntry& replica);
@@ -122,6 +123,7 @@ class Routes {
   bool learn(engine::GroupId group, const replica::LeaderHint& hint);
   static void aim(Route& route, raft::MemberId member);
   static void watch(void* self);
+  static void close_idle(void* self);
   Task<void> probe(engine::GroupId group, raft::MemberId member);
 
   const Context context_;
@@ -134,7 +136,8 @@ class Routes {
   std::deque<Route> routes_;                // by group; they stay in place when groups are added
   boost::intrusive::list<Flight> flights_;  // oldest first
   replica::WriteId last_write_;
-  Timer watchdog_;  // armed while there are flights
+  Timer watchdog_;    // armed while there are flights
+  Timer idle_timer_;  // armed in a cluster, once there are links
   Scope probes_;
 };
 

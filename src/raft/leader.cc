@@ -155,6 +155,7 @@ void Raft::on_reply(MemberId from, const Heartbeat& request, Time sent, const He
   progress.fit_since = !reply.may_lead ? Time::never() : was_away ? sent : std::min(progress.fit_since, sent);
   progress.confirmed = std::max(progress.confirmed, sent);
   progress.silent = false;
+  if (request.order == Heartbeat::Order::quiet) note_quiet(progress, sent, reply.quiet);
   if (reply.copying) {
     progress.state = Progress::State::copy;
     return;
@@ -255,7 +256,7 @@ void Raft::send_heartbeats(Time now) {
   const Progress* next_leader = progress(transfer_to_);
   const bool can_take_over = next_leader != nullptr && next_leader->match == log_.last() && commit_ == log_.last();
   if (can_take_over && ordered_at_ != log_.last()) ask_now();
-  if (now < heartbeat_at_) return;
+  if (now < heartbeat_at_ || quiet_) return;
   // On a grid, so that the heartbeats of all groups between two reactors share a message.
   heartbeat_at_ = Time{(now.ns / options_.heartbeat.ns + 1) * options_.heartbeat.ns};
   const auto whole = static_cast<uint8_t>(std::ranges::count_if(progress_, [this](const auto& item) {
@@ -267,7 +268,7 @@ void Raft::send_heartbeats(Time now) {
                       .from = self(),
                       .commit = std::min(commit_, progress.match),
                       .settled = std::min(settled_, progress.match),
-                      .order = Heartbeat::Order::none,
+                      .order = is_awake() ? Heartbeat::Order::none : Heartbeat::Order::quiet,
                       .whole = whole};
     if (progress.state == Progress::State::copy) {
       request.order = Heartbeat::Order::copy;

@@ -32,6 +32,7 @@ struct Heartbeat {
     none = 0,
     copy = 1,       // the log doesn't reach back to what you have: copy the state
     take_over = 2,  // become the leader, if your log ends at `commit`
+    quiet = 3,      // expect no more heartbeats while `session` is renewed, if your log ends at `commit`
   };
   Term term;
   MemberId from;
@@ -40,13 +41,15 @@ struct Heartbeat {
   // With Order::copy, the term of that entry: the leader may not know how far the receiver's log is its own.
   Term settled_term{};
   Order order = Order::none;
-  uint8_t whole = 0;  // members that have all of the state and answer: those whose groups have few are copied first
+  uint8_t whole = 0;     // members that have all of the state and answer: those whose groups have few are copied first
+  uint64_t session = 0;  // with Order::quiet; only drivers use it
 };
 struct HeartbeatReply {
   Term term;
   Index commit;          // that the sender knows of, and has: up to here its log is the leader's for sure
   bool may_lead = true;  // it has the whole state and isn't stopping
   bool copying = false;  // it takes no entries now
+  bool quiet = false;    // it has accepted Order::quiet
 };
 
 struct Append {

@@ -19,6 +19,7 @@ enum class PlantedBug : uint8_t {
   catch_up_skips_deletes,    // and the chunks that were deleted
   missing_disk_serves_keys,  // a replica without its device answers from its metadata store
   older_map_sets_members,    // a leader acts on a map that is older than the membership
+  quiet_follower_votes,      // a quiet follower doesn't take a renewed session for a heartbeat
 };
 
 }  // namespace cairn::raft

@@ -54,6 +54,7 @@ void Raft::follow(Term term, MemberId leader) {
     ballot_ = {.term = term, .vote = {}};
     save_ = true;
   }
+  wake();
   role_ = Role::follower;
   leader_ = leader;
   if (leader != MemberId()) elections_ = 0;
@@ -84,6 +85,7 @@ void Raft::tick(Time now) {
 }
 
 void Raft::campaign(bool trial, bool called, Time now) {
+  wake();
   role_ = Role::candidate;
   leader_ = {};
   trial_ = trial;
@@ -187,7 +189,13 @@ HeartbeatReply Raft::on_request(const Heartbeat& request, Time now) {
   whole_members_ = request.whole;
   const bool ordered = request.order == Heartbeat::Order::take_over && log_.last() == request.commit;
   if (ordered && can_lead() && log_.may_lead(self(), commit_)) campaign(false, true, now);
-  return {.term = ballot_.term, .commit = std::min(commit_, persisted_), .may_lead = can_lead(), .copying = copying_};
+  quiet_ = request.order == Heartbeat::Order::quiet && can_lead() && log_.last() == request.commit &&
+           applied_ == request.commit;
+  return {.term = ballot_.term,
+          .commit = std::min(commit_, persisted_),
+          .may_lead = can_lead(),
+          .copying = copying_,
+          .quiet = quiet_};
 }
 
 // Where the logs may still be the same: before the term that differs, since one term has one leader.
@@ -245,6 +253,7 @@ void Raft::restore(Index base, Term base_term, Members members) {
 
 Raft::Output Raft::take(Time now) {
   if (role_ == Role::leader) {
+    if (!is_awake() && !can_go_quiet()) wake();
     send_appends();
     send_heartbeats(now);
   }

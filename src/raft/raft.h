@@ -18,6 +18,13 @@
 // A leader is followed for as long as it is heard, and one that a majority doesn't answer steps down. So while it is
 // answered nobody else leads, and it may read without asking: until `lease` after the moment at which a request left
 // that a majority has answered. This holds if the clocks of two members differ in speed by less than 5 %.
+//
+// An idle group can go quiet (quiet.cc): the leader sends no heartbeats, and no member needs ticks. The driver then
+// renews one session for all groups between two processes, and each renewal counts as a heartbeat. It keeps these
+// rules:
+//   - A follower that has accepted Order::quiet is told of each renewal before that is answered, also when it is awake.
+//   - A member ends its sessions when its term or role changes, and when it stops.
+//   - A member whose session ends or expires is woken up.
 #pragma once
 
 #include <cstdint>
@@ -123,6 +130,18 @@ class Raft {
   // committed on this replica's word, so it helps no shorter log to lead, its own included.
   void set_vote_floor(Term term, Index index) { vote_floor_ = {term, index}; }
 
+  // --- Quiet groups ---
+  // It leads, and all members have all of its log and respond.
+  bool can_go_quiet() const;
+  // The next heartbeats carry Order::quiet, until all have accepted it. can_go_quiet() must hold.
+  void go_quiet(Time now);
+  // Anything that a leader has to send wakes it up as well, and its next message wakes up the followers.
+  void wake();
+  // `at`: for a leader, when the request left that `member` has answered; for a follower, when it arrived.
+  void on_session_renewed(MemberId member, Time at);
+  bool is_quiet() const { return quiet_; }
+  bool is_awake() const { return !quiet_ && quiet_since_ == Time::never(); }
+
   struct Output {
     std::optional<Ballot> save;
     std::vector<Request> requests;
@@ -161,7 +180,10 @@ class Raft {
   // It led at this time for sure. So reads that began earlier may be served, lease or not.
   Time confirmed() const;
   // A read waits for that: the next take() asks everybody.
-  void ask_now() { heartbeat_at_ = Time{INT64_MIN}; }
+  void ask_now() {
+    wake();
+    heartbeat_at_ = Time{INT64_MIN};
+  }
 
   const Progress* progress(MemberId member) const {
     const auto found = progress_.find(member);
@@ -190,6 +212,7 @@ class Raft {
   void send_append(MemberId to, Progress& progress);
   void send_appends();
   void send_heartbeats(Time now);
+  void note_quiet(Progress& progress, Time sent, bool accepted);
 
   const Options options_;
   Rng& rng_;
@@ -214,6 +237,7 @@ class Raft {
   bool must_copy_ = false;
   bool asked_to_copy_ = false;  // by the last heartbeat
   uint8_t whole_members_ = 0;
+  bool quiet_ = false;
 
   // Of a candidate.
   bool trial_ = false;
@@ -230,6 +254,7 @@ class Raft {
   Index ordered_at_{};
   MemberId transfer_to_{};
   Time transfer_until_{};
+  Time quiet_since_ = Time::never();  // when it began to send Order::quiet; never: it is awake
   std::vector<Index> own_;
   std::vector<Request> requests_;
 };

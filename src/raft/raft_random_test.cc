@@ -21,22 +21,29 @@ struct Seen {
   uint64_t transfers = 0;
   uint64_t copies = 0;
   uint64_t reads = 0;
+  uint64_t quiet_reads = 0;
 };
 
 class History {
  public:
-  History(uint64_t seed, Seen* seen)
+  History(uint64_t seed, Seen* seen, PlantedBug bug = PlantedBug::none)
       : seen_(*seen),
-        group_(seed, members(seed), {.loss_percent = static_cast<uint32_t>(seed % 4 * 5), .clocks_differ = true}) {}
+        group_(seed, members(seed),
+               {.loss_percent = static_cast<uint32_t>(seed % 4 * 5), .clocks_differ = true, .bug = bug}) {}
 
-  void run() {
+  const std::optional<std::string>& storm() {
     SeededRng& rng = group_.rng();
     for (int step = 0; step < 200 && !group_.failure(); ++step) {
       disturb(rng);
       for (uint64_t i = 0, n = rng.below(4); i < n; ++i) propose(rng);
       group_.run(milliseconds(static_cast<int64_t>(rng.below(rng.chance(1, 10) ? 3000 : 100))));
+      if (rng.chance(1, 16)) idle(rng);
     }
-    ASSERT_FALSE(group_.failure()) << *group_.failure();
+    return group_.failure();
+  }
+
+  void run() {
+    ASSERT_FALSE(storm()) << *group_.failure();
     recover();
   }
 
@@ -55,6 +62,19 @@ class History {
     // Also to those who only take themselves for the leader.
     const MemberId to = rng.chance(1, 4) ? any(rng) : group_.leader();
     if (to != MemberId()) (void)group_.propose(to, fmt::format("c{}", ++commands_));
+  }
+
+  // Two faults meet a group that is quiet, or on its way there.
+  void idle(SeededRng& rng) {
+    const MemberId leader = group_.leader();
+    if (leader == MemberId() || !group_.go_quiet(leader)) return;
+    for (int faults = 0; faults < 2; ++faults) {
+      group_.run(milliseconds(static_cast<int64_t>(rng.below(rng.chance(1, 2) ? 400 : 2000))));
+      const Raft* raft = group_.at(leader).raft.get();
+      seen_.quiet_reads += raft != nullptr && raft->is_quiet() && raft->may_read(group_.now()) ? 1 : 0;
+      rng.chance(1, 3) ? group_.cut(leader, any(rng)) : disturb(rng);
+    }
+    group_.run(milliseconds(static_cast<int64_t>(rng.below(2000))));
   }
 
   void disturb(SeededRng& rng) {
@@ -162,6 +182,14 @@ TEST(RaftRandomTest, WhatMustHoldHoldsAndGroupsRecover) {
   EXPECT_GT(seen.transfers, 100u);
   EXPECT_GT(seen.copies, 20u);
   EXPECT_GT(seen.reads, 1000u);
+  EXPECT_GT(seen.quiet_reads, 1000u);
+}
+
+TEST(RaftRandomTest, FindsAQuietFollowerThatBreaksItsPromise) {
+  Seen seen;
+  uint64_t seed = 1;
+  while (seed <= 1000 && !History(seed, &seen, PlantedBug::quiet_follower_votes).storm()) ++seed;
+  EXPECT_LE(seed, 1000u);
 }
 
 }  // namespace

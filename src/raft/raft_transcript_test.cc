@@ -7,6 +7,9 @@
 //   cut A B / heal              between them nothing passes
 //   transfer FROM TO
 //   members LEADER VOTERS... [learners LEARNERS...]
+//   quiet LEADER                the group goes quiet
+//   heartbeats                  how many were sent since this was last asked
+//   read MEMBER                 whether it may serve one without asking
 //   forget MEMBER               it keeps no entries for others
 //   status                      (at the end of each block, if nothing else is said)
 //
@@ -61,6 +64,13 @@ class Story {
     } else if (command == "transfer") {
       const MemberId from = member();
       if (!group_->at(from).raft->transfer(member(), group_->now())) return "refused\n";
+    } else if (command == "quiet") {
+      if (!group_->go_quiet(member())) return "refused\n";
+    } else if (command == "heartbeats") {
+      const uint64_t before = std::exchange(heartbeats_, group_->heartbeats());
+      return std::to_string(heartbeats_ - before) + " heartbeats\n";
+    } else if (command == "read") {
+      return group_->at(member()).raft->may_read(group_->now()) ? "may read\n" : "must ask\n";
     } else if (command == "members") {
       return change_members(member(), words);
     } else if (command != "#" && !command.empty()) {
@@ -88,6 +98,7 @@ class Story {
   }
 
   std::unique_ptr<Group> group_;
+  uint64_t heartbeats_ = 0;
 };
 
 void play(const std::filesystem::path& path) {

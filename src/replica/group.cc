@@ -189,6 +189,7 @@ Task<Result<void>> Group::propose(engine::Entry&& entry, mem::Purpose purpose, c
   entry.group = id_;
   const CancelToken cancel = write.cancel;
   while (raft_ != nullptr && raft_->holds_writes()) CO_TRY(co_await context_.loop.sleep(kHeldWritePoll, cancel));
+  if (raft_ != nullptr && raft_->has_old_reports()) CO_TRY(co_await raft_->refresh_reports(cancel));
   const bool is_usual = purpose == mem::Purpose::client && !cancel.cancelled();
   engine::Permit permit = is_usual ? context_.shard.try_admit(entry) : engine::Permit();
   if (!permit) {

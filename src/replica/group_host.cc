@@ -96,15 +96,22 @@ Task<std::unique_ptr<Group>> GroupHost::open_group(ShardRef ref, engine::GroupId
 void GroupHost::tick(void* self) {
   GroupHost& host = *static_cast<GroupHost*>(self);
   bool replicated = false;
+  size_t quiet = 0;
   for (const auto& [id, copy] : host.groups_) {
     if (copy.group->raft() == nullptr) continue;
-    copy.group->raft()->tick();
     replicated = true;
     const control::GroupEntry& entry = *host.map_.find_group(id);
+    if (copy.group->raft()->is_quiet(entry)) {
+      ++quiet;
+      continue;
+    }
+    copy.group->raft()->tick();
+    if (host.map_.format >= control::kGrowthFormat) copy.group->raft()->seek_quiet(entry);
     if (entry.epoch >= copy.group->raft()->state().map_epoch) steer(*copy.group->raft(), host.map_, id);
     // Not before its shard's other groups are open.
     if (copy.group->raft()->must_copy() && host.find_shard(copy.place) != nullptr) host.catch_ups_->begin(*copy.group);
   }
+  if (host.peers_ != nullptr) host.peers_->count_quiet_groups(quiet);
   host.client_load_.sample(host.loop_.now());
   if (replicated && host.client_load_.is_busy(host.loop_.now())) host.catch_ups_->note_clients();
   if (replicated || host.settle_at_ != Time::never()) host.loop_.arm_in(host.ticker_, kTick);

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "base/assert.h"
+#include "replica/idle_channels.h"
 
 namespace cairn::replica {
 namespace {
@@ -11,6 +12,9 @@ namespace {
 // Who doesn't answer a question within this time is asked anew, or isn't needed any more.
 constexpr Duration kQuestionTime = milliseconds(500);
 constexpr Duration kAppendTime = seconds(3);
+// Short, so that heartbeats can take over before the lease ends.
+constexpr Duration kSessionRenewalTime = milliseconds(200);
+constexpr Duration kUnusedSessionTime = seconds(2);
 
 srpc::ChannelOptions options_for(const Peers::Context& context, uint16_t poll_group) {
   return {.poll_group = poll_group,
@@ -43,23 +47,33 @@ class Peers::Asking {
   Question& question_;
 };
 
-Peers::Peers(const Context& context) : context_(context), metrics_(context.registry), scope_(context.loop) {}
+Peers::Peers(const Context& context)
+    : context_(context),
+      metrics_(context.registry),
+      heartbeats_(
+          context.registry.counter("raft_heartbeats_total", "Heartbeats sent, one for each group and follower")),
+      renewals_(context.registry.counter("raft_session_renewals_total",
+                                         "Requests sent in place of the heartbeats of quiet groups")),
+      quiet_groups_(
+          context.registry.gauge("raft_quiet_replicas", "Replicas whose group is idle and needs no heartbeats")),
+      clock_(context.clock != nullptr ? *context.clock : context.loop),
+      followed_(context.loop, clock_),
+      idle_timer_(&close_idle, this),
+      scope_(context.loop) {}
 
 Peers::~Peers() { ASSERT(closing_ || links_.empty()); }
 
 Task<void> Peers::close() {
   if (std::exchange(closing_, true)) co_return;
-  // Side by side: one that nobody answers takes its time.
+  context_.loop.disarm(idle_timer_);
   for (auto& [key, link] : links_) {
-    scope_.spawn(&srpc::Channel::close, link.channel.get());
-    scope_.spawn(&srpc::Channel::close, link.control.get());
+    for (Lane* lane : {&link.data, &link.control}) {
+      if (lane->channel != nullptr) retired_.push_back(std::move(lane->channel));
+    }
   }
+  // Side by side: one that nobody answers takes its time.
   for (auto& channel : retired_) scope_.spawn(&srpc::Channel::close, channel.get());
   co_await scope_.close();
-  for (auto& [key, link] : links_) {
-    link.channel.reset();
-    link.control.reset();
-  }
   retired_.clear();
 }
 
@@ -84,13 +98,12 @@ Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
   const auto place = map_.locate(entry->replicas[static_cast<size_t>(found - entry->members.begin())]);
   const control::NodeEntry& node = *map_.find_node(place->node);
   Link& link = links_[{place->node, place->poll_group}];
-  if (link.channel == nullptr || link.address != node.address) {
-    link.address = node.address;
-    for (std::unique_ptr<srpc::Channel>* channel : {&link.channel, &link.control}) {
-      if (*channel != nullptr) retired_.push_back(std::move(*channel));
-      *channel =
-          std::make_unique<srpc::Channel>(context_.loop, metrics_, context_.connectors.make(node, place->poll_group),
-                                          options_for(context_, place->poll_group));
+  if (link.credit == nullptr || link.node.address != node.address) {
+    link.node = node;
+    link.poll_group = place->poll_group;
+    for (Lane* lane : {&link.data, &link.control}) {
+      if (lane->channel != nullptr) retired_.push_back(std::move(lane->channel));
+      open(link, *lane);
     }
   }
   if (link.credit == nullptr) link.credit = std::make_unique<Semaphore>(context_.loop, full_credit());
@@ -98,9 +111,57 @@ Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
   return &link;
 }
 
+srpc::Channel& Peers::open(const Link& link, Lane& lane) {
+  ASSERT(!closing_);
+  lane.used = true;
+  if (lane.channel != nullptr) return *lane.channel;
+  lane.channel =
+      std::make_unique<srpc::Channel>(context_.loop, metrics_, context_.connectors.make(link.node, link.poll_group),
+                                      options_for(context_, link.poll_group));
+  if (!idle_timer_.armed()) context_.loop.arm_in(idle_timer_, kIdleChannelInterval);
+  return *lane.channel;
+}
+
+void Peers::close_idle(void* self) {
+  Peers& peers = *static_cast<Peers*>(self);
+  for (auto& [key, link] : peers.links_) {
+    for (Lane* lane : {&link.data, &link.control}) close_if_idle(lane->channel, lane->used, peers.scope_);
+  }
+  peers.context_.loop.arm_in(peers.idle_timer_, kIdleChannelInterval);
+}
+
 Result<srpc::Channel*> Peers::channel_to(engine::GroupId group, raft::MemberId to) {
   TRY(Link * link, link_to(group, to));
-  return link->channel.get();
+  return &open(*link, link->data);
+}
+
+std::shared_ptr<QuietSession> Peers::session_with(engine::GroupId group, raft::MemberId follower) {
+  Link* link = link_to(group, follower).value_or(nullptr);
+  if (link == nullptr) return nullptr;
+  if (link->session == nullptr || link->session->has_ended()) {
+    link->session = std::make_shared<QuietSession>();
+    scope_.spawn(&Peers::keep_session, this, link);
+  }
+  return link->session->id() == 0 ? nullptr : link->session;
+}
+
+Task<void> Peers::keep_session(Link* link) {
+  Loop& loop = context_.loop;
+  const std::shared_ptr<QuietSession> session = link->session;
+  const Time wanted_until = loop.now() + kUnusedSessionTime;
+  while (!closing_ && !session->has_ended() && (session->is_used() || loop.now() < wanted_until)) {
+    const Time sent = clock_.now();
+    const Time began = loop.now();
+    renewals_.add();
+    const auto reply =
+        co_await open(*link, link->control)
+            .call<methods::RaftSession>({.meta = {.id = session->id()}}, {.deadline = began + kSessionRenewalTime});
+    if (!reply) break;
+    session->open(reply->meta.id);
+    session->renew(sent);
+    (void)co_await loop.sleep_until(began + QuietSession::kRenewalInterval, scope_.token());
+  }
+  session->end();
 }
 
 Result<Semaphore*> Peers::send_credit(engine::GroupId group, raft::MemberId to) {
@@ -126,9 +187,10 @@ Task<void> Peers::ask_together(Link* link) {
     for (const Question* one : part) {
       request.tail.append(reinterpret_cast<const char*>(&one->question), sizeof one->question);
     }
-    auto reply = closing_ ? Result<srpc::Message<srpc::None>>(Errc::closed)
-                          : co_await link->control->call<methods::RaftAsk>(
-                                std::move(request), {.deadline = context_.loop.now() + kQuestionTime});
+    auto reply =
+        closing_ ? Result<srpc::Message<srpc::None>>(Errc::closed)
+                 : co_await open(*link, link->control)
+                       .call<methods::RaftAsk>(std::move(request), {.deadline = context_.loop.now() + kQuestionTime});
     const bool whole = reply && reply->tail.size() == part.size() * sizeof(methods::RaftAnswer);
     for (size_t i = 0; i < part.size(); ++i) {
       if (whole) {
@@ -169,13 +231,15 @@ Task<Result<raft::HeartbeatReply>> Peers::ask(engine::GroupId group, raft::Membe
   question.term = request.term.value;
   question.index = request.commit.value;
   question.value = request.settled.value;
-  question.settled_term = request.settled_term.value;
+  question.settled_term = request.order == raft::Heartbeat::Order::quiet ? request.session : request.settled_term.value;
+  heartbeats_.add();
   CO_TRY(const methods::RaftAnswer answer, co_await ask(question));
   *report = {.history_gap = raft::Index(answer.history_gap), .room = answer.room};
   co_return raft::HeartbeatReply{.term = raft::Term(answer.term),
                                  .commit = raft::Index(answer.commit),
                                  .may_lead = answer.may_lead != 0,
-                                 .copying = answer.copying != 0};
+                                 .copying = answer.copying != 0,
+                                 .quiet = answer.granted != 0};
 }
 
 Task<Result<raft::AppendReply>> Peers::append(engine::GroupId group, raft::MemberId to, const raft::Append* request,

@@ -22,6 +22,7 @@
 #include "reactor/sync.h"
 #include "replica/connectors.h"
 #include "replica/entry_frames.h"
+#include "replica/quiet_session.h"
 #include "replica/raft_methods.h"
 #include "srpc/channel.h"
 #include "srpc/key_ring.h"
@@ -67,8 +68,13 @@ class Peers {
   // `entries` are those of the request, packed.
   Task<Result<raft::AppendReply>> append(engine::GroupId group, raft::MemberId to, const raft::Append* request,
                                          EntryPacker entries, FollowerReport* report, CancelToken cancel);
-  // For other questions.
+  // For other questions. Valid while a call is in flight on it, and else for kIdleChannelInterval.
   Result<srpc::Channel*> channel_to(engine::GroupId group, raft::MemberId to);
+
+  // The session in which this reactor leads and the member's follows. Null: it is being opened; ask again later.
+  std::shared_ptr<QuietSession> session_with(engine::GroupId group, raft::MemberId follower);
+  FollowedSessions& followed() { return followed_; }
+  void count_quiet_groups(size_t count) { quiet_groups_.set(static_cast<int64_t>(count)); }
 
   // Bytes of entries that may still be sent to the member's reactor. Payload on its way can't be reclaimed, so a node
   // that has gone silent would otherwise hold the pool's memory until its connection times out. Outlives the groups.
@@ -91,10 +97,16 @@ class Peers {
     Errc result = Errc::ok;
     std::coroutine_handle<> handle;
   };
+  struct Lane {
+    std::unique_ptr<srpc::Channel> channel;  // null: closed for being idle
+    bool used = false;
+  };
   struct Link {
-    std::string address;
-    std::unique_ptr<srpc::Channel> channel;  // entries, copies and repairs
-    std::unique_ptr<srpc::Channel> control;  // votes and heartbeats
+    control::NodeEntry node;
+    uint16_t poll_group = 0;
+    Lane data;     // entries, copies and repairs
+    Lane control;  // votes, heartbeats and the session
+    std::shared_ptr<QuietSession> session;
     std::unique_ptr<Semaphore> credit;
     std::vector<Question*> questions;  // of this round
   };
@@ -103,10 +115,19 @@ class Peers {
   Result<Link*> link_to(engine::GroupId group, raft::MemberId to);
   Task<Result<methods::RaftAnswer>> ask(methods::RaftQuestion question);
   Task<void> ask_together(Link* link);
+  srpc::Channel& open(const Link& link, Lane& lane);
+  static void close_idle(void* self);
+  Task<void> keep_session(Link* link);
 
   const Context context_;
   control::ClusterMap map_;
   srpc::ChannelMetrics metrics_;
+  Counter& heartbeats_;
+  Counter& renewals_;
+  Gauge& quiet_groups_;
+  const Clock& clock_;
+  FollowedSessions followed_;
+  Timer idle_timer_;  // armed while there are links
   // By node and poll group. A channel whose address the map has changed stays until close().
   std::map<std::pair<Id128, uint16_t>, Link> links_;
   std::vector<std::unique_ptr<srpc::Channel>> retired_;

@@ -157,6 +157,7 @@ void RaftLog::fail(Error why) {
 }
 
 void RaftLog::end_waits(Errc reason) {
+  end_sessions();
   saved_.close(reason);
   persisted_.close(reason);
   applied_.close(reason);
@@ -195,6 +196,7 @@ void RaftLog::tick() {
 }
 
 void RaftLog::act() {
+  end_outdated_sessions();
   raft::Raft::Output output = raft_->take(now());
   if (output.save) {
     state_.ballot = *output.save;
@@ -258,7 +260,10 @@ bool RaftLog::hand_over(const std::vector<uint32_t>& except) {
   return best != raft::MemberId() && transfer(best);
 }
 
-void RaftLog::decline_leadership() { raft_->set_may_lead(false); }
+void RaftLog::decline_leadership() {
+  raft_->set_may_lead(false);
+  end_sessions();
+}
 
 Task<Result<void>> RaftLog::read_barrier(CancelToken cancel) {
   const Time begin = clock_.now();
@@ -380,7 +385,8 @@ Task<Result<raft::HeartbeatReply>> RaftLog::on_request(raft::Heartbeat request) 
   const Visit visit(*this);
   if (failed_) co_return *failed_;
   if (!raft_ || stopping_) co_return taking_part().error();
-  const raft::HeartbeatReply reply = raft_->on_request(request, clock_.now());
+  const raft::HeartbeatReply reply =
+      request.order == raft::Heartbeat::Order::quiet ? take_quiet_order(request) : raft_->on_request(request, now());
   act();
   if (takes_part()) trim();
   CO_TRY(co_await saved_.reach(saves_));
@@ -433,7 +439,9 @@ Task<void> RaftLog::send(raft::Request request, uint64_t saves) {
     if (!reply || stopping_) co_return;
     raft_->on_reply(request.to, *vote, *reply, now());
   } else {
-    const auto& heartbeat = std::get<raft::Heartbeat>(request.what);
+    auto& heartbeat = std::get<raft::Heartbeat>(request.what);
+    if (const auto known = sessions_.find(request.to); known != sessions_.end())
+      heartbeat.session = known->second->id();
     const Time sent = clock_.now();
     FollowerReport report;
     const auto reply = co_await peers_.ask(group_, request.to, heartbeat, &report);

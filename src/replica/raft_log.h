@@ -36,7 +36,7 @@
 
 namespace cairn::replica {
 
-class RaftLog final : public Log, private LogWriter::Listener, private mem::Reclaimer {
+class RaftLog final : public Log, private LogWriter::Listener, private mem::Reclaimer, private QuietSession::Replica {
  public:
   // All outlive the log.
   struct Context {
@@ -104,6 +104,16 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   Task<Result<raft::AppendReply>> on_request(raft::Append request, std::vector<KeptEntry> entries);
   // At least every heartbeat.
   void tick();
+
+  // Quiet groups, in raft_log_quiet.cc. A quiet replica needs no tick while the map has this entry for its group.
+  bool is_quiet(const control::GroupEntry& entry) const {
+    return raft_ && raft_->is_quiet() && raft_->log().members().map_epoch == entry.epoch && shard_.health();
+  }
+  // After each tick: a leader goes quiet if it has been idle for a while, and the map asks for nothing.
+  void seek_quiet(const control::GroupEntry& entry);
+  // Followers of a quiet group report no free space, so a write waits for refresh_reports() first.
+  bool has_old_reports() const { return old_reports_; }
+  Task<Result<void>> refresh_reports(CancelToken cancel);
 
   // Somebody copies the state and will need the entries that come from now on.
   void keep_entries(Duration time) { keep_until_ = loop_.now() + time; }
@@ -228,6 +238,15 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   bool is_committed(engine::Index index) const override { return state_.of_group(index) <= raft_->commit(); }
   bool reclaim(size_t bytes) noexcept override;
 
+  void on_session_renewed(raft::MemberId other, Time at) override { raft_->on_session_renewed(other, at); }
+  void on_session_ended(raft::MemberId other) override;
+  raft::HeartbeatReply take_quiet_order(raft::Heartbeat request);
+  void join_session(raft::MemberId other, std::shared_ptr<QuietSession> session);
+  void end_sessions();
+  void end_outdated_sessions() {
+    if (!sessions_.empty() && sessions_of_ != std::pair(raft_->term(), raft_->role())) end_sessions();
+  }
+
   bool takes_part() const { return raft_ && !failed_ && !stopping_ && !state_.copying && !restoring_; }
   Result<void> taking_part() const;
   bool has_abandoned() const { return applied_.level() < abandoned_.value; }
@@ -310,6 +329,11 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   bool stopping_ = false;
   Time behind_since_ = Time::never();  // the group has agreed on more than this disk has
   std::optional<Error> failed_;
+  std::map<raft::MemberId, std::shared_ptr<QuietSession>> sessions_;  // by the member at their other end
+  std::pair<raft::Term, raft::Role> sessions_of_{};                   // in which they were joined
+  std::pair<raft::Index, Time> idle_since_{};                         // the log has ended there since then
+  bool old_reports_ = false;
+  Time reports_asked_at_{INT64_MIN};
   Scope scope_;
 };
 

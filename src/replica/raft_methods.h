@@ -1,9 +1,10 @@
 // What the replicas of a group send each other, on the channels between their nodes.
 //
-//   method       request: struct | tail                          | data                     reply: struct | tail
-//   raft_ask     None            | a RaftQuestion for each group                            None | a RaftAnswer for
-//   each raft_append  RaftAppend      | an EntryFrame for each entry, | payload in whole pages,  RaftTaken
-//                                | bodies if they fit            | bodies otherwise
+//   method        request: struct | tail                          | data                    reply: struct | tail
+//   raft_ask      None            | a RaftQuestion for each group                           None | a RaftAnswer each
+//   raft_append   RaftAppend      | an EntryFrame for each entry, | payload in whole pages, RaftTaken
+//                                 | bodies if they fit            | bodies otherwise
+//   raft_session  its id, or 0                                                              its id
 //
 // Small questions of all groups between two reactors share a message. docs/srpc/wire-format.md has the frame around it.
 #pragma once
@@ -29,15 +30,15 @@ struct RaftQuestion {
   uint8_t whole = 0;  // heartbeat: members that have all of the state
   uint8_t reserved = 0;
   Le64 term;
-  Le64 index;  // vote: the candidate's last entry; heartbeat: commit
-  Le64 value;  // vote: the term of that; heartbeat: settled
-  Le64 settled_term;
+  Le64 index;         // vote: the candidate's last entry; heartbeat: commit
+  Le64 value;         // vote: the term of that; heartbeat: settled
+  Le64 settled_term;  // with Order::quiet: the session
 };
 static_assert(sizeof(RaftQuestion) == 48);
 
 struct RaftAnswer {
-  Le16 error;  // Errc
-  uint8_t granted = 0;
+  Le16 error;           // Errc
+  uint8_t granted = 0;  // the vote, or the order to go quiet
   uint8_t copying = 0;
   uint8_t may_lead = 0;
   Le64 term;
@@ -81,6 +82,17 @@ struct RaftAppend {
   static constexpr std::string_view kName = "raft_append";
   using Request = RaftAppendRequest;
   using Reply = RaftTakenReply;
+};
+
+struct SessionId {
+  Le64 id;
+};
+// Opens or renews a QuietSession. From cluster format 2 on.
+struct RaftSession {
+  static constexpr srpc::MethodId kId{0x0503};
+  static constexpr std::string_view kName = "raft_session";
+  using Request = SessionId;
+  using Reply = SessionId;
 };
 
 // One entry of the log; its index follows from its place in the message.

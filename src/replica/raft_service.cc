@@ -22,6 +22,14 @@ void RaftService::register_with(srpc::Server& server) {
   server.register_method<methods::RaftAsk>(*this, &RaftService::ask, {.max_data = 0, .max_tail = srpc::kMaxMetadata});
   server.register_method<methods::RaftAppend>(*this, &RaftService::append,
                                               {.max_concurrent = 8192, .max_tail = methods::kMaxTail});
+  server.register_method<methods::RaftSession>(*this, &RaftService::renew, {.max_data = 0});
+}
+
+Task<Result<srpc::Message<methods::SessionId>>> RaftService::renew(srpc::CallContext& /*context*/,
+                                                                   srpc::Message<methods::SessionId> request) {
+  if (host_.peers() == nullptr) co_return Error(Errc::unavailable, "this node has no replicated groups");
+  CO_TRY(const uint64_t id, host_.peers()->followed().renew(request.meta.id));
+  co_return srpc::Message<methods::SessionId>{.meta = {.id = id}};
 }
 
 Result<RaftLog*> RaftService::find(Le32 group, Le32 member) {
@@ -88,7 +96,7 @@ Task<Result<RaftAnswer>> RaftService::answer(RaftLog* log, RaftQuestion question
     co_return answer;
   }
   const auto order = static_cast<raft::Heartbeat::Order>(question.flags);
-  if (question.kind != RaftQuestion::kHeartbeat || order > raft::Heartbeat::Order::take_over) {
+  if (question.kind != RaftQuestion::kHeartbeat || order > raft::Heartbeat::Order::quiet) {
     co_return Error(Errc::unsupported, "unknown Raft request type");
   }
   const FollowerReport report = log->report();
@@ -99,7 +107,9 @@ Task<Result<RaftAnswer>> RaftService::answer(RaftLog* log, RaftQuestion question
                                                   .settled = raft::Index(question.value),
                                                   .settled_term = raft::Term(question.settled_term),
                                                   .order = order,
-                                                  .whole = question.whole}));
+                                                  .whole = question.whole,
+                                                  .session = question.settled_term}));
+  answer.granted = reply.quiet ? 1 : 0;
   answer.term = reply.term.value;
   answer.commit = reply.commit.value;
   answer.copying = reply.copying ? 1 : 0;

@@ -21,6 +21,8 @@ class RaftService {
   Task<Result<srpc::Message<srpc::None>>> ask(srpc::CallContext& context, srpc::Message<srpc::None> request);
   Task<Result<srpc::Message<methods::RaftTakenReply>>> append(srpc::CallContext& context,
                                                               srpc::Message<methods::RaftAppendRequest> request);
+  Task<Result<srpc::Message<methods::SessionId>>> renew(srpc::CallContext& context,
+                                                        srpc::Message<methods::SessionId> request);
   struct Round;
   Task<void> answer_one(methods::RaftQuestion question, std::shared_ptr<Round> round, size_t number);
   Task<Result<methods::RaftAnswer>> answer(RaftLog* log, methods::RaftQuestion question);

@@ -4,6 +4,7 @@
 #include <array>
 #include <map>
 
+#include "control/pools.h"
 #include "scenarios/cluster_troubles.h"
 #include "scenarios/cluster_workload.h"
 #include "scenarios/run_outcome.h"
@@ -42,6 +43,7 @@ class ClusterScenario {
  private:
   void work_for(Duration time);
   void let_time_pass(Duration time);
+  void idle();
   void storm();
   void calm();
   bool settle();
@@ -106,13 +108,34 @@ void ClusterScenario::check_leaders() {
   }
 }
 
+// Long enough for groups to go quiet, or to be on their way there.
+void ClusterScenario::idle() {
+  if (world_.map.format == control::kFirstFormat && world_.rng.chance(1, 3)) {
+    control::upgrade_format(world_.map);
+    ++world_.map.epoch;
+    troubles_.control(false);
+    world_.coverage.hit("cluster.format_step");
+  }
+  world_.sim.run_for(milliseconds(static_cast<int64_t>(2000 + world_.rng.below(2000))));
+  for (uint32_t group = 0; group < world_.map.group_count(); ++group) {
+    const ClusterMachine* leader = world_.leader_of(engine::GroupId(group));
+    if (leader != nullptr && leader->log(engine::GroupId(group))->raft().is_quiet())
+      world_.coverage.hit("cluster.quiet");
+  }
+}
+
 void ClusterScenario::storm() {
   Rng& rng = world_.rng;
   for (uint64_t left = single_ ? 2 : 2 + rng.below(5); left > 0 && world_.check.ok(); --left) {
+    const bool idles = rng.chance(1, 2);
+    if (idles) idle();
+    const bool stays_idle = idles && rng.chance(2, 3);
     // Writes are at every stage of their way when it strikes.
-    workload_.fire(4 + rng.below(8));
+    if (!stays_idle) workload_.fire(4 + rng.below(8));
     world_.sim.run_for(microseconds(static_cast<int64_t>(rng.below(600))));
     troubles_.strike();
+    // A quiet group has to notice by itself.
+    if (stays_idle) world_.sim.run_for(milliseconds(static_cast<int64_t>(rng.below(2000))));
     workload_.fire(rng.below(6));
     work_for(milliseconds(static_cast<int64_t>(single_ ? 2000 : rng.below(rng.chance(1, 2) ? 300 : 2500))));
     if (single_) (void)world_.wait_until([this] { return workload_.is_idle(); }, kFailoverTime);
@@ -199,6 +222,8 @@ RunOutcome ClusterScenario::run() {
                            "cluster.trouble_in_split", "cluster.split_missed"}) {
     world_.coverage.expect(name);
   }
+  world_.coverage.expect("cluster.quiet");
+  world_.coverage.expect("cluster.format_step");
   if (world_.rng.chance(1, 4)) world_.net.set_faults({.delay_max = milliseconds(2)});
   troubles_.prepare();
   world_.start();

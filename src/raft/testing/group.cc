@@ -62,15 +62,18 @@ void Group::start(MemberId id) {
   }
   replica.log = replica.stored;
   replica.applied = base;
-  replica.raft =
-      std::make_unique<Raft>(Raft::Options{.self = id}, rng_, replica.ballot, std::move(log), now_at(replica));
+  replica.raft = std::make_unique<Raft>(Raft::Options{.self = id, .bug = options_.bug}, rng_, replica.ballot,
+                                        std::move(log), now_at(replica));
   const uint64_t life = replica.life;
   const std::shared_ptr<std::function<void()>> tick = std::make_shared<std::function<void()>>();
   *tick = [this, id, life, again = std::weak_ptr(tick)] {
     Replica& ticking = at(id);
     if (ticking.raft == nullptr || ticking.life != life) return;
-    ticking.raft->tick(now_at(ticking));
-    follow_up(id);
+    end_sessions(ticking);
+    if (!ticking.raft->is_quiet()) {
+      ticking.raft->tick(now_at(ticking));
+      follow_up(id);
+    }
     later(kTick, [next = again.lock()] { (*next)(); });
   };
   later(nanoseconds(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(kTick.ns)))), [tick] { (*tick)(); });
@@ -81,6 +84,7 @@ void Group::crash(MemberId id) {
   if (replica.raft == nullptr) return;
   replica.raft.reset();
   replica.writes.clear();
+  replica.sessions.clear();
 }
 
 void Group::later(Duration delay, std::function<void()> what) {
@@ -133,6 +137,7 @@ bool Group::propose(MemberId to, std::string command) {
 
 void Group::follow_up(MemberId id) {
   Replica& replica = at(id);
+  end_sessions(replica);
   Raft::Output output = replica.raft->take(now_at(replica));
   if (output.save) {
     write(replica, [&replica, ballot = *output.save] { replica.ballot = ballot; });
@@ -154,15 +159,22 @@ bool Group::passes(MemberId a, MemberId b) {
   return !cuts_.contains(std::minmax(a, b)) && rng_.below(100) >= options_.loss_percent;
 }
 
+Duration Group::delay() {
+  return nanoseconds(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(options_.delay_max.ns) + 1)));
+}
+
 void Group::send(Replica& from, Request request) {
+  if (auto* heartbeat = std::get_if<Heartbeat>(&request.what)) {
+    ++heartbeats_;
+    if (const auto found = from.sessions.find(request.to); found != from.sessions.end()) {
+      heartbeat->session = found->second.id;
+    }
+  }
   std::visit([&](auto& asked) { deliver(from.id, request.to, std::move(asked), now_at(from)); }, request.what);
 }
 
 template <typename Asked>
 void Group::deliver(MemberId from, MemberId to, Asked asked, Time sent) {
-  const auto delay = [this] {
-    return nanoseconds(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(options_.delay_max.ns) + 1)));
-  };
   const uint64_t life = at(from).life;
   // The sender gives up after a while, whoever has failed.
   const auto answered = std::make_shared<bool>(false);
@@ -206,6 +218,7 @@ void Group::answer(Replica& replica, const VoteRequest& asked, std::function<voi
 
 void Group::answer(Replica& replica, const Heartbeat& asked, std::function<void(HeartbeatReply)> reply) {
   const HeartbeatReply says = replica.raft->on_request(asked, now_at(replica));
+  if (says.quiet) accept_session(replica, asked);
   follow_up(replica.id);
   after_writes(replica, [=] { reply(says); });
 }
@@ -321,6 +334,7 @@ std::string Group::status() const {
     text += fmt::format("{}: term {}, {}", id.value, raft.term().value, kRoles[static_cast<size_t>(raft.role())]);
     if (raft.role() == Role::follower)
       text += raft.leader() == MemberId() ? " nobody" : fmt::format(" {}", raft.leader().value);
+    if (raft.is_quiet()) text += ", quiet";
     text += fmt::format(", log to {}, applied to {}:", raft.log().last().value, replica.applied.value);
     for (size_t i = 0; i < replica.applied.value; ++i) {
       if (!replica.log[i].command.empty()) text += " " + replica.log[i].command;

@@ -30,6 +30,7 @@ class Group {
     Duration disk_max = milliseconds(1);
     uint32_t loss_percent = 0;
     bool clocks_differ = false;
+    PlantedBug bug = PlantedBug::none;
   };
   struct Entry {
     Term term;
@@ -53,6 +54,13 @@ class Group {
       std::function<void()> effect;
     };
     std::deque<Write> writes;
+    // Of a quiet group: by the member at their other end. They were begun in this term and role.
+    struct Session {
+      uint64_t id = 0;
+      Time renewed;
+    };
+    std::map<MemberId, Session> sessions;
+    std::pair<Term, Role> sessions_of{};
   };
 
   Group(uint64_t seed, std::vector<MemberId> voters, Options options);
@@ -70,6 +78,8 @@ class Group {
   // The leader that everybody else would follow; 0: none.
   MemberId leader() const;
   bool propose(MemberId to, std::string command);
+  // False: it doesn't lead, or the group has work left.
+  bool go_quiet(MemberId leader);
   // After a call of one's own of a Raft.
   void follow_up(MemberId id);
   void run(Duration time);
@@ -78,6 +88,7 @@ class Group {
 
   const std::vector<Entry>& committed() const { return committed_; }
   const std::optional<std::string>& failure() const { return failure_; }
+  uint64_t heartbeats() const { return heartbeats_; }
   Time now() const { return now_; }
   SeededRng& rng() { return rng_; }
   // For transcripts.
@@ -95,6 +106,11 @@ class Group {
   void answer(Replica& replica, const VoteRequest& asked, std::function<void(VoteReply)> reply);
   void answer(Replica& replica, const Heartbeat& asked, std::function<void(HeartbeatReply)> reply);
   void answer(Replica& replica, const Append& asked, std::function<void(AppendReply)> reply);
+  Duration delay();
+  // In sessions.cc.
+  void renew(MemberId leader, MemberId follower, uint64_t session);
+  void accept_session(Replica& follower, const Heartbeat& order);
+  void end_sessions(Replica& replica);
   bool passes(MemberId a, MemberId b);
   void apply(Replica& replica);
   void copy_state(Replica& to);
@@ -111,6 +127,8 @@ class Group {
   std::set<std::pair<MemberId, MemberId>> cuts_;
   std::map<std::pair<Time, uint64_t>, std::function<void()>> events_;
   uint64_t next_event_ = 0;
+  uint64_t last_session_ = 0;
+  uint64_t heartbeats_ = 0;
   std::map<Term, MemberId> leaders_;
   std::vector<Entry> committed_;
   Index acknowledged_{};
