@@ -45,6 +45,8 @@ Task<void> Leftovers::empty(Item* item) {
     (void)co_await loop_.sleep(kPause, item->stop);
   }
   co_await group.close();
+  // An empty group gets here without having waited, while the caller of add() is still changing its groups.
+  co_await loop_.yield();
   item->ended = true;
   if (!item->stuck && !item->stop.cancelled()) {
     std::erase_if(items_, [item](const auto& other) { return other.get() == item; });
