@@ -90,8 +90,9 @@ class Pools(unittest.TestCase):
         for node in listed:
             self.assertAlmostEqual(node["replica_bytes"] / share, 1, delta=0.1)
             self.assertAlmostEqual(node["leaders"], leaders, delta=max(1, 0.05 * leaders))
+        s3 = fourth.s3()
         for number in range(0, 1600, 16):
-            self.assertEqual(fourth.s3().get("data", str(number)).body, body)
+            self.assertEqual(s3.get("data", str(number)).body, body)
 
     def test_the_replica_count_changes_under_load(self):
         cluster = self.enterContext(Cluster(3, "512MiB", replicas=2))
