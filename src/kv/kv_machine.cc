@@ -74,13 +74,13 @@ Task<Result<void>> KvMachine::load_applied() {
 
 Result<void> KvMachine::room_to_grow() const {
   if (!store_.full()) return {};
-  return Error(Errc::no_space, "the file system of the data directory is full: free space there");
+  return Error(Errc::no_space, "the metadata store is full: cairn status says where space is needed");
 }
 
 Task<Result<KvMachine::Admission>> KvMachine::admit(Batch batch, CancelToken cancel) {
   CO_TRY(room());
   if (batch.brings_data && store_.nearly_full()) {
-    co_return Error(Errc::no_space, "the file system of the data directory is nearly full");
+    co_return Error(Errc::no_space, "the metadata store is nearly full");
   }
   // First, because it needs no wait.
   CO_TRY(auto body, encode_batch(batch.mutations));

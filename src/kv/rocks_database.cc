@@ -4,7 +4,6 @@
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/table.h>
-#include <rocksdb/write_buffer_manager.h>
 
 #include <algorithm>
 
@@ -23,6 +22,10 @@ rocksdb::Options rocks_options(const RocksStore::Options& options, const std::sh
   table.cache_index_and_filter_blocks_with_high_priority = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
   table.format_version = 5;
+  // On a device there is no page cache that would still have what was just written.
+  if (options.files != nullptr) {
+    table.prepopulate_block_cache = rocksdb::BlockBasedTableOptions::PrepopulateBlockCache::kFlushOnly;
+  }
 
   rocksdb::Options db;
   db.create_if_missing = options.create;
@@ -37,7 +40,6 @@ rocksdb::Options rocks_options(const RocksStore::Options& options, const std::sh
   // A filter spares most lookups the search of a memory table that doesn't have the key.
   db.memtable_whole_key_filtering = true;
   db.memtable_prefix_bloom_size_ratio = 0.02;
-  db.write_buffer_manager = std::make_shared<rocksdb::WriteBufferManager>(options.write_buffer_bytes, cache);
   // All of them. Asked for what is in memory only, RocksDB 7.8 answers for a file that isn't open as if nothing were in
   // it: a key is there with an empty value, and a scan passes by, both without an error.
   db.max_open_files = -1;
@@ -64,6 +66,15 @@ rocksdb::Options rocks_options(const RocksStore::Options& options, const std::sh
   // Deleted keys are compacted early only where a scan meets them (rocks_view.cc). RocksDB's CompactOnDeletionCollector
   // would take each flush that has some to the last level, and so rewrite every large range that the flush touches.
 
+  if (options.files != nullptr) {
+    db.compaction_readahead_size = 256 << 10;
+    // The default of 1 GiB is more than some devices have.
+    db.max_manifest_file_size =
+        std::max<size_t>(options.write_buffer_bytes / 4, options.files->usage().used_bytes >> 12);
+    // DeviceFiles has a buffer of its own.
+    db.writable_file_max_buffer_size = 64 << 10;
+  }
+
   db.info_log = std::make_shared<RocksLog>();
   db.stats_dump_period_sec = 0;
   db.stats_persist_period_sec = 0;
@@ -80,7 +91,7 @@ Error rocks_error(const rocksdb::Status& status, std::string_view what) {
     if (status.IsNotFound()) return Errc::not_found;
     return Errc::io_error;
   }();
-  const std::string_view cause = code == Errc::no_space ? "the file system of the data directory is full: " : "";
+  const std::string_view cause = code == Errc::no_space ? "the metadata store is full: " : "";
   return {code, fmt::format("{}: {}{}", what, cause, status.ToString())};
 }
 

@@ -9,7 +9,9 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "kv/device_files.h"
 #include "kv/disk_watch.h"
+#include "kv/rocks_resources.h"
 #include "kv/rocks_store.h"
 
 namespace cairn::kv {
@@ -18,10 +20,24 @@ class SpaceReserve;
 
 // Shared by the store, its views and their operations in flight. RocksDB is safe to use from many threads.
 struct RocksDatabase {
+  RocksDatabase() = default;
+  RocksDatabase(const RocksDatabase&) = delete;
+  RocksDatabase& operator=(const RocksDatabase&) = delete;
+  ~RocksDatabase() {
+    if (resources != nullptr) resources->remove_database(write_buffers);
+  }
+
+  bool nearly_full() const { return files != nullptr ? files->nearly_full() : disk->nearly_full(); }
+  bool full() const { return files != nullptr ? files->full() : disk->full(); }
+
   std::string path;
+  // One of these two is set.
+  DeviceFiles* files = nullptr;
   std::shared_ptr<DiskWatch> disk;
   std::shared_ptr<SpaceReserve> reserve;  // may be null
-  std::shared_ptr<rocksdb::Cache> cache;
+  std::shared_ptr<RocksResources> resources;
+  std::shared_ptr<rocksdb::WriteBufferManager> write_buffers;
+  std::unique_ptr<rocksdb::Env> env;  // of `files`
   std::unique_ptr<rocksdb::DB> db;
 };
 

@@ -38,10 +38,8 @@ class TinyFileStore {
     close();
     database_ = std::make_shared<RocksDatabase>();
     database_->path = path_;
-    database_->cache = rocksdb::NewLRUCache(cache_bytes, 0);
     database_->disk = std::make_shared<DiskWatch>(path_);
-    rocksdb::Options options = rocks_options({.path = path_}, database_->cache);
-    options.write_buffer_manager = nullptr;  // Its charge would push everything out of a tiny cache.
+    rocksdb::Options options = rocks_options({.path = path_}, rocksdb::NewLRUCache(cache_bytes, 0));
     options.target_file_size_base = 12 << 10;
     options.max_bytes_for_level_base = 48 << 10;
     options.max_bytes_for_level_multiplier = 3;

@@ -1,15 +1,18 @@
 #include "kv/rocks_store.h"
 
 #include <fmt/core.h>
-#include <rocksdb/utilities/memory_util.h>
+#include <rocksdb/convenience.h>
 
 #include <cstring>
 #include <filesystem>
 #include <system_error>
 
 #include "base/crc32c.h"
+#include "base/decimal.h"
 #include "base/endian.h"
+#include "kv/prefix_store.h"
 #include "kv/rocks_database.h"
+#include "kv/rocks_file_system.h"
 #include "kv/rocks_view.h"
 #include "kv/space_reserve.h"
 
@@ -17,6 +20,9 @@ namespace cairn::kv {
 namespace {
 
 constexpr uint64_t kLeftAtStart = uint64_t{64} << 10;
+// Above the number that starts a compaction, and well below the one that stalls writes.
+constexpr uint64_t kManyLevel0Files = 16;
+constexpr const char* kPathOnDevice = "/store";
 
 // Says who made the database and in which version. View prefixes never begin with a zero byte.
 constexpr std::string_view kMarkKey("\0cairn", 6);
@@ -84,6 +90,7 @@ Error open_error(const rocksdb::Status& status, const std::string& path) {
             fmt::format("{} is in use by another process: stop that process first ({})", path, text)};
   }
   const bool has_none = (status.IsInvalidArgument() && text.find("does not exist") != std::string::npos) ||
+                        status.IsPathNotFound() ||
                         (status.IsIOError() && text.find("CURRENT: No such file") != std::string::npos);
   if (has_none) {
     return {Errc::not_found, fmt::format("{}: no key-value store found", path)};
@@ -104,19 +111,29 @@ RocksStore::RocksStore(std::shared_ptr<RocksDatabase> database) : database_(std:
 RocksStore::~RocksStore() = default;
 
 Result<std::unique_ptr<RocksStore>> RocksStore::open(Options options) {
-  if (options.create) {
+  if (options.create && options.files == nullptr) {
     std::error_code error;
     std::filesystem::create_directories(options.path, error);
     if (error) return Error(Errc::io_error, fmt::format("{}: {}", options.path, error.message()));
   }
   auto database = std::make_shared<RocksDatabase>();
   database->path = options.path;
-  database->cache = rocksdb::NewLRUCache(options.cache_bytes, 4, false, 0.3);
+  database->files = options.files;
+  database->resources = options.resources != nullptr
+                            ? options.resources
+                            : std::make_shared<RocksResources>(options.cache_bytes, options.write_buffer_bytes);
+  database->write_buffers = database->resources->add_database();
   rocksdb::DB* db = nullptr;
-  auto rocks = rocks_options(options, database->cache);
-  database->disk = std::make_shared<DiskWatch>(options.path);
-  database->disk->look();
-  rocks.listeners.push_back(database->disk);
+  auto rocks = rocks_options(options, database->resources->cache());
+  rocks.write_buffer_manager = database->write_buffers;
+  if (options.files != nullptr) {
+    database->env = use_device_files(*options.files, rocks);
+  } else {
+    database->disk = std::make_shared<DiskWatch>(options.path);
+    database->disk->look();
+    rocks.listeners.push_back(database->disk);
+  }
+  const std::string path = options.files != nullptr ? kPathOnDevice : options.path;
   std::shared_ptr<SpaceReserve>& reserve = database->reserve;
   if (options.reserve_bytes > 0 && !options.read_only) {
     reserve = std::make_shared<SpaceReserve>(options.path, options.reserve_bytes);
@@ -126,8 +143,8 @@ Result<std::unique_ptr<RocksStore>> RocksStore::open(Options options) {
     reserve->leave_free(kLeftAtStart);
     reserve->begin_job(UINT64_MAX);
   }
-  const auto status = options.read_only ? rocksdb::DB::OpenForReadOnly(rocks, options.path, &db)
-                                        : rocksdb::DB::Open(rocks, options.path, &db);
+  const auto status =
+      options.read_only ? rocksdb::DB::OpenForReadOnly(rocks, path, &db) : rocksdb::DB::Open(rocks, path, &db);
   if (reserve != nullptr) reserve->end_job();
   if (!status.ok()) return open_error(status, options.path);
   database->db.reset(db);
@@ -141,11 +158,52 @@ std::unique_ptr<OrderedStore> RocksStore::view(std::string prefix, OffloadPool& 
   return std::make_unique<RocksView>(database_, std::move(prefix), helpers, reactor, registry, labels);
 }
 
-size_t RocksStore::memory_bytes() const {
-  uint64_t tables = 0;
-  database_->db->GetIntProperty(rocksdb::DB::Properties::kSizeAllMemTables, &tables);
-  return database_->cache->GetUsage() + tables;
+const std::shared_ptr<RocksResources>& RocksStore::resources() const { return database_->resources; }
+
+Result<void> RocksStore::erase(const std::string& prefix) const {
+  rocksdb::DB& db = *database_->db;
+  const std::string limit = prefix_end(prefix);
+  const rocksdb::Slice begin(prefix);
+  const rocksdb::Slice end(limit);
+  // First what needs no space and no reading.
+  rocksdb::Status status = rocksdb::DeleteFilesInRange(&db, db.DefaultColumnFamily(), &begin, &end, false);
+  rocksdb::ReadOptions read;
+  read.iterate_upper_bound = &end;
+  read.fill_cache = false;
+  read.ignore_range_deletions = true;  // see rocks_view.cc
+  rocksdb::WriteOptions write;
+  write.disableWAL = true;
+  bool found = false;
+  {
+    const std::unique_ptr<rocksdb::Iterator> it(db.NewIterator(read));
+    for (it->Seek(begin); status.ok() && it->Valid(); it->Next()) {
+      status = db.Delete(write, it->key());
+      found = true;
+    }
+    if (status.ok()) status = it->status();
+  }
+  if (!status.ok()) return rocks_error(status, database_->path);
+  return found ? compact(prefix) : Result<void>();
 }
+
+Result<void> RocksStore::compact(const std::string& prefix) const {
+  const std::string limit = prefix_end(prefix);
+  const rocksdb::Slice begin(prefix);
+  const rocksdb::Slice end(limit);
+  rocksdb::CompactRangeOptions options;
+  options.exclusive_manual_compaction = false;
+  if (auto s = database_->db->CompactRange(options, &begin, &end); !s.ok()) return rocks_error(s, database_->path);
+  return {};
+}
+
+bool RocksStore::compaction_is_behind() const {
+  std::string files;
+  database_->db->GetProperty(rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &files);
+  return parse_decimal(files).value_or(0) >= kManyLevel0Files;
+}
+
+// Memtables are charged to the cache.
+size_t RocksStore::memory_bytes() const { return database_->resources->cache()->GetUsage(); }
 
 void RocksStore::finish_start() {
   if (database_->reserve != nullptr) database_->reserve->leave_free(0);

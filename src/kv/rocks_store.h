@@ -1,4 +1,4 @@
-// RocksStore: RocksDB as a node's ordered map on stable storage. One database per device, shared by the shards on it
+// RocksStore: RocksDB as an ordered map on stable storage, in a directory or on a device. Shards share a database
 // through views, each with its own key prefix and thread.
 //
 //   TRY(auto store, RocksStore::open({.path = device_dir / "map"}));             // blocks: at start only
@@ -33,6 +33,8 @@ class Reactor;
 
 namespace cairn::kv {
 
+class DeviceFiles;
+class RocksResources;
 struct RocksDatabase;
 
 class RocksStore {
@@ -45,6 +47,10 @@ class RocksStore {
     size_t write_buffer_bytes = 32 << 20;
     int background_threads = 2;
     uint64_t reserve_bytes = 0;  // see SpaceReserve; 0: none
+    // If set, the database is in these files, which outlive it and its views, and `path` is only its name in messages.
+    DeviceFiles* files = nullptr;
+    // If set, its cache takes the place of `cache_bytes`.
+    std::shared_ptr<RocksResources> resources{};
   };
 
   // Errors, with the path and a cure: unavailable (another process has it open), not_found (`create` is off), corrupt,
@@ -60,10 +66,19 @@ class RocksStore {
   std::unique_ptr<OrderedStore> view(std::string prefix, OffloadPool& helpers, Reactor& reactor, Registry& registry,
                                      std::string_view labels) const;
 
-  // Memory in use by caches and memory tables, and bytes on disk.
+  // For other databases to share.
+  const std::shared_ptr<RocksResources>& resources() const;
+  // Deletes all keys with this prefix and frees their space; not atomic. Blocks. No view may have cached such keys.
+  Result<void> erase(const std::string& prefix) const;
+  // Frees the space of deleted keys with this prefix. Blocks.
+  Result<void> compact(const std::string& prefix) const;
+  // Bulk writes should wait, or they will stall all others.
+  bool compaction_is_behind() const;
+
+  // Memory in use by caches and memory tables, of all databases that share them, and this one's bytes on disk.
   size_t memory_bytes() const;
   size_t disk_bytes() const;
-  // Looks at the file system now. From any thread.
+  // Of a database in a directory: looks at the file system now. From any thread.
   struct DiskSpace {
     uint64_t available_bytes = 0;
     bool nearly_full = false;  // see OrderedStore

@@ -24,8 +24,8 @@ class RocksView final : public OrderedStore {
   Task<Result<ScanResult>> scan(ScanOptions options) override;
   Task<Result<void>> flush() override;
   Task<uint64_t> approximate_bytes(std::string begin, std::string end) override;
-  bool nearly_full() const override { return database_->disk->nearly_full(); }
-  bool full() const override { return database_->disk->full(); }
+  bool nearly_full() const override { return database_->nearly_full(); }
+  bool full() const override { return database_->full(); }
 
  private:
   // Coroutines copy the pointer before they wait: the view may be gone when they go on.

@@ -100,9 +100,8 @@ S3Error to_s3_error(const Error& error) {
       return S3Error(Code::PreconditionFailed);
     case Errc::no_space:
       if (object::is_quota_error(error)) return S3Error(Code::QuotaExceeded, error.message());
-      if (error.message().contains("data directory")) {
-        return S3Error(Code::InsufficientStorage,
-                       "The file system of a node's data directory is full; 'cairn status' says which.");
+      if (error.message().contains("metadata store") || error.message().contains("data directory")) {
+        return S3Error(Code::InsufficientStorage, "A metadata store is full; 'cairn status' says which.");
       }
       return S3Error(Code::InsufficientStorage);
     case Errc::busy:

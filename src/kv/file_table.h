@@ -1,0 +1,63 @@
+// The file table of a device, and the root that says where it is. docs/internals/on-disk-format.md has the bytes.
+//
+//   root, 4 slots in the first MiB ──► table, 2 copies ──► files
+//
+// Generations alternate between two pairs of slots, like the engine's superblocks: a torn write damages only the pair
+// that is being written, and a corrupt slot has a twin. A table is never overwritten while a root needs it.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "base/id.h"
+#include "base/status.h"
+#include "kv/extent_set.h"
+#include "kv/raw_device.h"
+
+namespace cairn::kv {
+
+struct FileEntry {
+  uint64_t size = 0;
+  // The last partial page of a file that is still open. It is kept in the table, because appending to it in place would
+  // put bytes at risk that are already durable.
+  std::string tail;
+  DeviceExtents extents;  // hold the rest
+
+  uint64_t bytes_in_extents() const { return size - tail.size(); }
+};
+
+struct FileTable {
+  DeviceExtents owned;  // all space: that of the files, that of the table, and what is free
+  std::map<std::string, FileEntry> files;
+
+  std::string encode() const;
+  // Errors: corrupt.
+  static Result<FileTable> decode(std::string_view bytes);
+};
+
+struct TableRoot {
+  static constexpr uint64_t kSlotBytes = uint64_t{64} << 10;
+  // By the parity of the generation.
+  static constexpr uint64_t kSlots[2][2] = {{1 * kSlotBytes, 9 * kSlotBytes}, {2 * kSlotBytes, 10 * kSlotBytes}};
+
+  Id128 device;
+  uint64_t generation = 0;  // from 1
+  uint64_t table_bytes = 0;
+  uint32_t table_crc = 0;
+  std::array<DeviceExtents, 2> copies{};
+};
+
+// Durable when they return.
+Result<void> erase_roots(RawDevice& device);
+// Writes both copies of `table` and flushes, which covers all earlier writes, and then does the same with the root.
+Result<void> write_table(RawDevice& device, const TableRoot& root, std::string_view table);
+
+// The intact root of the highest generation. Errors: corrupt, unsupported, io_error.
+Result<TableRoot> read_root(RawDevice& device, Id128 id);
+// From either copy. Errors: corrupt, io_error.
+Result<FileTable> read_table(RawDevice& device, const TableRoot& root);
+
+}  // namespace cairn::kv
