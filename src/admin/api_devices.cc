@@ -39,6 +39,12 @@ json to_json(const DeviceStatus& device) {
               {"total_bytes", total},
               {"used_bytes", used},
               {"shards", std::move(shards)}};
+  if (const DeviceStoreStatus& store = device.store; !store.location.empty()) {
+    out["store"] = {{"location", store.location},           {"used_bytes", store.used_bytes},
+                    {"reserve_bytes", store.reserve_bytes}, {"full", store.full},
+                    {"has_key_copy", store.has_key_copy},   {"total_bytes", store.total_bytes},
+                    {"left_bytes", store.left_bytes},       {"problem", store.problem}};
+  }
   if (device.state == "draining") {
     out["drain"] = {{"left_bytes", device.drain.left_bytes},
                     {"eta_seconds", device.drain.eta_seconds},

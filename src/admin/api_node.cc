@@ -35,12 +35,19 @@ json to_json(const ReactorStatus& reactor) {
           {"arena_free_bytes", reactor.arena_free_bytes}};
 }
 
+// Whether a full data directory stops clients.
+bool directory_has_metadata(const NodeStatus& status) {
+  return std::ranges::any_of(status.devices, [](const DeviceStatus& device) {
+    return device.missing.empty() && device.store.location != "device";
+  });
+}
+
 json problems_of(const NodeStatus& status) {
   json problems = json::array();
   if (status.cluster.is_cluster) {
     for (const auto& problem : status.cluster.problems) problems.push_back(problem.what + "; see cairn health");
   }
-  if (status.store.full) {
+  if (status.store.full && directory_has_metadata(status)) {
     problems.push_back(fmt::format(
         "the file system of the data directory {} is full: new objects are refused until space is freed there",
         status.store.directory));
@@ -69,6 +76,11 @@ json problems_of(const NodeStatus& status) {
       }
     }
     if (!device.slow.empty()) problems.push_back(fmt::format("device {} is slow: {}", device.path, device.slow));
+    if (device.store.full) {
+      problems.push_back(fmt::format(
+          "the metadata store of device {} is full: new objects are refused until data is deleted or a device is added",
+          device.path));
+    }
     if (!device.drain.problem.empty()) {
       problems.push_back(fmt::format("draining device {}: {}", device.path, device.drain.problem));
     }
@@ -85,13 +97,17 @@ json warnings_of(const NodeStatus& status) {
   json warnings = json::array();
   if (status.store.nearly_full) {
     warnings.push_back(fmt::format(
-        "the file system of the data directory {} is nearly full ({} free): free space there. Until then, each small "
-        "object takes 64 KiB on a device; when it is full, new objects are refused",
-        status.store.directory, format_size(status.store.available_bytes)));
+        "the file system of the data directory {} is nearly full ({} free): free space there. {}",
+        status.store.directory, format_size(status.store.available_bytes),
+        directory_has_metadata(status)
+            ? "Until then, each small object takes 64 KiB on a device; when it is full, new objects are refused"
+            : "When it is full, the cluster map can't be changed"));
   }
   for (const auto& device : status.devices) {
-    uint64_t used = 0;
-    uint64_t usable = 0;
+    if (!device.store.problem.empty())
+      warnings.push_back(fmt::format("device {}: {}", device.path, device.store.problem));
+    uint64_t used = device.store.used_bytes + device.store.reserve_bytes;
+    uint64_t usable = used;
     for (const auto& shard : device.shards) {
       used += shard.used_bytes;
       usable += shard.total_bytes - std::min(shard.total_bytes, shard.reserve_bytes);

@@ -47,6 +47,19 @@ struct DrainStatus {
   std::string problem;       // why it doesn't go on, or ""
 };
 
+// A device's chunk maps, indexes and small objects.
+struct DeviceStoreStatus {
+  std::string location{};      // "device", "directory", "moving"; "" for a missing device
+  uint64_t used_bytes = 0;     // on the device
+  uint64_t reserve_bytes = 0;  // kept there for flushes and compactions
+  bool full = false;
+  bool has_key_copy = false;  // an up-to-date one, in the data directory
+  // While it moves.
+  uint64_t total_bytes = 0;
+  uint64_t left_bytes = 0;
+  std::string problem{};  // why the move or the key copy doesn't go on, or ""
+};
+
 struct DeviceStatus {
   Id128 id;
   std::string path;
@@ -58,6 +71,7 @@ struct DeviceStatus {
   double flush_us = 0;
   uint32_t groups = 0;
   DrainStatus drain{};
+  DeviceStoreStatus store{};
   std::vector<ShardStatus> shards{};
   std::string device_class{};
 };
@@ -92,10 +106,10 @@ struct GroupStatus {
   std::string health;  // "ok", or why not
 };
 
-// Indexes and small objects, in the data directory.
+// Indexes and small objects.
 struct StoreStatus {
-  uint64_t disk_bytes = 0;
-  bool nearly_full = false;  // the disk below it
+  uint64_t disk_bytes = 0;   // on the devices and in the data directory
+  bool nearly_full = false;  // the file system of the data directory
   bool full = false;
   uint64_t available_bytes = 0;
   std::string directory{};

@@ -53,6 +53,24 @@ std::string progress_line(const json& device, uint64_t first_left) {
   return line;
 }
 
+// Empty for a self-contained device.
+std::string store_note(const json& device, const Style& style) {
+  const json& store = part_of(device, "store");
+  const std::string location = text_of(store, "location");
+  const std::string path = text_of(device, "path");
+  if (location == "directory") {
+    return fmt::format("{} has its metadata in the data directory, until cairn cluster upgrade\n", path);
+  }
+  if (const std::string problem = text_of(store, "problem"); !problem.empty()) {
+    return style(Tone::warning, fmt::format("{}: {}", path, problem)) + "\n";
+  }
+  if (location != "moving") return "";
+  const uint64_t total = number_of(store, "total_bytes");
+  const uint64_t left = std::min(total, number_of(store, "left_bytes"));
+  return fmt::format("{}  {}  its metadata is moving to the device, {} left\n", path,
+                     bar(total - left, std::max<uint64_t>(total, 1), 30), format_size(left));
+}
+
 // Until the device is empty. On a terminal with a bar, which goes to standard error, like everything that isn't the
 // answer.
 Outcome follow_drain(const Session& session, const std::string& id, const std::string& path) {
@@ -167,6 +185,7 @@ std::string render_devices(const json& answer, const Style& style) {
                {"CLASS"},
                {"SIZE", Align::right},
                {"USED"},
+               {"METADATA", Align::right},
                {"GROUPS", Align::right},
                {"READ", Align::right},
                {"FLUSH", Align::right}});
@@ -180,12 +199,14 @@ std::string render_devices(const json& answer, const Style& style) {
                text_or(device, "class", "-"),
                format_size(number_of(device, "size_bytes")),
                bar(number_of(device, "used_bytes"), number_of(device, "total_bytes"), 20),
+               format_size(number_of(part_of(device, "store"), "used_bytes")),
                std::to_string(number_of(device, "groups")),
                time_text(real_of(device, "read_us")),
                time_text(real_of(device, "flush_us"))});
     const json drain = drain_of(device);
     if (number_of(device, "groups") > 0 && !drain.empty())
       notes += fmt::format("{}  {}\n", path, progress_line(device, 0));
+    notes += store_note(device, style);
     if (state == "missing") {
       notes += style(Tone::bad, fmt::format("{} is missing: {}. It is used again when it returns; to discard its data: "
                                             "cairn device remove {} --lost",

@@ -66,7 +66,7 @@ std::string render_status(const json& answer, const Style& style) {
                        number_of(pool, "replicas"), number_of(pool, "replicas") == 1 ? "replica" : "replicas");
   }
   if (answer.contains("store")) {
-    out += fmt::format("store         {} of indexes and small objects in the data directory\n",
+    out += fmt::format("store         {} of indexes and small objects\n",
                        format_size(number_of(answer["store"], "disk_bytes")));
   }
   return out + "\n" + render_devices(answer, style) + "\n" + render_reactors(answer, style) + "\n" +

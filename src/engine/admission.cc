@@ -156,7 +156,7 @@ Error Admission::too_late(Outcome outcome) const {
   const uint64_t unit = kUnitBytes;
   return Error(Errc::no_space, fmt::format("the shard is full ({} of {} MiB used): delete data or add a device",
                                            (state_.space.used() + state_.space.pending()) * unit / kMiB,
-                                           state_.space.total() * unit / kMiB));
+                                           state_.space.capacity() * unit / kMiB));
 }
 
 void Admission::give_back(Need need) {

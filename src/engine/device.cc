@@ -127,7 +127,7 @@ Task<Result<DeviceInfo>> format_device(DeviceContext context, FormatOptions opti
   const DeviceInfo info{.device = Id128::random(rng), .cluster = options.cluster, .geometry = geometry};
   DeviceHeader header{};
   header.magic = DeviceHeader::kMagic;
-  header.version = DeviceHeader::kVersion;
+  header.version = DeviceHeader::kFirstVersion;
   header.device = info.device;
   header.cluster = info.cluster;
   header.device_bytes = context.device.size_bytes();
@@ -166,7 +166,18 @@ Task<Result<DeviceInfo>> open_device(DeviceContext context) {
                     "formatting the device was interrupted before any data was stored: format it again");
   }
   CO_TRY(const auto geometry, geometry_of(header, context.device.size_bytes()));
-  co_return DeviceInfo{.device = header.device, .cluster = header.cluster, .geometry = geometry};
+  co_return DeviceInfo{.device = header.device,
+                       .cluster = header.cluster,
+                       .geometry = geometry,
+                       .has_store = header.version >= DeviceHeader::kStoreVersion};
+}
+
+Task<Result<void>> mark_device_store(DeviceContext context) {
+  CO_TRY(const auto head, co_await read_head(context));
+  if (!head.header) co_return damaged_error();
+  DeviceHeader header = *head.header;
+  header.version = DeviceHeader::kStoreVersion;
+  co_return co_await write_header(context, header);
 }
 
 Task<Result<void>> blank_device(DeviceContext context) {

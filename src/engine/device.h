@@ -17,6 +17,9 @@
 
 namespace cairn::engine {
 
+// Among the files of a device's metadata store. The store is complete, and in use, if this one exists.
+inline constexpr const char* kNodeRecordFile = "NODE";
+
 struct DeviceContext {
   BlockDevice& device;
   mem::Pool& pool;
@@ -26,6 +29,7 @@ struct DeviceInfo {
   Id128 device;
   Id128 cluster;
   DeviceGeometry geometry;
+  bool has_store = false;
 
   ShardExtent extent(uint32_t shard) const;
 };
@@ -47,6 +51,9 @@ Task<Result<DeviceInfo>> format_device(DeviceContext context, FormatOptions opti
 // release), unavailable (half formatted: format it again), corrupt (both copies of the header are damaged),
 // invalid_argument (smaller than it was), io_error. Messages say what to do.
 Task<Result<DeviceInfo>> open_device(DeviceContext context);
+
+// Records in both copies of the header that the device has a metadata store. May be repeated.
+Task<Result<void>> mark_device_store(DeviceContext context);
 
 // Gives up what is on a device: it is blank afterwards, for whoever looks at its head.
 Task<Result<void>> blank_device(DeviceContext context);

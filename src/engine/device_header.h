@@ -16,7 +16,10 @@ inline constexpr uint64_t kDeviceHeaderCopies[] = {0, kDeviceHeaderBytes / 2};  
 
 struct DeviceHeader {
   static constexpr std::array<char, 8> kMagic = {'C', 'A', 'I', 'R', 'N', 'D', 'E', 'V'};
-  static constexpr uint32_t kVersion = 1;
+  static constexpr uint32_t kFirstVersion = 1;
+  // Units of the shards may belong to a metadata store (kv/file_table.h), which an older release would overwrite.
+  static constexpr uint32_t kStoreVersion = 2;
+  static constexpr uint32_t kVersion = 2;
   enum State : uint32_t { formatting = 1, ready = 2 };
 
   // Magic, version, and a CRC of the block with `crc` as zero stay where they are in all versions.

@@ -15,7 +15,7 @@ namespace cairn::engine {
 
 class Recovery final : private ReplayFilter {
  public:
-  explicit Recovery(ShardImpl& shard) : shard_(shard), state_(shard.state_) {}
+  Recovery(ShardImpl& shard, UnitLoan* loan) : shard_(shard), state_(shard.state_) { shard.loan_ = loan; }
 
   Task<Result<void>> run(Superblock superblock);
 
@@ -322,6 +322,10 @@ void Recovery::take_over(Replay replay) {
   for (ReplayedEntry& entry : replay.entries) {
     if (!add_entry(std::move(entry))) return;
   }
+  const auto on_loan_changed = [shard = &shard_](UnitRun repaid) { shard->on_loan_changed(repaid); };
+  if (shard_.loan_ != nullptr && !shard_.loan_->attach(state_.space, on_loan_changed)) {
+    return damage("the files of the metadata store overlap units that hold chunks");
+  }
   // A chunk's map says what is covered only until the chunk is deleted: then the next replay meets these entries again.
   for (const auto& [unit, batch] : superseded_) state_.space.hold(unit, batch);
   for (const auto& [unit, batch] : replay.replaced) state_.space.hold(unit, batch);
@@ -415,11 +419,12 @@ Task<Result<void>> Recovery::run(Superblock superblock) {
   co_return co_await shard_.start();
 }
 
-Task<Result<std::unique_ptr<Shard>>> recover_shard(Shard::Context context, ShardExtent extent, ShardOptions options) {
+Task<Result<std::unique_ptr<Shard>>> recover_shard(Shard::Context context, ShardExtent extent, ShardOptions options,
+                                                   UnitLoan* loan) {
   CO_TRY(const auto layout, ShardLayout::of(extent));
   CO_TRY(const auto superblock, co_await load_superblock(context.device, context.pool, extent));
   auto shard = std::make_unique<ShardImpl>(context, extent, layout, options);
-  Recovery recovery(*shard);
+  Recovery recovery(*shard, loan);
   CO_TRY(co_await recovery.run(superblock));
   co_return std::unique_ptr<Shard>(std::move(shard));
 }

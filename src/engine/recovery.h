@@ -7,11 +7,14 @@
 #include "base/status.h"
 #include "engine/journal_format.h"
 #include "engine/shard.h"
+#include "engine/unit_loan.h"
 #include "reactor/task.h"
 
 namespace cairn::engine {
 
-Task<Result<std::unique_ptr<Shard>>> recover_shard(Shard::Context context, ShardExtent extent, ShardOptions options);
+// Shard::open(), for a shard that can lend units to a metadata store on its device. `loan` may be null.
+Task<Result<std::unique_ptr<Shard>>> recover_shard(Shard::Context context, ShardExtent extent, ShardOptions options,
+                                                   UnitLoan* loan);
 
 // What the journal says of an entry, without payload and body.
 Entry entry_of(const Record& record);

@@ -33,6 +33,14 @@ bool Recycler::may_discard() const {
          state_.space.free() > state_.space.total() / 16;
 }
 
+void Recycler::discard_later(UnitRun run) {
+  for (Unit unit = run.first; unit < run.first + run.count; ++unit) {
+    if (untold_.in_use(unit)) untold_.free(unit);
+  }
+  any_untold_ = true;
+  wake();
+}
+
 Task<void> Recycler::run() {
   while (!stopping_) {
     const std::vector<Unit> units = state_.space.take_released(kAtOnce);

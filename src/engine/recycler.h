@@ -25,6 +25,8 @@ class Recycler {
 
   // Units may have been released, by a checkpoint or the end of a read.
   void wake() { wake_.set(); }
+  // For units that have become free in another way.
+  void discard_later(UnitRun run);
   // Until stop(); spawn it once.
   Task<void> run();
   void stop() {

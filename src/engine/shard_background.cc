@@ -24,6 +24,11 @@ void ShardImpl::on_units_freed() {
   admission_.changed();
 }
 
+void ShardImpl::on_loan_changed(UnitRun repaid) {
+  if (repaid.count > 0) recycler_.discard_later(repaid);
+  on_units_freed();
+}
+
 void ShardImpl::on_checkpoint(bool /*succeeded*/) {
   state_.slots.on_saved();
   recycler_.wake();

@@ -90,6 +90,7 @@ ShardImpl::ShardImpl(const Context& context, const ShardExtent& extent, const Sh
 }
 
 ShardImpl::~ShardImpl() {
+  if (loan_ != nullptr) loan_->detach();
   state_.context.pool.remove_reclaimer(*this);
   state_.context.loop.disarm(interval_timer_);
 }
@@ -297,7 +298,7 @@ std::vector<ChunkId> ShardImpl::list(ChunkId after, size_t limit) const {
 
 SpaceUsage ShardImpl::usage() const {
   const uint64_t unit = kUnitBytes;
-  return {.total_bytes = state_.space.total() * unit,
+  return {.total_bytes = state_.space.capacity() * unit,
           .free_bytes = state_.space.free() * unit,
           .used_bytes = (state_.space.used() - state_.space.shared()) * unit,
           .shared_bytes = state_.space.shared() * unit,
@@ -332,7 +333,7 @@ Task<Result<void>> Shard::format(Context context, ShardExtent extent) {
 }
 
 Task<Result<std::unique_ptr<Shard>>> Shard::open(Context context, ShardExtent extent, ShardOptions options) {
-  co_return co_await recover_shard(context, extent, options);
+  co_return co_await recover_shard(context, extent, options, nullptr);
 }
 
 }  // namespace cairn::engine

@@ -14,6 +14,7 @@
 #include "engine/shard.h"
 #include "engine/shard_state.h"
 #include "engine/space_walk.h"
+#include "engine/unit_loan.h"
 #include "mem/pool.h"
 #include "reactor/scope.h"
 
@@ -98,6 +99,8 @@ class ShardImpl final : public Shard,
   bool reclaim(size_t bytes) noexcept override;
   bool shed_pending(size_t bytes) noexcept;
 
+  void on_loan_changed(UnitRun repaid);
+
   // After recovery.
   Task<Result<void>> start();
   void prepare_write(PendingEntry& pending, const mem::BufChain& payload, Need need, std::vector<UnitRun>& runs);
@@ -120,6 +123,7 @@ class ShardImpl final : public Shard,
   Recycler recycler_;
   Scrubber scrubber_;
   std::vector<Entry> recovered_;
+  UnitLoan* loan_ = nullptr;
 
   // Checkpoints are numbered by their start; whoever wants one waits for the next that hasn't begun.
   uint64_t checkpoints_wanted_ = 0;

@@ -71,7 +71,7 @@ struct ShardState {
     metrics.shared_bytes.set(static_cast<int64_t>(space.shared() * kUnitBytes));
     metrics.freeing_bytes.set(static_cast<int64_t>(space.freeing() * kUnitBytes));
     metrics.dirty_bytes.set(static_cast<int64_t>(dirty.memory_bytes()));
-    if (space_alarm.update(space.used() + space.pending(), space.total() - space.reserve_units())) {
+    if (space_alarm.update(space.used() + space.pending() + space.in_store(), space.total() - space.reserve_units())) {
       LOG(warn, "shard {}: {} % of its space is in use: delete data or add a device", extent.shard,
           space_alarm.percent());
     }

@@ -143,10 +143,32 @@ std::vector<Unit> Space::take_released(size_t limit) {
   return units;
 }
 
+uint64_t Space::unpromised() const {
+  return allocator_.free_count() - std::min<uint64_t>(allocator_.free_count(), reserved_ + reserve_units_);
+}
+
+bool Space::claim_for_store(Unit unit) {
+  if (unit.value >= total() || allocator_.in_use(unit)) return false;
+  allocator_.mark_used(unit);
+  ++in_store_;
+  return true;
+}
+
+void Space::take_for_store(uint32_t count, std::vector<UnitRun>& out) {
+  ASSERT(count <= unpromised());
+  allocator_.allocate(count, out);
+  in_store_ += count;
+}
+
+void Space::free_from_store(UnitRun run) {
+  ASSERT(run.count <= in_store_);
+  in_store_ -= run.count;
+  for (uint32_t i = 0; i < run.count; ++i) allocator_.free(run.first + i);
+}
+
 UnitRun Space::lend_free(Unit from, uint32_t limit) {
-  const uint64_t promised = reserved_ + reserve_units_;
-  const uint64_t spare = allocator_.free_count() - std::min<uint64_t>(allocator_.free_count(), promised);
-  const UnitRun run = allocator_.allocate_next(from, static_cast<uint32_t>(std::min<uint64_t>(limit, spare / 2)));
+  const UnitRun run =
+      allocator_.allocate_next(from, static_cast<uint32_t>(std::min<uint64_t>(limit, unpromised() / 2)));
   lent_ += run.count;
   return run;
 }

@@ -4,8 +4,8 @@
 //    free ───────────▶ pending ───────▶ used ──────────────────▶ freeing ──────────────────────────▶ free
 //      └───────────── take_home ───────▶
 //
-// total = free + pending + used + freeing, always. Units that an admitted entry may need are reserved: they stay free,
-// but nobody else is promised them.
+// total = free + pending + used + freeing + in_store (unit_loan.h), always. Units that an admitted entry may need are
+// reserved: they stay free, but nobody else is promised them.
 //
 // Clones name the units of their source (share), so a used unit has as many names as there are slots with it. It is
 // superseded with the last of them (drop). The number is never stored: it follows from the maps, and is counted again
@@ -45,6 +45,16 @@ class Space {
   uint64_t unreserving() const { return unreserving_; }  // part of reserved(): free when the journal's tail has passed
   uint64_t lent() const { return lent_; }
   uint32_t reserve_units() const { return reserve_units_; }
+  uint64_t in_store() const { return in_store_; }
+  // What chunks have and can still get.
+  uint64_t capacity() const { return total() - in_store_; }
+  // Free, beyond the reserve and the promises.
+  uint64_t unpromised() const;
+
+  // For the metadata store. At opening, false if the unit is in use or doesn't exist.
+  bool claim_for_store(Unit unit);
+  void take_for_store(uint32_t count, std::vector<UnitRun>& out);
+  void free_from_store(UnitRun run);
 
   // Promises `count` units when `keep` unpromised ones are left then.
   bool try_reserve(uint64_t count, uint64_t keep);
@@ -116,6 +126,7 @@ class Space {
   uint64_t used_ = 0;
   uint64_t freeing_ = 0;
   uint64_t lent_ = 0;  // free ones
+  uint64_t in_store_ = 0;
   uint64_t came_to_one_name_ = 0;
   std::map<Lsn, std::vector<Unit>> superseded_;
   std::map<Lsn, uint64_t> promised_until_;

@@ -64,7 +64,7 @@ Result<void> walk_space(const ShardState& state) {
     }
   }
   if (used != space.used() || shared != space.shared() ||
-      space.total() != space.free() + used + space.pending() + space.freeing()) {
+      space.capacity() != space.free() + used + space.pending() + space.freeing()) {
     return wrong(fmt::format("{} units are used ({} shared), not {} ({}); free {}, pending {}, freeing {}, of {}", used,
                              shared, space.used(), space.shared(), space.free(), space.pending(), space.freeing(),
                              space.total()));

@@ -173,17 +173,14 @@ Result<void> RocksStore::erase(const std::string& prefix) const {
   read.ignore_range_deletions = true;  // see rocks_view.cc
   rocksdb::WriteOptions write;
   write.disableWAL = true;
-  bool found = false;
   {
     const std::unique_ptr<rocksdb::Iterator> it(db.NewIterator(read));
-    for (it->Seek(begin); status.ok() && it->Valid(); it->Next()) {
-      status = db.Delete(write, it->key());
-      found = true;
-    }
+    for (it->Seek(begin); status.ok() && it->Valid(); it->Next()) status = db.Delete(write, it->key());
     if (status.ok()) status = it->status();
   }
   if (!status.ok()) return rocks_error(status, database_->path);
-  return found ? compact(prefix) : Result<void>();
+  // Even if nothing was left: a crash may have come between the deletes and their compaction.
+  return compact(prefix);
 }
 
 Result<void> RocksStore::compact(const std::string& prefix) const {

@@ -49,14 +49,8 @@ std::vector<control::DeviceEntry> entries_of(const OwnDevices& devices, Id128 no
   return entries;
 }
 
-Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& maps, const Identity& identity,
-                                                          bool may_form) {
+Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& maps, const Identity& identity) {
   CO_TRY(auto map, co_await maps.load());
-  if (!map && !may_form) {
-    co_return Error(Errc::corrupt,
-                    "the cluster map is missing from the metadata store although this node has been used: restore the "
-                    "data directory from a backup");
-  }
   if (map && std::ranges::find(map->removed_nodes, identity.node_id) != map->removed_nodes.end()) {
     co_return Error(Errc::condition_failed,
                     "this node was removed from its cluster, and its data is out of date; to add it again, delete its "

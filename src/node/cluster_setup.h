@@ -11,10 +11,8 @@
 
 namespace cairn::node {
 
-// None: no cluster has been formed, and `may_form`. Errors: the map store's; corrupt when the map isn't about this
-// cluster and node, or is missing though the node has been used.
-Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& maps, const Identity& identity,
-                                                          bool may_form);
+// None: the store has no map. Errors: the map store's; corrupt when the map isn't about this cluster and node.
+Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& maps, const Identity& identity);
 // Of a single node. Forms its map when there is none, with `groups` or enough for its devices. Where this start differs
 // from what the map says about this node (its address, its number of poll groups), a newer map is kept first.
 Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optional<control::ClusterMap> stored,

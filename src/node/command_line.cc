@@ -81,6 +81,8 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   const auto* join =
       app.add_option("--join", token, "join a cluster at the first start, with a token from cairn cluster token")
           ->type_name("TOKEN|@FILE");
+  app.add_flag("--allow-missing-devices", line.allow_missing_devices,
+               "recover a lost data directory although some of the node's devices are lost too");
   app.add_option("--set", assignments, "set a setting; overrides the config file; may be repeated")
       ->type_name("KEY=VALUE")
       ->expected(1)

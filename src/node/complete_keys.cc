@@ -3,11 +3,6 @@
 #include <string>
 
 namespace cairn::node {
-namespace {
-
-std::string key_of(const Id128& device) { return "complete/" + device.to_string(); }
-
-}  // namespace
 
 Task<Result<void>> CompleteKeys::enter(std::vector<Id128> devices) {
   std::vector<kv::Mutation> marks;

@@ -89,6 +89,16 @@ Result<void> DataDirectory::provide(const std::string& path, const std::string& 
   return save_credentials(path, credentials);
 }
 
+Result<void> DataDirectory::restore(const std::string& path,
+                                    const std::vector<std::pair<std::string, std::string>>& files) {
+  DataDirectory directory;
+  directory.path_ = path;
+  TRY(make_private_directory(path));
+  TRY(directory.lock());
+  for (const auto& [name, content] : files) TRY(write_file_durably(fmt::format("{}/{}", path, name), content, 0600));
+  return {};
+}
+
 std::string admin_token_path(const std::string& data_directory) { return data_directory + "/admin_token"; }
 
 Result<DataDirectory> DataDirectory::open(const std::string& path, Rng& rng, const WallClock& clock, Id128 cluster) {

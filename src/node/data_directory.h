@@ -9,11 +9,12 @@
 //   ├── cluster.json      0600  in a cluster: see cluster/cluster_file.h
 //   ├── etcd/             in a cluster: data, certificates and log of this node's etcd member
 //   ├── device0           the default device file
-//   └── store/            the ordered store (RocksDB)
+//   └── store/            RocksDB: the cluster map, and the metadata of devices that aren't self-contained
 #pragma once
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/fd.h"
@@ -58,6 +59,8 @@ class DataDirectory {
   // Before the first open(): the secrets that it is to find instead of making its own. `cluster_keys`: a key file.
   static Result<void> provide(const std::string& path, const std::string& cluster_keys, const std::string& admin_token,
                               const Credentials& credentials);
+  // Before open(): writes these files, by name and in this order.
+  static Result<void> restore(const std::string& path, const std::vector<std::pair<std::string, std::string>>& files);
 
   const std::string& path() const { return path_; }
   // For messages that are read elsewhere.

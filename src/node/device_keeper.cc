@@ -16,16 +16,24 @@
 namespace cairn::node {
 
 DeviceKeeper::DeviceKeeper(const Context& context, std::unique_ptr<kv::OrderedStore> control_store,
-                           control::ClusterMap map, OwnDevices devices, std::vector<MissingDevice> missing,
-                           Figures figures)
+                           control::ClusterMap map, NodeRecord record, OwnDevices devices,
+                           std::vector<MissingDevice> missing, Figures figures)
     : context_(context),
       control_store_(std::move(control_store)),
-      maps_(reactor(), *control_store_),
+      maps_(reactor(), *control_store_, context.directory.path(), std::move(record), devices),
       mover_(reactor(), *this, maps_, std::move(map), {}),
       rebalancer_(reactor(), mover_, {}),
       devices_(std::move(devices)),
       figures_(std::move(figures)),
       changing_(reactor(), 1),
+      stores_({.parts = context.parts,
+               .devices = devices_,
+               .changing = changing_,
+               .map = mover_.map(),
+               .setup = [this] { return setup(); },
+               .helpers = context.helpers,
+               .control_store = *control_store_,
+               .records = maps_}),
       scope_(reactor()) {
   for (MissingDevice& device : missing) missing_.push_back(std::make_unique<Missing>(std::move(device)));
 }
@@ -47,6 +55,7 @@ Task<Result<void>> DeviceKeeper::start() {
         gone->device.path);
   }
   scope_.spawn(&DeviceKeeper::watch, this);
+  scope_.spawn(&StoreKeeper::run, &stores_, scope_.token());
   scope_.spawn(&DeviceKeeper::look_for_missing, this);
   co_return Result<void>{};
 }
@@ -70,7 +79,9 @@ DeviceSetup DeviceKeeper::setup() const {
           .rng = context_.rng,
           .settings = context_.settings,
           .machine = context_.machine,
-          .directory = context_.directory};
+          .directory = context_.directory,
+          .directory_store = context_.store,
+          .map_epoch = map().epoch};
 }
 
 Result<OwnDevice*> DeviceKeeper::find(Id128 device) const {
@@ -170,6 +181,8 @@ Task<Result<admin::DeviceAdded>> DeviceKeeper::add(std::string path) {
   const Turn turn(changing_);
   CO_TRY(auto back, co_await take_back_from(path));
   if (back) co_return *std::move(back);
+  CO_TRY(const auto movable, co_await find_movable(path));
+  if (movable) co_return co_await move_here(*movable, path);
   CO_TRY(auto own, co_await prepare(path));
   CO_TRY(const DeviceProbe measured, co_await probe_device(setup(), own->disk));
   CO_TRY(co_await clear_store(own->first_shard, own->info.geometry.shard_count));
@@ -177,10 +190,16 @@ Task<Result<admin::DeviceAdded>> DeviceKeeper::add(std::string path) {
   const uint32_t shards = own->info.geometry.shard_count;
   CO_TRY(co_await offload(context_.helpers, reactor(),
                           [&] { return context_.directory.remember_device({id, own->disk.path()}); }));
-  const OwnDevice* device = own.get();
+  OwnDevice* device = own.get();
   devices_.push_back(std::move(own));
+  Result<void> joined;
+  if (map().format >= control::kGrowthFormat) {
+    joined = co_await NoKeyCopy(*control_store_).enter({id});
+    if (joined) joined = co_await create_first_store(setup(), context_.helpers, *device);
+    if (joined) joined = co_await maps_.add(device);
+  }
   // Its shards are there before any map sends somebody to them.
-  Result<void> joined = co_await open_on_parts(device);
+  if (joined) joined = co_await open_on_parts(device);
   if (joined) {
     joined = co_await change_map([&](control::ClusterMap& map) {
       if (map.find_device(id) != nullptr) return;
@@ -249,6 +268,8 @@ Task<Result<admin::DeviceRemoved>> DeviceKeeper::remove(Id128 device, bool lost)
   if (!cleared)
     LOG(warn, "device {}: can't delete its records from the metadata store: {}", path, cleared.error().message());
   (void)co_await CompleteKeys(*control_store_).withdraw({device});
+  (void)co_await NoKeyCopy(*control_store_).withdraw({device});
+  if (own != nullptr) co_await close_store(own);
   const Result<void> blank = own == nullptr ? Result<void>() : co_await erase(own);
   if (!blank) LOG(warn, "can't erase device {}: {}", path, blank.error().message());
   const Result<void> forgotten =
@@ -264,13 +285,21 @@ Task<Result<admin::DeviceRemoved>> DeviceKeeper::remove(Id128 device, bool lost)
 Task<void> DeviceKeeper::close_on_parts(Id128 id) {
   figures_.erase(id);
   watches_.erase(id);
+  stores_.forget(id);
   for (const auto& part : context_.parts) {
     (void)co_await part->worker().ask(reactor(), &Part::leave_device, part.get(), id);
   }
 }
 
-Task<void> DeviceKeeper::give_up(const OwnDevice* device) {
+Task<void> DeviceKeeper::close_store(OwnDevice* device) {
+  co_await maps_.remove(device);
+  std::unique_ptr<DeviceStore> store = std::move(device->store);
+  co_await offload(context_.helpers, reactor(), [&store] { store.reset(); });
+}
+
+Task<void> DeviceKeeper::give_up(OwnDevice* device) {
   co_await close_on_parts(device->info.device);
+  co_await close_store(device);
   (void)co_await offload(context_.helpers, reactor(),
                          [&] { return context_.directory.forget_device(device->info.device); });
   std::erase_if(devices_, [device](const auto& other) { return other.get() == device; });

@@ -5,6 +5,7 @@
 //   drain    in the cluster map: draining ─► its groups move to other devices
 //   remove   empty? ─► out of the cluster map ─► shards closed ─► forgotten ─► blank
 //            dead, and its data given up? ─► its groups begin anew elsewhere (lost_groups.h) ─► the same
+//   move     an add of another node's device: device_keeper_move.cc
 //   missing  its groups answer with the reason ─► looked for where it was ─► back: shards open, as if never gone
 //
 // The cluster map says which devices the node has. A crash before the map has a new one leaves a formatted device that
@@ -19,6 +20,7 @@
 
 #include "admin/node_view.h"
 #include "cluster/etcd/control_plane.h"
+#include "cluster/survey.h"
 #include "control/map_store.h"
 #include "node/data_directory.h"
 #include "node/device_latency.h"
@@ -27,6 +29,8 @@
 #include "node/group_mover.h"
 #include "node/part.h"
 #include "node/rebalancer.h"
+#include "node/store/node_records.h"
+#include "node/store/store_keeper.h"
 
 namespace cairn::node {
 
@@ -47,7 +51,7 @@ class DeviceKeeper final : private Reactors {
   static Result<void> check_opened(const OwnDevice& device, const std::vector<DeviceSeat::Figures>& figures);
 
   DeviceKeeper(const Context& context, std::unique_ptr<kv::OrderedStore> control_store, control::ClusterMap map,
-               OwnDevices devices, std::vector<MissingDevice> missing, Figures figures);
+               NodeRecord record, OwnDevices devices, std::vector<MissingDevice> missing, Figures figures);
   DeviceKeeper(const DeviceKeeper&) = delete;
   DeviceKeeper& operator=(const DeviceKeeper&) = delete;
   ~DeviceKeeper();
@@ -57,10 +61,13 @@ class DeviceKeeper final : private Reactors {
   Task<Result<void>> stop();
   // When the parts are closed: no key will change any more.
   Task<Result<void>> seal();
+  // Last of all.
+  OwnDevices release_devices() { return std::move(devices_); }
 
   // The node's map. In a cluster, changes go through `change`, and come back by adopt().
   const control::ClusterMap& map() const { return mover_.map(); }
   void share_map(std::function<Task<Result<void>>(cluster::MapChange)> change) { shared_change_ = std::move(change); }
+  void set_survey(std::function<Task<cluster::Survey>()> survey) { survey_ = std::move(survey); }
   Task<Result<void>> adopt(control::ClusterMap map) { return mover_.adopt(std::move(map)); }
   Task<Result<void>> store_only(control::ClusterMap map) { return maps_.replace(std::move(map)); }
   // On a single node: changes the format, pools or labels, and moves groups accordingly.
@@ -71,6 +78,8 @@ class DeviceKeeper final : private Reactors {
 
   // Without their shards, which the parts know.
   std::vector<admin::DeviceStatus> status() const;
+  // In the metadata stores of all devices.
+  uint64_t store_bytes() const;
   void add_metrics(std::vector<Registry::Source>& sources) const;
 
   Task<Result<admin::DeviceAdded>> add(std::string path);
@@ -128,8 +137,10 @@ class DeviceKeeper final : private Reactors {
   std::unique_ptr<kv::OrderedStore> store_of(uint32_t shard, Registry& registry) const;
   Task<Result<void>> open_on_parts(const OwnDevice* device);
   // Takes back an add that failed half-way.
-  Task<void> give_up(const OwnDevice* device);
+  Task<void> give_up(OwnDevice* device);
   Task<void> close_on_parts(Id128 device);
+  // After its shards.
+  Task<void> close_store(OwnDevice* device);
   Task<Result<void>> erase(const OwnDevice* device);
   Task<void> watch();
   void look_at_latencies();
@@ -146,24 +157,35 @@ class DeviceKeeper final : private Reactors {
   Task<void> note_used_bytes();
   Task<Result<void>> check_loss(Id128 device, std::string path, bool lost);
   Task<Result<void>> give_up_groups(Id128 device);
+  // With the keys that `own` has, or without it those in the data directory.
+  Task<Result<void>> recreate_groups(Id128 device, const OwnDevice* own, std::vector<control::Move> homes);
   // In a cluster: until the groups do without the replicas on a device that has failed.
   Task<Result<void>> give_up_replicas(Id128 device, std::string path);
+
+  // device_keeper_move.cc
+  // None: no device of another node of this cluster is there.
+  Task<Result<std::optional<Id128>>> find_movable(std::string path);
+  Task<Result<admin::DeviceAdded>> move_here(Id128 device, std::string path);
+  // Drops the devices that the map has given to other nodes, and expects those that it has given to this one.
+  Task<void> follow_moves();
 
   uint32_t groups_on(Id128 device) const;
   admin::DrainStatus drain_status(Id128 device) const;
 
   Context context_;
   std::unique_ptr<kv::OrderedStore> control_store_;
-  control::EmbeddedMapStore maps_;
+  NodeRecords maps_;
   GroupMover mover_;
   Rebalancer rebalancer_;
   std::function<Task<Result<void>>(cluster::MapChange)> shared_change_;
+  std::function<Task<cluster::Survey>()> survey_;
   OwnDevices devices_;
   std::vector<std::unique_ptr<Missing>> missing_;
   Figures figures_;
   std::map<Id128, Watch> watches_;
   std::map<Id128, uint64_t> noted_bytes_;
   Semaphore changing_;  // one add or remove at a time
+  StoreKeeper stores_;
   Scope scope_;
 };
 

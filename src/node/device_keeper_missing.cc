@@ -57,6 +57,7 @@ Task<void> DeviceKeeper::look_for_missing() {
     }
     if (!co_await changing_.take(1, scope_.token())) co_return;
     const Turn turn(changing_);
+    co_await follow_moves();
     // By number: what is taken back leaves the list.
     for (size_t i = 0; i < missing_.size(); ++i) {
       Missing& gone = *missing_[i];
@@ -74,13 +75,17 @@ Task<void> DeviceKeeper::look_for_missing() {
 Task<Result<void>> DeviceKeeper::take_back(std::unique_ptr<OwnDevice> own) {
   const Id128 id = own->info.device;
   Missing& gone = *find_missing(id);
-  const OwnDevice* device = own.get();
+  OwnDevice* device = own.get();
   CompleteKeys complete(*control_store_);
   CO_TRY(co_await complete.withdraw({id}));  // from now on there may be changes
   co_await close_on_parts(id);               // the stand-ins; who asks meanwhile tries again
   devices_.push_back(std::move(own));
-  if (Result<void> opened = co_await open_on_parts(device); !opened) {
+  Result<void> opened;
+  if (device->is_self_contained()) opened = co_await maps_.add(device);
+  if (opened) opened = co_await open_on_parts(device);
+  if (!opened) {
     co_await close_on_parts(id);
+    co_await close_store(device);
     if (gone.device.keys_complete) (void)co_await complete.enter({id});
     std::erase_if(devices_, [device](const auto& other) { return other.get() == device; });
     gone.device.why = opened.error();
@@ -114,7 +119,9 @@ Task<Result<std::optional<admin::DeviceAdded>>> DeviceKeeper::take_back_from(std
 Task<Result<void>> DeviceKeeper::seal() {
   if (devices_.size() + missing_.size() < 2) co_return Result<void>{};  // without its only device no node starts
   std::vector<Id128> all;
-  for (const auto& own : devices_) all.push_back(own->info.device);
+  for (const auto& own : devices_) {
+    if (co_await stores_.directory_has_all_keys(own.get())) all.push_back(own->info.device);
+  }
   co_return co_await CompleteKeys(*control_store_).enter(std::move(all));
 }
 
@@ -217,17 +224,43 @@ Task<Result<void>> DeviceKeeper::give_up_replicas(Id128 device, std::string path
   co_return Result<void>{};
 }
 
-Task<Result<void>> DeviceKeeper::give_up_groups(Id128 device) {
-  co_await rebalancer_.rest();
+Task<Result<void>> DeviceKeeper::recreate_groups(Id128 device, const OwnDevice* own, std::vector<control::Move> homes) {
+  const control::DeviceEntry entry = *map().find_device(device);
+  CO_TRY(const bool no_key_copy, co_await NoKeyCopy(*control_store_).has(device));
+  if (own == nullptr && no_key_copy) {
+    // Without the session counter, new objects would get the data ids of existing ones.
+    if (map().locate(control::kSystemGroup)->device == device) {
+      co_return Error(
+          Errc::condition_failed,
+          "this device has the only copy of the bucket names, users and volume catalog, so the node can't go "
+          "on without it: reattach it, or create a new node");
+    }
+    CO_TRY(co_await clear_store(entry.first_shard, entry.shards));  // a part of a copy
+  }
   Registry registry;
+  const auto keys_of = [&](uint32_t shard) {
+    if (own == nullptr) return store_of(shard, registry);
+    return own->store->view(shard - entry.first_shard, reactor(), registry, "");
+  };
   LostGroups lost({.loop = reactor(),
                    .reactors = *this,
                    .mover = mover_,
                    .node = context_.directory.identity().node_id,
-                   .store_of = [&](uint32_t shard) { return store_of(shard, registry); }});
+                   .store_of = keys_of});
+  co_return co_await lost.begin_anew(device, homes, scope_.token());
+}
+
+Task<Result<void>> DeviceKeeper::give_up_groups(Id128 device) {
+  co_await rebalancer_.rest();
+  const OwnDevice* own = find(device).value_or(nullptr);
+  if (own != nullptr && !own->is_self_contained()) own = nullptr;
   const auto load = co_await mover_.load();
   auto homes = load ? control::homes_after_loss(mover_.map(), *load, device) : load.error();
-  const Result<void> done = homes ? co_await lost.begin_anew(device, *homes, scope_.token()) : homes.error();
+  Result<void> done = homes ? co_await recreate_groups(device, own, *homes) : homes.error();
+  // A failed device may or may not be readable.
+  if (own != nullptr && homes && (done.code() == Errc::io_error || done.code() == Errc::corrupt)) {
+    done = co_await recreate_groups(device, nullptr, *homes);
+  }
   rebalancer_.go_on();
   co_return done;
 }

@@ -114,6 +114,14 @@ admin::DrainStatus DeviceKeeper::drain_status(Id128 device) const {
   return status;
 }
 
+uint64_t DeviceKeeper::store_bytes() const {
+  uint64_t bytes = 0;
+  for (const auto& own : devices_) {
+    if (own->is_self_contained()) bytes += own->store->database().disk_bytes();
+  }
+  return bytes;
+}
+
 std::vector<admin::DeviceStatus> DeviceKeeper::status() const {
   std::vector<admin::DeviceStatus> all;
   for (const auto& own : devices_) {
@@ -126,6 +134,7 @@ std::vector<admin::DeviceStatus> DeviceKeeper::status() const {
                                .state = entry->draining ? "draining" : "active",
                                .groups = groups_on(id)};
     status.device_class = entry->device_class;
+    status.store = stores_.status(*own);
     if (entry->draining) status.drain = drain_status(id);
     if (const auto watch = watches_.find(id); watch != watches_.end()) {
       status.slow = watch->second.slow.value_or("");

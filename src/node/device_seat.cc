@@ -3,24 +3,32 @@
 #include <fmt/format.h>
 
 namespace cairn::node {
+namespace {
+
+std::vector<uint32_t> shards_of_reactor(const DeviceSeat::Context& context, const OwnDevice& device) {
+  std::vector<uint32_t> shards;
+  for (uint32_t shard = 0; shard < device.info.geometry.shard_count; ++shard) {
+    if ((device.first_shard + shard) % context.reactors == context.index) shards.push_back(shard);
+  }
+  return shards;
+}
+
+}  // namespace
 
 std::string DeviceSeat::store_prefix(uint32_t number) { return fmt::format("s{}/", number); }
 
 DeviceSeat::DeviceSeat(const Context& context, const OwnDevice& device)
-    : own_(device), index_(context.index), device_(context.reactor, device.disk, device_registry_) {
-  for (uint32_t shard = 0; shard < device.info.geometry.shard_count; ++shard) {
-    const uint32_t number = device.first_shard + shard;
-    if (number % context.reactors != context.index) continue;
-    shards_.push_back({shard, context.store.view(store_prefix(number), context.helpers, context.reactor,
-                                                 shard_registry_, fmt::format("shard=\"{}\"", number))});
-  }
-}
+    : own_(device),
+      index_(context.index),
+      device_(context.reactor, device.disk, device_registry_),
+      stores_({context.reactor, shard_registry_, context.store, context.helpers, device},
+              shards_of_reactor(context, device)) {}
 
 std::vector<StorageNode::Seat> DeviceSeat::shards() {
   std::vector<StorageNode::Seat> seats;
-  seats.reserve(shards_.size());
-  for (const OwnShard& own : shards_) {
-    seats.push_back({own_.info.extent(own.shard), device_, *own.store, &shard_registry_});
+  seats.reserve(stores_.shards().size());
+  for (const auto& own : stores_.shards()) {
+    seats.push_back({own_.info.extent(own->number), device_, *own->store, &shard_registry_, &own->loan});
   }
   return seats;
 }

@@ -12,6 +12,7 @@
 #include "kv/rocks_store.h"
 #include "node/own_device.h"
 #include "node/storage_node.h"
+#include "node/store/shard_stores.h"
 #include "reactor/offload.h"
 #include "reactor/reactor.h"
 
@@ -34,6 +35,7 @@ class DeviceSeat {
   DeviceSeat& operator=(const DeviceSeat&) = delete;
 
   const OwnDevice& device() const { return own_; }
+  ShardStores& stores() { return stores_; }
   // For StorageNode.
   std::vector<StorageNode::Seat> shards();
 
@@ -47,21 +49,16 @@ class DeviceSeat {
   };
   Figures figures();
 
-  // The part of the store that belongs to shard `number` of the node.
+  // The part of the data directory's store that belongs to shard `number` of the node.
   static std::string store_prefix(uint32_t number);
 
  private:
-  struct OwnShard {
-    uint32_t shard = 0;  // of the device
-    std::unique_ptr<kv::OrderedStore> store;
-  };
-
   const OwnDevice& own_;
   const uint32_t index_;
   Registry shard_registry_;   // its series name their device and shard
   Registry device_registry_;  // these don't
   engine::UringDevice device_;
-  std::vector<OwnShard> shards_;
+  ShardStores stores_;
 };
 
 }  // namespace cairn::node

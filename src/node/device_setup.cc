@@ -41,6 +41,21 @@ Error twice(const std::string& path, const std::string& other) {
   return Error(Errc::invalid_argument, fmt::format("{} and {} are the same device: list it only once", path, other));
 }
 
+// Blocks.
+Result<void> open_store(const DeviceSetup& setup, OwnDevice& device) {
+  if (!device.info.has_store) return {};
+  auto store = DeviceStore::open(device.disk, device.info, setup.store_options());
+  if (!store) return in_words(std::move(store).error(), device.disk.path());
+  // An older record of another node is that of a move to this one that a crash has interrupted.
+  const std::optional<NodeRecord>& record = (*store)->found_record();
+  if (record && record->node != setup.directory.identity().node_id && record->map_epoch > setup.map_epoch) {
+    return Error(Errc::already_exists, fmt::format("device {} belongs to node {}", device.disk.path(),
+                                                   record->node.to_string().substr(0, 8)));
+  }
+  device.store = *std::move(store);
+  return {};
+}
+
 void log_device(const OwnDevice& device) {
   LOG(info, "device {}: {}, {} shards, id {}", device.disk.path(), format_size(device.disk.size_bytes()),
       device.info.geometry.shard_count, device.info.device.to_string());
@@ -84,6 +99,23 @@ Task<Result<engine::DeviceInfo>> format_device(const DeviceSetup& setup, const e
   co_return *std::move(formatted);
 }
 
+Task<Result<void>> create_store_database(const DeviceSetup& setup, OwnDevice& device) {
+  DeviceStore& store = *device.store;
+  CO_TRY(co_await offload(store.helpers(), setup.reactor, [&store] { return store.create_database(); }));
+  Registry registry;
+  engine::UringDevice ring(setup.reactor, device.disk, registry);
+  co_return co_await engine::mark_device_store({ring, setup.pool});
+}
+
+Task<Result<void>> create_first_store(const DeviceSetup& setup, OffloadPool& helpers, OwnDevice& device) {
+  if (device.store == nullptr) {
+    CO_TRY(device.store, co_await offload(helpers, setup.reactor, [&] {
+             return DeviceStore::format(device.disk, device.info, setup.store_options(), true);
+           }));
+  }
+  co_return co_await create_store_database(setup, device);
+}
+
 Task<Result<DeviceProbe>> probe_device(const DeviceSetup& setup, const engine::DiskFile& disk) {
   Registry registry;
   engine::UringDevice device(setup.reactor, disk, registry);
@@ -99,9 +131,12 @@ Task<Result<OwnDevices>> make_devices(const DeviceSetup& setup) {
     CO_TRY(auto disk, find_or_create_device(path, setup.settings));
     CO_TRY(auto info, co_await recognise_device(setup, disk));
     if (info && setup.blank_only) {
-      co_return Error(Errc::condition_failed, fmt::format("device {} holds data of another node of this cluster; zero "
-                                                          "its first MiB to discard that data, or use another device",
-                                                          path));
+      co_return Error(
+          Errc::condition_failed,
+          fmt::format(
+              "device {} holds data of another node of this cluster; zero "
+              "its first MiB to discard that data, use another device, or start without --join to recover that node",
+              path));
     }
     if (!info) {
       CO_TRY(info, co_await format_device(setup, disk, false));
@@ -113,12 +148,17 @@ Task<Result<OwnDevices>> make_devices(const DeviceSetup& setup) {
       if (other->info.device == info->device) co_return twice(other->disk.path(), path);
     }
     devices.push_back(std::make_unique<OwnDevice>(std::move(disk), *info));
+    CO_TRY(open_store(setup, *devices.back()));
     log_device(*devices.back());
   }
   co_return devices;
 }
 
 Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<control::DeviceEntry> wanted) {
+  if (wanted.empty()) {
+    co_return Error(Errc::condition_failed,
+                    "all devices of this node have moved to other nodes: remove it with cairn node remove --dead");
+  }
   FoundDevices found;
   std::vector<std::pair<std::string, Error>> obstacles;  // by path: what is there instead of a device of ours
   std::vector<std::string> paths = setup.paths();
@@ -148,7 +188,12 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
       obstacles.emplace_back(path, another_one());
       continue;
     }
-    found.devices.push_back(std::make_unique<OwnDevice>(*std::move(disk), **info, entry->first_shard));
+    auto own = std::make_unique<OwnDevice>(*std::move(disk), **info, entry->first_shard);
+    if (Result<void> opened = open_store(setup, *own); !opened) {
+      obstacles.emplace_back(path, std::move(opened).error());
+      continue;
+    }
+    found.devices.push_back(std::move(own));
     log_device(*found.devices.back());
     wanted.erase(entry);
   }
@@ -184,7 +229,12 @@ Task<Result<std::unique_ptr<OwnDevice>>> find_again(const DeviceSetup& setup, Of
   if (!info || info->device != device.id) {
     co_return another_one();
   }
-  co_return std::make_unique<OwnDevice>(std::move(disk), *info, device.first_shard);
+  auto own = std::make_unique<OwnDevice>(std::move(disk), *info, device.first_shard);
+  CO_TRY(co_await offload(helpers, setup.reactor, [&] { return open_store(setup, *own); }));
+  if (own->is_self_contained() && own->store->found_record()->map_epoch > setup.map_epoch) {
+    co_return Error(Errc::condition_failed, "the device has a newer cluster map than this node: restart the node");
+  }
+  co_return own;
 }
 
 }  // namespace cairn::node

@@ -42,10 +42,13 @@ struct DeviceSetup {
   const NodeSettings& settings;
   const Machine& machine;
   const DataDirectory& directory;
+  const kv::RocksStore& directory_store;
+  uint64_t map_epoch = 0;
   bool blank_only = false;  // a node that joins must not take over what another node of the cluster has left
 
   // Those of device.path, or DATA/device0.
   std::vector<std::string> paths() const;
+  DeviceStore::Options store_options() const { return {directory_store, settings.store_write_buffer}; }
 };
 
 // None: it is blank, or its formatting was interrupted. Errors: engine::open_device's, condition_failed (of another
@@ -54,6 +57,11 @@ Task<Result<std::optional<engine::DeviceInfo>>> recognise_device(const DeviceSet
                                                                  const engine::DiskFile& disk);
 // With `again`, also a device of this cluster.
 Task<Result<engine::DeviceInfo>> format_device(const DeviceSetup& setup, const engine::DiskFile& disk, bool again);
+
+// Gives the device's store its database, and marks the header. May be repeated.
+Task<Result<void>> create_store_database(const DeviceSetup& setup, OwnDevice& device);
+// For a device whose shards have never been used: a store that lacks only the node's record.
+Task<Result<void>> create_first_store(const DeviceSetup& setup, OffloadPool& helpers, OwnDevice& device);
 
 // How quick it is (device_probe.h).
 Task<Result<DeviceProbe>> probe_device(const DeviceSetup& setup, const engine::DiskFile& disk);

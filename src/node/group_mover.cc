@@ -87,7 +87,7 @@ struct MoveSteps {
   }
   static Outcome measure(StorageNode* node, control::Load* load) {
     for (const auto& own : node->shards()) {
-      const engine::SpaceUsage usage = own.shard->usage();
+      const engine::SpaceUsage usage = own.usage();
       load->shards.push_back({.place = {.device = own.device, .shard = own.number},
                               .total_bytes = usage.total_bytes,
                               .free_bytes = usage.free_bytes - std::min(usage.free_bytes, usage.reserve_bytes),

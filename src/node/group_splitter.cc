@@ -11,7 +11,7 @@ namespace {
 
 Task<Result<void>> measure_for_splits(StorageNode* node, control::SplitLoad* load, bool* in_flight) {
   for (const auto& own : node->shards()) {
-    load->shards.push_back({{.device = own.device, .shard = own.number}, own.shard->usage().total_bytes});
+    load->shards.push_back({{.device = own.device, .shard = own.number}, own.usage().total_bytes});
   }
   replica::GroupHost& host = node->groups();
   for (const replica::Group* group : host.groups()) {

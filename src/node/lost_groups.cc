@@ -85,7 +85,12 @@ Task<Result<void>> LostGroups::begin_anew(Id128 lost, const std::vector<control:
     result = co_await context_.mover.change_map(
         [&](control::ClusterMap& next) {
           for (const control::Move& home : homes) {
-            next.groups[home.group.value] = {.epoch = next.epoch, .replicas = {home.to}, .lost_chunks = next.epoch};
+            control::GroupEntry& group = next.groups[home.group.value];
+            group = {.epoch = next.epoch,
+                     .replicas = {home.to},
+                     .lost_chunks = next.epoch,
+                     .pool = group.pool,
+                     .range = group.range};
           }
           std::erase_if(next.devices, [lost](const control::DeviceEntry& device) { return device.id == lost; });
         },

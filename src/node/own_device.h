@@ -8,13 +8,17 @@
 
 #include "engine/device.h"
 #include "engine/disk_file.h"
+#include "node/store/device_store.h"
 
 namespace cairn::node {
 
 struct OwnDevice {
   engine::DiskFile disk;
   engine::DeviceInfo info;
-  uint32_t first_shard = 0;  // the number of its shard 0 on this node, as the cluster map has it
+  uint32_t first_shard = 0;              // the number of its shard 0 on this node, as the cluster map has it
+  std::unique_ptr<DeviceStore> store{};  // null: it has none
+
+  bool is_self_contained() const { return store != nullptr && store->is_complete(); }
 };
 
 using OwnDevices = std::vector<std::unique_ptr<OwnDevice>>;

@@ -161,6 +161,7 @@ Task<Result<DeviceSeat::Figures>> Part::open_device(const OwnDevice* device) {
   DeviceSeat& seat = *seats_.back();
   std::vector<Error> broken;
   CO_TRY(co_await storage_.open(seat.shards(), &broken));
+  seat.stores().settle_space();
   DeviceSeat::Figures figures = seat.figures();
   figures.broken_shards = std::move(broken);
   co_return figures;
@@ -202,12 +203,27 @@ Task<Result<void>> Part::start_background() {
 Task<void> Part::watch_health() {
   while (co_await reactor().sleep(kHealthInterval, background_.token())) {
     if (index_ == 0) watch_data_directory();
+    for (const auto& seat : seats_) watch_store(*seat);
     for (const auto& own : storage_.shards()) {
       const auto health = own.shard->health();
       if (health.code() != Errc::device_fenced || !failed_devices_.insert(own.device).second) continue;
       shared_.on_device_failed(own.device, health.error());
     }
   }
+}
+
+void Part::watch_store(DeviceSeat& seat) {
+  seat.stores().settle_space();  // chunks take and free units without telling the store
+  const Id128 device = seat.device().info.device;
+  if (Result<void> health = seat.stores().health(); !health && failed_devices_.insert(device).second) {
+    shared_.on_device_failed(device, std::move(health).error().with_context("metadata store"));
+  }
+}
+
+Task<Result<void>> Part::run_store_step(Id128 device, ShardStores::Step step, ShardStores::Progress* progress) {
+  const auto seat = std::ranges::find(seats_, device, [](const auto& one) { return one->device().info.device; });
+  if (seat == seats_.end()) co_return Error(Errc::unavailable, "the device is not open");
+  co_return co_await ((*seat)->stores().*step)(progress);
 }
 
 // Other programs fill the file system, too, and the metadata store only looks when it has written something.
@@ -414,7 +430,7 @@ Task<Part::Status> Part::status() {
                     .arena_bytes = pool_.total_bytes(),
                     .arena_free_bytes = pool_.free_bytes()};
   for (const auto& own : storage_.shards()) {
-    const auto usage = own.shard->usage();
+    const auto usage = own.usage();
     const auto health = own.shard->health();
     status.shards.push_back({own.device,
                              {.id = own.number,

@@ -128,6 +128,8 @@ class Part final : private block::CatalogKeeper {
   Task<admin::ScrubReport> scrub(bool start);
   // Of a device that goes, or was missing and is back. Its figures are read by nobody.
   Task<Result<void>> leave_device(Id128 device);
+  // The device stays meanwhile.
+  Task<Result<void>> run_store_step(Id128 device, ShardStores::Step step, ShardStores::Progress* progress);
   Task<Result<void>> run(Reactors::Step step) { co_return co_await step(storage_); }
   Task<Result<void>> run_volumes(block::LeasedReactors::ReactorStep step) {
     co_return co_await step(volumes_, volume_client_);
@@ -165,6 +167,7 @@ class Part final : private block::CatalogKeeper {
   Reactor& reactor() { return worker_.reactor(); }
   Task<void> watch_health();
   void watch_data_directory();
+  void watch_store(DeviceSeat& seat);
   Task<Result<void>> reserve(Id128 volume, block::ReservationCommand command, client::CallContext context) override;
   Task<Result<void>> join_family(Id128 volume, Id128 relative, client::CallContext context) override;
 

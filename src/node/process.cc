@@ -13,6 +13,7 @@
 #include "node/host_checks.h"
 #include "node/ports.h"
 #include "node/srpc_transports.h"
+#include "node/store/incarnation.h"
 #include "node/waiting.h"
 #include "srpc/verbs/system_connection_manager.h"
 #include "srpc/verbs/system_verbs.h"
@@ -62,6 +63,7 @@ std::vector<std::future<Result<void>>> Process::call_all(Task<Result<void>> (Par
 Result<void> Process::start() {
   raise_file_limit();
   TRY(web_, WebFront::Shared::create(line_.settings.values()));
+  if (!line_.join) TRY(recover_data_directory(line_));
   TRY(enrolment_.load());
   if (enrolment_.has_token()) {
     TRY(take_ports());
@@ -100,15 +102,10 @@ Result<void> Process::set_up() {
   const bool first_start = directory_->devices().empty();
   TRY(auto setup, SetupReactor::create(rng_));
   helpers_.emplace("cairn-helper", kHelperThreads);
-  const uint64_t store_cache = resolve_store_cache(line_.settings.values(), machine_);
-  TRY(store_, kv::RocksStore::open({.path = directory_->store_path(),
-                                    .create = first_start,
-                                    .cache_bytes = store_cache,
-                                    .write_buffer_bytes = line_.settings.values().store_write_buffer,
-                                    .reserve_bytes = 4 * line_.settings.values().store_write_buffer}));
+  TRY(open_directory_store());
   const auto view = store_->view(kControlPrefix, *helpers_, setup->worker().reactor(), setup->registry(), "");
   control::EmbeddedMapStore maps(setup->worker().reactor(), *view);
-  if (Result<void> ready = set_up_devices(*setup, maps); !ready) {
+  if (Result<void> ready = set_up_devices(*setup, maps, *view); !ready) {
     // The cluster has not been told of this node yet.
     if (enrolment_.has_token() && enrolment_.plane() == nullptr) enrolment_.abandon();
     return ready;
@@ -117,31 +114,50 @@ Result<void> Process::set_up() {
   for (const auto& device : devices_) {
     TRY(directory_->remember_device({device->info.device, device->disk.path()}));
   }
-  // An add or a remove that a crash cut off.
+  // An add, a remove or a move that a crash cut off.
   for (const KnownDevice& known : std::vector<KnownDevice>(directory_->devices())) {
-    if (map_.find_device(known.id) == nullptr) TRY(directory_->forget_device(known.id));
+    const control::DeviceEntry* entry = map_.find_device(known.id);
+    if (entry == nullptr || entry->node != directory_->identity().node_id) TRY(directory_->forget_device(known.id));
   }
+  return set_up_device_stores(*setup, *view, first_start);
+}
+
+Result<void> Process::open_directory_store() {
+  bool create = directory_->devices().empty();
+  if (!create && !exists(directory_->store_path() + "/CURRENT")) {
+    TRY(const auto found, find_on_devices());
+    create = found.has_value();
+  }
+  const NodeSettings& settings = line_.settings.values();
+  TRY(store_, kv::RocksStore::open({.path = directory_->store_path(),
+                                    .create = create,
+                                    .cache_bytes = resolve_store_cache(settings, machine_),
+                                    .write_buffer_bytes = settings.store_write_buffer,
+                                    .reserve_bytes = 4 * settings.store_write_buffer}));
   return {};
 }
 
-Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& maps) {
-  const Identity& identity = directory_->identity();
+DeviceSetup Process::device_setup(SetupReactor& setup, uint64_t map_epoch) {
+  return {.reactor = setup.worker().reactor(),
+          .pool = setup.pool(),
+          .rng = rng_,
+          .settings = line_.settings.values(),
+          .machine = machine_,
+          .directory = *directory_,
+          .directory_store = *store_,
+          .map_epoch = map_epoch,
+          .blank_only = enrolment_.has_token()};
+}
+
+Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& maps, kv::OrderedStore& control) {
   Worker& worker = setup.worker();
-  const DeviceSetup devices{.reactor = worker.reactor(),
-                            .pool = setup.pool(),
-                            .rng = rng_,
-                            .settings = line_.settings.values(),
-                            .machine = machine_,
-                            .directory = *directory_,
-                            .blank_only = enrolment_.has_token()};
-  const bool first_start = directory_->devices().empty();
-  TRY(auto stored, wait_for(worker.call(&load_map, std::ref(maps), std::cref(identity), first_start)));
-  if (first_start) {
+  TRY(auto stored, wait_for(worker.call(&load_map, std::ref(maps), std::cref(directory_->identity()))));
+  TRY(incarnation_, wait_for(worker.call(&load_incarnation, &control)));
+  if (directory_->devices().empty()) {
+    const DeviceSetup devices = device_setup(setup, 0);
     TRY(devices_, wait_for(worker.call(&make_devices, std::cref(devices))));
   } else {
-    TRY(auto found, wait_for(worker.call(&find_devices, std::cref(devices), devices_of(*stored, identity.node_id))));
-    devices_ = std::move(found.devices);
-    missing_devices_ = std::move(found.missing);
+    TRY(find_own_devices(setup, control, stored));
   }
   TRY(resources_, resolve_resources(line_.settings.values(), machine_, shard_count()));
   TRY(set_up_map(worker, maps, std::move(stored)));
@@ -309,7 +325,7 @@ Result<void> Process::open_parts() {
                                         .store = *store_,
                                         .helpers = *helpers_,
                                         .rng = rng_},
-                  std::move(control), map_, std::move(devices_), std::move(missing_devices_),
+                  std::move(control), map_, node_record(), std::move(devices_), std::move(missing_devices_),
                   std::move(device_figures));
   return wait_for(first.call(&DeviceKeeper::start, &*keeper_));
 }
@@ -410,6 +426,8 @@ void Process::stop() {
   for (const auto& part : parts_) part->worker().stop();
   smb_.reset();
   agent_.reset();
+  // The parts' views of their stores go first.
+  if (keeper_) devices_ = keeper_->release_devices();
   keeper_.reset();
   parts_.clear();
 }

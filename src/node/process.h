@@ -35,6 +35,7 @@
 #include "node/ready_file.h"
 #include "node/resources.h"
 #include "node/setup_reactor.h"
+#include "node/store/directory_recovery.h"
 #include "node/volume_keeper.h"
 #include "reactor/held_port.h"
 #include "reactor/offload.h"
@@ -59,7 +60,16 @@ class Process final : private admin::NodeView {
   Result<void> take_ports();
   // Store, devices and cluster map, on a reactor of their own.
   Result<void> set_up();
-  Result<void> set_up_devices(SetupReactor& setup, control::MapStore& maps);
+  Result<void> open_directory_store();
+  DeviceSetup device_setup(SetupReactor& setup, uint64_t map_epoch);
+  Result<void> set_up_devices(SetupReactor& setup, control::MapStore& maps, kv::OrderedStore& control);
+  // process_stores.cc
+  Result<std::optional<FoundNode>> find_on_devices() const;
+  // Of a node that has been used. `stored` becomes the devices' map if the data directory is new or out of date.
+  Result<void> find_own_devices(SetupReactor& setup, kv::OrderedStore& control,
+                                std::optional<control::ClusterMap>& stored);
+  Result<void> set_up_device_stores(SetupReactor& setup, kv::OrderedStore& control, bool first_start);
+  NodeRecord node_record() const;
   Result<void> set_up_map(Worker& worker, control::MapStore& maps, std::optional<control::ClusterMap> stored);
   // Of all devices, missing ones included.
   uint32_t shard_count() const;
@@ -118,10 +128,11 @@ class Process final : private admin::NodeView {
   SmbPort smb_port_;
   VolumeAccess volume_access_;
   std::unique_ptr<WebFront::Shared> web_;
-  // Until the keeper has them.
+  // Except while the keeper has them.
   OwnDevices devices_;
   std::vector<MissingDevice> missing_devices_;
   control::ClusterMap map_;
+  uint64_t incarnation_ = 0;
   Resources resources_;
   std::optional<CacheBudget> file_cache_;
   std::optional<OffloadPool> helpers_;

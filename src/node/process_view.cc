@@ -18,6 +18,7 @@ Task<Result<admin::NodeStatus>> Process::status() {
                   .available_bytes = space.available_bytes,
                   .directory = directory_->absolute_path()};
   status.devices = keeper_->status();
+  status.store.disk_bytes += keeper_->store_bytes();
   Reactor& home = parts_.front()->worker().reactor();
   for (const auto& part : parts_) {
     auto of_part = co_await part->worker().ask(home, &Part::status, part.get());
@@ -59,7 +60,7 @@ std::string Process::metrics() {
       {&metrics_->update({.uptime_seconds = uptime_seconds(),
                           .ready = serving_.load(),
                           .store_memory_bytes = store_->memory_bytes(),
-                          .store_disk_bytes = store_->disk_bytes(),
+                          .store_disk_bytes = store_->disk_bytes() + keeper_->store_bytes(),
                           .store_available_bytes = store_->disk_space().available_bytes}),
        ""}};
   for (const auto& part : parts_) {

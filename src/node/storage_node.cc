@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "engine/recovery.h"
 #include "node/absent_shard.h"
 #include "node/missing_device.h"
 #include "srpc/inproc/local_connector.h"
@@ -81,14 +82,23 @@ StorageNode::StorageNode(const Context& context, Options options)
   options_.shard.repair = &repair_;
 }
 
+engine::SpaceUsage StorageNode::OwnShard::usage() const {
+  engine::SpaceUsage usage = shard->usage();
+  const uint64_t lent = loan == nullptr ? 0 : loan->lent_units() * engine::kUnitBytes;
+  usage.total_bytes += lent;
+  usage.free_bytes += lent;
+  usage.reserve_bytes += lent;
+  return usage;
+}
+
 StorageNode::~StorageNode() { ASSERT(shards_.empty()); }
 
 Task<Result<void>> StorageNode::open(std::vector<Seat> seats, std::vector<Error>* broken) {
   std::vector<replica::GroupHost::ShardRef> refs;
   for (const Seat& seat : seats) {
     Registry& registry = seat.registry == nullptr ? context_.registry : *seat.registry;
-    auto shard = co_await engine::Shard::open({context_.loop, registry, context_.pool, seat.device, seat.store},
-                                              seat.extent, options_.shard);
+    auto shard = co_await engine::recover_shard({context_.loop, registry, context_.pool, seat.device, seat.store},
+                                                seat.extent, options_.shard, seat.loan);
     if (!shard) {
       Error why = std::move(shard).error().with_context(fmt::format("shard {}", seat.extent.shard));
       if (broken == nullptr || !means_missing(why.code())) co_return why;
@@ -97,7 +107,7 @@ Task<Result<void>> StorageNode::open(std::vector<Seat> seats, std::vector<Error>
       shard = std::make_unique<AbsentShard>(context_.pool, Error(Errc::corrupt, why.message()));
     }
     refs.push_back({seat.extent.device, seat.extent.shard, shard->get(), &seat.store});
-    shards_.push_back({seat.extent.device, seat.extent.shard, *std::move(shard)});
+    shards_.push_back({seat.extent.device, seat.extent.shard, *std::move(shard), seat.loan});
   }
   co_await host_.open(std::move(refs));
   co_return Result<void>();

@@ -24,6 +24,7 @@
 #include "control/cluster_map.h"
 #include "engine/block_device.h"
 #include "engine/shard.h"
+#include "engine/unit_loan.h"
 #include "file/file_client.h"
 #include "file/leader/service.h"
 #include "kv/ordered_store.h"
@@ -69,7 +70,8 @@ class StorageNode {
     engine::ShardExtent extent;
     engine::BlockDevice& device;
     kv::OrderedStore& store;
-    Registry* registry = nullptr;  // where the shard counts; null: with the node
+    Registry* registry = nullptr;      // where the shard counts; null: with the node
+    engine::UnitLoan* loan = nullptr;  // null: its device never gets a metadata store
   };
 
   StorageNode(const Context& context, Options options);
@@ -129,6 +131,11 @@ class StorageNode {
     Id128 device;
     uint32_t number = 0;  // on its device
     std::unique_ptr<engine::Shard> shard;
+    const engine::UnitLoan* loan = nullptr;
+
+    // With what it has lent to the metadata store as part of its reserve. Placement needs a size that doesn't depend on
+    // which groups are there, or it would move a group with many keys back and forth.
+    engine::SpaceUsage usage() const;
   };
   const std::vector<OwnShard>& shards() const { return shards_; }
 

@@ -191,6 +191,8 @@ class Group final : private StateMachine {
   std::optional<engine::ChunkStat> chunk_stat(engine::ChunkId chunk) const;
   // What its chunks take on the device: holes nothing, what clones share once.
   uint64_t stored_bytes() const { return context_.shard.stored_bytes(id_); }
+  // Errors: no_space (what is left of the metadata store is needed for deletes).
+  Result<void> room_for_keys() const { return kv_ == nullptr ? Result<void>() : kv_->room_to_grow(); }
 
   // Calls for chunks with a higher hash are refused: they are another group's, or about to be.
   uint32_t last_hash() const { return raft_ == nullptr ? last_hash_ : raft_->raft().log().members().last_hash; }

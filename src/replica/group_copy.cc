@@ -317,6 +317,10 @@ Task<Result<void>> CopyTarget::write(engine::ChunkId chunk, uint32_t offset, mem
 
 Task<Result<void>> CopyTarget::put(std::vector<kv::Mutation> mutations) {
   if (mutations.empty()) co_return Result<void>{};
+  // A batch with deletes may be what frees a full replica.
+  if (std::ranges::all_of(mutations, [](const kv::Mutation& one) { return one.value.has_value(); })) {
+    CO_TRY(copy_.room_for_keys());
+  }
   co_return co_await copy_.kv_batch({.conditions = {}, .mutations = std::move(mutations)}, mem::Purpose::internal,
                                     context_.stopping);
 }

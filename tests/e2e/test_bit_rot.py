@@ -8,11 +8,10 @@ import json
 import os
 import pathlib
 import random
-import shutil
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import payload, suite  # noqa: E402
+from cairntest import device_files, payload, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 
 MIB = 1 << 20
@@ -187,14 +186,14 @@ class BitRot(suite.NodeTest):
         for key, data in objects.items():
             self.s3.put(self.bucket, key, data)
         self.node.stop()
-        store = self.node.data / "store"
-        saved = self.node.folder / "saved"
-        shutil.copytree(store, saved)
+        device, saved = self.node.data / "device0", self.node.folder / "saved"
+        suite.run(["cp", "--sparse=always", device, saved])
+        store = device_files.DeviceFiles(device)
+        table = max((name for name in store.files if name.endswith(".sst")), key=lambda name: store.files[name].size)
         found = 0
         for _ in range(8):
-            tables = sorted(store.glob("*.sst"), key=lambda path: path.stat().st_size)
-            with open(tables[-1], "r+b") as file:
-                file.seek(chance.randrange(tables[-1].stat().st_size - 64))
+            with open(device, "r+b") as file:
+                file.seek(store.device_offset(table, chance.randrange(store.files[table].size // 64) * 64))
                 file.write(chance.randbytes(64))
             try:
                 self.node.start()
@@ -208,8 +207,7 @@ class BitRot(suite.NodeTest):
                     self.assertTrue(got is None or got == data, f"{key}: wrong bytes were served")
                     found += got is None
                 self.node.kill()
-            shutil.rmtree(store)
-            shutil.copytree(saved, store)
+            suite.run(["cp", "--sparse=always", saved, device])
         self.assertGreater(found, 0, "none of it hit anything")
         self.node.start()
         self.s3 = type(self).s3 = self.node.s3()

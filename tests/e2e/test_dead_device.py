@@ -220,7 +220,7 @@ class DeadDevice(Devices):
 
     def test_every_kind_of_death(self):
         for kill, why in ((kill_by_cutting, "it was truncated"), (kill_by_garbage, "isn't Cairn's"),
-                          (kill_by_rotten_shards, "superblock")):
+                          (kill_by_rotten_shards, "file table")):
             with self.subTest(kill.__name__):
                 for path in self.folder.iterdir():
                     path.unlink()

@@ -151,7 +151,7 @@ class Start(Devices):
 
         self.assertEqual(node.stop(), 0)
         for path in (self.folder / "c", paths[0]):
-            checked = suite.run([nodes.bin_folder() / "cairn-inspect", path, "--store", node.data / "store", "--json", "check"])
+            checked = suite.run([nodes.bin_folder() / "cairn-inspect", path, "--json", "check"])
             self.assertGreater(sum(shard["chunks"] for shard in json.loads(checked.stdout)["shards"]), 0)
 
     def test_one_device_by_two_names(self):

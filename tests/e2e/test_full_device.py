@@ -13,7 +13,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
-from cairntest import payload, s3, suite  # noqa: E402
+from cairntest import payload, release, s3, suite  # noqa: E402
 
 MIB = 1 << 20
 FULL_CODES = ("InsufficientStorage", "XMinioStorageFull", "SlowDown", "ServiceUnavailable")
@@ -167,8 +167,36 @@ class FullDevice(suite.NodeTest):
         self.wait_given_back("after an upload that didn't fit")
 
 
+class FullOfSmallObjects(suite.NodeTest):
+    device_size = "256MiB"
+    settings = {"store.write_buffer": "4MiB", "device.shards": 2, "engine.checkpoint_interval": "1s"}
+    needs_process = True
+
+    def test_they_fill_the_device_and_can_be_deleted(self):
+        def put_until_refused(first):
+            client, keys = self.node.s3(), []
+            while (reply := client.request("PUT", self.bucket, key := f"{first}-{len(keys)}",
+                                           body=payload.make(key, 16_000))).status == 200:
+                keys.append(key)
+            self.assertEqual(reply.status, 507, reply)
+            return keys
+
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            keys = [key for some in pool.map(put_until_refused, range(4)) for key in some]
+            self.assertGreater(len(keys) * 16_000, 110 * MIB)
+            self.node.kill()
+            client = self.node.start().s3()
+            self.assertEqual(client.get(self.bucket, keys[-1]).body, payload.make(keys[-1], 16_000))
+            list(pool.map(lambda key: client.delete(self.bucket, key), keys))
+        self.assertEqual(list(client.list_keys(self.bucket)), [])
+        deadline = time.monotonic() + GIVE_BACK_SECONDS
+        while self.node.metric("engine_space_bytes", state="free") < 180 * MIB:
+            self.assertLess(time.monotonic(), deadline, "the shards don't get their space back")
+            time.sleep(0.2)
+
+
 class FullFileSystem(unittest.TestCase):
-    """The disk of the data directory, where the indexes are, fills up; the device has room."""
+    """The disk of the data directory fills up, where a node of cluster format 1 has its indexes; the device has room."""
 
     def setUp(self):
         if nodes.external():
@@ -181,10 +209,11 @@ class FullFileSystem(unittest.TestCase):
         self.addCleanup(suite.run, ["umount", "--lazy", self.disk])
 
     def start(self):
-        node = nodes.Node(settings={"device.path": self.folder / "device", "engine.checkpoint_interval": "1s", "store.write_buffer": "4MiB"})
+        node = nodes.Node(settings={"device.path": self.folder / "device", "engine.checkpoint_interval": "1s", "store.write_buffer": "4MiB"},
+                          command=[release.cairnd()])
         node.data = self.disk / "data"
         self.addCleanup(node.close)
-        client = node.start().s3(timeout=5)
+        client = release.replace(node.start()).s3(timeout=5)
         client.create_bucket("bucket")
         return node, client
 

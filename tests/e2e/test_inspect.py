@@ -12,7 +12,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import disk_format, payload, store_format  # noqa: E402
+from cairntest import device_files, disk_format, payload, release, store_format  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.crc32c import crc32c  # noqa: E402
 
@@ -21,11 +21,14 @@ SHARDS = 2
 
 
 class OnADevice(unittest.TestCase):
+    released = False
+
     def setUp(self):
         if nodes.external():
             self.skipTest("needs a cairnd of its own")
         # Nothing comes by time: the journal keeps what was written until a stop.
-        self.node = nodes.Node(device_size="256MiB", settings={"engine.checkpoint_interval": "1h", "device.shards": SHARDS})
+        self.node = nodes.Node(device_size="256MiB", settings={"engine.checkpoint_interval": "1h", "device.shards": SHARDS},
+                               command=[release.cairnd()] if self.released else None)
         self.addCleanup(self.node.close)
         self.node.start()
         self.device, self.store = self.node.data / "device0", self.node.data / "store"
@@ -46,7 +49,7 @@ class OnADevice(unittest.TestCase):
         return json.loads(self.run_it(*arguments, "--json", code=code).stdout)
 
     def check(self, code=0):
-        return self.ask("--store", self.store, "check", code=code)
+        return self.ask("check", code=code)
 
     def flip(self, offset, count=1):
         with open(self.device, "r+b") as file:
@@ -108,30 +111,30 @@ class Inspect(OnADevice):
         report = self.check()
         self.assertEqual(sum(s["chunks"] for s in report["shards"]), len({e["chunk"] for e in entries if e["kind"] == "write"}))
         self.assertEqual(sum(s["journal_entries"] for s in report["shards"]), 0)
-        chunk = self.ask("--store", self.store, "chunk", large["chunk"])
+        chunk = self.ask("chunk", large["chunk"])
         self.assertEqual([unit["unit"] for unit in chunk["units"]][:len(large["units"])], large["units"])
         self.assertTrue(all(page["state"] == "good" for unit in chunk["units"] for page in unit["pages"]))
 
     def test_the_chunks_of_a_shard(self):
         self.node.stop()
         before = self.all_bytes()
-        whole = [self.ask("--store", self.store, "chunks", shard) for shard in range(SHARDS)]
+        whole = [self.ask("chunks", shard) for shard in range(SHARDS)]
         self.assertFalse(any(one["more"] for one in whole))
         self.assertEqual(sorted(chunk["bytes"] for one in whole for chunk in one["chunks"]), sorted(map(len, self.bodies.values())))
         shard = max(whole, key=lambda one: len(one["chunks"]))
         pages, after = [], ()
         while True:
-            page = self.ask("--store", self.store, "chunks", shard["shard"], "--limit", 3, *after)
+            page = self.ask("chunks", shard["shard"], "--limit", 3, *after)
             self.assertLessEqual(len(page["chunks"]), 3)
             pages += page["chunks"]
             if not page["more"]:
                 break
             after = ("--after", page["chunks"][-1]["chunk"])
         self.assertEqual(pages, shard["chunks"])
-        first = self.ask("--store", self.store, "chunk", pages[0]["chunk"])
+        first = self.ask("chunk", pages[0]["chunk"])
         self.assertEqual([unit["unit"] for unit in first["units"]], pages[0]["units"])
         self.assertEqual((first["group"], first["last_change"]), (pages[0]["group"], pages[0]["last_change"]))
-        text = self.run_it("--store", self.store, "chunks", shard["shard"], "--limit", 1).stdout
+        text = self.run_it("chunks", shard["shard"], "--limit", 1).stdout
         self.assertIn(f"--after {pages[0]['chunk']}", text)
         self.assertEqual(self.all_bytes(), before)
 
@@ -141,14 +144,14 @@ class Inspect(OnADevice):
         large = next(e for e in entries if e["length"] >= MIB)
         self.node.start()
         self.node.stop()
-        unit = self.ask("--store", self.store, "chunk", large["chunk"])["units"][2]
+        unit = self.ask("chunk", large["chunk"])["units"][2]
         self.flip(unit["device_offset"] + 5 * 4 * KIB + 17)
         self.flip(unit["device_offset"] + 9 * 4 * KIB)
         report = self.check(code=1)
         bad = [page for shard in report["shards"] for page in shard["first_bad_pages"]]
         self.assertEqual([(p["chunk"], p["page"], p["device_offset"], p["why"]) for p in bad],
                          [(large["chunk"], 2 * 16 + page, unit["device_offset"] + page * 4 * KIB, "checksum") for page in (5, 9)])
-        pages = self.ask("--store", self.store, "chunk", large["chunk"], code=1)["units"][2]["pages"]
+        pages = self.ask("chunk", large["chunk"], code=1)["units"][2]["pages"]
         self.assertEqual([page["page"] for page in pages if page["state"] == "bad"], [5, 9])
 
     def test_rot_in_what_describes_it(self):
@@ -175,8 +178,25 @@ class Inspect(OnADevice):
         self.flip(30)
         self.assertIn("no device header that this release supports", self.run_it(code=3).stderr)
 
-    def test_a_store_of_another_time(self):
+    def test_wrong_usage(self):
         self.node.stop()
+        self.assertIn("shards 0 to 1", self.run_it("journal", 7, code=2).stderr)
+        self.assertIn("32 hexadecimal digits", self.run_it("chunk", "x", code=2).stderr)
+        self.assertIn("shards 0 to 1", self.run_it("chunks", 7, code=2).stderr)
+        self.assertIn("32 hexadecimal digits", self.run_it("chunks", 0, "--after", "x", code=2).stderr)
+        self.assertIn("no chunk", self.run_it("chunk", "ab" * 16, code=3).stderr)
+        with open(self.device, "r+b") as file:
+            file.write(bytes(2 * MIB))
+        self.assertIn("blank", self.run_it(code=3).stderr)
+
+
+class StoreInTheDataDirectory(OnADevice):
+    released = True
+
+    def test_it_must_be_named_and_of_the_same_time(self):
+        self.node.stop()
+        self.assertIn("--store", self.run_it("check", code=2).stderr)
+        self.assertIn("no key-value store", self.run_it("--store", "/nowhere", "check", code=3).stderr)
         old = self.node.folder / "old"
         shutil.copytree(self.store, old)
         for number in range(3):
@@ -185,23 +205,9 @@ class Inspect(OnADevice):
             client.put("bucket", f"later{number}", b"x" * 70_000)
             client.drop()
             self.node.stop()
-        self.check()
+        self.ask("--store", self.store, "check")
         report = self.ask("--store", old, "check", code=1)
         self.assertTrue(any("older copy" in problem for shard in report["shards"] for problem in shard["problems"]), report)
-
-    def test_wrong_usage(self):
-        self.node.stop()
-        self.assertIn("--store", self.run_it("check", code=2).stderr)
-        self.assertIn("shards 0 to 1", self.run_it("journal", 7, code=2).stderr)
-        self.assertIn("32 hexadecimal digits", self.run_it("--store", self.store, "chunk", "x", code=2).stderr)
-        self.assertIn("--store", self.run_it("chunks", 0, code=2).stderr)
-        self.assertIn("shards 0 to 1", self.run_it("--store", self.store, "chunks", 7, code=2).stderr)
-        self.assertIn("32 hexadecimal digits", self.run_it("--store", self.store, "chunks", 0, "--after", "x", code=2).stderr)
-        self.assertIn("no chunk", self.run_it("--store", self.store, "chunk", "ab" * 16, code=3).stderr)
-        self.assertIn("no key-value store", self.run_it("--store", "/nowhere", "check", code=3).stderr)
-        with open(self.device, "r+b") as file:
-            file.write(bytes(2 * MIB))
-        self.assertIn("blank", self.run_it(code=3).stderr)
 
 
 class AnotherReader(OnADevice):
@@ -281,15 +287,14 @@ class AnotherReader(OnADevice):
         for key, body in small.items():
             self.node.s3().put("bucket", key, body)
         self.node.stop()
-        device, pairs = self.read(), store_format.dump(self.store)
-        first = store_format.first_shards(pairs)[device.id]
+        device, pairs = self.read(), store_format.dump(device_files.DeviceFiles(self.device).extract(self.node.folder / "files"))
         bodies, found = [], {}
         for number in range(device.shard_count):
-            shard, part = device.shard(number), store_format.ShardPart(pairs, first + number)
+            shard, part = device.shard(number), store_format.ShardPart(pairs, number)
             self.assertEqual((part.device, part.shard, part.checkpoint), (device.id, number, shard.superblock.checkpoint))
             self.assertEqual(part.chunk_count, len(part.chunks))
             for name, chunk in part.chunks.items():
-                shown = self.ask("--store", self.store, "chunk", name.hex())
+                shown = self.ask("chunk", name.hex())
                 self.assertEqual((chunk.size, chunk.group, chunk.last_change), (shown["bytes"], shown["group"], shown["last_change"]))
                 body = bytearray(-(-chunk.size // (64 * KIB)) * 64 * KIB)
                 for slot in chunk.slots:

@@ -16,7 +16,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
-from cairntest import payload, s3, suite  # noqa: E402
+from cairntest import payload, release, s3, suite  # noqa: E402
 from cairntest.crc32c import without_field  # noqa: E402
 
 MIB = 1 << 20
@@ -169,10 +169,11 @@ class Refusals(Alone):
         self.assertEqual(device.read_bytes()[5000:5009], b"my thesis")
 
     def test_device_of_another_cluster(self):
-        node = self.make_node().start()
+        node, other = self.make_node().start(), self.make_node().start()
         node.s3().create_bucket("theirs")
-        self.assertEqual(node.stop(), 0)
-        done = self.cairnd(settings={"device.path": node.data / "device0"})
+        self.assertEqual((node.stop(), other.stop()), (0, 0))
+        (other.data / "device0").unlink()
+        done = self.cairnd(data=other.data, settings={"device.path": node.data / "device0"})
         self.assert_refused(done, "another cluster", node.ready["cluster_id"])
         node.start()
         self.assertEqual(node.s3().request("HEAD", "theirs").status, 200)
@@ -208,8 +209,8 @@ class Refusals(Alone):
         fresh.start()
         self.assertIn("format of the device was interrupted", fresh.log())
 
-    def test_store_gone(self):
-        node = self.make_node().start()
+    def test_store_of_a_released_node_gone(self):
+        node = self.make_node(command=[release.cairnd()]).start()
         self.assertEqual(node.stop(), 0)
         shutil.rmtree(node.data / "store")
         self.assert_refused(self.cairnd(data=node.data), "store")

@@ -13,7 +13,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
-from cairntest import payload, suite  # noqa: E402
+from cairntest import payload, release, suite  # noqa: E402
 
 MIB = 1 << 20
 
@@ -56,11 +56,27 @@ class FullDataDirectory(unittest.TestCase):
                 filler.write(bytes(1 << 16))
         self.assertEqual(shutil.disk_usage(self.disk).free, 0)
 
-    def test_it_is_named_at_once_and_deletes_go_on(self):
-        node = nodes.Node(device_size="512MiB", settings={"device.path": self.folder / "device"})
+    def make_node(self, **more):
+        node = nodes.Node(device_size="512MiB", settings={"device.path": self.folder / "device"}, **more)
         node.data = self.disk / "data"
         self.addCleanup(node.close)
-        client = node.start().s3()
+        return node
+
+    def test_clients_of_a_self_contained_device_do_not_notice(self):
+        node = self.make_node().start()
+        node.s3().create_bucket("bucket")
+        self.fill()
+        for n in range(100):
+            node.s3().put("bucket", str(n), payload.make(n, 3000))
+        self.assertEqual(node.cli("checkpoint").stderr, "")
+        node.kill()
+        self.fill()
+        self.assertEqual(node.start().s3().get("bucket", "7").body, payload.make(7, 3000))
+        self.assertEqual(json.loads(node.cli("--json", "status").stdout)["health"], "ok")
+
+    def test_in_format_1_it_is_named_at_once_and_deletes_go_on(self):
+        node = release.replace(self.make_node(command=[release.cairnd()]).start())
+        client = node.s3()
         client.create_bucket("bucket")
         for n in range(100):
             client.put("bucket", str(n), payload.make(n, 3000))
@@ -69,7 +85,7 @@ class FullDataDirectory(unittest.TestCase):
         self.assertIn(f"data directory {node.data} is nearly full (0 B free)", warning)
         self.assertEqual(node.metric("node_store_available_bytes"), 0)
         refused = client.request("PUT", "bucket", "new", body=b"new")
-        self.assertEqual((refused.status, b"data directory" in refused.body), (507, True))
+        self.assertEqual((refused.status, b"metadata store" in refused.body), (507, True))
         for n in range(90):
             client.delete("bucket", str(n))
             if n % 10 == 0:

@@ -16,7 +16,7 @@ namespace {
 
 Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report) {
   for (const auto& own : node->shards()) {
-    const engine::SpaceUsage usage = own.shard->usage();
+    const engine::SpaceUsage usage = own.usage();
     const Result<void> health = own.shard->health();
     report->shards.push_back(
         {.place = {.device = own.device, .shard = own.number},
@@ -65,6 +65,7 @@ Reactor& ClusterAgent::reactor() const { return context_.parts.front()->worker()
 Task<Result<void>> ClusterAgent::start(DeviceKeeper* devices) {
   devices_ = devices;
   devices_->share_map([this](cluster::MapChange change) { return member_.change(std::move(change)); });
+  devices_->set_survey([this] { return member_.survey(); });
   member_.start(context_.enrolment.plane());
   co_return Result<void>();
 }

@@ -20,15 +20,15 @@ namespace {
 
 constexpr const char* kFooter = R"text(
 Examples:
-  cairn-inspect run/device0                           headers and superblocks
-  cairn-inspect run/device0 journal 0                 the journal entries of shard 0
-  cairn-inspect run/device0 --store run/store check   verify journals, chunk maps and page checksums
-  cairn-inspect run/device0 --store run/store chunks 0   the chunks of shard 0
-  cairn-inspect run/device0 --store run/store chunk 000102030405060708090a0b00000000
-  cairn-inspect run/device0 --store run/store check --json | jq '.shards[] | select(.good | not)'
+  cairn-inspect run/device0             headers and superblocks
+  cairn-inspect run/device0 journal 0   the journal entries of shard 0
+  cairn-inspect run/device0 check       verify journals, chunk maps and page checksums
+  cairn-inspect run/device0 chunks 0    the chunks of shard 0
+  cairn-inspect run/device0 chunk 000102030405060708090a0b00000000
+  cairn-inspect run/device0 check --json | jq '.shards[] | select(.good | not)'
 
-The device is opened read-only, and must not be in use by a node. The chunk maps are in the metadata store, which is
-the directory DATA/store of the node. docs/internals/on-disk-format.md describes the format.
+The device is opened read-only, and must not be in use by a node. The chunk maps are in its metadata store. A device
+that is not self-contained needs --store DATA/store. docs/internals/on-disk-format.md describes the format.
 
 Exit codes: 0 no problems, 1 corruption found, 2 wrong usage, 3 the device or the metadata store can't be read.)text";
 
@@ -181,7 +181,7 @@ int run(int argc, char** argv) {
   app.failure_message(kUsageError);
   app.set_version_flag("--version", fmt::format("cairn-inspect {}", kVersion));
   app.add_option("DEVICE", command.device, "block device or device file")->required();
-  app.add_option("--store", command.store, "directory of the metadata store, which holds the chunk maps");
+  app.add_option("--store", command.store, "DATA/store of the node; ignored for a self-contained device");
   app.add_flag("--json", command.json, "print JSON");
   app.require_subcommand(0, 1);
   app.fallthrough();
@@ -201,14 +201,16 @@ int run(int argc, char** argv) {
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : kExitUsage;
   }
-  if ((chunk->parsed() || chunks->parsed() || full->parsed()) && command.store.empty()) {
-    fmt::print(
-        stderr,
-        "cairn-inspect: this command needs the metadata store: specify its directory with --store (DATA/store)\n");
-    return kExitUsage;
-  }
-  auto inspection = Inspection::open(command.device, command.store);
+  auto inspection = Inspection::open(command.device);
   if (!inspection) return fail(inspection.error());
+  if (chunk->parsed() || chunks->parsed() || full->parsed()) {
+    const Result<void> opened = (*inspection)->open_store(command.store);
+    if (opened.code() == Errc::invalid_argument) {
+      fmt::print(stderr, "cairn-inspect: {}\n", opened.error().message());
+      return kExitUsage;
+    }
+    if (!opened) return fail(opened.error());
+  }
   if (journal->parsed()) return show_journal(**inspection, command);
   if (chunks->parsed()) return show_chunks(**inspection, command);
   if (chunk->parsed()) return show_chunk(**inspection, command);

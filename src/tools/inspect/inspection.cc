@@ -28,7 +28,7 @@ Task<Result<std::unique_ptr<ReadOnlyDevice>>> open_patiently(std::string path, L
 
 }  // namespace
 
-Result<std::unique_ptr<Inspection>> Inspection::open(const std::string& device, const std::string& store) {
+Result<std::unique_ptr<Inspection>> Inspection::open(const std::string& device) {
   TRY(auto arena, mem::Arena::create(kMemory));
   std::unique_ptr<Inspection> self(new Inspection(std::move(arena)));
   TRY(self->reactor_,
@@ -40,11 +40,27 @@ Result<std::unique_ptr<Inspection>> Inspection::open(const std::string& device, 
       self->reactor_->run_task(&view_device, std::ref<engine::BlockDevice>(*self->device_), std::ref(*self->pool_));
   if (!view) return std::move(view).error().with_context(fmt::format("'{}'", device));
   self->view_ = *std::move(view);
-  if (!store.empty()) {
-    TRY(self->store_, kv::RocksStore::open({.path = store, .create = false, .read_only = true}));
-    self->first_shard_ = self->find_first_shard();
-  }
   return self;
+}
+
+Result<void> Inspection::open_store(const std::string& directory) {
+  if (view_.header.version >= engine::DeviceHeader::kStoreVersion) {
+    TRY(files_,
+        kv::DeviceFiles::mount(raw_device_.emplace(device_->fd()), {.device = view_.header.device, .read_only = true}));
+  }
+  if (files_ != nullptr && files_->size_of(engine::kNodeRecordFile)) {
+    TRY(store_,
+        kv::RocksStore::open(
+            {.path = "the device's metadata store", .create = false, .read_only = true, .files = files_.get()}));
+    return {};
+  }
+  if (directory.empty()) {
+    return Error(Errc::invalid_argument,
+                 "this device has its metadata store in the data directory: specify it with --store (DATA/store)");
+  }
+  TRY(store_, kv::RocksStore::open({.path = directory, .create = false, .read_only = true}));
+  first_shard_ = find_first_shard();
+  return {};
 }
 
 std::unique_ptr<kv::OrderedStore> Inspection::view_of_number(uint32_t number) {

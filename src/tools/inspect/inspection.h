@@ -9,6 +9,7 @@
 #include "base/metrics.h"
 #include "base/rng.h"
 #include "base/status.h"
+#include "kv/device_files.h"
 #include "kv/rocks_store.h"
 #include "mem/arena.h"
 #include "mem/pool.h"
@@ -38,15 +39,17 @@ struct ChunkView {
 
 class Inspection {
  public:
-  // `store`: the directory, or empty. A device that is in use is asked for again for two seconds: the kernel lets go of
-  // a process's files some time after its end. Errors: those of ReadOnlyDevice, RocksStore and view_device().
-  static Result<std::unique_ptr<Inspection>> open(const std::string& device, const std::string& store);
+  // A device that is in use is asked for again for two seconds: the kernel lets go of
+  // a process's files some time after its end. Errors: those of ReadOnlyDevice and view_device().
+  static Result<std::unique_ptr<Inspection>> open(const std::string& device);
   Inspection(const Inspection&) = delete;
   Inspection& operator=(const Inspection&) = delete;
   ~Inspection() = default;
 
   const DeviceView& device() const { return view_; }
-  bool has_store() const { return store_ != nullptr; }
+  // The device's own metadata store, or if it has none, the one in `directory`. Errors: invalid_argument (`directory`
+  // is needed, and empty), those of DeviceFiles and RocksStore.
+  Result<void> open_store(const std::string& directory);
 
   Result<SuperblockView> superblocks(uint32_t shard);
   Result<JournalView> journal(uint32_t shard);
@@ -71,6 +74,8 @@ class Inspection {
   std::unique_ptr<Reactor> reactor_;
   std::unique_ptr<mem::Pool> pool_;
   std::unique_ptr<ReadOnlyDevice> device_;
+  std::optional<kv::PosixDevice> raw_device_;
+  std::unique_ptr<kv::DeviceFiles> files_;
   std::unique_ptr<kv::RocksStore> store_;
   DeviceView view_;
   uint32_t first_shard_ = 0;  // the number of the device's shard 0 on its node

@@ -22,6 +22,7 @@ class ReadOnlyDevice final : public engine::BlockDevice {
   uint64_t size_bytes() const override { return size_; }
   bool supports_discard() const override { return false; }
   Loop& loop() override { return loop_; }
+  int fd() const { return fd_.get(); }
 
  private:
   ReadOnlyDevice(Fd fd, uint64_t size, Loop& loop) : fd_(std::move(fd)), size_(size), loop_(loop) {}

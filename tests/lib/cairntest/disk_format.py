@@ -107,7 +107,7 @@ class Device:
         assert whole, "no copy of the device header is whole"
         (version, _, self.id, self.cluster, _, self.shard_count, state, self.shard_bytes, self.journal_bytes, page,
          unit) = struct.unpack_from("<II16s16sQIIQQII", whole[0], 8)
-        assert (version, state, page, unit) == (1, 2, PAGE, UNIT)
+        assert version in (1, 2) and (state, page, unit) == (2, PAGE, UNIT)
 
     @staticmethod
     def _u32(data, at):

@@ -17,3 +17,11 @@ def cairnd(commit: str = COMMIT) -> str:
         suite.run(["cmake", "--preset", "release"], cwd=source)
         suite.run(["cmake", "--build", "build/release", "--target", "cairnd"], cwd=source, timeout=3000)
     return str(program)
+
+
+def replace(node: nodes.Node) -> nodes.Node:
+    """Restarts a running node with this build."""
+    node.stop()
+    node._command = [str(nodes.bin_folder() / "cairnd")]
+    node.start()
+    return node

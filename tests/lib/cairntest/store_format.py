@@ -113,11 +113,3 @@ def unsealed(value, kind):
     magic, found, version, size, crc = struct.unpack_from("<2sBBII", value)
     assert (magic, found, size, crc) == (b"CR", kind, len(value) - 12, without_field(value, 8))
     return version, value[12:]
-
-
-def first_shards(pairs):
-    """From the cluster map: by device, the number that its shard 0 has on the node."""
-    version, record = unsealed(pairs[b"control/control/map"], 1)
-    assert version in (1, 2)
-    devices = [dict(_fields(device)) for number, device in _fields(record) if number == 4]
-    return {device[1]: device.get(4, 0) for device in devices}

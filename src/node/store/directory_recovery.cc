@@ -1,0 +1,154 @@
+#include "node/store/directory_recovery.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "base/log.h"
+#include "control/cluster_map.h"
+#include "engine/device_header.h"
+#include "engine/sealed_block.h"
+#include "node/cluster/cluster_file.h"
+#include "node/files.h"
+#include "node/patience.h"
+#include "node/store/device_store.h"
+
+namespace cairn::node {
+namespace {
+
+struct RecordOnDevice {
+  Id128 device;
+  NodeRecord record;
+};
+
+// None: it is no self-contained device. The start that follows says what it is.
+Result<std::optional<RecordOnDevice>> look_for_record(const std::string& path) {
+  const std::optional<RecordOnDevice> none;
+  if (!exists(path)) return none;
+  auto disk = while_busy(seconds(5), [&] { return engine::DiskFile::open(path); });
+  if (disk.code() == Errc::busy || disk.code() == Errc::permission_denied) return std::move(disk).error();
+  if (!disk || disk->size_bytes() < engine::kDeviceHeaderBytes) return none;
+  kv::PosixDevice raw(disk->fd());
+  const kv::PageBuffer page(engine::kPageBytes);
+  for (const uint64_t offset : engine::kDeviceHeaderCopies) {
+    const auto block = std::as_bytes(page.span()).first<engine::kPageBytes>();
+    if (!raw.read(offset, page.span()) || engine::classify(block) != engine::HeaderKind::valid) continue;
+    const auto header = engine::load<engine::DeviceHeader>(block);
+    if (header.version < engine::DeviceHeader::kStoreVersion || header.state != engine::DeviceHeader::ready)
+      return none;
+    auto record = DeviceStore::read_record(*disk, header.device);
+    if (!record) return std::move(record).error().with_context(fmt::format("device {}", path));
+    if (!*record) return none;
+    return std::optional(RecordOnDevice{header.device, **std::move(record)});
+  }
+  return none;
+}
+
+// None: it isn't a valid node.json.
+std::optional<std::vector<KnownDevice>> devices_in(std::string_view node_json) {
+  const auto document = nlohmann::json::parse(node_json, nullptr, false);
+  const auto list = document.find("devices");
+  if (list == document.end() || !list->is_array()) return std::nullopt;
+  std::vector<KnownDevice> devices;
+  for (const auto& entry : *list) {
+    if (!entry.contains("id") || !entry.contains("path") || !entry["id"].is_string() || !entry["path"].is_string()) {
+      return std::nullopt;
+    }
+    devices.push_back(
+        {Id128::parse(entry["id"].get<std::string>()).value_or(Id128{}), entry["path"].get<std::string>()});
+  }
+  return devices;
+}
+
+// Of the node's devices in the newest map, with their last paths.
+Result<std::vector<KnownDevice>> not_found_yet(const FoundNode& found) {
+  TRY(const auto map, control::ClusterMap::decode(found.record.map));
+  if (map.find_node(found.record.node) == nullptr) {
+    return Error(Errc::condition_failed,
+                 fmt::format("device {} belongs to a node that was removed from its cluster, and its data is out of "
+                             "date; zero its first MiB to use it again",
+                             found.devices.front().path));
+  }
+  const auto node_json = found.record.files.find("node.json");
+  const auto known = devices_in(node_json == found.record.files.end() ? "" : node_json->second);
+  if (!known) return Error(Errc::corrupt, "the node record has no valid node.json");
+  std::vector<KnownDevice> missing;
+  for (const control::DeviceEntry& device : map.devices) {
+    if (device.node != found.record.node) continue;
+    if (std::ranges::find(found.devices, device.id, &KnownDevice::id) != found.devices.end()) continue;
+    const auto last = std::ranges::find(*known, device.id, &KnownDevice::id);
+    missing.push_back({device.id, last == known->end() ? "" : last->path});
+  }
+  return missing;
+}
+
+void add_found(std::optional<FoundNode>& found, RecordOnDevice one, const std::string& path) {
+  if (!found) found.emplace();
+  found->devices.push_back({one.device, path});
+  if (one.record.age_rank() > found->record.age_rank()) found->record = std::move(one.record);
+}
+
+// Returns the devices that are not at their last paths either. One that is found may have a newer map with more.
+Result<std::vector<KnownDevice>> look_at_last_paths(std::optional<FoundNode>& found, std::vector<std::string> tried) {
+  for (;;) {
+    TRY(std::vector<KnownDevice> missing, not_found_yet(*found));
+    const auto next = std::ranges::find_if(
+        missing, [&](const KnownDevice& device) { return std::ranges::find(tried, device.path) == tried.end(); });
+    if (next == missing.end()) return missing;
+    tried.push_back(next->path);
+    auto one = look_for_record(next->path);
+    if (one && *one && (*one)->record.node == found->record.node) add_found(found, **std::move(one), next->path);
+  }
+}
+
+}  // namespace
+
+Result<std::optional<FoundNode>> find_node(std::vector<std::string> paths, Id128 node, bool allow_missing) {
+  std::optional<FoundNode> found;
+  std::optional<Error> obstacle;
+  for (const std::string& path : paths) {
+    auto one = look_for_record(path);
+    if (!one && !obstacle) obstacle = one.error();
+    if (!one || !*one || (!node.is_zero() && (*one)->record.node != node)) continue;
+    if (found && found->record.node != (*one)->record.node) {
+      return Error(Errc::condition_failed,
+                   fmt::format("devices {} and {} belong to different nodes: list those of one node in device.path",
+                               found->devices.front().path, path));
+    }
+    add_found(found, **std::move(one), path);
+  }
+  if (!found && obstacle) return *std::move(obstacle);
+  if (!found) return found;
+  TRY(const std::vector<KnownDevice> missing, look_at_last_paths(found, std::move(paths)));
+  if (missing.empty() || allow_missing) return found;
+  return Error(
+      Errc::condition_failed,
+      fmt::format(
+          "the data directory is empty or out of date, and node {} can be recovered only from all its devices, "
+          "but device {} (last at {}) is missing, in use, or not self-contained{}. List all in device.path. If "
+          "that device is lost for good and the node runs nowhere else, start once with --allow-missing-devices",
+          found->record.node.to_string().substr(0, 8), missing.front().id.to_string().substr(0, 8),
+          missing.front().path, obstacle ? " (" + obstacle->message() + ")" : ""));
+}
+
+Result<void> recover_data_directory(const CommandLine& line) {
+  const std::string& directory = line.data_directory;
+  if (exists(directory + "/node.json")) {
+    // A first start that was refused leaves an identity without devices, which nobody else knows.
+    const auto devices = devices_in(read_small_file(directory + "/node.json").value_or(""));
+    if (!devices || !devices->empty() || exists(ClusterFile::path_in(directory))) return {};
+  }
+  std::vector<std::string> paths = line.settings.values().device_paths;
+  if (paths.empty()) paths.push_back(directory + "/device0");
+  TRY(const auto found, find_node(std::move(paths), {}, line.allow_missing_devices));
+  if (!found) return {};
+  LOG(info, "recovering node {} from its devices", found->record.node.to_string());
+  std::vector<std::pair<std::string, std::string>> files;
+  for (const std::string_view name : NodeRecord::kFileNames) {
+    if (const auto file = found->record.files.find(name); file != found->record.files.end()) files.emplace_back(*file);
+  }
+  return DataDirectory::restore(directory, files);
+}
+
+}  // namespace cairn::node

@@ -1,0 +1,32 @@
+// Finding a node on its devices, when its data directory is empty or older than they are. Everything here blocks.
+//
+// Two rules keep that safe. All devices of the node must be present: otherwise the node may still run elsewhere with
+// the others, and those may have a newer map. And the newest record among them counts.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+#include "node/command_line.h"
+#include "node/data_directory.h"
+#include "node/store/node_record.h"
+
+namespace cairn::node {
+
+struct FoundNode {
+  NodeRecord record;
+  std::vector<KnownDevice> devices;
+};
+
+// Looks at `paths`, and then where the records say that the other devices were. `node` is zero if it isn't known. None:
+// there is no self-contained device of it. Writes nothing. Errors: condition_failed (a rule is broken, unless
+// `allow_missing`; the node was removed), and those of a device that can't be opened or read.
+Result<std::optional<FoundNode>> find_node(std::vector<std::string> paths, Id128 node, bool allow_missing);
+
+// If the data directory has no node and the configured devices have one, gives the directory that node's identity and
+// secrets. The start that follows takes the map from the devices.
+Result<void> recover_data_directory(const CommandLine& line);
+
+}  // namespace cairn::node

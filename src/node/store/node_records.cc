@@ -1,0 +1,73 @@
+#include "node/store/node_records.h"
+
+#include <utility>
+
+#include "base/log.h"
+#include "reactor/turn.h"
+
+namespace cairn::node {
+
+Result<void> write_node_record(DeviceStore& store, NodeRecord record, const std::string& directory) {
+  TRY(record.read_files(directory));
+  return store.write_record(record.encode());
+}
+
+NodeRecords::NodeRecords(Reactor& reactor, kv::OrderedStore& control_store, std::string directory, NodeRecord record,
+                         const OwnDevices& devices)
+    : reactor_(reactor),
+      maps_(reactor, control_store),
+      directory_(std::move(directory)),
+      record_(std::move(record)),
+      writing_(reactor, 1) {
+  for (const auto& device : devices) {
+    if (device->is_self_contained()) epochs_[device.get()] = record_.map_epoch;
+  }
+}
+
+Task<Result<void>> NodeRecords::replace(control::ClusterMap map) {
+  CO_TRY(co_await writing_.take());
+  const Turn turn(writing_);
+  const uint64_t epoch = map.epoch;
+  std::string encoded = map.encode();
+  CO_TRY(co_await maps_.replace(std::move(map)));
+  record_.map_epoch = epoch;
+  record_.map = std::move(encoded);
+  co_await write_outdated();
+  co_return Result<void>{};
+}
+
+Task<Result<void>> NodeRecords::write_to(const OwnDevice* device) {
+  DeviceStore& store = *device->store;
+  CO_TRY(co_await offload(store.helpers(), reactor_, [&] { return write_node_record(store, record_, directory_); }));
+  epochs_[device] = record_.map_epoch;
+  co_return Result<void>{};
+}
+
+Task<void> NodeRecords::write_outdated() {
+  for (const auto& [device, epoch] : epochs_) {
+    if (epoch == record_.map_epoch || !device->store->files().health()) continue;
+    if (const Result<void> written = co_await write_to(device); !written) {
+      LOG(warn, "device {}: can't store the cluster map: {}", device->disk.path(), written.error().message());
+    }
+  }
+}
+
+Task<Result<void>> NodeRecords::add(const OwnDevice* device) {
+  CO_TRY(co_await writing_.take());
+  const Turn turn(writing_);
+  co_return co_await write_to(device);
+}
+
+Task<void> NodeRecords::remove(const OwnDevice* device) {
+  (void)co_await writing_.take();
+  const Turn turn(writing_);
+  epochs_.erase(device);
+}
+
+Task<void> NodeRecords::catch_up() {
+  (void)co_await writing_.take();
+  const Turn turn(writing_);
+  co_await write_outdated();
+}
+
+}  // namespace cairn::node
