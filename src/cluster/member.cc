@@ -7,7 +7,6 @@
 
 #include "base/log.h"
 #include "cluster/join/token.h"
-#include "control/pools.h"
 #include "reactor/address.h"
 #include "reactor/turn.h"
 #include "replica/old_clients.h"
@@ -132,20 +131,17 @@ Task<Result<void>> Member::init(uint32_t replicas) {
 }
 
 Task<Result<uint32_t>> Member::upgrade(bool force) {
-  CO_TRY(co_await founding_.take());
-  const Turn turn(founding_);
-  const Formats formats = formats_of(co_await controller_.survey());
-  if (formats.is_latest()) co_return formats.current;
-  if (Result<void> checked = check_format_step(formats, force); !checked) {
-    co_return std::move(checked).error().with_context("the format can't be upgraded yet");
-  }
-  if (local_.map().is_cluster()) {
-    CO_TRY(co_await change([&formats](control::ClusterMap& map) { return take_format_step(map, formats); }));
-  } else {
-    CO_TRY(co_await context_.founder.change_alone(&control::upgrade_format));
-  }
-  LOG(info, "the cluster format was upgraded from {} to {}", formats.current, control::kLatestFormat);
-  co_return formats.current;
+  const uint32_t before = local_.map().format;
+  if (before >= control::kLatestFormat) co_return before;
+  CO_TRY(co_await reconfigure([force](const Survey& survey) -> Result<MapChange> {
+    const Formats formats = formats_of(survey);
+    if (Result<void> checked = check_format_step(formats, force); !checked) {
+      return std::move(checked).error().with_context("the format can't be upgraded yet");
+    }
+    return MapChange([formats](control::ClusterMap& map) { return take_format_step(map, formats); });
+  }));
+  LOG(info, "the cluster format was upgraded from {} to {}", before, control::kLatestFormat);
+  co_return before;
 }
 
 Result<IssuedToken> Member::token(Duration valid_for) {

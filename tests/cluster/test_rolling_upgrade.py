@@ -74,7 +74,7 @@ class RollingUpgrade(unittest.TestCase):
             eventually(lambda: first.health()["format"]["can_upgrade"], "the step is available")
             self.assertIn("cairn cluster upgrade", first.cli("health").stdout)
             self.assertEqual(third.answer("cluster", "upgrade"), {"format": 2, "previous_format": 1})
-            eventually(lambda: all(node.answer("status")["format"] == 2 for node in cluster.nodes), "all use it")
+            self.assertEqual([node.answer("status")["format"] for node in cluster.nodes], [2, 2, 2])
             self.assertEqual(first.answer("cluster", "upgrade"), {"format": 2, "previous_format": 2})
             load.wait_for_progress()
             restart(first, NEW)
