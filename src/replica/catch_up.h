@@ -114,6 +114,8 @@ Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask(srpc::Message<typena
   const raft::MemberId leader = context_.log.raft().leader();
   if (leader == raft::MemberId()) co_return Error(Errc::unavailable, "the group has no leader");
   CO_TRY(srpc::Channel * channel, context_.peers.channel_to(group_, leader));
+  // The channel is new if it was idle, as it is while a slow disk takes the last piece.
+  if (!channel->connected()) (void)co_await channel->wait_attempt(context_.stopping);
   // A call would wait for the connection, and wouldn't notice a new leader meanwhile.
   if (!channel->connected())
     co_return Error(Errc::unavailable, "no connection to the leader: " + channel->last_error());
