@@ -13,19 +13,18 @@ struct ReportedShard {
   const ShardReport* report = nullptr;
 };
 
-// Chunks fall on shards at random, so one fills sooner than its share says. This is the mean number of bytes that a
-// shard with `share` of all chunks has received when it is full, if it is `deviations` standard deviations ahead.
-double fair_bytes(double free_bytes, double share, double deviations) {
-  const double lead = deviations * std::sqrt(std::max(0.0, 1 - share) * engine::kChunkBytes);
-  return std::pow((std::sqrt(lead * lead + 4 * free_bytes) - lead) / 2, 2);
+// Chunks fall on shards at random, so one of a pool's `shards` fills sooner than its share says. This is how many bytes
+// a shard can expect before that one is full, by Bernstein's inequality for a probability of 1 / (2 * shards) each.
+double fair_bytes(double free_bytes, double share, double shards) {
+  const double exponent_bytes = std::log(2 * shards) * std::max(0.0, 1 - share) * engine::kChunkBytes;
+  const double rest = std::max(0.0, free_bytes - exponent_bytes / 3);
+  return std::pow(std::sqrt(exponent_bytes / 2 + rest) - std::sqrt(exponent_bytes / 2), 2);
 }
 
 // `shares`: by shard, of the pool's hash range.
 Capacity capacity_of(const control::Topology& topology, control::PoolId pool, const std::vector<ReportedShard>& shards,
                      const std::vector<double>& shares, double serving_share) {
-  // An upper bound for the expected maximum of so many normal variables.
   const auto holding = static_cast<double>(std::ranges::count_if(shares, [](double share) { return share > 0; }));
-  const double deviations = holding < 2 ? 0 : std::sqrt(2 * std::log(holding));
   Capacity capacity;
   double writable = std::numeric_limits<double>::infinity();
   for (const auto& [slot, report] : shards) {
@@ -35,7 +34,7 @@ Capacity capacity_of(const control::Topology& topology, control::PoolId pool, co
     capacity.used_bytes += report->used_bytes;
     capacity.reserve_bytes += report->reserve_bytes;
     if (share == 0 || !report->problem.empty()) continue;
-    writable = std::min(writable, fair_bytes(static_cast<double>(report->free_bytes()), share, deviations) / share);
+    writable = std::min(writable, fair_bytes(static_cast<double>(report->free_bytes()), share, holding) / share);
   }
   if (std::isfinite(writable)) capacity.available_bytes = static_cast<uint64_t>(std::round(writable * serving_share));
   return capacity;

@@ -8,12 +8,14 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import payload, pools, suite  # noqa: E402
+from cairntest import checked_load, payload, pools, suite  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 from cairntest.strict_load import strict_load  # noqa: E402
 
 MIB = 1 << 20
 SETTLE_SECONDS = 900
+# That of a Linux host for its disks. Nine nodes share this machine's cores.
+checked_load.TIMEOUT = 30
 
 
 def held_groups(node):
