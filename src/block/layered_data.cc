@@ -77,7 +77,8 @@ Result<mem::BufChain> LayeredData::complete(uint32_t chunk, Result<mem::BufChain
 
 Task<Result<std::vector<uint32_t>>> LayeredData::present(uint32_t first, uint32_t last, CallContext context) {
   std::vector<uint32_t> chunks;
-  if (last - first < kFewChunks) {
+  // A listing asks every group, so in a large cluster it is cheaper to ask for each chunk.
+  if (last - first < kFewChunks || uint64_t{last - first} * layers_.size() < client_.group_count()) {
     for (uint32_t chunk = first; chunk <= last; ++chunk) {
       const auto found = co_await find(chunk, {}, context);
       if (!found && found.code() != Errc::corrupt) co_return found.error();
