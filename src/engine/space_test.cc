@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "engine/unit_loan.h"
+
 namespace cairn::engine {
 namespace {
 
@@ -125,6 +127,27 @@ TEST_F(SpaceTest, CountsNamesAtOpening) {
   EXPECT_EQ(space.used(), 2u);
   EXPECT_EQ(space.names(Unit(5)), 3u);
   check();
+}
+
+TEST(UnitLoan, LeavesTheReserveAndWhatIsPromised) {
+  Space space(100, 10);
+  UnitLoan loan({{Unit(20), 5}});
+  EXPECT_TRUE(loan.borrow(1).empty()) << "the shard isn't open";
+  ASSERT_TRUE(loan.attach(space, [](UnitRun) {}));
+  ASSERT_TRUE(space.try_reserve(30, 0));
+  const std::vector<UnitRun> runs = loan.borrow(1000);
+  EXPECT_EQ(loan.lent_units(), 60U);
+  EXPECT_EQ(space.free(), 40U);
+  for (const UnitRun run : runs) loan.repay(run);
+  EXPECT_EQ(space.capacity(), 95U);
+  EXPECT_TRUE(space.in_use(Unit(24)));
+}
+
+TEST(UnitLoan, RefusesUnitsThatAChunkHas) {
+  Space space(100, 10);
+  ASSERT_TRUE(space.claim_used(Unit(22)));
+  EXPECT_FALSE(UnitLoan({{Unit(20), 5}}).attach(space, [](UnitRun) {}));
+  EXPECT_FALSE(UnitLoan({{Unit(99), 2}}).attach(space, [](UnitRun) {}));
 }
 
 }  // namespace
