@@ -78,6 +78,7 @@ ShardMetrics::ShardMetrics(Registry& registry, Id128 device, uint32_t shard)
       used_bytes(labelled(registry, device, shard).space("used")),
       shared_bytes(labelled(registry, device, shard).space("shared")),
       freeing_bytes(labelled(registry, device, shard).space("freeing")),
+      store_bytes(labelled(registry, device, shard).space("store")),
       space_alarm(
           labelled(registry, device, shard)
               .gauge("engine_space_alarm_percent", "Highest space usage threshold reached: 80, 90 or 95, else 0")),

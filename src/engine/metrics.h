@@ -42,6 +42,7 @@ struct ShardMetrics {
   Gauge& used_bytes;
   Gauge& shared_bytes;  // by clones; not in used_bytes
   Gauge& freeing_bytes;
+  Gauge& store_bytes;    // lent to the metadata store
   Gauge& space_alarm;    // percent
   Gauge& damaged_pages;  // known now
   Gauge& fenced;         // 1: a write or flush failed

@@ -70,6 +70,7 @@ struct ShardState {
     metrics.used_bytes.set(static_cast<int64_t>((space.used() - space.shared() + space.pending()) * kUnitBytes));
     metrics.shared_bytes.set(static_cast<int64_t>(space.shared() * kUnitBytes));
     metrics.freeing_bytes.set(static_cast<int64_t>(space.freeing() * kUnitBytes));
+    metrics.store_bytes.set(static_cast<int64_t>(space.in_store() * kUnitBytes));
     metrics.dirty_bytes.set(static_cast<int64_t>(dirty.memory_bytes()));
     if (space_alarm.update(space.used() + space.pending() + space.in_store(), space.total() - space.reserve_units())) {
       LOG(warn, "shard {}: {} % of its space is in use: delete data or add a device", extent.shard,

@@ -45,7 +45,7 @@ class FullDevice(suite.NodeTest):
 
     @property
     def free(self):
-        return self.node.metric("engine_space_bytes", state="free")
+        return self.node.bytes_without_chunks()
 
     def setUp(self):
         super().setUp()

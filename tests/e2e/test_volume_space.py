@@ -27,7 +27,7 @@ class VolumeSpace(suite.NodeTest):
 
     @property
     def free(self):
-        return self.node.metric("engine_space_bytes", state="free")
+        return self.node.bytes_without_chunks()
 
     def cairn(self, *arguments):
         done = self.node.cli("--json", *arguments)
