@@ -90,7 +90,9 @@ Task<Result<void>> LostGroups::begin_anew(Id128 lost, const std::vector<control:
                      .replicas = {home.to},
                      .lost_chunks = next.epoch,
                      .pool = group.pool,
-                     .range = group.range};
+                     .range = group.range,
+                     .split_epoch = group.split_epoch,
+                     .parent = group.parent};
           }
           std::erase_if(next.devices, [lost](const control::DeviceEntry& device) { return device.id == lost; });
         },
