@@ -4,6 +4,7 @@ CAIRN_NODES_PER_RACK: the size of the three racks (3)."""
 
 import os
 import pathlib
+import re
 import sys
 import unittest
 
@@ -73,18 +74,18 @@ class Pools(unittest.TestCase):
             s3.put("data", str(number), body)
         share = 3 * 1600 * len(body) / 4
 
-        def copied():
-            """By all nodes, with the cost of their journals."""
-            for node in cluster.nodes:
-                node.answer("checkpoint")
-            return sum(node.metric("engine_device_written_bytes_total") for node in cluster.nodes)
-        before = copied()
+        def copies():
+            logs = "".join(node.log_path.read_text() for node in cluster.nodes)
+            return sum(map(int, re.findall(r"cluster map \d+: (\d+) replicas added", logs)))
+        before = copies()
         fourth = cluster.add()
         eventually(lambda: cluster.listed()[fourth.id]["replicas"] > 0, "the first move")
-        cluster.wait_healthy(SETTLE_SECONDS)
+        groups = cluster.wait_healthy(SETTLE_SECONDS)["groups"]["total"]
         listed = cluster.listed().values()
-        moved = copied() - before
-        print(f"copied {moved / share:.3f} of the share; the nodes hold "
+        # Each copy, to whichever node, counts with the mean size of those that the fourth node has.
+        received = cluster.listed()[fourth.id]
+        moved = (copies() - before) * received["replica_bytes"] / received["replicas"]
+        print(f"{copies() - before} copies of {groups} groups, {moved / share:.3f} of the share; the nodes hold "
               f"{[round(node['replica_bytes'] / share, 3) for node in listed]} and lead "
               f"{[node['leaders'] for node in listed]} groups")
         self.assertAlmostEqual(moved / share, 1, delta=0.1)
