@@ -29,7 +29,7 @@ TEST_F(VolumeApiTest, AVolumeTellsWhereItIsServed) {
   for (const char* name : {"nqn", "iqn"}) volume["targets"][0].erase(name);
   EXPECT_EQ(volume, json::parse(R"({"name": "vm", "bytes": 8388608, "block_bytes": 4096, "source": "", "snapshots": 0,
       "limits": {"iops": 0, "burst_iops": 0, "bytes_per_second": 0, "burst_bytes_per_second": 0},
-      "may_have_lost": false,
+      "may_have_lost": false, "pool": "default",
       "targets": [{"name": "default", "number": 2, "namespace": 2, "lun": 1}]})"));
   ASSERT_TRUE(world_.write("vm", 0, std::string(4096, 'a')));
   EXPECT_EQ(get("/v1/volumes/vm")["mapped_bytes"], 4 << 20);

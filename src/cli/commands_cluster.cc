@@ -5,6 +5,7 @@
 #include <memory>
 #include <thread>
 
+#include "base/printable.h"
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/input.h"

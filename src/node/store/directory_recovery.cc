@@ -24,11 +24,11 @@ struct RecordOnDevice {
 
 // None: it is no self-contained device. The start that follows says what it is.
 Result<std::optional<RecordOnDevice>> look_for_record(const std::string& path) {
-  const std::optional<RecordOnDevice> none;
-  if (!exists(path)) return none;
+  using Found = std::optional<RecordOnDevice>;
+  if (!exists(path)) return Found();
   auto disk = while_busy(seconds(5), [&] { return engine::DiskFile::open(path); });
   if (disk.code() == Errc::busy || disk.code() == Errc::permission_denied) return std::move(disk).error();
-  if (!disk || disk->size_bytes() < engine::kDeviceHeaderBytes) return none;
+  if (!disk || disk->size_bytes() < engine::kDeviceHeaderBytes) return Found();
   kv::PosixDevice raw(disk->fd());
   const kv::PageBuffer page(engine::kPageBytes);
   for (const uint64_t offset : engine::kDeviceHeaderCopies) {
@@ -36,13 +36,13 @@ Result<std::optional<RecordOnDevice>> look_for_record(const std::string& path) {
     if (!raw.read(offset, page.span()) || engine::classify(block) != engine::HeaderKind::valid) continue;
     const auto header = engine::load<engine::DeviceHeader>(block);
     if (header.version < engine::DeviceHeader::kStoreVersion || header.state != engine::DeviceHeader::ready)
-      return none;
+      return Found();
     auto record = DeviceStore::read_record(*disk, header.device);
     if (!record) return std::move(record).error().with_context(fmt::format("device {}", path));
-    if (!*record) return none;
+    if (!*record) return Found();
     return std::optional(RecordOnDevice{header.device, **std::move(record)});
   }
-  return none;
+  return Found();
 }
 
 // None: it isn't a valid node.json.

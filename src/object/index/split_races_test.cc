@@ -97,6 +97,7 @@ class SplitClient {
         listed.push_back(object.key + object.etag);
     }
     std::vector<std::string> expected;
+    expected.reserve(model.size());
     for (const auto& [key, body] : model) expected.push_back(key + etag_of(body));
     EXPECT_EQ(listed, expected);
   }
