@@ -137,6 +137,8 @@ class Growth(unittest.TestCase):
                     victim.kill()
                     load.wait_for_progress()
                     victim.start()
+                    eventually(lambda: all(node["state"] == "up" for node in third.answer("node", "list")["nodes"]),
+                               "all nodes are up")
                     third.answer("node", "remove", leaving.id, timeout=900)
                     self.assertEqual(leaving.process.wait(nodes.STOP_SECONDS), 0)
                     leaving.process = None
