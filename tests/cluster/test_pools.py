@@ -79,7 +79,7 @@ class Pools(unittest.TestCase):
             return sum(map(int, re.findall(r"cluster map \d+: (\d+) replicas added", logs)))
         before = copies()
         fourth = cluster.add()
-        eventually(lambda: cluster.listed()[fourth.id]["replicas"] > 0, "the first move")
+        eventually(lambda: cluster.listed().get(fourth.id, {}).get("replicas"), "the first move")
         groups = cluster.wait_healthy(SETTLE_SECONDS)["groups"]["total"]
         listed = cluster.listed().values()
         # Each copy, to whichever node, counts with the mean size of those that the fourth node has.
