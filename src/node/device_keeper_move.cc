@@ -41,6 +41,8 @@ uint32_t advance_move(control::ClusterMap& map, Id128 device, Id128 node) {
   // Clients with an older map would go on asking the other node.
   for (control::GroupEntry& group : map.groups) {
     if (std::ranges::find(group.replicas, device, &control::ReplicaEntry::device) != group.replicas.end()) {
+      // A single replica takes equal epochs to mean that the split may not be durable yet.
+      if (!group.replicated() && group.split_epoch == group.epoch) group.split_epoch = map.epoch;
       group.epoch = map.epoch;
     }
   }
