@@ -219,8 +219,10 @@ bool Recovery::is_covered(const Record& record) const {
   if (record.kind == EntryKind::kv_batch) return record.index <= mark_of(kv_marks_, record.group);
   if (record.kind == EntryKind::noop) return false;
   const auto found = state_.chunks.find(record.chunk);
-  return found != state_.chunks.end() && found->second.group == record.group &&
-         record.index <= found->second.last_change;
+  if (found == state_.chunks.end()) return false;
+  // A chunk passes only to a child, which has a higher number, and only after the parent's last entry for it.
+  if (found->second.group != record.group) return found->second.group > record.group;
+  return record.index <= found->second.last_change;
 }
 
 // A checkpoint that was cut off may have saved a clone, and not the chunk that the clone has this unit from: the entry

@@ -30,6 +30,17 @@ class SplitRig : public test::Rig {
   }
   Result<void> split(const Split& split) { return loop.run(&Shard::split, shard.get(), split); }
 
+  static Task<void> checkpoint_into(Shard* it, bool* done) { *done = (co_await it->checkpoint()).has_value(); }
+  void crash_during(Scope& work) {
+    device->power_off();
+    store->power_off(rng);
+    loop.run(&Scope::join, &work);
+    close();
+    loop.run_until([this] { return device->under_way() == 0; });
+    store->power_on();
+    plug_in();
+  }
+
   void expect_content(uint64_t seed_offset) {
     for (uint64_t number = 0; number < kChunks; ++number) {
       EXPECT_EQ(shard->stat(test::chunk_id(number))->group, owner(number)) << number;
@@ -51,13 +62,7 @@ TEST(ShardSplit, APowerCutAtAnyMomentLeavesOneOwnerForEachChunk) {
     scope.spawn(&SplitRig::split_into, rig.shard.get(), kHalving, &result);
     rig.loop.run_for(microseconds(static_cast<int64_t>(step * 50)));
     completed = result.has_value();
-    rig.device->power_off();
-    rig.store->power_off(rig.rng);
-    rig.loop.run(&Scope::join, &scope);
-    rig.close();
-    rig.loop.run_until([&] { return rig.device->under_way() == 0; });
-    rig.store->power_on();
-    rig.plug_in();
+    rig.crash_during(scope);
     rig.open();
     if (completed) EXPECT_TRUE(rig.shard->split_children().contains(SplitRig::kChild));
     ASSERT_TRUE(rig.split(kHalving)) << step;
@@ -71,6 +76,30 @@ TEST(ShardSplit, APowerCutAtAnyMomentLeavesOneOwnerForEachChunk) {
     rig.crash();
     rig.open();
     rig.expect_content(100);
+  }
+}
+
+// A replica that has missed the split deletes the child's chunks, and gets them again by a copy of the child.
+TEST(ShardSplit, AReplayOfTheParentLeavesTheChildsChunksAlone) {
+  bool completed = false;
+  for (uint64_t step = 0; !completed; ++step) {
+    SplitRig rig({.seed = step + 1});
+    for (uint64_t number = 0; number < SplitRig::kChunks; ++number) {
+      if (SplitRig::owner(number) != SplitRig::kChild) continue;
+      const ChunkId chunk = test::chunk_id(number);
+      ASSERT_TRUE(rig.remove(chunk));
+      ASSERT_TRUE(rig.run(rig.write_entry(chunk, 0, SplitRig::content(number), SplitRig::kChild)));
+    }
+    bool done = false;
+    Scope scope(rig.loop);
+    scope.spawn(&SplitRig::checkpoint_into, rig.shard.get(), &done);
+    rig.loop.run_for(microseconds(static_cast<int64_t>(step * 10)));
+    completed = done;
+    rig.crash_during(scope);
+    rig.open();
+    ASSERT_TRUE(rig.shard->health()) << step;
+    ASSERT_EQ(rig.shard->list({}, SIZE_MAX).size(), SplitRig::kChunks) << step;
+    rig.expect_content(0);
   }
 }
 

@@ -37,7 +37,9 @@ bool CheckpointView::wants(const engine::Record& record) const {
 bool CheckpointView::was_applied(const engine::Record& record) const {
   if (!wants(record) || record.index <= mark_of(kv_marks, record.group)) return true;
   const auto found = chunks.find(record.chunk);
-  return found != chunks.end() && found->second.group == record.group && record.index <= found->second.last_change;
+  if (found == chunks.end()) return false;
+  if (found->second.group != record.group) return found->second.group > record.group;
+  return record.index <= found->second.last_change;
 }
 
 Task<Result<CheckpointView>> view_checkpoint(kv::OrderedStore& store, uint32_t unit_count) {
