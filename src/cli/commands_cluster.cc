@@ -154,7 +154,7 @@ std::string render_health(const json& answer, const Style& style) {
                               : number_of(groups, "degraded") > 0    ? style(Tone::warning, "degraded")
                                                                      : style(Tone::warning, "rebalancing");
   const uint64_t replicas = number_of(answer, "replicas");
-  std::string out = fmt::format("{}: {} of {} nodes up, {} groups, {} {} per group\n", verdict, up, nodes.size(),
+  std::string out = fmt::format("{}: {} of {} nodes up, {} groups, {} {} by default\n", verdict, up, nodes.size(),
                                 number_of(groups, "total"), replicas, replicas == 1 ? "replica" : "replicas");
   if (number_of(groups, "copying") > 0) out += copying_text(answer) + "\n";
   out += format_note(part_of(answer, "format"));
