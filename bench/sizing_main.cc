@@ -24,6 +24,7 @@
 #include "cluster/planner/feasibility.h"
 #include "cluster/planner/planner.h"
 #include "control/pools.h"
+#include "scenarios/idle_node.h"
 
 namespace cairn::cluster {
 namespace {
@@ -262,6 +263,15 @@ void print_step(std::string_view name, SimulatedCluster& cluster) {
   fmt::print("  the last node holds {}\n", size_text(nodes.back()));
 }
 
+void print_idle_requests(const control::ClusterMap& map) {
+  for (const size_t node : {size_t{0}, map.nodes.size() / 2, map.nodes.size() - 1}) {
+    const Result<scenarios::IdleRequests> idle = scenarios::count_idle_requests(map, node);
+    ASSERT(idle.has_value());
+    fmt::print("idle node {} leads {} groups: {:.0f} requests per second, {:.0f} of them session renewals\n", node,
+               idle->led_groups, idle->total, idle->renewals);
+  }
+}
+
 void run(uint32_t nodes, uint32_t groups) {
   double began = cpu_seconds();
   SimulatedCluster cluster(nodes, groups);
@@ -280,6 +290,7 @@ void run(uint32_t nodes, uint32_t groups) {
   fmt::print("health: {:.2f} s of CPU time; {} of {} used, {} available\n", cpu_seconds() - began,
              format_size(capacity.used_bytes), format_size(capacity.total_bytes),
              format_size(capacity.available_bytes));
+  print_idle_requests(cluster.map());
 
   cluster.lost = {nodes / 2};
   print_step("a node is lost", cluster);
