@@ -9,6 +9,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "cluster/device_move.h"
 #include "node/cluster_setup.h"
 #include "node/device_keeper.h"
 #include "node/files.h"
@@ -18,36 +19,6 @@ namespace {
 
 constexpr Duration kDeviceMoveTime = seconds(40);
 constexpr Duration kDeviceMovePoll = milliseconds(100);
-
-// Returns the number of groups that still have a replica both on the device and on the node. With none, the device
-// is the node's afterwards. `map` has its next epoch.
-uint32_t advance_move(control::ClusterMap& map, Id128 device, Id128 node) {
-  const auto entry = std::ranges::find(map.devices, device, &control::DeviceEntry::id);
-  if (entry == map.devices.end() || entry->node == node) return 0;
-  const auto is_on_node = [&](const control::ReplicaEntry& replica) { return map.locate(replica)->node == node; };
-  uint32_t conflicts = 0;
-  for (control::GroupEntry& group : map.groups) {
-    const auto replica = std::ranges::find(group.replicas, device, &control::ReplicaEntry::device);
-    if (replica == group.replicas.end() || std::ranges::none_of(group.replicas, is_on_node)) continue;
-    ++conflicts;
-    if (!group.leaving.empty()) continue;  // one at a time
-    group.leaving.push_back(group.members[static_cast<size_t>(replica - group.replicas.begin())]);
-    group.epoch = map.epoch;
-  }
-  if (conflicts > 0) return conflicts;
-  entry->first_shard = map.next_shard(node);
-  entry->node = node;
-  entry->draining = false;
-  // Clients with an older map would go on asking the other node.
-  for (control::GroupEntry& group : map.groups) {
-    if (std::ranges::find(group.replicas, device, &control::ReplicaEntry::device) != group.replicas.end()) {
-      // A single replica takes equal epochs to mean that the split may not be durable yet.
-      if (!group.replicated() && group.split_epoch == group.epoch) group.split_epoch = map.epoch;
-      group.epoch = map.epoch;
-    }
-  }
-  return 0;
-}
 
 Result<void> check_unused(const cluster::Survey& survey, const control::DeviceEntry& device, const std::string& path) {
   const auto owner = survey.nodes.find(device.node);
@@ -99,7 +70,7 @@ Task<Result<admin::DeviceAdded>> DeviceKeeper::move_here(Id128 device, std::stri
     if (entry == nullptr) co_return Error(Errc::not_found, "the device has just been removed from the cluster");
     if (entry->node == self) break;
     control::ClusterMap next = map();
-    const uint32_t conflicts = advance_move(next, device, self);
+    const uint32_t conflicts = cluster::advance_device_move(next, device, self);
     if (reactor().now() >= until) {
       co_return Error(Errc::unavailable,
                       fmt::format("{} groups have a replica both on {} and on this node, and have not given up the "
@@ -107,7 +78,8 @@ Task<Result<admin::DeviceAdded>> DeviceKeeper::move_here(Id128 device, std::stri
                                   conflicts, path));
     }
     if (next != map()) {
-      CO_TRY(co_await change_map([device, self](control::ClusterMap& shared) { advance_move(shared, device, self); }));
+      CO_TRY(co_await change_map(
+          [device, self](control::ClusterMap& shared) { cluster::advance_device_move(shared, device, self); }));
     }
     CO_TRY(co_await reactor().sleep(kDeviceMovePoll, scope_.token()));
   }

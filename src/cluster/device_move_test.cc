@@ -1,0 +1,40 @@
+#include "cluster/device_move.h"
+
+#include <gtest/gtest.h>
+
+#include "cluster/testing/model_cluster.h"
+
+namespace cairn::cluster {
+namespace {
+
+TEST(DeviceMove, WaitsUntilNoGroupWouldHaveTwoReplicasOnTheNode) {
+  control::ClusterMap map = cluster_of(3).map;
+  const control::DeviceEntry device = map.devices.front();
+  ++map.epoch;
+  EXPECT_EQ(advance_device_move(map, device.id, map.nodes.back().id), map.group_count());
+  EXPECT_EQ(map.find_device(device.id)->node, device.node);
+  for (const control::GroupEntry& group : map.groups) EXPECT_EQ(group.leaving.size(), 1U);
+}
+
+// GroupHost finishes the split of a single replica only while the child's two epochs are equal.
+TEST(DeviceMove, LeavesTheSplitOfASingleReplicaPending) {
+  ModelCluster model(1, 1);
+  model.add_node();
+  control::ClusterMap map = model.map;
+  control::upgrade_format(map);
+  control::split_group(map, engine::GroupId(0));
+  ++map.epoch;
+  const control::GroupEntry& child = map.groups.back();
+  ASSERT_FALSE(child.replicated());
+  ASSERT_EQ(child.split_epoch, child.epoch);
+
+  ++map.epoch;
+  EXPECT_EQ(advance_device_move(map, map.devices.front().id, map.nodes.back().id), 0U);
+  EXPECT_EQ(map.devices.front().node, map.nodes.back().id);
+  EXPECT_EQ(child.epoch, map.epoch);
+  EXPECT_EQ(child.split_epoch, child.epoch);
+  EXPECT_TRUE(map.check());
+}
+
+}  // namespace
+}  // namespace cairn::cluster
