@@ -11,11 +11,13 @@ Task<void> Rebalancer::run() {
   while (!scope_.token().cancelled()) {
     if (!co_await turn_.take(1, scope_.token())) co_return;
     wanted_.reset();
-    const bool splitting = (co_await split_groups(mover_, scope_.token())).value_or(false);
+    const Result<bool> split = co_await split_groups(mover_, scope_.token());
+    if (!split && !scope_.token().cancelled()) LOG(warn, "can't split groups: {}", split.error().to_string());
+    const bool splitting = split.value_or(false);
     const bool again = !splitting && co_await step();
     turn_.give();
     if (again) continue;
-    const Duration pause = stuck_.empty() && !problem_ ? options_.interval : options_.retry;
+    const Duration pause = split && stuck_.empty() && !problem_ ? options_.interval : options_.retry;
     Deadline until(loop_, loop_.now() + (splitting ? options_.split_poll : pause), scope_.token());
     (void)co_await wanted_.wait(until.token());
   }
