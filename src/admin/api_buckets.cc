@@ -50,6 +50,9 @@ Task<Response> Api::create_bucket(const Call& call) {
   if (created.code() == Errc::already_exists) {
     co_return error_response(Error(Errc::already_exists, fmt::format("bucket '{}' already exists", *name)));
   }
+  if (!created && object::is_unknown_pool(created.error())) {
+    co_return error_response(Error(Errc::not_found, std::string(created.error().message())));
+  }
   if (!created) co_return error_response(created.error());
   co_return json_response(bucket_json(*created), 201);
 }

@@ -13,6 +13,9 @@ namespace {
 
 using nlohmann::json;
 
+constexpr std::string_view kTwoReplicasWarning =
+    "2 replicas tolerate no failure: I/O needs both, and a group that loses one for good can't be recovered; use 3";
+
 json pool_json(const cluster::PoolSummary& pool) {
   return {{"name", pool.name},
           {"replicas", pool.replicas},
@@ -30,6 +33,22 @@ json pool_json(const cluster::PoolSummary& pool) {
             {"misplaced", pool.misplaced_groups}}}};
 }
 
+// Rules that are valid, and protect less than they seem to.
+json warnings_for(const cluster::PoolSummary& pool, const std::vector<cluster::PoolSummary>& pools) {
+  json warnings = json::array();
+  if (pool.replicas == 2) warnings.push_back(kTwoReplicasWarning);
+  const cluster::PoolSummary& base = pools.front();
+  for (const cluster::PoolSummary& other : pools) {
+    if (&pool != &base && &pool != &other) continue;
+    if (other.replicas <= base.replicas && (other.replicas == 1 || other.domain <= base.domain)) continue;
+    warnings.push_back(fmt::format(
+        "pool '{}' also needs pool 'default', which holds its names and tolerates fewer failures; to match it: cairn "
+        "pool set default --replicas {} --failure-domain {}",
+        other.name, std::max(other.replicas, base.replicas), name_of(std::max(other.domain, base.domain))));
+  }
+  return warnings;
+}
+
 JsonTask describe_pool(const ObjectCall& call, std::string name) {
   const cluster::Health health = co_await call.context.node.cluster().health();
   const auto pool = std::ranges::find(health.pools, name, &cluster::PoolSummary::name);
@@ -37,6 +56,7 @@ JsonTask describe_pool(const ObjectCall& call, std::string name) {
     co_return Error(Errc::not_found, fmt::format("there is no pool '{}'; cairn pool list shows them", printable(name)));
   }
   json answer = pool_json(*pool);
+  answer["warnings"] = warnings_for(*pool, health.pools);
   json& devices = answer["devices"] = json::array();
   for (const cluster::PoolSummary::Device& device : pool->devices) {
     devices.push_back({{"id", device.id.to_string()},

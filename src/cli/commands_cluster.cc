@@ -187,7 +187,8 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
   auto* cluster = app.add_subcommand("cluster", "form and manage a cluster");
   cluster->require_subcommand(1);
   auto* init = cluster->add_subcommand("init", "make this node the first of a cluster, and print a join token");
-  init->add_option("--replicas", given->replicas, "number of copies of all data, each on a different node (3)")
+  init->add_option("--replicas", given->replicas,
+                   "number of copies of all data, each on a different node (3); 2 tolerate no failure")
       ->type_name("N");
   init->footer("The node keeps serving clients. Its data is replicated as other nodes join.");
   init->callback([&chosen, given] {

@@ -3,6 +3,7 @@
 
 #include <memory>
 
+#include "base/printable.h"
 #include "base/units.h"
 #include "cli/pools.h"
 
@@ -53,7 +54,11 @@ std::string render_pools(const json& answer, const Style& style) {
 }
 
 std::string render_pool_row(const json& pool, const Style& style) {
-  return render_pools({{"pools", json::array({pool})}}, style);
+  std::string text = render_pools({{"pools", json::array({pool})}}, style);
+  for (const json& warning : list_of(pool, "warnings")) {
+    if (warning.is_string()) text += style(Tone::warning, "warning  " + printable(warning.get<std::string>())) + "\n";
+  }
+  return text;
 }
 
 std::string render_pool(const json& pool, const Style& style) {

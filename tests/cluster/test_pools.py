@@ -113,6 +113,13 @@ class Pools(unittest.TestCase):
             cluster.nodes[0].kill()
             load.wait_for_progress()
 
+    def test_weak_rules_are_warned_about(self):
+        admin = self.enterContext(Cluster(3, "512MiB", replicas=2)).nodes[1]
+        self.assertIn("2 replicas tolerate no failure", admin.cli("pool", "show", "default").stdout)
+        warning, = admin.answer("pool", "create", "safe", "--replicas", "3")["warnings"]
+        self.assertIn("cairn pool set default --replicas 3 --failure-domain node", warning)
+        self.assertEqual(admin.answer("pool", "set", "default", "--replicas", "3")["warnings"], [])
+
     def test_volumes_and_files_land_on_their_class(self):
         cluster = self.enterContext(Cluster(3, "512MiB"))
         admin = cluster.nodes[2]

@@ -77,6 +77,7 @@ class Pools(unittest.TestCase):
         for arguments in (["pool", "show", "p"], ["volume", "create", "v", "1MiB", "--pool", "p"],
                           ["fs", "create", "f", "--pool", "p"]):
             self.refused(4, "there is no pool 'p'", *arguments)
+        self.refused(4, "no pool 'p'", "bucket", "create", "bucket", "--pool", "p")
         self.assertEqual([pool["name"] for pool in node.answer("status")["pools"]], ["default"])
 
         node.answer("node", "set", node.id, "--rack", "r1", "--zone", "z1")

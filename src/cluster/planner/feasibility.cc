@@ -63,7 +63,7 @@ Shortage shortage_of(const control::Topology& topology, control::PoolId pool, ui
   if (has_class) shortage.cure = fmt::format("cairn device set DEVICE --class {}; or ", rule.device_class);
   if (rule.domain != control::FailureDomain::node)
     shortage.cure += fmt::format("cairn node set NODE --{} NAME; or ", domain);
-  if (!shortage.cure.empty()) shortage.cure.insert(0, "set labels first: ");
+  if (!shortage.cure.empty()) shortage.cure.insert(0, "to provide them: ");
   shortage.cure += topology.map().is_cluster() ? "add a node first: cairn cluster token"
                    : replicas > 1              ? "form a cluster first: cairn cluster init"
                                                : "add a device first: cairn device add PATH";
