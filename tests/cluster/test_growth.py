@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""A node of the released version grows to five nodes and 256 groups, and shrinks to three, under load and kills."""
+"""A node of the released version grows to five nodes and 256 groups, and shrinks to three, under load and kills.
+The index of a bucket that the release wrote splits meanwhile."""
 
 import itertools
 import pathlib
@@ -14,9 +15,11 @@ from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 
 IQN = "iqn.2026-12.io.cairn:default"
 OBJECTS = {f"k{number}": payload.make(number, (100, 70_000, 5 << 20)[number % 3] + number) for number in range(24)}
+OBJECTS |= {f"small{number}": payload.make(number, number) for number in range(200)}
+SMALL_RANGES = {"s3.index_range_objects": 64}
 OFFSETS = range(0, 1 << 30, 12 << 20)
 # Four such nodes and the first have shards for more than 128 groups of three replicas.
-LARGE = {"device.shards": 25, "device.size": "3GiB", "memory.arena": "192MiB"}
+LARGE = {"device.shards": 25, "device.size": "3GiB", "memory.arena": "192MiB"} | SMALL_RANGES
 
 
 class Files(checked_load.Worker):
@@ -68,6 +71,54 @@ class Files(checked_load.Worker):
             client.__exit__()
 
 
+class Keys(checked_load.Worker):
+    """Creates keys all over the old bucket. Each exists once it is acknowledged, and listings stay complete."""
+
+    pause = 0.1
+
+    def __init__(self, cluster):
+        super().__init__(cluster, "keys")
+        self.sent, self.acknowledged = set(OBJECTS), list(OBJECTS)
+
+    def request(self, method, key=None, **options):
+        client = self.pick().s3(timeout=checked_load.TIMEOUT)
+        try:
+            reply = client.request(method, "old", key, **options)
+        finally:
+            client.drop()
+        if reply.status >= 500:
+            raise checked_load.Unavailable(str(reply))
+        return reply
+
+    def create(self, key):
+        return self.request("PUT", key, body=key.encode(), headers={"If-None-Match": "*"})
+
+    def check_listing(self, listed, after="", until="~"):
+        checked_load.require(listed == sorted(set(listed) & self.sent), f"a wrong listing: {listed}")
+        missing = {key for key in self.acknowledged if after < key <= until} - set(listed)
+        checked_load.require(not missing, f"the listing lacks {missing}")
+
+    def step(self):
+        key = f"{self.rng.choice(list(OBJECTS))}/{len(self.sent)}"
+        self.sent.add(key)
+        reply = self.create(key)
+        checked_load.require(reply.status == 200, f"creating {key}: {reply}")
+        self.acknowledged.append(key)
+        old = self.rng.choice(self.acknowledged)
+        reply = self.create(old)
+        checked_load.require(reply.status == 412, f"creating {old} again: {reply}")
+        page = self.request("GET", query=[("list-type", "2"), ("start-after", old), ("max-keys", "100")]).xml
+        listed = [element.text for element in page.iterfind("Contents/Key")]
+        self.check_listing(listed, old, listed[-1] if len(listed) == 100 else "~")
+
+    def verify(self):
+        client = self.pick().s3()
+        self.check_listing(list(client.list_keys("old")))
+        for key in self.acknowledged[len(OBJECTS):]:
+            checked_load.require(client.get("old", key).body == key.encode(), f"{key} has wrong bytes")
+        client.drop()
+
+
 def groups_of(node):
     return node.health()["groups"]["total"]
 
@@ -90,11 +141,12 @@ class Growth(unittest.TestCase):
                 disk.write(offset, payload.make(f"after {offset}", 65536))
         node.kill()
         node._command = [str(nodes.bin_folder() / "cairnd")]
+        node.settings |= SMALL_RANGES
         return node.start()
 
     def check_old_data(self, node):
         client = node.s3()
-        self.assertEqual(sorted(client.list_keys("old")), sorted(OBJECTS))
+        self.assertEqual([key for key in client.list_keys("old") if "/" not in key], sorted(OBJECTS))
         for key, body in OBJECTS.items():
             self.assertEqual(client.get("old", key).body, body, key)
         client.drop()
@@ -120,7 +172,7 @@ class Growth(unittest.TestCase):
             root = client.mount("/shared")
         with Cluster(1, first=first, settings=LARGE) as cluster:
             load = checked_load.CheckedLoad(cluster)
-            load.workers.append(Files(cluster, root))
+            load.workers += [Files(cluster, root), Keys(cluster)]
             with load:
                 second, third = cluster.add(), cluster.add()
                 self.kill_at(17, third, second, load)
@@ -145,6 +197,7 @@ class Growth(unittest.TestCase):
                 cluster.wait_healthy(600)
                 load.wait_for_progress()
             self.assertEqual([node["replicas"] for node in cluster.listed().values()], [256] * 3)
+            self.assertGreater(third.answer("bucket", "show", "old")["index_ranges"], len(OBJECTS) // 64)
             for node in (third, fourth, fifth):
                 self.check_old_data(node)
 
