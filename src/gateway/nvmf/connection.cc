@@ -62,7 +62,7 @@ Task<void> Connection::run() {
   end(CloseReason::host_closed);
   loop_.disarm(connect_timer_);
   // A server that stops gives commands their time; whoever else ends a connection doesn't listen to answers any more.
-  if (reason_ == CloseReason::stopped) co_await settle();
+  if (reason_ == CloseReason::stopped) co_await settle_with_all_queues();
   if (reason_ == CloseReason::protocol_error) co_await take_leave();
   close();
   serving_.cancel();
@@ -78,6 +78,17 @@ Task<void> Connection::settle() {
     idle_.reset();
     (void)co_await idle_.wait();
   }
+}
+
+Task<void> Connection::settle_with_all_queues() {
+  while (running_ > 0) {
+    idle_.reset();
+    (void)co_await idle_.wait();
+  }
+  // Before its answers are sent, so that a host that takes none delays no other.
+  server_.queue_drained(number_);
+  co_await settle();
+  (void)co_await server_.group_drained_.wait(stopped_);
 }
 
 void Connection::complain(std::string_view what) {

@@ -44,6 +44,7 @@ class Connection : public HostMemory {
   Task<void> run();
   // Only the first reason counts.
   void end(CloseReason reason);
+  bool is_open() const { return reason_ == CloseReason::count_; }
 
  protected:
   // What the host has said of its queue before Connect, which must be true.
@@ -73,7 +74,6 @@ class Connection : public HostMemory {
   // --- What it needs for that ---
   void start(Request&& request);
   bool queue_is_full() const { return running_ >= entries_; }
-  bool is_open() const { return reason_ == CloseReason::count_; }
   size_t commands() const { return running_; }
   // A success has nothing else to say: the host may hear of it by its data alone.
   bool may_end_with_data(const Answer& answer) const {
@@ -128,6 +128,8 @@ class Connection : public HostMemory {
   static void on_connect_time(void* self);
   static void cut(void* self);
   Task<void> settle();
+  // Until this queue has sent its answers and no queue of the group has a command in flight.
+  Task<void> settle_with_all_queues();
 
   Server& server_;
   Way way_;

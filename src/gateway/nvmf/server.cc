@@ -37,6 +37,7 @@ Server::Server(const Context& context, Options options, ServerGroup& group, size
       index_(index),
       metrics_(std::make_unique<ServerMetrics>(context.registry)),
       tls_(context.registry, "nvmf"),
+      group_drained_(context.loop),
       scope_(context.loop) {
   ASSERT(index < group.size());
   ASSERT(options_.limits.bytes_under_way >= block::Volume::kMaxTransfer);
@@ -98,13 +99,39 @@ Task<void> Server::run(std::unique_ptr<Connection> connection) {
 }
 
 Task<void> Server::stop(Duration grace) {
-  stopping_ = true;
-  accepting_.cancel();
-  for (const auto& [number, connection] : connections_) connection->end(CloseReason::stopped);
+  begin_stopping();
   Timer timer(&cancel_scope, &scope_);
   context_.loop.arm_in(timer, grace);
   co_await scope_.join();
   context_.loop.disarm(timer);
+}
+
+void Server::begin_stopping() {
+  if (std::exchange(stopping_, true)) return;
+  accepting_.cancel();
+  // The others' reactors may come to their own stop() much later, and hosts would wait for that.
+  for (size_t other = 0; other < group_.size(); ++other) {
+    group_.post(other, [](Server* there) {
+      if (there != nullptr) there->begin_stopping();
+    });
+  }
+  for (const auto& [number, connection] : connections_) {
+    if (connection->is_open()) draining_.insert(number);
+  }
+  if (draining_.empty()) return announce_drained();
+  for (const auto& [number, connection] : connections_) connection->end(CloseReason::stopped);
+}
+
+void Server::queue_drained(uint64_t connection) {
+  if (draining_.erase(connection) > 0 && draining_.empty()) announce_drained();
+}
+
+void Server::announce_drained() {
+  for (size_t other = 0; other < group_.size(); ++other) {
+    group_.post(other, [](Server* there) {
+      if (there != nullptr && ++there->drained_servers_ == there->group_.size()) there->group_drained_.set();
+    });
+  }
 }
 
 // --- Controllers and their queues ---

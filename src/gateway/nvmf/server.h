@@ -21,6 +21,7 @@
 #include <optional>
 #include <string_view>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "base/log_gate.h"
@@ -35,6 +36,7 @@
 #include "reactor/loop.h"
 #include "reactor/network.h"
 #include "reactor/scope.h"
+#include "reactor/sync.h"
 #include "srpc/tls/tls_context.h"
 
 namespace cairn {
@@ -92,7 +94,8 @@ class Server final : private block::Exports::Listener {
   // The same in two steps, for other transports. False: it can't be taken, which is counted and logged.
   bool admits_one_more(std::string_view peer);
   void serve(std::unique_ptr<Connection> connection);
-  // Commands under way end; what is left after `grace` is cut.
+  // All servers of the group stop taking commands. Queues close only when no server has a command in flight: a host
+  // that loses one queue repeats the writes of all on another path. What is left after `grace` is cut.
   Task<void> stop(Duration grace);
 
   const Options& options() const { return options_; }
@@ -111,6 +114,11 @@ class Server final : private block::Exports::Listener {
   friend class IoQueue;
 
   Task<void> run(std::unique_ptr<Connection> connection);
+
+  // The steps of stop().
+  void begin_stopping();
+  void queue_drained(uint64_t connection);
+  void announce_drained();
 
   // The node's own gateway, the first one, has more than half of all that there are, to 0xffef.
   static constexpr uint16_t kControllers = 2048;  // of each other one
@@ -152,6 +160,9 @@ class Server final : private block::Exports::Listener {
   size_t controllers_made_ = 0;
   uint64_t generation_ = 1;  // of the discovery log
   bool stopping_ = false;
+  std::unordered_set<uint64_t> draining_;  // connections that the stop has ended, until their commands have
+  size_t drained_servers_ = 0;
+  Event group_drained_;
   LogGate complaints_;
   LogGate arrivals_;
   LogGate departures_;
