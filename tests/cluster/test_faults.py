@@ -11,7 +11,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import network, nvme, payload, suite  # noqa: E402
+from cairntest import iscsi, network, nvme, payload, suite  # noqa: E402
 from cairntest.checked_load import BUCKET, CheckedLoad  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 
@@ -132,42 +132,76 @@ class FiveNodes(ThreeNodes):
 class LateWrites(unittest.TestCase):
     """A host leaves writes behind at one node, which can't reach their leaders, and writes anew through another."""
 
-    def check(self, leave):
+    OFFSETS = range(0, 96 * MIB, 4 * MIB)
+
+    def nvme_host(self, node, number):
+        target = self.target
+        return self.enterContext(nvme.Host(node.endpoint("nvmf"), target["nqn"], target["namespace"], number))
+
+    def post_by_nvme(self, gateway):
+        host = self.nvme_host(gateway, 1)
+        for offset in self.OFFSETS:
+            host.io.post(nvme.WRITE, host.namespace, nvme.blocks(offset, 4096), b"1" * 4096)
+        return host
+
+    def post_by_iscsi(self, gateway):
+        target = self.target
+        sessions = [self.enterContext(iscsi.Initiator(gateway.endpoint("iscsi"), target["iqn"], target["lun"], port=n))
+                    for n in range(len(self.OFFSETS))]
+        for session in sessions:
+            session.reservations()  # takes the unit attentions
+        for send in [session.begin_write(offset, b"1" * 4096) for session, offset in zip(sessions, self.OFFSETS)]:
+            send()
+        return sessions
+
+    def check(self, post, leave):
         with network.NetworkCluster(3, settings={"reactors": 1}) as cluster:
-            target = cluster.any().answer("volume", "create", "disk", "1GiB")["targets"][0]
+            self.target = cluster.any().answer("volume", "create", "disk", "1GiB")["targets"][0]
             eventually(lambda: min(node["leaders"] for node in cluster.listed().values()) >= 5, "even leaders")
             # The gateway keeps its lease, which comes from the leader of group 0.
             good, gateway, unreached = sorted(cluster.nodes,
                                               key=lambda node: node.answer("status")["groups"][0]["role"] != "leader")
-
-            def connect(node, number):
-                return self.enterContext(nvme.Host(node.endpoint("nvmf"), target["nqn"], target["namespace"], number))
-            offsets = range(0, 96 * MIB, 4 * MIB)
-            first, second = connect(gateway, 1), connect(good, 1)
-            for offset in offsets:
+            first, second = self.nvme_host(gateway, 1), self.nvme_host(good, 1)
+            for offset in self.OFFSETS:
                 first.write(offset, b"0" * 4096)
             unreached.machine.drop(incoming=f"ip saddr {gateway.machine.address} tcp dport 9002")
-            for offset in offsets:
-                first.io.post(nvme.WRITE, first.namespace, nvme.blocks(offset, 4096), b"1" * 4096)
-            leave(first, gateway)
-            for offset in offsets:
+            leave(post(gateway), gateway)
+            for offset in self.OFFSETS:
                 second.write(offset, b"2" * 4096)
             cluster.reconnect(unreached)
             time.sleep(CUT_SECONDS)
-            found = {offset: second.read(offset, 4096)[:1] for offset in offsets}
-            self.assertEqual(found, dict.fromkeys(offsets, b"2"))
+            found = {offset: second.read(offset, 4096)[:1] for offset in self.OFFSETS}
+            self.assertEqual(found, dict.fromkeys(self.OFFSETS, b"2"))
 
     def test_the_host_gives_the_path_up(self):
         def give_up(host, _):
             time.sleep(5)
             host.close()
-        self.check(give_up)
+        self.check(self.post_by_nvme, give_up)
 
     def test_the_gateway_is_killed(self):
         def kill(_, gateway):
             time.sleep(0.3)
             gateway.kill()
-        self.check(kill)
+        self.check(self.post_by_nvme, kill)
+
+    def test_the_gateway_stops_under_an_nvme_host(self):
+        def stop(host, gateway):
+            time.sleep(0.05)
+            gateway.process.terminate()
+            # Linux fails over as soon as any queue of the controller closes.
+            self.assertEqual(host.admin.input.read(1), b"")
+            host.close()
+        self.check(self.post_by_nvme, stop)
+
+    def test_the_gateway_stops_under_an_iscsi_host(self):
+        def stop(sessions, gateway):
+            gateway.process.terminate()
+            for session in sessions:
+                with contextlib.suppress(OSError, iscsi.ScsiError):
+                    session.answer()
+                session.close()
+        self.check(self.post_by_iscsi, stop)
 
 
 class Disks(unittest.TestCase):

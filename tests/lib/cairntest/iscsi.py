@@ -14,6 +14,7 @@ MOST_UNMAPPED = 256 << 30  # by one command: the block limits page says so
 
 LOGIN, COMMAND, MANAGE, DATA_OUT = 0x43, 0x01, 0x42, 0x05
 LOGIN_RESPONSE, RESPONSE, DATA_IN, NOP_IN, MANAGED, R2T = 0x23, 0x21, 0x25, 0x20, 0x22, 0x31
+ASYNC_MESSAGE, REQUESTS_LOGOUT = 0x32, 1
 UNIT_ATTENTION = 6
 NAA, RELATIVE_PORT, PORT_GROUP = 3, 4, 5  # kinds of designators
 WRITE_EXCLUSIVE_REGISTRANTS = 5
@@ -44,6 +45,7 @@ class Initiator:
         """`port`: sessions with the same name and port take each other's place."""
         host, _, number = endpoint.rpartition(":")
         self.lun, self.tag, self.cmd_sn, self.stat_sn = lun, 0, 1, 0
+        self.asked_to_log_out = False
         self.attentions = []  # the codes of all that it was told
         self.socket = socket.create_connection((host.strip("[]"), int(number)), timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -170,6 +172,8 @@ class Initiator:
         return self.answer()
 
     def _post(self, cdb, direction, length, data=b""):
+        if self.asked_to_log_out:
+            raise ConnectionError("the target has asked for a logout")
         self.tag += 1
         self._send(struct.pack(">BB2xI2sHIIIII16s", COMMAND, 0x81 | direction, len(data), struct.pack(">H", self.lun), 0, 0, self.tag, length,
                                self.cmd_sn, self.stat_sn + 1, cdb), data)
@@ -181,6 +185,10 @@ class Initiator:
         while True:
             header, data = self._receive()
             if header[0] == NOP_IN:
+                continue
+            # The command still runs. To repeat it on another path now could put it behind a later write.
+            if (header[0], header[36]) == (ASYNC_MESSAGE, REQUESTS_LOGOUT):
+                self.asked_to_log_out = True
                 continue
             assert header[0] != RESPONSE or header[16:20] == struct.pack(">I", self.tag), "an answer to an earlier command"
             if header[0] == DATA_IN:
