@@ -74,6 +74,8 @@ class Bucket:
         return (self.cpu_seconds() - before) * 1e6 / pages
 
     def measure(self, requests: int) -> dict[str, float]:
+        # The last run's PUTs may have started a split, whose CPU time would count as the GETs'.
+        self.wait_for_splits(requests / 10_000)
         return {GET: self.send("GET", [self.random.randrange(self.objects) for _ in range(requests)]),
                 LIST: self.list_pages(max(requests // 100, 10)), PUT: self.put(requests)}
 
