@@ -115,6 +115,14 @@ Task<Result<void>> DeviceKeeper::set_draining(Id128 device, bool on) {
   });
 }
 
+// A killed process keeps its device for a moment. Each step of add() must get the same answer about what is on it.
+Task<Result<void>> DeviceKeeper::wait_until_released(std::string path) {
+  const auto is_it = [&](const auto& own) { return engine::same_device(own->disk.path(), path); };
+  if (!exists(path) || std::ranges::any_of(devices_, is_it)) co_return Result<void>{};
+  CO_TRY(co_await offload(context_.helpers, reactor(), [&] { return find_or_create_device(path, context_.settings); }));
+  co_return Result<void>{};
+}
+
 // Opened, and formatted when nobody needs what is on it.
 Task<Result<std::unique_ptr<OwnDevice>>> DeviceKeeper::prepare(std::string path) {
   for (const auto& own : devices_) {
@@ -179,6 +187,7 @@ Task<Result<admin::DeviceAdded>> DeviceKeeper::add(std::string path) {
   }
   CO_TRY(co_await changing_.take(1, scope_.token()));
   const Turn turn(changing_);
+  CO_TRY(co_await wait_until_released(path));
   CO_TRY(auto back, co_await take_back_from(path));
   if (back) co_return *std::move(back);
   CO_TRY(const auto movable, co_await find_movable(path));

@@ -132,6 +132,7 @@ class DeviceKeeper final : private Reactors {
   // `change` may run twice.
   Task<Result<void>> change_map(std::function<void(control::ClusterMap&)> change);
   Task<Result<void>> set_draining(Id128 device, bool on);
+  Task<Result<void>> wait_until_released(std::string path);
   Task<Result<std::unique_ptr<OwnDevice>>> prepare(std::string path);
   Task<Result<void>> clear_store(uint32_t first_shard, uint32_t shards);
   std::unique_ptr<kv::OrderedStore> store_of(uint32_t shard, Registry& registry) const;

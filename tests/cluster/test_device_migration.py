@@ -2,11 +2,13 @@
 """The metadata of a released node moves to its devices, with crashes; a device moves to another node."""
 
 import concurrent.futures
+import fcntl
 import itertools
 import pathlib
 import random
 import shutil
 import sys
+import threading
 import time
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
@@ -196,6 +198,10 @@ class InACluster(WithDevices):
             name, had = old.id, cluster.listed()[old.id]["replicas"]
             kept = groups - cluster.listed()[new.id]["replicas"]
             old.kill()
+            # The kernel may keep a killed process's lock for a moment.
+            holder = self.enterContext(open(self.folder / "a", "rb"))
+            fcntl.flock(holder, fcntl.LOCK_EX)
+            threading.Timer(1, holder.close).start()
             self.assertIn(f"with {kept} of its {had} replicas", new.answer("device", "add", self.paths("a"))["warning"])
             self.check(new)
             new.answer("node", "remove", name, "--dead")
