@@ -32,7 +32,9 @@ std::optional<engine::GroupId> GroupHost::pending_child(const ShardRef& ref, eng
   if (!child || !belongs(*child, place_of(ref))) return std::nullopt;
   // Neither of the two moves before the split is durable, and a move or a conversion changes the entry.
   const control::GroupEntry& entry = *map_.find_group(*child);
-  if (entry.epoch != entry.split_epoch || !ref.shard->health()) return std::nullopt;
+  if (entry.epoch != entry.split_epoch) return std::nullopt;
+  // It stays pending on a fenced shard, whose groups a drain can still copy. A missing device shows no group as begun.
+  if (!ref.shard->health() && !has_begun(*ref.shard, group)) return std::nullopt;
   return unflushed_splits_.contains(*child) || !has_begun(*ref.shard, *child) ? child : std::nullopt;
 }
 
@@ -81,7 +83,7 @@ Task<void> GroupHost::settle_splits() {
   std::vector<std::tuple<ShardRef, engine::GroupId, engine::GroupId>> wanted;
   for (const auto& [id, copy] : groups_) {
     const ShardRef* ref = copy.group->split_pending() ? find_shard(copy.place) : nullptr;
-    if (ref == nullptr) continue;
+    if (ref == nullptr || !ref->shard->health()) continue;
     if (const auto child = pending_child(*ref, id)) wanted.emplace_back(*ref, id, *child);
   }
   for (const auto& [ref, parent, child] : wanted) splits.spawn(&GroupHost::split_alone, this, ref, parent, child);

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/units.h"
+#include "control/pools.h"
 #include "mem/arena.h"
 #include "replica/group_copy.h"
 #include "replica/testing/shard_rig.h"
@@ -46,10 +47,10 @@ struct GroupHostTest : ::testing::Test {
     pool.reset();
   }
 
-  Result<void> write(Group* group) {
+  Result<void> write(Group* group, ChunkId chunk = kChunk) {
     mem::Buf page = *pool->try_alloc(engine::kPageBytes, mem::Purpose::internal);
     std::memset(page.writable(), 'x', page.size());
-    TRY(loop.run(&Group::chunk_write, group, kChunk, 0u, mem::BufChain(std::move(page)), CancelToken()));
+    TRY(loop.run(&Group::chunk_write, group, chunk, 0u, mem::BufChain(std::move(page)), CancelToken()));
     return loop.run(&Group::kv_batch, group, kv::Batch{.conditions = {}, .mutations = {{"key", "value"}}},
                     mem::Purpose::client, CancelToken());
   }
@@ -153,6 +154,32 @@ TEST_F(GroupHostTest, ADeviceMayGoAndComeBackWithItsGroups) {
            std::vector<GroupHost::ShardRef>{{kOld, 0, &old_rig.shard(), &old_rig.store()}});
   ASSERT_TRUE(host->find(kGroup));
   EXPECT_EQ(**loop.run(&Group::kv_get, *host->find(kGroup), std::string("key"), CancelToken()), "value");
+}
+
+// A drain of the failed device would take the child's chunks away with the parent, and leave the child empty.
+TEST_F(GroupHostTest, NeitherHalfIsCopiedFromAShardThatFailedBeforeTheSplit) {
+  control::upgrade_format(map);
+  const uint32_t half = map.range_of(kGroup).last / 2;
+  ChunkId upper = kChunk;
+  while (map.group_of_chunk(upper) != kGroup || engine::chunk_hash(upper) <= half) ++upper.bytes[1];
+  const auto copy_list = [&](GroupId group) {
+    return loop.run(&Group::copy_list, *host->find(group), ChunkId(), size_t{10}, CancelToken());
+  };
+  start();
+  ASSERT_TRUE(write(*host->find(kGroup), upper));
+  old_rig.shard().fence(Error(Errc::device_fenced, "a write failed"));
+  const GroupId child = control::split_group(map, kGroup);
+  ++map.epoch;
+  host->set_map(map);
+  ASSERT_TRUE(loop.run_until([&] { return host->own(child) != nullptr; }));
+  EXPECT_EQ(copy_list(child).code(), Errc::device_fenced);
+  EXPECT_EQ(copy_list(kGroup).code(), Errc::device_fenced);
+
+  stop();
+  start();
+  ASSERT_TRUE(loop.run_until([&] { return host->own(child) != nullptr; }));
+  EXPECT_EQ(*copy_list(child), std::vector{upper});
+  EXPECT_TRUE(copy_list(kGroup)->empty());
 }
 
 struct GroupCopyTest : GroupHostTest, ChunkReader {

@@ -17,7 +17,10 @@ constexpr size_t kDeletesAtOnce = 16;  // so that several share a journal write
 }  // namespace
 
 Task<Result<void>> Group::before_copy(CancelToken cancel) {
-  if (split_pending_) co_return Error(Errc::unavailable, "the group is being split; try again");
+  if (split_pending_) {
+    if (context_.shard.health()) co_return Error(Errc::unavailable, "the group is being split; try again");
+    co_return Error(Errc::device_fenced, "its device failed during a split; restart the node to complete the split");
+  }
   if (raft_ == nullptr) co_return co_await before_read(cancel);
   CO_TRY(open_for_calls());
   co_return raft_->health();

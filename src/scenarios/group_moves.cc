@@ -41,6 +41,10 @@ Task<void> GroupMoves::split_one() {
   const auto child = control::latest_child(map, parent);
   if (host.own(parent) == nullptr || host.own(parent)->split_pending() || (child && host.own(*child) == nullptr))
     co_return;
+  // A child on a fenced shard is open before its split is done, but not ready for one of its own.
+  const control::GroupEntry& entry = *map.find_group(parent);
+  const replica::Group* origin = entry.split_epoch == 0 ? nullptr : host.own(entry.parent);
+  if (origin != nullptr && origin->split_pending()) co_return;
   if (map.group_count() >= map.first_groups + kMostNodeSplits && !map.pools.empty()) co_return;
   const auto split = [parent](control::ClusterMap& next) {
     --next.epoch;
