@@ -13,7 +13,7 @@ import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent / "lib"), str(HERE.parent / "crash")]
-from cairntest import iscsi, suite  # noqa: E402
+from cairntest import cluster, iscsi, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from volume_looper import BROKEN, IQN, VOLUME_BYTES, Admin, Disk  # noqa: E402
 
@@ -53,21 +53,18 @@ class Gateways(suite.unittest.TestCase):
             self.node = self.enterContext(nodes.make(settings={"reactors": 2, **settings}))
             self.gateways = self.node.others.nodes[:gateways]
             return
-        self.node = nodes.Node(settings={"reactors": 2, **settings})
+        self.node = nodes.Node(settings={"reactors": 2, "ports.base": cluster.free_ports(), **settings})
         self.addCleanup(self.node.close)
         self.node.start()
         self.gateways = []
         for _ in range(gateways):
             gateway = nodes.Node(settings={"gateway.node": self.node.endpoint("srpc"), "reactors": 1, "memory.arena": "64MiB",
-                                           **settings})
+                                           "ports.base": cluster.free_ports(), **settings})
             self.addCleanup(gateway.close)
             self.gateways.append(gateway)
-        for one in (self.node, *self.gateways):
-            if not one.alive():
-                self.prepare(one)
-                one.start()
-            for name, endpoint in one.listeners().items():
-                one.settings[f"ports.{name}"] = endpoint.rpartition(":")[2]
+        for gateway in self.gateways:
+            self.prepare(gateway)
+            gateway.start()
 
     def prepare(self, gateway):
         pass
