@@ -19,9 +19,9 @@ MIB = 1 << 20
 
 
 class AddressSpace(unittest.TestCase):
-    def limited(self, limit, **settings):
+    def limited(self, limit, device_size="512MiB", **settings):
         command = [suite.need("prlimit"), f"--as={limit}", str(nodes.bin_folder() / "cairnd")]
-        node = nodes.Node(device_size="512MiB", settings=settings, command=command)
+        node = nodes.Node(device_size=device_size, settings=settings, command=command)
         self.addCleanup(node.close)
         return node
 
@@ -32,7 +32,7 @@ class AddressSpace(unittest.TestCase):
 
     @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "writes a gigabyte")
     def test_the_caches_fit(self):
-        node = self.limited(1024 * MIB).start()
+        node = self.limited(1024 * MIB, device_size="4GiB").start()
         client = node.s3()
         client.create_bucket("bucket")
         body = os.urandom(16_000)
