@@ -106,6 +106,7 @@ class Sessions(Nfs4Test):
         call = self.nfs.message(nfs.REMOVE, opaque(self.root) + opaque("f"))
         self.node.process.send_signal(signal.SIGSTOP)
         try:
+            self.node.wait_until_stopped()
             clients = (self.nfs, self.connect())
             for client in clients:
                 client.send(call)

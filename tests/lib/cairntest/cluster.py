@@ -94,6 +94,7 @@ class Member(nodes.Node):
     def pause(self):
         """As a machine that freezes, with its etcd."""
         self._signal_all(signal.SIGSTOP)
+        self.wait_until_stopped()
         self.paused = True
 
     def resume(self):

@@ -102,6 +102,10 @@ class Node:
         self.process.wait()
         self.process = None
 
+    def wait_until_stopped(self):
+        """After SIGSTOP, which returns while threads still run and may take another request."""
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
     def restart(self):
         code = self.stop()
         if code != 0:
