@@ -264,6 +264,17 @@ void explain_nodes(const Survey& survey, bool outage, Health& health) {
   }
 }
 
+void explain_alarms(const Survey& survey, Health& health) {
+  for (const control::NodeEntry& node : survey.map.nodes) {
+    if (!survey.is_up(node.id)) continue;
+    for (const Alarm& alarm : survey.nodes.at(node.id).report->alarms) {
+      health.problems.emplace_back(alarm.code, fmt::format("node {}: {}", node.name, alarm.what), alarm.since,
+                                   alarm.danger, alarm.cure);
+      health.healthy = health.healthy && !alarm.unhealthy;
+    }
+  }
+}
+
 }  // namespace
 
 Health health_of(const Survey& survey) {
@@ -292,6 +303,7 @@ Health health_of(const Survey& survey) {
     return group.whole_replicas() >= group.wanted &&
            std::ranges::all_of(group.replicas, [](auto& replica) { return replica.leaving || replica.is_whole(); });
   });
+  explain_alarms(survey, health);
   const bool at_rest = std::ranges::all_of(groups, [&](const GroupCondition& group) {
     return group.stable && group.leader == group.replicas.front().node &&
            std::ranges::none_of(group.replicas, &ReplicaCondition::leaving);

@@ -57,6 +57,15 @@ std::string NodeReport::encode() const {
   message.set_version(version);
   message.set_format(format);
   for (const std::string& client : old_clients) message.add_old_clients(client);
+  for (const Alarm& alarm : alarms) {
+    proto::Alarm& out = *message.add_alarms();
+    out.set_code(alarm.code);
+    out.set_what(alarm.what);
+    out.set_danger(alarm.danger);
+    out.set_cure(alarm.cure);
+    out.set_unhealthy(alarm.unhealthy);
+    out.set_since_ms(alarm.since.ms());
+  }
   for (const ShardReport& shard : shards) {
     proto::Shard& out = *message.add_shards();
     out.set_device(control::id_bytes(shard.place.device));
@@ -97,6 +106,10 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
   report.version = message.version();
   report.format = std::max(message.format(), control::kFirstFormat);
   report.old_clients = {message.old_clients().begin(), message.old_clients().end()};
+  for (const proto::Alarm& alarm : message.alarms()) {
+    report.alarms.emplace_back(alarm.code(), alarm.what(), alarm.danger(), alarm.cure(), alarm.unhealthy(),
+                               duration_of(alarm.since_ms()));
+  }
   for (const proto::Shard& shard : message.shards()) {
     TRY(const Id128 device, control::parse_id(shard.device(), kWhat));
     report.shards.push_back({.place = {.device = device, .shard = shard.shard()},

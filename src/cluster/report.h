@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/alarms.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "control/cluster_map.h"
@@ -64,6 +65,7 @@ struct NodeReport {
   std::string version{};
   uint32_t format = control::kFirstFormat;
   std::vector<std::string> old_clients{};  // see replica::OldClients
+  std::vector<Alarm> alarms{};
 
   bool operator==(const NodeReport&) const = default;
 

@@ -25,7 +25,9 @@ namespace cairn::control {
 // has a release that knows it. Format 2 has pools, splits, and devices with their own metadata stores.
 inline constexpr uint32_t kFirstFormat = 1;
 inline constexpr uint32_t kGrowthFormat = 2;
-inline constexpr uint32_t kLatestFormat = 2;
+// Format 3 has what recovery from corruption and from lost replicas needs.
+inline constexpr uint32_t kRecoveryFormat = 3;
+inline constexpr uint32_t kLatestFormat = 3;
 
 struct NodeEntry {
   Id128 id;

@@ -34,8 +34,7 @@ engine::HashRange equal_range(uint32_t index, uint32_t parts) {
 }
 
 void upgrade_format(ClusterMap& map) {
-  if (map.format >= kGrowthFormat) return;
-  map.format = kGrowthFormat;
+  if (std::exchange(map.format, kLatestFormat) >= kGrowthFormat) return;
   map.first_groups = map.group_count();
   map.pools = {{.name = std::string(kDefaultPoolName)}};
   for (uint32_t group = 0; group < map.group_count(); ++group) {

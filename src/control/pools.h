@@ -15,7 +15,7 @@ inline constexpr std::string_view kDefaultPoolName = "default";
 // Part `index` of `parts`: the hashes that group_of() gives that number.
 engine::HashRange equal_range(uint32_t index, uint32_t parts);
 
-// To format 2: the groups become those of the default pool, and keep their chunks and keys.
+// To the latest format. The groups of format 1 become those of the default pool, and keep their chunks and keys.
 void upgrade_format(ClusterMap& map);
 
 // Adds a pool with one empty group for each element of `groups`, which says where its replicas are. In a cluster they

@@ -17,6 +17,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/alarms.h"
 #include "base/metrics.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -117,6 +118,7 @@ class StorageNode {
   Task<void> close(Time deadline);
 
   Loop& loop() { return context_.loop; }
+  Alarms& alarms() { return alarms_; }
   mem::Pool& pool() { return context_.pool; }
   client::Client& client() { return client_; }
   // To every poll group, this one included.
@@ -153,6 +155,7 @@ class StorageNode {
 
   Context context_;
   Options options_;
+  Alarms alarms_{context_.loop};
   CancelSource stopping_;
   std::vector<OwnShard> shards_;
   Routes routes_;

@@ -1,6 +1,6 @@
-// OldClients: the gateway processes, mounts and tools of a release that knows only cluster format 1, as far as they
-// have called this reactor on a connection that is still open. They report no version, so they are recognized by a bit
-// that their SRPC hello lacks.
+// OldClients: the gateway processes, mounts and tools of a release that does not know the latest cluster format, as far
+// as they have called this reactor on a connection that is still open. They report no version, so they are recognized
+// by a bit that their SRPC hello lacks.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "control/cluster_map.h"
 #include "srpc/call_context.h"
 #include "srpc/wire.h"
 
@@ -16,17 +17,23 @@ namespace cairn::replica {
 
 // SRPC's own features use the lower 32 bits.
 inline constexpr uint64_t kFeatureGrowthFormat = uint64_t{1} << 32;
+inline constexpr uint64_t kFeatureRecoveryFormat = uint64_t{1} << 33;
 // For servers that send cluster maps, and channels that receive them.
-inline constexpr srpc::Protocol kClusterProtocol{.features = srpc::kFeatures | kFeatureGrowthFormat};
+inline constexpr srpc::Protocol kClusterProtocol{.features =
+                                                     srpc::kFeatures | kFeatureGrowthFormat | kFeatureRecoveryFormat};
 
 class OldClients {
  public:
   // A server that doesn't offer the feature can't tell its clients apart, and takes none for old.
   void watch(const srpc::Protocol& server) { watching_ = (server.features & kFeatureGrowthFormat) != 0; }
-  bool is_old(const srpc::CallContext& call) const { return watching_ && (call.features & kFeatureGrowthFormat) == 0; }
+  // The highest format that the caller knows.
+  uint32_t format_of(const srpc::CallContext& call) const {
+    if (!watching_ || (call.features & kFeatureRecoveryFormat) != 0) return control::kRecoveryFormat;
+    return (call.features & kFeatureGrowthFormat) != 0 ? control::kGrowthFormat : control::kFirstFormat;
+  }
 
   void note(const srpc::CallContext& call) {
-    if (!is_old(call) || connections_.contains(call.client)) return;
+    if (format_of(call) == control::kLatestFormat || connections_.contains(call.client)) return;
     std::erase_if(connections_, [](const auto& item) { return item.first.expired(); });
     connections_.emplace(call.client, call.peer);
   }

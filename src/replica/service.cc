@@ -100,7 +100,7 @@ Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
   Result<Group*> found = host_.find(engine::GroupId(group), context.map_epoch);
   if (context.map_epoch != 0) old_clients_.note(context);
   if (found.code() != Errc::stale_epoch) return found;
-  if (host_.map().format > control::kFirstFormat && old_clients_.is_old(context)) {
+  if (host_.map().format > old_clients_.format_of(context)) {
     return Error(Errc::unsupported, "the cluster's format was upgraded: restart this process with the nodes' release");
   }
   // Without it the client calls fetch_map().

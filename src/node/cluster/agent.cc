@@ -33,6 +33,7 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
     if (group->raft() != nullptr)
       replica.membership_committed &= group->raft()->raft().log().members().map_epoch >= epoch;
   }
+  for (Alarm& alarm : node->alarms().list()) report->alarms.push_back(std::move(alarm));
   for (std::string& client : node->old_clients().addresses()) report->old_clients.push_back(std::move(client));
   if (const replica::CopyStatus copies = node->groups().copies(); copies.groups > 0 && copies.began != Time{}) {
     report->copied_bytes += copies.done_bytes;

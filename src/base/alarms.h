@@ -1,0 +1,51 @@
+// Alarms: problems that one part of a node has found and that `cairn health` shows. Each reactor has its own.
+#pragma once
+
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/time.h"
+
+namespace cairn {
+
+struct Alarm {
+  std::string code{};  // for scripts
+  std::string what{};  // health puts "node NAME: " before it
+  std::string danger{};
+  std::string cure{};     // must work on any node
+  bool unhealthy = true;  // false: a warning, with which the cluster is still healthy
+  Duration since{};       // zero: unknown
+
+  bool operator==(const Alarm&) const = default;
+};
+
+class Alarms {
+ public:
+  explicit Alarms(const Clock& clock) : clock_(clock) {}
+
+  // `key` names the cause. Raising it again replaces the text and keeps the time.
+  void raise(const std::string& key, Alarm alarm) {
+    raised_.try_emplace(key, Raised{.at = clock_.now()}).first->second.alarm = std::move(alarm);
+  }
+  void clear(const std::string& key) { raised_.erase(key); }
+
+  std::vector<Alarm> list() const {
+    std::vector<Alarm> alarms;
+    alarms.reserve(raised_.size());
+    for (const auto& [key, raised] : raised_) alarms.emplace_back(raised.alarm).since = clock_.now() - raised.at;
+    return alarms;
+  }
+
+ private:
+  struct Raised {
+    Time at{};
+    Alarm alarm{};
+  };
+
+  const Clock& clock_;
+  std::map<std::string, Raised> raised_;
+};
+
+}  // namespace cairn
