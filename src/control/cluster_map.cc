@@ -145,7 +145,7 @@ Result<void> ClusterMap::check() const {
     const GroupEntry& group = groups[i];
     if (group.replicas.empty()) return wrong(fmt::format("group {} has no replica", i));
     if (!are_members(group)) return wrong(fmt::format("the replicas of group {} have invalid member ids", i));
-    if (group.epoch > epoch || group.lost_chunks > epoch)
+    if (group.epoch > epoch || group.lost_chunks > epoch || group.recovered > epoch)
       return wrong(fmt::format("group {} is newer than the map", i));
     std::set<Id128> used;
     for (const ReplicaEntry& replica : group.replicas) {
@@ -175,6 +175,7 @@ proto::Map to_proto(const ClusterMap& map) {
     out.set_replicas(pool.replicas);
     out.set_domain(static_cast<uint32_t>(pool.domain));
     out.set_device_class(pool.device_class);
+    out.set_removed(pool.removed);
   }
   for (const NodeEntry& node : map.nodes) {
     proto::Node& out = *message.add_nodes();
@@ -189,6 +190,7 @@ proto::Map to_proto(const ClusterMap& map) {
     out.set_runs_etcd(node.runs_etcd);
     out.set_rack(node.rack);
     out.set_zone(node.zone);
+    out.set_host(node.host);
   }
   for (const DeviceEntry& device : map.devices) {
     proto::Device& out = *message.add_devices();
@@ -207,6 +209,8 @@ proto::Map to_proto(const ClusterMap& map) {
     out.set_founders(group.founders);
     out.mutable_leaving()->Assign(group.leaving.begin(), group.leaving.end());
     out.set_last_member(group.last_member);
+    out.set_recovered(group.recovered);
+    out.set_survivor(group.survivor);
     if (!map.pools.empty()) {
       out.set_pool(group.pool.value);
       out.set_first_hash(group.range.first);
@@ -248,7 +252,8 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
     map.pools.push_back({.name = pool.name(),
                          .replicas = pool.replicas(),
                          .domain = static_cast<FailureDomain>(pool.domain()),
-                         .device_class = pool.device_class()});
+                         .device_class = pool.device_class(),
+                         .removed = pool.removed()});
   }
   for (const proto::Node& node : message.nodes()) {
     if (node.poll_groups() > UINT16_MAX) return Error(Errc::corrupt, "cluster map: too many poll groups");
@@ -263,7 +268,8 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                          .etcd_peer = node.etcd_peer(),
                          .runs_etcd = node.runs_etcd(),
                          .rack = node.rack(),
-                         .zone = node.zone()});
+                         .zone = node.zone(),
+                         .host = node.host()});
   }
   for (const proto::Device& device : message.devices()) {
     TRY(const Id128 id, parse_id(device.id(), kWhat));
@@ -282,7 +288,9 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                      .members = {group.members().begin(), group.members().end()},
                      .founders = group.founders(),
                      .leaving = {group.leaving().begin(), group.leaving().end()},
-                     .last_member = group.last_member()};
+                     .last_member = group.last_member(),
+                     .recovered = group.recovered(),
+                     .survivor = group.survivor()};
     if (!map.pools.empty()) {
       if (group.pool() >= std::min<size_t>(map.pools.size(), kMaxPools))
         return Error(Errc::corrupt, "cluster map: a group belongs to an unknown pool");

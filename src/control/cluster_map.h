@@ -43,6 +43,8 @@ struct NodeEntry {
   // Empty: not set.
   std::string rack = {};
   std::string zone = {};
+  // From format 3 on: the host name that `address` was resolved from, if any.
+  std::string host = {};
 
   bool operator==(const NodeEntry&) const = default;
 };
@@ -86,6 +88,11 @@ struct GroupEntry {
   // The epoch of the map that split it off `parent`; 0: it began empty.
   uint64_t split_epoch = 0;
   engine::GroupId parent = {};
+  // From format 3 on: the epoch of the last map that restarted the group without a quorum; 0: never. Acknowledged
+  // writes from before it may be missing. If `lost_chunks` is the same epoch, the group began empty, without keys too.
+  uint64_t recovered = 0;
+  // The member that is to restart the group as its only voter; 0 once it has.
+  uint32_t survivor = 0;
 
   bool is_leaving(uint32_t member) const;
   bool replicated() const { return !members.empty(); }
@@ -103,6 +110,8 @@ struct PoolEntry {
   std::string device_class = {};  // empty: any device
   // Invariant: ascending by range, and the ranges cover all hashes. Derived from the groups' entries (pools.h).
   std::vector<engine::GroupId> groups = {};
+  // From format 3 on. Group numbers are permanent, so a removed pool keeps its groups for the next new pool.
+  bool removed = false;
 
   bool operator==(const PoolEntry&) const = default;
 };

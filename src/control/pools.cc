@@ -74,6 +74,7 @@ engine::GroupId split_group(ClusterMap& map, engine::GroupId parent) {
   lower.range.last = upper.range.first - 1;
   upper.split_epoch = upper.epoch;
   upper.parent = parent;
+  upper.survivor = 0;
   upper.founders = 0;  // a replica gets its first state from the parent's log or from a copy, never from nothing
 
   const engine::GroupId child(map.group_count());
