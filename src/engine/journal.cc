@@ -63,7 +63,7 @@ Journal::~Journal() {
 void Journal::start(Lsn tail, Lsn next, uint64_t epoch) {
   ASSERT(tail <= next && next - tail <= capacity());
   tail_ = tail;
-  next_ = durable_ = marked_ = next;
+  next_ = durable_ = marked_ = started_at_ = next;
   epoch_ = epoch;
   metrics_.journal_used.set(static_cast<int64_t>(used_bytes()));
 }

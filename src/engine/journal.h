@@ -91,6 +91,7 @@ class Journal {
   uint64_t epoch() const { return epoch_; }
   Lsn tail() const { return tail_; }
   Lsn durable() const { return durable_; }
+  Lsn started_at() const { return started_at_; }
   // The position of the batch that will be made next.
   Lsn next() const { return next_; }
   uint64_t capacity() const { return config_.layout.journal_bytes; }
@@ -142,6 +143,7 @@ class Journal {
   Lsn tail_{};
   Lsn next_{};
   Lsn durable_{};
+  Lsn started_at_{};
   Lsn marked_{};  // the durable position that the last batch carried
   uint64_t epoch_ = 0;
   uint64_t promised_ = 0;

@@ -92,6 +92,13 @@ struct ScrubStatus {
   uint64_t repaired_pages = 0;  // since the shard was opened
 };
 
+// How far the journal is durable, in bytes since the shard was formatted. It is lower than at an earlier time only if
+// the device has lost acknowledged writes.
+struct JournalPosition {
+  uint64_t at_open = 0;
+  uint64_t now = 0;
+};
+
 struct DamagedChunk {
   ChunkId chunk;
   std::vector<uint32_t> pages;  // that can't be read, ascending
@@ -137,6 +144,7 @@ class Shard {
   virtual void forget_recovered() = 0;
   // What of the journal wasn't whole when the shard was opened.
   virtual const ReplayCases& replay_cases() const = 0;
+  virtual JournalPosition journal_position() const { return {}; }
   // The last index of the group's log that this shard knows, and the last one that is applied, with its term.
   virtual Index last_index(GroupId group) const = 0;
   virtual Index applied_index(GroupId group) const = 0;

@@ -35,6 +35,7 @@ class ShardImpl final : public Shard,
   const std::vector<Entry>& recovered() const override { return recovered_; }
   void forget_recovered() override { recovered_ = {}; }
   const ReplayCases& replay_cases() const override { return state_.replay_cases; }
+  JournalPosition journal_position() const override { return {journal_.started_at().value, journal_.durable().value}; }
   Index last_index(GroupId group) const override;
   Index applied_index(GroupId group) const override;
 
