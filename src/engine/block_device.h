@@ -42,6 +42,13 @@ struct IoRequest {
   uint64_t scratch[2] = {};
 };
 
+// Of the requests since the device was opened. Discards don't count: they may take long, and no client waits for them.
+struct DeviceProgress {
+  Time oldest = Time::never();  // when the oldest in flight was submitted
+  uint64_t completed = 0;
+  uint64_t latency_ns = 0;  // of the completed ones, in sum
+};
+
 class BlockDevice {
  public:
   virtual ~BlockDevice() = default;
@@ -56,6 +63,8 @@ class BlockDevice {
   // Discarded ranges read as anything until written again; a device without discard completes it with ok.
   virtual bool supports_discard() const = 0;
   virtual Loop& loop() = 0;
+  // A device that can't stall needn't tell.
+  virtual DeviceProgress progress() const { return {}; }
 };
 
 // For devices: asserts that the request is in bounds and aligned, which is its submitter's part.

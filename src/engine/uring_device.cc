@@ -89,6 +89,18 @@ void UringDevice::submit(IoRequest& request) {
   waiting_tail_ = &request;
 }
 
+DeviceProgress UringDevice::progress() const {
+  // The sum may wrap around; only differences are used.
+  const uint64_t sum_ns = (read_time_.sum_us() + write_time_.sum_us() + flush_time_.sum_us()) * 1000;
+  DeviceProgress progress{.completed = reads_.value() + writes_.value() + flushes_.value(), .latency_ns = sum_ns};
+  for (uint32_t i = 0; i < kQueueDepth && under_way_ > 0; ++i) {
+    const Slot& slot = slots_[i];
+    if (slot.request == nullptr || slot.request->op == IoRequest::Op::discard) continue;
+    progress.oldest = std::min(progress.oldest, slot.started);
+  }
+  return progress;
+}
+
 void UringDevice::start(IoRequest& request) {
   Slot& slot = *free_slots_;
   free_slots_ = slot.next_free;

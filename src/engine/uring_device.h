@@ -31,6 +31,7 @@ class UringDevice final : public BlockDevice {
   uint64_t size_bytes() const override { return file_.size_bytes(); }
   bool supports_discard() const override { return file_.supports_discard() && !discard_refused_; }
   Loop& loop() override { return reactor_; }
+  DeviceProgress progress() const override;
 
  private:
   class Slot;

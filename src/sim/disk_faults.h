@@ -20,6 +20,10 @@ struct DiskFaults {
   uint32_t slow_ppm = 0;  // an operation takes up to slow_max
   Duration slow_max = seconds(2);
 
+  // These operations neither complete nor fail until the fault ends, or the power does.
+  bool reads_hang = false;
+  bool writes_hang = false;  // also flushes and discards
+
   uint32_t read_error_ppm = 0;
   uint32_t write_error_ppm = 0;  // some of the sectors may have been written
   uint32_t flush_error_ppm = 0;  // what it would have covered may be lost, even when a later flush succeeds

@@ -45,7 +45,7 @@ Task<Result<std::unique_ptr<srpc::Endpoint>>> NetConnector::connect(CancelToken 
   const Net::Place place = net_.places_[from_];
   const NetFaults& faults = net_.faults_;
   CO_TRY(co_await place.loop->sleep(faults.delay_max, token));
-  if (net_.is_cut(from_, to_)) {
+  if (net_.is_cut(from_, to_) || net_.blocked_.contains({from_, to_})) {
     CO_TRY(co_await place.loop->sleep_until(Time::never(), token));
   }
   if (net_.places_[to_].server == nullptr) co_return Error(Errc::unavailable, "connect: Connection refused");
@@ -93,8 +93,15 @@ void Net::cut_one_way(Node from, Node to) {
   if (cuts_.emplace(from, to).second) cut_changed(from, to);
 }
 
+void Net::block_calls(Node from, Node to) {
+  if (blocked_.emplace(from, to).second) cut_changed(from, to);
+}
+
 void Net::heal(Node a, Node b) {
-  if (cuts_.erase({a, b}) + cuts_.erase({b, a}) > 0) cut_changed(a, b);
+  delays_.erase(std::minmax(a, b));
+  size_t healed = 0;
+  for (auto* faults : {&cuts_, &blocked_, &small_mtu_}) healed += faults->erase({a, b}) + faults->erase({b, a});
+  if (healed > 0) cut_changed(a, b);
 }
 
 void Net::set_unplugged(Node node, bool unplugged) {

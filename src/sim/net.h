@@ -10,6 +10,9 @@
 //   lost           a connection breaks at any byte; what was under way arrives in part
 //   cut            nothing passes between two nodes, in both directions, until healed; TCP would go on trying
 //   one-way cut    bytes pass in one direction only, and no new connection comes about
+//   firewall       the connections that one node makes to another carry nothing; those the other way work
+//   small MTU      a stream between two nodes stops at its first large message; small ones pass until then
+//   slow link      everything between two nodes arrives late
 //   unplugged      a node is cut off from all others
 //   silence        a node lost its power: its connections stay open at the other end, and nobody answers
 //   refused        nobody listens
@@ -17,6 +20,7 @@
 // inside a stream (TCP).
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -65,6 +69,10 @@ class Net {
 
   void cut(Node a, Node b);
   void cut_one_way(Node from, Node to);
+  void block_calls(Node from, Node to);
+  void drop_large_packets(Node a, Node b) { small_mtu_.insert(std::minmax(a, b)); }
+  void delay(Node a, Node b, Duration each_way) { delays_[std::minmax(a, b)] = each_way; }
+  // Ends all of these.
   void heal(Node a, Node b);
   void set_unplugged(Node node, bool unplugged);
   // In either direction.
@@ -102,6 +110,9 @@ class Net {
   NetFaults faults_;
   std::vector<Place> places_;
   std::set<std::pair<Node, Node>> cuts_;              // from, to
+  std::set<std::pair<Node, Node>> blocked_;           // client, server
+  std::set<std::pair<Node, Node>> small_mtu_;         // the lower number first
+  std::map<std::pair<Node, Node>, Duration> delays_;  // likewise
   std::map<uint64_t, std::weak_ptr<NetWire>> wires_;  // by number: walked in that order
   uint64_t next_wire_ = 1;
   uint64_t pulls_ = 0;

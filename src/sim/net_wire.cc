@@ -11,6 +11,8 @@ using srpc::stream::Moved;
 
 namespace {
 
+constexpr size_t kSmallMtuBytes = 1400;
+
 size_t total(std::span<const iovec> vectors) {
   size_t bytes = 0;
   for (const iovec& vector : vectors) bytes += vector.iov_len;
@@ -26,10 +28,11 @@ NetWire::~NetWire() { net_.wires_.erase(number_); }
 
 Time NetWire::now() const { return net_.simulator_.now(); }
 
-bool NetWire::passes() const { return !silent_ && !net_.is_cut(nodes_[0], nodes_[1]); }
+bool NetWire::passes() const { return passes(directions_[0]) && passes(directions_[1]); }
 
 bool NetWire::passes(const Direction& direction) const {
   const size_t side = &direction == directions_.data() ? 0 : 1;
+  if (direction.oversized || net_.blocked_.contains({nodes_[0], nodes_[1]})) return false;
   return !silent_ && net_.passes(nodes_[side], nodes_[1 - side]);
 }
 
@@ -42,7 +45,9 @@ Time NetWire::arrival(Direction& direction) {
 Duration NetWire::random_delay() {
   const NetFaults& faults = net_.faults_;
   const auto spread = static_cast<uint64_t>((faults.delay_max - faults.delay_min).ns);
-  return faults.delay_min + nanoseconds(static_cast<int64_t>(net_.simulator_.rng().below(spread + 1)));
+  const auto slow = net_.delays_.find(std::minmax(nodes_[0], nodes_[1]));
+  return (slow == net_.delays_.end() ? Duration{} : slow->second) + faults.delay_min +
+         nanoseconds(static_cast<int64_t>(net_.simulator_.rng().below(spread + 1)));
 }
 
 size_t NetWire::send(int side, std::span<iovec> vectors) {
@@ -66,6 +71,7 @@ size_t NetWire::send(int side, std::span<iovec> vectors) {
   ASSERT(sent > 0);
   net_.simulator_.trace().event("net.send", number_, static_cast<uint64_t>(side), sent, Trace::hash_of(piece.bytes));
   direction.bytes += sent;
+  direction.oversized = direction.oversized || (total(vectors) > kSmallMtuBytes && has_small_mtu());
   piece.arrives = arrival(direction);
   direction.pieces.push_back(std::move(piece));
   if (rng.chance(faults.loss_ppm, 1'000'000)) {
@@ -149,6 +155,7 @@ void NetWire::lose() {
 void NetWire::cut_changed() {
   for (Direction& direction : directions_) {
     // What is under way is sent again until it gets through.
+    direction.oversized = direction.oversized && has_small_mtu();
     const bool open = passes(direction);
     const auto update = [&](Time& arrives) {
       if (open ? arrives == Time::never() : arrives > now()) arrives = arrival(direction);

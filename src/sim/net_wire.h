@@ -75,6 +75,7 @@ class NetWire {
     bool ended = false;
     Time end_arrives = Time::never();
     bool sender_waits = false;
+    bool oversized = false;  // it is stuck at a packet that the link drops
   };
   // What `side` sends.
   Direction& from(int side) { return directions_[static_cast<size_t>(side)]; }
@@ -82,6 +83,7 @@ class NetWire {
   Direction& towards(int side) { return directions_[static_cast<size_t>(1 - side)]; }
   NetStream* end_of(int side) { return ends_[static_cast<size_t>(side)]; }
   bool passes(const Direction& direction) const;
+  bool has_small_mtu() const { return net_.small_mtu_.contains(std::minmax(nodes_[0], nodes_[1])); }
   Time now() const;
   // When what is sent now arrives, behind everything before it.
   Time arrival(Direction& direction);

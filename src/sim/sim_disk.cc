@@ -19,6 +19,7 @@ struct SimDisk::Operation {
   IoRequest& request;
   uint64_t number;
   Timer timer;
+  Time submitted = disk.loop_->now();
   bool zero = false;          // a write of zeroes; otherwise
   uint32_t crc = 0;           // of its bytes at submit
   uint64_t covers = 0;        // a flush: completions up to this one
@@ -138,8 +139,23 @@ void SimDisk::on_timer(void* argument) {
   operation.disk.finish(operation);
 }
 
+engine::DeviceProgress SimDisk::progress() const {
+  engine::DeviceProgress progress = completed_;
+  const auto oldest = std::ranges::find_if(
+      operations_, [](const auto& item) { return item.second->request.op != IoRequest::Op::discard; });
+  if (oldest != operations_.end()) progress.oldest = oldest->second->submitted;
+  return progress;
+}
+
 void SimDisk::finish(Operation& operation) {
   IoRequest& request = operation.request;
+  if (!operation.power_failed && (request.op == IoRequest::Op::read ? faults_.reads_hang : faults_.writes_hang)) {
+    return loop_->arm_in(operation.timer, milliseconds(100));
+  }
+  if (request.op != IoRequest::Op::discard) {
+    ++completed_.completed;
+    completed_.latency_ns += static_cast<uint64_t>((loop_->now() - operation.submitted).ns);
+  }
   const Errc result = operation.power_failed ? Errc::io_error : perform(operation);
   simulator_.trace().event("disk.done", static_cast<uint64_t>(request.op), request.offset, request.length,
                            static_cast<uint64_t>(result) << 32 | operation.crc);

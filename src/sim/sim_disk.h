@@ -1,7 +1,7 @@
 // SimDisk: a BlockDevice in simulated time that fails in the ways disks do.
 //
 // Fault model (DiskFaults has the rates):
-//   slow operations; completions in any order
+//   slow operations, and ones that hang; completions in any order
 //   crash: unflushed writes stay, are lost, or are torn at 512 B or 4 KiB, whatever their order; torn sectors garbage
 //   EIO on read; on write, with any of its sectors written; on flush, after which what it should have covered is not
 //   made durable by a later flush either (what Linux and drives really do: a failed flush must not be retried)
@@ -57,6 +57,7 @@ class SimDisk final : public engine::BlockDevice {
   uint64_t size_bytes() const override { return media_.size_bytes(); }
   bool supports_discard() const override { return true; }
   Loop& loop() override { return *loop_; }
+  engine::DeviceProgress progress() const override;
 
   // Power is lost: decides what survives, and answers everything with io_error until power_on(). What is in flight ends
   // with io_error, too, so that whoever used the disk can be torn down in an orderly way without touching what
@@ -123,6 +124,7 @@ class SimDisk final : public engine::BlockDevice {
   SeededRng rng_;
   DiskFaults faults_;
   Stats stats_;
+  engine::DeviceProgress completed_;
   bool powered_ = true;
   bool flush_failed_ = false;  // BlockDevice::submit says what that means
 
