@@ -188,6 +188,7 @@ Task<Response> Api::serve(const Route* route, const Request* request, std::strin
 Task<Response> Api::handle(Request request) {
   // HEAD is GET without the body, which the HTTP layer leaves out.
   if (request.method == "HEAD") request.method = "GET";
+  if (auto response = co_await serve_on_its_node(&request)) co_return *std::move(response);
   std::string allow;
   for (const Route& route : kRoutes) {
     const auto argument = match(route.path, request.path);

@@ -4,9 +4,11 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "admin/message.h"
+#include "admin/node_forwarder.h"
 #include "admin/node_view.h"
 #include "admin/volume_forwarder.h"
 #include "base/rng.h"
@@ -36,13 +38,14 @@ class Api {
     std::function<std::string()> nfs_address{};  // empty: this node serves no NFS
     // An error says why this node could not serve it.
     std::function<Task<Result<void>>(Address)> check_floating_address{};
+    NodeForwarder* nodes = nullptr;
   };
 
   // Every path under /v1 asks for `token` as bearer.
   Api(Context context, std::string token) : context_(std::move(context)), token_(std::move(token)) {}
 
   Task<Response> handle(Request request);
-  // The other end of VolumeForwarder::forward().
+  // The other end of VolumeForwarder::forward() and NodeForwarder::forward().
   Task<std::string> answer_forwarded(std::string bytes);
 
  private:
@@ -56,6 +59,8 @@ class Api {
   // An authorized request.
   Task<Response> serve(const Route* route, const Request* request, std::string_view argument);
   Task<Response> forward(const Request* request);
+  // None: this node is to serve it, under the path that it has now.
+  Task<std::optional<Response>> serve_on_its_node(Request* request);
 
   // Makes a route's handler of one from object_routes.h.
   template <auto handler, int success_status = 200>

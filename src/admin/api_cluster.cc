@@ -22,6 +22,8 @@ json nodes_of(const cluster::Health& health) {
   for (const cluster::NodeSummary& node : health.nodes) {
     const auto known = health.formats.releases.find(node.entry.id);
     const auto release = known == health.formats.releases.end() ? cluster::Formats::Release() : known->second;
+    json devices = json::array();
+    for (const Id128& device : node.devices) devices.push_back(device.to_string());
     nodes.push_back({{"id", node.entry.id.to_string()},
                      {"name", node.entry.name},
                      {"state", cluster::name_of(node.state)},
@@ -35,6 +37,8 @@ json nodes_of(const cluster::Health& health) {
                      {"removing", node.entry.removing},
                      {"etcd", node.entry.runs_etcd},
                      {"controller", node.controller},
+                     {"demoted", node.demoted},
+                     {"devices", std::move(devices)},
                      {"replicas", node.replicas},
                      {"leaders", node.leaders},
                      {"replica_bytes", node.replica_bytes},

@@ -1,4 +1,4 @@
-// Requests on their way to the volume manager's node, and its responses.
+// Requests on their way to another node, and its responses.
 #include <charconv>
 #include <utility>
 #include <vector>
@@ -9,24 +9,30 @@
 namespace cairn::admin {
 namespace {
 
-Result<Response> unpack_response(const Result<std::string>& bytes) {
+Result<Response> decode_response(const Result<std::string>& bytes) {
   if (!bytes) return bytes.error();
   TRY(std::vector<std::string> fields, unpack_fields(*bytes, 3));
   Response response{.status = 0, .content_type = std::move(fields[1]), .body = std::move(fields[2])};
   std::from_chars(fields[0].data(), fields[0].data() + fields[0].size(), response.status);
   if (response.status < 200 || response.status > 599) {
-    return Error(Errc::protocol_error, "the volume manager's response has no valid status");
+    return Error(Errc::protocol_error, "the other node's response has no valid status");
   }
   return response;
 }
 
 }  // namespace
 
+std::string pack_request(const Request& request) {
+  return pack_fields({request.method, request.path, request.query, request.authorization, request.body});
+}
+
+Response unpack_response(const Result<std::string>& bytes) {
+  auto response = decode_response(bytes);
+  return response ? *std::move(response) : error_response(response.error());
+}
+
 Task<Response> Api::forward(const Request* request) {
-  std::string bytes =
-      pack_fields({request->method, request->path, request->query, request->authorization, request->body});
-  auto response = unpack_response(co_await context_.forwarder->forward(std::move(bytes), request->method == "GET"));
-  co_return response ? *std::move(response) : error_response(response.error());
+  co_return unpack_response(co_await context_.forwarder->forward(pack_request(*request), request->method == "GET"));
 }
 
 Task<std::string> Api::answer_forwarded(std::string bytes) {

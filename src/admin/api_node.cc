@@ -63,7 +63,7 @@ json problems_of(const NodeStatus& status) {
       problems.push_back(
           fmt::format("device {} is missing, and its {} groups are unavailable: {}. Reattach it, or discard its data: "
                       "cairn device remove {} --lost",
-                      device.path, device.groups, device.missing, device.path));
+                      device.path, device.groups, device.missing, device.id.to_string().substr(0, 8)));
       continue;
     }
     for (const auto& shard : device.shards) {

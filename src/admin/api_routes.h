@@ -40,6 +40,10 @@ inline Response json_response(const nlohmann::json& body, int status = 200) {
   return {.status = status, .body = body.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"};
 }
 
+// For the way to another node and back.
+std::string pack_request(const Request& request);
+Response unpack_response(const Result<std::string>& bytes);
+
 nlohmann::json to_json(const ShardStatus& shard);
 nlohmann::json to_json(const DeviceStatus& device);
 Result<Id128> parse_device_id(std::string_view text);

@@ -18,6 +18,9 @@ constexpr Duration kElectionTimeout = seconds(2);
 constexpr Duration kLoadTimeout = seconds(30);
 // A gateway that is well calls at least every second.
 constexpr uint32_t kMaxSilentTicks = 6;
+// A demoted node stands only when no other has for so long, and then keeps the role for a while.
+constexpr Duration kDemotedCandidateWait = seconds(6);
+constexpr Duration kDemotedTerm = seconds(60);
 
 }  // namespace
 
@@ -54,9 +57,14 @@ Task<void> ClusterManager::yield_to(uint64_t epoch) {
 }
 
 Task<void> ClusterManager::run() {
+  Time vacant_since = Time::never();
   while (co_await wake_.wait(scope_.token()) && !scope_.token().cancelled()) {
     wake_.reset();
-    if (!co_await is_vacant()) continue;
+    const bool vacant = co_await is_vacant();
+    const Time now = context_.loop.now();
+    vacant_since = vacant ? std::min(vacant_since, now) : Time::never();
+    if (!vacant || (context_.is_demoted() && now < vacant_since + kDemotedCandidateWait)) continue;
+    vacant_since = Time::never();
     const auto record = co_await store_next_epoch();
     const bool failed = record && !scope_.token().cancelled() && !co_await hold_term(*record);
     // A node that can't manage lets its lease expire, so that others try.
@@ -101,11 +109,15 @@ Task<bool> ClusterManager::hold_term(ManagerRecord record) {
   term->survivor = view_->survivor;
   LOG(info, "this node is now the volume manager, in epoch {}", record.epoch);
   term->scope.spawn(&ClusterManager::begin_term, this, term.get());
+  const Time keeps_until = loop.now() + (context_.is_demoted() ? kDemotedTerm : Duration{});
   while (co_await loop.sleep(kManagerTick, token) && (!term->loaded || volumes_->known())) {
+    const bool may_yield = loop.now() >= keeps_until;
+    if (may_yield && context_.is_demoted()) break;
     // Silence counts only while the manager itself runs and is connected, or it would revoke everybody on its return.
     if (co_await client.lease_renew(client.system_group(), record.lease, kManagerLease,
                                     call_within(kManagerTick * 2, token))) {
-      count_silence(*term);
+      // The gateways may be well, and unable to call this node.
+      if (!may_yield || !context_.is_suspect()) count_silence(*term);
     }
   }
   // In this order and without a wait: a pause that an ended member cuts short must find the manager resigned.

@@ -33,6 +33,9 @@ class ClusterManager {
     std::function<const control::ClusterMap&()> map;
     // Answers an admin request that a node has forwarded.
     std::function<Task<std::string>(std::string request)> admin{};
+    // The node seems to have a fault; it is known to, and leaves its roles to others.
+    std::function<bool()> is_suspect = [] { return false; };
+    std::function<bool()> is_demoted = [] { return false; };
   };
   explicit ClusterManager(Context context)
       : context_(std::move(context)), wake_(context_.loop), term_ended_(context_.loop), scope_(context_.loop) {}

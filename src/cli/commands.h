@@ -81,7 +81,8 @@ std::expected<T, Failure> option_value(std::string_view option, const Result<T>&
       Failure{Exit::usage, "invalid_argument", std::string(option) + ": " + parsed.error().message()});
 }
 // The one device that a path, an id or the beginning of an id stands for.
-std::expected<nlohmann::json, Failure> find_device(const Session& session, const std::string& name);
+std::expected<nlohmann::json, Failure> find_device(const Session& session, const std::string& name,
+                                                   const std::string& node = {});
 
 // For tests: what people see of answers.
 std::string render_status(const nlohmann::json& answer, const Style& style);

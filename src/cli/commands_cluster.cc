@@ -151,8 +151,9 @@ std::string render_health(const json& answer, const Style& style) {
   const auto up = std::ranges::count_if(nodes, [](const json& node) { return text_of(node, "state") == "up"; });
   const std::string verdict = is_set(answer, "healthy")              ? style(Tone::good, "healthy")
                               : number_of(groups, "unavailable") > 0 ? style(Tone::bad, "unavailable")
-                              : number_of(groups, "degraded") > 0    ? style(Tone::warning, "degraded")
-                                                                     : style(Tone::warning, "rebalancing");
+                              : number_of(groups, "degraded") > 0 || !list_of(answer, "problems").empty()
+                                  ? style(Tone::warning, "degraded")
+                                  : style(Tone::warning, "rebalancing");
   const uint64_t replicas = number_of(answer, "replicas");
   std::string out = fmt::format("{}: {} of {} nodes up, {} groups, {} {} by default\n", verdict, up, nodes.size(),
                                 number_of(groups, "total"), replicas, replicas == 1 ? "replica" : "replicas");
@@ -181,7 +182,9 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
   auto* health = app.add_subcommand("health", "show the cluster's problems, their risks and how to fix them");
   health->add_option("--wait", given->wait, "wait up to this long for the cluster to be healthy, with no data moving")
       ->type_name("TIME");
-  health->footer("The exit code is 0 when every group has all its replicas, in sync, on nodes that are up; else 1.");
+  health->footer(
+      "The exit code is 0 when every group has all its replicas, in sync, on nodes that are up, no copy is\n"
+      "known to be bad and no requests to fail; else 1.");
   health->callback([&chosen, given] { chosen = [given](Session& s) { return check_health(s, given->wait); }; });
 
   auto* cluster = app.add_subcommand("cluster", "form and manage a cluster");

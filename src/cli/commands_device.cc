@@ -11,6 +11,7 @@
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/initiators.h"
+#include "cli/other_nodes.h"
 
 namespace cairn::cli {
 namespace {
@@ -20,6 +21,11 @@ using Align = Table::Align;
 using Outcome = std::expected<std::string, Failure>;
 
 constexpr auto kLook = std::chrono::milliseconds(500);
+
+struct DeviceName {
+  std::string device;
+  std::string node;  // empty: the one that is asked
+};
 
 std::string time_text(double us) { return us <= 0 ? "-" : format_duration(microseconds(static_cast<int64_t>(us))); }
 
@@ -73,11 +79,11 @@ std::string store_note(const json& device, const Style& style) {
 
 // Until the device is empty. On a terminal with a bar, which goes to standard error, like everything that isn't the
 // answer.
-Outcome follow_drain(const Session& session, const std::string& id, const std::string& path) {
+Outcome follow_drain(const Session& session, const std::string& id, const std::string& path, const std::string& node) {
   const bool live = !session.json && ::isatty(STDERR_FILENO) == 1;
   uint64_t first_left = 0;
   for (;;) {
-    const auto device = find_device(session, id);
+    const auto device = find_device(session, id, node);
     if (!device) return std::unexpected(device.error());
     const json drain = drain_of(*device);
     first_left = std::max(first_left, number_of(drain, "left_bytes"));
@@ -95,20 +101,20 @@ Outcome follow_drain(const Session& session, const std::string& id, const std::s
   }
   if (live) fmt::print(stderr, "\r\033[K");
   if (session.json) return json({{"id", id}, {"path", path}, {"drained", true}}).dump(2) + "\n";
-  return fmt::format("{} is empty: cairn device remove {}\n", path, path);
+  return fmt::format("{} is empty: cairn device remove {}\n", path, id.substr(0, 8));
 }
 
-Outcome drain(const Session& session, const std::string& name, bool stop, bool wait) {
-  const auto device = find_device(session, name);
+Outcome drain(const Session& session, const DeviceName& name, bool stop, bool wait) {
+  const auto device = find_device(session, name.device, name.node);
   if (!device) return std::unexpected(device.error());
   const std::string id = text_of(*device, "id");
   const std::string path = text_of(*device, "path");
   const auto answer = session.client.post("/v1/devices/" + id + "/drain", {{"stop", stop}});
   if (!answer) return std::unexpected(answer.error());
-  if (!stop && wait) return follow_drain(session, id, path);
+  if (!stop && wait) return follow_drain(session, id, path, text_of(*device, "node"));
   if (session.json) return answer->dump(2) + "\n";
   return stop ? fmt::format("{} is in use again\n", path)
-              : fmt::format("{} is being drained: cairn device list shows the progress\n", path);
+              : fmt::format("{} is being drained: cairn device list --all shows the progress\n", path);
 }
 
 std::string render_added(const json& answer, const Style& style) {
@@ -132,15 +138,15 @@ std::string render_removed(const json& answer, const Style& style) {
   return out;
 }
 
-Outcome remove_device(const Session& session, const std::string& name, bool lost) {
-  const auto device = find_device(session, name);
+Outcome remove_device(const Session& session, const DeviceName& name, bool lost) {
+  const auto device = find_device(session, name.device, name.node);
   if (!device) return std::unexpected(device.error());
   return show(session, session.client.remove("/v1/devices/" + text_of(*device, "id") + (lost ? "?lost=true" : "")),
               &render_removed);
 }
 
-Outcome check(const Session& session, const std::string& name) {
-  const auto device = find_device(session, name);
+Outcome check(const Session& session, const DeviceName& name) {
+  const auto device = find_device(session, name.device, name.node);
   if (!device) return std::unexpected(device.error());
   return show(session, session.client.post("/v1/devices/" + text_of(*device, "id") + "/check", json::object()),
               &render_device_check);
@@ -148,10 +154,14 @@ Outcome check(const Session& session, const std::string& name) {
 
 }  // namespace
 
-std::expected<json, Failure> find_device(const Session& session, const std::string& name) {
-  const auto answer = session.client.get("/v1/devices");
+std::expected<json, Failure> find_device(const Session& session, const std::string& name, const std::string& node) {
+  // An id may be that of any node's device. A path never is, since all nodes may have the same paths.
+  if (node.empty() && name.size() >= 4 && name.find_first_not_of("0123456789abcdef") == std::string::npos) {
+    if (auto device = device_by_id(session, name); !device || !device->is_null()) return device;
+  }
+  const auto answer = devices_of(session, node);
   if (!answer) return std::unexpected(answer.error());
-  const std::string path = path_on_node(session, name);
+  const std::string path = node.empty() ? path_on_node(session, name) : name;
   const json* found = nullptr;
   for (const auto& device : list_of(*answer, "devices")) {
     if (text_of(device, "path") == name || text_of(device, "path") == path) {
@@ -175,7 +185,7 @@ std::expected<json, Failure> find_device(const Session& session, const std::stri
   }
   if (found != nullptr) return *found;
   return std::unexpected(
-      Failure{Exit::not_found, "not_found", fmt::format("no device '{}': cairn device list shows them", name)});
+      Failure{Exit::not_found, "not_found", fmt::format("no device '{}': cairn device list --all shows them", name)});
 }
 
 std::string render_devices(const json& answer, const Style& style) {
@@ -192,9 +202,16 @@ std::string render_devices(const json& answer, const Style& style) {
   std::string notes;
   for (const auto& device : list_of(answer, "devices")) {
     const std::string state = text_of(device, "state");
-    const std::string path = text_of(device, "path");
+    const std::string id = text_of(device, "id").substr(0, 8);
+    const std::string node = text_of(device, "node");
+    const std::string path = (node.empty() ? "" : node + ":") + text_or(device, "path", "?");
+    if (state == "unknown") {
+      table.add({{path, Tone::strong}, {id, Tone::faint}, {state, Tone::bad}, "-", "-", "-", "-", "-", "-", "-"});
+      notes += style(Tone::bad, fmt::format("device {}: {}", id, text_of(device, "health"))) + "\n";
+      continue;
+    }
     table.add({{path, Tone::strong},
-               {text_of(device, "id").substr(0, 8), Tone::faint},
+               {id, Tone::faint},
                {state, tone_of(state)},
                text_or(device, "class", "-"),
                format_size(number_of(device, "size_bytes")),
@@ -210,7 +227,7 @@ std::string render_devices(const json& answer, const Style& style) {
     if (state == "missing") {
       notes += style(Tone::bad, fmt::format("{} is missing: {}. It is used again when it returns; to discard its data: "
                                             "cairn device remove {} --lost",
-                                            path, text_of(device, "health"), path)) +
+                                            path, text_of(device, "health"), id)) +
                "\n";
     }
     if (state == "failed")
@@ -238,7 +255,7 @@ std::string render_device_check(const json& answer, const Style& style) {
 }
 
 void add_device_commands(CLI::App& app, Action& chosen) {
-  auto* device = app.add_subcommand("device", "list, add, drain, remove and check the node's devices");
+  auto* device = app.add_subcommand("device", "list, add, drain, remove and check devices");
   device->require_subcommand(1);
   device->footer(
       "Examples:\n"
@@ -246,29 +263,39 @@ void add_device_commands(CLI::App& app, Action& chosen) {
       "  cairn device drain /dev/sda           move its data to the other devices, online\n"
       "  cairn device remove /dev/sda          remove a drained device; it is blank afterwards\n"
       "  cairn device remove /dev/sda --lost   remove a dead device that held the only copy of its data\n\n"
-      "Specify a device by its path, its id, or a prefix of its id.");
+      "Specify a device by its id or a prefix of it, on any node. A path means a device of the node that you ask,\n"
+      "or of --node.");
 
   auto* list = device->add_subcommand("list", "show each device: state, space, latency");
-  list->callback(
-      [&chosen] { chosen = [](Session& s) { return show(s, s.client.get("/v1/devices"), &render_devices); }; });
-
   // Options are written by the parser after this function has returned, so their values live with the callbacks.
-  const auto name = std::make_shared<std::string>();
+  const auto name = std::make_shared<DeviceName>();
+  const auto all = std::make_shared<bool>(false);
+  list->add_flag("--all", *all, "show the devices of all nodes")
+      ->excludes(add_node_option(*list, name->node, "show those of another node"));
+  list->callback([&chosen, name, all] {
+    chosen = [name, all](Session& s) {
+      return show(s, *all ? all_devices(s) : devices_of(s, name->node), &render_devices);
+    };
+  });
+
   const auto stop = std::make_shared<bool>(false);
   const auto no_wait = std::make_shared<bool>(false);
   const auto add_named = [&](const char* command, const char* help) {
     auto* sub = device->add_subcommand(command, help);
-    sub->add_option("device", *name, "the device's path, id or id prefix")->required()->type_name("DEVICE");
+    sub->add_option("device", name->device, "the device's path, id or id prefix")->required()->type_name("DEVICE");
+    add_node_option(*sub, name->node, "the node that has the device");
     return sub;
   };
 
   auto* add = device->add_subcommand("add", "format a blank block device or file and use it");
-  add->add_option("path", *name, "path on the node; a file that doesn't exist is created")
+  add->add_option("path", name->device, "path on the node; a file that doesn't exist is created")
       ->required()
       ->type_name("PATH");
+  add_node_option(*add, name->node, "add it to another node; the path must be absolute");
   add->callback([&chosen, name] {
     chosen = [name](Session& s) {
-      return show(s, s.client.post("/v1/devices", {{"path", path_on_node(s, *name)}}), &render_added);
+      const std::string path = name->node.empty() ? path_on_node(s, name->device) : name->device;
+      return show(s, s.client.post(path_at(name->node, "/devices"), {{"path", path}}), &render_added);
     };
   });
 

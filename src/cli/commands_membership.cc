@@ -123,7 +123,7 @@ std::string render_nodes(const json& answer, const Style& style) {
   for (const auto& node : list_of(answer, "nodes")) {
     const bool up = text_of(node, "state") == "up";
     std::string notes;
-    for (const char* flag : {"controller", "etcd", is_set(node, "removing") ? "removing" : "draining"}) {
+    for (const char* flag : {"controller", "etcd", "demoted", is_set(node, "removing") ? "removing" : "draining"}) {
       if (is_set(node, flag)) notes.append(notes.empty() ? "" : ", ").append(flag);
     }
     table.add({text_of(node, "name"),

@@ -7,9 +7,11 @@
 #include <cstdio>
 #include <memory>
 #include <thread>
+#include <vector>
 
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/other_nodes.h"
 
 namespace cairn::cli {
 namespace {
@@ -58,17 +60,17 @@ std::string state_of_scrub(const json& answer) {
 }
 
 // Until no pass that was asked for is under way. On a terminal the progress is shown meanwhile.
-AdminClient::Answer follow(Session& session, AdminClient::Answer answer) {
+AdminClient::Answer follow(Session& session, const std::string& node, AdminClient::Answer answer) {
   const bool show = isatty(STDERR_FILENO) == 1;
   const uint64_t passes = answer ? number_of(*answer, "passes") : 0;
   while (answer && is_under_way(*answer)) {
     if (show) fmt::print(stderr, "\r\x1b[K{}", progress(*answer));
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
-    answer = session.client.get("/v1/check/scrub");
+    answer = session.client.get(path_at(node, "/check/scrub"));
   }
   if (show) fmt::print(stderr, "\r\x1b[K");
   if (!answer) return answer;
-  const auto status = session.client.get("/v1/status");
+  const auto status = session.client.get(path_at(node, "/status"));
   if (!status) return status;
   // A shard that has failed, or whose device is missing, reads nothing.
   const auto works = [](const json& device) { return text_of(device, "health") == "ok"; };
@@ -78,6 +80,51 @@ AdminClient::Answer follow(Session& session, AdminClient::Answer answer) {
   answer->update({{"finished", finished}, {"seconds_left", 0}});
   if (finished) (*answer)["checked_bytes"] = number_of(*answer, "total_bytes");
   return answer;
+}
+
+struct ScrubOptions {
+  bool status = false;
+  bool background = false;
+  bool all = false;
+  std::string node;
+
+  bool waits() const { return !status && !background; }
+};
+
+AdminClient::Answer begin_scrub(const Session& session, const ScrubOptions& options, const std::string& node) {
+  const std::string path = path_at(node, "/check/scrub");
+  return options.status ? session.client.get(path) : session.client.post(path, json::object());
+}
+
+// Of a pass that was waited for. Empty: all data was read, and is intact.
+std::string scrub_failure(const json& answer) {
+  if (number_of(answer, "damaged_pages") > 0) return "damaged";
+  return is_set(answer, "finished") ? "" : "unavailable";
+}
+
+std::string render_scrubs(const json& answer, const Style& style) {
+  std::string out;
+  for (const json& node : list_of(answer, "nodes")) {
+    out += (out.empty() ? "" : "\n") + style(Tone::strong, "node " + text_of(node, "node")) + "\n";
+    out += node.contains("error") ? style(Tone::bad, text_of(node, "error")) + "\n" : render_scrub(node, style);
+  }
+  return out;
+}
+
+std::expected<std::string, Failure> scrub_all(Session& session, const ScrubOptions& options) {
+  const auto nodes = session.client.get("/v1/nodes");
+  if (!nodes) return std::unexpected(nodes.error());
+  std::vector<std::pair<std::string, AdminClient::Answer>> begun;
+  for (const json& node : list_of(*nodes, "nodes")) {
+    begun.emplace_back(text_of(node, "name"), begin_scrub(session, options, text_of(node, "name")));
+  }
+  json results = json::array();
+  for (auto& [node, answer] : begun) {
+    if (options.waits()) answer = follow(session, node, std::move(answer));
+    if (!answer || (options.waits() && !scrub_failure(*answer).empty())) session.exit = Exit::error;
+    results.emplace_back(answer ? *answer : json{{"error", answer.error().message}})["node"] = node;
+  }
+  return show(session, json{{"nodes", std::move(results)}}, &render_scrubs);
 }
 
 }  // namespace
@@ -103,25 +150,21 @@ void add_scrub_command(CLI::App& check, Action& chosen) {
       "Starts a pass now and waits for it, showing progress on a terminal. If the command is interrupted, the pass\n"
       "continues on the node. Background passes are spread over engine.scrub_interval. The exit code is 1 if data is "
       "corrupt, or could not be read.");
-  struct Options {
-    bool status = false;
-    bool background = false;
-  };
-  const auto options = std::make_shared<Options>();
+  const auto options = std::make_shared<ScrubOptions>();
+  scrub->add_flag("--all", options->all, "scrub all nodes of the cluster, at the same time")
+      ->excludes(add_node_option(*scrub, options->node, "scrub another node"));
   scrub->add_flag("--status", options->status, "only show the progress and the corrupt pages");
   scrub->add_flag("--background", options->background, "start a pass and return at once")->excludes("--status");
   scrub->callback([&chosen, options] {
     chosen = [options](Session& s) -> std::expected<std::string, Failure> {
-      if (options->status) return show(s, s.client.get("/v1/check/scrub"), &render_scrub);
-      auto answer = s.client.post("/v1/check/scrub", json::object());
-      if (options->background) return show(s, answer, &render_scrub);
-      answer = follow(s, std::move(answer));
+      if (options->all) return scrub_all(s, *options);
+      auto answer = begin_scrub(s, *options, options->node);
+      if (!options->waits()) return show(s, answer, &render_scrub);
+      answer = follow(s, options->node, std::move(answer));
       auto text = show(s, answer, &render_scrub);
-      if (text && number_of(*answer, "damaged_pages") > 0) {
-        return std::unexpected(Failure{Exit::error, "damaged", *text, true});
+      if (text && !scrub_failure(*answer).empty()) {
+        return std::unexpected(Failure{Exit::error, scrub_failure(*answer), *text, true});
       }
-      if (text && !is_set(*answer, "finished"))
-        return std::unexpected(Failure{Exit::error, "unavailable", *text, true});
       return text;
     };
   });

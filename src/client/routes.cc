@@ -148,7 +148,15 @@ bool Routes::learn(engine::GroupId group, const replica::LeaderHint& hint) {
   return true;
 }
 
+void Routes::suspect(engine::GroupId group, raft::MemberId member) {
+  const control::GroupEntry& entry = *context_.map.find_group(group);
+  const auto at = static_cast<size_t>(std::ranges::find(entry.members, member.value) - entry.members.begin());
+  if (context_.suspects == nullptr || at == entry.members.size()) return;
+  context_.suspects->insert(context_.map.locate(entry.replicas[at])->node);
+}
+
 bool Routes::failed(engine::GroupId group, const Target& target, const replica::LeaderHint& hint) {
+  if (hint.term == raft::Term()) suspect(group, target.leader.leader);
   Route& route = routes_[group.value];
   const replica::LeaderHint& known = route.target.leader;
   if (learn(group, hint) || known.term > target.leader.term || known.floor > target.leader.floor) return true;
@@ -178,6 +186,7 @@ void Routes::watch(void* self) {
     if (flight.sent_to_.term < route.target.leader.term) flight.source_.cancel(Errc::closed);
     if (loop.now() < route.probed + kProbeInterval) continue;
     route.probed = loop.now();
+    routes.suspect(flight.group_, flight.sent_to_.leader);
     for (const uint32_t member : routes.context_.map.find_group(flight.group_)->members) {
       if (member == flight.sent_to_.leader.value) continue;
       routes.probes_.spawn(&Routes::probe, &routes, flight.group_, raft::MemberId(member));

@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -31,6 +32,7 @@ class Routes {
     replica::Connectors& connectors;
     const control::ClusterMap& map;  // the client's; map_changed() after each change
     const srpc::KeyRing* keys = nullptr;
+    std::set<Id128>* suspects = nullptr;  // gets the nodes to which calls stall (replica::Fitness)
   };
   Routes(const Context& context, Id128 client_id);
   Routes(const Routes&) = delete;
@@ -121,6 +123,7 @@ class Routes {
   srpc::Channel* channel_to(const control::ReplicaEntry& replica);
   // Takes a hint of a later term than the known one, or from the leader itself. True: the route has changed.
   bool learn(engine::GroupId group, const replica::LeaderHint& hint);
+  void suspect(engine::GroupId group, raft::MemberId member);
   static void aim(Route& route, raft::MemberId member);
   static void watch(void* self);
   static void close_idle(void* self);

@@ -41,7 +41,9 @@ SrpcClient::SrpcClient(Context context, control::ClusterMap map, Options options
       map_(std::move(map)),
       options_(options),
       metrics_(context.registry),
-      routes_({context.loop, context.registry, context.connectors, map_, options.keys}, context.client_id),
+      routes_({context.loop, context.registry, context.connectors, map_, options.keys,
+               context.own_groups == nullptr ? nullptr : &context.own_groups->fitness().suspects},
+              context.client_id),
       idle_(context.loop) {
   ASSERT(map_.group_count() > 0);
   ASSERT(options_.lost_tries > 0);

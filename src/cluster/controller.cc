@@ -133,7 +133,11 @@ Task<bool> Controller::steer() {
   const Survey seen = co_await survey();
   // Others that etcd hears from may see the cluster better.
   const auto reached = std::ranges::count_if(live_nodes_, [&](const Id128& id) { return context_.peers.answers(id); });
-  if (2 * static_cast<size_t>(reached) < live_nodes_.size()) {
+  const auto is_fit = [&](const Id128& id) {
+    return seen.nodes.contains(id) && seen.is_up(id) && !seen.nodes.at(id).report->demoted;
+  };
+  if (2 * static_cast<size_t>(reached) < live_nodes_.size() ||
+      (!is_fit(context_.node) && std::ranges::any_of(live_nodes_, is_fit))) {
     co_await offload(context_.control_thread, context_.reactor, [&] { plane_->resign(); });
     co_return false;
   }

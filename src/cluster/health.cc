@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/units.h"
+#include "cluster/links/link_problems.h"
 #include "cluster/planner/feasibility.h"
 #include "cluster/planner/planner.h"
 #include "cluster/planner/split_planner.h"
@@ -20,6 +21,7 @@ namespace {
 
 // Far below the 15 minutes at which S3 signatures fail, far above a ping's error.
 constexpr Duration kClockTolerance = seconds(5);
+constexpr Duration kSignatureTolerance = seconds(900);
 
 std::string count_of(size_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
@@ -33,11 +35,14 @@ std::vector<NodeSummary> summarise_nodes(const Survey& survey, const std::vector
     position[entry.id] = nodes.size();
     NodeSummary& node = nodes.emplace_back(entry, seen.state, seen.silent_for, entry.id == survey.etcd.controller);
     if (!seen.report) continue;
+    node.demoted = seen.report->demoted;
     for (const ShardReport& shard : seen.report->shards) {
       node.total_bytes += shard.total_bytes;
       node.used_bytes += shard.used_bytes;
     }
   }
+  for (const control::DeviceEntry& device : survey.map.devices)
+    nodes[position[device.node]].devices.push_back(device.id);
   for (const GroupCondition& group : groups) {
     if (group.leader) ++nodes[position[*group.leader]].leaders;
     for (const ReplicaCondition& replica : group.replicas) {
@@ -184,22 +189,39 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
   }
 }
 
+std::string cure_of_failed(const ShardReport& shard, const control::NodeEntry& node, bool is_cluster) {
+  const std::string device = shard.place.device.to_string().substr(0, 8);
+  const std::string replace =
+      is_cluster ? fmt::format("cairn device add PATH --node {}, then cairn device remove {}", node.name, device)
+                 : fmt::format("cairn device remove {} --lost, which discards its data", device);
+  if (!shard.hangs) return "reattach or repair it, and restart that node; if it is lost: " + replace;
+  return "reset it, and it is used again; if it is lost, detach it so that its requests fail: " + replace;
+}
+
 void explain_devices(const Survey& survey, const control::NodeEntry& node, Health& health) {
   std::set<Id128> failed;
+  std::set<Id128> slow;
   uint64_t damaged = 0;
-  bool full = false;
+  const ShardReport* fullest = nullptr;
   for (const ShardReport& shard : survey.nodes.at(node.id).report->shards) {
     damaged += shard.damaged_pages;
-    full = full || (shard.problem.empty() && shard.free_bytes() < shard.total_bytes / 20);
-    if (shard.problem.empty() || !failed.insert(shard.place.device).second) continue;
+    const bool is_short = shard.problem.empty() && shard.free_bytes() < shard.total_bytes / 20;
+    if (is_short && (fullest == nullptr || shard.free_bytes() < fullest->free_bytes())) fullest = &shard;
     const std::string device = shard.place.device.to_string().substr(0, 8);
+    if (shard.problem.empty() && shard.slow_latency > Duration{} && slow.insert(shard.place.device).second) {
+      health.problems.emplace_back(
+          "device_slow",
+          fmt::format("device {} of node {} is slow: a request takes {} ms", device, node.name,
+                      shard.slow_latency.ms()),
+          Duration{}, "it may be failing; its node leads no group that another node can lead",
+          fmt::format(
+              "replace it: cairn device add PATH --node {0}, then cairn device drain {1}, then cairn device remove {1}",
+              node.name, device));
+    }
+    if (shard.problem.empty() || !failed.insert(shard.place.device).second) continue;
     health.problems.emplace_back(
         "device_failed", fmt::format("device {} of node {} has failed: {}", device, node.name, shard.problem),
-        shard.failed_for, "its replicas are offline",
-        !health.is_cluster
-            ? "reattach or repair it; see cairn status"
-            : fmt::format("on that node, bring it back, or run cairn device add PATH and cairn device remove {}",
-                          device));
+        shard.failed_for, "its replicas are offline", cure_of_failed(shard, node, health.is_cluster));
   }
   for (const ReplicaReport& replica : survey.nodes.at(node.id).report->replicas) {
     if (replica.problem.empty() || !failed.empty()) continue;
@@ -209,13 +231,21 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
     break;
   }
   if (damaged > 0) {
+    health.healthy = false;
     health.problems.emplace_back(
         "corruption", fmt::format("node {} has {}", node.name, count_of(damaged, "corrupt page")), Duration{},
-        "that data has one copy fewer until it is repaired", "on that node: cairn check scrub");
+        health.is_cluster ? "that data has one copy fewer until it is repaired" : "reads of that data fail",
+        fmt::format("cairn check scrub --node {}; overwrite or delete what has no intact copy", node.name));
   }
-  if (full) {
-    health.problems.emplace_back("nearly_full", fmt::format("a device of node {} is nearly full", node.name),
-                                 Duration{}, "writes will be refused", "delete data, or add a device or a node");
+  if (fullest != nullptr) {
+    const bool refuses = fullest->free_bytes() < engine::kChunkBytes;
+    health.healthy = health.healthy && !refuses;
+    health.problems.emplace_back(
+        "nearly_full",
+        fmt::format("device {} of node {} is {}", fullest->place.device.to_string().substr(0, 8), node.name,
+                    refuses ? "full" : "nearly full"),
+        Duration{}, refuses ? "writes are refused" : "writes will be refused",
+        fmt::format("delete data, or add a device: cairn device add PATH --node {}", node.name));
   }
   if (const std::string& directory = survey.nodes.at(node.id).report->full_directory; !directory.empty()) {
     health.problems.emplace_back(
@@ -223,6 +253,12 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
         fmt::format("the file system of the data directory {} on node {} is nearly full", directory, node.name),
         Duration{}, "when it is full, that node's replicas and its etcd member stop", "free space on that file system");
   }
+}
+
+std::string cure_of_silent(const Survey& survey, const NodeSummary& node) {
+  if (node.silent_for > seconds(2) && is_known_to_run(survey, node.entry.id))
+    return "it runs: repair the network to it";
+  return fmt::format("start it or repair its network; if it is lost: cairn node remove {} --dead", node.entry.name);
 }
 
 void explain_nodes(const Survey& survey, bool outage, Health& health) {
@@ -236,8 +272,14 @@ void explain_nodes(const Survey& survey, bool outage, Health& health) {
               ? fmt::format("one replica is missing in {}", count_of(node.replicas, "group"))
               : fmt::format("one replica is missing in {}; after {} it is rebuilt on another node, if one has room",
                             count_of(node.replicas, "group"), format_duration(survey.rebuild_after)),
-          fmt::format("start it or repair its network; if it is lost: cairn node remove {} --dead", name));
+          cure_of_silent(survey, node));
       continue;
+    }
+    if (const std::string& why = survey.nodes.at(node.entry.id).report->not_serving; !why.empty()) {
+      health.healthy = false;
+      health.problems.emplace_back("node_not_serving", fmt::format("node {} serves no requests: {}", name, why),
+                                   Duration{}, "its clients fail, and its /readyz responds with 503",
+                                   "repair the nodes, devices and links listed here");
     }
     explain_devices(survey, node.entry, health);
     if (survey.nodes.at(node.entry.id).report->etcd_failing) {
@@ -248,6 +290,7 @@ void explain_nodes(const Survey& survey, bool outage, Health& health) {
           "ports; if its data is corrupt, stop the node, delete that etcd directory, and start the node");
     }
     if (const NodeReport& report = *survey.nodes.at(node.entry.id).report; !report.volume_problem.empty()) {
+      health.healthy = health.healthy && !report.volumes_pending;
       health.problems.emplace_back(
           "volumes_not_served", fmt::format("node {} serves no volumes: {}", name, report.volume_problem), Duration{},
           "NVMe and iSCSI hosts must use other nodes",
@@ -255,6 +298,7 @@ void explain_nodes(const Survey& survey, bool outage, Health& health) {
     }
     const Duration offset = survey.nodes.at(node.entry.id).clock_offset;
     if (std::abs(offset.ns) <= kClockTolerance.ns) continue;
+    health.healthy = health.healthy && std::abs(offset.ns) < kSignatureTolerance.ns;
     health.problems.emplace_back(
         "clock_skew",
         fmt::format("the clock of node {} is {} {} this node's", name,
@@ -289,6 +333,10 @@ Health health_of(const Survey& survey) {
                 .pools = summarise_pools(survey, groups),
                 .nodes = summarise_nodes(survey, groups)};
   health.formats = formats_of(survey);
+  health.healthy = std::ranges::all_of(groups, [&](const GroupCondition& group) {
+    return group.whole_replicas() >= group.wanted &&
+           std::ranges::all_of(group.replicas, [](auto& replica) { return replica.leaving || replica.is_whole(); });
+  });
   count_groups(survey, groups, health);
   explain_groups(survey, groups, health);
   explain_nodes(survey, is_outage(survey, groups), health);
@@ -299,23 +347,20 @@ Health health_of(const Survey& survey) {
         "I/O does not need it, but no node can join or leave, and nothing is rebuilt",
         "start the nodes that run it (cairn node list); if its data is lost: cairn cluster restore");
   }
-  health.healthy = std::ranges::all_of(groups, [&](const GroupCondition& group) {
-    return group.whole_replicas() >= group.wanted &&
-           std::ranges::all_of(group.replicas, [](auto& replica) { return replica.leaving || replica.is_whole(); });
-  });
+  explain_links(survey, health);
   explain_alarms(survey, health);
+  // A slow node may stay demoted for good.
+  const bool has_slow =
+      std::ranges::any_of(health.problems, [](const Problem& one) { return one.code.ends_with("_slow"); });
   const bool at_rest = std::ranges::all_of(groups, [&](const GroupCondition& group) {
-    return group.stable && group.leader == group.replicas.front().node &&
+    return group.stable && (has_slow || group.leader == group.replicas.front().node) &&
            std::ranges::none_of(group.replicas, &ReplicaCondition::leaving);
   });
   // Without etcd the controller does nothing, so there is nothing to wait for.
   const bool idle = survey.map.is_cluster()
                         ? etcd_down || (at_rest && !next.map && etcd_matches(survey.map, survey.etcd.members))
                         : !single_node_has_work(survey, groups);
-  const bool volumes_pending = std::ranges::any_of(survey.nodes, [](const auto& node) {
-    return node.second.state == NodeState::up && node.second.report->volumes_pending;
-  });
-  health.settled = health.healthy && idle && !volumes_pending;
+  health.settled = health.healthy && idle;
   return health;
 }
 

@@ -29,11 +29,15 @@ struct NodeSummary {
   uint64_t replica_bytes = 0;  // also known while it is down, from the other replicas
   uint64_t total_bytes = 0;
   uint64_t used_bytes = 0;
+  bool demoted = false;
+  std::vector<Id128> devices{};
 };
 
 struct Health {
   bool is_cluster = false;
-  bool healthy = false;  // every group has all its replicas, in sync, on nodes that are up
+  // Every group has all its replicas, in sync, on nodes that are up; no copy is known to be bad, and no request to
+  // fail.
+  bool healthy = false;
   bool settled = false;  // and no replica or leader is left to move
   uint64_t epoch = 0;
   uint32_t replicas = 1;  // of the default pool

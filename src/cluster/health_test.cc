@@ -49,6 +49,36 @@ TEST(Health, SaysWhichNodeIsDownSinceWhenAndWhatToDo) {
   EXPECT_THAT(health.problems[1].cure, HasSubstr("cairn node remove n1 --dead"));
 }
 
+TEST(Health, NamesTheLinkToANodeThatRunsAndDoesNotAdviseItsRemoval) {
+  ModelCluster model = cluster_of(3);
+  const Id128 silent = ModelCluster::node_id(2);
+  model.down[silent] = seconds(90);
+  Survey survey = model.survey();
+  survey.nodes[ModelCluster::node_id(0)].report->link_faults = {{.peer = silent, .since = seconds(90)}};
+  ASSERT_THAT(codes_of(health_of(survey)), ElementsAre("groups_degraded", "node_down"));
+  survey.nodes[ModelCluster::node_id(1)].report->heard_from = {silent};
+  const Health health = health_of(survey);
+  ASSERT_THAT(codes_of(health), ElementsAre("groups_degraded", "node_down", "link_down"));
+  EXPECT_THAT(health.problems[1].cure, testing::Not(HasSubstr("--dead")));
+  EXPECT_THAT(health.problems[2].what, HasSubstr("node n0 can't call node n2"));
+}
+
+TEST(Health, IsNotHealthyWhileRequestsFailOrACopyIsBad) {
+  using Change = void (*)(NodeReport&);
+  for (const Change change :
+       std::initializer_list<Change>{[](NodeReport& node) { node.shards[0].damaged_pages = 1; },
+                                     [](NodeReport& node) { node.shards[0].used_bytes = node.shards[0].total_bytes; },
+                                     [](NodeReport& node) { node.not_serving = "no quorum"; },
+                                     [](NodeReport& node) { node.link_faults = {{.peer = ModelCluster::node_id(1)}}; },
+                                     [](NodeReport& node) { node.alarms = {{.code = "alarm"}}; }}) {
+    Survey survey = cluster_of(3).survey();
+    change(*survey.nodes[ModelCluster::node_id(0)].report);
+    const Health health = health_of(survey);
+    ASSERT_EQ(health.problems.size(), 1U);
+    EXPECT_FALSE(health.healthy) << health.problems[0].code;
+  }
+}
+
 TEST(Health, NamesTheNodesThatAQuorumNeeds) {
   ModelCluster model = cluster_of(3);
   model.down = {{ModelCluster::node_id(0), seconds(5)}, {ModelCluster::node_id(2), seconds(9)}};
@@ -66,12 +96,15 @@ TEST(Health, AClusterOfOneAsksForNodes) {
 
 TEST(Health, ClocksAndEtcdAreReportedAndEndangerNoData) {
   Survey survey = cluster_of(3).survey();
-  survey.nodes[ModelCluster::node_id(2)].clock_offset = seconds(-3600);
+  survey.nodes[ModelCluster::node_id(2)].clock_offset = seconds(-600);
   survey.etcd.problem = "no leader";
   const Health health = health_of(survey);
   EXPECT_TRUE(health.healthy);
   ASSERT_THAT(codes_of(health), ElementsAre("clock_skew", "etcd_unavailable"));
-  EXPECT_THAT(health.problems[0].what, HasSubstr("node n2 is 1h behind"));
+  EXPECT_THAT(health.problems[0].what, HasSubstr("node n2 is 10m behind"));
+  // S3 refuses the requests that come through that node.
+  survey.nodes[ModelCluster::node_id(2)].clock_offset = seconds(-3600);
+  EXPECT_FALSE(health_of(survey).healthy);
 }
 
 TEST(Health, BelievesTheLeaderWithTheHighestTerm) {
@@ -88,6 +121,12 @@ TEST(NodeReport, SurvivesItsEncoding) {
   NodeReport report = *survey.nodes.begin()->second.report;
   report.shards.front().problem = "not UTF-8: \xff";
   report.shards.front().failed_for = seconds(7);
+  report.shards.front().hangs = report.demoted = true;
+  report.shards.front().slow_latency = milliseconds(70);
+  report.link_faults = {{ModelCluster::node_id(1), seconds(4), milliseconds(90)}};
+  report.heard_from = {ModelCluster::node_id(2)};
+  report.not_serving = "no quorum";
+  report.alarms = {{"code", "what", "danger", "cure", true, seconds(3)}};
   report.copied_bytes = 9;
   report.copying_for = seconds(2);
   EXPECT_TRUE(NodeReport::decode(report.encode()).value() == report);

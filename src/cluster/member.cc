@@ -162,7 +162,7 @@ Task<Result<srpc::Message<srpc::None>>> Member::on_join(srpc::CallContext& conte
                                                         srpc::Message<methods::JoinRequest> request) {
   if (plane_ == nullptr) co_return Error(Errc::unavailable, "the node is starting or stopping");
   CO_TRY(const srpc::SharedKey secret, check_request(request.meta, context_.watch.keys.accepted(), now_unix_s()));
-  if (local_.map().format > control::kFirstFormat && (context.features & replica::kFeatureGrowthFormat) == 0) {
+  if (local_.map().format > replica::format_of_features(context.features)) {
     // The only code with which an older release shows the message as it is, and tries no other node.
     co_return Error(Errc::permission_denied,
                     fmt::format("the cluster uses format {}, which this cairnd does not know; install the release that "

@@ -54,6 +54,15 @@ std::string NodeReport::encode() const {
   message.set_volume_problem(volume_problem);
   message.set_volumes_pending(volumes_pending);
   message.set_full_directory(full_directory);
+  message.set_demoted(demoted);
+  message.set_not_serving(not_serving);
+  for (const LinkFault& fault : link_faults) {
+    proto::LinkFault& out = *message.add_link_faults();
+    out.set_peer(control::id_bytes(fault.peer));
+    out.set_since_ms(fault.since.ms());
+    out.set_latency_ms(fault.latency.ms());
+  }
+  for (const Id128& node : heard_from) message.add_heard_from(control::id_bytes(node));
   message.set_version(version);
   message.set_format(format);
   for (const std::string& client : old_clients) message.add_old_clients(client);
@@ -76,6 +85,8 @@ std::string NodeReport::encode() const {
     out.set_damaged_pages(shard.damaged_pages);
     out.set_problem(shard.problem);
     out.set_failed_ms(shard.failed_for.ms());
+    out.set_hangs(shard.hangs);
+    out.set_slow_latency_ms(shard.slow_latency.ms());
   }
   for (const ReplicaReport& replica : replicas) {
     proto::Replica& out = *message.add_replicas();
@@ -103,6 +114,16 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                     .volume_problem = message.volume_problem(),
                     .volumes_pending = message.volumes_pending(),
                     .full_directory = message.full_directory()};
+  report.demoted = message.demoted();
+  report.not_serving = message.not_serving();
+  for (const proto::LinkFault& fault : message.link_faults()) {
+    TRY(const Id128 peer, control::parse_id(fault.peer(), kWhat));
+    report.link_faults.emplace_back(peer, duration_of(fault.since_ms()), duration_of(fault.latency_ms()));
+  }
+  for (const std::string& node : message.heard_from()) {
+    TRY(const Id128 id, control::parse_id(node, kWhat));
+    report.heard_from.push_back(id);
+  }
   report.version = message.version();
   report.format = std::max(message.format(), control::kFirstFormat);
   report.old_clients = {message.old_clients().begin(), message.old_clients().end()};
@@ -118,7 +139,9 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                              .reserve_bytes = shard.reserve_bytes(),
                              .damaged_pages = shard.damaged_pages(),
                              .problem = shard.problem(),
-                             .failed_for = duration_of(shard.failed_ms())});
+                             .failed_for = duration_of(shard.failed_ms()),
+                             .hangs = shard.hangs(),
+                             .slow_latency = duration_of(shard.slow_latency_ms())});
   }
   for (const proto::Replica& replica : message.replicas()) {
     report.replicas.push_back({.group = replica.group(),

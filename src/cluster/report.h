@@ -10,6 +10,7 @@
 #include "base/alarms.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "cluster/links/link_fault.h"
 #include "control/cluster_map.h"
 
 namespace cairn::replica {
@@ -26,6 +27,8 @@ struct ShardReport {
   uint64_t damaged_pages = 0;
   std::string problem{};  // why it takes no writes, or ""
   Duration failed_for{};
+  bool hangs = false;       // the problem is that requests do not complete
+  Duration slow_latency{};  // of its device, if that is far above the other nodes'
 
   uint64_t free_bytes() const { return total_bytes - std::min(total_bytes, used_bytes + reserve_bytes); }
   bool operator==(const ShardReport&) const = default;
@@ -61,6 +64,10 @@ struct NodeReport {
   std::string volume_problem{};
   bool volumes_pending = false;
   std::string full_directory{};  // the data directory, if its file system is nearly full
+  bool demoted = false;
+  std::vector<LinkFault> link_faults{};
+  std::vector<Id128> heard_from{};  // see LinkWatch
+  std::string not_serving{};        // why requests through it fail, or ""
   // Its release, and the highest cluster format that this knows. Releases with only format 1 report neither.
   std::string version{};
   uint32_t format = control::kFirstFormat;

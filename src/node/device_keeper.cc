@@ -52,7 +52,7 @@ Task<Result<void>> DeviceKeeper::start() {
         "device {} ({}) is missing: {}; its {} groups are unavailable until it returns. To discard its data: cairn "
         "device remove {} --lost",
         gone->device.path, gone->device.id.to_string(), gone->device.why.message(), groups_on(gone->device.id),
-        gone->device.path);
+        gone->device.id.to_string());
   }
   scope_.spawn(&DeviceKeeper::watch, this);
   scope_.spawn(&StoreKeeper::run, &stores_, scope_.token());
@@ -64,6 +64,7 @@ Task<Result<void>> DeviceKeeper::stop() {
   scope_.cancel(Errc::closed);
   co_await rebalancer_.close();
   co_await scope_.join();
+  co_await maps_.close();
   co_await note_used_bytes();
   co_return Result<void>{};
 }

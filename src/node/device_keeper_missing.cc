@@ -200,7 +200,7 @@ Task<Result<void>> DeviceKeeper::check_loss(Id128 device, std::string path, bool
                   fmt::format("device {} holds {} groups with {} of data that has no other copy: {}. cairn check lost "
                               "names the objects and volumes. To discard the "
                               "data permanently: cairn device remove {} --lost",
-                              path, groups, bytes, cure, path));
+                              path, groups, bytes, cure, device.to_string().substr(0, 8)));
 }
 
 Task<Result<void>> DeviceKeeper::give_up_replicas(Id128 device, std::string path) {

@@ -66,9 +66,10 @@ http::Options admin_http_options() {
 }  // namespace
 
 Part::Admin::Admin(Part& part, const Shared& shared)
-    : api({shared.node, part.storage_.objects(), part.reactor(), shared.wall_clock, *part.rng_, &shared.volumes,
+    : relay(part.storage_, part.registry_, part.keys_, shared.directory.identity().node_id),
+      api({shared.node, part.storage_.objects(), part.reactor(), shared.wall_clock, *part.rng_, &shared.volumes,
            &part.storage_.files(), [&part] { return part.nfs_address_; },
-           [&part](Address address) { return part.check_floating_address(address); }},
+           [&part](Address address) { return part.check_floating_address(address); }, &relay},
           shared.directory.admin_token()),
       handler(api),
       front(part.reactor(), http::Server::Context{part.reactor(), part.pool_, part.registry_, shared.wall_clock},
@@ -195,6 +196,7 @@ Task<Result<void>> Part::start_background() {
                                 .index_limits = {.versions = shared_.settings.s3_index_range_objects,
                                                  .bytes = shared_.settings.s3_index_range_size}});
   storage_.start_file_worker();
+  storage_.start_device_watch();
   background_.spawn(&Part::watch_health, this);
   co_return Result<void>();
 }
@@ -247,6 +249,7 @@ Task<Result<void>> Part::listen(Service service, Address at) {
       case Service::s3:
         return web_front_.open(at);
       case Service::admin:
+        admin_->relay.open([this](std::string bytes) { return admin_->api.answer_forwarded(std::move(bytes)); });
         return admin_->front.open(at);
       case Service::nvmf:
       case Service::iscsi:
@@ -355,6 +358,7 @@ Task<Result<void>> Part::stop_serving(Duration grace) {
   co_await web_front_.close(grace);
   co_await volume_front_.close(grace);
   co_await nfs_front_.close(grace);
+  if (admin_) co_await admin_->relay.close();
   if (admin_) co_await admin_->front.close(grace);
   co_return Result<void>();
 }
@@ -431,7 +435,7 @@ Task<Part::Status> Part::status() {
                     .arena_free_bytes = pool_.free_bytes()};
   for (const auto& own : storage_.shards()) {
     const auto usage = own.usage();
-    const auto health = own.shard->health();
+    const auto health = storage_.health_of(own);
     status.shards.push_back({own.device,
                              {.id = own.number,
                               .reactor = index_,

@@ -28,6 +28,7 @@
 #include "kv/rocks_store.h"
 #include "mem/home_mail.h"
 #include "mem/pool.h"
+#include "node/cluster/admin_relay.h"
 #include "node/data_directory.h"
 #include "node/device_seat.h"
 #include "node/front.h"
@@ -157,6 +158,7 @@ class Part final : private block::CatalogKeeper {
 
   struct Admin {
     Admin(Part& part, const Shared& shared);
+    AdminRelay relay;
     admin::Api api;
     admin::HttpHandler handler;
     Front<http::Server> front;

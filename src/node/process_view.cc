@@ -1,6 +1,7 @@
 // What the admin API sees of a Process. Everything here runs on part 0's reactor while the node serves.
 #include <algorithm>
 
+#include "node/faults/fault_detector.h"
 #include "node/process.h"
 
 namespace cairn::node {
@@ -58,7 +59,7 @@ std::vector<admin::ConfigRow> Process::config() const {
 std::string Process::metrics() {
   std::vector<Registry::Source> sources = {
       {&metrics_->update({.uptime_seconds = uptime_seconds(),
-                          .ready = serving_.load(),
+                          .ready = ready().has_value(),
                           .store_memory_bytes = store_->memory_bytes(),
                           .store_disk_bytes = store_->disk_bytes() + keeper_->store_bytes(),
                           .store_available_bytes = store_->disk_space().available_bytes}),
@@ -73,8 +74,8 @@ std::string Process::metrics() {
 uint64_t Process::uptime_seconds() const { return static_cast<uint64_t>((clock_.now() - started_).ns / seconds(1).ns); }
 
 Result<void> Process::ready() const {
-  if (serving_.load()) return {};
-  return Error(Errc::unavailable, "starting or stopping");
+  if (!serving_.load()) return Error(Errc::unavailable, "starting or stopping");
+  return parts_.front()->storage().faults().serves();
 }
 
 Task<Result<void>> Process::checkpoint() {

@@ -4,6 +4,7 @@
 
 #include "engine/recovery.h"
 #include "node/absent_shard.h"
+#include "node/faults/fault_detector.h"
 #include "node/missing_device.h"
 #include "srpc/inproc/local_connector.h"
 
@@ -80,6 +81,27 @@ StorageNode::StorageNode(const Context& context, Options options)
   repair_.register_with(server_);
   file_service_.register_with(server_);
   options_.shard.repair = &repair_;
+  if (options_.poll_group == 0) {
+    faults_ =
+        std::make_unique<FaultDetector>(*this, cluster::LinkWatch::Context{context.loop, context.registry, routes_,
+                                                                           options_.keys, host_.map(), options_.node});
+  }
+}
+
+Task<void> StorageNode::watch_devices() {
+  while (co_await loop().sleep(milliseconds(500), watching_.token())) {
+    device_watch_.sample(loop().now());
+    auto& stalled = host_.fitness().stalled_devices;
+    stalled.clear();
+    for (const auto& [device, sample] : device_watch_.samples()) {
+      if (sample.stalled_for >= replica::kDeviceStalledAfter) stalled[device] = sample.stalled_for;
+    }
+  }
+}
+
+Result<void> StorageNode::health_of(const OwnShard& own) const {
+  TRY(device_watch_.health(own.device));
+  return own.shard->health();
 }
 
 engine::SpaceUsage StorageNode::OwnShard::usage() const {
@@ -106,6 +128,7 @@ Task<Result<void>> StorageNode::open(std::vector<Seat> seats, std::vector<Error>
       // Damaged, not fenced: that would be taken for the failure of the whole device.
       shard = std::make_unique<AbsentShard>(context_.pool, Error(Errc::corrupt, why.message()));
     }
+    device_watch_.add(seat.extent.device, seat.device);
     refs.push_back({seat.extent.device, seat.extent.shard, shard->get(), &seat.store});
     shards_.push_back({seat.extent.device, seat.extent.shard, *std::move(shard), seat.loan});
   }
@@ -141,11 +164,14 @@ Task<void> StorageNode::leave(Id128 device) {
   for (const auto& own : shards_) {
     if (own.device == device) co_await own.shard->close();
   }
+  device_watch_.remove(device);
   std::erase_if(shards_, [device](const OwnShard& own) { return own.device == device; });
 }
 
 Task<void> StorageNode::close_clients() {
   stop_moves();
+  co_await watching_.close();
+  if (faults_) co_await faults_->close();
   co_await janitor_.close();
   co_await objects_.close();
   co_await file_service_.close();

@@ -30,6 +30,7 @@
 #include "file/leader/service.h"
 #include "kv/ordered_store.h"
 #include "mem/pool.h"
+#include "node/faults/device_watch.h"
 #include "object/janitor.h"
 #include "object/store.h"
 #include "reactor/cancel.h"
@@ -42,6 +43,8 @@
 #include "srpc/server.h"
 
 namespace cairn::node {
+
+class FaultDetector;
 
 class StorageNode {
  public:
@@ -99,6 +102,11 @@ class StorageNode {
   void start_bucket_worker(object::BucketWorker::Options options);
   // What is left to do in the file systems that this reactor leads, likewise.
   void start_file_worker() { file_service_.start(); }
+  // Notices devices that stall.
+  void start_device_watch() { watching_.spawn(&StorageNode::watch_devices, this); }
+  const DeviceWatch& device_watch() const { return device_watch_; }
+  // Of poll group 0 only.
+  FaultDetector& faults() { return *faults_; }
   // A newer cluster map: says which of the groups here are served from now on, and where others are.
   void set_map(control::ClusterMap map);
   // Called at the end of each set_map().
@@ -140,6 +148,8 @@ class StorageNode {
     engine::SpaceUsage usage() const;
   };
   const std::vector<OwnShard>& shards() const { return shards_; }
+  // The shard's, or timed_out while its device hangs.
+  Result<void> health_of(const OwnShard& own) const;
 
  private:
   // In-process to the own poll group, elsewhere by what the node was given.
@@ -152,6 +162,8 @@ class StorageNode {
     StorageNode& node_;
     Connectors& elsewhere_;
   };
+
+  Task<void> watch_devices();
 
   Context context_;
   Options options_;
@@ -170,6 +182,9 @@ class StorageNode {
   file::Service file_service_;
   file::FileClient files_;
   std::function<void(const control::ClusterMap&)> on_map_;
+  DeviceWatch device_watch_;
+  std::unique_ptr<FaultDetector> faults_;
+  Scope watching_{context_.loop};
 };
 
 }  // namespace cairn::node

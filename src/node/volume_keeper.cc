@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/faults/fault_detector.h"
 #include "node/part.h"
 
 namespace cairn::node {
@@ -30,8 +31,13 @@ void VolumeKeeper::attach(Home home) {
       block::LeaseService::Context{.loop = loop, .map = current_map, .serve_until = [this](Id128 client, Time until) {
                                      return serve_until(client, until);
                                    }});
-  election_.emplace(block::ClusterManager::Context{
-      .loop = loop, .client = storage_->client(), .node = node_, .map = current_map, .admin = std::move(home.admin)});
+  election_.emplace(block::ClusterManager::Context{.loop = loop,
+                                                   .client = storage_->client(),
+                                                   .node = node_,
+                                                   .map = current_map,
+                                                   .admin = std::move(home.admin),
+                                                   .is_suspect = [this] { return storage_->faults().is_suspect(); },
+                                                   .is_demoted = [this] { return storage_->faults().is_demoted(); }});
   gateway_.emplace(
       block::ClusterGateway::Context{.loop = loop,
                                      .metrics = *channel_metrics_,

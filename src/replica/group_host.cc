@@ -101,6 +101,7 @@ void GroupHost::tick(void* self) {
     if (copy.group->raft() == nullptr) continue;
     replicated = true;
     const control::GroupEntry& entry = *host.map_.find_group(id);
+    if (host.fitness_.demoted) copy.group->raft()->shed_leadership(entry);
     if (copy.group->raft()->is_quiet(entry)) {
       ++quiet;
       continue;

@@ -14,6 +14,7 @@
 #include "control/cluster_map.h"
 #include "reactor/scope.h"
 #include "replica/client_load.h"
+#include "replica/fitness.h"
 #include "replica/group.h"
 #include "replica/leftovers.h"
 #include "replica/map_transfer.h"
@@ -87,6 +88,13 @@ class GroupHost {
   // States that are being copied to replicas here.
   CopyStatus copies() const;
   ClientLoad& client_load() { return client_load_; }
+  Fitness& fitness() { return fitness_; }
+  // Of the device of a group that is here.
+  Duration stalled_for(engine::GroupId group) const {
+    if (fitness_.stalled_devices.empty()) return {};
+    const auto found = fitness_.stalled_devices.find(groups_.at(group).place.device);
+    return found == fitness_.stalled_devices.end() ? Duration{} : found->second;
+  }
 
  private:
   struct Copy {
@@ -130,6 +138,7 @@ class GroupHost {
   const Clock* clock_;
   GroupMetrics metrics_;
   ClientLoad client_load_;
+  Fitness fitness_;
   control::ClusterMap map_;
   MapSource map_source_{map_};
   std::vector<ShardRef> shards_;

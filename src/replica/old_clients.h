@@ -22,14 +22,18 @@ inline constexpr uint64_t kFeatureRecoveryFormat = uint64_t{1} << 33;
 inline constexpr srpc::Protocol kClusterProtocol{.features =
                                                      srpc::kFeatures | kFeatureGrowthFormat | kFeatureRecoveryFormat};
 
+// The highest cluster format that a client with these features knows.
+constexpr uint32_t format_of_features(uint64_t features) {
+  if ((features & kFeatureRecoveryFormat) != 0) return control::kRecoveryFormat;
+  return (features & kFeatureGrowthFormat) != 0 ? control::kGrowthFormat : control::kFirstFormat;
+}
+
 class OldClients {
  public:
   // A server that doesn't offer the feature can't tell its clients apart, and takes none for old.
   void watch(const srpc::Protocol& server) { watching_ = (server.features & kFeatureGrowthFormat) != 0; }
-  // The highest format that the caller knows.
   uint32_t format_of(const srpc::CallContext& call) const {
-    if (!watching_ || (call.features & kFeatureRecoveryFormat) != 0) return control::kRecoveryFormat;
-    return (call.features & kFeatureGrowthFormat) != 0 ? control::kGrowthFormat : control::kFirstFormat;
+    return watching_ ? format_of_features(call.features) : control::kLatestFormat;
   }
 
   void note(const srpc::CallContext& call) {

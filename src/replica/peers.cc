@@ -234,7 +234,9 @@ Task<Result<raft::HeartbeatReply>> Peers::ask(engine::GroupId group, raft::Membe
   question.settled_term = request.order == raft::Heartbeat::Order::quiet ? request.session : request.settled_term.value;
   heartbeats_.add();
   CO_TRY(const methods::RaftAnswer answer, co_await ask(question));
-  *report = {.history_gap = raft::Index(answer.history_gap), .room = answer.room};
+  *report = {.history_gap = raft::Index(answer.history_gap),
+             .room = answer.room,
+             .demoted = answer.may_lead == methods::RaftAnswer::kDemoted};
   co_return raft::HeartbeatReply{.term = raft::Term(answer.term),
                                  .commit = raft::Index(answer.commit),
                                  .may_lead = answer.may_lead != 0,

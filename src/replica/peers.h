@@ -33,6 +33,7 @@ namespace cairn::replica {
 struct FollowerReport {
   raft::Index history_gap;  // WriteHistory::gap(); only with heartbeats
   uint64_t room = 0;        // bytes that its shard has left for clients
+  bool demoted = false;     // Fitness::demoted; only with heartbeats
 };
 
 class Peers {

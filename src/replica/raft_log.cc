@@ -188,7 +188,7 @@ void RaftLog::tick() {
   behind_since_ = behind ? std::min(behind_since_, now) : Time::never();
   if (behind_since_ + options_.election_timeout < now) (void)hand_over();
   if (writer_.waiting_since() + options_.heartbeat < loop_.now()) persisted_.give_up(persisted_.level(), Errc::busy);
-  raft_->tick(now);
+  if (now >= abstains_until_ || raft_->role() != raft::Role::follower) raft_->tick(now);
   if (raft_->role() != raft::Role::leader) asked_.set();  // who waits to read needn't any more
   abandon_hopeless();
   if (window_.borrowed() > 0 && takes_part()) trim();
@@ -448,6 +448,11 @@ Task<void> RaftLog::send(raft::Request request, uint64_t saves) {
     if (!reply || stopping_) co_return;
     raft_->on_reply(request.to, heartbeat, sent, *reply);
     note_report(request.to, report);
+    if (report.demoted) {
+      demoted_members_.insert(request.to);
+    } else {
+      demoted_members_.erase(request.to);
+    }
     asked_.set();
   }
   if (!stopping_) act();

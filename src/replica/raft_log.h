@@ -17,6 +17,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "engine/shard.h"
@@ -154,6 +155,10 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   Time transferred_at() const { return transferred_at_; }
   // The node is about to stop: this replica doesn't become the leader any more, and tells the others so.
   void decline_leadership();
+  // At each tick while the node is demoted.
+  void shed_leadership(const control::GroupEntry& entry);
+  // As it has last told this leader.
+  bool is_demoted(raft::MemberId member) const { return demoted_members_.contains(member); }
 
   // The state of this replica is no use: the leader's log doesn't reach back to it, or doesn't fit its shard.
   bool must_copy() const {
@@ -316,6 +321,12 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   } limit_;
   size_t awaiting_credit_ = 0;  // appends
   Time transferred_at_{INT64_MIN};
+  std::set<raft::MemberId> demoted_members_;
+  struct {
+    Time since{};
+    Time last{INT64_MIN};
+  } shedding_;
+  Time abstains_until_{INT64_MIN};  // it has resigned, and does not campaign
   Time copied_at_{INT64_MIN};
   Event asked_;  // somebody has answered: a read may go on
   size_t visits_ = 0;

@@ -37,6 +37,8 @@ struct RaftQuestion {
 static_assert(sizeof(RaftQuestion) == 48);
 
 struct RaftAnswer {
+  // For may_lead: it may, but its node is demoted. Earlier releases take any value but 0 for yes.
+  static constexpr uint8_t kDemoted = 2;
   Le16 error;           // Errc
   uint8_t granted = 0;  // the vote, or the order to go quiet
   uint8_t copying = 0;

@@ -39,6 +39,7 @@ Result<RaftLog*> RaftService::find(Le32 group, Le32 member) {
   if (found->raft()->state().self != raft::MemberId(member)) {
     return Error(Errc::unavailable, "this node's replica is a different member of the group");
   }
+  if (host_.stalled_for(found->id()) >= kDeviceHungAfter) return Error(Errc::unavailable, "the replica's device hangs");
   return found->raft();
 }
 
@@ -77,6 +78,7 @@ Task<void> RaftService::answer_one(RaftQuestion question, std::shared_ptr<Round>
   Result<RaftAnswer> result = log ? co_await answer(*log, question) : Result<RaftAnswer>(log.error());
   RaftAnswer& answer = round->answers[number];
   answer = result.value_or(RaftAnswer{});
+  if (answer.may_lead != 0 && host_.fitness().demoted) answer.may_lead = RaftAnswer::kDemoted;
   answer.error = static_cast<uint16_t>(result.code());
   if (--round->left == 0) round->done.set();
 }
@@ -122,6 +124,9 @@ Task<Result<RaftAnswer>> RaftService::answer(RaftLog* log, RaftQuestion question
 Task<Result<srpc::Message<methods::RaftTakenReply>>> RaftService::append(
     srpc::CallContext& /*context*/, srpc::Message<methods::RaftAppendRequest> request) {
   CO_TRY(RaftLog * log, find(request.meta.group, request.meta.to));
+  if (host_.stalled_for(engine::GroupId(request.meta.group)) >= kDeviceStalledAfter) {
+    co_return Error(Errc::unavailable, "the replica's device stalls");
+  }
   CO_TRY(std::vector<KeptEntry> entries, unpack_entries(request.meta.entries, request.tail, std::move(request.data)));
   CO_TRY(const raft::AppendReply taken,
          co_await log->on_request(raft::Append{.term = raft::Term(request.meta.term),

@@ -72,7 +72,7 @@ raft::Members next_members(const RaftLog& log, const control::GroupEntry& entry)
 void place_leader(RaftLog& log, const control::GroupEntry& entry) {
   const MemberId self = log.raft().self();
   const MemberId preferred(entry.members.front());
-  const bool available = preferred != self && !entry.is_leaving(preferred.value) &&
+  const bool available = preferred != self && !log.is_demoted(preferred) && !entry.is_leaving(preferred.value) &&
                          log.raft().log().members().votes(preferred) && is_caught_up(log, preferred);
   const bool listed = std::ranges::find(entry.members, self.value) != entry.members.end();
   if (!listed || entry.is_leaving(self.value)) {

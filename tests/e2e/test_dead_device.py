@@ -112,7 +112,7 @@ class DeadDevice(Devices):
         self.assertEqual(status["health"], "degraded")
         problems = [problem for problem in status["problems"] if str(path) in problem]
         self.assertEqual(len(problems), 1, "it is said once, not for each of its groups")
-        self.assertIn(f"cairn device remove {path} --lost", problems[0])
+        self.assertIn(f"cairn device remove {device['id'][:8]} --lost", problems[0])
         self.assertIn(f"{path} is missing", self.cli(node, "device", "list"))
         self.assertIn(f"{path} is missing", self.cli(node, "status"))
         self.assertIn(f"device {path} ({device['id']}) is missing", node.log())

@@ -7,24 +7,26 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/version.h"
+#include "node/cluster/reactor_report.h"
 #include "node/device_keeper.h"
+#include "node/faults/fault_detector.h"
 #include "node/part.h"
 #include "replica/catch_ups.h"
 
 namespace cairn::node {
-namespace {
 
 Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report) {
   for (const auto& own : node->shards()) {
     const engine::SpaceUsage usage = own.usage();
-    const Result<void> health = own.shard->health();
+    const Result<void> health = node->health_of(own);
     report->shards.push_back(
         {.place = {.device = own.device, .shard = own.number},
          .total_bytes = usage.total_bytes,
          .used_bytes = usage.used_bytes + usage.shared_bytes + usage.pending_bytes + usage.freeing_bytes,
          .reserve_bytes = usage.reserve_bytes,
          .damaged_pages = own.shard->scrub_status().damaged_pages,
-         .problem = health ? "" : health.error().to_string()});
+         .problem = health ? "" : health.error().to_string(),
+         .hangs = !node->device_watch().health(own.device)});
   }
   for (const replica::Group* group : node->groups().groups()) {
     cluster::ReplicaReport& replica = report->replicas.emplace_back(cluster::report_of(*group));
@@ -41,8 +43,6 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
   }
   co_return Result<void>();
 }
-
-}  // namespace
 
 ClusterAgent::ClusterAgent(const Context& context)
     : context_(context),
@@ -63,8 +63,16 @@ ClusterAgent::ClusterAgent(const Context& context)
 
 Reactor& ClusterAgent::reactor() const { return context_.parts.front()->worker().reactor(); }
 
+Task<void> ClusterAgent::on_other_reactors(Reactors::Step step) {
+  for (const auto& part : context_.parts) {
+    if (part->index() != 0) (void)co_await part->worker().ask(reactor(), &Part::run, part.get(), step);
+  }
+}
+
 Task<Result<void>> ClusterAgent::start(DeviceKeeper* devices) {
   devices_ = devices;
+  context_.parts.front()->storage().faults().start(
+      [this](Reactors::Step step) { return on_other_reactors(std::move(step)); });
   devices_->share_map([this](cluster::MapChange change) { return member_.change(std::move(change)); });
   devices_->set_survey([this] { return member_.survey(); });
   member_.start(context_.enrolment.plane());
@@ -106,13 +114,10 @@ Task<Result<void>> ClusterAgent::change_alone(std::function<void(control::Cluste
 Task<cluster::NodeReport> ClusterAgent::report() {
   cluster::NodeReport report{.epoch = map().epoch, .version = std::string(kVersion), .format = control::kLatestFormat};
   const Reactors::Step step = [&report](StorageNode& node) { return add_to_report(&node, &report); };
-  for (const auto& part : context_.parts) {
-    if (part->index() == 0) {
-      (void)co_await part->run(step);
-    } else {
-      (void)co_await part->worker().ask(reactor(), &Part::run, part.get(), step);
-    }
-  }
+  StorageNode& first = context_.parts.front()->storage();
+  (void)co_await step(first);
+  co_await on_other_reactors(step);
+  first.faults().add_to(report);
   if (const Result<void> volumes = context_.volumes.health(); !volumes) {
     report.volume_problem = volumes.error().message();
     report.volumes_pending = volumes.code() != Errc::no_space;

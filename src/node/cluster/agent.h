@@ -15,6 +15,7 @@ namespace cairn::node {
 
 class DeviceKeeper;
 class Part;
+class StorageNode;
 class VolumeKeeper;
 
 class ClusterAgent final : private cluster::LocalNode, private cluster::Founder {
@@ -46,6 +47,7 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder 
   Task<Result<void>> change_alone(std::function<void(control::ClusterMap&)> change) override;
 
   Reactor& reactor() const;
+  Task<void> on_other_reactors(std::function<Task<Result<void>>(StorageNode&)> step);
   // Reactors know what has failed; since when is remembered here.
   void add_failure_times(cluster::NodeReport& report);
 

@@ -3,7 +3,9 @@
 #include <utility>
 
 #include "base/log.h"
+#include "reactor/deadline.h"
 #include "reactor/turn.h"
+#include "replica/fitness.h"
 
 namespace cairn::node {
 
@@ -38,17 +40,33 @@ Task<Result<void>> NodeRecords::replace(control::ClusterMap map) {
 
 Task<Result<void>> NodeRecords::write_to(const OwnDevice* device) {
   DeviceStore& store = *device->store;
-  CO_TRY(co_await offload(store.helpers(), reactor_, [&] { return write_node_record(store, record_, directory_); }));
-  epochs_[device] = record_.map_epoch;
+  const NodeRecord record = record_;
+  CO_TRY(co_await offload(store.helpers(), reactor_, [&] { return write_node_record(store, record, directory_); }));
+  epochs_[device] = record.map_epoch;
   co_return Result<void>{};
+}
+
+Task<void> NodeRecords::write_in_background(const OwnDevice* device) {
+  Result<void> written;
+  while (written && epochs_.at(device) != record_.map_epoch) written = co_await write_to(device);
+  if (!written) LOG(warn, "device {}: can't store the cluster map: {}", device->disk.path(), written.error().message());
+  in_flight_.erase(device);
+  written_.set();
+  written_.reset();
+}
+
+Task<void> NodeRecords::wait_for(const OwnDevice* device, CancelToken cancel) {
+  while (in_flight_.contains(device) && co_await written_.wait(cancel)) {
+  }
 }
 
 Task<void> NodeRecords::write_outdated() {
   for (const auto& [device, epoch] : epochs_) {
-    if (epoch == record_.map_epoch || !device->store->files().health()) continue;
-    if (const Result<void> written = co_await write_to(device); !written) {
-      LOG(warn, "device {}: can't store the cluster map: {}", device->disk.path(), written.error().message());
-    }
+    if (epoch == record_.map_epoch || in_flight_.contains(device) || !device->store->files().health()) continue;
+    in_flight_.insert(device);
+    writers_.spawn(&NodeRecords::write_in_background, this, device);
+    Deadline hangs(reactor_, reactor_.now() + replica::kDeviceHungAfter);
+    co_await wait_for(device, hangs.token());
   }
 }
 
@@ -61,6 +79,7 @@ Task<Result<void>> NodeRecords::add(const OwnDevice* device) {
 Task<void> NodeRecords::remove(const OwnDevice* device) {
   (void)co_await writing_.take();
   const Turn turn(writing_);
+  co_await wait_for(device, {});
   epochs_.erase(device);
 }
 

@@ -1,14 +1,17 @@
 // NodeRecords: the MapStore of a running node. It keeps the map in the data directory, and then in the record of each
-// self-contained device. The node acts on a map only after both, so no device is ahead of its own copy.
+// self-contained device. The node acts on a map only after both, so no device is ahead of its own copy. But it does not
+// wait long for a device that hangs: its other devices need the map.
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "control/map_store.h"
 #include "node/own_device.h"
 #include "node/store/node_record.h"
 #include "reactor/reactor.h"
+#include "reactor/scope.h"
 #include "reactor/sync.h"
 
 namespace cairn::node {
@@ -27,10 +30,14 @@ class NodeRecords final : public control::MapStore {
   Task<Result<void>> add(const OwnDevice* device);
   Task<void> remove(const OwnDevice* device);
   Task<void> catch_up();
+  // Waits for the writes in flight.
+  Task<void> close() { co_await writers_.join(); }
 
  private:
   Task<Result<void>> write_to(const OwnDevice* device);
   Task<void> write_outdated();
+  Task<void> write_in_background(const OwnDevice* device);
+  Task<void> wait_for(const OwnDevice* device, CancelToken cancel);
 
   Reactor& reactor_;
   control::EmbeddedMapStore maps_;
@@ -38,6 +45,9 @@ class NodeRecords final : public control::MapStore {
   NodeRecord record_;
   std::map<const OwnDevice*, uint64_t> epochs_;  // of the map that each has
   Semaphore writing_;
+  std::set<const OwnDevice*> in_flight_;
+  Event written_{reactor_};  // pulsed
+  Scope writers_{reactor_};
 };
 
 // Blocks. `record` gets its files from `directory`.

@@ -1,0 +1,60 @@
+// Requests that one particular node must serve, whichever node receives them.
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "admin/api_routes.h"
+#include "admin/audit.h"
+#include "base/log.h"
+#include "gateway/s3/uri.h"
+
+namespace cairn::admin {
+namespace {
+
+// Each is also served as /v1/nodes/NODE/PATH.
+constexpr std::array<std::string_view, 5> kPathsOfOneNode = {"/devices", "/check/scrub", "/checkpoint", "/status",
+                                                             "/config"};
+
+struct NamedPath {
+  std::string_view name;
+  std::string_view rest;  // empty, or with its slash
+};
+
+std::optional<NamedPath> split_after(std::string_view prefix, std::string_view path) {
+  if (!path.starts_with(prefix)) return std::nullopt;
+  path.remove_prefix(prefix.size());
+  const size_t end = std::min(path.find('/'), path.size());
+  return NamedPath{.name = path.substr(0, end), .rest = path.substr(end)};
+}
+
+// Null: any node can serve it. Takes the node's name out of the path.
+Result<const control::NodeEntry*> addressee_of(const control::ClusterMap& map, std::string& path) {
+  if (const auto of_node = split_after("/v1/nodes/", path);
+      of_node && std::ranges::count(kPathsOfOneNode, of_node->rest) > 0) {
+    const auto name = s3::uri_decode(of_node->name, false);
+    if (!name) return Error(Errc::invalid_argument, "the path contains a malformed percent-encoding");
+    TRY(const control::NodeEntry node, cluster::find_node(map, *name));
+    path = "/v1" + std::string(of_node->rest);
+    return map.find_node(node.id);
+  }
+  // A device's class is only in the map, and can be set while its node is down.
+  const auto of_device = split_after("/v1/devices/", path);
+  const auto id = of_device && of_device->rest != "/update" ? Id128::parse(of_device->name) : std::nullopt;
+  const control::DeviceEntry* device = id ? map.find_device(*id) : nullptr;
+  return device == nullptr ? nullptr : map.find_node(device->node);
+}
+
+}  // namespace
+
+Task<std::optional<Response>> Api::serve_on_its_node(Request* request) {
+  if (context_.nodes == nullptr || request->forwarded || !authorized(*request)) co_return std::nullopt;
+  const Request as_sent = *request;
+  const auto node = addressee_of(context_.nodes->map(), request->path);
+  if (!node) co_return error_response(node.error());
+  if (*node == nullptr || (*node)->id == context_.nodes->own_node()) co_return std::nullopt;
+  Response response = unpack_response(co_await context_.nodes->forward(**node, pack_request(*request)));
+  if (as_sent.method != "GET") LOG(info, "admin: {}", describe_change(as_sent, response));
+  co_return response;
+}
+
+}  // namespace cairn::admin

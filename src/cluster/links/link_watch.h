@@ -1,0 +1,127 @@
+// LinkWatch: probes the links to other nodes, and finds out whether they can call this one.
+//
+// A node can't see that it is unreachable or slow, so those who do send it a complaint, with their own probes, in the
+// responses to its probes, and by way of one other node:
+//
+//   A ──╳──▶ C        A to B: "I can't call C"        B to C: "A can't call you"
+//
+// A complaint is forwarded once and replaced by each exchange, so none outlives its cause. A node that reaches nobody
+// is itself at fault, and complains of nobody.
+//
+// A node always probes up to eight others, and any other while there is a reason to. A probe is larger than a standard
+// Ethernet frame in both directions, so a wrong MTU fails it.
+#pragma once
+
+#include <array>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "cluster/links/latency_window.h"
+#include "cluster/links/link_fault.h"
+#include "reactor/scope.h"
+#include "reactor/sync.h"
+#include "replica/connectors.h"
+#include "srpc/channel.h"
+#include "srpc/server.h"
+
+namespace cairn::cluster {
+
+namespace methods {
+
+struct ProbeFrame {
+  Id128 sender;
+  Le32 device_latency_us;  // of its slowest device; 0: they are idle
+  uint8_t accused;         // a third node has complained to the sender of the receiver
+  uint8_t complaint_count;
+  std::array<Id128, 254> complaints;  // the nodes that the sender can't use
+};
+static_assert(sizeof(ProbeFrame) == 4086);
+
+struct Probe {
+  static constexpr srpc::MethodId kId{0x0730};
+  static constexpr std::string_view kName = "cluster_probe";
+  using Request = ProbeFrame;
+  using Reply = ProbeFrame;
+};
+
+}  // namespace methods
+
+class LinkWatch {
+ public:
+  // All outlive the watch.
+  struct Context {
+    Loop& loop;
+    Registry& registry;
+    replica::Connectors& connectors;
+    const srpc::KeyRing* keys;
+    const control::ClusterMap& map;
+    Id128 node;
+  };
+  explicit LinkWatch(const Context& context);
+
+  void register_with(srpc::Server& server);
+  // Begins to probe, and follows changes of the map.
+  void follow_map();
+  Task<void> close();
+
+  // Probes the node for a while.
+  void suspect(const Id128& node);
+  void set_device_latency(Duration latency) { device_latency_ = latency; }
+
+  // Another node can't call this one, or finds it slow.
+  bool is_accused() const;
+  // It has several peers, and can call none.
+  bool is_isolated() const;
+  bool has_reached_a_peer() const { return has_reached_a_peer_; }
+  // Those that have lasted long enough to tell an operator.
+  std::vector<LinkFault> faults() const;
+  // The nodes whose probes or responses have arrived lately.
+  std::vector<Id128> heard_from() const;
+  // None: their devices are idle.
+  std::optional<Duration> device_latency_of_peers() const;
+
+ private:
+  using Frame = srpc::Message<methods::ProbeFrame>;
+  struct Link {
+    std::string address;
+    Time wanted_until{};
+    Time failing_since = Time::never();
+    Time slow_since = Time::never();
+    LatencyWindow round_trips{};
+
+    bool fails() const { return failing_since != Time::never(); }
+    bool is_faulty() const { return fails() || round_trips.is_slow(); }
+  };
+  // The last frame from a node.
+  struct Heard {
+    Time at{};
+    Duration device_latency{};
+    bool accused = false;
+    std::set<Id128> complaints{};
+  };
+
+  Task<void> keep_probing(control::NodeEntry node, Link* link);
+  bool is_wanted(const Id128& node, const Link& link) const;
+  Task<void> probe(Id128 node, Link* link, srpc::Channel* channel);
+  std::optional<Duration> round_trip_of_others(const Link& link) const;
+  Task<Result<Frame>> on_probe(srpc::CallContext& call, Frame request);
+  Frame frame_for(const Id128& receiver) const;
+  void take(const methods::ProbeFrame& frame);
+  bool is_fresh(const Heard& heard) const;
+  void probe_now();
+
+  const Context context_;
+  srpc::ChannelMetrics metrics_;
+  std::set<Id128> neighbours_;
+  std::map<Id128, Link> links_;  // each is erased by its keep_probing()
+  std::map<Id128, Heard> heard_;
+  uint64_t followed_epoch_ = 0;
+  Duration device_latency_{};
+  bool has_reached_a_peer_ = false;
+  Event news_;  // pulsed
+  Scope scope_;
+};
+
+}  // namespace cairn::cluster

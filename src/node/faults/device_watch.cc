@@ -1,0 +1,35 @@
+#include "node/faults/device_watch.h"
+
+#include <fmt/format.h>
+
+#include "base/log.h"
+#include "replica/fitness.h"
+
+namespace cairn::node {
+
+void DeviceWatch::sample(Time now) {
+  for (auto& [id, watched] : devices_) {
+    const engine::DeviceProgress progress = watched.device->progress();
+    // After a pause of the process, timers run before completions: the age alone proves nothing.
+    const bool waits = progress.oldest != Time::never() && progress.oldest == watched.last.oldest;
+    watched.unchanged = waits ? watched.unchanged + 1 : 0;
+    const uint64_t completed = progress.completed - watched.last.completed;
+    const uint64_t mean_ns = completed == 0 ? 0 : (progress.latency_ns - watched.last.latency_ns) / completed;
+    const bool worked = health(id).has_value();
+    samples_[id] = {.stalled_for = watched.unchanged >= 2 ? now - progress.oldest : Duration{},
+                    .latency = nanoseconds(static_cast<int64_t>(mean_ns))};
+    watched.last = progress;
+    const Result<void> works = health(id);
+    if (worked && !works) LOG(error, "device {}: {}", id.to_string(), works.error().message());
+    if (!worked && works) LOG(info, "device {} completes requests again", id.to_string());
+  }
+}
+
+Result<void> DeviceWatch::health(const Id128& id) const {
+  const auto found = samples_.find(id);
+  if (found == samples_.end() || found->second.stalled_for < replica::kDeviceHungAfter) return {};
+  return Error(Errc::timed_out, fmt::format("the device hangs: a request has been in flight for {} s",
+                                            found->second.stalled_for.ms() / 1000));
+}
+
+}  // namespace cairn::node
