@@ -2,6 +2,7 @@
 #include <array>
 
 #include "scenarios/cluster_scenario.h"
+#include "scenarios/combined/combined_scenario.h"
 #include "scenarios/engine_scenario.h"
 #include "scenarios/file_scenario.h"
 #include "scenarios/gateway_scenario.h"
@@ -34,6 +35,8 @@ constexpr std::array kScenarios = {
              &run_gateway_scenario},
     Scenario{"volumes", "multipath hosts, snapshots and preempts on a cluster whose volume manager fails",
              &run_volume_scenario},
+    Scenario{"combined", "all services, pools and splits at once, under partial faults; checks progress too",
+             &run_combined_scenario},
     Scenario{"kv", "the key-value machine over a store that forgets what was not flushed", &run_kv_scenario},
 };
 

@@ -42,8 +42,7 @@ class VersionScenario {
   // Tries again and again, because the bucket's worker goes on meanwhile.
   void reach(Goal goal, std::string_view what);
 
-  Task<Result<object::Usage>> read_everything(Access access);
-  Task<Result<void>> usage_matches(Access access);
+  Task<Result<void>> usage_matches(Access access) { return workload_.usage_matches(std::move(access)); }
   Task<Result<void>> events_have_arrived(Access access);
   Task<Result<void>> rules_have_removed_all(Access access);
   Task<Result<void>> delete_everything(Access access);
@@ -96,42 +95,6 @@ void VersionScenario::reach(Goal goal, std::string_view what) {
     if (reached) return;
     world_.check.that(world_.sim.now() < end, "nothing is broken, and {}: {}", what, reached.error().to_string());
   }
-}
-
-// Returns the usage by the listings.
-Task<Result<object::Usage>> VersionScenario::read_everything(Access access) {
-  object::Usage sum;
-  for (const char* const key : VersionWorkload::kKeys) {
-    access.key = key;
-    CO_TRY(const auto listed, co_await workload_.list(access));
-    for (const object::ObjectInfo& version : listed) {
-      const auto size = static_cast<int64_t>(version.size);
-      if (!version.delete_marker) sum += {version.latest ? 1 : 0, version.latest ? size : 0, 1, size};
-    }
-    std::vector<Entry*> versions{nullptr};
-    for (Entry& entry : workload_.model().entries(key)) {
-      const bool exists = entry.seen != VersionModel::kNever && entry.gone == VersionModel::kNever;
-      if (exists && entry.kind == Entry::Kind::object) versions.push_back(&entry);
-    }
-    for (Entry* const version : versions) {
-      if (const Errc result = co_await workload_.read(access, version); result != Errc::ok) co_return result;
-    }
-  }
-  co_return sum;
-}
-
-Task<Result<void>> VersionScenario::usage_matches(Access access) {
-  CO_TRY(const object::Usage listed, co_await read_everything(access));
-  CO_TRY(const object::Usage counted, co_await access.store().usage(VersionWorkload::kBucket, access.context));
-  CO_TRY(const uint64_t ranges, co_await access.store().index_ranges(VersionWorkload::kBucket, access.context));
-  if (ranges > 1) world_.coverage.hit("versions.index_split");
-  CO_TRY(const auto current, co_await access.store().list(VersionWorkload::kBucket, {}, access.context));
-  if (counted == listed && std::cmp_equal(current.objects.size(), listed.objects)) co_return Result<void>{};
-  co_return Error(
-      Errc::condition_failed,
-      fmt::format("counted are {} objects of {} bytes and {} versions of {}; listed {} or {} of {}, and {} of {}",
-                  counted.objects, counted.bytes, counted.versions, counted.version_bytes, listed.objects,
-                  current.objects.size(), listed.bytes, listed.versions, listed.version_bytes));
 }
 
 Task<Result<void>> VersionScenario::events_have_arrived(Access /*access*/) {

@@ -262,4 +262,40 @@ Task<Errc> VersionWorkload::read(Access access, Entry* version) {
   co_return Errc::ok;
 }
 
+// Returns the usage by the listings.
+Task<Result<object::Usage>> VersionWorkload::read_everything(Access access) {
+  object::Usage sum;
+  for (const char* const key : kKeys) {
+    access.key = key;
+    CO_TRY(const auto listed, co_await list(access));
+    for (const object::ObjectInfo& version : listed) {
+      const auto size = static_cast<int64_t>(version.size);
+      if (!version.delete_marker) sum += {version.latest ? 1 : 0, version.latest ? size : 0, 1, size};
+    }
+    std::vector<Entry*> versions{nullptr};
+    for (Entry& entry : model_.entries(key)) {
+      const bool exists = entry.seen != VersionModel::kNever && entry.gone == VersionModel::kNever;
+      if (exists && entry.kind == Entry::Kind::object) versions.push_back(&entry);
+    }
+    for (Entry* const version : versions) {
+      if (const Errc result = co_await read(access, version); result != Errc::ok) co_return result;
+    }
+  }
+  co_return sum;
+}
+
+Task<Result<void>> VersionWorkload::usage_matches(Access access) {
+  CO_TRY(const object::Usage listed, co_await read_everything(access));
+  CO_TRY(const object::Usage counted, co_await access.store().usage(kBucket, access.context));
+  CO_TRY(const uint64_t ranges, co_await access.store().index_ranges(kBucket, access.context));
+  if (ranges > 1) world_.coverage.hit("versions.index_split");
+  CO_TRY(const auto current, co_await access.store().list(kBucket, {}, access.context));
+  if (counted == listed && std::cmp_equal(current.objects.size(), listed.objects)) co_return Result<void>{};
+  co_return Error(
+      Errc::condition_failed,
+      fmt::format("counted are {} objects of {} bytes and {} versions of {}; listed {} or {} of {}, and {} of {}",
+                  counted.objects, counted.bytes, counted.versions, counted.version_bytes, listed.objects,
+                  current.objects.size(), listed.bytes, listed.versions, listed.version_bytes));
+}
+
 }  // namespace cairn::scenarios

@@ -41,8 +41,11 @@ class VersionWorkload final : public object::HttpCaller {
   Task<Errc> read(Access access, Entry* version);
   Task<Errc> remove_version(Access access, Entry* version, bool bypass_governance);
   Task<Errc> set_legal_hold(Access access, Entry* version, bool on);
+  // Reads every version, and compares the bucket's usage with the listings.
+  Task<Result<void>> usage_matches(Access access);
 
  private:
+  Task<Result<object::Usage>> read_everything(Access access);
   Task<void> perform(ClusterMachine* machine);
   Task<Errc> put(Access access);
   Task<Result<object::ObjectInfo>> put_whole(Access access, Entry* write, object::Attributes attributes);

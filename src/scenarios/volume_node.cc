@@ -3,6 +3,8 @@
 #include <sstream>
 #include <utility>
 
+#include "node/faults/fault_detector.h"
+
 namespace cairn::scenarios {
 namespace {
 
@@ -26,7 +28,9 @@ VolumeNode::VolumeNode(ClusterWorld& world, ClusterMachine& machine)
                  .client = storage_.client(),
                  .node = machine.id(),
                  .map = [&machine]() -> const control::ClusterMap& { return machine.map(); },
-                 .admin = [this](std::string command) { return answer_admin(std::move(command)); }}),
+                 .admin = [this](std::string command) { return answer_admin(std::move(command)); },
+                 .is_suspect = [this] { return storage_.faults().is_suspect(); },
+                 .is_demoted = [this] { return storage_.faults().is_demoted(); }}),
       gateway_({.loop = machine.loop(),
                 .metrics = metrics_,
                 .pool = machine.pool(),

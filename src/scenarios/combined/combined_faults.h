@@ -1,0 +1,81 @@
+// CombinedFaults: the faults of one disk, node, link or clock, clean and partial, of which each seed draws some.
+#pragma once
+
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "scenarios/combined/combined_world.h"
+
+namespace cairn::scenarios {
+
+class CombinedFaults {
+ public:
+  enum class Part : uint8_t {
+    node,  // its own clients may fail
+    link,  // between the victim and one other node; the clients of both must be served
+    data,  // it loses what it has stored, so the others must be whole
+  };
+  struct Kind {
+    std::string_view name;
+    Part part;
+    void (CombinedFaults::*strike)(ClusterMachine& victim);
+    std::string_view problem{};  // the code that health must show while it lasts
+  };
+
+  explicit CombinedFaults(CombinedWorld& world);
+
+  // The volume manager's node as often as not.
+  ClusterMachine& draw_victim();
+  // `others_whole`: no other node has a fault, or is catching up.
+  const Kind& strike(ClusterMachine& victim, bool others_whole);
+  // Lets time pass, in which slow nodes stall.
+  void run_for(Duration time);
+  void repair();
+  std::string to_string() const { return history_; }
+
+ private:
+  static std::span<const Kind> kinds();
+  Net& net() { return world_.cluster.net; }
+  Duration draw_ms(int64_t least, int64_t most);
+  std::vector<Net::Node> others(const ClusterMachine& victim);
+  Net::Node one_other(const ClusterMachine& victim);
+  void end(ClusterMachine& victim, ClusterMachine::End how);
+
+  void kill(ClusterMachine& victim) { end(victim, ClusterMachine::End::kill); }
+  void power_loss(ClusterMachine& victim) { end(victim, ClusterMachine::End::power_loss); }
+  void freeze(ClusterMachine& victim) { victim.loop().freeze(seconds(60)); }
+  void stutter(ClusterMachine& victim);
+  void isolate(ClusterMachine& victim) { world_.cluster.isolate(victim); }
+  void close_port(ClusterMachine& victim);
+  void block_outgoing(ClusterMachine& victim);
+  void shrink_mtu(ClusterMachine& victim);
+  void slow_network(ClusterMachine& victim);
+  void cut_link(ClusterMachine& victim) { net().cut(victim.address(), one_other(victim)); }
+  void cut_link_one_way(ClusterMachine& victim) { net().cut_one_way(victim.address(), one_other(victim)); }
+  void block_link(ClusterMachine& victim) { net().block_calls(one_other(victim), victim.address()); }
+  void shrink_link_mtu(ClusterMachine& victim) { net().drop_large_packets(victim.address(), one_other(victim)); }
+  void slow_link(ClusterMachine& victim) { net().delay(victim.address(), one_other(victim), draw_ms(40, 300)); }
+  void hang_disk(ClusterMachine& victim);
+  void slow_disk(ClusterMachine& victim);
+  void fail_disk(ClusterMachine& victim);
+  void fail_reads(ClusterMachine& victim);
+  void corrupt_pages(ClusterMachine& victim);
+  void replace_disk(ClusterMachine& victim);
+
+  CombinedWorld& world_;
+  Rng& rng_;
+  struct Stutter {
+    ClusterMachine* machine = nullptr;
+    Duration stall{};
+    Time next{};
+  };
+  std::optional<Stutter> stutter_;
+  std::set<uint32_t> failed_disks_;
+  std::string history_;
+};
+
+}  // namespace cairn::scenarios

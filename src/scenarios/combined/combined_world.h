@@ -1,0 +1,44 @@
+// CombinedWorld: a cluster with three pools, whose nodes run every service and the fault detector. The real replica
+// planner and health report work on the nodes' real reports; etcd and the way of reports and maps are left out.
+#pragma once
+
+#include <vector>
+
+#include "cluster/health.h"
+#include "scenarios/volume_world.h"
+
+namespace cairn::scenarios {
+
+class CombinedWorld {
+ public:
+  static constexpr const char* kSecondPool = "second";
+  // It has one replica and no data. Work that goes through all groups must not stop at it.
+  static constexpr const char* kScratchPool = "scratch";
+
+  explicit CombinedWorld(const RunInput& input);
+
+  uint32_t size() const { return volumes.size(); }
+  ClusterMachine& machine(uint32_t number) { return *cluster.machines.at(number); }
+  ClusterMachine& any_machine() { return machine(static_cast<uint32_t>(cluster.rng.below(size()))); }
+  std::vector<engine::GroupId> redundant_groups() const;
+
+  // Once, on all machines. Those that start later do the same.
+  void start_services(object::BucketWorker::Options bucket_worker);
+  void start(uint32_t number);
+
+  // One round of the controller. False: it had nothing to do.
+  bool control();
+  // Splits a group, if the controller would now.
+  bool split();
+  cluster::Health health() { return cluster::health_of(survey()); }
+
+  VolumeWorld volumes;
+  ClusterWorld& cluster = volumes.cluster;
+
+ private:
+  cluster::Survey survey();
+
+  std::vector<Time> reported_at_;  // by machine
+};
+
+}  // namespace cairn::scenarios

@@ -1,0 +1,131 @@
+#include "scenarios/combined/progress_probe.h"
+
+#include <string>
+#include <utility>
+
+#include "replica/small_or_data.h"
+
+namespace cairn::scenarios {
+namespace {
+
+constexpr const char* kProbeName = "progress";
+constexpr Duration kProbePause = seconds(1);
+constexpr size_t kProbeBytes = 2000;  // more than a small MTU lets through
+
+// Longer than the promise, so that a request that hangs is not hidden by its retry.
+client::CallContext probe_context(ClusterMachine* machine) {
+  return {.deadline = machine->loop().now() + seconds(30), .cancel = machine->users().token()};
+}
+
+Task<Result<mem::BufChain>> probe_bytes(ClusterMachine* machine) {
+  const std::string bytes(kProbeBytes, 'p');
+  co_return co_await replica::metadata_chain(&machine->pool(), bytes, mem::Purpose::client, machine->users().token());
+}
+
+}  // namespace
+
+const std::array<ProgressProbe::Service, 4> ProgressProbe::kServices = {{{"key", &ProgressProbe::use_groups},
+                                                                         {"object", &ProgressProbe::use_bucket},
+                                                                         {"volume", &ProgressProbe::use_volume},
+                                                                         {"file", &ProgressProbe::use_file}}};
+
+void ProgressProbe::prepare(Id128 file_system) {
+  file_system_ = file_system;
+  ClusterMachine& machine = world_.any_machine();
+  const bool made = world_.cluster.sim.run(machine.loop(), &ProgressProbe::make_bucket_and_file, this, &machine) &&
+                    world_.volumes.call(machine.number(), VolumeWorld::admin(std::string("create ") + kProbeName));
+  world_.cluster.check.that(made, "the probe's bucket, file or volume can't be made");
+}
+
+Task<Result<void>> ProgressProbe::make_bucket_and_file(ClusterMachine* machine) {
+  CO_TRY(co_await machine->node().objects().add_bucket({.name = kProbeName, .pool = CombinedWorld::kSecondPool}, {},
+                                                       {.deadline = probe_context(machine).deadline}));
+  const file::Reply reply = co_await machine->node().files().call(
+      {.file_system = file_system_, .operation = file::op::Create{kProbeName}}, {});
+  file_ = reply.node;
+  co_return reply.ok() ? Result<void>() : Errc::io_error;
+}
+
+void ProgressProbe::expect_progress(std::optional<uint32_t> except, Time since) {
+  for (uint32_t node = 0; node < world_.size(); ++node) {
+    for (Client& client : clients_[node]) {
+      client.expected = node != except;
+      client.succeeded = since;
+    }
+  }
+}
+
+void ProgressProbe::expect_nothing() {
+  for (auto& of_node : clients_) {
+    for (Client& client : of_node) client.expected = false;
+  }
+}
+
+void ProgressProbe::tick() {
+  const Time now = world_.cluster.sim.now();
+  for (const auto& machine : world_.cluster.machines) {
+    for (size_t service = 0; service < kServices.size(); ++service) {
+      Client& client = clients_[machine->number()].at(service);
+      if (!client.expected) continue;
+      if (now - client.succeeded > kLongestPause) {
+        return world_.cluster.check.fail(
+            "no {} request through node {} has succeeded for 15 s; the last {}:{}", kServices.at(service).name,
+            machine->number(), client.last ? "hangs" : client.last.error().to_string(), world_.cluster.describe());
+      }
+      if (client.in_flight || (client.last && now < client.began + kProbePause)) continue;
+      client.in_flight = true;
+      client.began = now;
+      machine->users().spawn(&ProgressProbe::attempt, this, machine.get(), service);
+    }
+  }
+}
+
+Task<void> ProgressProbe::attempt(ClusterMachine* machine, size_t service) {
+  Client& client = clients_[machine->number()].at(service);
+  client.last = co_await (this->*kServices.at(service).request)(machine);
+  client.in_flight = false;
+  if (!client.last || !client.expected) co_return;
+  const Duration pause = machine->loop().now() - std::exchange(client.succeeded, machine->loop().now());
+  if (pause > seconds(5))
+    world_.cluster.coverage.hit(pause > seconds(10) ? "combined.paused_10s" : "combined.paused_5s");
+}
+
+Task<Result<void>> ProgressProbe::use_groups(ClusterMachine* machine) {
+  const std::string key = fmt::format("~{}{}", kProbeName, machine->number());
+  for (const engine::GroupId group : world_.redundant_groups()) {
+    kv::Batch batch{.conditions = {}, .mutations = {{key, std::string(kProbeBytes, 'p')}}};
+    CO_TRY(co_await machine->client().kv_batch(group, std::move(batch), mem::Purpose::client, probe_context(machine)));
+  }
+  co_return Result<void>();
+}
+
+Task<Result<void>> ProgressProbe::use_bucket(ClusterMachine* machine) {
+  const client::CallContext call = probe_context(machine);
+  CO_TRY(const auto writer, co_await machine->node().objects().put(kProbeName, std::to_string(machine->number()),
+                                                                   {.deadline = call.deadline, .cancel = call.cancel}));
+  CO_TRY(mem::BufChain data, co_await probe_bytes(machine));
+  CO_TRY(co_await writer->write(std::move(data)));
+  CO_TRY(co_await writer->commit({.etag = "probe"}));
+  co_return Result<void>();
+}
+
+Task<Result<void>> ProgressProbe::use_volume(ClusterMachine* machine) {
+  const auto slot = static_cast<uint32_t>(world_.cluster.rng.below(4));
+  for (const VolumeWorld::Command& command :
+       {VolumeWorld::write(kProbeName, slot, 1), VolumeWorld::read(kProbeName, (slot + 1) % 4)}) {
+    const auto answer = co_await world_.volumes.send(machine->number(), command);
+    CO_TRY(answer.value_or(Error(Errc::closed, "the path has failed")));
+  }
+  co_return Result<void>();
+}
+
+Task<Result<void>> ProgressProbe::use_file(ClusterMachine* machine) {
+  CO_TRY(mem::BufChain data, co_await probe_bytes(machine));
+  const file::Request request{file_system_, file_, {.trusted = true}};
+  const file::Reply reply = co_await machine->node().files().write(
+      request, uint64_t{machine->number()} * engine::kChunkBytes, std::move(data), probe_context(machine));
+  co_return reply.ok() ? Result<void>()
+                       : Error(Errc::unavailable, fmt::format("status {}", std::to_underlying(reply.status)));
+}
+
+}  // namespace cairn::scenarios

@@ -1,0 +1,54 @@
+// ProgressProbe: a client of each service on each node, which checks that requests succeed while a fault lasts.
+#pragma once
+
+#include <array>
+#include <optional>
+#include <vector>
+
+#include "scenarios/combined/combined_world.h"
+
+namespace cairn::scenarios {
+
+class ProgressProbe {
+ public:
+  // docs/operating/failures.md promises this.
+  static constexpr Duration kLongestPause = seconds(15);
+
+  explicit ProgressProbe(CombinedWorld& world) : world_(world), clients_(world.size()) {}
+
+  // Makes its bucket, volume and file.
+  void prepare(Id128 file_system);
+  // On all nodes but that one.
+  void expect_progress(std::optional<uint32_t> except, Time since);
+  void expect_nothing();
+  // Starts the requests that are due, and checks the pauses.
+  void tick();
+
+ private:
+  struct Client {
+    bool expected = false;
+    bool in_flight = false;
+    Time began{};
+    Time succeeded{};
+    Result<void> last{};
+  };
+  struct Service {
+    const char* name;
+    Task<Result<void>> (ProgressProbe::*request)(ClusterMachine* machine);
+  };
+  static const std::array<Service, 4> kServices;
+
+  Task<Result<void>> make_bucket_and_file(ClusterMachine* machine);
+  Task<void> attempt(ClusterMachine* machine, size_t service);
+  Task<Result<void>> use_groups(ClusterMachine* machine);
+  Task<Result<void>> use_bucket(ClusterMachine* machine);
+  Task<Result<void>> use_volume(ClusterMachine* machine);
+  Task<Result<void>> use_file(ClusterMachine* machine);
+
+  CombinedWorld& world_;
+  Id128 file_system_;
+  file::Node file_;
+  std::vector<std::array<Client, 4>> clients_;  // by node and service
+};
+
+}  // namespace cairn::scenarios
