@@ -148,7 +148,11 @@ Task<Result<void>> PeerWatch::ping(Peer* peer) {
   peer->epoch = reply.meta.epoch;
   // The error is at most half the round trip, so a slow one says little.
   if (const Duration took = loop.now() - sent; took < kPingTimeout) {
-    peer->clock_offset = nanoseconds(static_cast<int64_t>(reply.meta.unix_ns - context_.wall.unix_ns())) + took / 2;
+    peer->clock_offset = nanoseconds(static_cast<int64_t>(reply.meta.unix_ns - system_unix_ns())) + took / 2;
+    if (context_.clock != nullptr) {
+      const uint64_t its_unix_ns = reply.meta.unix_ns + static_cast<uint64_t>(took.ns / 2);
+      context_.clock->note_peer(context_.local.map(), peer->entry.id, static_cast<int64_t>(its_unix_ns));
+    }
   }
   // A node in format 1 sends the whole map or nothing, and may not know the method.
   const bool may_fetch = reply.data.empty() || context_.local.map().format > control::kFirstFormat;
@@ -194,7 +198,7 @@ Task<Result<srpc::Message<methods::PingReply>>> PeerWatch::on_ping(srpc::CallCon
   if (--answering_ == 0) answered_.set();
   if (!map) co_return std::move(map).error();
   co_return srpc::Message<methods::PingReply>{
-      .meta = {.node = context_.node, .epoch = epoch, .unix_ns = static_cast<uint64_t>(context_.wall.unix_ns())},
+      .meta = {.node = context_.node, .epoch = epoch, .unix_ns = static_cast<uint64_t>(system_unix_ns())},
       .data = *std::move(map)};
 }
 

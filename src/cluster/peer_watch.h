@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/metrics.h"
+#include "cluster/clock/quorum_clock.h"
 #include "cluster/local_node.h"
 #include "cluster/methods.h"
 #include "cluster/survey.h"
@@ -38,6 +39,7 @@ class PeerWatch {
     LocalNode& local;
     Id128 node;
     Duration rebuild_after;
+    QuorumClock* clock = nullptr;  // gets the other nodes' times; null: `wall` is the system clock
   };
   explicit PeerWatch(const Context& context);
 
@@ -72,6 +74,9 @@ class PeerWatch {
   Task<Result<void>> ping(Peer* peer);
   Task<void> fetch_report(std::shared_ptr<Peer> peer, NodeObservation* seen);
   void connect(Peer& peer, bool slow);
+  int64_t system_unix_ns() const {
+    return context_.clock != nullptr ? context_.clock->system_unix_ns() : context_.wall.unix_ns();
+  }
   void note_failure(Peer& peer, const Error& why);
   Task<Result<void>> take_map(Result<std::optional<control::ClusterMap>> map);
   Task<Result<void>> take_update(mem::BufChain bytes);
