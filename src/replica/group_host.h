@@ -16,6 +16,7 @@
 #include "replica/client_load.h"
 #include "replica/fitness.h"
 #include "replica/group.h"
+#include "replica/late_writes.h"
 #include "replica/leftovers.h"
 #include "replica/map_transfer.h"
 #include "replica/peers.h"
@@ -95,6 +96,7 @@ class GroupHost {
     const auto found = fitness_.stalled_devices.find(groups_.at(group).place.device);
     return found == fitness_.stalled_devices.end() ? Duration{} : found->second;
   }
+  LateWrites& late_writes() { return late_writes_; }
 
  private:
   struct Copy {
@@ -139,6 +141,7 @@ class GroupHost {
   GroupMetrics metrics_;
   ClientLoad client_load_;
   Fitness fitness_;
+  LateWrites late_writes_;
   control::ClusterMap map_;
   MapSource map_source_{map_};
   std::vector<ShardRef> shards_;

@@ -123,9 +123,17 @@ Result<Group*> Service::find_for_chunk(srpc::CallContext& context, Le32 group, c
   return Error(Errc::invalid_argument, "the chunk belongs to another group");
 }
 
+Result<void> Service::admit_write(srpc::CallContext& context, const Group& group, const Id128& chunk, uint32_t offset,
+                                  size_t length) {
+  if (!group.serves_here()) return {};  // The group refuses it, and names the leader.
+  return host_.late_writes().admit(
+      {context.client_id, chunk, offset, static_cast<uint32_t>(length), context.client.get()}, context.loop.now());
+}
+
 Service::Reply<methods::ChunkWrite> Service::chunk_write(srpc::CallContext& context,
                                                          Request<methods::ChunkWrite> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
+  CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.data.size()));
   CO_TRY(hinted(request.meta.group, co_await group->chunk_write(request.meta.chunk, request.meta.offset,
                                                                 std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
@@ -146,6 +154,7 @@ Service::Reply<methods::ChunkRead> Service::chunk_read(srpc::CallContext& contex
 Service::Reply<methods::ChunkDelete> Service::chunk_delete(srpc::CallContext& context,
                                                            Request<methods::ChunkDelete> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
+  CO_TRY(admit_write(context, *group, request.meta.chunk, 0, engine::kChunkBytes));
   CO_TRY(hinted(request.meta.group, co_await group->chunk_delete(request.meta.chunk, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
@@ -172,6 +181,7 @@ Service::Reply<methods::ChunkList> Service::chunk_list(srpc::CallContext& contex
 Service::Reply<methods::ChunkUpdate> Service::chunk_update(srpc::CallContext& context,
                                                            Request<methods::ChunkUpdate> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
+  CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.data.size()));
   CO_TRY(hinted(request.meta.group, co_await group->chunk_update(request.meta.chunk, request.meta.offset,
                                                                  std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
@@ -182,6 +192,7 @@ Service::Reply<methods::ChunkCompareAndWrite> Service::chunk_compare_and_write(
   if (request.data.size() % 2 != 0)
     co_return Error(Errc::invalid_argument, "the compare data and the write data differ in length");
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
+  CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.data.size() / 2));
   mem::BufChain expected = request.data.split_front(request.data.size() / 2);
   CO_TRY(hinted(request.meta.group,
                 co_await group->chunk_compare_and_write(request.meta.chunk, request.meta.offset, std::move(expected),
@@ -192,6 +203,7 @@ Service::Reply<methods::ChunkCompareAndWrite> Service::chunk_compare_and_write(
 Service::Reply<methods::ChunkZero> Service::chunk_zero(srpc::CallContext& context,
                                                        Request<methods::ChunkZero> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
+  CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.meta.length));
   CO_TRY(hinted(
       request.meta.group,
       co_await group->chunk_zero(request.meta.chunk, {request.meta.offset, request.meta.length}, context.cancel)));
@@ -201,6 +213,7 @@ Service::Reply<methods::ChunkZero> Service::chunk_zero(srpc::CallContext& contex
 Service::Reply<methods::ChunkDiscard> Service::chunk_discard(srpc::CallContext& context,
                                                              Request<methods::ChunkDiscard> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
+  CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.meta.length));
   CO_TRY(hinted(
       request.meta.group,
       co_await group->chunk_discard(request.meta.chunk, {request.meta.offset, request.meta.length}, context.cancel)));
@@ -223,6 +236,7 @@ Service::Reply<methods::ChunkCloneRange> Service::chunk_clone_range(srpc::CallCo
   CO_TRY(find_for_chunk(context, meta.group, meta.source));
   // To the engine that would mean all of it.
   if (meta.length == 0) co_return Error(Errc::invalid_argument, "the length is zero");
+  CO_TRY(admit_write(context, *group, meta.chunk, meta.offset, meta.length));
   CO_TRY(hinted(request.meta.group, co_await group->chunk_clone_range(meta.source, {meta.offset, meta.length},
                                                                       meta.chunk, meta.offset, context.cancel)));
   co_return srpc::Message<srpc::None>{};
@@ -296,6 +310,12 @@ Service::Reply<methods::ChunkChange> Service::chunk_change(srpc::CallContext& co
   if (meta.kind == Kind::clone || meta.kind == Kind::clone_range)
     CO_TRY(find_for_chunk(context, meta.group, meta.source));
   if (meta.kind == Kind::clone_range && meta.length == 0) co_return Error(Errc::invalid_argument, "the length is zero");
+  // A whole clone replaces nothing.
+  if (meta.kind != Kind::clone) {
+    const size_t payload = request.data.size() / (meta.kind == Kind::compare_and_write ? 2 : 1);
+    const size_t length = meta.kind == Kind::remove ? engine::kChunkBytes : std::max<size_t>(meta.length, payload);
+    CO_TRY(admit_write(context, *group, meta.chunk, meta.offset, length));
+  }
   CO_TRY(hinted(meta.group, co_await start_change(*group, meta, std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }

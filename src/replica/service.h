@@ -66,6 +66,9 @@ class Service {
 
   Error add_hint(Le32 group, const Error& refusal) const;
   Result<Group*> find_for_chunk(srpc::CallContext& context, Le32 group, const Id128& chunk);
+  // See LateWrites.
+  Result<void> admit_write(srpc::CallContext& context, const Group& group, const Id128& chunk, uint32_t offset,
+                           size_t length);
 
   GroupHost& host_;
   OldClients old_clients_;

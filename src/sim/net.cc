@@ -134,4 +134,10 @@ void Net::break_any() {
   if (auto w = at->second.lock()) w->lose();
 }
 
+void Net::hold_up(Node from, Node to, Time until) {
+  for (auto& [number, wire] : wires_) {
+    if (auto w = wire.lock(); w && w->node(0) == from && w->node(1) == to) w->hold_up(until);
+  }
+}
+
 }  // namespace cairn::sim

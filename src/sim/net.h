@@ -15,6 +15,7 @@
 //   slow link      everything between two nodes arrives late
 //   unplugged      a node is cut off from all others
 //   silence        a node lost its power: its connections stay open at the other end, and nobody answers
+//   held up        what a node sends arrives seconds later, also if the node has died by then
 //   refused        nobody listens
 // Excluded: damaged bytes (TCP's and our checksums; the reader's own tests damage them), duplicated or reordered bytes
 // inside a stream (TCP).
@@ -74,6 +75,8 @@ class Net {
   void delay(Node a, Node b, Duration each_way) { delays_[std::minmax(a, b)] = each_way; }
   // Ends all of these.
   void heal(Node a, Node b);
+  // On the connections that `from` has made to `to`: what it sends from now on arrives at `until`, and before a reset.
+  void hold_up(Node from, Node to, Time until);
   void set_unplugged(Node node, bool unplugged);
   // In either direction.
   bool is_cut(Node a, Node b) const { return !passes(a, b) || !passes(b, a); }

@@ -99,8 +99,9 @@ void NetWire::detach(int side) {
 }
 
 Time NetWire::next_arrival(int side) const {
-  if (broken_) return now();
+  if (broken_at(side)) return now();
   const Direction& direction = towards(side);
+  if (broken_ && direction.pieces.empty()) return direction.reset_arrives;
   if (!direction.pieces.empty()) return direction.pieces.front().arrives;
   return direction.ended ? direction.end_arrives : Time::never();
 }
@@ -131,9 +132,16 @@ Moved NetWire::receive(int side, std::span<iovec> into) {
     // More may be there: a short receive says nothing about the rest.
     return {Moved::How::some, got, {}, true};
   }
-  if (broken_) return {Moved::How::failed, 0, "recv: Connection reset by peer"};
+  if (broken_at(side)) return {Moved::How::failed, 0, "recv: Connection reset by peer"};
+  if (broken_) return {Moved::How::would_block};
   if (direction.pieces.empty() && direction.ended && direction.end_arrives <= now()) return {Moved::How::end};
   return {Moved::How::would_block};
+}
+
+void NetWire::hold_up(Time until) {
+  if (broken_ || !passes()) return;
+  from(0).last_arrival = std::max(from(0).last_arrival, until);
+  from(0).reset_arrives = until + milliseconds(100);
 }
 
 void NetWire::lose() {
@@ -141,6 +149,7 @@ void NetWire::lose() {
   net_.simulator_.trace().event("net.lost", number_);
   Rng& rng = net_.simulator_.rng();
   for (Direction& direction : directions_) {
+    if (now() < direction.reset_arrives) continue;
     // A part of what was under way arrives before the end.
     size_t keep = direction.pieces.empty() ? 0 : rng.below(direction.pieces.size() + 1);
     direction.pieces.resize(keep);
@@ -154,6 +163,7 @@ void NetWire::lose() {
 
 void NetWire::cut_changed() {
   for (Direction& direction : directions_) {
+    if (broken_ && now() < direction.reset_arrives) continue;
     // What is under way is sent again until it gets through.
     direction.oversized = direction.oversized && has_small_mtu();
     const bool open = passes(direction);
@@ -212,7 +222,8 @@ void NetStream::set_receiving(bool wanted) {
 }
 
 Moved NetStream::send(std::span<iovec> vectors) {
-  if (wire_->broken()) return {Moved::How::failed, 0, "send: Connection reset by peer"};
+  if (wire_->broken_at(side_)) return {Moved::How::failed, 0, "send: Connection reset by peer"};
+  if (wire_->broken()) return {Moved::How::some, total(vectors)};
   const size_t sent = wire_->send(side_, vectors);
   if (sent == 0) return {Moved::How::would_block};
   return {Moved::How::some, sent};

@@ -42,6 +42,10 @@ class NetWire {
   // The server moves payload.
   bool one_sided() const { return one_sided_; }
   bool broken() const { return broken_; }
+  // That side knows it.
+  bool broken_at(int side) const { return broken_ && now() >= towards(side).reset_arrives; }
+  // See Net::hold_up.
+  void hold_up(Time until);
   // In both directions.
   bool passes() const;
   Duration random_delay();
@@ -76,6 +80,7 @@ class NetWire {
     Time end_arrives = Time::never();
     bool sender_waits = false;
     bool oversized = false;  // it is stuck at a packet that the link drops
+    Time reset_arrives{};  // not before this; until then, what is on its way is out of reach of faults
   };
   // What `side` sends.
   Direction& from(int side) { return directions_[static_cast<size_t>(side)]; }

@@ -1,0 +1,57 @@
+#include "replica/late_writes.h"
+
+#include <gtest/gtest.h>
+
+#include "base/rng.h"
+#include "control/placement.h"
+#include "srpc/server.h"
+
+namespace cairn::replica {
+namespace {
+
+class LateWritesTest : public ::testing::Test {
+ protected:
+  bool admits(Id128 client, uint32_t offset = 0, uint64_t family = 1) {
+    return writes.admit({client, control::VersionedChunk{.family = family, .version = 1}.id(), offset, 4096}, now)
+        .has_value();
+  }
+
+  SeededRng rng{1};
+  const Id128 a = srpc::limited_client(rng);
+  const Id128 b = srpc::limited_client(rng);
+  LateWrites writes;
+  Time now{};
+};
+
+TEST_F(LateWritesTest, OnlyARecentWriteOfAnotherGatewayNearbyCostsARepetition) {
+  EXPECT_TRUE(admits(a));
+  EXPECT_TRUE(admits(a));
+  EXPECT_TRUE(admits(b, 0, 2));
+  EXPECT_TRUE(admits(b, 1 << 20));
+  now = now + LateWrites::kWindow;
+  EXPECT_FALSE(admits(b));
+  EXPECT_TRUE(admits(b));
+  EXPECT_FALSE(admits(b)) << "a confirmation holds for one write";
+  now = now + LateWrites::kWindow + seconds(1);
+  EXPECT_TRUE(admits(a));
+}
+
+TEST_F(LateWritesTest, OthersWaitBrieflyForARepetitionAndThenOvertakeIt) {
+  EXPECT_TRUE(admits(a));
+  EXPECT_FALSE(admits(b));
+  EXPECT_FALSE(admits(a));
+  EXPECT_TRUE(admits(a, 4096));
+  now = now + LateWrites::kPriority;
+  EXPECT_TRUE(admits(a));
+  EXPECT_FALSE(admits(b)) << "the repetition is late too";
+}
+
+TEST_F(LateWritesTest, ASingleNodesOwnWritesAreProtectedAndNeedNoRepetition) {
+  EXPECT_TRUE(admits(a));
+  EXPECT_TRUE(admits(Id128{{1}}));
+  EXPECT_FALSE(admits(a));
+  EXPECT_TRUE(admits(a, UINT32_MAX)) << "the group refuses a bad range";
+}
+
+}  // namespace
+}  // namespace cairn::replica
