@@ -5,6 +5,7 @@
 
 #include "block/cluster_records.h"
 #include "reactor/deadline.h"
+#include "replica/late_writes.h"
 
 namespace cairn::block {
 namespace {
@@ -12,6 +13,7 @@ namespace {
 // With the wait for a fence, this stays below the 30 s after which hosts time a command out.
 constexpr Duration kLeasedCallTime = seconds(25);
 constexpr Duration kStuckAfter = milliseconds(500);
+static_assert(kStuckAfter + kGatewayLease + kLeaseMargin < replica::LateWrites::kWindow);
 constexpr Duration kReadAgainPause = milliseconds(20);
 
 // The request may still be on its way, or wait at a server. Other unknown outcomes are a server's final answer: what it
@@ -161,7 +163,8 @@ Task<Result<void>> LeasedClient::change(Attempt attempt, Repeat repeat, CallCont
     const Id128 name = lease_.name;
     const std::shared_ptr<CancelSource> lapse = lapse_;
     AttemptLimit limit(loop_, *lapse, context.abandoned, stuck_at);
-    const CallContext leased{.deadline = context.deadline, .cancel = limit.token(), .trace = context.trace};
+    const CallContext leased{
+        .deadline = context.deadline, .cancel = limit.token(), .trace = context.trace, .abandoned = context.abandoned};
     Result<void> done = co_await attempt(leased);
     if (done.code() == Errc::unavailable && limit.token().cancelled() && loop_.now() < context.deadline) continue;
     if (!may_start_later(done.code())) co_return done;

@@ -43,6 +43,7 @@ class Routes {
   // Ends the calls in flight with Errc::closed.
   Task<void> close();
   void open_again(Id128 client_id);
+  Id128 client_id() const { return client_id_; }
   void map_changed();
 
   struct Target {

@@ -63,6 +63,8 @@ class SrpcClient final : public Client {
   }
 
   const control::ClusterMap& map() const override { return map_; }
+  // The store in which a single node with several devices has its key copy. It outlives the client.
+  void set_key_copy(kv::OrderedStore& store) { key_copy_ = &store; }
   // A newer one is taken, an older one ignored.
   void set_map(control::ClusterMap map);
 
@@ -97,6 +99,7 @@ class SrpcClient final : public Client {
   Task<Result<kv::ScanResult>> kv_scan(engine::GroupId group, kv::ScanOptions options, CallContext context) override;
   Task<Result<void>> kv_batch(engine::GroupId group, kv::Batch batch, mem::Purpose purpose,
                               CallContext context) override;
+  Task<void> await_copies(engine::GroupId group, Time written_by, CancelToken cancel) override;
   Task<Result<void>> lease_renew(engine::GroupId group, Id128 what, Duration ttl, CallContext context) override;
   Task<Result<LeaseCheck>> lease_check(engine::GroupId group, std::vector<Id128> what, CallContext context) override;
 
@@ -193,6 +196,11 @@ class SrpcClient final : public Client {
   Task<Result<void>> change_chunk(Request<M> request, Change change, Repeat repeat, CallContext context);
   Task<Result<replica::WriteOutcome>> resolve(engine::GroupId group, replica::WriteTag tag, CallContext context);
   Task<replica::WriteOutcome> ask_each_replica(engine::GroupId group, replica::WriteTag tag, CallContext context);
+  // In srpc_client_copies.cc.
+  Task<void> flush_key_copy(Time written_by, CancelToken cancel);
+  // None: it doesn't respond, or has failed.
+  Task<std::optional<uint64_t>> last_index_of(engine::GroupId group, uint32_t member, CallContext context);
+
   // What came with stale_epoch. If that doesn't bring a newer map, one is fetched from `server` in the background.
   void take_map(const mem::BufChain& bytes, srpc::Channel* server);
   void take_map(Result<std::optional<control::ClusterMap>> map);
@@ -204,6 +212,9 @@ class SrpcClient final : public Client {
   Metrics metrics_;
   Routes routes_;
   std::optional<Scope> fetching_;  // of one fetch_map()
+  kv::OrderedStore* key_copy_ = nullptr;
+  Semaphore flushing_key_copy_{context_.loop, 1};
+  Time key_copy_flushed_{};  // when the last flush began
   bool closing_ = false;
   uint64_t life_ = 0;  // grows each time that it is opened again
   size_t own_calls_ = 0;

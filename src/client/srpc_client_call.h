@@ -120,6 +120,8 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
     if (pause.ns > 0) CO_TRY(co_await context_.loop.sleep(pause, context.cancel));
     // As it was: nothing is under way.
     if (closing_ || life != life_) co_return reply;
+    // Sending it again would tell the leader that its host still waits for it (replica/late_writes.h).
+    if (reply.code() == Errc::busy && context.abandoned.cancelled()) co_return reply;
   }
 }
 

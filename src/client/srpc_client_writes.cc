@@ -116,7 +116,10 @@ Task<Result<void>> SrpcClient::chunk_write(engine::ChunkId chunk, uint32_t offse
   const engine::GroupId group = group_of_chunk(chunk);
   Routes::OpenWrite write(routes_, group);
   std::optional<Error> attempted;
-  if (replica::Group* own = own_group_of(chunk, context)) {
+  replica::Group* own = own_group_of(chunk, context);
+  if (own != nullptr &&
+      context_.own_groups->late_writes().admit_at_once(
+          {routes_.client_id(), chunk, offset, static_cast<uint32_t>(data.size())}, context_.loop.now())) {
     const bool tagged = own->raft() != nullptr;
     if (tagged) {
       context.deadline = deadline_of(context);

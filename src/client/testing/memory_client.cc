@@ -347,4 +347,14 @@ std::vector<engine::ChunkId> MemoryClient::chunks() const {
   return out;
 }
 
+Task<void> MemoryClient::await_copies(engine::GroupId group, Time /*written_by*/, CancelToken /*cancel*/) {
+  if (copy_hook_) copy_hook_(group);
+  co_return;
+}
+
+void MemoryClient::recover(engine::GroupId group, Map keys) {
+  groups_[group.value].map = std::move(keys);
+  map_.groups[group.value].recovered = ++epoch_;
+}
+
 }  // namespace cairn::client

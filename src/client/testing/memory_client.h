@@ -86,6 +86,7 @@ class MemoryClient final : public Client {
   Task<Result<kv::ScanResult>> kv_scan(engine::GroupId group, kv::ScanOptions options, CallContext context) override;
   Task<Result<void>> kv_batch(engine::GroupId group, kv::Batch batch, mem::Purpose purpose,
                               CallContext context) override;
+  Task<void> await_copies(engine::GroupId group, Time written_by, CancelToken cancel) override;
   Task<Result<void>> lease_renew(engine::GroupId group, Id128 what, Duration ttl, CallContext context) override;
   Task<Result<LeaseCheck>> lease_check(engine::GroupId group, std::vector<Id128> what, CallContext context) override;
 
@@ -113,6 +114,10 @@ class MemoryClient final : public Client {
   void set_scan_hook(ScanHook hook) { scan_hook_ = std::move(hook); }
   // It won't come back: the groups begin anew with their keys and without their chunks.
   void lose_chunks(const std::set<engine::GroupId>& groups);
+  // The group is recovered from a replica that has only these keys. Its chunks stay.
+  void recover(engine::GroupId group, std::map<std::string, std::string, std::less<>> keys);
+  // Called by await_copies().
+  void set_copy_hook(std::function<void(engine::GroupId)> hook) { copy_hook_ = std::move(hook); }
   // Reads of the chunk answer Errc::corrupt from now on.
   void damage(engine::ChunkId chunk) { chunks_.at(chunk).damaged = true; }
 
@@ -161,6 +166,7 @@ class MemoryClient final : public Client {
   Time powered_since_;
   std::function<Fault(Operation)> fault_hook_;
   ScanHook scan_hook_;
+  std::function<void(engine::GroupId)> copy_hook_;
   std::set<engine::GroupId> missing_;
   std::set<engine::GroupId> remote_;
   std::set<engine::GroupId> leaderless_;
