@@ -216,6 +216,11 @@ uint32_t Catalog::next_layer(uint64_t family) const {
   return after == layers.begin() || std::prev(after)->first.family != family ? 1 : std::prev(after)->first.number + 1;
 }
 
+bool Catalog::is_last_of_family(LayerId layer) const {
+  const auto first = layers.lower_bound({layer.family, 0});
+  return first != layers.end() && first->first == layer && next_layer(layer.family) == layer.number + 1;
+}
+
 std::set<Id128> Catalog::volumes_in(const CatalogChange& change) const {
   std::set<Id128> found;
   for (const auto& [key, record] : change) {

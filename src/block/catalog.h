@@ -50,6 +50,7 @@ class Catalog {
   // Volumes that see what is in the layer.
   std::set<Id128> readers_of(LayerId layer) const;
   uint32_t next_layer(uint64_t family) const;
+  bool is_last_of_family(LayerId layer) const;
   // Layers that neither a volume nor a snapshot refers to.
   const std::set<LayerId>& unwanted_layers() const { return unwanted_; }
   // Volumes for which a change that led here makes a difference, also those that are gone.

@@ -35,8 +35,12 @@ class CatalogEdit {
   void erase(const Record& record);
 
   const uint64_t epoch;
+  // By family: new layers get higher numbers (layer_numbers.h).
+  std::map<uint64_t, uint32_t> used_layers{};
   // Volumes that must not be used while the change is made: their layers are others afterwards.
   std::set<Id128> pauses{};
+  // Volumes to which hosts lose their access. The change returns when the calls that were in flight have ended.
+  std::set<Id128> drains{};
   // The change is made only if this has no data once they have paused.
   std::optional<LayerRecord> if_empty{};
   ReservationNews news{};

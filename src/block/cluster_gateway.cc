@@ -170,7 +170,8 @@ Task<void> ClusterGateway::watch() {
 }
 
 void ClusterGateway::observe(const Roster& roster) {
-  if (roster.manager && (!manager_ || roster.manager->epoch > manager_->epoch)) {
+  // Also an earlier one, which a recovered system group has gone back to.
+  if (roster.manager && roster.manager != manager_) {
     manager_ = roster.manager;
     if (link_ != nullptr) link_->over.cancel();
     wake_link_.set();

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "block/gateway_numbers.h"
+#include "client/losses.h"
 #include "control/sealed_message.h"
 #include "reactor/deadline.h"
 
@@ -21,6 +22,11 @@ constexpr uint32_t kMaxSilentTicks = 6;
 // A demoted node stands only when no other has for so long, and then keeps the role for a while.
 constexpr Duration kDemotedCandidateWait = seconds(6);
 constexpr Duration kDemotedTerm = seconds(60);
+
+// Above those of the managers that the system group has forgotten, and that gateways may remember.
+uint64_t first_manager_epoch(const client::Client& client) {
+  return client::last_loss(client, client.system_group()) << 24;
+}
 
 }  // namespace
 
@@ -88,8 +94,9 @@ Task<bool> ClusterManager::is_vacant() {
 Task<Result<ManagerRecord>> ClusterManager::store_next_epoch() {
   client::Client& client = context_.client;
   const std::optional<ManagerRecord> last = view_->manager;
-  const ManagerRecord record{
-      .epoch = last ? last->epoch + 1 : 1, .node = context_.node, .lease = Id128::random(context_.loop.rng())};
+  const ManagerRecord record{.epoch = std::max(last ? last->epoch + 1 : 1, first_manager_epoch(client)),
+                             .node = context_.node,
+                             .lease = Id128::random(context_.loop.rng())};
   kv::Batch batch{.conditions = {last ? last->condition() : kv::Condition{.key = ManagerRecord::key()}},
                   .mutations = {{ManagerRecord::key(), record.encode()}}};
   // Its hosts have known it by this number since it was a single node.
@@ -113,6 +120,8 @@ Task<bool> ClusterManager::hold_term(ManagerRecord record) {
   while (co_await loop.sleep(kManagerTick, token) && (!term->loaded || volumes_->known())) {
     const bool may_yield = loop.now() >= keeps_until;
     if (may_yield && context_.is_demoted()) break;
+    // The catalog in memory may have changes that the system group has lost.
+    if (record.epoch < first_manager_epoch(client)) break;
     // Silence counts only while the manager itself runs and is connected, or it would revoke everybody on its return.
     if (co_await client.lease_renew(client.system_group(), record.lease, kManagerLease,
                                     call_within(kManagerTick * 2, token))) {

@@ -60,4 +60,13 @@ std::string Target::refusal(std::string_view host, Origin from) const {
       name);
 }
 
+bool may_shut_out_hosts(const std::vector<HostEntry>& before, const std::vector<HostEntry>& after) {
+  if (before.empty()) return !after.empty();
+  return std::ranges::any_of(before, [&](const HostEntry& old) {
+    const auto now = std::ranges::find(after, old.name, &HostEntry::name);
+    return now == after.end() || now->secret.empty() != old.secret.empty() ||
+           now->tls_key.empty() != old.tls_key.empty();
+  });
+}
+
 }  // namespace cairn::block

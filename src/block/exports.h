@@ -30,6 +30,9 @@ struct HostEntry {
   bool operator==(const HostEntry&) const = default;
 };
 
+// Whether a connected host may lose its access by this change of a target's access list.
+bool may_shut_out_hosts(const std::vector<HostEntry>& before, const std::vector<HostEntry>& after);
+
 struct Target {
   Id128 id{};
   std::string name{};                                     // [a-z0-9.-], at most 64 characters

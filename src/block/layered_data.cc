@@ -27,13 +27,11 @@ Error lost() {
 void LayeredData::set_layers(std::vector<LayerRecord> layers) {
   ASSERT(!layers.empty());
   layers_ = std::move(layers);
-  places_.clear();
+  view_ = shared_->places.new_view();
 }
 
 void LayeredData::note(uint32_t chunk, Place place) {
-  if (single()) return;
-  if (chunk >= places_.size()) places_.resize(std::max<size_t>(chunk + 1, places_.size() * 2), kUnknown);
-  places_[chunk] = place;
+  if (!single()) shared_->places.put(view_, chunk, place);
 }
 
 bool LayeredData::may_be_lost(Place place, uint32_t chunk) const {
@@ -146,12 +144,14 @@ Task<Result<void>> LayeredData::drop(uint32_t chunk, CallContext context) {
 
 // The same zeroes again and again: nobody changes what was read.
 Result<void> LayeredData::fill_with_zeroes(mem::BufChain& data, size_t size) {
+  if (!zeroes_) zeroes_ = shared_->zeroes.lock();
   if (!zeroes_) {
-    TRY(zeroes_, pool_.try_alloc(engine::kUnitBytes, mem::Purpose::internal));
-    std::memset(zeroes_.writable(), 0, zeroes_.size());
+    TRY(mem::Buf zeroes, pool_.try_alloc(engine::kUnitBytes, mem::Purpose::internal));
+    std::memset(zeroes.writable(), 0, zeroes.size());
+    shared_->zeroes = zeroes_ = std::make_shared<mem::Buf>(std::move(zeroes));
   }
   while (data.size() < size) {
-    mem::Buf piece = zeroes_;
+    mem::Buf piece = *zeroes_;
     piece.truncate(std::min(piece.size(), size - data.size()));
     data.append(std::move(piece));
   }

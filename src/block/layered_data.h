@@ -9,10 +9,12 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <vector>
 
 #include "base/status.h"
+#include "block/place_cache.h"
 #include "block/records.h"
 #include "client/client.h"
 #include "mem/buf_chain.h"
@@ -25,7 +27,14 @@ class LayeredData {
  public:
   using CallContext = client::CallContext;
 
-  LayeredData(client::Client& client, mem::Pool& pool) : client_(client), pool_(pool) {}
+  // One for all volumes of a reactor, so that its memory follows neither their number nor their size.
+  struct Shared {
+    PlaceCache places;
+    std::weak_ptr<mem::Buf> zeroes;
+  };
+
+  LayeredData(client::Client& client, mem::Pool& pool, std::shared_ptr<Shared> shared)
+      : client_(client), pool_(pool), shared_(std::move(shared)) {}
 
   // The volume's own first, then its ancestors, nearest first. While no call is under way.
   void set_layers(std::vector<LayerRecord> layers);
@@ -49,16 +58,15 @@ class LayeredData {
   Task<Result<void>> drop(uint32_t chunk, CallContext context);
 
  private:
-  // Which layer has a chunk, counted from the volume's own.
-  using Place = uint16_t;
-  static constexpr Place kUnknown = UINT16_MAX;
+  using Place = PlaceCache::Place;
+  static constexpr Place kUnknown = PlaceCache::kUnknown;
 
   struct Found {
     Place place = 0;  // the number of layers: none has it
     mem::BufChain data;
   };
   Task<Result<Found>> find(uint32_t chunk, engine::Extent range, CallContext context);
-  Place known(uint32_t chunk) const { return chunk < places_.size() ? places_[chunk] : kUnknown; }
+  Place known(uint32_t chunk) const { return shared_->places.find(view_, chunk); }
   void note(uint32_t chunk, Place place);
   bool may_be_lost(Place place, uint32_t chunk) const;
   Task<Result<void>> check_own(uint32_t chunk, CallContext context);
@@ -68,8 +76,9 @@ class LayeredData {
   client::Client& client_;
   mem::Pool& pool_;
   std::vector<LayerRecord> layers_;
-  std::vector<Place> places_;
-  mem::Buf zeroes_;
+  std::shared_ptr<Shared> shared_;
+  uint64_t view_ = 0;
+  std::shared_ptr<mem::Buf> zeroes_;
 };
 
 }  // namespace cairn::block

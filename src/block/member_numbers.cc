@@ -61,4 +61,14 @@ bool detach_member(TargetRecord& target, Id128 volume) {
   return true;
 }
 
+void retire_next_numbers(TargetRecord& target) {
+  size_t left = kMaxRetired / 4;
+  for (uint32_t number = 1; number <= kMaxMembers && left > 0; ++number) {
+    if (target.members.contains(number) || std::ranges::count(target.retired, number, &RetiredNumber::number) > 0)
+      continue;
+    target.retired.push_back({.number = number});
+    --left;
+  }
+}
+
 }  // namespace cairn::block

@@ -18,6 +18,8 @@ bool may_reuse_numbers(const TargetRecord& target);
 // `number` 0: any, if possible none of `stale`. Errors: already_exists, invalid_argument (no such number, or the target
 // is full).
 Result<void> attach_member(TargetRecord& target, Id128 volume, uint32_t number, const std::set<uint32_t>& stale);
+// After the catalog has lost changes: hosts may know other volumes under the numbers that would be chosen next.
+void retire_next_numbers(TargetRecord& target);
 // False: it isn't a member.
 bool detach_member(TargetRecord& target, Id128 volume);
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "block/mapped_chunks.h"
+#include "control/cluster_map.h"
 
 namespace cairn::block {
 namespace {
@@ -26,6 +27,7 @@ constexpr uint64_t kPart = uint64_t{4} << 40;
 
 // Hosts take a disk for dead after 30 s, and the data has yet to be moved when this has failed.
 constexpr Duration kMostJoin = seconds(10);
+constexpr Duration kLeaderlessAfter = seconds(3);
 
 void skip(Range& range, uint64_t bytes) {
   range.offset += bytes;
@@ -42,6 +44,8 @@ bool is_in_pages(uint32_t offset, const mem::BufChain& data) {
 
 Error reservations_changed() { return {Errc::busy, "the volume's reservations have changed: try again"}; }
 
+Error access_changed() { return {Errc::busy, "a host has lost its access to the volume: try again"}; }
+
 // The last moment at which a change can be called off (docs/decisions/0034-aborts-wait-for-writes.md).
 Result<void> commit_to(client::CallContext& context) {
   if (context.cancel.cancelled()) return Error(context.cancel.reason());
@@ -53,7 +57,10 @@ Result<void> commit_to(client::CallContext& context) {
 }  // namespace
 
 StoredVolume::StoredVolume(const Context& context, VolumeInfo info, std::vector<LayerRecord> layers)
-    : context_(context), data_(context.client, context.pool), gate_(context.loop), throttle_(context.loop) {
+    : context_(context),
+      data_(context.client, context.pool, context.shared),
+      gate_(context.loop),
+      throttle_(context.loop) {
   set(std::move(info), std::move(layers));
 }
 
@@ -114,7 +121,9 @@ Result<void> StoredVolume::check_change(Range range, uint64_t most) const {
 // Whoever sent the call has looked at the reservations before. If others hold them now, it must look again.
 Task<Result<void>> StoredVolume::wait(Gate::Pass* pass, CancelToken cancel) {
   const ReservationState before = reservations_;
+  const uint64_t revocations = revocations_;
   CO_TRY(co_await pass->wait(cancel));
+  if (revocations_ != revocations && !removed_) co_return access_changed();
   if (reservations_ != before) co_return reservations_changed();
   co_return Result<void>{};
 }
@@ -127,8 +136,18 @@ Task<Result<void>> StoredVolume::await_overdue(Time until) {
   while (!overdue_.empty()) {
     const engine::ChunkId chunk = *overdue_.begin();
     // A clone of itself is never made, but is refused only when all earlier changes of the chunk have ended.
-    auto cloned = co_await context_.client.chunk_clone(chunk, chunk, {.deadline = until});
+    client::Client& client = context_.client;
+    const Time now = context_.loop.now();
+    const bool may_skip = client.map().is_cluster() && now + kLeaderlessAfter < until;
+    auto cloned = co_await client.chunk_clone(chunk, chunk, {.deadline = may_skip ? now + kLeaderlessAfter : until});
     const Errc code = cloned.code();
+    if (may_skip && code == Errc::unavailable) {
+      // Their lease has ended, and the group's next leader, if there ever is one, applies what it has before it serves.
+      std::erase_if(overdue_, [&](engine::ChunkId other) {
+        return client.group_of_chunk(other) == client.group_of_chunk(chunk);
+      });
+      continue;
+    }
     // A device that has failed does nothing more, and must not keep anybody from removing the volume.
     if (code != Errc::already_exists && code != Errc::not_found && !client::out_of_service(code)) co_return cloned;
     overdue_.erase(chunk);
@@ -301,6 +320,7 @@ Task<Result<void>> StoredVolume::clone_from(Volume* source, Range range, CallCon
   if ((range.offset | range.length) % kCloneGrain != 0)
     co_return Error(Errc::invalid_argument, "the offsets and the length must be multiples of 64 KiB");
   const std::pair before(reservations_, other->reservations_);
+  const uint64_t revocations = revocations_;
   if (data_.layers().front().id.pool() != other->data_.layers().front().id.pool()) co_return Error(Errc::unsupported);
   if (family() != other->family()) co_await try_to_join(other->info_.id, context);
 
@@ -311,6 +331,7 @@ Task<Result<void>> StoredVolume::clone_from(Volume* source, Range range, CallCon
   if (family() != other->family()) co_return Error(Errc::unsupported);
   Counted counted(*this, Operation::write, range.length);
   if (before != std::pair(reservations_, other->reservations_)) co_return reservations_changed();
+  if (revocations_ != revocations && !removed_) co_return access_changed();
   CO_TRY(commit_to(context));
   CO_TRY(check_change(range, UINT64_MAX));
   CO_TRY(other->check(range, UINT64_MAX));

@@ -39,6 +39,7 @@ class StoredVolume final : public Volume {
     mem::Pool& pool;
     CatalogKeeper& keeper;
     Doubts* doubts = nullptr;  // null: there are none, the node is here
+    std::shared_ptr<LayeredData::Shared> shared = std::make_shared<LayeredData::Shared>();
   };
   StoredVolume(const Context& context, VolumeInfo info, std::vector<LayerRecord> layers);
 
@@ -55,6 +56,8 @@ class StoredVolume final : public Volume {
   // While paused, or without changing the layers.
   void set(VolumeInfo info, std::vector<LayerRecord> layers);
   void set_reservations(ReservationState state) { reservations_ = std::move(state); }
+  // Calls that wait answer busy, so that their gateway checks again whether the host may use the volume.
+  void note_revocation() { ++revocations_; }
   // Null: no limits.
   void set_budgets(std::shared_ptr<Budgets> budgets) { throttle_.set(std::move(budgets)); }
   // Changes answer unavailable: what they write could be lost.
@@ -134,6 +137,7 @@ class StoredVolume final : public Volume {
   Throttle throttle_;
   // Most volumes aren't used on most reactors.
   std::unique_ptr<Activity> activity_;
+  uint64_t revocations_ = 0;
   bool removed_ = false;
   bool frozen_ = false;
 };

@@ -82,9 +82,18 @@ Result<LayerId> add_layer(CatalogEdit& edit, uint64_t family, uint32_t parent) {
   if (parent != 0 && edit.next().chain({family, parent}).size() >= kMaxLayers) {
     return Error(Errc::too_large, fmt::format("a volume can have at most {} snapshots: remove some first", kMaxLayers));
   }
-  const LayerId id{family, edit.next().next_layer(family)};
+  const LayerId id{family, std::max(edit.next().next_layer(family), edit.used_layers[family] + 1)};
   edit.put(LayerRecord{.id = id, .parent = parent, .since = edit.epoch});
   return id;
+}
+
+bool may_lack_chunks(const client::Client& client, const std::vector<LayerRecord>& layers,
+                     const std::set<engine::GroupId>& unavailable) {
+  const uint64_t since = std::ranges::min(layers, {}, &LayerRecord::since).since;
+  return std::ranges::any_of(client.all_groups(), [&](engine::GroupId group) {
+    return (client.lost_chunks(group) > since || unavailable.contains(group)) &&
+           may_hold(client, group, layers.front().id);
+  });
 }
 
 Result<void> add_member(CatalogEdit& edit, const std::string& name, Id128 volume, uint32_t number,
@@ -93,6 +102,10 @@ Result<void> add_member(CatalogEdit& edit, const std::string& name, Id128 volume
   TRY(attach_member(target, volume, number, stale));
   edit.put(std::move(target));
   return {};
+}
+
+void drain_members(CatalogEdit& edit, const TargetRecord& target) {
+  for (const auto& [number, volume] : target.members) edit.drains.insert(volume);
 }
 
 Result<void> add_target(CatalogEdit& edit, Id128 id, const std::string& name) {
@@ -222,12 +235,17 @@ Task<Result<uint64_t>> VolumeManager::mapped_bytes(std::string name, CallContext
 }
 
 bool VolumeManager::may_have_lost(const VolumeRecord& volume) const {
-  const client::Client& client = context_.client;
-  const auto layers = catalog_.chain(volume.layer);
-  const uint64_t since = std::ranges::min(layers, {}, &LayerRecord::since).since;
-  return std::ranges::any_of(client.all_groups(), [&](engine::GroupId group) {
-    return client.lost_chunks(group) > since && may_hold(client, group, volume.layer);
-  });
+  return may_lack_chunks(context_.client, catalog_.chain(volume.layer), {});
+}
+
+Task<Result<std::vector<std::string>>> VolumeManager::find_lost(std::set<engine::GroupId> unavailable,
+                                                                CallContext context) {
+  CO_TRY(const Catalog stored, co_await Catalog::load(context_.client, context));
+  std::vector<std::string> names;
+  for (const auto& [name, volume] : stored.volumes) {
+    if (may_lack_chunks(context_.client, stored.chain(volume.layer), unavailable)) names.push_back(name);
+  }
+  co_return names;
 }
 
 Task<Result<void>> VolumeManager::accept_loss(std::string name, CallContext context) {
@@ -386,6 +404,7 @@ Task<Result<void>> VolumeManager::remove_target(std::string name, CallContext co
   return change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(const TargetRecord target, find_target(edit.next(), name));
+        drain_members(edit, target);
         edit.erase(target);
         return {};
       },
@@ -410,6 +429,7 @@ Task<Result<void>> VolumeManager::detach(std::string target, std::string volume,
         if (!detach_member(from, member.id)) {
           return Error(Errc::not_found, fmt::format("volume '{1}' is not attached to target '{0}'", target, volume));
         }
+        edit.drains.insert(member.id);
         edit.put(std::move(from));
         return {};
       },
@@ -435,8 +455,10 @@ Task<Result<void>> VolumeManager::admit_host(std::string target, std::string nam
           return Error(Errc::invalid_argument,
                        "the host name must be an NQN (/etc/nvme/hostnqn) or an IQN (/etc/iscsi/initiatorname.iscsi)");
         }
+        const std::vector<HostEntry> earlier = of.hosts;
         std::erase_if(of.hosts, [&](const HostEntry& entry) { return is_same_name(entry.name, host.name); });
         of.hosts.push_back(host);
+        if (may_shut_out_hosts(earlier, of.hosts)) drain_members(edit, of);
         edit.put(std::move(of));
         return {};
       },
@@ -451,6 +473,7 @@ Task<Result<void>> VolumeManager::expel_host(std::string target, std::string hos
           return Error(Errc::not_found,
                        fmt::format("host '{1}' is not on the access list of target '{0}'", target, host));
         }
+        drain_members(edit, of);
         edit.put(std::move(of));
         return {};
       },

@@ -1,5 +1,6 @@
 #include "block/volume_host.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "reactor/deadline.h"
@@ -98,6 +99,17 @@ void VolumeHost::set(const TargetRecord& target) {
   targets_[target.name] = std::make_shared<const Target>(std::move(next));
 }
 
+void VolumeHost::note_revocations(const std::string& target, const TargetRecord* next) {
+  const auto before = targets_.find(target);
+  if (before == targets_.end()) return;
+  const bool all = next == nullptr || may_shut_out_hosts(before->second->hosts, next->hosts);
+  for (const auto& [number, volume] : before->second->volumes) {
+    const Id128 id = volume->info().id;
+    if (!all && next->members.contains(number) && next->members.at(number) == id) continue;
+    if (const auto found = volumes_.find(id); found != volumes_.end()) found->second->note_revocation();
+  }
+}
+
 void VolumeHost::set(const Paths& paths) {
   if (paths == paths_) return;
   paths_ = paths;
@@ -156,6 +168,8 @@ Task<Result<void>> VolumeHost::apply(const HostUpdate* update) {
   for (const Id128& id : gone_volumes) {
     if (const auto found = volumes_.find(id); found != volumes_.end()) found->second->remove();
   }
+  for (const TargetRecord& target : update->targets) note_revocations(target.name, &target);
+  for (const std::string& name : gone_targets) note_revocations(name, nullptr);
   if (of_volumes) let_go_on();
   for (const Id128& id : gone_volumes) volumes_.erase(id);
   for (const TargetRecord& target : update->targets) set(target);

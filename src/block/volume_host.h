@@ -49,6 +49,8 @@ class VolumeHost final : public Exports, public HostControl {
   void tell_lost(Id128 volume, const ReservationState& before, const ReservationState& after);
   // Adds what isn't in a complete update.
   void find_gone(const HostUpdate& update, std::vector<Id128>& volumes, std::vector<std::string>& targets) const;
+  // `next`: what the target becomes; null: it is removed.
+  void note_revocations(const std::string& target, const TargetRecord* next);
   void let_go_on();
 
   StoredVolume::Context context_;

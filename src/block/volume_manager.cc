@@ -118,16 +118,19 @@ Task<Result<void>> VolumeManager::change_alone(Editor editor, CallContext contex
     auto settled = co_await settle();
     if (!settled) co_return std::move(settled).error().with_context("the outcome of an earlier change is unknown");
   }
-  CO_TRY(Plan plan, make_plan(editor));
+  CO_TRY(co_await skip_lost_member_numbers(context));
+  CO_TRY(Plan plan, co_await plan_with_unused_layers(editor, context));
   co_return co_await commit(std::move(plan), context);
 }
 
-Result<VolumeManager::Plan> VolumeManager::make_plan(const Editor& editor) {
+Result<VolumeManager::Plan> VolumeManager::make_plan(const Editor& editor, std::map<uint64_t, uint32_t> used_layers) {
   CatalogEdit edit(catalog_, context_.client.epoch());
+  edit.used_layers = std::move(used_layers);
   const Result<void> edited = editor(edit);
   Plan plan;
   if (edited) {
     plan = {.pauses = edit.pauses,
+            .drains = edit.drains,
             .frozen_in_doubt = would_lose_writes(edit),
             .if_empty = edit.if_empty,
             .news = edit.news,
@@ -161,6 +164,7 @@ Task<Result<void>> VolumeManager::commit(Plan plan, CallContext context) {
     kv::Batch batch = batch_of(plan.change);
     batch.conditions.push_back({.key = kTurnstile, .kind = kv::Condition::Kind::absent});
     if (plan.receipt) batch.mutations.push_back(*std::move(plan.receipt));
+    for (kv::Mutation& record : plan.used_layers) batch.mutations.push_back(std::move(record));
     auto stored = co_await store(std::move(batch), context);
     if (!stored) {
       const bool in_doubt = client::outcome_unknown(stored.code()) || stored.code() == Errc::condition_failed;
@@ -182,7 +186,14 @@ Task<Result<void>> VolumeManager::commit(Plan plan, CallContext context) {
   }
   catalog_.apply(plan.change);
   co_await tell_all(plan.change, std::move(plan.news));
-  co_return Result<void>{};
+  if (plan.drains.empty()) co_return Result<void>{};
+  // Afterwards, so that a host with a stuck request loses its access all the same.
+  const bool drained = co_await pause(std::move(plan.drains)) && known_;
+  co_await resume();
+  if (drained) co_return Result<void>{};
+  co_return Error(Errc::timed_out,
+                  "the access is revoked, but earlier writes are still in flight; see cairn health before another host "
+                  "takes over the volume");
 }
 
 Task<void> VolumeManager::run_step(const VolumeHosts::Step* step, HostControl* host, Result<void>* result) {

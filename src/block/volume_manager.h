@@ -128,6 +128,8 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
 
   // Whether something of the volume may have been lost with a device: there it can't be read or changed.
   bool may_have_lost(const VolumeRecord& volume) const;
+  // The names of those volumes, and of the ones in the pools of `unavailable`. On any node.
+  Task<Result<std::vector<std::string>>> find_lost(std::set<engine::GroupId> unavailable, CallContext context);
   // What is lost reads as zeroes from now on, also in the snapshots and clones that share it.
   Task<Result<void>> accept_loss(std::string name, CallContext context);
 
@@ -182,12 +184,17 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   struct Plan {
     CatalogChange change{};
     std::set<Id128> pauses{};
+    std::set<Id128> drains{};
     std::set<Id128> frozen_in_doubt{};
     std::optional<LayerRecord> if_empty{};
     ReservationNews news{};
     std::optional<kv::Mutation> receipt{};
+    std::vector<kv::Mutation> used_layers{};
   };
-  Result<Plan> make_plan(const Editor& editor);
+  Result<Plan> make_plan(const Editor& editor, std::map<uint64_t, uint32_t> used_layers);
+  // In volume_numbers.cc. The editor may run twice.
+  Task<Result<Plan>> plan_with_unused_layers(const Editor& editor, CallContext context);
+  Task<Result<void>> skip_lost_member_numbers(CallContext context);
   Task<Result<void>> commit(Plan plan, CallContext context);
   Task<Result<void>> pause(std::set<Id128> volumes);
   // What is paused goes on as before, but the frozen ones can't be changed.
@@ -221,6 +228,7 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   ReservationNews news_in_doubt_;  // to be told if their change turns out to be made
   Semaphore changing_;
   Semaphore resizing_;  // while one clears what is beyond the old or new size, no other may put that into use
+  uint64_t members_skipped_for_ = 0;  // the epoch of a loss
   bool clustered_ = false;
   std::optional<kv::Condition> epoch_;  // of the term
   Event open_;                          // for changes

@@ -132,6 +132,14 @@ Task<std::string> VolumeNode::answer_admin(std::string command) {
   Result<void> done;
   if (verb == "snapshot") {
     done = co_await manager_.snapshot(std::vector<std::string>(1, volume), snapshot, call);
+  } else if (verb == "attach") {
+    done = co_await manager_.attach("default", volume, 0, call);
+  } else if (verb == "detach") {
+    done = co_await manager_.detach("default", volume, call);
+  } else if (verb == "admit") {
+    done = co_await manager_.admit_host("default", volume, [](block::HostEntry host) { return host; }, call);
+  } else if (verb == "expel") {
+    done = co_await manager_.expel_host("default", volume, call);
   } else if (verb == "forget") {
     done = co_await manager_.remove_snapshot(volume, snapshot, call);
   } else {

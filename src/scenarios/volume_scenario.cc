@@ -74,6 +74,11 @@ void VolumeScenario::strike(uint32_t victim, Duration length) {
     case 3:
       return world_.cluster.isolate(machine);
     case 4:
+      if (rng_.chance(1, 2)) {
+        // Its last writes arrive when their hosts have long gone on elsewhere.
+        world_.hold_up(victim, milliseconds(300) + up_to(3000));
+        sim_.run_for(milliseconds(200));
+      }
       return world_.stop(victim, ClusterMachine::End::kill);
     case 5:
       return world_.stop(victim, ClusterMachine::End::power_loss);

@@ -147,6 +147,12 @@ void VolumeWorld::unplug(uint32_t number) {
   cluster.net.set_unplugged(cluster.machines.at(number)->address(), true);
 }
 
+void VolumeWorld::hold_up(uint32_t number, Duration time) {
+  for (const auto& other : cluster.machines) {
+    cluster.net.hold_up(cluster.machines.at(number)->address(), other->address(), cluster.sim.now() + time);
+  }
+}
+
 void VolumeWorld::heal() {
   cluster.heal();
   for (uint32_t number = 0; number < size(); ++number) {

@@ -32,6 +32,8 @@ class VolumeWorld {
   void stop(uint32_t number, ClusterMachine::End how);
   void stop_all(ClusterMachine::End how);
   void unplug(uint32_t number);
+  // The node's requests to the others arrive only after this time, even if it dies before.
+  void hold_up(uint32_t number, Duration time);
   // Mends all cuts, and plugs all nodes in.
   void heal();
   std::optional<uint32_t> manager();

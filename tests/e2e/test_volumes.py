@@ -10,7 +10,7 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
-from cairntest import iscsi, payload, suite  # noqa: E402
+from cairntest import iscsi, payload, pools, suite  # noqa: E402
 from cairntest.volume_suite import VolumeTest  # noqa: E402
 
 MIB, GIB = 1 << 20, 1 << 30
@@ -242,6 +242,17 @@ class Restart(VolumeTest):
         self.node.kill()
         self.node.start()
         self.assertEqual(everything(), before)
+
+
+class ThinVolumes(VolumeTest):
+    def test_memory_does_not_follow_the_size_of_clones(self):
+        self.cairn("volume", "create", "v", "256TiB")
+        self.cairn("snapshot", "create", "v@s")
+        before = self.node.rss()
+        for number in range(4):
+            with pools.disk_of(self.node, self.json("volume", "create", f"c{number}", "--from", "v@s")) as disk:
+                self.assertEqual(disk.read((256 << 40) - 512, 512), bytes(512))
+        self.assertLess(self.node.rss() - before, 64 << 20)
 
 
 if __name__ == "__main__":

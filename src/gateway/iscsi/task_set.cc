@@ -240,6 +240,7 @@ Task<scsi::Reply> TaskSet::perform(Entry& task) {
     const uint64_t bytes = uint64_t{scsi::extent_of(call.cdb).blocks} * call.volume->info().block_bytes;
     if (!try_share(task, bytes)) CO_TRY(co_await wait_for_share(task, bytes, task.cancel));
   }
+  if (call.volume != nullptr && !context_.nexus.has(*call.volume)) co_return scsi::kNoLogicalUnit;
   // Another host may have taken the unit while this waited.
   if (call.volume != nullptr && !scsi::may_use(context_.nexus, *call.volume, command.access)) {
     co_return scsi::Status::reservation_conflict;

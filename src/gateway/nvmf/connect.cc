@@ -154,7 +154,8 @@ Task<JoinAnswer> Connection::connect_io(ConnectData data, Host host, uint16_t qu
                                                        .connection = number_,
                                                        .target = answer.target,
                                                        .host = std::move(host),
-                                                       .known = std::move(answer.known)},
+                                                       .known = std::move(answer.known),
+                                                       .from = way_.from},
                                      counts, *this);
   retry_delays_ = answer.retry_delays;
   become_io_queue();

@@ -71,7 +71,10 @@ IoQueue::~IoQueue() {
 void IoQueue::targets_changed() {
   const auto& targets = server_.context_.exports.targets();
   const auto found = targets.find(identity_.target);
-  target_ = found == targets.end() ? nullptr : known_.visible_part(found->second);
+  // The controller ends this queue too, but later if it is on another reactor.
+  shut_out_ |= target_ != nullptr &&
+               (found == targets.end() || !found->second->keeps(identity_.host.nqn, identity_.from, *target_));
+  target_ = shut_out_ || found == targets.end() ? nullptr : known_.visible_part(found->second);
 }
 
 Time IoQueue::now() const { return server_.context_.loop.now(); }

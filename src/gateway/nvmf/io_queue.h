@@ -28,6 +28,7 @@ class IoQueue final : public Queue, private block::Exports::Listener {
     std::string target{};
     Host host{};
     block::KnownVolumes known{};  // to its controller when it joined
+    block::Origin from = block::Origin::foreign;
   };
   // `host` outlives it.
   IoQueue(Server& server, Identity identity, std::shared_ptr<QueueCounts> counts, HostMemory& host);
@@ -101,6 +102,7 @@ class IoQueue final : public Queue, private block::Exports::Listener {
   const std::shared_ptr<QueueCounts> counts_;
   HostMemory& host_;
   block::KnownVolumes known_;
+  bool shut_out_ = false;
   std::shared_ptr<const block::Target> target_;  // null: it has been removed
   // How often Preempt and Abort has hit this host, and which of these times was the last for a volume.
   uint64_t preemptions_ = 0;

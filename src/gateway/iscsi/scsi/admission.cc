@@ -22,6 +22,7 @@ bool may_use(const Nexus& nexus, const block::Volume& volume, Access access) {
   const block::ReservationState& state = volume.reservations();
   const std::string& registrant = nexus.registrant();
   if (access == Access::always) return true;
+  if (!nexus.has(volume)) return false;
   if (state.is_spc2()) return state.holder == registrant;
   switch (access) {
     case Access::reads:

@@ -117,7 +117,7 @@ struct Admission {
 // how much data the initiator has for it.
 Admission admit(Nexus& nexus, std::optional<uint32_t> lun, const Cdb& cdb, uint64_t announced);
 
-// As far as reservations go, and only until the next wait.
+// As far as reservations go and the volume is still attached, and only until the next wait.
 bool may_use(const Nexus& nexus, const block::Volume& volume, Access access);
 // Before each step of a command that moves more than it was admitted with: waits for the volume's limits. Errors: the
 // reason for which the command was aborted.

@@ -46,7 +46,9 @@ std::shared_ptr<block::Volume> Nexus::volume(uint32_t lun) const {
 }
 
 void Nexus::update(std::shared_ptr<const block::Target> target) {
+  for (const auto& [lun, unit] : units_) detached_.insert(unit.seen.id);
   target_ = known_.visible_part(std::move(target));
+  for (const auto& [number, volume] : target_->volumes) detached_.erase(volume->info().id);
   std::map<uint32_t, Unit> units;
   bool other_luns = units_.size() != target_->volumes.size();
   for (const auto& [number, volume] : target_->volumes) {

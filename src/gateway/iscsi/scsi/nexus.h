@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -40,6 +41,8 @@ class Nexus {
 
   // Null: there is no such logical unit.
   std::shared_ptr<block::Volume> volume(uint32_t lun) const;
+  // False once a volume that a command holds has been detached.
+  bool has(const block::Volume& volume) const { return !detached_.contains(volume.info().id); }
 
   // The target as it is now. What has changed becomes a unit attention.
   void update(std::shared_ptr<const block::Target> target);
@@ -88,6 +91,7 @@ class Nexus {
 
   Names names_;
   std::string registrant_;
+  std::set<Id128> detached_;  // at most one for each LUN
   block::KnownVolumes known_;
   std::shared_ptr<const block::Target> target_;
   const block::Paths& paths_;
