@@ -99,6 +99,8 @@ Task<Result<BucketInfo>> Buckets::create(BucketInfo info, BucketConfig config, C
     state.put(keys::bucket_state(ref.id),
               BucketRecord{.id = ref.id, .info = info, .revision = 1, .counted = true}.encode());
     state.put(keys::config(ref.id), config_bytes);
+    if (const uint64_t loss = repair_.loss_of(id); loss != 0)
+      state.put(keys::space_prefix(keys::kRepairMarks, id), std::to_string(loss));
     const auto stored = co_await state.run(core_.client, ref.group, mem::Purpose::client, budget.deadline());
     // With another id, so that a lost attempt that applies late can't bring a removed bucket's state back.
     if (!stored && budget.take(stored.code())) continue;
@@ -115,6 +117,7 @@ Task<Result<BucketInfo>> Buckets::create(BucketInfo info, BucketConfig config, C
     Commit undo;
     undo.erase(keys::bucket_state(ref.id));
     undo.erase(keys::config(ref.id));
+    undo.erase(keys::space_prefix(keys::kRepairMarks, ref.id));
     (void)co_await undo.run_repeatable(core_, ref.group, mem::Purpose::internal, context.deadline);
     if (!blocked) co_return blocked.error();
     CO_TRY(co_await core_.pause(attempt, context.cancel));
@@ -131,13 +134,17 @@ Task<Result<BucketInfo>> Buckets::head(std::string name, CallContext context) {
 Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
   using Verdict = Emptiness::Verdict;
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    CO_TRY(const auto listed, co_await find(name, context));
     CO_TRY(auto found, co_await find_whole(name, context));
     if (!found) {
       forget(name);
+      // Only its name had outlived the loss of its group.
+      if (listed && repair_.loss_of(listed->record.id) != 0) co_return Result<void>{};
       co_return no_bucket();
     }
     const Ref ref = ref_of(found->record);
     if (!context.bucket.is_zero() && ref.id != context.bucket) co_return no_bucket();
+    CO_TRY(co_await repair_.ensure(ref.id, context));
     // Cheap, and right in nearly all cases: a full bucket is not frozen first.
     CO_TRY(const Emptiness first_look, co_await check_empty(core_, ref.id, false, context));
     if (first_look.verdict == Verdict::not_empty) co_return Error(Errc::condition_failed, "bucket");
@@ -157,6 +164,7 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
     Commit decide;
     decide.erase(keys::bucket_state(ref.id));
     decide.erase(keys::config(ref.id));
+    decide.erase(keys::space_prefix(keys::kRepairMarks, ref.id));
     freeze.end_with(decide);
     GarbageRecord garbage;
     garbage.bucket = ref.id;

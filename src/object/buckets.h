@@ -21,13 +21,14 @@
 #include "control/placement.h"
 #include "object/commit.h"
 #include "object/core.h"
+#include "object/index/repair.h"
 #include "object/records.h"
 
 namespace cairn::object {
 
 class Buckets {
  public:
-  explicit Buckets(Core& core) : core_(core) {}
+  explicit Buckets(Core& core) : core_(core), repair_(core) {}
 
   struct State {
     BucketRecord record;
@@ -35,6 +36,7 @@ class Buckets {
     BucketPtr bucket;
     control::PoolId pool;
     uint64_t config_revision = 0;  // of `bucket`
+    uint64_t loss = 0;             // IndexRepair::loss_of when `bucket` was read
   };
   // A range of a bucket's index. From this class always the first, whose id is the bucket's; see IndexRouter.
   struct Ref {
@@ -69,6 +71,12 @@ class Buckets {
   Task<Result<void>> remove(std::string name, CallContext context);
   Task<Result<std::vector<BucketInfo>>> list(CallContext context);
 
+  // In lost_buckets.cc. See ObjectStore::remove_lost_bucket.
+  Task<Result<void>> remove_lost(std::string name, CallContext context);
+  // Gives a bucket that has objects its entry in the directory again, if the name is free.
+  Task<Result<void>> restore_entry(BucketRecord record, CallContext context);
+  IndexRepair& repair() { return repair_; }
+
  private:
   struct Cached {
     Ref ref;
@@ -96,6 +104,7 @@ class Buckets {
   Ref ref_of(const BucketRecord& record) const { return {record.id, core_.client.group_of_key(record.id)}; }
 
   Core& core_;
+  IndexRepair repair_;
   std::map<std::string, Cached> cache_;
 };
 

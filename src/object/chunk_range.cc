@@ -11,6 +11,7 @@ Task<Result<ChunkRange>> ChunkRange::list(const Base& base, engine::ChunkId afte
   // The count is read anew each time: a split moves chunks to a new group with a higher number.
   for (uint32_t number = 0; number < base.client.group_count(); ++number) {
     const engine::GroupId group(number);
+    if (base.skips(group)) continue;
     engine::ChunkId from = after;
     for (size_t got = 0; got < quota;) {
       const size_t wanted = std::min<size_t>(quota - got, 10'000);

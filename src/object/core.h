@@ -1,6 +1,7 @@
 // Base and Core: what the parts of one reactor's object layer work with, and the few things they all do.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "base/id.h"
@@ -26,6 +27,10 @@ struct Base {
   const WallClock& wall;
   // Work that outlives the call that started it. Cancelled and joined by its owner.
   Scope& background;
+  // The groups that a sweep or a check leaves out. Null: none.
+  std::function<bool(engine::GroupId)> skipped{};
+
+  bool skips(engine::GroupId group) const { return skipped && skipped(group); }
 
   client::CallContext call(const CallContext& context) const {
     return {.deadline = context.deadline, .cancel = context.cancel, .trace = context.trace};

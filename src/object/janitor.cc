@@ -42,14 +42,13 @@ Task<void> Janitor::follow_leadership() {
 }
 
 Task<void> Janitor::reap(engine::GroupId group) {
-  Reaper reaper(base_, metrics_, turns_, group);
+  Reaper reaper(base_, metrics_, turns_, outages_, group);
   co_await reaper.run();
   reaping_.erase(group);
 }
 
 Task<void> Janitor::sweep_removed_nodes() {
-  Sweep sweep(base_, metrics_);
-  const Result<void> done = co_await sweep.run_for_removed(options_.removed_nodes, {.cancel = scope_.token()});
+  const Result<void> done = co_await removed_sweep_.run_for_removed(options_.removed_nodes, {.cancel = scope_.token()});
   if (!done && !scope_.token().cancelled()) {
     LOG(warn, "can't clean up the unfinished uploads of removed nodes; retrying in a minute: {}",
         done.error().to_string());
@@ -58,8 +57,8 @@ Task<void> Janitor::sweep_removed_nodes() {
 }
 
 Task<void> Janitor::sweep() {
+  Sweep sweep(base_, metrics_);
   for (Duration pause = seconds(1);; pause = std::min(pause * 2, seconds(60))) {
-    Sweep sweep(base_, metrics_);
     const Result<void> done =
         co_await sweep.run(options_.identity, {.deadline = Time::never(), .cancel = scope_.token()});
     if (done) break;

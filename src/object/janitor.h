@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/outages.h"
 #include "object/core.h"
 #include "object/groups.h"
 #include "object/lost_objects.h"
@@ -68,6 +69,8 @@ class Janitor {
   Scope scope_;
   Base base_;
   Semaphore turns_;
+  client::Outages outages_{base_.loop, base_.client};
+  Sweep removed_sweep_{base_, metrics_};
   std::set<engine::GroupId> reaping_;
   Time next_removed_sweep_{};  // never: one is running
   bool swept_ = false;

@@ -4,6 +4,7 @@
 //     B/ name                               BucketRecord: the directory of buckets
 //     G/                                    more than the number of any group with an index, in decimal (groups.h)
 //     K/ access key                         access key
+//     L/sessions                            the loss after which session numbers were skipped (client/losses.h)
 //     M/ name                               named encryption key; the managed key's name is empty
 //     N/                                    the last session number
 //     S/ session                            SessionRecord
@@ -13,6 +14,7 @@
 //     b/ bucket                             BucketRecord: the bucket exists (every commit's condition)
 //     c/ bucket                             ConfigRecord
 //     i/ bucket key                         the id of the index range that begins at this key, or before it
+//     l/ bucket                             the loss after which the index was repaired (index/repair.h)
 //     s/ bucket                             the splitter is to look at this range
 //     n/ bucket unique                      UsageRecord: a summand of the bucket's usage
 //     z/ bucket or upload                   frozen: about to be removed or completed (commits wait)
@@ -31,8 +33,8 @@
 //     f/ session slot                       the last commit in this slot
 //     q/ time unique                        GarbageRecord: the delete queue
 //
-// Each further range of a split index (index/index_range.h) has all of these but c/ and i/, with its own id in place of
-// the bucket's, in the group of that id.
+// Each further range of a split index (index/index_range.h) has all of these but c/, i/ and l/, with its own id in
+// place of the bucket's, in the group of that id.
 //
 // A bucket's group may be the system group, in which the block layer has all keys that begin with "v" or "gw/".
 //
@@ -54,6 +56,8 @@ inline constexpr std::string_view kBuckets = "B/";
 inline constexpr std::string_view kGroupBound = "G/";
 inline constexpr std::string_view kAccessKeys = "K/";
 inline constexpr std::string_view kSessionCounter = "N/";
+inline constexpr std::string_view kSessionLoss = "L/sessions";
+inline constexpr std::string_view kRepairMarks = "l/";
 inline constexpr std::string_view kSessions = "S/";
 inline constexpr std::string_view kBucketStates = "b/";
 inline constexpr std::string_view kObjects = "o/";

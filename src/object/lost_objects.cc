@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/outages.h"
 #include "kv/prefix_store.h"
 #include "object/groups.h"
 #include "object/index/ranges.h"
@@ -13,6 +14,10 @@ namespace cairn::object {
 
 Task<Result<LostReport>> LostObjects::find() {
   CO_TRY(co_await require_index_groups(base_, context_));
+  client::Outages outages(base_.loop, base_.client);
+  co_await outages.probe(base_.client.all_groups(), context_.cancel);
+  report_.unavailable_groups = outages.groups();
+  base_.skipped = [this](engine::GroupId group) { return report_.unavailable_groups.contains(group); };
   do {
     CO_TRY(range_, co_await ChunkRange::list(base_, after_, last_chunk(), range_chunks_,
                                              ChunkRange::Missing::has_no_chunks, context_));
@@ -25,6 +30,10 @@ Task<Result<LostReport>> LostObjects::find() {
 Task<Result<void>> LostObjects::look_at_all() {
   std::vector<Id128> chains;
   for (uint32_t group = 0; group < base_.client.group_count(); ++group) {
+    if (base_.skips(engine::GroupId(group))) {
+      if (is_first_range()) ++report_.hidden_groups;
+      continue;
+    }
     const Result<void> done = co_await look_at_group(engine::GroupId(group), chains);
     if (!done && !client::out_of_service(done.code())) co_return done;
     if (!done && is_first_range()) ++report_.hidden_groups;
@@ -56,6 +65,7 @@ Task<Result<void>> LostObjects::look_at_group(engine::GroupId group, std::vector
 Task<Result<Id128>> LostObjects::look_at_range(Id128 id) {
   later_.erase(id);
   const engine::GroupId group = base_.client.group_of_key(id);
+  if (base_.skips(group)) co_return Id128();
   Result<void> done = co_await look_at_records(group, keys::space_prefix(keys::kObjects, id));
   if (done) done = co_await look_at_records(group, keys::space_prefix(keys::kVersions, id));
   if (client::out_of_service(done.code())) co_return Id128();
@@ -123,6 +133,7 @@ Task<Result<bool>> LostObjects::is_lost(engine::GroupId group, Id128 bucket, con
   for (const DataRef& run : *runs) {
     const auto chunk = missing_chunk(run);
     if (!chunk) continue;
+    if (base_.skips(base_.client.group_of_chunk(*chunk))) co_return true;
     // Written after the chunks were listed, or gone since the records were.
     const auto read = co_await base_.client.chunk_read(*chunk, 0, 1, context_);
     if (read.code() == Errc::not_found || client::out_of_service(read.code())) co_return true;

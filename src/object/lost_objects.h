@@ -29,6 +29,7 @@ struct LostReport {
   uint64_t lost = 0;           // of which at least a part can't be read
   uint64_t hidden_groups = 0;  // whose objects can't even be listed
   std::vector<Name> names;     // of lost ones, at most kMaxNames
+  std::set<engine::GroupId> unavailable_groups{};
 
   static constexpr size_t kMaxNames = 10'000;
 };
@@ -58,7 +59,7 @@ class LostObjects {
   std::optional<engine::ChunkId> missing_chunk(const DataRef& run) const;
   bool is_first_range() const { return after_ == engine::ChunkId{}; }
 
-  const Base& base_;
+  Base base_;
   const client::CallContext context_;
   const size_t range_chunks_;
   engine::ChunkId after_;  // the range is (after_, range_.last]

@@ -225,6 +225,9 @@ class ObjectStore {
   virtual Task<Result<void>> check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) = 0;
   virtual Task<Result<BucketInfo>> head_bucket(std::string name, CallContext context) = 0;
   virtual Task<Result<void>> remove_bucket(std::string name, CallContext context) = 0;
+  // The same, but if a part of its index is unavailable, only the name is removed, whatever the bucket holds. Should
+  // the index return with objects, the bucket does too.
+  virtual Task<Result<void>> remove_lost_bucket(std::string name, CallContext context) = 0;
   virtual Task<Result<std::vector<BucketInfo>>> list_buckets(CallContext context) = 0;
 
   // Objects. not_found with message "bucket" when the bucket is missing, "key" when the key is,

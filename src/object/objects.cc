@@ -1,5 +1,6 @@
 #include "object/objects.h"
 
+#include "base/bounded_clock.h"
 #include "object/background/events.h"
 #include "object/freeze.h"
 #include "object/index/ranges.h"
@@ -24,7 +25,7 @@ Task<Result<KeyState>> Objects::read(Buckets::Ref& ref, const ObjectName& name, 
 
 bool Objects::has_expired(const ObjectRecord& record) const {
   const int64_t at = record.attributes.delete_at_unix_s;
-  return at != 0 && at <= core_.wall.unix_ns() / 1'000'000'000;
+  return at != 0 && at <= earliest_unix_ns(core_.wall) / 1'000'000'000;
 }
 
 Task<Result<bool>> Objects::read_current(Found& found, const std::string& key, CallContext context) {
@@ -129,7 +130,7 @@ Task<Result<Objects::FoundPtr>> Objects::find_to_read(std::string bucket, Object
 
 Task<Objects::Outcome> Objects::run(Buckets::Ref bucket, std::string_view key, Change change, RetryBudget& budget,
                                     CallContext context) {
-  if (!bucket.takes_writes(key)) co_return Outcome{.blocked = Guard::bucket};
+  if (!bucket.takes_writes(key) || router_.predates_loss(bucket)) co_return Outcome{.blocked = Guard::bucket};
   Commit& commit = change.commit;
   if (!change.data && !change.repeatable) {
     // It has no data, but needs the session to take effect at most once.
@@ -188,7 +189,7 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
     if (!old) co_return fail(old.error());
     Result<void> ready = check(replacement.conditions, *old, name);
     if (!ready) co_return co_await refuse(bucket, name.key, *old, ready.error(), context);
-    ready = apply_lock_settings(bucket.config(), record.attributes, core_.wall.unix_ns());
+    ready = apply_lock_settings(bucket.config(), record.attributes, latest_unix_ns(core_.wall));
     if (ready && replacement.sink != nullptr) ready = co_await replacement.sink->flush();
     if (!ready) co_return fail(ready.error());
     Change change{.data = record.data.id};
@@ -249,7 +250,7 @@ Objects::Replacement Objects::replacement_of(std::string key, DataSink& sink, Wr
   replacement.event = commit.event;
   replacement.record.data = sink.data();
   replacement.record.etag = std::move(commit.etag);
-  replacement.record.modified_unix_ns = core_.wall.unix_ns();
+  replacement.record.modified_unix_ns = latest_unix_ns(core_.wall);
   replacement.record.attributes = std::move(commit.attributes);
   replacement.record.checksum = std::move(commit.checksum);
   if (sink.held().empty()) {
@@ -267,6 +268,9 @@ Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, std::string key
   replacement.record.encryption = std::move(encryption);
   CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    // A sweep looks for references to a chunk only in the chunk's pool.
+    if (ref.state->pool != control::pool_of(sink.data().id.chunk(0)))
+      co_return Error(Errc::unavailable, "the bucket was replaced by one in another pool; try again");
     Outcome outcome = co_await replace(ref, replacement, context);
     if (outcome.error) {
       if (outcome.unknown) {

@@ -78,14 +78,18 @@ Task<void> Reaper::work_off(std::vector<Item> items) {
 }
 
 Task<Result<void>> Reaper::delete_batch(std::vector<Item>* items) {
+  const Time seen = base_.loop.now();
   CO_TRY(co_await base_.loop.sleep(kDeleteGrace, base_.background.token()));
+  // An index that went back would refer to the data again.
+  co_await base_.client.await_copies(group_, seen, base_.background.token());
+  co_await outages_.probe_again(base_.background.token());
   CO_TRY(co_await check_leases(items));
   Result<void> first_error;
   Scope scope(base_.loop);
   for (Item& item : *items) {
     if (item.leased) continue;
     (void)co_await turns_.take();
-    if (!first_error || base_.background.token().cancelled()) {
+    if (base_.background.token().cancelled() || (!first_error && !base_.client.is_near(group_))) {
       turns_.give();
       break;
     }
@@ -166,7 +170,12 @@ Task<Result<void>> Reaper::delete_garbage(const GarbageRecord& garbage) {
 }
 
 Task<Result<void>> Reaper::delete_data(DataRef data) {
-  CO_TRY(co_await delete_chunks(base_, data));
+  Result<void> first_error;
+  for (uint32_t number = 0; number < data.chunk_count(); ++number) {
+    Result<void> deleted = co_await outages_.delete_chunk(data.id.chunk(number), base_.background.token());
+    if (first_error) first_error = std::move(deleted);
+  }
+  CO_TRY(std::move(first_error));
   metrics_.reaped_chunks.add(data.chunk_count());
   co_return Result<void>{};
 }

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "client/outages.h"
 #include "object/core.h"
 #include "object/records.h"
 #include "reactor/scope.h"
@@ -24,8 +25,8 @@ namespace cairn::object {
 class Reaper {
  public:
   // `turns`: deletes at a time, shared by the groups of a reactor, so that they stay in the background.
-  Reaper(Base base, JanitorMetrics& metrics, Semaphore& turns, engine::GroupId group)
-      : base_(base), metrics_(metrics), turns_(turns), group_(group) {}
+  Reaper(Base base, JanitorMetrics& metrics, Semaphore& turns, client::Outages& outages, engine::GroupId group)
+      : base_(base), metrics_(metrics), turns_(turns), outages_(outages), group_(group) {}
   Reaper(const Reaper&) = delete;
   Reaper& operator=(const Reaper&) = delete;
 
@@ -62,6 +63,7 @@ class Reaper {
   Base base_;
   JanitorMetrics& metrics_;
   Semaphore& turns_;
+  client::Outages& outages_;
   engine::GroupId group_;
   std::string cursor_;             // where to look next; empty: at the front
   Time pass_began_{};              // when it last was at the front

@@ -38,8 +38,9 @@ TEST(Reaper, SteadyDeletesGoInBatches) {
   JanitorMetrics metrics(world.registry);
   Semaphore turns(world.loop, 16);
   Scope background(world.loop);
+  client::Outages outages(world.loop, world.client);
   Reaper reaper({.loop = world.loop, .client = world.client, .wall = world.wall, .background = background}, metrics,
-                turns, kGroup);
+                turns, outages, kGroup);
   background.spawn(&Reaper::run, &reaper);
 
   Queue queue{.world = &world, .until = world.loop.now() + seconds(10)};

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "client/losses.h"
 #include "control/cluster_map.h"
 #include "object/groups.h"
 #include "object/keys.h"
@@ -25,6 +26,10 @@ constexpr size_t kSampledGroups = 64;
 constexpr size_t kRetriesPerRequest = 16;
 constexpr uint32_t kChunksToProbe = 4;
 constexpr uint32_t kProbeRounds = 8;
+// More sessions than the system group can have forgotten in a loss: each reactor opens one when it starts.
+constexpr uint32_t kSessionStride = 1 << 16;
+// Higher ones would name the chunks of volumes and files.
+constexpr uint32_t kLastSession = (uint32_t{engine::kFirstVersionedTag} << 24) - 1;
 
 // Evenly spread over the pool; all of a small one.
 std::vector<engine::GroupId> sample_of_pool(const control::ClusterMap& map, control::PoolId pool) {
@@ -148,11 +153,19 @@ Task<Result<std::shared_ptr<Fences>>> Session::reserve_number(CallContext contex
     if (old) {
       CO_TRY(last, decode_session_counter(*old));
     }
-    if (last == UINT32_MAX) co_return Error(Errc::too_large, "all session numbers are used up");
+    Commit commit;
+    if (const uint64_t loss = client::last_loss(core_.client, group); loss != 0) {
+      const std::string mark_key(keys::kSessionLoss);
+      CO_TRY(const auto mark, co_await core_.client.kv_get(group, mark_key, core_.call(context)));
+      if (client::loss_in_mark(mark) < loss && last < kLastSession) {
+        last += kSessionStride * client::strides_after(loss);
+        commit.put(mark_key, std::to_string(loss));
+      }
+    }
+    if (last >= kLastSession) co_return Error(Errc::too_large, "all session numbers are used up");
     const uint32_t number = last + 1;
     const SessionRecord record{
         .owner = core_.identity.owner, .life = core_.identity.life, .opened_unix_ns = core_.wall.unix_ns()};
-    Commit commit;
     commit.require_unchanged(Guard::record, counter_key, std::move(old));
     commit.put(counter_key, encode_session_counter(number));
     commit.put(keys::session(number), record.encode());
@@ -189,6 +202,7 @@ Task<Result<void>> fence_session(const Base& base, uint32_t number, Id128 owner,
   // After the mark: the session can't place a fence in a group that is registered later.
   CO_TRY(co_await require_index_groups(base, context));
   for (uint32_t group = 0; group < base.client.group_count(); ++group) {
+    if (base.skips(engine::GroupId(group))) continue;
     CO_TRY(co_await remove_fence(base, engine::GroupId(group), number, context));
   }
   co_return Result<void>{};

@@ -63,6 +63,9 @@ class Store final : public ObjectStore {
   Task<Result<void>> check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) override;
   Task<Result<BucketInfo>> head_bucket(std::string name, CallContext context) override;
   Task<Result<void>> remove_bucket(std::string name, CallContext context) override;
+  Task<Result<void>> remove_lost_bucket(std::string name, CallContext context) override {
+    return buckets_.remove_lost(std::move(name), context);
+  }
   Task<Result<std::vector<BucketInfo>>> list_buckets(CallContext context) override;
 
   Task<Result<std::unique_ptr<Writer>>> put(std::string bucket, std::string key, CallContext context) override;

@@ -3,6 +3,9 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "client/outages.h"
+#include "control/pool_names.h"
+#include "control/pools.h"
 #include "kv/prefix_store.h"
 #include "object/chunk_range.h"
 #include "object/keys.h"
@@ -44,19 +47,39 @@ Task<Result<Sweep::Sessions>> Sweep::list_sessions(client::CallContext context) 
 }
 
 Task<Result<void>> Sweep::run(Identity identity, client::CallContext context) {
-  CO_TRY(const Sessions sessions, co_await list_sessions(context));
-  for (const auto& [number, record] : sessions) {
-    if (is_of_earlier_life(record, identity)) CO_TRY(co_await sweep_session(number, record.owner, context));
-  }
-  co_return Result<void>{};
+  CO_TRY(Sessions sessions, co_await list_sessions(context));
+  std::erase_if(sessions, [&](const auto& session) { return !is_of_earlier_life(session.second, identity); });
+  co_return co_await sweep_sessions(std::move(sessions), context);
 }
 
 Task<Result<void>> Sweep::run_for_removed(std::vector<Id128> nodes, client::CallContext context) {
-  CO_TRY(const Sessions sessions, co_await list_sessions(context));
+  CO_TRY(Sessions sessions, co_await list_sessions(context));
+  std::erase_if(sessions, [&](const auto& session) { return !is_of_any(session.second, nodes); });
+  co_return co_await sweep_sessions(std::move(sessions), context);
+}
+
+Task<void> Sweep::skip_unavailable_pools(CancelToken cancel) {
+  client::Outages outages(base_.loop, base_.client);
+  // With one pool there would be nothing left to do, and the group's own error says more.
+  if (base_.client.map().pools.size() > 1) co_await outages.probe(base_.client.all_groups(), cancel);
+  skipped_pools_ = outages.pools();
+  base_.skipped = [&client = base_.client, pools = skipped_pools_](engine::GroupId group) {
+    return pools.contains(client.map().find_group(group)->pool);
+  };
+}
+
+Task<Result<void>> Sweep::sweep_sessions(Sessions sessions, client::CallContext context) {
+  if (sessions.empty()) co_return Result<void>{};
+  co_await skip_unavailable_pools(context.cancel);
   for (const auto& [number, record] : sessions) {
-    if (is_of_any(record, nodes)) CO_TRY(co_await sweep_session(number, record.owner, context));
+    if (partly_swept_.contains(number) && partly_swept_[number] == skipped_pools_) continue;
+    partly_swept_.erase(number);
+    CO_TRY(co_await sweep_session(number, record.owner, context));
+    if (!skipped_pools_.empty()) partly_swept_[number] = skipped_pools_;
   }
-  co_return Result<void>{};
+  if (skipped_pools_.empty()) co_return Result<void>{};
+  co_return Error(Errc::unavailable, fmt::format("pool '{}' has unavailable groups",
+                                                 control::name_of(base_.client.map(), *skipped_pools_.begin())));
 }
 
 References Sweep::references_of(const std::vector<engine::ChunkId>& chunks) {
@@ -93,6 +116,7 @@ Task<Result<void>> Sweep::sweep_session(uint32_t session, Id128 owner, client::C
     more = !range.end;
     if (more) LOG(info, "write session {}: scanned {} chunks, deleted {} unreferenced ones", session, seen, deleted);
   }
+  if (!skipped_pools_.empty()) co_return Result<void>{};
   kv::Batch batch;
   batch.mutations.push_back({keys::session(session), std::nullopt});
   CO_TRY(
@@ -107,6 +131,9 @@ Task<Result<void>> Sweep::sweep_session(uint32_t session, Id128 owner, client::C
 
 Task<Result<OrphanReport>> Sweep::check(Identity identity, std::vector<Id128> removed, client::CallContext context) {
   OrphanReport report;
+  co_await skip_unavailable_pools(context.cancel);
+  for (const control::PoolId pool : skipped_pools_)
+    report.skipped_pools.emplace_back(control::name_of(base_.client.map(), pool));
   for (engine::ChunkId after;;) {
     // Who lived at any time during the walk may have had data that was not committed yet when it was looked for.
     CO_TRY(Sessions sessions, co_await list_sessions(context));

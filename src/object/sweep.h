@@ -7,9 +7,11 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "control/placement.h"
 #include "object/chunk_range.h"
 #include "object/core.h"
 #include "object/data_id.h"
@@ -20,12 +22,13 @@ namespace cairn::object {
 
 // Chunks by what refers to them.
 struct OrphanReport {
-  uint64_t chunks = 0;                // looked at
-  uint64_t referenced = 0;            // by objects and parts
-  uint64_t queued = 0;                // by the delete queue only: will be deleted soon
-  uint64_t in_flight = 0;             // by nothing yet, and their writer lives
-  uint64_t orphans = 0;               // by nothing, and their writer is dead or unknown
-  std::vector<std::string> examples;  // ids of orphans, at most kMaxExamples
+  uint64_t chunks = 0;                       // looked at
+  uint64_t referenced = 0;                   // by objects and parts
+  uint64_t queued = 0;                       // by the delete queue only: will be deleted soon
+  uint64_t in_flight = 0;                    // by nothing yet, and their writer lives
+  uint64_t orphans = 0;                      // by nothing, and their writer is dead or unknown
+  std::vector<std::string> examples;         // ids of orphans, at most kMaxExamples
+  std::vector<std::string> skipped_pools{};  // not looked at, because a group is unavailable
 
   static constexpr size_t kMaxExamples = 100;
 };
@@ -46,10 +49,16 @@ class Sweep {
  private:
   using Sessions = std::map<uint32_t, SessionRecord>;
   Task<Result<Sessions>> list_sessions(client::CallContext context);
+  // Any index of a pool may refer to any of its chunks, so one unavailable group excludes the whole pool.
+  Task<void> skip_unavailable_pools(CancelToken cancel);
+  Task<Result<void>> sweep_sessions(Sessions sessions, client::CallContext context);
   Task<Result<void>> sweep_session(uint32_t session, Id128 owner, client::CallContext context);
   static References references_of(const std::vector<engine::ChunkId>& chunks);
 
-  const Base& base_;
+  Base base_;
+  std::set<control::PoolId> skipped_pools_;
+  // Sessions that were swept in all pools but these, which a retry need not do again.
+  std::map<uint32_t, std::set<control::PoolId>> partly_swept_;
   JanitorMetrics& metrics_;
   size_t range_chunks_;
 };

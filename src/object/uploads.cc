@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "base/bounded_clock.h"
 #include "kv/prefix_store.h"
 #include "object/freeze.h"
 #include "object/keys.h"
@@ -51,7 +52,7 @@ Task<Result<Uploads::Found>> Uploads::find(std::string bucket, std::string key, 
 
 Task<Result<std::string>> Uploads::create(std::string bucket, std::string key, ObjectStore::UploadOptions options,
                                           CallContext context) {
-  const UploadRecord record{.options = std::move(options), .initiated_unix_ns = core_.wall.unix_ns()};
+  const UploadRecord record{.options = std::move(options), .initiated_unix_ns = latest_unix_ns(core_.wall)};
   CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
   RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
@@ -96,7 +97,7 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
     }
     const std::string part_key = keys::part(ref.id, upload.id, number);
     CO_TRY(auto old_bytes, co_await core_.client.kv_get(ref.group, part_key, core_.call(context)));
-    record.modified_unix_ns = core_.wall.unix_ns();
+    record.modified_unix_ns = latest_unix_ns(core_.wall);
     Commit batch;
     require_range_unchanged(batch, ref);
     batch.require_present(Guard::upload, keys::upload(ref.id, key, upload.id));
@@ -264,7 +265,7 @@ Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::stri
   Objects::Replacement replacement{.key = key, .record = {}, .conditions = completion.conditions};
   replacement.record.data = {.id = table_id, .size = assembly.size};
   replacement.record.etag = completion.etag;
-  replacement.record.modified_unix_ns = core_.wall.unix_ns();
+  replacement.record.modified_unix_ns = latest_unix_ns(core_.wall);
   replacement.record.attributes = upload.record.options.attributes;
   replacement.record.checksum = completion.checksum;
   replacement.record.part_count = static_cast<uint32_t>(assembly.table.parts.size());

@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "base/decimal.h"
 #include "base/log.h"
+#include "client/outages.h"
 #include "gateway/swift/listing.h"
 #include "gateway/swift/metadata.h"
 
@@ -32,9 +34,19 @@ Task<Outcome<std::vector<ContainerRow>>> containers_of(Call& call) {
   const auto buckets = co_await call.store().list_buckets(call.requester.context());
   if (!buckets) co_return call.failure(buckets.error());
   std::vector<ContainerRow> rows;
+  // Their containers are listed as empty, so that the containers of other pools can still be found.
+  std::set<std::string> unavailable_pools;
+  const bool has_pools = call.store().pools().size() > 1;
   for (const object::BucketInfo& bucket : *buckets) {
     if (bucket.user != call.account) continue;
-    const Result<object::Usage> usage = co_await call.store().usage(bucket.name, call.requester.context());
+    object::CallContext context = call.requester.context();
+    if (has_pools) context.deadline = call.environment.loop.now() + client::Outages::kProbeTimeout;
+    Result<object::Usage> usage = object::Usage();
+    if (!unavailable_pools.contains(bucket.pool)) usage = co_await call.store().usage(bucket.name, context);
+    if (has_pools && (client::is_unreachable(usage.code()) || client::out_of_service(usage.code()))) {
+      unavailable_pools.insert(bucket.pool);
+      usage = object::Usage();
+    }
     if (usage.code() == Errc::not_found) continue;
     if (!usage) co_return call.failure(usage.error());
     rows.push_back({std::string(object::container_name(bucket.name)), bucket.created_unix_ns, *usage});

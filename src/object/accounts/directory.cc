@@ -230,6 +230,8 @@ Task<Result<void>> Directory::add_secret(SecretKind kind, Secret secret, CallCon
   CO_TRY(const bool added,
          co_await swap(secret_key(kind, secret.name), std::nullopt, seal(RecordType::secret, message), context));
   if (!added) co_return Error(Errc::already_exists, no_secret(kind).message());
+  // Objects in other groups are unreadable without their encryption key.
+  co_await core_.client.await_copies(core_.client.system_group(), core_.loop.now(), context.cancel);
   co_return Result<void>{};
 }
 

@@ -5,11 +5,13 @@
 #include <algorithm>
 
 #include "base/units.h"
+#include "client/outages.h"
 
 namespace cairn::object {
 namespace {
 
 constexpr Duration kKeptSumTime = seconds(1);
+constexpr Duration kLeftOutTime = seconds(60);
 constexpr size_t kMaxKeptSums = 10'000;
 
 Result<void> check_limits(const Quota& quota, const Usage& used, const Usage& growth, std::string_view whose) {
@@ -39,16 +41,25 @@ Task<Result<Quota>> Quotas::of_owner(const Bucket& bucket, CallContext context) 
   co_return (*user)->quota;
 }
 
-Task<Result<Usage>> Quotas::usage_of_user(std::string user, CallContext context) {
+Task<Result<Usage>> Quotas::usage_of_bucket(std::string name, CallContext context) {
+  CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(std::move(name), context));
+  co_return co_await usage_.read(ref, context);
+}
+
+Task<Result<Usage>> Quotas::usage_of_user(BucketInfo written, CallContext context) {
   context.bucket = {};
   CO_TRY(const auto all, co_await buckets_.list(context));
   Usage sum;
   for (const BucketInfo& info : all) {
-    if (info.user != user) continue;
-    const Result<Buckets::Ref> ref = co_await buckets_.resolve(info.name, context);
-    if (ref.code() == Errc::not_found) continue;
-    if (!ref) co_return ref.error();
-    const Result<Usage> used = co_await usage_.read(*ref, context);
+    const bool elsewhere = info.pool != written.pool;
+    if (info.user != written.user || (elsewhere && core_.loop.now() < left_out_until_[info.pool])) continue;
+    CallContext call = context;
+    if (elsewhere) call.deadline = std::min(call.deadline, core_.loop.now() + client::Outages::kProbeTimeout);
+    const Result<Usage> used = co_await usage_of_bucket(info.name, call);
+    if (elsewhere && (client::is_unreachable(used.code()) || client::out_of_service(used.code()))) {
+      left_out_until_[info.pool] = core_.loop.now() + kLeftOutTime;
+      continue;
+    }
     if (!used && used.code() != Errc::not_found) co_return used.error();
     sum += used.value_or(Usage());
   }
@@ -86,7 +97,7 @@ Task<Result<void>> Quotas::admit(Buckets::Ref bucket, Usage growth, bool commits
   const auto kept = users_.find(user);
   if (kept == users_.end() || kept->second.until <= core_.loop.now() ||
       !check_limits(quota, kept->second.usage, growth, "")) {
-    CO_TRY(const Usage used, co_await usage_of_user(user, context));
+    CO_TRY(const Usage used, co_await usage_of_user(state.info, context));
     if (users_.size() >= kMaxKeptSums) users_.clear();
     users_[user] = {.usage = used, .until = core_.loop.now() + kKeptSumTime};
     CO_TRY(check_limits(quota, used, growth, "bucket's owner"));

@@ -23,7 +23,9 @@ class Quotas {
   Task<Result<void>> admit(Buckets::Ref bucket, Usage growth, bool commits, CallContext context);
 
  private:
-  Task<Result<Usage>> usage_of_user(std::string user, CallContext context);
+  // Of the owner of `written`. Another pool that is unavailable is left out, or it would stop the writes to this one.
+  Task<Result<Usage>> usage_of_user(BucketInfo written, CallContext context);
+  Task<Result<Usage>> usage_of_bucket(std::string name, CallContext context);
   Task<Result<void>> admit_to_bucket(Buckets::Ref bucket, Usage growth, bool commits, CallContext context);
 
   // Adding up a user's buckets, or the ranges of a split index, is too slow for each write. So the sum is kept for a
@@ -39,6 +41,7 @@ class Quotas {
   Directory& directory_;
   std::map<std::string, KeptUsage> users_;
   std::map<Id128, KeptUsage> split_buckets_;
+  std::map<std::string, Time> left_out_until_;  // by pool
 };
 
 }  // namespace cairn::object

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/bounded_clock.h"
 #include "base/log.h"
+#include "client/losses.h"
 #include "kv/prefix_store.h"
 #include "object/background/lifecycle.h"
 #include "object/keys.h"
@@ -33,6 +35,8 @@ BucketWorker::BucketWorker(Core& core, ObjectStore& store, Buckets& buckets, Usa
   scope.spawn(&BucketWorker::repeat, this, &BucketWorker::maintain_buckets,
               std::min(kFirstLifecyclePass, options.lifecycle_interval), options.lifecycle_interval,
               "apply lifecycle rules");
+  scope.spawn(&BucketWorker::repeat, this, &BucketWorker::restore_buckets, kQueuePoll, kQueuePoll,
+              "restore buckets after a loss");
   const Duration split_poll = std::min(kQueuePoll, options.lifecycle_interval);
   scope.spawn(&BucketWorker::repeat, this, &BucketWorker::split_indexes, split_poll, split_poll,
               "split bucket indexes");
@@ -58,7 +62,7 @@ Task<void> BucketWorker::repeat(Step step, Duration first, Duration period, cons
 }
 
 Task<Result<void>> BucketWorker::delete_expired(engine::GroupId group) {
-  const int64_t now_s = core_.wall.unix_ns() / 1'000'000'000;
+  const int64_t now_s = earliest_unix_ns(core_.wall) / 1'000'000'000;
   kv::ScanOptions options{.begin = std::string(keys::kExpiries), .end = keys::expiry(now_s + 1, {}, {})};
   WriteConditions conditions{.by_lifecycle = true};
   // A current version that has expired counts as missing, and any other must stay.
@@ -83,7 +87,26 @@ Task<Result<void>> BucketWorker::delete_expired(engine::GroupId group) {
   co_return Result<void>{};
 }
 
-Task<Result<void>> BucketWorker::maintain_buckets(engine::GroupId group) {
+Task<Result<void>> BucketWorker::restore_buckets(engine::GroupId group) {
+  const uint64_t loss =
+      std::max(client::last_loss(core_.client, core_.client.system_group()), client::last_loss(core_.client, group));
+  if (loss == 0 || restored_[group] == loss) co_return Result<void>{};
+  CO_TRY(co_await for_each_bucket(group, &BucketWorker::restore_bucket));
+  restored_[group] = loss;
+  co_return Result<void>{};
+}
+
+// Looking it up also repairs its index.
+Task<Result<void>> BucketWorker::restore_bucket(BucketRecord record) {
+  if (!record.range.bucket.is_zero()) co_return Result<void>{};
+  CallContext call = context();
+  call.bucket = record.id;
+  const Result<Buckets::Ref> ref = co_await buckets_.resolve(record.info.name, call);
+  if (ref.code() == Errc::not_found) co_return co_await buckets_.restore_entry(std::move(record), call);
+  co_return ref ? Result<void>() : ref.error();
+}
+
+Task<Result<void>> BucketWorker::for_each_bucket(engine::GroupId group, BucketStep step) {
   Result<void> first_error;
   kv::ScanOptions options{.begin = std::string(keys::kBucketStates), .end = kv::prefix_end(keys::kBucketStates)};
   for (bool more = true; more;) {
@@ -91,7 +114,7 @@ Task<Result<void>> BucketWorker::maintain_buckets(engine::GroupId group) {
     for (const kv::KeyValue& item : page.items) {
       CO_TRY(BucketRecord record, BucketRecord::decode(item.value));
       // One bucket's trouble must not hold up the others.
-      Result<void> done = co_await maintain_bucket(std::move(record));
+      Result<void> done = co_await (this->*step)(std::move(record));
       if (!done && done.code() != Errc::not_found && first_error) first_error = std::move(done);
     }
     more = page.more;
@@ -108,6 +131,7 @@ Task<Result<void>> BucketWorker::maintain_bucket(BucketRecord record) {
     co_return co_await splitter_.request_if_large(std::move(record));
   }
   call.bucket = record.id;
+  CO_TRY(co_await restore_bucket(record));
   CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(record.info.name, call));
   CO_TRY(co_await usage_.merge(ref, call));
   CO_TRY(co_await splitter_.request_if_large(record));

@@ -2,6 +2,7 @@
 //
 //   every few seconds    objects whose time of deletion has come; events for webhooks, more often while there are any
 //                        index ranges that have grown
+//   after a loss         the repair of indexes; buckets that the directory has forgotten
 //   every interval       lifecycle rules; merging of usage records; the size of every index range
 //
 // After a change of leader two workers may briefly do the same. Removals are conditional, and events may be repeated.
@@ -33,10 +34,16 @@ class BucketWorker {
 
  private:
   using Step = Task<Result<void>> (BucketWorker::*)(engine::GroupId);
+  using BucketStep = Task<Result<void>> (BucketWorker::*)(BucketRecord);
   Task<void> repeat(Step step, Duration first, Duration period, const char* what);
   Task<Result<void>> delete_expired(engine::GroupId group);
   Task<Result<void>> split_indexes(engine::GroupId group) { return splitter_.poll(group); }
-  Task<Result<void>> maintain_buckets(engine::GroupId group);
+  Task<Result<void>> for_each_bucket(engine::GroupId group, BucketStep step);
+  Task<Result<void>> restore_buckets(engine::GroupId group);
+  Task<Result<void>> restore_bucket(BucketRecord record);
+  Task<Result<void>> maintain_buckets(engine::GroupId group) {
+    return for_each_bucket(group, &BucketWorker::maintain_bucket);
+  }
   Task<Result<void>> maintain_bucket(BucketRecord record);
   Task<void> send_events();
   CallContext context() const { return {.cancel = core_.background.token()}; }
@@ -46,6 +53,7 @@ class BucketWorker {
   Buckets& buckets_;
   UsageCounters& usage_;
   LocalGroups local_groups_;
+  std::map<engine::GroupId, uint64_t> restored_;  // after which loss
   IndexSplitter splitter_;
   std::optional<EventSender> sender_;
 };

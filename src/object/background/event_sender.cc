@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/bounded_clock.h"
 #include "base/log.h"
 #include "kv/prefix_store.h"
 #include "object/background/events.h"
@@ -43,7 +44,7 @@ Task<Result<bool>> EventSender::send_page(engine::GroupId group, std::string web
   std::string records;
   for (kv::KeyValue& item : items) {
     CO_TRY(const StoredEvent event, decode_event(item.value, region_));
-    const bool drops = !target || core_.wall.unix_ns() - event.unix_ns > kEventLifetime.ns;
+    const bool drops = !target || earliest_unix_ns(core_.wall) - event.unix_ns > kEventLifetime.ns;
     (drops ? dropped : sent).mutations.push_back({std::move(item.key), std::nullopt});
     if (!drops) records.append(records.empty() ? "" : ",").append(event.json);
   }

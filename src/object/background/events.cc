@@ -7,6 +7,7 @@
 #include <array>
 #include <utility>
 
+#include "base/bounded_clock.h"
 #include "base/json_text.h"
 #include "object/commit.h"
 #include "object/keys.h"
@@ -73,7 +74,7 @@ void add_events(Commit& commit, Core& core, const Bucket& bucket, const ObjectEv
     message.set_size(event.size);
     message.set_etag(std::string(event.etag));
     if (bucket.config.versioning != Versioning::off) message.set_version(event.version);
-    message.set_unix_ns(core.wall.unix_ns());
+    message.set_unix_ns(latest_unix_ns(core.wall));
     if (origin != nullptr) {
       message.set_user(std::string(origin->user));
       message.set_address(std::string(origin->address));

@@ -1,4 +1,5 @@
 #include "object/background/lifecycle.h"
+#include "base/bounded_clock.h"
 
 #include <algorithm>
 #include <utility>
@@ -46,7 +47,7 @@ class LifecyclePass {
   }
 
  private:
-  int64_t now_s() const { return wall_.unix_ns() / 1'000'000'000; }
+  int64_t now_s() const { return earliest_unix_ns(wall_) / 1'000'000'000; }
   template <typename Test>
   bool has_rule(Test test) const {
     return std::ranges::any_of(bucket_->config.lifecycle,

@@ -34,11 +34,16 @@ Task<Result<std::optional<Buckets::Ref>>> Buckets::load(std::string name, Id128 
                                                         CallContext context) {
   Ref ref{id, core_.client.group_of_key(id)};
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    const uint64_t loss = repair_.loss_of(id);
+    if (loss != 0) CO_TRY(co_await repair_.ensure(id, context));
     const Time state_until = core_.loop.now() + kCacheLease;
     CO_TRY(auto bytes, co_await core_.client.kv_get(ref.group, keys::bucket_state(id), core_.call(context)));
     if (!bytes) co_return std::optional<Ref>();
+    if (loss != repair_.loss_of(id)) continue;
     const auto cached = cache_.find(name);
     ref.state = cached != cache_.end() && cached->second.ref.id == id ? cached->second.ref.state : nullptr;
+    // Its revision may have been given to another configuration since.
+    if (ref.state && ref.state->loss != loss) ref.state = nullptr;
     if (!ref.state || ref.state->bytes != *bytes) {
       const std::optional<control::PoolId> pool = control::pool_of_keyed_id(core_.client.map(), id);
       if (!pool) co_return Error(Errc::unavailable, "this node's cluster map doesn't have the bucket's group yet");
@@ -51,7 +56,8 @@ Task<Result<std::optional<Buckets::Ref>>> Buckets::load(std::string name, Id128 
         CO_TRY(bucket, co_await load_config(record, context));
       }
       if (!bucket) continue;
-      ref.state = std::make_shared<State>(std::move(record), *std::move(bytes), std::move(bucket), *pool, revision);
+      ref.state =
+          std::make_shared<State>(std::move(record), *std::move(bytes), std::move(bucket), *pool, revision, loss);
     }
     // Rarely full; forgetting everything then costs a few reads per bucket in use.
     if (cache_.size() >= kMaxCachedBuckets) cache_.clear();

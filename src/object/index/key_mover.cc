@@ -24,21 +24,28 @@ kv::ScanOptions keys_between(std::string_view tag, Id128 range, const std::strin
 }  // namespace
 
 KeyMover::KeyMover(Core& core, const StoredRange& source)
-    : core_(core), id_(source.record.id), group_(source.group), source_(source.record) {
-  ASSERT(!source_.range.target.is_zero());
-  ASSERT(!source_.range.moving_begin.empty());
-}
+    : core_(core), id_(source.record.id), group_(source.group), source_(source.record) {}
 
 Task<Result<IndexSize>> KeyMover::copy() {
+  ASSERT(!source_.range.target.is_zero());
+  ASSERT(!source_.range.moving_begin.empty());
   CO_TRY(co_await read_target());
   CO_TRY(co_await visit_all());
   co_return size_;
 }
 
 Task<Result<void>> KeyMover::erase() {
+  ASSERT(!source_.range.moving_begin.empty());
   ASSERT(source_.range.end == source_.range.moving_begin);
   ASSERT(!target_);
   return visit_all();
+}
+
+Task<Result<void>> KeyMover::erase_between(Core& core, StoredRange range, std::string begin, std::string end) {
+  range.record.range.moving_begin = std::move(begin);
+  range.record.range.moving_end = std::move(end);
+  KeyMover mover(core, range);
+  co_return co_await mover.visit_all();
 }
 
 Task<Result<void>> KeyMover::read_target() {

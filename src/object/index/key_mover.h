@@ -23,6 +23,8 @@ class KeyMover {
   Task<Result<IndexSize>> copy();
   // In the source, once it has given the keys up.
   Task<Result<void>> erase();
+  // The same for any keys that the range doesn't cover. An empty `end` is behind all keys.
+  static Task<Result<void>> erase_between(Core& core, StoredRange range, std::string begin, std::string end);
 
  private:
   Task<Result<void>> visit_all();

@@ -96,12 +96,18 @@ Task<Result<Buckets::Ref>> IndexRouter::load(Ref known, Id128 id, CallContext co
   const Buckets::State& state = *known.state;
   Ref ref{id, stored.group,
           std::make_shared<Buckets::State>(std::move(stored.record), std::move(stored.bytes), state.bucket, state.pool,
-                                           state.config_revision)};
+                                           state.config_revision, state.loss)};
   if (id != known.bucket_id() && ref.range().source.is_zero()) remember(ref.state);
   co_return ref;
 }
 
 Buckets::Ref IndexRouter::cached(const Ref& first, const IndexPosition& at) {
+  // A repair breaks the invariants that let cached ranges be outdated.
+  if (uint64_t& known = losses_[first.state->pool]; first.state->loss > known) {
+    known = first.state->loss;
+    cache_.clear();
+    cached_ranges_ = 0;
+  }
   const auto bucket = cache_.find(first.id);
   if (bucket == cache_.end()) return first;
   Starts& starts = bucket->second;
@@ -112,7 +118,7 @@ Buckets::Ref IndexRouter::cached(const Ref& first, const IndexPosition& at) {
   StatePtr& state = std::prev(behind)->second;
   if (state->bucket != first.state->bucket) {
     state = std::make_shared<Buckets::State>(state->record, state->bytes, first.state->bucket, first.state->pool,
-                                             first.state->config_revision);
+                                             first.state->config_revision, first.state->loss);
   }
   return {state->record.id, core_.client.group_of_key(state->record.id), state};
 }

@@ -29,6 +29,8 @@ class IndexRouter {
   Task<Result<bool>> relocate(std::string key, Ref& ref, CallContext context);
   // After a commit was blocked by Guard::bucket: as relocate(), and then waits until Ref::takes_writes(key).
   Task<Result<void>> prepare_write(std::string key, Ref& ref, CallContext context);
+  // Then the index may need a repair, which prepare_write() waits for.
+  bool predates_loss(const Ref& ref) { return ref.state->loss != buckets_.repair().loss_of(ref.id); }
   // Reads the record of a range of the bucket that `known` belongs to.
   Task<Result<Ref>> load(Ref known, Id128 id, CallContext context);
 
@@ -49,6 +51,7 @@ class IndexRouter {
   Buckets& buckets_;
   std::map<Id128, Starts> cache_;  // by bucket, without the first ranges
   size_t cached_ranges_ = 0;
+  std::map<control::PoolId, uint64_t> losses_;  // after which the cache was cleared
 };
 
 }  // namespace cairn::object

@@ -93,7 +93,7 @@ Task<Result<void>> IndexSplitter::look_at(Id128 id) {
   if (range->record.range.target.is_zero() && range->record.range.source.is_zero()) {
     CO_TRY(const int64_t to_move, co_await excess(range->record));
     if (to_move == 0 && range->record.counted) co_return co_await drop_request(id, range);
-    if (running_.size() >= kSplitsAtATime) co_return Result<void>{};
+    if (running_.size() - failing_ >= kSplitsAtATime) co_return Result<void>{};
   }
   running_.insert(id);
   core_.background.spawn(&IndexSplitter::run, this, id);
@@ -123,7 +123,9 @@ Task<Result<void>> IndexSplitter::drop_if_abandoned(StoredRange target) {
 Task<void> IndexSplitter::run(Id128 id) {
   const engine::GroupId group = core_.client.group_of_key(id);
   for (uint32_t failures = 0; core_.client.is_near(group) && !context().cancel.cancelled();) {
+    failing_ += failures > 0 ? 1 : 0;
     const Result<bool> more = co_await advance(id);
+    failing_ -= failures > 0 ? 1 : 0;
     if (more && !*more) break;
     failures = more ? 0 : failures + 1;
     if (failures > kSplitRetries) {
@@ -137,6 +139,10 @@ Task<void> IndexSplitter::run(Id128 id) {
 
 Task<Result<bool>> IndexSplitter::advance(Id128 id) {
   CO_TRY(auto source, co_await read_range(core_, id, core_.background_call()));
+  if (source && buckets_.repair().loss_of(id) != 0) {
+    CO_TRY(co_await buckets_.repair().ensure(source->bucket(), context()));
+    CO_TRY(source, co_await read_range(core_, id, core_.background_call()));
+  }
   if (!source) co_return false;
   IndexRange& range = source->record.range;
   if (!range.source.is_zero()) {
@@ -232,6 +238,8 @@ Task<Result<void>> IndexSplitter::prepare_target(const StoredRange& source) {
 Task<Result<bool>> IndexSplitter::hand_over(StoredRange source) {
   KeyMover mover(core_, source);
   CO_TRY(const IndexSize moved, co_await mover.copy());
+  co_await core_.client.await_copies(core_.client.group_of_key(source.record.range.target), core_.loop.now(),
+                                     context().cancel);
   IndexRange& range = source.record.range;
   range.end = range.moving_begin;
   range.next = range.target;

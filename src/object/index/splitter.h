@@ -60,6 +60,7 @@ class IndexSplitter {
   Buckets& buckets_;
   UsageCounters& usage_;
   std::set<Id128> running_;
+  size_t failing_ = 0;  // of those, the ones that retry: they may wait for a group that never returns
 };
 
 }  // namespace cairn::object

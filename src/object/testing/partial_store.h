@@ -24,6 +24,7 @@ class PartialStore : public ObjectStore {
     return list(std::move(bucket), std::move(query), context);
   }
   Task<Result<BucketPtr>> update_bucket(std::string, BucketEdit, CallContext) override { co_return Errc::unsupported; }
+  Task<Result<void>> remove_lost_bucket(std::string, CallContext) override { co_return Errc::unsupported; }
   Task<Result<Usage>> usage(std::string, CallContext) override { co_return Errc::unsupported; }
   Task<Result<ObjectInfo>> update_object(std::string, ObjectName, ObjectEdit, CallContext) override {
     co_return Errc::unsupported;

@@ -10,6 +10,12 @@
 namespace cairn::object {
 namespace {
 
+// Behind a timestamp from the future it is random, because the next number may be that of a version that was lost.
+uint64_t next_sequence(const Core& core, uint64_t newest) {
+  const auto now = static_cast<uint64_t>(core.wall.unix_ns());
+  return now > newest ? now : newest + 1 + core.loop.rng().below(uint64_t{1} << 24);
+}
+
 Usage stored_usage(const ObjectRecord& record, int64_t sign) {
   if (record.delete_marker) return {};
   return {.versions = sign, .version_bytes = sign * static_cast<int64_t>(record.data.size)};
@@ -172,8 +178,7 @@ Usage KeyState::add(Commit& commit, ObjectRecord& record) const {
   const Versioning versioning = bucket_.config().versioning;
   HistoryRecord history = history_.value_or(HistoryRecord());
   record.versioned = versioning == Versioning::enabled;
-  record.sequence =
-      versioning == Versioning::off ? 0 : std::max(history.newest + 1, static_cast<uint64_t>(core_->wall.unix_ns()));
+  record.sequence = versioning == Versioning::off ? 0 : next_sequence(*core_, history.newest);
   Usage change = set_current(commit, &record);
   change += stored_usage(record, 1);
   if (!history_ && current_ && record.versioned) {

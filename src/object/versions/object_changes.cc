@@ -1,6 +1,7 @@
 // The part of Objects that removes a version or changes its attributes.
 #include <utility>
 
+#include "base/bounded_clock.h"
 #include "object/background/events.h"
 #include "object/keys.h"
 #include "object/objects.h"
@@ -34,14 +35,14 @@ Result<Removed> Objects::plan_removal(Change& change, const Buckets::Ref& ref, c
   EventKind event = conditions.by_lifecycle ? EventKind::expired : EventKind::removed;
   if (versioned && !name.version) {
     if (conditions.only_if_stored && !state.current()) return removed;
-    ObjectRecord marker{.modified_unix_ns = core_.wall.unix_ns(), .delete_marker = true};
+    ObjectRecord marker{.modified_unix_ns = latest_unix_ns(core_.wall), .delete_marker = true};
     change.usage = state.add(change.commit, marker);
     removed.version = marker.version();
     removed.delete_marker = true;
     event = conditions.by_lifecycle ? EventKind::expired_marker_created : EventKind::marker_created;
   } else {
     if (target == nullptr) return removed;
-    TRY(check_may_remove(target->attributes, conditions.bypass_governance, core_.wall.unix_ns()));
+    TRY(check_may_remove(target->attributes, conditions.bypass_governance, earliest_unix_ns(core_.wall)));
     change.usage = state.erase_target(change.commit);
     // Repeating it after a lost answer is harmless: the condition names the very record.
     change.repeatable = !versioned;
@@ -91,7 +92,7 @@ Task<Result<ObjectInfo>> Objects::update(std::string bucket, ObjectName name, Ob
     CO_TRY(edit.apply(info));
     ObjectRecord record = *state.target();
     CO_TRY(check_retention_change(record.attributes.retention, info.attributes.retention, edit.bypass_governance,
-                                  core_.wall.unix_ns()));
+                                  earliest_unix_ns(core_.wall)));
     if (!ref.config().object_lock) CO_TRY(apply_lock_settings(ref.config(), info.attributes, 0));
     record.attributes = info.attributes;
     record.modified_unix_ns = info.modified_unix_ns;

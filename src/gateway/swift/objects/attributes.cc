@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/bounded_clock.h"
 #include "base/decimal.h"
 #include "gateway/s3/utf8.h"
 #include "gateway/swift/limits.h"
@@ -36,7 +37,7 @@ Outcome<void> read_deletion_time(const Call& call, const http::Headers& headers,
   if (!number && !text->empty() && text->find_first_not_of("0123456789") == std::string_view::npos)
     number = kLatestDeletionUnixSeconds;
   if (!number) return Failure{400, "Non-integer " + name};
-  const int64_t now_s = call.now_unix_ns() / 1'000'000'000;
+  const int64_t now_s = latest_unix_ns(call.environment.wall_clock) / 1'000'000'000;
   const int64_t bounded = std::clamp<int64_t>(*number, -1, kLatestDeletionUnixSeconds);
   attributes.delete_at_unix_s = std::min(after ? now_s + bounded : bounded, kLatestDeletionUnixSeconds);
   if (attributes.delete_at_unix_s <= now_s) return Failure{400, name + " in past"};

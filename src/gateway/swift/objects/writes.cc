@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/bounded_clock.h"
 #include "base/decimal.h"
 #include "gateway/objects/entity.h"
 #include "gateway/swift/containers.h"
@@ -124,11 +125,12 @@ Answer post_object(Call& call) {
     attributes.headers.clear();
     attributes.delete_at_unix_s = 0;
     if (attributes.link.kind == Link::Kind::dynamic_segments) attributes.link = {};
-    info.modified_unix_ns = call.now_unix_ns();
+    info.modified_unix_ns = latest_unix_ns(call.environment.wall_clock);
     read = read_attributes(call, call.headers(), attributes);
     if (read && attributes.delete_at_unix_s != 0) read = authorize(call, Action::delete_object);
     // Metadata may be needed to read the data, such as the wrapped key of a client that encrypts.
-    const bool locked = attributes.legal_hold == true || attributes.retention.in_force(call.now_unix_ns());
+    const bool locked =
+        attributes.legal_hold == true || attributes.retention.in_force(earliest_unix_ns(call.environment.wall_clock));
     if (read && locked) read = Failure{403, "The version is protected by object lock."};
     return read ? Result<void>() : Errc::cancelled;
   };
