@@ -6,7 +6,10 @@
 #include <cstring>
 #include <utility>
 
+#include "base/log.h"
 #include "base/printable.h"
+#include "client/losses.h"
+#include "client/outages.h"
 #include "control/pool_names.h"
 #include "control/sealed_message.h"
 #include "file/exports.h"
@@ -21,6 +24,16 @@ constexpr uint8_t kEntryVersion = 1;
 constexpr size_t kMaxCatalogNameBytes = 63;
 
 std::string catalog_key(const std::string& name) { return std::string(kCatalogPrefix).append(name); }
+
+Result<Id128> id_in_entry(std::string_view entry) {
+  TRY(const std::string_view bytes, control::unseal(kEntryType, kEntryVersion, "file system name", entry));
+  return control::parse_id(bytes, "file system name");
+}
+
+std::string pool_of_file_system(const control::ClusterMap& map, Id128 id) {
+  const std::optional<control::PoolId> pool = control::pool_of_keyed_id(map, id);
+  return std::string(pool ? control::name_of(map, *pool) : "");
+}
 
 // Such names go into paths, commands and other programs' configuration files as they are.
 Result<void> check_catalog_name(std::string_view what, std::string_view name, std::string_view punctuation) {
@@ -76,14 +89,15 @@ Task<Result<void>> Catalog::replace_entry(const std::string& name, std::optional
 Task<Result<FileSystem>> Catalog::describe(const std::string& name, std::optional<std::string> entry,
                                            CallContext context) {
   if (!entry) co_return no_file_system(name);
-  CO_TRY(const std::string_view bytes, control::unseal(kEntryType, kEntryVersion, "file system name", *entry));
-  CO_TRY(const Id128 id, control::parse_id(bytes, "file system name"));
+  CO_TRY(const Id128 id, id_in_entry(*entry));
   Reply reply = co_await files_.call({.file_system = id, .operation = op::Describe()}, context);
   CO_TRY(as_result(reply.status, name));
-  const control::ClusterMap& map = files_.client().map();
-  const std::optional<control::PoolId> pool = control::pool_of_keyed_id(map, id);
-  co_return FileSystem{id, *std::move(reply.config), reply.usage,
-                       std::string(pool ? control::name_of(map, *pool) : "")};
+  co_return FileSystem{id, *std::move(reply.config), reply.usage, pool_of_file_system(files_.client().map(), id)};
+}
+
+FileSystem Catalog::unavailable(const std::string& name, Id128 id) const {
+  return {
+      .id = id, .config = {.name = name}, .pool = pool_of_file_system(files_.client().map(), id), .available = false};
 }
 
 Task<Status> Catalog::change(Id128 id, Operation operation, CallContext context) {
@@ -122,10 +136,22 @@ Task<Result<std::vector<FileSystem>>> Catalog::list(CallContext context) {
   std::vector<FileSystem> all;
   for (kv::ScanOptions next{.begin = std::string(kCatalogPrefix), .end = kv::prefix_end(kCatalogPrefix)};;) {
     CO_TRY(const auto page, co_await files_.client().kv_scan(files_.client().system_group(), next, context));
+    std::vector<engine::GroupId> groups;
     for (const kv::KeyValue& item : page.items) {
-      Result<FileSystem> one = co_await describe(item.key.substr(kCatalogPrefix.size()), item.value, context);
-      if (one.code() == Errc::not_found) continue;
-      CO_TRY(all.emplace_back(), std::move(one));
+      CO_TRY(const Id128 id, id_in_entry(item.value));
+      groups.push_back(files_.client().group_of_key(id));
+    }
+    client::Outages outages(files_.loop(), files_.client());
+    co_await outages.probe(std::move(groups), context.cancel);
+    for (const kv::KeyValue& item : page.items) {
+      const std::string name = item.key.substr(kCatalogPrefix.size());
+      CO_TRY(const Id128 id, id_in_entry(item.value));
+      Result<FileSystem> one = Errc::unavailable;
+      if (!outages.has(files_.client().group_of_key(id))) one = co_await describe(name, item.value, context);
+      // A name that has outlived its group's records is listed until it is removed or used again.
+      const bool is_removed =
+          one.code() == Errc::not_found && client::last_loss(files_.client(), files_.client().group_of_key(id)) == 0;
+      if (!is_removed) all.push_back(one ? *std::move(one) : unavailable(name, id));
     }
     if (!page.more) co_return all;
     next.begin = page.items.back().key + '\0';
@@ -134,8 +160,17 @@ Task<Result<std::vector<FileSystem>>> Catalog::list(CallContext context) {
 
 Task<Result<void>> Catalog::remove(std::string name, bool with_content, CallContext context) {
   CO_TRY(auto entry, co_await read_entry(name, context));
-  CO_TRY(const FileSystem found, co_await describe(name, entry, context));
-  const Status status = co_await change(found.id, op::Destroy{with_content}, context);
+  if (!entry) co_return no_file_system(name);
+  CO_TRY(const Id128 id, id_in_entry(*entry));
+  client::Outages outages(files_.loop(), files_.client());
+  co_await outages.probe(std::vector(1, files_.client().group_of_key(id)), context.cancel);
+  if (!outages.groups().empty()) {
+    if (with_content) co_return co_await replace_entry(name, std::move(entry), std::nullopt, context);
+    co_return Error(
+        Errc::unavailable,
+        fmt::format("file system '{}' does not respond; see 'cairn health'. If it is lost, --force removes it", name));
+  }
+  const Status status = co_await change(id, op::Destroy{with_content}, context);
   if (status == Status::not_empty) {
     co_return Error(Errc::condition_failed,
                     fmt::format("file system '{}' has files or snapshots; --force deletes them with it", name));
@@ -186,6 +221,18 @@ Task<Result<FileSystem>> Catalog::remove_snapshot(std::string name, std::string 
     co_return Error(Errc::not_found, fmt::format("there is no snapshot '{}@{}'", name, printable(snapshot)));
   CO_TRY(as_result(status, name));
   co_return co_await find(name, context);
+}
+
+Task<Result<void>> restore_catalog_entry(client::Client& client, std::string name, Id128 id,
+                                         client::CallContext context) {
+  const std::string entry = control::seal(kEntryType, kEntryVersion, control::id_bytes(id));
+  CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), catalog_key(name), context));
+  if (stored) co_return stored == entry ? Result<void>() : Errc::already_exists;
+  kv::Batch batch{.conditions = {{catalog_key(name), kv::Condition::Kind::absent}},
+                  .mutations = {{catalog_key(name), entry}}};
+  CO_TRY(co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context));
+  LOG(warn, "file system {}: found files without a catalog entry; the file system is restored", name);
+  co_return Result<void>{};
 }
 
 }  // namespace cairn::file

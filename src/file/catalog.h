@@ -17,6 +17,7 @@ struct FileSystem {
   Config config{};
   Usage usage{};
   std::string pool{};
+  bool available = true;  // false: its group doesn't respond or has lost it, and only its name and pool are known
 };
 
 class Catalog {
@@ -31,7 +32,8 @@ class Catalog {
   // Errors: not_found.
   Task<Result<FileSystem>> find(std::string name, CallContext context);
   Task<Result<std::vector<FileSystem>>> list(CallContext context);
-  // Errors: condition_failed, if it has files or snapshots and `with_content` is not set.
+  // Errors: condition_failed, if it has files or snapshots and `with_content` is not set. With that, an unavailable one
+  // loses only its name.
   Task<Result<void>> remove(std::string name, bool with_content, CallContext context);
 
   // These return the file system as it is afterwards.
@@ -45,9 +47,15 @@ class Catalog {
   Task<Result<void>> replace_entry(const std::string& name, std::optional<std::string> old,
                                    std::optional<std::string> entry, CallContext context);
   Task<Result<FileSystem>> describe(const std::string& name, std::optional<std::string> entry, CallContext context);
+  FileSystem unavailable(const std::string& name, Id128 id) const;
   Task<Status> change(Id128 id, Operation operation, CallContext context);
 
   FileClient& files_;
 };
+
+// For a file system with files whose name was lost, or was removed while it was unavailable. Errors: the client's;
+// already_exists, if another one has the name.
+Task<Result<void>> restore_catalog_entry(client::Client& client, std::string name, Id128 id,
+                                         client::CallContext context);
 
 }  // namespace cairn::file

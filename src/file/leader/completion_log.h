@@ -30,16 +30,16 @@ class CompletionLog {
 
   const Known* find(Id128 request) const;
   // In the order of the batches.
-  void add(uint64_t batch, int64_t unix_ns, const Completion& completion);
+  void add(uint64_t batch, Time now, const Completion& completion);
   // Adds the batch's record, if it has one, and the removal of old records.
-  void write(uint64_t batch, int64_t unix_ns, std::vector<kv::Mutation>& mutations);
+  void write(uint64_t batch, Time now, std::vector<kv::Mutation>& mutations);
 
  private:
   char kind_;
   size_t max_requests_;
   struct Batch {
     uint64_t number = 0;
-    int64_t unix_ns = 0;
+    Time added{};
     Completions record{};
   };
   std::deque<Batch> batches_;

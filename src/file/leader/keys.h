@@ -2,6 +2,7 @@
 //
 //   H                            Header; every batch rewrites it, on condition that it hasn't changed
 //   G                            Settings
+//   L                            the loss after which the header's numbers were advanced (client/losses.h)
 //   i inode                      Inode                      *
 //   n directory name             Name                       *
 //   c directory cookie           Listed                     *
@@ -32,6 +33,7 @@ namespace cairn::file::keys {
 inline constexpr std::string_view kFileSystems = "i/";
 inline constexpr std::string_view kHeader = "H";
 inline constexpr std::string_view kSettings = "G";
+inline constexpr std::string_view kLoss = "L";
 inline constexpr char kMapping = 'm';
 inline constexpr char kJob = 'j';
 inline constexpr char kHistory = 'h';

@@ -6,6 +6,7 @@
 #include <span>
 #include <utility>
 
+#include "client/losses.h"
 #include "file/leader/keys.h"
 #include "file/leader/worker.h"
 #include "file/operations/operations.h"
@@ -44,6 +45,7 @@ Status repeat_refusal(const Request& request, Reply& reply, uint64_t recorded) {
 Namespace::Namespace(const Context& context, engine::GroupId group, Id128 id, const Namespace* failed)
     : context_(context),
       store_(context.host, group, id),
+      loss_(store_.last_loss()),
       state_{.header = {},
              .settings = {},
              .cache = RecordCache(context.cache_budget),
@@ -74,20 +76,35 @@ Task<Result<void>> Namespace::open(CancelToken cancel) {
 Task<Result<void>> Namespace::load_state(CancelToken cancel) {
   CO_TRY(stored_header_, co_await store_.get(keys::kHeader, cancel));
   if (stored_header_ != inherited_header_) state_.activity = Activity(context_.loop);
+  stores_loss_ = !stored_header_ && loss_ != 0;
   if (!stored_header_) co_return Result<void>{};
   CO_TRY(state_.header, unseal_record<Header>(*stored_header_));
   committed_ = state_.header.sequence;
   if (state_.header.destroyed) co_return Result<void>{};
   CO_TRY(const auto settings, co_await store_.get(keys::kSettings, cancel));
   CO_TRY(state_.settings, unseal_record<Settings>(settings.value_or("")));
+  if (loss_ != 0) CO_TRY(co_await skip_lost_numbers(cancel));
   CO_TRY(co_await load_completions(completions_, cancel));
   co_return co_await load_completions(completed_writes_, cancel);
+}
+
+// Clients may hold handles of files and snapshots that the group has forgotten, and other groups have their chunks.
+Task<Result<void>> Namespace::skip_lost_numbers(CancelToken cancel) {
+  CO_TRY(const auto mark, co_await store_.get(keys::kLoss, cancel));
+  if (client::loss_in_mark(mark) >= loss_) co_return Result<void>{};
+  const uint32_t strides = client::strides_after(loss_);
+  Header& header = state_.header;
+  header.next_number += uint64_t{strides} << 32;
+  header.next_version = std::max(2U, header.next_version + (strides << 22));
+  header.epoch += strides << 12;
+  stores_loss_ = true;
+  co_return Result<void>{};
 }
 
 // Their age counts from now, since nobody could send a request again while there was no leader.
 Task<Result<void>> Namespace::load_completions(CompletionLog& log, CancelToken cancel) {
   const std::string end = keys::numbered(log.kind(), committed_ + 1);
-  const int64_t now = context_.wall_clock.unix_ns();
+  const Time now = context_.loop.now();
   for (std::string begin(1, log.kind());;) {
     CO_TRY(const auto page, co_await store_.scan(begin, end, 1000, cancel));
     for (const kv::KeyValue& item : page.items) {

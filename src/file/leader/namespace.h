@@ -63,9 +63,16 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   void fail(const Error& why);
   bool has_failed() const { return failure_.has_value(); }
   bool exists() const { return state_.header.sequence != 0; }
+  // Its group has gone back since it was made, so its cache may be ahead of the store.
+  bool predates_loss() const { return loss_ != store_.last_loss(); }
+  // Empty unless it has files.
+  std::string name_if_used() const { return state_.header.files > 1 ? state_.settings.config.name : ""; }
   const RecordStore& store() const { return store_; }
   // Frees the caches if no request has come for a while.
   void trim_if_idle();
+
+  // For the Service: the system group's last loss when the catalog was seen to have this file system.
+  std::optional<uint64_t> named_after_loss;
 
  private:
   friend class Worker;
@@ -81,6 +88,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   };
 
   Task<Result<void>> load_state(CancelToken cancel);
+  Task<Result<void>> skip_lost_numbers(CancelToken cancel);
   Task<Result<void>> load_completions(CompletionLog& log, CancelToken cancel);
   Task<Result<void>> load(std::vector<Transaction::Miss> misses, CancelToken cancel);
   FsResult<void> run(Transaction& transaction, const Request& request, Reply& reply);
@@ -100,6 +108,8 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
 
   const Context& context_;
   RecordStore store_;
+  const uint64_t loss_;
+  bool stores_loss_ = false;  // with the next batch
   LeaderState state_;
   ListingCache listings_;
   // Apart, so that a stream of writes doesn't push the others out.
@@ -121,6 +131,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   uint64_t first_batch_ = 0;                    // of this incarnation
   std::deque<std::shared_ptr<Batch>> batches_;  // not committed, in order
   bool committing_ = false;
+  Time next_copy_wait_{};  // see Worker::await_copies
 
   struct WorkerState {
     bool runs = false;

@@ -48,7 +48,7 @@ uint64_t Namespace::finish(Transaction& transaction, bool succeeded) {
     }
     if (transaction.completion_) {
       (transaction.completes_write_ ? completed_writes_ : completions_)
-          .add(number, transaction.now, *transaction.completion_);
+          .add(number, context_.loop.now(), *transaction.completion_);
       batch.bytes += sizeof(Completion);
     }
     batch.header = state_.header;
@@ -120,9 +120,11 @@ Task<Result<void>> Namespace::commit(Batch& batch) {
       .brings_data = batch.growth == Transaction::Growth::data};
   // After the header, because the last batch of a file system erases it.
   changes.mutations.reserve(batch.writes.size() + 3);
+  if (std::exchange(stores_loss_, false))
+    changes.mutations.push_back({std::string(keys::kLoss), std::to_string(loss_)});
   for (auto& [key, value] : batch.writes) changes.mutations.push_back({key, std::move(value)});
   for (CompletionLog* log : {&completions_, &completed_writes_})
-    log->write(batch.header.sequence, context_.wall_clock.unix_ns(), changes.mutations);
+    log->write(batch.header.sequence, context_.loop.now(), changes.mutations);
   const auto purpose = batch.growth == Transaction::Growth::none ? mem::Purpose::internal : mem::Purpose::client;
   context_.batches.add();
   CO_TRY(co_await store_.write(std::move(changes), purpose, context_.background.token()));

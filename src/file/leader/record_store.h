@@ -28,7 +28,13 @@ class RecordStore {
   Task<Result<bool>> list(Node directory, uint64_t cookie, size_t max_entries, std::vector<DirectoryEntry>& entries,
                           CancelToken cancel) const;
 
+  engine::GroupId group() const { return group_; }
   bool leads() const;
+  // See client::last_loss. This reactor's map has it before its replica serves.
+  uint64_t last_loss() const {
+    const control::GroupEntry& entry = *host_.map().find_group(group_);
+    return std::max(entry.recovered, entry.lost_chunks);
+  }
   // That of the file system's group, and so of its chunks.
   control::PoolId pool() const { return host_.map().find_group(group_)->pool; }
   // The pool's free space, estimated from this shard's.

@@ -4,6 +4,8 @@
 #include <vector>
 
 #include "client/client.h"
+#include "client/losses.h"
+#include "file/catalog.h"
 #include "file/leader/keys.h"
 #include "kv/prefix_store.h"
 #include "replica/small_or_data.h"
@@ -47,6 +49,7 @@ bool Service::leads(engine::GroupId group) const {
 
 std::shared_ptr<Namespace> Service::namespace_of(engine::GroupId group, Id128 id) {
   std::shared_ptr<Namespace>& space = namespaces_[id];
+  if (space && space->predates_loss()) space->fail(Error(Errc::unavailable, "its group was recovered"));
   if (!space || space->has_failed()) space = std::make_shared<Namespace>(shared_, group, id, space.get());
   return space;
 }
@@ -105,6 +108,15 @@ Task<void> Service::watch_groups() {
   }
 }
 
+Task<void> Service::restore_name(std::shared_ptr<Namespace> space, Id128 id) {
+  client::Client& client = shared_.client;
+  const uint64_t loss = client::last_loss(client, client.system_group());
+  if (space->named_after_loss == loss || space->name_if_used().empty()) co_return;
+  // Briefly, because the system group must not hold up the other file systems.
+  const client::CallContext context{.deadline = shared_.loop.now() + seconds(1), .cancel = background_.token()};
+  if (co_await restore_catalog_entry(client, space->name_if_used(), id, context)) space->named_after_loss = loss;
+}
+
 Task<Result<void>> Service::open_all(engine::GroupId group) {
   const CancelToken cancel = background_.token();
   const size_t prefix_bytes = keys::prefix({}).size();
@@ -118,7 +130,7 @@ Task<Result<void>> Service::open_all(engine::GroupId group) {
     if (page.items.empty() || page.items.front().key.size() < prefix_bytes || cancel.cancelled()) break;
     const std::string prefix = page.items.front().key.substr(0, prefix_bytes);
     const std::shared_ptr<Namespace> space = namespace_of(group, keys::trailing_id(prefix));
-    (void)co_await space->open(cancel);
+    if (co_await space->open(cancel)) co_await restore_name(space, keys::trailing_id(prefix));
     next.begin = kv::prefix_end(prefix);
   }
   co_return Result<void>{};

@@ -40,6 +40,7 @@ class Service {
   Task<Result<srpc::Message<srpc::None>>> fetch_map(srpc::CallContext& context, srpc::Message<srpc::None> message);
   std::shared_ptr<Namespace> namespace_of(engine::GroupId group, Id128 id);
   Task<void> watch_groups();
+  Task<void> restore_name(std::shared_ptr<Namespace> space, Id128 id);
   Task<Result<void>> open_all(engine::GroupId group);
 
   replica::Service& groups_;

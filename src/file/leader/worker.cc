@@ -18,6 +18,9 @@ constexpr Duration kWorkInterval = seconds(1);
 constexpr Duration kMinPause = milliseconds(5);
 constexpr size_t kRecordsOfStep = 128;
 constexpr size_t kDeletesAtOnce = 16;
+constexpr size_t kDeletesOfStep = 512;
+// Work that is due later than this was scheduled by a clock that has since been set back.
+constexpr Duration kLongestSchedule = seconds(3600);
 
 // A gateway's write may still be on its way, and would bring the chunk back.
 void delete_soon(Transaction& transaction, Id128 chunk) {
@@ -112,9 +115,12 @@ Task<Result<void>> Worker::pass() {
     if (has_jobs) CO_TRY(co_await finish_jobs());
     has_activity_ = space_.state_.activity.expire(space_.state_.settings);
   } else if (has_jobs) {
-    CO_TRY(co_await finish_jobs());
+    // Under a snapshot a job needs space, which the other two free.
+    Result<void> finished = co_await finish_jobs();
+    if (!finished && finished.code() != Errc::no_space) co_return finished;
     CO_TRY(co_await sweep_history());
     CO_TRY(co_await delete_chunks());
+    co_return finished;
   }
   co_return Result<void>{};
 }
@@ -127,6 +133,7 @@ Task<Result<void>> Worker::transact(Namespace::Body body) {
   };
   CO_TRY(const Status status, co_await space_.transact(guarded, cancel_));
   if (status == Status::stale) co_return Error(Errc::cancelled, "the file system has been removed");
+  if (status == Status::no_space) co_return Error(Errc::no_space, "the metadata store is full");
   if (status != Status::ok) co_return Error(Errc::corrupt, "a record is missing or unreadable");
   co_return Result<void>{};
 }
@@ -250,30 +257,51 @@ Task<Result<void>> Worker::sweep_history() {
   });
 }
 
-Task<void> Worker::delete_chunk(Id128 chunk, Result<void>* first_error) {
-  Result<void> deleted = co_await space_.context_.client.chunk_delete(chunk, {.cancel = cancel_});
-  if (*first_error) *first_error = std::move(deleted);
+Task<void> Worker::delete_chunk(Id128 chunk, Result<void>* result) {
+  *result = co_await outages_.delete_chunk(chunk, cancel_);
+}
+
+// A group that went back would map the chunks again. The wait may flush a store, so it takes a tenth of the time at
+// most.
+Task<void> Worker::await_copies() {
+  Loop& loop = space_.context_.loop;
+  (void)co_await loop.sleep_until(space_.next_copy_wait_, cancel_);
+  const Time began = loop.now();
+  co_await space_.context_.client.await_copies(space_.store_.group(), began, cancel_);
+  space_.next_copy_wait_ = loop.now() + std::min((loop.now() - began) * 10, kWorkInterval);
+}
+
+Task<Result<void>> Worker::delete_scheduled(std::string begin, std::string end) {
+  for (Result<void> first_error;;) {
+    CO_TRY(const auto page, co_await space_.store_.scan(begin, end, kDeletesOfStep, cancel_));
+    if (page.items.empty()) co_return first_error;
+    co_await await_copies();
+    std::vector<Result<void>> deleted(page.items.size());
+    Scope deletes(space_.context_.loop);
+    for (size_t i = 0; i < deleted.size(); ++i) {
+      deletes.spawn(&Worker::delete_chunk, this, keys::trailing_id(page.items[i].key), &deleted[i]);
+      if (deletes.running() == kDeletesAtOnce) co_await deletes.join();
+    }
+    co_await deletes.join();
+    CO_TRY(co_await transact([&](Transaction& transaction) {
+      for (size_t i = 0; i < deleted.size(); ++i) {
+        if (deleted[i]) transaction.erase(page.items[i].key);
+        if (first_error) first_error = deleted[i];
+      }
+      return FsResult<void>();
+    }));
+    if (!page.more) co_return first_error;
+    begin = page.items.back().key + '\0';
+  }
 }
 
 Task<Result<void>> Worker::delete_chunks() {
+  co_await outages_.probe_again(cancel_);
   const auto now = static_cast<uint64_t>(space_.context_.wall_clock.unix_ns());
-  CO_TRY(co_await for_each(keys::numbered(keys::kCopy, 0), keys::numbered(keys::kCopy, now), &abandon_copy));
-  const std::string end = keys::numbered(keys::kGarbage, now + 1);
-  for (std::string begin(1, keys::kGarbage);;) {
-    CO_TRY(const auto page, co_await space_.store_.scan(begin, end, kDeletesAtOnce, cancel_));
-    if (page.items.empty()) break;
-    Result<void> deleted;
-    Scope deletes(space_.context_.loop);
-    for (const kv::KeyValue& item : page.items)
-      deletes.spawn(&Worker::delete_chunk, this, keys::trailing_id(item.key), &deleted);
-    co_await deletes.join();
-    CO_TRY(std::move(deleted));
-    CO_TRY(co_await transact([&page](Transaction& transaction) {
-      for (const kv::KeyValue& item : page.items) transaction.erase(item.key);
-      return FsResult<void>();
-    }));
-    if (!page.more) break;
-    begin = page.items.back().key + '\0';
+  using Span = std::pair<uint64_t, uint64_t>;
+  for (const auto& [from, until] : {Span(0, now + 1), Span(now + kLongestSchedule.ns, UINT64_MAX)}) {
+    CO_TRY(co_await for_each(keys::numbered(keys::kCopy, from), keys::numbered(keys::kCopy, until), &abandon_copy));
+    CO_TRY(co_await delete_scheduled(keys::numbered(keys::kGarbage, from), keys::numbered(keys::kGarbage, until)));
   }
   for (const char kind : {keys::kCopy, keys::kGarbage}) {
     CO_TRY(const bool left, co_await has_any(kind));

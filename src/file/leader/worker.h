@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "client/outages.h"
 #include "file/leader/namespace.h"
 
 namespace cairn::file {
@@ -31,7 +32,10 @@ class Worker {
   Task<Result<void>> finish_inode(uint64_t inode);
   Task<Result<void>> sweep_history();
   Task<Result<void>> delete_chunks();
-  Task<void> delete_chunk(Id128 chunk, Result<void>* first_error);
+  // It goes on after a chunk that can't be deleted, and returns that error.
+  Task<Result<void>> delete_scheduled(std::string begin, std::string end);
+  Task<void> await_copies();
+  Task<void> delete_chunk(Id128 chunk, Result<void>* result);
   Task<Result<void>> purge();
 
   // Gives each stored record of a range to `step`, a page in each transaction.
@@ -43,6 +47,7 @@ class Worker {
   Namespace& space_;
   const Role role_;
   CancelToken cancel_;
+  client::Outages outages_{space_.context_.loop, space_.context_.client};
   bool has_jobs_ = false;  // or chunks to delete
   bool has_activity_ = false;
 };

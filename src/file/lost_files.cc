@@ -1,0 +1,164 @@
+#include "file/lost_files.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "client/outages.h"
+#include "file/leader/keys.h"
+#include "file/leader/records.h"
+#include "reactor/scope.h"
+
+namespace cairn::file {
+namespace {
+
+constexpr size_t kChunkProbesAtOnce = 32;
+
+bool is_earlier_value(const kv::KeyValue& record) { return record.key.front() == keys::kHistory; }
+
+// Without what keys::history() adds.
+std::string_view live_key_of(const kv::KeyValue& record) {
+  const std::string_view key = record.key;
+  return is_earlier_value(record) ? key.substr(1, key.size() - keys::history("", 0).size()) : key;
+}
+
+// Snapshot 0 is the live file system.
+bool snapshot_has(uint32_t snapshot, const kv::KeyValue& record) {
+  if (snapshot == 0) return !is_earlier_value(record);
+  return epoch_of_record(record.value).value_or(0) <= snapshot &&
+         (!is_earlier_value(record) || snapshot < keys::replaced_in(record.key));
+}
+
+}  // namespace
+
+Task<Result<LostFileReport>> LostFiles::find() {
+  CO_TRY(auto all, co_await Catalog(files_).list({}));
+  for (FileSystem& file_system : all) {
+    current_ = std::move(file_system);
+    Result<void> checked = Errc::unavailable;
+    if (current_.available) checked = co_await check_file_system();
+    if (checked) continue;
+    LOG(warn, "file system {} can't be checked: {}", current_.config.name, checked.error().to_string());
+    report_.unchecked.push_back(current_.config.name);
+  }
+  co_return std::move(report_);
+}
+
+Task<Result<void>> LostFiles::check_file_system() {
+  lost_.clear();
+  counted_.clear();
+  links_.clear();
+  CO_TRY(co_await scan(keys::kMapping, &LostFiles::check_mappings));
+  // No record leads from a file to its name. Each pass over all names finds at least one more level of each path.
+  for (size_t known = 0; std::exchange(known, links_.size()) != links_.size();) {
+    CO_TRY(co_await scan(keys::name(0, "").front(), &LostFiles::note_links));
+  }
+  report_.files += current_.usage.files;
+  for (const Node node : lost_) report_.names.push_back({current_.config.name, path_of(node)});
+  co_return Result<void>{};
+}
+
+Task<Result<void>> LostFiles::scan(char kind, Visit visit) {
+  client::Client& client = files_.client();
+  const std::string prefix = keys::prefix(current_.id);
+  for (const std::string& begin : {prefix + kind, prefix + keys::kHistory + kind}) {
+    kv::ScanOptions next{.begin = begin, .end = kv::prefix_end(begin)};
+    for (bool more = true; more;) {
+      CO_TRY(auto page, co_await client.kv_scan(client.group_of_key(current_.id), next, {}));
+      more = page.more;
+      if (more) next.begin = page.items.back().key + '\0';
+      for (kv::KeyValue& item : page.items) item.key.erase(0, prefix.size());
+      CO_TRY(co_await (this->*visit)(page.items));
+      co_await files_.loop().yield();
+    }
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> LostFiles::check_mappings(const Page& page) {
+  const std::vector<Snapshot>& snapshots = current_.config.snapshots;
+  std::vector<Probe> probes;
+  for (const kv::KeyValue& record : page) {
+    CO_TRY(const Mapping mapping, unseal_record<Mapping>(record.value));
+    if (mapping.is_inline() || mapping.length == 0) continue;
+    Node node{keys::number_at<8>(live_key_of(record), 1)};
+    if (is_earlier_value(record)) {
+      const auto first =
+          std::ranges::find_if(snapshots, [&](const Snapshot& one) { return snapshot_has(one.number, record); });
+      if (first == snapshots.end()) continue;
+      node.snapshot = first->number;
+    }
+    probes.push_back({.record = &record, .node = node, .chunk = mapping.chunk});
+  }
+  Scope reads(files_.loop());
+  for (Probe& probe : probes) {
+    reads.spawn(&LostFiles::check_chunk, this, &probe);
+    if (reads.running() == kChunkProbesAtOnce) co_await reads.join();
+  }
+  co_await reads.join();
+  for (const Probe& probe : probes) {
+    if (!probe.lost || counted_.contains(probe.node)) continue;
+    CO_TRY(const bool in_use, co_await is_in_use(probe));
+    if (!in_use) continue;
+    std::erase_if(counted_, [&](Node node) { return node.inode != probe.node.inode; });
+    counted_.insert(probe.node);
+    if (++report_.lost > LostFileReport::kMaxNames) continue;
+    lost_.push_back(probe.node);
+    links_.try_emplace(probe.node);
+  }
+  co_return Result<void>{};
+}
+
+Task<void> LostFiles::check_chunk(Probe* probe) {
+  const engine::GroupId group = files_.client().group_of_chunk(probe->chunk);
+  probe->lost = true;
+  if (unavailable_.contains(group)) co_return;
+  const auto read = co_await files_.client().chunk_read(probe->chunk, 0, 0, {});
+  if (client::is_unreachable(read.code())) unavailable_.insert(group);
+  probe->lost = !read;
+}
+
+Task<Result<std::optional<std::string>>> LostFiles::get(const std::string& key) {
+  return files_.client().kv_get(files_.client().group_of_key(current_.id), keys::prefix(current_.id) + key, {});
+}
+
+Task<Result<bool>> LostFiles::is_in_use(const Probe& probe) {
+  CO_TRY(const auto now, co_await get(probe.record->key));
+  if (now != probe.record->value) co_return false;
+  if (probe.node.snapshot != 0) co_return true;
+  CO_TRY(const auto bytes, co_await get(keys::inode(probe.node.inode)));
+  if (!bytes) co_return false;
+  CO_TRY(const Inode inode, unseal_record<Inode>(*bytes));
+  co_return inode.attributes.links > 0 && keys::number_at<8>(probe.record->key, keys::inode(0).size()) < inode.cut;
+}
+
+Task<Result<void>> LostFiles::note_links(const Page& page) {
+  for (const kv::KeyValue& record : page) {
+    CO_TRY(const Name name, unseal_record<Name>(record.value));
+    const std::string_view key = live_key_of(record);
+    for (auto at = links_.lower_bound({name.inode, 0}); at != links_.end() && at->first.inode == name.inode; ++at) {
+      auto& [node, link] = *at;
+      if (link.directory != 0 || !snapshot_has(node.snapshot, record)) continue;
+      link = {keys::number_at<8>(key, 1), std::string(key.substr(keys::name(0, "").size()))};
+      if (link.directory != kRootInode) links_.try_emplace({link.directory, node.snapshot});
+    }
+  }
+  co_return Result<void>{};
+}
+
+std::string LostFiles::path_of(Node node) const {
+  std::string path;
+  // A rename during the scan can hide a name, or make a cycle.
+  for (size_t depth = 0; node.inode != kRootInode; ++depth) {
+    const Link& link = links_.at(node);
+    if (link.directory == 0 || depth > kMaxDirectoryDepth) return fmt::format("(inode {}){}", node.inode, path);
+    path.insert(0, "/" + link.name);
+    node.inode = link.directory;
+  }
+  if (node.snapshot == 0) return path;
+  const auto snapshot = std::ranges::find(current_.config.snapshots, node.snapshot, &Snapshot::number);
+  return fmt::format("/{}/{}{}", kSnapshotsName, snapshot->name, path);
+}
+
+}  // namespace cairn::file

@@ -1,0 +1,71 @@
+// LostFiles: finds, by path, the files that have data in a chunk that is missing or unavailable. It reads the stored
+// records from any node while the file systems are in use, and looks a record up again before it reports it.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "file/catalog.h"
+
+namespace cairn::file {
+
+struct LostFileReport {
+  struct Name {
+    std::string file_system;
+    std::string path;  // one of them; below /.snapshots if only snapshots have the data
+  };
+  uint64_t files = 0;  // looked at, with directories
+  uint64_t lost = 0;
+  std::vector<Name> names{};             // at most kMaxNames
+  std::vector<std::string> unchecked{};  // file systems whose records are lost or can't be read
+
+  static constexpr size_t kMaxNames = 10'000;
+};
+
+class LostFiles {
+ public:
+  // `unavailable`: groups that are not asked, and whose chunks count as lost.
+  LostFiles(FileClient& files, std::set<engine::GroupId> unavailable)
+      : files_(files), unavailable_(std::move(unavailable)) {}
+
+  // Once. Errors: those of the system group.
+  Task<Result<LostFileReport>> find();
+
+ private:
+  struct Link {
+    uint64_t directory = 0;  // 0: none is known
+    std::string name{};
+  };
+  struct Probe {
+    const kv::KeyValue* record = nullptr;
+    Node node{};
+    Id128 chunk{};
+    bool lost = false;
+  };
+  using Page = std::vector<kv::KeyValue>;
+  using Visit = Task<Result<void>> (LostFiles::*)(const Page& page);
+
+  Task<Result<void>> check_file_system();
+  // The records of this kind, and then their earlier values. Keys are given without the file system's prefix.
+  Task<Result<void>> scan(char kind, Visit visit);
+  Task<Result<void>> check_mappings(const Page& page);
+  Task<void> check_chunk(Probe* probe);
+  Task<Result<bool>> is_in_use(const Probe& probe);
+  Task<Result<void>> note_links(const Page& page);
+  std::string path_of(Node node) const;
+  Task<Result<std::optional<std::string>>> get(const std::string& key);
+
+  FileClient& files_;
+  std::set<engine::GroupId> unavailable_;
+  LostFileReport report_;
+  // Of the file system that is being checked.
+  FileSystem current_;
+  std::vector<Node> lost_;
+  std::set<Node> counted_;      // of the inode that the scan has reached
+  std::map<Node, Link> links_;  // of the lost files and their ancestors
+};
+
+}  // namespace cairn::file
