@@ -6,6 +6,7 @@
 
 #include "admin/api_routes.h"
 #include "admin/audit.h"
+#include "admin/check_routes.h"
 #include "admin/file_routes.h"
 #include "admin/object_routes.h"
 #include "admin/pool_routes.h"
@@ -24,8 +25,9 @@ const Api::Route Api::kRoutes[] = {
     {"GET", "/v1/status", Access::token, &Api::status},
     {"GET", "/v1/config", Access::token, &Api::config},
     {"POST", "/v1/checkpoint", Access::token, &Api::checkpoint},
-    {"POST", "/v1/check/orphans", Access::token, &Api::check_orphans},
-    {"POST", "/v1/check/lost", Access::token, &Api::find_lost},
+    {"POST", "/v1/clock/accept", Access::token, &Api::with_json<accept_clock>},
+    {"POST", "/v1/check/orphans", Access::token, &Api::with_json<check_orphans>},
+    {"POST", "/v1/check/lost", Access::token, &Api::with_json<check_lost>},
     {"GET", "/v1/check/scrub", Access::token, &Api::show_scrub},
     {"POST", "/v1/check/scrub", Access::token, &Api::start_scrub},
     {"GET", "/v1/devices", Access::token, &Api::list_devices},
@@ -51,7 +53,7 @@ const Api::Route Api::kRoutes[] = {
     {"GET", "/v1/buckets", Access::token, &Api::list_buckets},
     {"POST", "/v1/buckets", Access::token, &Api::create_bucket, Input::body},
     {"GET", "/v1/buckets/{}", Access::token, &Api::show_bucket},
-    {"DELETE", "/v1/buckets/{}", Access::token, &Api::delete_bucket},
+    {"DELETE", "/v1/buckets/{}", Access::token, &Api::delete_bucket, Input::query},
     {"POST", "/v1/buckets/{}/owner", Access::token, &Api::with_json<set_bucket_owner>, Input::body},
     {"POST", "/v1/buckets/{}/quota", Access::token, &Api::with_json<set_bucket_quota>, Input::body},
     {"POST", "/v1/buckets/{}/versioning", Access::token, &Api::with_json<set_bucket_versioning>, Input::body},

@@ -72,8 +72,6 @@ class Api {
   Task<Response> status(const Call& call);
   Task<Response> config(const Call& call);
   Task<Response> checkpoint(const Call& call);
-  Task<Response> check_orphans(const Call& call);
-  Task<Response> find_lost(const Call& call);
   Task<Response> start_scrub(const Call& call);
   Task<Response> show_scrub(const Call& call);
   Task<Response> list_devices(const Call& call);

@@ -3,6 +3,7 @@
 
 #include "admin/api_routes.h"
 #include "admin/object_routes.h"
+#include "client/outages.h"
 #include "gateway/s3/names.h"
 
 namespace cairn::admin {
@@ -81,7 +82,15 @@ Task<Response> Api::show_bucket(const Call& call) {
 
 Task<Response> Api::delete_bucket(const Call& call) {
   const std::string name(call.argument);
-  const auto removed = co_await context_.objects.remove_bucket(name, call_context());
+  const auto lost = flag_parameter(call.request, "lost");
+  if (!lost) co_return error_response(lost.error());
+  const auto removed = co_await (*lost ? context_.objects.remove_lost_bucket(name, call_context())
+                                       : context_.objects.remove_bucket(name, call_context()));
+  if (client::is_unreachable(removed.code()) && !*lost) {
+    co_return error_response(
+        Error(removed.code(), fmt::format("{}; if the bucket's pool is lost: cairn bucket remove {} --lost",
+                                          removed.error().message(), name)));
+  }
   if (removed.code() == Errc::not_found) co_return error_response(no_bucket(name));
   if (removed.code() == Errc::condition_failed) {
     co_return error_response(

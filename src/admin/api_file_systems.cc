@@ -31,6 +31,7 @@ json file_system_json(const file::FileSystem& file_system) {
   return {{"name", config.name},
           {"id", file_system.id.to_string()},
           {"pool", file_system.pool},
+          {"available", file_system.available},
           {"created_unix_ns", config.created_unix_ns},
           {"usage", {{"bytes", usage.bytes}, {"files", usage.files}, {"available_bytes", usage.available_bytes}}},
           {"quota", {{"bytes", limit(config.quota_bytes)}, {"files", limit(config.quota_files)}}},

@@ -234,46 +234,6 @@ Task<Response> Api::checkpoint(const Call&) {
   co_return json_response({{"checkpointed", true}});
 }
 
-Task<Response> Api::check_orphans(const Call&) {
-  const auto report = co_await context_.node.check_orphans();
-  if (!report) co_return error_response(report.error());
-  co_return json_response({{"chunks", report->chunks},
-                           {"referenced", report->referenced},
-                           {"queued", report->queued},
-                           {"in_flight", report->in_flight},
-                           {"orphans", report->orphans},
-                           {"examples", report->examples}});
-}
-
-Task<Response> Api::find_lost(const Call&) {
-  const auto report = co_await context_.node.find_lost();
-  if (!report) co_return error_response(report.error());
-  json names = json::array();
-  for (const auto& name : report->names) {
-    names.push_back({{"bucket", name.bucket}, {"key", name.key}, {"version", name.version}});
-  }
-  json answer = {{"objects", report->objects},
-                 {"lost", report->lost},
-                 {"hidden_groups", report->hidden_groups},
-                 {"names", std::move(names)}};
-  // As long as the volumes aren't known, an empty list would say that none has lost anything.
-  const block::VolumeManager& volumes = context_.node.volumes();
-  if (volumes.known()) {
-    const auto status = co_await context_.node.status();
-    if (!status) co_return error_response(status.error());
-    // Every volume is spread over all groups.
-    const bool missing = !status->cluster.is_cluster && std::ranges::any_of(status->devices, [](const auto& device) {
-      return !device.missing.empty() && device.groups > 0;
-    });
-    json lost = json::array();
-    for (const auto& [name, volume] : volumes.catalog().volumes) {
-      if (missing || volumes.may_have_lost(volume)) lost.push_back(name);
-    }
-    answer["volumes"] = std::move(lost);
-  }
-  co_return json_response(answer);
-}
-
 Task<Response> Api::start_scrub(const Call&) {
   const auto report = co_await context_.node.scrub(true);
   if (!report) co_return error_response(report.error());

@@ -169,6 +169,8 @@ class NodeView {
   // Errc::ok when the node serves; else why not.
   virtual Result<void> ready() const = 0;
   virtual Task<Result<void>> checkpoint() = 0;
+  // Resumes expiry after a jump of the clock. Returns the jump; zero if there was none.
+  virtual Task<Result<Duration>> accept_clock() = 0;
   virtual Task<Result<object::OrphanReport>> check_orphans() = 0;
   virtual Task<Result<object::LostReport>> find_lost() = 0;
   // Where the scrub is; `start`: from now on at the beginning, unless a pass that was asked for is under way.

@@ -89,11 +89,15 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
       });
     };
   });
-  add_named("remove", "remove an empty bucket")->callback([&chosen, name] {
-    chosen = [name](Session& s) {
-      return show(s, s.client.remove("/v1/buckets/" + percent_encode(*name)), [](const json& answer, const Style&) {
-        return fmt::format("deleted bucket {}\n", text_of(answer, "deleted"));
-      });
+  auto lost = std::make_shared<bool>(false);
+  auto* removal = add_named("remove", "remove an empty bucket");
+  removal->add_flag("--lost", *lost, "also if its index is unavailable, so that it may not be empty");
+  removal->callback([&chosen, name, lost] {
+    chosen = [name, lost](Session& s) {
+      return show(s, s.client.remove("/v1/buckets/" + percent_encode(*name) + (*lost ? "?lost=true" : "")),
+                  [](const json& answer, const Style&) {
+                    return fmt::format("deleted bucket {}\n", text_of(answer, "deleted"));
+                  });
     };
   });
   auto* info = add_named("show", "show a bucket's owner, usage and settings");

@@ -1,6 +1,7 @@
-// status, config, check, checkpoint.
+// status, config, check, checkpoint, clock.
 #include <fmt/format.h>
 
+#include "base/printable.h"
 #include "base/units.h"
 #include "cli/commands.h"
 
@@ -91,10 +92,51 @@ std::string render_orphans(const json& answer, const Style& style) {
                                 number_of(answer, "chunks"), number_of(answer, "referenced"),
                                 number_of(answer, "queued"), number_of(answer, "in_flight"),
                                 style(orphans == 0 ? Tone::good : Tone::warning, std::to_string(orphans)));
+  for (const auto& pool : list_of(answer, "skipped_pools")) {
+    if (!pool.is_string()) continue;
+    out += style(Tone::warning,
+                 fmt::format("pool {} has unavailable groups, and was not checked", pool.get<std::string>())) +
+           "\n";
+  }
   for (const auto& example : list_of(answer, "examples")) {
     if (example.is_string()) out += "  " + example.get<std::string>() + "\n";
   }
   return out;
+}
+
+std::string render_lost_files(const json& files, const Style& style) {
+  const uint64_t lost = number_of(files, "lost");
+  std::string out;
+  if (number_of(files, "checked") > 0) {
+    out = fmt::format("files    {}\nlost     {}\n", number_of(files, "checked"),
+                      style(lost == 0 ? Tone::good : Tone::bad, std::to_string(lost)));
+  }
+  const auto& names = list_of(files, "names");
+  for (const auto& name : names)
+    out += fmt::format("  {}:{}\n", text_of(name, "file_system"), printable(text_of(name, "path")));
+  if (names.size() < lost) out += fmt::format("  ... and {} more\n", lost - names.size());
+  for (const auto& name : list_of(files, "unchecked_file_systems")) {
+    if (name.is_string())
+      out += style(Tone::bad, fmt::format("file system {} is unavailable or lost", name.get<std::string>())) + "\n";
+  }
+  return out;
+}
+
+std::string render_accepted_clock(const json& answer, const Style& /*style*/) {
+  const bool accepted = answer.contains("accepted") && answer["accepted"] == true;
+  return accepted ? "accepted the node's clock; expiry resumes\n" : "expiry is not suspended; nothing was changed\n";
+}
+
+void add_clock_commands(CLI::App& app, Action& chosen) {
+  auto* clock = app.add_subcommand("clock", "resume expiry after a single node's clock has jumped");
+  clock->require_subcommand(1);
+  auto* accept = clock->add_subcommand("accept", "confirm that the node's clock is right");
+  accept->footer("Check the date first: what has expired by that clock is deleted, and retentions end.");
+  accept->callback([&chosen] {
+    chosen = [](Session& s) {
+      return show(s, s.client.post("/v1/clock/accept", json::object()), &render_accepted_clock);
+    };
+  });
 }
 
 std::string render_lost(const json& answer, const Style& style) {
@@ -112,6 +154,7 @@ std::string render_lost(const json& answer, const Style& style) {
                        version.empty() ? "" : " (version " + version + ")");
   }
   if (names.size() < lost) out += fmt::format("  ... and {} more\n", lost - names.size());
+  out += render_lost_files(part_of(answer, "files"), style);
   if (!answer.contains("volumes")) {
     out += style(Tone::warning, "the volume catalog is not loaded yet: run this again to check the volumes") + "\n";
   }
@@ -149,15 +192,17 @@ void add_node_commands(CLI::App& app, Action& chosen) {
     };
   });
 
-  auto* lost = check->add_subcommand("lost", "list objects and volumes whose data is on a lost or missing device");
+  auto* lost =
+      check->add_subcommand("lost", "list objects, files and volumes whose data is on a lost or missing device");
   lost->footer(
-      "While a device is missing, this lists the objects that removing it with --lost would lose. Reads all indexes;\n"
-      "nothing is changed. At most 10,000 objects are listed.");
+      "While a device is missing, this lists what removing it with --lost would lose. Reads all indexes;\n"
+      "nothing is changed. At most 10,000 objects and 10,000 files are listed.");
   lost->callback([&chosen] {
     chosen = [](Session& s) { return show(s, s.client.post("/v1/check/lost", json::object()), &render_lost); };
   });
 
   add_scrub_command(*check, chosen);
+  add_clock_commands(app, chosen);
 
   auto* checkpoint =
       app.add_subcommand("checkpoint", "write back all journaled data now, so that the next start is fast");

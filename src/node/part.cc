@@ -125,6 +125,8 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
       nfs_front_(worker_.reactor(), nfs::Server::Context{worker_.reactor(), pool_, registry_, storage_.files(),
                                                          shared.wall_clock, shared.directory.identity().cluster_id,
                                                          shared.settings.nfs_lease, index, shared.resources.reactors}) {
+  key_copy_ = shared.store.view("flush/", shared.helpers, worker_.reactor(), key_copy_registry_, "");
+  storage_.set_key_copy(*key_copy_);
   storage_.on_map([this](const control::ClusterMap& map) {
     volume_client_.set_map(map);
     if (index_ == 0) shared_.volumes.on_map();

@@ -198,6 +198,8 @@ class Part final : private block::CatalogKeeper {
   SrpcTransports transports_;
   BootClock lease_clock_;
   CurlCaller webhooks_;
+  Registry key_copy_registry_;                  // read by nobody
+  std::unique_ptr<kv::OrderedStore> key_copy_;  // of the data directory's store, only to flush it
   StorageNode storage_;
   block::LeasedClient volume_client_;
   block::VolumeHost volumes_;

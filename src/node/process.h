@@ -19,6 +19,7 @@
 #include "base/rng.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "cluster/clock/quorum_clock.h"
 #include "control/map_store.h"
 #include "kv/rocks_store.h"
 #include "mem/arena.h"
@@ -97,6 +98,7 @@ class Process final : private admin::NodeView {
   uint64_t uptime_seconds() const;
   Result<void> ready() const override;
   Task<Result<void>> checkpoint() override;
+  Task<Result<Duration>> accept_clock() override { return agent_->clock().accept(); }
   Task<Result<object::OrphanReport>> check_orphans() override;
   Task<Result<object::LostReport>> find_lost() override;
   Task<Result<admin::ScrubReport>> scrub(bool start) override;
@@ -112,7 +114,9 @@ class Process final : private admin::NodeView {
   StopSignals& signals_;
   Machine machine_;
   SystemRng rng_;
-  SystemWallClock wall_clock_;
+  SystemWallClock system_clock_;
+  BootClock boot_clock_;
+  cluster::QuorumClock wall_clock_{system_clock_, boot_clock_};
   SystemClock clock_;
   Time started_;
 

@@ -107,6 +107,8 @@ class StorageNode {
   const DeviceWatch& device_watch() const { return device_watch_; }
   // Of poll group 0 only.
   FaultDetector& faults() { return *faults_; }
+  // See client::SrpcClient::set_key_copy.
+  void set_key_copy(kv::OrderedStore& store) { client_.set_key_copy(store); }
   // A newer cluster map: says which of the groups here are served from now on, and where others are.
   void set_map(control::ClusterMap map);
   // Called at the end of each set_map().

@@ -149,6 +149,7 @@ class FakeNode final : public NodeView {
     if (state != Errc::ok) return Error(state, "starting");
     return {};
   }
+  Task<Result<Duration>> accept_clock() override { co_return Duration(); }
   Task<Result<void>> checkpoint() override {
     if (state != Errc::ok) co_return Error(state, "device d0 is fenced");
     co_return Result<void>();

@@ -46,6 +46,8 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
 
 ClusterAgent::ClusterAgent(const Context& context)
     : context_(context),
+      clock_({reactor(), context.parts.front()->storage(), context.enrolment.thread(), context.wall_clock,
+              context.directory.path()}),
       member_({.reactor = reactor(),
                .control_thread = context.enrolment.thread(),
                .founder = *this,
@@ -57,7 +59,8 @@ ClusterAgent::ClusterAgent(const Context& context)
                          .keys = context.parts.front()->keys(),
                          .local = *this,
                          .node = context.directory.identity().node_id,
-                         .rebuild_after = context.settings.cluster_rebuild_after}}) {
+                         .rebuild_after = context.settings.cluster_rebuild_after,
+                         .clock = &context.wall_clock}}) {
   member_.register_with(context.parts.front()->server());
 }
 
@@ -75,12 +78,14 @@ Task<Result<void>> ClusterAgent::start(DeviceKeeper* devices) {
       [this](Reactors::Step step) { return on_other_reactors(std::move(step)); });
   devices_->share_map([this](cluster::MapChange change) { return member_.change(std::move(change)); });
   devices_->set_survey([this] { return member_.survey(); });
+  co_await clock_.start();
   member_.start(context_.enrolment.plane());
   co_return Result<void>();
 }
 
 Task<Result<void>> ClusterAgent::stop() {
   co_await member_.close();
+  co_await clock_.close();
   co_return Result<void>();
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "cluster/member.h"
+#include "node/clock/clock_monitor.h"
 #include "node/cluster/enrolment.h"
 #include "node/data_directory.h"
 
@@ -25,7 +26,7 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder 
     const std::vector<std::unique_ptr<Part>>& parts;
     const DataDirectory& directory;
     const NodeSettings& settings;
-    const WallClock& wall_clock;
+    cluster::QuorumClock& wall_clock;
     Enrolment& enrolment;
     const VolumeKeeper& volumes;
   };
@@ -35,6 +36,7 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder 
   Task<Result<void>> start(DeviceKeeper* devices);
   Task<Result<void>> stop();
   cluster::Operations& operations() { return member_; }
+  ClockMonitor& clock() { return clock_; }
 
  private:
   const control::ClusterMap& map() const override;
@@ -52,6 +54,7 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder 
   void add_failure_times(cluster::NodeReport& report);
 
   const Context context_;
+  ClockMonitor clock_;
   cluster::Member member_;
   DeviceKeeper* devices_ = nullptr;
   // By device and shard; for a replica, by zero and group.

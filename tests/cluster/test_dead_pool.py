@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""A pool with one replica loses a node. The other pool, the lists and the checks go on, and its contents can be removed."""
+
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import pools, suite, swift  # noqa: E402
+from cairntest.cluster import Cluster, eventually  # noqa: E402
+
+
+class DeadPool(unittest.TestCase):
+    def test_the_loss_stays_in_its_pool(self):
+        cluster = self.enterContext(Cluster(3, "512MiB"))
+        node = cluster.nodes[0]
+        node.answer("pool", "create", "scratch", "--replicas", "1")
+        cluster.wait_healthy()
+        for pool in ("default", "scratch"):
+            pools.Data(node, pool)
+        user = swift.User(node, "owner")
+        node.answer("user", "quota", "owner", "--size", "1GiB")
+        user.s3.create_bucket("safe")
+        names = [f"tmp{number}" for number in range(20)]
+        for name in names:
+            node.answer("fs", "create", name, "--pool", "scratch")
+            node.answer("bucket", "create", name, "--pool", "scratch", "--user", "owner")
+        cluster.nodes[2].kill()
+        eventually(lambda: "node_down" in [problem["code"] for problem in node.health()["problems"]], "it is down")
+
+        listed = {one["name"]: one["available"] for one in node.answer("fs", "list")["file_systems"]}
+        self.assertCountEqual(listed, ["default", "scratch", *names])
+        unavailable = [name for name, available in listed.items() if not available]
+        self.assertTrue(listed["default"] and unavailable)
+        self.assertEqual(node.answer("check", "orphans")["skipped_pools"], ["scratch"])
+        lost = cluster.nodes[1].answer("check", "lost")
+        self.assertEqual(lost["volumes"], ["scratch", "scratch-clone"])
+        self.assertEqual(lost["files"]["unchecked_file_systems"], unavailable)
+        user.s3.put("safe", "key", b"x")
+        self.assertCountEqual(user.names(), ["safe", *names])
+
+        self.assertIn("--force", node.cli("fs", "remove", unavailable[0]).stderr)
+        for pool in ("scratch", "default"):
+            node.answer("volume", "remove", f"{pool}-clone")
+            node.answer("volume", "remove", pool, "--snapshots")
+        for name in listed:
+            node.answer("fs", "remove", name, "--force")
+        for name in names:
+            node.answer("bucket", "remove", name, "--lost")
+        self.assertEqual(node.answer("fs", "list")["file_systems"], [])
+        self.assertEqual(user.names(), ["safe"])
+        # All that may stay is this node's share of a file whose records are unavailable.
+        eventually(lambda: pools.used_by_class([node]).total() < pools.Data.bytes / 2, "the space is freed")
+
+
+if __name__ == "__main__":
+    suite.main()
