@@ -49,7 +49,10 @@ Result<void> DeviceFiles::adopt(FileTable table) {
   for (const DeviceExtents& copy : root_.copies) claim(copy);
   for (auto& [name, entry] : table.files) {
     claim(entry.extents);
-    files_.emplace(name, std::make_shared<File>(File{.entry = std::move(entry), .committed = true}));
+    claim(entry.redundancy.extents);
+    File& file = *files_.emplace(name, std::make_shared<File>()).first->second;
+    file.entry = std::move(entry);
+    file.committed = true;
   }
   if (!consistent) return Error(Errc::corrupt, "the file table of its metadata store has overlapping extents");
   space_.end_commit(root_.table_bytes);
@@ -76,7 +79,10 @@ Error DeviceFiles::fail(Error why) {
 
 void DeviceFiles::unreference(File& file) {
   ASSERT(file.references > 0);
-  if (--file.references == 0) space_.release(file.entry.extents);
+  if (--file.references > 0) return;
+  space_.release(file.entry.extents);
+  space_.release(file.entry.redundancy.extents);
+  for (const uint32_t crc : file.entry.redundancy.crcs) crc_cache_.erase(crc);
 }
 
 void DeviceFiles::drop(File& file) {
@@ -157,6 +163,17 @@ Result<void> DeviceFiles::commit() {
   return {};
 }
 
+Result<void> DeviceFiles::trim() {
+  const auto set_idle = [this](bool idle) {
+    const std::lock_guard lock(mutex_);
+    space_.set_idle(idle);
+  };
+  set_idle(true);
+  Result<void> committed = commit();
+  set_idle(false);
+  return committed;
+}
+
 Result<void> DeviceFiles::commit_once() {
   TableRoot next{.device = root_.device, .generation = root_.generation + 1};
   std::string bytes;
@@ -167,9 +184,10 @@ Result<void> DeviceFiles::commit_once() {
     space_.begin_commit();
     FileTable table{.owned = space_.owned(), .files = {}};
     for (const auto& [name, file] : files_) table.files.emplace_hint(table.files.end(), name, file->entry);
-    bytes = table.encode();
+    bytes = table.encode(next.generation);
     for (DeviceExtents& copy : next.copies) {
-      auto extents = space_.allocate(bytes.size(), SpacePriority::table);
+      const SpaceEnd end = &copy == &next.copies.front() ? SpaceEnd::low : SpaceEnd::high;
+      auto extents = space_.allocate(bytes.size(), SpacePriority::table, end);
       if (!extents) {
         space_.release(next.copies.front());
         changed_ = true;
@@ -191,12 +209,12 @@ Result<void> DeviceFiles::commit_once() {
   return {};
 }
 
-Result<DeviceExtents> DeviceFiles::allocate(uint64_t bytes, SpacePriority priority) {
+Result<DeviceExtents> DeviceFiles::allocate(uint64_t bytes, SpacePriority priority, SpaceEnd end) {
   bool committed = false;
   for (int poll = 0; poll < kLendingPolls; ++poll) {
     std::unique_lock lock(mutex_);
     TRY(writable());
-    auto extents = space_.allocate(bytes, priority);
+    auto extents = space_.allocate(bytes, priority, end);
     update_fullness();
     const bool shards_can_lend = lendable_bytes_ > 0;
     lock.unlock();
@@ -264,6 +282,7 @@ void DeviceFiles::set_compaction_backlog(uint64_t bytes) {
 
 uint64_t DeviceFiles::space_for(uint64_t bytes) const {
   const std::lock_guard lock(mutex_);
+  bytes += redundancy_bytes(Redundancy::Kind::parity, bytes);
   return bytes + space_.target_for(bytes);
 }
 

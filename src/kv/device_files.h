@@ -3,7 +3,9 @@
 //
 // All names, sizes and extents are in one table, which commit() replaces atomically (file_table.h). After a crash the
 // directory is as it was at the last commit that returned, or at a later one. A file then has what it had at its last
-// sync() or close() before that commit. File data has no checksums here; RocksDB has its own.
+// sync() or close() before that commit.
+//
+// Each page has a checksum and redundancy (integrity/redundancy.h). A read that meets a bad page repairs it.
 //
 // Thread-safe. Calls that do I/O block, so they never run on a reactor. After a failed write or flush, files can only
 // be read.
@@ -24,15 +26,27 @@
 #include "base/status.h"
 #include "kv/file_space.h"
 #include "kv/file_table.h"
+#include "kv/integrity/crc_cache.h"
+#include "kv/integrity/segment_check.h"
 #include "kv/raw_device.h"
 
 namespace cairn::kv {
+
+struct FileDamage {
+  uint64_t lost_pages = 0;
+  uint64_t unrepaired_pages = 0;  // the redundancy has their content, but they could not be rewritten
+
+  uint64_t pages() const { return lost_pages + unrepaired_pages; }
+};
 
 class DeviceFiles {
   struct File {
     FileEntry entry;
     uint32_t references = 1;  // its name, and each reader and writer
     bool committed = false;   // a table has it
+    // Reader::protect() has given it redundancy, and `entry` never changes again.
+    std::atomic<bool> protected_later{false};
+    std::map<uint64_t, FileDamage> damage;  // by segment
   };
 
  public:
@@ -58,10 +72,25 @@ class DeviceFiles {
     ~Reader() { files_.drop(*file_); }
 
     uint64_t size() const { return entry_.size; }
-    // Returns the number of bytes, which is smaller only at the end of the file.
-    Result<size_t> read(uint64_t offset, std::span<char> out) const;
+    // What a read does with a page that can't be repaired. A caller with checksums of its own can take it as it is, so
+    // that reading ahead over it doesn't fail.
+    enum class OnLoss : uint8_t { fail, pass_on };
+    // Returns the number of bytes, which is smaller only at the end of the file. Errors: corrupt, io_error.
+    Result<size_t> read(uint64_t offset, std::span<char> out, OnLoss on_loss = OnLoss::fail) const;
+
+    uint64_t segments() const { return (entry_.bytes_in_extents() + kSegmentBytes - 1) / kSegmentBytes; }
+    // Verifies and repairs the data and its redundancy. What remains is in damage().
+    void scrub(uint64_t segment) const;
+    bool is_protected() const { return current_entry().redundancy.kind != Redundancy::Kind::none; }
+    // Adds redundancy to a file of an older release; durable with the next commit. One thread at a time.
+    Result<void> protect() const;
 
    private:
+    const FileEntry& current_entry() const { return file_->protected_later ? file_->entry : entry_; }
+    // These take whole pages of one segment.
+    Result<void> read_pages(uint64_t offset, std::span<char> out, OnLoss on_loss) const;
+    bool matches_checksums(uint64_t offset, std::string_view pages) const;
+
     DeviceFiles& files_;
     const std::shared_ptr<File> file_;
     const FileEntry entry_;
@@ -87,6 +116,7 @@ class DeviceFiles {
 
    private:
     Result<void> write_out(size_t bytes);
+    Result<void> make_room(DeviceExtents& room, DeviceExtents& of_file, uint64_t bytes, SpaceEnd end);
     // Returns whether a table has the file.
     bool publish();
 
@@ -96,6 +126,9 @@ class DeviceFiles {
     std::string buffer_;
     uint64_t written_bytes_ = 0;  // whole pages until it is closed
     DeviceExtents room_;          // allocated, and not written yet
+    DeviceExtents redundancy_room_;
+    uint64_t redundancy_bytes_ = 0;                // written
+    std::optional<RedundancyBuilder> redundancy_;  // from the first write on
     bool closed_ = false;
   };
 
@@ -108,12 +141,24 @@ class DeviceFiles {
   Result<void> rename(const std::string& from, const std::string& to);
   Result<void> remove(const std::string& name);
   Result<void> commit();
+  // A commit that returns what a busy directory keeps for its next files. Does no I/O if there is nothing to return.
+  Result<void> trim();
 
   Result<std::string> read_file(const std::string& name);
   // Atomic and durable.
   Result<void> replace_file(const std::string& name, std::string_view content);
 
+  // Verifies all copies of root and table, and replaces bad ones.
+  void scrub_table();
+
   // The rest does no I/O.
+
+  // What reads and scrubs have found and not repaired, by file.
+  std::map<std::string, FileDamage> damage() const;
+  uint64_t repaired_pages() const { return repaired_pages_; }
+  void count_repairs(uint64_t pages, std::string_view where);
+  // The files without redundancy.
+  std::vector<std::string> unprotected() const;
 
   // Why the files can only be read.
   Result<void> health() const;
@@ -143,7 +188,11 @@ class DeviceFiles {
  private:
   DeviceFiles(RawDevice& device, Options options);
   Result<void> adopt(FileTable table);
-  Result<DeviceExtents> allocate(uint64_t bytes, SpacePriority priority);
+  Result<DeviceExtents> allocate(uint64_t bytes, SpacePriority priority, SpaceEnd end);
+  Redundancy::Kind redundancy_for_table(uint64_t bytes) const;
+  Result<CheckedSegment> repair_segment(File& file, const FileEntry& entry, uint64_t segment);
+  Result<void> write_repairs(const CheckedSegment& segment);
+  Result<void> write_redundancy(FileEntry& entry);
   Result<void> commit_once();
   void drop(File& file);
   Error fail(Error why);
@@ -157,6 +206,8 @@ class DeviceFiles {
   const Options options_;
   std::mutex commit_mutex_;  // taken before mutex_, and held during I/O
   TableRoot root_;           // guarded by commit_mutex_
+  std::mutex repair_mutex_;  // like commit_mutex_
+  CrcCache crc_cache_;
   mutable std::mutex mutex_;
   std::condition_variable space_changed_;
   FileSpace space_;
@@ -164,6 +215,8 @@ class DeviceFiles {
   uint64_t lendable_bytes_ = 0;
   bool changed_ = false;  // since the last commit
   std::optional<Error> failure_;
+  uint64_t bad_table_copies_ = 0;
+  std::atomic<uint64_t> repaired_pages_{0};
   std::atomic<bool> nearly_full_{false};
   std::atomic<bool> full_{false};
 };

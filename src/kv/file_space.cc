@@ -33,7 +33,8 @@ uint64_t FileSpace::shortfall_bytes() const {
 }
 
 bool FileSpace::has_surplus() const {
-  return free_bytes() > std::max(target_bytes(), refused_bytes_) + 3 * slack_bytes();
+  const uint64_t margin = idle_ ? slack_bytes() + slack_bytes() / 8 + 2 * table_bytes_ : 3 * slack_bytes();
+  return free_bytes() > std::max(target_bytes(), refused_bytes_) + margin;
 }
 
 bool FileSpace::wants_commit() const { return released_.bytes() > slack_bytes() || has_surplus(); }
@@ -47,17 +48,17 @@ bool FileSpace::add(DeviceExtent extent) {
 uint64_t FileSpace::kept_bytes(SpacePriority priority) const {
   uint64_t bytes = 0;
   if (priority < SpacePriority::table) bytes += 2 * (table_bytes_ + kExtentUnitBytes);
-  if (priority < SpacePriority::small_file) bytes += reserve_.flush_bytes / 8;
-  if (priority < SpacePriority::flush) bytes += reserve_.flush_bytes / 2;
+  if (priority < SpacePriority::small_file) bytes += reserve_.flush_bytes / 4;
+  if (priority < SpacePriority::flush) bytes += reserve_.flush_bytes / 8 * 3;
   return round_up_to_units(bytes);
 }
 
-std::optional<DeviceExtents> FileSpace::allocate(uint64_t bytes, SpacePriority priority) {
+std::optional<DeviceExtents> FileSpace::allocate(uint64_t bytes, SpacePriority priority, SpaceEnd end) {
   bytes = round_up_to_units(bytes);
   const uint64_t needed = bytes + kept_bytes(priority);
   refused_bytes_ = free_bytes() < needed ? needed : 0;
   if (refused_bytes_ > 0) return std::nullopt;
-  return free_.take_first(bytes);
+  return end == SpaceEnd::low ? free_.take_first(bytes) : free_.take_last(bytes);
 }
 
 void FileSpace::release(const DeviceExtents& extents) { add_disjoint(released_, extents); }

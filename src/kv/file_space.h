@@ -19,6 +19,9 @@ namespace cairn::kv {
 // When space is short, each leaves enough for those after it.
 enum class SpacePriority : uint8_t { compaction, flush, small_file, table };
 
+// Data and its redundancy come from opposite ends of the free space, so that one bad region rarely has both.
+enum class SpaceEnd : uint8_t { low, high };
+
 class FileSpace {
  public:
   struct Reserve {
@@ -33,6 +36,8 @@ class FileSpace {
   uint64_t target_for(uint64_t file_bytes) const;
   uint64_t target_bytes() const { return target_for(used_bytes()); }
   void set_compaction_backlog(uint64_t bytes) { backlog_bytes_ = bytes; }
+  // While nothing is written, less is kept beyond the target.
+  void set_idle(bool idle) { idle_ = idle; }
   // What to borrow now. 0 while the target is met.
   uint64_t shortfall_bytes() const;
   // Whether a commit would free or return enough to be worth its flushes.
@@ -45,7 +50,7 @@ class FileSpace {
   [[nodiscard]] bool add(DeviceExtent extent);
   // For a table that was read. False unless the extent is free.
   [[nodiscard]] bool claim(DeviceExtent extent) { return free_.remove(extent); }
-  std::optional<DeviceExtents> allocate(uint64_t bytes, SpacePriority priority);
+  std::optional<DeviceExtents> allocate(uint64_t bytes, SpacePriority priority, SpaceEnd end);
   void release(const DeviceExtents& extents);
 
   // Before the table is made from owned(). A commit that fails needs no undoing.
@@ -69,6 +74,7 @@ class FileSpace {
   DeviceExtents returned_;
   uint64_t table_bytes_ = kExtentUnitBytes;
   uint64_t backlog_bytes_ = 0;
+  bool idle_ = false;
   uint64_t refused_bytes_ = 0;  // free space with which the last refused allocation would have succeeded
 };
 

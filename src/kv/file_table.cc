@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 #include <optional>
+#include <utility>
 
 #include "base/crc32c.h"
 #include "base/endian.h"
@@ -26,6 +27,8 @@ struct RootHeader {
 };
 static_assert(sizeof(RootHeader) == 56);
 constexpr size_t kRootCrcStart = offsetof(RootHeader, bytes);
+
+constexpr const char* kRedundancyFile = "REDUNDANCY";
 
 // LEB128.
 void put_number(std::string& out, uint64_t number) {
@@ -133,22 +136,81 @@ Result<TableRoot> decode_root(std::string_view slot, Id128 device) {
   return root;
 }
 
+// Only the pages that the root takes, so that an unreadable page behind them does no harm.
+Result<TableRoot> read_slot(RawDevice& device, uint64_t slot, Id128 id) {
+  const PageBuffer first(kDevicePageBytes);
+  TRY(device.read(slot, first.span()));
+  RootHeader header;
+  std::memcpy(&header, first.span().data(), sizeof header);
+  if (header.bytes <= kDevicePageBytes || header.bytes > TableRoot::kSlotBytes) return decode_root(first.view(), id);
+  const PageBuffer all(header.bytes);
+  TRY(device.read(slot, all.span()));
+  return decode_root(all.view(), id);
+}
+
+Result<std::string> read_table_copy(RawDevice& device, const TableRoot& root, const DeviceExtents& copy) {
+  const PageBuffer pages(root.table_bytes);
+  TRY(read_extents(device, copy, 0, pages.span()));
+  std::string bytes(pages.view().substr(0, root.table_bytes));
+  if (crc32c(bytes.data(), bytes.size()) == root.table_crc) return bytes;
+  return Error(Errc::corrupt, "both copies of the file table of its metadata store are corrupt");
+}
+
+void put_file(std::string& out, std::string_view name, const FileEntry& file) {
+  put_text(out, name);
+  put_number(out, file.size);
+  put_text(out, file.tail);
+  put_extents(out, file.extents);
+}
+
+FileEntry pack_redundancy(const FileTable& table, uint64_t generation) {
+  FileEntry packed;
+  put_number(packed.tail, generation);
+  for (const auto& [name, file] : table.files) {
+    const Redundancy& redundancy = file.redundancy;
+    put_number(packed.tail, std::to_underlying(redundancy.kind));
+    put_number(packed.tail, redundancy.extents.size());
+    put_number(packed.tail, redundancy.crcs.size());
+    for (const uint32_t crc : redundancy.crcs) put_number(packed.tail, crc);
+    packed.extents.insert(packed.extents.end(), redundancy.extents.begin(), redundancy.extents.end());
+  }
+  packed.size = packed.tail.size();
+  return packed;
+}
+
+// False if it is malformed.
+bool unpack_redundancy(const FileEntry& packed, uint64_t generation, FileTable& table) {
+  FieldParser parser(packed.tail);
+  if (parser.number() != generation) return true;
+  std::span<const DeviceExtent> rest = packed.extents;
+  for (auto& [name, file] : table.files) {
+    const uint64_t kind = parser.number();
+    const uint64_t extents = parser.number();
+    if (kind > std::to_underlying(Redundancy::Kind::parity) || extents > rest.size()) return false;
+    Redundancy& redundancy = file.redundancy;
+    redundancy.kind = static_cast<Redundancy::Kind>(kind);
+    redundancy.extents.assign(rest.begin(), rest.begin() + static_cast<ptrdiff_t>(extents));
+    rest = rest.subspan(extents);
+    for (uint64_t count = parser.number(); count > 0 && !parser.failed(); --count) {
+      redundancy.crcs.push_back(static_cast<uint32_t>(parser.number()));
+    }
+    if (kind == 0 ? !redundancy.crcs.empty() : !redundancy.fits(file.bytes_in_extents())) return false;
+  }
+  return parser.consumed_all() && rest.empty();
+}
+
 }  // namespace
 
-std::string FileTable::encode() const {
+std::string FileTable::encode(uint64_t generation) const {
   std::string bytes;
   put_extents(bytes, owned);
-  put_number(bytes, files.size());
-  for (const auto& [name, file] : files) {
-    put_text(bytes, name);
-    put_number(bytes, file.size);
-    put_text(bytes, file.tail);
-    put_extents(bytes, file.extents);
-  }
+  put_number(bytes, files.size() + 1);
+  for (const auto& [name, file] : files) put_file(bytes, name, file);
+  put_file(bytes, kRedundancyFile, pack_redundancy(*this, generation));
   return bytes;
 }
 
-Result<FileTable> FileTable::decode(std::string_view bytes) {
+Result<FileTable> FileTable::decode(std::string_view bytes, uint64_t generation) {
   const Error malformed(Errc::corrupt, "the file table of its metadata store is malformed");
   FieldParser parser(bytes);
   FileTable table{.owned = parser.extents(), .files = {}};
@@ -159,6 +221,8 @@ Result<FileTable> FileTable::decode(std::string_view bytes) {
     if (!table.files.emplace(std::move(name), std::move(file)).second) return malformed;
   }
   if (!parser.consumed_all()) return malformed;
+  const auto packed = table.files.extract(kRedundancyFile);
+  if (!packed.empty() && !unpack_redundancy(packed.mapped(), generation, table)) return malformed;
   return table;
 }
 
@@ -184,16 +248,12 @@ Result<void> write_table(RawDevice& device, const TableRoot& root, std::string_v
 
 Result<TableRoot> read_root(RawDevice& device, Id128 id) {
   std::optional<TableRoot> newest;
-  const PageBuffer pages(TableRoot::kSlotBytes);
   for (const auto& pair : TableRoot::kSlots) {
     std::optional<Error> unreadable;
     bool intact = false;
     for (const uint64_t slot : pair) {
-      if (Result<void> done = device.read(slot, pages.span()); !done) {
-        unreadable = std::move(done).error();
-        continue;
-      }
-      auto root = decode_root(pages.view(), id);
+      auto root = read_slot(device, slot, id);
+      if (root.code() == Errc::io_error) unreadable = root.error();
       if (root.code() == Errc::unsupported) return root;
       intact |= root.has_value();
       if (root && (!newest || root->generation > newest->generation)) newest = *std::move(root);
@@ -206,17 +266,19 @@ Result<TableRoot> read_root(RawDevice& device, Id128 id) {
 }
 
 Result<FileTable> read_table(RawDevice& device, const TableRoot& root) {
-  Error problem(Errc::corrupt, "both copies of the file table of its metadata store are corrupt");
-  const PageBuffer pages(root.table_bytes);
-  for (const DeviceExtents& copy : root.copies) {
-    if (Result<void> done = read_extents(device, copy, 0, pages.span()); !done) {
-      problem = std::move(done).error();
-      continue;
-    }
-    const std::string_view bytes = pages.view().substr(0, root.table_bytes);
-    if (crc32c(bytes.data(), bytes.size()) == root.table_crc) return FileTable::decode(bytes);
+  Result<std::string> bytes = read_table_copy(device, root, root.copies[0]);
+  if (!bytes) bytes = read_table_copy(device, root, root.copies[1]);
+  if (!bytes) return std::move(bytes).error();
+  return FileTable::decode(*bytes, root.generation);
+}
+
+uint64_t count_bad_copies(RawDevice& device, const TableRoot& root) {
+  uint64_t bad = 0;
+  for (const DeviceExtents& copy : root.copies) bad += read_table_copy(device, root, copy) ? 0 : 1;
+  for (uint64_t generation = std::max<uint64_t>(root.generation - 1, 1); generation <= root.generation; ++generation) {
+    for (const uint64_t slot : TableRoot::kSlots[generation % 2]) bad += read_slot(device, slot, root.device) ? 0 : 1;
   }
-  return problem;
+  return bad;
 }
 
 }  // namespace cairn::kv

@@ -15,6 +15,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "kv/extent_set.h"
+#include "kv/integrity/redundancy.h"
 #include "kv/raw_device.h"
 
 namespace cairn::kv {
@@ -25,6 +26,7 @@ struct FileEntry {
   // put bytes at risk that are already durable.
   std::string tail;
   DeviceExtents extents;  // hold the rest
+  Redundancy redundancy{};
 
   uint64_t bytes_in_extents() const { return size - tail.size(); }
 };
@@ -33,9 +35,11 @@ struct FileTable {
   DeviceExtents owned;  // all space: that of the files, that of the table, and what is free
   std::map<std::string, FileEntry> files;
 
-  std::string encode() const;
+  // The redundancy of all files is encoded as one more file, which a release that doesn't know it keeps unchanged. So
+  // it counts only in the generation that wrote it.
+  std::string encode(uint64_t generation) const;
   // Errors: corrupt.
-  static Result<FileTable> decode(std::string_view bytes);
+  static Result<FileTable> decode(std::string_view bytes, uint64_t generation);
 };
 
 struct TableRoot {
@@ -59,5 +63,7 @@ Result<void> write_table(RawDevice& device, const TableRoot& root, std::string_v
 Result<TableRoot> read_root(RawDevice& device, Id128 id);
 // From either copy. Errors: corrupt, io_error.
 Result<FileTable> read_table(RawDevice& device, const TableRoot& root);
+// How many root slots and copies of the current table are corrupt or unreadable.
+uint64_t count_bad_copies(RawDevice& device, const TableRoot& root);
 
 }  // namespace cairn::kv

@@ -41,6 +41,7 @@ Result<void> MemoryStore::write(std::span<const Mutation> mutations) {
       map_.erase(found);
     }
   }
+  for (const Mutation& mutation : mutations) corrupt_.erase(mutation.key);
   std::ranges::reverse(undo.before);
   undo_.push_back(std::move(undo));
   return {};
@@ -50,6 +51,7 @@ Task<Result<std::optional<std::string>>> MemoryStore::get(std::string_view key) 
   const std::string wanted(key);  // the caller's may be gone after the wait
   if (const Errc fault = begin(Operation::get); fault != Errc::ok) co_return Error(fault, "memory store: get");
   CO_TRY(co_await take_time(latency_.read_max));
+  if (corrupt_.contains(wanted)) co_return Error(Errc::corrupt, "memory store: get");
   const auto found = map_.find(wanted);
   if (found == map_.end()) co_return std::optional<std::string>();
   co_return std::optional<std::string>(found->second);
@@ -58,7 +60,11 @@ Task<Result<std::optional<std::string>>> MemoryStore::get(std::string_view key) 
 Task<Result<ScanResult>> MemoryStore::scan(ScanOptions options) {
   if (const Errc fault = begin(Operation::scan); fault != Errc::ok) co_return Error(fault, "memory store: scan");
   CO_TRY(co_await take_time(latency_.read_max));
-  co_return scan_map(map_, options);
+  ScanResult page = scan_map(map_, options);
+  if (std::ranges::any_of(page.items, [this](const KeyValue& item) { return corrupt_.contains(item.key); })) {
+    co_return Error(Errc::corrupt, "memory store: scan");
+  }
+  co_return page;
 }
 
 Task<uint64_t> MemoryStore::approximate_bytes(std::string begin, std::string end) {

@@ -2,9 +2,9 @@
 //
 // Fault model. At a crash it forgets what a real store with its write-ahead log off forgets: a random suffix of the
 // writes that no completed flush covers, never part of one write, never a write before one that stays. Flushes take
-// time (when it has a loop), so crashes hit the middle of them. A hook may make any operation fail. Left out: a store
-// that breaks its promise (RocksDB is tested by real crashes in rocks_store_test.cc), except on demand for tests that
-// check their checkers (lie_about_flush).
+// time (when it has a loop), so crashes hit the middle of them. A hook may make any operation fail. Chosen keys may be
+// corrupt: reads that meet one fail. Left out: a store that breaks its promise (RocksDB is tested by real crashes in
+// rocks_store_test.cc), except on demand for tests that check their checkers (lie_about_flush).
 //
 // Deterministic: the same calls with the same Rng give the same contents.
 #pragma once
@@ -12,6 +12,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -43,6 +44,7 @@ class MemoryStore final : public OrderedStore {
   Task<Result<void>> flush() override;
   Task<uint64_t> approximate_bytes(std::string begin, std::string end) override;
   bool nearly_full() const override { return nearly_full_; }
+  bool full() const override { return full_; }
 
   // Power is lost: keeps a random prefix of the writes that covers everything flushed, and answers everything with
   // Errc::closed until power_on(). Operations in flight end with that error too, so that whoever used the store can be
@@ -60,6 +62,9 @@ class MemoryStore final : public OrderedStore {
   void set_fault_hook(std::function<Errc(Operation)> hook) { fault_hook_ = std::move(hook); }
   // Writes are refused with Errc::busy while this many wait for a flush. 0: no limit.
   void set_unflushed_limit(size_t writes) { unflushed_limit_ = writes; }
+  // Until it is written again.
+  void corrupt_key(std::string key) { corrupt_.insert(std::move(key)); }
+  void set_full(bool full) { full_ = full; }
   void set_nearly_full(bool full) { nearly_full_ = full; }
   // Breaks the contract: flush() succeeds and makes nothing durable.
   void lie_about_flush(bool lie) { lie_about_flush_ = lie; }
@@ -90,6 +95,8 @@ class MemoryStore final : public OrderedStore {
   std::function<Errc(Operation)> fault_hook_;
   size_t unflushed_limit_ = 0;
   bool nearly_full_ = false;
+  bool full_ = false;
+  std::set<std::string> corrupt_;
   bool lie_about_flush_ = false;
 };
 

@@ -68,6 +68,8 @@ rocksdb::Options rocks_options(const RocksStore::Options& options, const std::sh
 
   if (options.files != nullptr) {
     db.compaction_readahead_size = 256 << 10;
+    // A table's parity takes whole units, which is too much for a smaller one.
+    db.target_file_size_base = std::max(db.target_file_size_base, 2 * kSegmentBytes);
     // The default of 1 GiB is more than some devices have.
     db.max_manifest_file_size =
         std::max<size_t>(options.write_buffer_bytes / 4, options.files->usage().used_bytes >> 12);

@@ -5,14 +5,17 @@
 #include <rocksdb/db.h>
 
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
 
 #include "base/status.h"
 #include "kv/device_files.h"
 #include "kv/disk_watch.h"
+#include "kv/integrity/compaction_guard.h"
 #include "kv/rocks_resources.h"
 #include "kv/rocks_store.h"
+#include "kv/space_reclaimer.h"
 
 namespace cairn::kv {
 
@@ -37,6 +40,10 @@ struct RocksDatabase {
   std::shared_ptr<SpaceReserve> reserve;  // may be null
   std::shared_ptr<RocksResources> resources;
   std::shared_ptr<rocksdb::WriteBufferManager> write_buffers;
+  std::shared_ptr<CompactionGuard> guard;
+  SpaceReclaimer reclaimer;
+  std::mutex salvage_mutex;
+  RocksStore::GapFilter may_skip;     // guarded by salvage_mutex
   std::unique_ptr<rocksdb::Env> env;  // of `files`
   std::unique_ptr<rocksdb::DB> db;
 };

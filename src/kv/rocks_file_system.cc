@@ -4,6 +4,7 @@
 #include <rocksdb/file_system.h>
 #include <rocksdb/listener.h>
 
+#include <algorithm>
 #include <mutex>
 #include <set>
 #include <string>
@@ -17,6 +18,7 @@ using rocksdb::FileOptions;
 using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
+using OnLoss = DeviceFiles::Reader::OnLoss;
 
 template <typename T>
 IOStatus io_status(const Result<T>& result) {
@@ -24,24 +26,26 @@ IOStatus io_status(const Result<T>& result) {
   const std::string& message = result.error().message();
   if (result.code() == Errc::no_space) return IOStatus::NoSpace(message);
   if (result.code() == Errc::not_found) return IOStatus::PathNotFound(message);
+  if (result.code() == Errc::corrupt) return IOStatus::Corruption(message);
   return IOStatus::IOError(message);
 }
 
 std::string file_name(const std::string& path) { return path.substr(path.rfind('/') + 1); }
 
-IOStatus read_slice(const DeviceFiles::Reader& reader, uint64_t offset, std::span<char> scratch,
+IOStatus read_slice(const DeviceFiles::Reader& reader, uint64_t offset, std::span<char> scratch, OnLoss on_loss,
                     rocksdb::Slice* result) {
-  const Result<size_t> bytes = reader.read(offset, scratch);
+  const Result<size_t> bytes = reader.read(offset, scratch, on_loss);
   *result = rocksdb::Slice(scratch.data(), bytes.value_or(0));
   return io_status(bytes);
 }
 
 class RocksSequentialFile final : public rocksdb::FSSequentialFile {
  public:
-  explicit RocksSequentialFile(std::unique_ptr<DeviceFiles::Reader> reader) : reader_(std::move(reader)) {}
+  RocksSequentialFile(std::unique_ptr<DeviceFiles::Reader> reader, OnLoss on_loss)
+      : reader_(std::move(reader)), on_loss_(on_loss) {}
 
   IOStatus Read(size_t n, const IOOptions&, rocksdb::Slice* result, char* scratch, IODebugContext*) override {
-    IOStatus status = read_slice(*reader_, offset_, {scratch, n}, result);
+    IOStatus status = read_slice(*reader_, offset_, {scratch, n}, on_loss_, result);
     offset_ += result->size();
     return status;
   }
@@ -52,6 +56,7 @@ class RocksSequentialFile final : public rocksdb::FSSequentialFile {
 
  private:
   const std::unique_ptr<DeviceFiles::Reader> reader_;
+  const OnLoss on_loss_;
   uint64_t offset_ = 0;
 };
 
@@ -62,7 +67,7 @@ class RocksRandomAccessFile final : public rocksdb::FSRandomAccessFile {
 
   IOStatus Read(uint64_t offset, size_t n, const IOOptions&, rocksdb::Slice* result, char* scratch,
                 IODebugContext*) const override {
-    return read_slice(*reader_, offset, {scratch, n}, result);
+    return read_slice(*reader_, offset, {scratch, n}, OnLoss::pass_on, result);
   }
 
  private:
@@ -130,14 +135,16 @@ class CompactionWatch final : public rocksdb::EventListener {
 
 class RocksFileSystem final : public rocksdb::FileSystem {
  public:
-  RocksFileSystem(DeviceFiles& files, std::shared_ptr<CompactionWatch> watch)
-      : files_(files), watch_(std::move(watch)) {}
+  RocksFileSystem(DeviceFiles& files, std::shared_ptr<CompactionWatch> watch, uint64_t memtable_bytes)
+      : files_(files), watch_(std::move(watch)), memtable_bytes_(memtable_bytes) {}
 
   const char* Name() const override { return "CairnDeviceFiles"; }
 
   IOStatus NewSequentialFile(const std::string& path, const FileOptions&,
                              std::unique_ptr<rocksdb::FSSequentialFile>* result, IODebugContext*) override {
-    return wrap<RocksSequentialFile>(files_.open(file_name(path)), result);
+    const std::string name = file_name(path);
+    // Any content will do as the database's id.
+    return wrap<RocksSequentialFile>(files_.open(name), result, name == "IDENTITY" ? OnLoss::pass_on : OnLoss::fail);
   }
   IOStatus NewRandomAccessFile(const std::string& path, const FileOptions&,
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* result, IODebugContext*) override {
@@ -178,7 +185,8 @@ class RocksFileSystem final : public rocksdb::FileSystem {
   IOStatus GetFreeSpace(const std::string&, const IOOptions&, uint64_t* bytes, IODebugContext*) override {
     // RocksDB asks while it waits for space, and only a commit frees that of removed files.
     (void)files_.commit();
-    *bytes = files_.usage().available_bytes;
+    // After a failed flush it waits for the size of a whole memtable, although the flush may need far less.
+    *bytes = std::max(files_.usage().available_bytes, memtable_bytes_);
     return IOStatus::OK();
   }
   IOStatus IsDirectory(const std::string& path, const IOOptions&, bool* is_directory, IODebugContext*) override {
@@ -209,14 +217,15 @@ class RocksFileSystem final : public rocksdb::FileSystem {
 
  private:
   template <typename Wrapper, typename Handle, typename Base>
-  static IOStatus wrap(Result<std::unique_ptr<Handle>> handle, std::unique_ptr<Base>* result) {
+  static IOStatus wrap(Result<std::unique_ptr<Handle>> handle, std::unique_ptr<Base>* result, auto... more) {
     if (!handle) return io_status(handle);
-    *result = std::make_unique<Wrapper>(*std::move(handle));
+    *result = std::make_unique<Wrapper>(*std::move(handle), more...);
     return IOStatus::OK();
   }
 
   DeviceFiles& files_;
   const std::shared_ptr<CompactionWatch> watch_;
+  const uint64_t memtable_bytes_;
   rocksdb::FileLock lock_;
 };
 
@@ -224,7 +233,7 @@ class RocksFileSystem final : public rocksdb::FileSystem {
 
 std::unique_ptr<rocksdb::Env> use_device_files(DeviceFiles& files, rocksdb::Options& options) {
   const auto watch = std::make_shared<CompactionWatch>(files);
-  auto env = rocksdb::NewCompositeEnv(std::make_shared<RocksFileSystem>(files, watch));
+  auto env = rocksdb::NewCompositeEnv(std::make_shared<RocksFileSystem>(files, watch, options.write_buffer_size));
   options.env = env.get();
   options.listeners.push_back(watch);
   return env;

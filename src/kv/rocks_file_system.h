@@ -4,7 +4,7 @@
 //   manifest     append, Sync: the file is in the table, so the Sync commits
 //   CURRENT      a temporary file is synced and renamed: the rename commits, and with it the new manifest
 //   deletes      need not be durable, since the next open deletes what the manifest doesn't list
-//   no space     Status::NoSpace, after which RocksDB polls GetFreeSpace and resumes by itself
+//   no space     Status::NoSpace, after which RocksDB polls GetFreeSpace and resumes a flush by itself
 //   LOCK         nothing: the process has the device to itself
 #pragma once
 

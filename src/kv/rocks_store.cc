@@ -10,6 +10,7 @@
 #include "base/crc32c.h"
 #include "base/decimal.h"
 #include "base/endian.h"
+#include "kv/integrity/store_files.h"
 #include "kv/prefix_store.h"
 #include "kv/rocks_database.h"
 #include "kv/rocks_file_system.h"
@@ -67,6 +68,8 @@ Result<void> check_mark(RocksDatabase& database, bool read_only) {
         Errc::unsupported,
         fmt::format("{} contains a RocksDB database that isn't Cairn's: use another directory", database.path));
   }
+  // On a device, the header and the root of the file table say the same as the mark.
+  if (status.IsCorruption() && database.files != nullptr) return {};
   if (!status.ok()) return rocks_error(status, database.path);
   Mark mark;
   if (bytes.size() != sizeof mark) return Error(Errc::corrupt, fmt::format("{}: bad version record", database.path));
@@ -116,6 +119,14 @@ Result<std::unique_ptr<RocksStore>> RocksStore::open(Options options) {
     std::filesystem::create_directories(options.path, error);
     if (error) return Error(Errc::io_error, fmt::format("{}: {}", options.path, error.message()));
   }
+  // Before RocksDB, which deletes the tables that a corrupt manifest doesn't seem to list.
+  if (const auto verified = StoreFiles(options.files, options.path).verify_manifest();
+      verified.code() == Errc::corrupt) {
+    return Error(Errc::corrupt,
+                 fmt::format("{} is corrupt: {}. Nothing was changed", options.path, verified.error().message()));
+  } else if (verified.code() == Errc::io_error) {
+    return Error(verified.error()).with_context(options.path);
+  }
   auto database = std::make_shared<RocksDatabase>();
   database->path = options.path;
   database->files = options.files;
@@ -126,6 +137,8 @@ Result<std::unique_ptr<RocksStore>> RocksStore::open(Options options) {
   rocksdb::DB* db = nullptr;
   auto rocks = rocks_options(options, database->resources->cache());
   rocks.write_buffer_manager = database->write_buffers;
+  database->guard = std::make_shared<CompactionGuard>(options.files);
+  rocks.listeners.push_back(database->guard);
   if (options.files != nullptr) {
     database->env = use_device_files(*options.files, rocks);
   } else {
@@ -197,6 +210,40 @@ bool RocksStore::compaction_is_behind() const {
   std::string files;
   database_->db->GetProperty(rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &files);
   return parse_decimal(files).value_or(0) >= kManyLevel0Files;
+}
+
+StoreFiles RocksStore::files() const {
+  return {database_->files, database_->files != nullptr ? kPathOnDevice : database_->path};
+}
+
+std::set<std::string> RocksStore::tables_with(const std::string& prefix) const {
+  std::vector<rocksdb::LiveFileMetaData> live;
+  database_->db->GetLiveFilesMetaData(&live);
+  std::set<std::string> names;
+  for (const rocksdb::LiveFileMetaData& table : live) {
+    if (table.largestkey >= prefix && table.smallestkey.substr(0, prefix.size()) <= prefix)
+      names.insert(table.relative_filename);
+  }
+  return names;
+}
+
+Result<void> RocksStore::verify_table(const std::string& name) const {
+  // Any other table is incomplete, or about to be deleted.
+  Result<void> verified = tables_with("").contains(name) ? files().verify_table(name) : Error(Errc::not_found);
+  if (verified.code() != Errc::io_error) database_->guard->set_corrupt(name, verified.code() == Errc::corrupt);
+  return verified;
+}
+
+void RocksStore::maintain() const {
+  database_->guard->maintain(*database_->db);
+  if (database_->files != nullptr) database_->reclaimer.maintain(*database_->db, *database_->files);
+}
+
+std::set<std::string> RocksStore::corrupt_tables() const { return database_->guard->corrupt_tables(); }
+
+void RocksStore::set_salvage(GapFilter may_skip) const {
+  const std::lock_guard lock(database_->salvage_mutex);
+  database_->may_skip = std::move(may_skip);
 }
 
 // Memtables are charged to the cache.

@@ -18,7 +18,9 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -35,6 +37,7 @@ namespace cairn::kv {
 
 class DeviceFiles;
 class RocksResources;
+class StoreFiles;
 struct RocksDatabase;
 
 class RocksStore {
@@ -74,6 +77,19 @@ class RocksStore {
   Result<void> compact(const std::string& prefix) const;
   // Bulk writes should wait, or they will stall all others.
   bool compaction_is_behind() const;
+
+  // For StoreScrubber, from one thread; these two block. Errors: not_found (it is no table of the database), corrupt.
+  Result<void> verify_table(const std::string& name) const;
+  void maintain() const;
+  // The tables that may have keys with this prefix.
+  std::set<std::string> tables_with(const std::string& prefix) const;
+  // Reads of some of their keys fail.
+  std::set<std::string> corrupt_tables() const;
+  StoreFiles files() const;
+  // Whether the unreadable keys from `first` to `last`, with their views' prefixes, may be given up. On any thread.
+  using GapFilter = std::function<bool(std::string_view first, std::string_view last)>;
+  // From now on, forward scans omit such keys instead of failing. Null: they omit none.
+  void set_salvage(GapFilter may_skip) const;
 
   // Memory in use by caches and memory tables, of all databases that share them, and this one's bytes on disk.
   size_t memory_bytes() const;

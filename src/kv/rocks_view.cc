@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "kv/integrity/salvage_scan.h"
 #include "kv/prefix_store.h"
 #include "kv/rocks_scan.h"
 
@@ -62,6 +63,19 @@ void trim_deleted_keys(RocksDatabase& database, const ScanOptions& options) {
   if (!status.ok()) LOG(debug, "{}: trimming deleted keys: {}", database.path, status.ToString());
 }
 
+// After a scan that has ended with `status`.
+rocksdb::Status salvage_if_allowed(RocksDatabase& database, rocksdb::Status status, const ScanOptions& options,
+                                   size_t prefix_size, ScanResult& result) {
+  database.guard->note(status);
+  std::unique_lock lock(database.salvage_mutex);
+  const RocksStore::GapFilter may_skip = database.may_skip;
+  lock.unlock();
+  if (!may_skip || options.reverse || options.end.empty()) return status;
+  status = salvage_page(*database.db, database.guard->corrupt_tables(), may_skip, options, prefix_size, result);
+  database.guard->note(status);
+  return status;
+}
+
 // On a helper thread.
 rocksdb::Status scan_and_trim(RocksDatabase& database, const ScanOptions& options, size_t prefix_size,
                               ScanResult& result) {
@@ -70,7 +84,7 @@ rocksdb::Status scan_and_trim(RocksDatabase& database, const ScanOptions& option
   auto status = scan_range(*database.db, options, prefix_size, true, result);
   const uint64_t deleted = rocksdb::get_perf_context()->internal_delete_skipped_count / 2;  // once in each direction
   if (status.ok() && deleted >= kDeletedKeysWorthTrimming) trim_deleted_keys(database, options);
-  return status;
+  return status.IsCorruption() ? salvage_if_allowed(database, status, options, prefix_size, result) : status;
 }
 
 }  // namespace
@@ -127,6 +141,7 @@ Task<Result<std::optional<std::string>>> RocksView::get(std::string_view key) {
     co_await offload(helpers_, reactor_,
                      [&] { status = database->db->Get(read_options(true), slice(prefixed), &value); });
   }
+  if (status.IsCorruption()) database->guard->note(status);
   if (!status.ok() && !status.IsNotFound()) co_return rocks_error(status, "key-value store: get");
   std::optional<std::string> found;
   if (status.ok()) found = std::move(value);

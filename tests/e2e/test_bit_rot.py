@@ -195,8 +195,9 @@ class BitRot(suite.NodeTest):
         found = 0
         for _ in range(8):
             with open(device, "r+b") as file:
-                file.seek(store.device_offset(table, chance.randrange(store.files[table].size // 64) * 64))
-                file.write(chance.randbytes(64))
+                for offset in store.files[table].with_redundancy(chance.randrange(store.files[table].size // 64) * 64):
+                    file.seek(offset)
+                    file.write(chance.randbytes(64))
             try:
                 self.node.start()
             except nodes.NodeError as error:

@@ -6,9 +6,18 @@ import struct
 
 from cairntest.crc32c import crc32c
 
-UNIT = 64 << 10
+PAGE, UNIT, SEGMENT = 4 << 10, 64 << 10, 1 << 20
+MIRROR, PARITY = 1, 2
 ROOT_SLOTS = (1 * UNIT, 9 * UNIT, 2 * UNIT, 10 * UNIT)
 Extents = list[tuple[int, int]]  # offset and length, in bytes
+
+
+def locate(extents: Extents, offset: int) -> int:
+    for start, length in extents:
+        if offset < length:
+            return start + offset
+        offset -= length
+    raise IndexError("beyond the end of the extents")
 
 
 @dataclasses.dataclass
@@ -16,6 +25,17 @@ class File:
     size: int
     tail: bytes
     extents: Extents
+    kind: int = 0  # of redundancy
+    redundancy: Extents = dataclasses.field(default_factory=list)
+
+    @property
+    def stored(self) -> int:
+        return self.size - len(self.tail)
+
+    def with_redundancy(self, offset: int) -> list[int]:
+        """Where a byte is on the device, and where its copy or parity is."""
+        spare = offset if self.kind == MIRROR else (offset // SEGMENT * 17 + 1) * PAGE + offset % (16 * PAGE)
+        return [locate(self.extents, offset), locate(self.redundancy, spare)]
 
 
 class _Fields:
@@ -50,14 +70,27 @@ class DeviceFiles:
         intact = [root for root in roots if root[:8] == b"CAIRNFSR"
                   and struct.unpack_from("<I", root, 8)[0] == crc32c(root[12:struct.unpack_from("<I", root, 12)[0]])]
         root = max(intact, key=lambda one: struct.unpack_from("<Q", one, 40)[0])
-        version, table_crc, _, _, table_bytes = struct.unpack_from("<II16sQQ", root, 16)
+        version, table_crc, _, self.generation, self.table_bytes = struct.unpack_from("<II16sQQ", root, 16)
         assert version == 1
         fields = _Fields(root[56:])
-        copies = [self._read(fields.extents(), table_bytes) for _ in range(2)]
+        self.table_copies = [fields.extents() for _ in range(2)]
+        copies = [self._read(copy, self.table_bytes) for copy in self.table_copies]
         fields = _Fields(next(copy for copy in copies if crc32c(copy) == table_crc))
         self.owned = fields.extents()
         self.files = {fields.text().decode(): File(fields.number(), fields.text(), fields.extents())
                       for _ in range(fields.number())}
+        if packed := self.files.pop("REDUNDANCY", None):
+            self._unpack_redundancy(packed)
+
+    def _unpack_redundancy(self, packed: File) -> None:
+        fields = _Fields(packed.tail)
+        if fields.number() != self.generation:
+            return
+        for _, file in sorted(self.files.items()):
+            file.kind = fields.number()
+            file.redundancy = [packed.extents.pop(0) for _ in range(fields.number())]
+            for _ in range(fields.number()):
+                fields.number()
 
     def _read(self, extents: Extents, size: int) -> bytes:
         pieces = []
@@ -69,14 +102,10 @@ class DeviceFiles:
 
     def content(self, name: str) -> bytes:
         file = self.files[name]
-        return self._read(file.extents, file.size - len(file.tail)) + file.tail
+        return self._read(file.extents, file.stored) + file.tail
 
     def device_offset(self, name: str, offset: int) -> int:
-        for start, length in self.files[name].extents:
-            if offset < length:
-                return start + offset
-            offset -= length
-        raise IndexError(f"beyond the end of {name}")
+        return locate(self.files[name].extents, offset)
 
     def extract(self, folder: pathlib.Path) -> pathlib.Path:
         """Makes a directory that RocksDB's own tools can open."""

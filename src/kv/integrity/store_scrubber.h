@@ -1,0 +1,79 @@
+// StoreScrubber: the thread that looks after one metadata store. It verifies all files after each start, once in an
+// interval, and on request. It also gives redundancy to files that an older release wrote, and drives CompactionGuard.
+// Each store has its own, so that a hung device holds up nothing else.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <set>
+#include <string>
+#include <thread>
+
+#include "base/time.h"
+#include "kv/integrity/store_files.h"
+#include "kv/rocks_store.h"
+
+namespace cairn::kv {
+
+// Thread-safe. Only the destructor blocks.
+class StoreScrubber {
+ public:
+  // By the name of the file or structure.
+  using Damage = std::map<std::string, FileDamage>;
+  struct Options {
+    Duration interval{};  // zero: only on request
+    // Verifies and repairs what else the store depends on, in each pass. Returns what is still damaged.
+    std::function<Damage()> check_more{};
+  };
+  struct Status {
+    bool asked = false;  // a requested pass has not ended yet
+    uint64_t checked_bytes = 0;
+    Damage damage{};
+    // Data is lost, and a second read has confirmed it.
+    bool has_loss = false;
+  };
+
+  // `store` outlives it.
+  StoreScrubber(const RocksStore& store, Options options);
+  StoreScrubber(const StoreScrubber&) = delete;
+  StoreScrubber& operator=(const StoreScrubber&) = delete;
+  ~StoreScrubber();
+
+  void start_pass();
+  Status status() const;
+
+ private:
+  void run();
+  // Returns whether it has reached the end. A request ends a background pass.
+  bool pass(bool asked);
+  void check_file(const std::string& name);
+  void recheck_damaged_files();
+  void protect_files();
+  Damage damage() const;
+  // Ends early for a request or the destructor.
+  void rest(Duration time);
+  void rest_after_work(Time began) { rest((clock_.now() - began) * 9); }
+
+  const RocksStore& store_;
+  const StoreFiles files_;
+  const Options options_;
+  SystemClock clock_;
+  // Of the thread.
+  Time next_maintenance_{};
+  std::map<std::string, Time> next_recheck_;
+
+  mutable std::mutex mutex_;
+  std::condition_variable woken_;
+  Damage other_damage_;
+  std::atomic<bool> stopping_{false};
+  std::atomic<bool> asked_{false};
+  std::atomic<bool> has_loss_{false};
+  std::atomic<uint64_t> checked_bytes_{0};
+  std::thread thread_;
+};
+
+}  // namespace cairn::kv
