@@ -68,7 +68,7 @@ Task<Result<RaftLog::CopiedState>> CatchUp::copy() {
   live_from_ = {};
   if (progress_.scan != Scan::chunks) {
     Reach reach;
-    if (progress_.scan == Scan::keys) reach.end_key = "";
+    if (progress_.scan == Scan::keys) reach.end_key = next_key_;
     const Result<void> followed = co_await follow_changes(std::move(reach), &progress_.since, {});
     if (!followed && followed.code() != Errc::not_found) co_return followed.error();
     if (!followed) progress_.scan = Scan::chunks;
@@ -117,6 +117,7 @@ Task<Result<ChunkList>> CatchUp::list(engine::ChunkId after, raft::Index since, 
 
 // All that changed after progress_.since.
 Task<Result<void>> CatchUp::scan_chunks() {
+  next_key_.clear();
   for (;;) {
     raft::Index applied;
     CO_TRY(const ChunkList list, co_await this->list(progress_.done, progress_.since, &applied));
@@ -148,7 +149,7 @@ Task<Result<void>> CatchUp::delete_what_is_gone() {
 }
 
 Task<Result<void>> CatchUp::scan_keys() {
-  for (std::string begin;;) {
+  for (std::string& begin = next_key_;;) {
     CO_TRY(co_await follow_changes({.end_key = begin}, &progress_.since, {}));
     // Most of it may be here, from before or from an attempt that was cut off.
     CO_TRY(const kv::ScanResult own,

@@ -100,6 +100,8 @@ class CatchUp final : private ChunkReader {
   uint64_t key_bytes_ = 0;  // done
   uint64_t total_bytes_ = 0;
   CopyProgress progress_;  // saved from time to time
+  // The key scan continues here in the next attempt: no single leader may be able to read all keys.
+  std::string next_key_;
   raft::Index live_from_;  // what the leader had applied when this attempt began: later changes are not paced
   bool paced_ = true;
   bool throttles_ = false;  // writes came faster than they were copied, the last time that changes were followed

@@ -12,6 +12,17 @@ namespace {
 constexpr uint64_t kEditsAtOnce = 32;
 constexpr Duration kHeldWritePoll = microseconds(500);
 
+// Internal batches may use the store's reserve, for deletes and bookkeeping. One that only copies records must not.
+bool is_bulk_insert(const kv::Batch& batch) {
+  constexpr size_t kBookkeepingBytes = 32 << 10;
+  size_t bytes = 0;
+  for (const kv::Mutation& mutation : batch.mutations) {
+    if (!mutation.value) return false;
+    bytes += mutation.key.size() + mutation.value->size();
+  }
+  return bytes > kBookkeepingBytes;
+}
+
 }  // namespace
 
 Group::Group(Context context, engine::GroupId id)
@@ -258,14 +269,14 @@ Task<Result<std::optional<std::string>>> Group::kv_get(std::string key, CancelTo
   const UnderWay under_way(*this);
   CO_TRY(co_await before_key_read(cancel));
   const uint64_t began = tenure();
-  co_return checked(co_await kv_->get(std::move(key)), began);
+  co_return checked(or_elsewhere(co_await kv_->get(std::move(key))), began);
 }
 
 Task<Result<kv::ScanResult>> Group::kv_scan(kv::ScanOptions options, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_key_read(cancel));
   const uint64_t began = tenure();
-  co_return checked(co_await kv_->scan(std::move(options)), began);
+  co_return checked(co_await scan_readable_keys(std::move(options)), began);
 }
 
 Task<Result<void>> Group::kv_batch(kv::Batch batch, mem::Purpose purpose, WriteContext write) {
@@ -274,9 +285,9 @@ Task<Result<void>> Group::kv_batch(kv::Batch batch, mem::Purpose purpose, WriteC
   write.tenure = tenure();
   const bool changes = !batch.mutations.empty();
   if (batch.brings_data) CO_TRY(room_for_data());
-  if (changes && purpose == mem::Purpose::client) CO_TRY(kv_->room_to_grow());
+  if (changes && (purpose == mem::Purpose::client || is_bulk_insert(batch))) CO_TRY(kv_->room_to_grow());
   CO_TRY(kv::KvMachine::Admission admission,
-         checked(co_await kv_->admit(std::move(batch), write.cancel), write.tenure));
+         checked(or_elsewhere(co_await kv_->admit(std::move(batch), write.cancel)), write.tenure));
   if (!changes) co_return Result<void>{};
   engine::Entry entry;
   entry.kind = engine::EntryKind::kv_batch;

@@ -193,6 +193,8 @@ class Group final : private StateMachine {
   uint64_t stored_bytes() const { return context_.shard.stored_bytes(id_); }
   // Errors: no_space (what is left of the metadata store is needed for deletes).
   Result<void> room_for_keys() const { return kv_ == nullptr ? Result<void>() : kv_->room_to_grow(); }
+  // If it leads: to the next voter that can.
+  void pass_leadership_on();
 
   // Calls for chunks with a higher hash are refused: they are another group's, or about to be.
   uint32_t last_hash() const { return raft_ == nullptr ? last_hash_ : raft_->raft().log().members().last_hash; }
@@ -255,6 +257,14 @@ class Group final : private StateMachine {
     if (!read) return refusal(std::move(read).error());
     return read;
   }
+  // Of a read of keys: if they are corrupt and there are other replicas, unavailable, and another one gets to lead.
+  template <typename T>
+  Result<T> or_elsewhere(Result<T> read) {
+    if (read.code() == Errc::corrupt) return on_corrupt_keys(std::move(read).error());
+    return read;
+  }
+  Error on_corrupt_keys(Error why);
+  Task<Result<kv::ScanResult>> scan_readable_keys(kv::ScanOptions options);
   // Of a call that has changed nothing: unavailable, if this replica has failed and there are others.
   Error refusal(Error why) const;
   bool serves_keys_without_shard() const {

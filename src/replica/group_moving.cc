@@ -42,13 +42,13 @@ Task<Result<std::vector<engine::ChunkId>>> Group::copy_list(engine::ChunkId afte
 Task<Result<std::optional<std::string>>> Group::copy_key(std::string key, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_copy(cancel));
-  co_return co_await kv_->get(std::move(key));
+  co_return or_elsewhere(co_await kv_->get(std::move(key)));
 }
 
 Task<Result<kv::ScanResult>> Group::copy_keys(kv::ScanOptions options, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_copy(cancel));
-  co_return co_await kv_->scan(std::move(options));
+  co_return co_await scan_readable_keys(std::move(options));
 }
 
 Task<void> Group::watch_keys(size_t most_bytes) {

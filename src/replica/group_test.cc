@@ -227,6 +227,20 @@ TEST_F(GroupTest, ListsInPages) {
   EXPECT_EQ(listed, all);
 }
 
+TEST_F(GroupTest, AFullStoreKeepsItsReserveForDeletesAndBookkeeping) {
+  start();
+  rig.store().set_full(true);
+  const auto internal = [this](std::vector<kv::Mutation> mutations) {
+    return loop.run(&Group::kv_batch, group.get(), kv::Batch{.conditions = {}, .mutations = std::move(mutations)},
+                    mem::Purpose::internal, CancelToken());
+  };
+  const std::string large(100'000, 'x');
+  EXPECT_EQ(set("new", "").code(), Errc::no_space);
+  EXPECT_EQ(internal({{"copy", large}}).code(), Errc::no_space);
+  EXPECT_TRUE(internal({{"lease", "renewed"}}));
+  EXPECT_TRUE(internal({{"object", std::nullopt}, {"garbage", large}}));
+}
+
 TEST_F(GroupTest, AFullShardTakesDeletesAndBatches) {
   start();
   uint8_t written = 0;

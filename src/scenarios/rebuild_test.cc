@@ -123,6 +123,28 @@ struct RebuildTest : ::testing::Test {
   ReplicaWorld world;
 };
 
+TEST_F(RebuildTest, ReplicasWithDifferentCorruptKeysServeAndRebuildAllOfThem) {
+  const engine::GroupId group(0);
+  const auto stored = [group](const char* key) { return replica::Group::store_prefix(group) + 'd' + key; };
+  fill(200, 0);
+  world.sim.run_for(seconds(5));
+  world.machines[0]->store().corrupt_key(stored("key000100"));
+  world.machines[1]->store().corrupt_key(stored("key000103"));
+  SimMachine& machine = *world.machines[2];
+  replace_disk_of(machine);
+  for (const char* key : {"key000100", "key000103"}) {
+    const auto value = world.sim.run(world.client_loop(), &client::Client::kv_get, &world.client(), group,
+                                     std::string(key), client::CallContext{.deadline = world.sim.now() + seconds(10)});
+    ASSERT_TRUE(value) << value.error().to_string();
+    EXPECT_EQ(*value, world.machines[0]->store().contents().at(stored(key)));
+  }
+  machine.start();
+  watch_all(machine);
+  for (const auto& [key, value] : world.machines[0]->store().contents()) {
+    if (key.starts_with(stored("key"))) EXPECT_TRUE(machine.store().contents().at(key) == value);
+  }
+}
+
 TEST_F(RebuildTest, SmallObjectsKeepTheirPaceAndItSaysHowLongItTakes) {
   fill(3000, 0);
   replace_disk_of(*world.machines[2]);

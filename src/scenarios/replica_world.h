@@ -65,6 +65,7 @@ class SimMachine {
   }
   engine::Shard& shard() { return *shard_; }
   srpc::Server& server() { return *server_; }
+  kv::MemoryStore& store() { return *store_; }
   SimDisk& disk() { return *disk_; }
   SimLoop& loop() { return loop_; }
   mem::Pool& pool() { return pool_; }
