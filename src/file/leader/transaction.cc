@@ -58,8 +58,10 @@ FsResult<void> Transaction::preserve_for_snapshots() {
     if (!old || !old->value) continue;
     const Result<uint32_t> written_in = epoch_of_record(*old->value);
     if (!written_in) return unreadable(written_in.error());
-    if (*written_in <= newest)
-      writes_.push_back({keys::history(writes_[i].key, header.epoch), std::string(*old->value)});
+    if (*written_in > newest) continue;
+    // Even a delete takes space then: the store has the value twice until a compaction, and frees nothing.
+    TRY(grow(Growth::metadata));
+    writes_.push_back({keys::history(writes_[i].key, header.epoch), std::string(*old->value)});
   }
   if (!misses_.empty()) return Status::not_cached;
   return {};
