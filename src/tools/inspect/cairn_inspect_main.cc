@@ -145,7 +145,7 @@ int show_chunks(Inspection& inspection, const Command& command) {
   return list->good() ? 0 : kExitDamaged;
 }
 
-int check(Inspection& inspection, const Command& command) {
+int check(Inspection& inspection, const Command& command, const Result<void>& store_opened) {
   const uint32_t shards = inspection.device().geometry.shard_count;
   bool good = true;
   std::string text;
@@ -155,7 +155,14 @@ int check(Inspection& inspection, const Command& command) {
     good = false;
     text += fmt::format("header at {}: {}\n", copy.offset, name_of(copy.kind));
   }
-  {
+  std::vector<std::string> of_store = inspection.check_store();
+  if (!store_opened) of_store.push_back(store_opened.error().message());
+  for (std::string& problem : of_store) {
+    good = false;
+    problem = printable(problem);
+    text += fmt::format("metadata store: {}\n", problem);
+  }
+  if (store_opened) {
     ProgressLine line(shards);
     for (uint32_t shard = 0; shard < shards; ++shard) {
       const auto report = inspection.check(shard, [&](uint64_t done, uint64_t all) { line.show(shard, done, all); });
@@ -166,7 +173,8 @@ int check(Inspection& inspection, const Command& command) {
     }
   }
   if (command.json) {
-    fmt::print("{}\n", nlohmann::ordered_json({{"good", good}, {"shards", list}}).dump(2));
+    fmt::print("{}\n",
+               nlohmann::ordered_json({{"good", good}, {"shards", list}, {"store_problems", of_store}}).dump(2));
   } else {
     fmt::print("{}{}\n", text, good ? "no problems found" : "corruption found");
   }
@@ -209,12 +217,12 @@ int run(int argc, char** argv) {
       fmt::print(stderr, "cairn-inspect: {}\n", opened.error().message());
       return kExitUsage;
     }
+    if (full->parsed() && (opened || opened.code() == Errc::corrupt)) return check(**inspection, command, opened);
     if (!opened) return fail(opened.error());
   }
   if (journal->parsed()) return show_journal(**inspection, command);
   if (chunks->parsed()) return show_chunks(**inspection, command);
   if (chunk->parsed()) return show_chunk(**inspection, command);
-  if (full->parsed()) return check(**inspection, command);
   return show_device(**inspection, command);
 }
 

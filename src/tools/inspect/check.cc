@@ -84,6 +84,9 @@ Task<Result<void>> ShardCheck::look_at_superblocks() {
   }
   if (!view.current) co_return Error(Errc::corrupt, "no superblock is intact, so the start of the journal is unknown");
   superblock_ = *view.slots[*view.current];
+  if (const uint32_t twin = *view.current ^ 1; view.slots[twin].code() == Errc::not_found) {
+    problem(fmt::format("superblock {}: the second copy of the current superblock is missing", twin));
+  }
   co_return Result<void>{};
 }
 
@@ -257,7 +260,12 @@ Task<Result<ShardReport>> ShardCheck::run() {
     problem(found.error().to_string());
     co_return std::move(report_);
   }
-  CO_TRY(checkpoint_, co_await view_checkpoint(store_, layout_.unit_count));
+  auto checkpoint = co_await view_checkpoint(store_, layout_.unit_count);
+  if (checkpoint.code() == Errc::corrupt) {
+    problem(checkpoint.error().to_string());
+    co_return std::move(report_);
+  }
+  CO_TRY(checkpoint_, std::move(checkpoint));
   compare_with_store();
   CO_TRY(co_await look_at_journal());
   claim_units();

@@ -39,8 +39,8 @@ Task<Result<DeviceView>> view_device(engine::BlockDevice& device, mem::Pool& poo
     HeaderCopy& copy = view.copies[i];
     copy.offset = engine::kDeviceHeaderCopies[i];
     if (copy.offset + kPageBytes > device.size_bytes()) continue;
-    CO_TRY(co_await engine::read(device, copy.offset, memory));
-    copy.kind = engine::classify(memory.bytes().first<kPageBytes>());
+    const Result<void> read = co_await engine::read(device, copy.offset, memory);
+    copy.kind = read ? engine::classify(memory.bytes().first<kPageBytes>()) : HeaderKind::damaged;
     if (copy.kind == HeaderKind::valid) copy.header = engine::load<engine::DeviceHeader>(memory.bytes());
     if (copy.header && found == nullptr) found = &*copy.header;
     what += fmt::format("{}at offset {}: {}", what.empty() ? "" : ", ", copy.offset, name_of(copy.kind));

@@ -20,6 +20,7 @@
 #include "tools/inspect/chunk_list.h"
 #include "tools/inspect/device_view.h"
 #include "tools/inspect/read_only_device.h"
+#include "tools/inspect/store_check.h"
 
 namespace cairn::inspect {
 
@@ -58,6 +59,8 @@ class Inspection {
   // With a store only, too.
   Result<ChunkList> chunks(uint32_t shard, engine::ChunkId after, size_t limit);
   Result<ShardReport> check(uint32_t shard, Progress progress);
+  // As much of it as open_store() could open.
+  std::vector<std::string> check_store() { return inspect::check_store(files_.get(), store_.get()); }
 
  private:
   explicit Inspection(mem::Arena arena) : arena_(std::move(arena)), helpers_("inspect", 1) {}
