@@ -46,6 +46,8 @@ json problems_of(const NodeStatus& status) {
   json problems = json::array();
   if (status.cluster.is_cluster) {
     for (const auto& problem : status.cluster.problems) problems.push_back(problem.what + "; see cairn health");
+  } else {
+    for (const std::string& problem : status.store.corruption) problems.push_back(problem);
   }
   if (status.store.full && directory_has_metadata(status)) {
     problems.push_back(fmt::format(
@@ -131,6 +133,8 @@ json to_json(const ScrubReport& report) {
           {"seconds_left", report.seconds_left},
           {"damaged_pages", report.damaged_pages},
           {"repaired_pages", report.repaired_pages},
+          {"metadata_bytes", report.metadata_bytes},
+          {"damaged_metadata", report.damaged_metadata},
           {"damaged", std::move(damaged)}};
 }
 

@@ -113,6 +113,7 @@ struct StoreStatus {
   bool full = false;
   uint64_t available_bytes = 0;
   std::string directory{};
+  std::vector<std::string> corruption{};
 };
 
 struct GatewayStatus {
@@ -155,7 +156,9 @@ struct ScrubReport {
     std::string id;
     std::vector<uint32_t> pages;
   };
-  std::vector<Chunk> damaged;  // the first ones
+  std::vector<Chunk> damaged;                 // the first ones
+  uint64_t metadata_bytes = 0;                // verified in the current or last pass
+  std::vector<std::string> damaged_metadata;  // files, each with its device
 };
 
 class NodeView {

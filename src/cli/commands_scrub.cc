@@ -135,6 +135,9 @@ std::string render_scrub(const json& answer, const Style& style) {
                     fmt::format("passes     {}\nrepaired   {} pages\ncorrupt    {}\n", number_of(answer, "passes"),
                                 number_of(answer, "repaired_pages"),
                                 style(damaged == 0 ? Tone::good : Tone::bad, fmt::format("{} pages", damaged)));
+  for (const json& file : list_of(answer, "damaged_metadata")) {
+    if (file.is_string()) out += fmt::format("metadata   {}\n", printable(file.get<std::string>()));
+  }
   const json& chunks = list_of(answer, "damaged");
   if (chunks.empty()) return out;
   Table table({{"SHARD", Table::Align::right}, {"CHUNK"}, {"PAGES"}});

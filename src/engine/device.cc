@@ -26,7 +26,11 @@ Task<Result<Head>> read_head(DeviceContext context) {
   Head head;
   if (context.device.size_bytes() < kDeviceHeaderBytes) co_return head;
   CO_TRY(auto memory, co_await context.pool.alloc(kDeviceHeaderBytes, mem::Purpose::internal));
-  CO_TRY(co_await read(context.device, 0, memory));
+  const Result<void> read_whole = co_await read(context.device, 0, memory);
+  for (const uint64_t offset : kDeviceHeaderCopies) {
+    if (read_whole || co_await read(context.device, offset, memory.slice(offset, kPageBytes))) continue;
+    std::memset(memory.writable() + offset, 0, kPageBytes);
+  }
   const auto bytes = memory.bytes();
 
   // The best of the copies speaks: a valid one, else the one that says most about what went wrong.
@@ -43,6 +47,7 @@ Task<Result<Head>> read_head(DeviceContext context) {
     if (kind == HeaderKind::newer) head.newer_version = header.version;
     if (kind == HeaderKind::valid) head.header = header;
   }
+  if (!read_whole && !head.header) co_return read_whole.error();
   if (best >= 0) co_return head;
 
   const auto nonzero = std::ranges::find_if(bytes, [](std::byte b) { return b != std::byte{0}; });
@@ -177,6 +182,16 @@ Task<Result<void>> mark_device_store(DeviceContext context) {
   if (!head.header) co_return damaged_error();
   DeviceHeader header = *head.header;
   header.version = DeviceHeader::kStoreVersion;
+  co_return co_await write_header(context, header);
+}
+
+Task<Result<void>> set_shard_count(DeviceContext context, uint32_t shards) {
+  CO_TRY(const auto head, co_await read_head(context));
+  if (!head.header) co_return damaged_error();
+  DeviceHeader header = *head.header;
+  header.device_bytes = context.device.size_bytes();
+  header.shard_count = shards;
+  CO_TRY(geometry_of(header, context.device.size_bytes()));
   co_return co_await write_header(context, header);
 }
 

@@ -99,6 +99,13 @@ Result<void> DataDirectory::restore(const std::string& path,
   return {};
 }
 
+Result<Fd> DataDirectory::take_lock(const std::string& path) {
+  DataDirectory directory;
+  directory.path_ = path;
+  TRY(directory.lock());
+  return std::move(directory.lock_);
+}
+
 std::string admin_token_path(const std::string& data_directory) { return data_directory + "/admin_token"; }
 
 Result<DataDirectory> DataDirectory::open(const std::string& path, Rng& rng, const WallClock& clock, Id128 cluster) {

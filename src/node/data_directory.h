@@ -56,6 +56,8 @@ class DataDirectory {
   static Result<DataDirectory> open(const std::string& path, Rng& rng, const WallClock& clock, Id128 cluster = {});
   // Whether a node has been started there.
   static bool is_used(const std::string& path);
+  // Keeps other processes out of a directory that is not open. Errors: busy.
+  static Result<Fd> take_lock(const std::string& path);
   // Before the first open(): the secrets that it is to find instead of making its own. `cluster_keys`: a key file.
   static Result<void> provide(const std::string& path, const std::string& cluster_keys, const std::string& admin_token,
                               const Credentials& credentials);

@@ -41,6 +41,8 @@ DeviceKeeper::DeviceKeeper(const Context& context, std::unique_ptr<kv::OrderedSt
 DeviceKeeper::~DeviceKeeper() = default;
 
 Task<Result<void>> DeviceKeeper::start() {
+  start_directory_scrubber();
+  co_await grow_enlarged_devices();
   if (!map().is_cluster()) rebalancer_.start();
   for (const auto& gone : missing_) {
     if (map().is_cluster()) {
@@ -57,6 +59,8 @@ Task<Result<void>> DeviceKeeper::start() {
   scope_.spawn(&DeviceKeeper::watch, this);
   scope_.spawn(&StoreKeeper::run, &stores_, scope_.token());
   scope_.spawn(&DeviceKeeper::look_for_missing, this);
+  scope_.spawn(&DeviceKeeper::watch_corruption, this);
+  scope_.spawn(&DeviceKeeper::rebuild_corrupt_devices, this);
   co_return Result<void>{};
 }
 
@@ -118,19 +122,13 @@ Task<Result<void>> DeviceKeeper::set_draining(Id128 device, bool on) {
 
 // A killed process keeps its device for a moment. Each step of add() must get the same answer about what is on it.
 Task<Result<void>> DeviceKeeper::wait_until_released(std::string path) {
-  const auto is_it = [&](const auto& own) { return engine::same_device(own->disk.path(), path); };
-  if (!exists(path) || std::ranges::any_of(devices_, is_it)) co_return Result<void>{};
+  if (!exists(path)) co_return Result<void>{};
   CO_TRY(co_await offload(context_.helpers, reactor(), [&] { return find_or_create_device(path, context_.settings); }));
   co_return Result<void>{};
 }
 
 // Opened, and formatted when nobody needs what is on it.
 Task<Result<std::unique_ptr<OwnDevice>>> DeviceKeeper::prepare(std::string path) {
-  for (const auto& own : devices_) {
-    if (engine::same_device(own->disk.path(), path)) {
-      co_return Error(Errc::already_exists, fmt::format("{} is already a device of this node", path));
-    }
-  }
   CO_TRY(auto disk,
          co_await offload(context_.helpers, reactor(), [&] { return find_or_create_device(path, context_.settings); }));
   auto own = std::make_unique<OwnDevice>(std::move(disk), engine::DeviceInfo{});
@@ -188,6 +186,9 @@ Task<Result<admin::DeviceAdded>> DeviceKeeper::add(std::string path) {
   }
   CO_TRY(co_await changing_.take(1, scope_.token()));
   const Turn turn(changing_);
+  for (const auto& own : devices_) {
+    if (engine::same_device(own->disk.path(), path)) co_return co_await add_again(own.get(), path);
+  }
   CO_TRY(co_await wait_until_released(path));
   CO_TRY(auto back, co_await take_back_from(path));
   if (back) co_return *std::move(back);
@@ -248,6 +249,7 @@ Task<Result<void>> DeviceKeeper::drain(Id128 device, bool on, cluster::Operation
   }
   if (on) CO_TRY(cluster::check_device_drain(co_await cluster->survey(), device));
   CO_TRY(co_await set_draining(device, on));
+  allow_salvage();
   rebalancer_.wake();
   co_return Result<void>{};
 }
@@ -262,6 +264,7 @@ Task<Result<admin::DeviceRemoved>> DeviceKeeper::remove(Id128 device, bool lost)
   const control::DeviceEntry entry = *found;
   const std::string path = gone == nullptr ? own->disk.path() : gone->device.path;
   if (map().is_cluster()) CO_TRY(co_await give_up_replicas(device, path));
+  if (!map().is_cluster() && lost && own != nullptr && entry.draining) CO_TRY(co_await drain_with_loss(own));
   const uint32_t groups = groups_on(device);
   if (!map().is_cluster() && (groups > 0 || (own != nullptr && !entry.draining))) {
     CO_TRY(co_await check_loss(device, path, lost));
@@ -330,6 +333,9 @@ Task<Result<admin::DeviceCheck>> DeviceKeeper::check(Id128 device) {
   }
   CO_TRY(const OwnDevice* own, find(device));
   admin::DeviceCheck check{.id = device, .path = own->disk.path()};
+  if (own->is_self_contained()) own->store->acknowledge_repairs();
+  raise_corruption_alarms();
+  if (const auto alarm = corruption_alarm(*own)) check.problems.push_back(alarm->what);
   const auto header = co_await recognise_device(setup(), own->disk);
   if (!header) {
     check.problems.push_back(header.error().message());

@@ -6,6 +6,8 @@
 //   remove   empty? ─► out of the cluster map ─► shards closed ─► forgotten ─► blank
 //            dead, and its data given up? ─► its groups begin anew elsewhere (lost_groups.h) ─► the same
 //   move     an add of another node's device: device_keeper_move.cc
+//   grow     an add of an own device that has been enlarged: device_keeper_grow.cc
+//   rebuild  of a corrupt device, in a cluster: device_keeper_rebuild.cc
 //   missing  its groups answer with the reason ─► looked for where it was ─► back: shards open, as if never gone
 //
 // The cluster map says which devices the node has. A crash before the map has a new one leaves a formatted device that
@@ -15,10 +17,12 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "admin/node_view.h"
+#include "base/alarms.h"
 #include "cluster/etcd/control_plane.h"
 #include "cluster/survey.h"
 #include "control/map_store.h"
@@ -82,6 +86,11 @@ class DeviceKeeper final : private Reactors {
   uint64_t store_bytes() const;
   void add_metrics(std::vector<Registry::Source>& sources) const;
 
+  // Adds the metadata stores and the data directory to the report of the shards.
+  void scrub_metadata(bool start, admin::ScrubReport& report);
+  // What is corrupt there, each with its cure.
+  std::vector<std::string> corruption() const;
+
   Task<Result<admin::DeviceAdded>> add(std::string path);
   Task<Result<void>> drain(Id128 device, bool on, cluster::Operations* cluster);
   // `lost`: although groups lie there whose data can't be had any more.
@@ -102,6 +111,8 @@ class DeviceKeeper final : private Reactors {
     Gauge& slow_gauge;
     Gauge& read_gauge;
     Gauge& flush_gauge;
+    Counter& repaired_metadata;
+    Gauge& corrupt_metadata;
   };
 
   static constexpr const char* kMissingHelp = "1 while a device of this node is missing or can't be opened";
@@ -151,6 +162,10 @@ class DeviceKeeper final : private Reactors {
   Task<void> look_for_missing();
   // It is back: opens its shards in place of the stand-ins. After an error it is as missing as before.
   Task<Result<void>> take_back(std::unique_ptr<OwnDevice> own);
+  // These three with changing_ held. A device that is offline counts as missing.
+  Task<void> take_offline(OwnDevice* device, Error why);
+  Task<void> stand_in_for(MissingDevice device);
+  Task<Result<void>> bring_online(Id128 device);
   // None: no missing device is there.
   Task<Result<std::optional<admin::DeviceAdded>>> take_back_from(std::string path);
   Task<Condition> condition_of(Id128 device);
@@ -170,6 +185,32 @@ class DeviceKeeper final : private Reactors {
   // Drops the devices that the map has given to other nodes, and expects those that it has given to this one.
   Task<void> follow_moves();
 
+  // device_keeper_scrub.cc
+  void start_directory_scrubber();
+  Task<void> watch_corruption();
+  std::optional<Alarm> corruption_alarm(const OwnDevice& device) const;
+  void raise_corruption_alarms();
+  void allow_salvage();
+  // On a single node: lets the drain of a device omit the keys that its store has lost, and waits for it.
+  Task<Result<void>> drain_with_loss(const OwnDevice* device);
+
+  // device_keeper_rebuild.cc
+  struct Rebuild {
+    Time next_try{};
+    std::string obstacle{};
+  };
+  Task<void> rebuild_corrupt_devices();
+  Task<bool> is_corrupt(Id128 device);
+  Task<Result<void>> advance_rebuild(Id128 device, Rebuild* rebuild);
+  Task<Result<void>> begin_rebuild(Id128 device, Rebuild* rebuild);
+  Task<Result<void>> reformat(Id128 device);
+
+  // device_keeper_grow.cc, with changing_ held. They destroy `device`.
+  Task<void> grow_enlarged_devices();
+  Task<Result<admin::DeviceAdded>> add_again(OwnDevice* device, std::string path);
+  Task<Result<void>> grow(OwnDevice* device);
+  Task<Result<void>> reopen(OwnDevice* device);
+
   uint32_t groups_on(Id128 device) const;
   admin::DrainStatus drain_status(Id128 device) const;
 
@@ -185,6 +226,11 @@ class DeviceKeeper final : private Reactors {
   Figures figures_;
   std::map<Id128, Watch> watches_;
   std::map<Id128, uint64_t> noted_bytes_;
+  std::optional<kv::StoreScrubber> directory_scrubber_;
+  std::map<std::string, Alarm> corruption_alarms_;  // that are raised
+  std::set<Id128> accepted_losses_;
+  std::map<Id128, Rebuild> rebuilds_;
+  Time next_growth_{};
   Semaphore changing_;  // one add or remove at a time
   StoreKeeper stores_;
   Scope scope_;

@@ -40,7 +40,7 @@ Result<void> DeviceKeeper::check_opened(const OwnDevice& device, const std::vect
     broken += of_part.broken_shards.size();
     if (why == nullptr && !of_part.broken_shards.empty()) why = &of_part.broken_shards.front();
   }
-  if (broken == device.info.geometry.shard_count) return *why;
+  if (broken == device.info.geometry.shard_count && !device.stays_open) return *why;
   if (broken > 0) {
     LOG(error, "device {}: {} of its {} shards can't be opened: {}", device.disk.path(), broken,
         device.info.geometry.shard_count, why->message());
@@ -58,6 +58,7 @@ Task<void> DeviceKeeper::look_for_missing() {
     if (!co_await changing_.take(1, scope_.token())) co_return;
     const Turn turn(changing_);
     co_await follow_moves();
+    co_await grow_enlarged_devices();
     // By number: what is taken back leaves the list.
     for (size_t i = 0; i < missing_.size(); ++i) {
       Missing& gone = *missing_[i];
@@ -89,9 +90,7 @@ Task<Result<void>> DeviceKeeper::take_back(std::unique_ptr<OwnDevice> own) {
     if (gone.device.keys_complete) (void)co_await complete.enter({id});
     std::erase_if(devices_, [device](const auto& other) { return other.get() == device; });
     gone.device.why = opened.error();
-    for (const auto& part : context_.parts) {
-      (void)co_await part->worker().ask(reactor(), &Part::miss_device, part.get(), gone.device);
-    }
+    co_await stand_in_for(gone.device);
     co_return opened;
   }
   const Result<void> noted = co_await offload(
@@ -101,6 +100,36 @@ Task<Result<void>> DeviceKeeper::take_back(std::unique_ptr<OwnDevice> own) {
   std::erase_if(missing_, [&](const auto& other) { return other.get() == &gone; });
   rebalancer_.wake();
   co_return Result<void>{};
+}
+
+Task<void> DeviceKeeper::stand_in_for(MissingDevice device) {
+  for (const auto& part : context_.parts) {
+    (void)co_await part->worker().ask(reactor(), &Part::miss_device, part.get(), device);
+  }
+}
+
+Task<void> DeviceKeeper::take_offline(OwnDevice* device, Error why) {
+  const control::DeviceEntry* entry = map().find_device(device->info.device);
+  MissingDevice offline{.id = device->info.device,
+                        .path = device->disk.path(),
+                        .shards = entry == nullptr ? device->info.geometry.shard_count : entry->shards,
+                        .first_shard = entry == nullptr ? device->first_shard : entry->first_shard,
+                        .why = std::move(why)};
+  co_await close_on_parts(offline.id);
+  co_await close_store(device);
+  std::erase_if(devices_, [device](const auto& other) { return other.get() == device; });
+  missing_.push_back(std::make_unique<Missing>(std::move(offline)));
+}
+
+Task<Result<void>> DeviceKeeper::bring_online(Id128 device) {
+  MissingDevice& offline = find_missing(device)->device;
+  (void)co_await wait_until_released(offline.path);
+  auto found = co_await find_again(setup(), context_.helpers, offline);
+  if (found) co_return co_await take_back(*std::move(found));
+  offline.why = found.error();
+  co_await close_on_parts(device);
+  co_await stand_in_for(offline);
+  co_return std::move(found).error();
 }
 
 Task<Result<std::optional<admin::DeviceAdded>>> DeviceKeeper::take_back_from(std::string path) {

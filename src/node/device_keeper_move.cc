@@ -106,9 +106,7 @@ Task<void> DeviceKeeper::follow_moves() {
                                .first_shard = entry.first_shard,
                                .why = Error(Errc::not_found, "it has moved to this node, and has not been opened yet")};
     missing_.push_back(std::make_unique<Missing>(device));
-    for (const auto& part : context_.parts) {
-      (void)co_await part->worker().ask(reactor(), &Part::miss_device, part.get(), device);
-    }
+    co_await stand_in_for(device);
   }
   for (const KnownDevice& device : known) {
     const control::DeviceEntry* entry = map().find_device(device.id);

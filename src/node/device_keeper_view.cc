@@ -38,7 +38,13 @@ DeviceKeeper::Watch::Watch(Id128 device)
       read_gauge(
           registry->gauge("node_device_read_microseconds", "Moving average of the read latency", label_of(device))),
       flush_gauge(
-          registry->gauge("node_device_flush_microseconds", "Moving average of the flush latency", label_of(device))) {}
+          registry->gauge("node_device_flush_microseconds", "Moving average of the flush latency", label_of(device))),
+      repaired_metadata(registry->counter("node_metadata_repaired_pages_total",
+                                          "Pages of a device's metadata that were repaired from their redundancy",
+                                          label_of(device))),
+      corrupt_metadata(registry->gauge("node_metadata_corrupt_pages",
+                                       "Pages of a device's metadata that are known to be corrupt", label_of(device))) {
+}
 
 Task<void> DeviceKeeper::watch() {
   do {
@@ -54,6 +60,12 @@ void DeviceKeeper::look_at_latencies() {
     watch.flushes.sample(totals_of(parts, &DeviceSeat::Figures::flush_time));
     watch.read_gauge.set(static_cast<int64_t>(watch.reads.recent_us()));
     watch.flush_gauge.set(static_cast<int64_t>(watch.flushes.recent_us()));
+    const OwnDevice* own = find(device).value_or(nullptr);
+    if (own == nullptr || !own->is_self_contained()) continue;
+    watch.repaired_metadata.add(own->store->files().repaired_pages() - watch.repaired_metadata.value());
+    uint64_t corrupt = 0;
+    for (const auto& [name, damage] : own->store->scrubber().status().damage) corrupt += damage.pages();
+    watch.corrupt_metadata.set(static_cast<int64_t>(corrupt));
   }
   for (auto& [device, watch] : watches_) {
     std::vector<double> reads;

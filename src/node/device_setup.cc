@@ -7,9 +7,12 @@
 
 #include "base/log.h"
 #include "base/units.h"
+#include "engine/shard_format.h"
 #include "engine/uring_device.h"
+#include "node/cluster/cluster_file.h"
 #include "node/device_file.h"
 #include "node/files.h"
+#include "node/store/header_check.h"
 
 namespace cairn::node {
 namespace {
@@ -43,7 +46,14 @@ Error twice(const std::string& path, const std::string& other) {
 
 // Blocks.
 Result<void> open_store(const DeviceSetup& setup, OwnDevice& device) {
-  if (!device.info.has_store) return {};
+  if (!device.info.has_store) {
+    // A store's scrubber does this for the others.
+    kv::PosixDevice raw(device.disk.fd());
+    if (repair_header(raw, device.info.device).repaired_pages > 0) {
+      LOG(warn, "device {}: repaired a corrupt copy of its header", device.disk.path());
+    }
+    return {};
+  }
   auto store = DeviceStore::open(device.disk, device.info, setup.store_options());
   if (!store) return in_words(std::move(store).error(), device.disk.path());
   // An older record of another node is that of a move to this one that a crash has interrupted.
@@ -54,6 +64,12 @@ Result<void> open_store(const DeviceSetup& setup, OwnDevice& device) {
   }
   device.store = *std::move(store);
   return {};
+}
+
+// A header has more shards than the map while the device is growing.
+engine::DeviceInfo with_shards(engine::DeviceInfo info, uint32_t shards) {
+  info.geometry.shard_count = std::min(info.geometry.shard_count, shards);
+  return info;
 }
 
 void log_device(const OwnDevice& device) {
@@ -97,6 +113,16 @@ Task<Result<engine::DeviceInfo>> format_device(const DeviceSetup& setup, const e
   auto formatted = co_await engine::format_device({device, setup.pool}, options, setup.rng);
   if (!formatted) co_return in_words(std::move(formatted).error(), disk.path());
   co_return *std::move(formatted);
+}
+
+Task<Result<void>> format_shards(const DeviceSetup& setup, const engine::DiskFile& disk, engine::DeviceInfo info,
+                                 uint32_t first) {
+  Registry registry;
+  engine::UringDevice device(setup.reactor, disk, registry);
+  for (uint32_t shard = first; shard < info.geometry.shard_count; ++shard) {
+    CO_TRY(co_await engine::format_shard(device, setup.pool, info.extent(shard)));
+  }
+  co_return Result<void>{};
 }
 
 Task<Result<void>> create_store_database(const DeviceSetup& setup, OwnDevice& device) {
@@ -160,6 +186,8 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
                     "all devices of this node have moved to other nodes: remove it with cairn node remove --dead");
   }
   FoundDevices found;
+  const bool clustered = exists(ClusterFile::path_in(setup.directory.path()));
+  bool can_rebuild = false;
   std::vector<std::pair<std::string, Error>> obstacles;  // by path: what is there instead of a device of ours
   std::vector<std::string> paths = setup.paths();
   const size_t configured = paths.size();
@@ -190,15 +218,17 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
     }
     auto own = std::make_unique<OwnDevice>(*std::move(disk), **info, entry->first_shard);
     if (Result<void> opened = open_store(setup, *own); !opened) {
+      can_rebuild |= clustered && opened.code() == Errc::corrupt;
       obstacles.emplace_back(path, std::move(opened).error());
       continue;
     }
+    own->info = with_shards(own->info, entry->shards);
     found.devices.push_back(std::move(own));
     log_device(*found.devices.back());
     wanted.erase(entry);
   }
   for (const auto& [path, error] : obstacles) {
-    if (!wanted.empty() && (found.devices.empty() || !means_missing(error.code()))) {
+    if (!wanted.empty() && ((found.devices.empty() && !can_rebuild) || !means_missing(error.code()))) {
       co_return instead_of(setup, path, error, wanted.front().id);
     }
     LOG(warn, "device {} isn't used: {}", path, error.message());
@@ -212,14 +242,16 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
                              .first_shard = entry.first_shard,
                              .why = obstacle == obstacles.end() ? nothing_there() : obstacle->second});
   }
-  if (!found.devices.empty()) co_return found;
+  if (found.devices.size() == 1)
+    found.devices.front()->stays_open = clustered && found.devices.front()->is_self_contained();
+  if (!found.devices.empty() || can_rebuild) co_return found;
   co_return Error(Errc::not_found, fmt::format("device {} ({}) is missing, and this node stores its data there; "
                                                "reattach it, or set device.path to its current path",
                                                found.missing.front().path, found.missing.front().id.to_string()));
 }
 
-Task<Result<std::unique_ptr<OwnDevice>>> find_again(const DeviceSetup& setup, OffloadPool& helpers,
-                                                    const MissingDevice& device) {
+Task<Result<std::unique_ptr<OwnDevice>>> open_without_store(const DeviceSetup& setup, OffloadPool& helpers,
+                                                            const MissingDevice& device) {
   // Whoever is about to let go of it has until the next look.
   CO_TRY(auto disk, co_await offload(helpers, setup.reactor, [&]() -> Result<engine::DiskFile> {
            if (!exists(device.path)) return nothing_there();
@@ -229,7 +261,12 @@ Task<Result<std::unique_ptr<OwnDevice>>> find_again(const DeviceSetup& setup, Of
   if (!info || info->device != device.id) {
     co_return another_one();
   }
-  auto own = std::make_unique<OwnDevice>(std::move(disk), *info, device.first_shard);
+  co_return std::make_unique<OwnDevice>(std::move(disk), with_shards(*info, device.shards), device.first_shard);
+}
+
+Task<Result<std::unique_ptr<OwnDevice>>> find_again(const DeviceSetup& setup, OffloadPool& helpers,
+                                                    const MissingDevice& device) {
+  CO_TRY(auto own, co_await open_without_store(setup, helpers, device));
   CO_TRY(co_await offload(helpers, setup.reactor, [&] { return open_store(setup, *own); }));
   if (own->is_self_contained() && own->store->found_record()->map_epoch > setup.map_epoch) {
     co_return Error(Errc::condition_failed, "the device has a newer cluster map than this node: restart the node");

@@ -48,7 +48,9 @@ struct DeviceSetup {
 
   // Those of device.path, or DATA/device0.
   std::vector<std::string> paths() const;
-  DeviceStore::Options store_options() const { return {directory_store, settings.store_write_buffer}; }
+  DeviceStore::Options store_options() const {
+    return {directory_store, settings.store_write_buffer, settings.engine_scrub_interval};
+  }
 };
 
 // None: it is blank, or its formatting was interrupted. Errors: engine::open_device's, condition_failed (of another
@@ -57,6 +59,10 @@ Task<Result<std::optional<engine::DeviceInfo>>> recognise_device(const DeviceSet
                                                                  const engine::DiskFile& disk);
 // With `again`, also a device of this cluster.
 Task<Result<engine::DeviceInfo>> format_device(const DeviceSetup& setup, const engine::DiskFile& disk, bool again);
+
+// Empties the shards of `info` from `first` on.
+Task<Result<void>> format_shards(const DeviceSetup& setup, const engine::DiskFile& disk, engine::DeviceInfo info,
+                                 uint32_t first);
 
 // Gives the device's store its database, and marks the header. May be repeated.
 Task<Result<void>> create_store_database(const DeviceSetup& setup, OwnDevice& device);
@@ -69,12 +75,15 @@ Task<Result<DeviceProbe>> probe_device(const DeviceSetup& setup, const engine::D
 // The two starts. They open files and wait for them: for a reactor that nobody else uses. Shards have no numbers yet.
 Task<Result<OwnDevices>> make_devices(const DeviceSetup& setup);
 struct FoundDevices {
-  OwnDevices devices;  // at least one
+  OwnDevices devices;  // at least one, unless a cluster can rebuild a corrupt one
   std::vector<MissingDevice> missing;
 };
 Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<control::DeviceEntry> wanted);
 // Looks where a missing device was. Errors: why it is still missing, or can't be used.
 Task<Result<std::unique_ptr<OwnDevice>>> find_again(const DeviceSetup& setup, OffloadPool& helpers,
                                                     const MissingDevice& device);
+// The same, but it reads only the header.
+Task<Result<std::unique_ptr<OwnDevice>>> open_without_store(const DeviceSetup& setup, OffloadPool& helpers,
+                                                            const MissingDevice& device);
 
 }  // namespace cairn::node

@@ -17,6 +17,8 @@ struct OwnDevice {
   engine::DeviceInfo info;
   uint32_t first_shard = 0;              // the number of its shard 0 on this node, as the cluster map has it
   std::unique_ptr<DeviceStore> store{};  // null: it has none
+  // The only device of a cluster's node stays open even if none of its shards does, so that it can be rebuilt.
+  bool stays_open = false;
 
   bool is_self_contained() const { return store != nullptr && store->is_complete(); }
 };

@@ -63,7 +63,7 @@ std::vector<std::future<Result<void>>> Process::call_all(Task<Result<void>> (Par
 Result<void> Process::start() {
   raise_file_limit();
   TRY(web_, WebFront::Shared::create(line_.settings.values()));
-  if (!line_.join) TRY(recover_data_directory(line_));
+  TRY(recover_data_directory(line_));
   TRY(enrolment_.load());
   if (enrolment_.has_token()) {
     TRY(take_ports());

@@ -19,6 +19,7 @@ Task<Result<admin::NodeStatus>> Process::status() {
                   .available_bytes = space.available_bytes,
                   .directory = directory_->absolute_path()};
   status.devices = keeper_->status();
+  status.store.corruption = keeper_->corruption();
   status.store.disk_bytes += keeper_->store_bytes();
   Reactor& home = parts_.front()->worker().reactor();
   for (const auto& part : parts_) {
@@ -99,6 +100,7 @@ Task<Result<admin::ScrubReport>> Process::scrub(bool start) {
     all.repaired_pages += report.repaired_pages;
     std::ranges::move(report.damaged, std::back_inserter(all.damaged));
   }
+  keeper_->scrub_metadata(start, all);
   co_return all;
 }
 

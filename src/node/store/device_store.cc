@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/units.h"
+#include "node/store/header_check.h"
 
 namespace cairn::node {
 namespace {
@@ -30,13 +31,14 @@ class SharedDisk final : public kv::PosixDevice {
 };
 
 Result<std::optional<NodeRecord>> record_in(kv::DeviceFiles& files) {
-  const auto bytes = files.read_file(engine::kNodeRecordFile);
-  if (bytes.code() == Errc::not_found) return std::optional<NodeRecord>();
-  if (!bytes) return bytes.error();
+  const auto reader = files.open(engine::kNodeRecordFile);
+  if (!reader) return std::optional<NodeRecord>();
+  std::string bytes((*reader)->size(), '\0');
+  TRY((*reader)->read(0, bytes, kv::DeviceFiles::Reader::OnLoss::pass_on));
   // Two copies, because a device without an intact record can't be used.
-  const std::string_view both = *bytes;
+  const std::string_view both = bytes;
   auto record = NodeRecord::decode(both.substr(0, both.size() / 2));
-  if (record.code() == Errc::corrupt) record = NodeRecord::decode(both.substr(both.size() / 2));
+  if (!record) record = NodeRecord::decode(both.substr(both.size() / 2));
   if (!record) return std::move(record).error();
   return std::optional(*std::move(record));
 }
@@ -44,7 +46,9 @@ Result<std::optional<NodeRecord>> record_in(kv::DeviceFiles& files) {
 }  // namespace
 
 DeviceStore::DeviceStore(const engine::DiskFile& disk, const engine::DeviceInfo& info, const Options& options)
-    : device_(std::make_unique<SharedDisk>(disk)),
+    : id_(info.device),
+      scrub_interval_(options.scrub_interval),
+      device_(std::make_unique<SharedDisk>(disk)),
       database_options_{.path = fmt::format("the metadata store of {}", disk.path()),
                         .write_buffer_bytes = options.write_buffer_bytes,
                         .resources = options.directory_store.resources()},
@@ -90,8 +94,20 @@ Result<void> DeviceStore::open_database(bool create) {
   database_options_.create = create;
   database_options_.files = files_.get();
   TRY(database_, kv::RocksStore::open(database_options_));
+  scrubber_.emplace(*database_, kv::StoreScrubber::Options{.interval = scrub_interval_,
+                                                           .check_more = [this] { return check_header(); }});
   return {};
 }
+
+kv::StoreScrubber::Damage DeviceStore::check_header() {
+  if (!files_->health()) return {};
+  const HeaderCheck check = repair_header(*device_, id_);
+  files_->count_repairs(check.repaired_pages, "the device header");
+  if (check.left.pages() == 0) return {};
+  return {{"the device header", check.left}};
+}
+
+Result<std::optional<NodeRecord>> DeviceStore::current_record() { return record_in(*files_); }
 
 std::unique_ptr<kv::OrderedStore> DeviceStore::view(uint32_t shard, Reactor& reactor, Registry& registry,
                                                     std::string_view labels) {

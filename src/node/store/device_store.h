@@ -15,6 +15,7 @@
 #include "engine/device.h"
 #include "engine/disk_file.h"
 #include "kv/device_files.h"
+#include "kv/integrity/store_scrubber.h"
 #include "kv/rocks_store.h"
 #include "node/store/node_record.h"
 #include "node/store/store_space.h"
@@ -28,6 +29,7 @@ class DeviceStore {
   struct Options {
     const kv::RocksStore& directory_store;  // whose cache it shares
     uint64_t write_buffer_bytes = 0;
+    Duration scrub_interval{};
   };
 
   // `disk` outlives the store. Of an `unused` device it takes its first space at once; otherwise the open shards lend
@@ -53,6 +55,14 @@ class DeviceStore {
   bool is_complete() const { return complete_.load(); }
   // As it was when the store was opened.
   const std::optional<NodeRecord>& found_record() const { return found_record_; }
+  // As it is on the device now. None: the store is incomplete.
+  Result<std::optional<NodeRecord>> current_record();
+
+  // Of a complete store.
+  kv::StoreScrubber& scrubber() { return *scrubber_; }
+  // Pages repaired since the operator last checked the device. On one thread.
+  uint64_t unacknowledged_repairs() const { return files_->repaired_pages() - acknowledged_repairs_; }
+  void acknowledge_repairs() { acknowledged_repairs_ = files_->repaired_pages(); }
 
   kv::DeviceFiles& files() { return *files_; }
   StoreSpace& space() { return space_; }
@@ -62,12 +72,17 @@ class DeviceStore {
  private:
   kv::DeviceFiles::Options file_options(Id128 device, uint64_t device_bytes);
   Result<void> open_database(bool create);
+  kv::StoreScrubber::Damage check_header();
 
+  const Id128 id_;
+  const Duration scrub_interval_;
   const std::unique_ptr<kv::RawDevice> device_;
   kv::RocksStore::Options database_options_;
   StoreSpace space_;
   std::unique_ptr<kv::DeviceFiles> files_;
   std::unique_ptr<kv::RocksStore> database_;
+  std::optional<kv::StoreScrubber> scrubber_;
+  uint64_t acknowledged_repairs_ = 0;
   std::optional<NodeRecord> found_record_;
   std::atomic<bool> complete_{false};
   OffloadPool helpers_;

@@ -13,6 +13,7 @@
 #include "node/files.h"
 #include "node/patience.h"
 #include "node/store/device_store.h"
+#include "node/store/directory_repair.h"
 
 namespace cairn::node {
 namespace {
@@ -102,6 +103,28 @@ Result<std::vector<KnownDevice>> look_at_last_paths(std::optional<FoundNode>& fo
   }
 }
 
+// Whatever keeps it from reading the devices, the start that follows reports.
+Result<void> repair_data_directory(const std::string& directory, std::vector<std::string> paths) {
+  TRY(const Fd lock, DataDirectory::take_lock(directory));
+  const auto identity = [&] { return read_small_file(directory + "/node.json").value_or(""); };
+  auto found = find_node(paths, {}, true);
+  if (!found || !*found || !identity().contains((*found)->record.node.to_string())) {
+    // The configured devices may have been replaced by others.
+    for (const KnownDevice& known : devices_in(identity()).value_or(std::vector<KnownDevice>())) {
+      if (std::ranges::find(paths, known.path) != paths.end()) continue;
+      auto there = find_node({known.path}, {}, true);
+      if (!there || !*there || (*there)->devices.front().id != known.id) continue;
+      found = std::move(there);
+      break;
+    }
+  }
+  if (!found || !*found) return {};
+  TRY(repair_directory_files(directory, (*found)->record));
+  const auto missing = not_found_yet(**found);
+  if (!missing || !missing->empty() || !identity().contains((*found)->record.node.to_string())) return {};
+  return set_aside_corrupt_store(directory);
+}
+
 }  // namespace
 
 Result<std::optional<FoundNode>> find_node(std::vector<std::string> paths, Id128 node, bool allow_missing) {
@@ -134,13 +157,15 @@ Result<std::optional<FoundNode>> find_node(std::vector<std::string> paths, Id128
 
 Result<void> recover_data_directory(const CommandLine& line) {
   const std::string& directory = line.data_directory;
+  std::vector<std::string> paths = line.settings.values().device_paths;
+  if (paths.empty()) paths.push_back(directory + "/device0");
   if (exists(directory + "/node.json")) {
     // A first start that was refused leaves an identity without devices, which nobody else knows.
     const auto devices = devices_in(read_small_file(directory + "/node.json").value_or(""));
-    if (!devices || !devices->empty() || exists(ClusterFile::path_in(directory))) return {};
+    if (!devices || !devices->empty()) return repair_data_directory(directory, std::move(paths));
+    if (exists(ClusterFile::path_in(directory))) return {};
   }
-  std::vector<std::string> paths = line.settings.values().device_paths;
-  if (paths.empty()) paths.push_back(directory + "/device0");
+  if (line.join) return {};
   TRY(const auto found, find_node(std::move(paths), {}, line.allow_missing_devices));
   if (!found) return {};
   LOG(info, "recovering node {} from its devices", found->record.node.to_string());

@@ -26,7 +26,7 @@ struct FoundNode {
 Result<std::optional<FoundNode>> find_node(std::vector<std::string> paths, Id128 node, bool allow_missing);
 
 // If the data directory has no node and the configured devices have one, gives the directory that node's identity and
-// secrets. The start that follows takes the map from the devices.
+// secrets. The start that follows takes the map from the devices. If it has a node, repairs what is corrupt there.
 Result<void> recover_data_directory(const CommandLine& line);
 
 }  // namespace cairn::node

@@ -8,6 +8,7 @@
 #include "base/decimal.h"
 #include "control/sealed.h"
 #include "node/files.h"
+#include "node/store/directory_repair.h"
 
 namespace cairn::node {
 namespace {
@@ -34,6 +35,10 @@ std::optional<std::vector<std::string_view>> split_fields(std::string_view bytes
 Result<void> NodeRecord::read_files(const std::string& directory) {
   for (const std::string_view name : kFileNames) {
     auto content = read_small_file(fmt::format("{}/{}", directory, name));
+    if (const auto copy = files.find(name); copy != files.end()) {
+      if (is_corrupt_file(name, content, copy->second)) continue;
+      files.erase(copy);
+    }
     if (content.code() == Errc::not_found && name == "cluster.json") continue;
     TRY(files[std::string(name)], std::move(content));
   }

@@ -26,7 +26,7 @@ struct NodeRecord {
 
   std::pair<uint64_t, uint64_t> age_rank() const { return {map_epoch, incarnation}; }
 
-  // Fills `files` with those that exist. Blocks.
+  // Fills `files` with those that exist. What it has already stays in place of a corrupt file. Blocks.
   Result<void> read_files(const std::string& directory);
 
   std::string encode() const;

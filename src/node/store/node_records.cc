@@ -10,6 +10,9 @@
 namespace cairn::node {
 
 Result<void> write_node_record(DeviceStore& store, NodeRecord record, const std::string& directory) {
+  if (auto last = store.current_record(); last && *last && (*last)->node == record.node) {
+    record.files = std::move((*last)->files);
+  }
   TRY(record.read_files(directory));
   return store.write_record(record.encode());
 }

@@ -1,0 +1,89 @@
+#include "node/store/rebuild_check.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace cairn::node {
+namespace {
+
+constexpr Duration kKeyPageTime = seconds(15);
+constexpr Duration kKeyPagePause = milliseconds(50);
+
+bool has_corrupt_pages(const cluster::Survey& survey, const cluster::ReplicaCondition& replica) {
+  return std::ranges::any_of(survey.nodes.at(replica.node).report->shards, [&](const cluster::ShardReport& shard) {
+    return shard.place == replica.place && shard.damaged_pages > 0;
+  });
+}
+
+// Null unless it takes part in its group.
+replica::Group* working_replica(StorageNode& node, engine::GroupId id) {
+  replica::Group* group = node.groups().own(id);
+  return group != nullptr && group->raft() != nullptr && group->raft()->health() ? group : nullptr;
+}
+
+// None while the local replica leads. If it is the same before and after a read, another replica has served that.
+std::optional<uint64_t> term_as_follower(StorageNode& node, engine::GroupId id) {
+  const replica::Group* group = working_replica(node, id);
+  if (group == nullptr) return 0;
+  if (group->raft()->raft().role() != raft::Role::follower) return std::nullopt;
+  return group->raft()->term().value;
+}
+
+}  // namespace
+
+Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device) {
+  const std::vector<cluster::GroupCondition> groups = cluster::assess(survey);
+  const auto is_here = [device](const cluster::ReplicaCondition& replica) { return replica.place.device == device; };
+  for (size_t number = 0; number < groups.size(); ++number) {
+    const cluster::GroupCondition& group = groups[number];
+    if (std::ranges::none_of(group.replicas, is_here)) continue;
+    const auto intact = std::ranges::count_if(group.replicas, [&](const cluster::ReplicaCondition& replica) {
+      return !is_here(replica) && replica.is_whole() && !has_corrupt_pages(survey, replica);
+    });
+    if (intact < 2)
+      return Error(Errc::condition_failed, fmt::format("group {} lacks two other intact replicas", number));
+    if (!group.stable || !survey.map.groups[number].leaving.empty()) {
+      return Error(Errc::condition_failed, fmt::format("group {} is changing its members", number));
+    }
+  }
+  return {};
+}
+
+Task<Result<void>> read_keys_elsewhere(StorageNode* node, Loop* loop, engine::GroupId group) {
+  kv::ScanOptions range{.keys_only = true};
+  for (Time until = loop->now() + kKeyPageTime; loop->now() < until;) {
+    const std::optional<uint64_t> term = term_as_follower(*node, group);
+    if (!term) {
+      working_replica(*node, group)->pass_leadership_on();
+      CO_TRY(co_await loop->sleep(kKeyPagePause, node->stopping()));
+      continue;
+    }
+    const auto page = co_await node->client().kv_scan(group, range, {.deadline = until, .cancel = node->stopping()});
+    if (!page) break;
+    if (term_as_follower(*node, group) != term) continue;
+    if (!page->more) co_return Result<void>{};
+    range.begin = page->items.back().key + '\0';
+    until = loop->now() + kKeyPageTime;
+  }
+  co_return Error(Errc::condition_failed,
+                  fmt::format("the other replicas of group {} can't read all its keys", group.value));
+}
+
+void retire_replicas(control::ClusterMap& map, const control::ClusterMap& checked, Id128 device) {
+  const auto entry = std::ranges::find(map.devices, device, &control::DeviceEntry::id);
+  if (entry == map.devices.end() || entry->draining) return;
+  std::vector<control::GroupEntry> groups = map.groups;
+  for (size_t number = 0; number < groups.size(); ++number) {
+    control::GroupEntry& group = groups[number];
+    const auto replica = std::ranges::find(group.replicas, device, &control::ReplicaEntry::device);
+    if (replica == group.replicas.end()) continue;
+    if (number >= checked.groups.size() || group != checked.groups[number]) return;
+    group.leaving.push_back(group.members[static_cast<size_t>(replica - group.replicas.begin())]);
+    group.epoch = map.epoch;
+  }
+  map.groups = std::move(groups);
+  entry->draining = true;
+}
+
+}  // namespace cairn::node

@@ -1,0 +1,20 @@
+// Whether the replicas on a corrupt device can be given up without losing what only they have.
+#pragma once
+
+#include "cluster/survey.h"
+#include "node/storage_node.h"
+
+namespace cairn::node {
+
+// Each group on the device has two more replicas that are in sync and have no known corrupt page, and is not changing
+// its members. Errors: condition_failed, with a clause that says why not.
+Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device);
+
+// Reads all keys of the group from its other replicas. On the reactor of this node's replica.
+Task<Result<void>> read_keys_elsewhere(StorageNode* node, Loop* loop, engine::GroupId group);
+
+// Marks the device as draining and its replicas as leaving, unless one of their groups has changed since `checked`. So
+// of two devices that share a group, one waits until the other is rebuilt.
+void retire_replicas(control::ClusterMap& map, const control::ClusterMap& checked, Id128 device);
+
+}  // namespace cairn::node

@@ -1,0 +1,121 @@
+#!/usr/bin/env python3
+"""Metadata that is corrupt beyond its redundancy on several nodes, and on devices that the last release wrote."""
+
+import pathlib
+import random
+import struct
+import sys
+import unittest
+
+TESTS = pathlib.Path(__file__).resolve().parent.parent
+sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "e2e")]
+from cairntest import corruption, device_files, release, suite  # noqa: E402
+from cairntest import node as nodes  # noqa: E402
+from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
+from test_metadata_corruption import BODIES, codes, damage_object, fill, unreadable, write_through_compactions  # noqa: E402
+
+RELEASE = "8a4aacd6"  # The last one without redundancy in its files.
+
+
+class InACluster(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(3, "256MiB", {"cluster.groups": 4}))
+        fill(self.cluster.nodes[0])
+        self.cluster.wait_healthy()
+        for node in self.cluster.nodes:
+            node.answer("checkpoint")
+        for node in self.cluster.nodes:
+            node.stop()
+
+    def assert_all_repaired(self, members):
+        for node in members:
+            eventually(lambda: node.cli("check", "scrub").returncode == 0, "a scrub finds nothing", 240)
+        self.cluster.wait_healthy()
+        self.assertEqual(unreadable(members[0]), [])
+        for node in members:
+            node.stop()
+            self.assertEqual(corruption.inspect(node).returncode, 0)
+
+    def test_each_node_has_lost_another_block_of_one_group(self):
+        for node, key in zip(self.cluster.nodes, ("15", "20", "30")):
+            damage_object(node, key, with_redundancy=True)
+        for node in self.cluster.nodes:
+            node.start()
+        eventually(lambda: "metadata_corrupt" in codes(node), "health reports it")
+        self.assertEqual(unreadable(node), [])
+        self.assert_all_repaired(self.cluster.nodes)
+
+    def test_a_damaged_replica_votes_while_a_dead_node_is_replaced(self):
+        intact, dead, damaged = self.cluster.nodes
+        damage_object(damaged, "20", with_redundancy=True)
+        intact.start(), damaged.start()
+        write_through_compactions(damaged)
+        self.assertEqual(unreadable(damaged), [])
+        eventually(lambda: "lacks two other intact replicas" in intact.cli("health").stdout, "the rebuild waits")
+        eventually(lambda: intact.cli("node", "remove", dead.id, "--dead").returncode == 0, "the node is removed")
+        self.assert_all_repaired([intact, damaged, self.cluster.add()])
+
+    def test_the_only_intact_copy_of_a_block_is_not_given_up(self):
+        for node, key in zip(self.cluster.nodes, ("10", "30", "30")):
+            damage_object(node, key, with_redundancy=True)
+        for node in self.cluster.nodes:
+            node.start()
+        self.assert_all_repaired(self.cluster.nodes)
+
+
+class OfTheRelease(unittest.TestCase):
+    def setUp(self):
+        self.node = self.enterContext(Member("256MiB", {"nfs.rpcbind_socket": ""}, command=[release.cairnd(RELEASE)]))
+        fill(self.node)
+        self.node.stop()
+
+    def start(self, released=False):
+        self.node._command = [release.cairnd(RELEASE) if released else str(nodes.bin_folder() / "cairnd")]
+        return self.node.start()
+
+    def files(self):
+        return device_files.DeviceFiles(self.node.data / "device0")
+
+    def test_its_files_get_redundancy_also_after_a_way_back(self):
+        for key in ("10", "20"):
+            self.assertFalse(any(file.kind for file in self.files().files.values()))
+            self.start().answer("check", "scrub")
+            self.node.stop()
+            self.assertTrue(all(file.kind for file in self.files().files.values() if file.stored))
+            damage_object(self.node, key, with_redundancy=False)
+            self.assertEqual(unreadable(self.start()), [])
+            self.node.kill()
+            write_through_compactions(self.start(released=True))
+            self.assertEqual(unreadable(self.node), [])
+            self.node.stop()
+
+    def test_a_corrupt_table_gets_no_checksums_that_would_keep_it_so(self):
+        damaged = damage_object(self.node, "20", with_redundancy=False)
+        self.assertEqual(corruption.inspect(self.node).returncode, 1)
+        self.assertEqual(self.start().cli("check", "scrub").returncode, 1)
+        write_through_compactions(self.node)
+        self.assertEqual(unreadable(self.node), ["20"])
+        damaged.undo()
+        self.node.answer("check", "scrub")
+        self.assertEqual(self.node.s3().get("bucket", "20").body, BODIES["20"])
+        self.assertEqual(codes(self.node), set())
+
+    def test_a_wrong_length_in_its_manifest_changes_nothing(self):
+        write_through_compactions(self.start(released=True))
+        self.node.stop()
+        before = self.files()
+        name = before.content("CURRENT").decode().strip()
+        log, starts = before.content(name), [0]
+        while (end := starts[-1] + 7 + struct.unpack_from("<H", log, starts[-1] + 4)[0]) < len(log):
+            starts.append(end)
+        for start in (*random.sample(starts, 5), starts[-1]):
+            damaged = corruption.FlippedBit(self.node, before.path, [before.device_offset(name, start + 5)])
+            with self.assertRaisesRegex(nodes.NodeError, f"offset {start} does not match its checksum"):
+                self.start()
+            self.assertEqual(self.files().generation, before.generation)
+            damaged.undo()
+        self.assertEqual(unreadable(self.start()), [])
+
+
+if __name__ == "__main__":
+    suite.main()
