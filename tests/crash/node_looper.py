@@ -92,7 +92,7 @@ class NodeLooper:
         return sums
 
     def free_bytes(self):
-        return self.node.bytes_without_chunks()
+        return self.node.metric("engine_space_bytes", state="free")
 
     def wait_space(self, wanted, what):
         deadline = time.monotonic() + SPACE_SECONDS

@@ -5,6 +5,7 @@ import base64
 import concurrent.futures
 import hashlib
 import pathlib
+import random
 import shutil
 import sys
 import tempfile
@@ -13,7 +14,8 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
-from cairntest import payload, release, s3, suite  # noqa: E402
+from cairntest import nfs, payload, release, s3, suite  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
 
 MIB = 1 << 20
 FULL_CODES = ("InsufficientStorage", "XMinioStorageFull", "SlowDown", "ServiceUnavailable")
@@ -45,7 +47,7 @@ class FullDevice(suite.NodeTest):
 
     @property
     def free(self):
-        return self.node.bytes_without_chunks()
+        return self.node.metric("engine_space_bytes", state="free")
 
     def setUp(self):
         super().setUp()
@@ -165,6 +167,44 @@ class FullDevice(suite.NodeTest):
             self.s3.drop()  # the answer may be cut off by the reset that ends the upload
         self.assertEqual(self.s3.head(self.bucket, "huge").status, 404)
         self.wait_given_back("after an upload that didn't fit")
+
+
+class FullUnderASnapshot(suite.NodeTest):
+    device_size = "256MiB"
+    settings = {"store.write_buffer": "4MiB", "device.shards": 1, "engine.checkpoint_interval": "1s"}
+    needs_process = True
+
+    def test_deleting_its_files_leaves_a_way_to_free_space(self):
+        """Each delete copies the file's bytes into the snapshot's history."""
+        free = self.node.metric("engine_space_bytes", state="free")
+        self.node.cli("fs", "create", "share").check_returncode()
+        files = self.enterContext(nfs.Client(self.node.endpoint("nfs")))
+        root, names, objects = files.mount("/share"), [str(number) for number in range(5000)], 0
+        files.create_all(root, names)
+        files.pipeline(nfs.WRITE, [files.write_arguments(files.lookup(root, name), 0, payload.make(name, 16_000))
+                                   for name in names])
+        self.node.cli("fs", "snapshot", "create", "share@before").check_returncode()
+        while self.s3.request("PUT", self.bucket, str(objects), body=bytes(MIB)).status == 200:
+            objects += 1
+
+        def remove(some):
+            with nfs.Client(self.node.endpoint("nfs")) as own:
+                for name in some:
+                    try:
+                        own.remove(root, name)
+                    except nfs.NfsError as error:
+                        self.assertEqual(error.args, ("NOSPC",))
+        random.shuffle(names)
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            list(pool.map(remove, (names[first::16] for first in range(16))))
+        for number in range(objects):
+            self.s3.delete(self.bucket, str(number))
+        self.node.cli("fs", "snapshot", "remove", "share@before").check_returncode()
+
+        def is_emptied():
+            remove(name for name in files.names(root) if name.isdigit())
+            return self.node.metric("engine_space_bytes", state="free") > 0.95 * free
+        eventually(is_emptied, "all space is free again")
 
 
 class FullOfSmallObjects(suite.NodeTest):

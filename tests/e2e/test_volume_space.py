@@ -10,6 +10,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import iscsi, payload, suite  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
 
 MIB = 1 << 20
 IQN = "iqn.2026-12.io.cairn:default"
@@ -23,11 +24,15 @@ class VolumeSpace(suite.NodeTest):
 
     def setUp(self):
         super().setUp()
-        self.free_before = self.free
+        self.free_before, self.in_chunks_before = self.free, self.in_chunks
+
+    @property
+    def in_chunks(self):
+        return sum(self.node.metric("engine_space_bytes", state=state) for state in ("used", "shared", "freeing"))
 
     @property
     def free(self):
-        return self.node.bytes_without_chunks()
+        return self.node.metric("engine_space_bytes", state="free")
 
     def cairn(self, *arguments):
         done = self.node.cli("--json", *arguments)
@@ -73,7 +78,8 @@ class VolumeSpace(suite.NodeTest):
             self.assertTrue(source.read(offset, MIB) == copy.read(offset, MIB), offset)
         for name in ("source", "copy"):
             self.cairn("volume", "remove", name)
-        self.wait_for_free(self.free_before, "after both have gone")
+        eventually(lambda: self.in_chunks <= self.in_chunks_before, "no chunk is left")
+        self.wait_for_free(self.free_before - 4 * MIB, "after both have gone")  # The store has some more small tables.
 
     def test_a_full_device(self):
         old, new = self.disk("old", "32MiB"), self.disk("new", "2GiB")

@@ -201,11 +201,6 @@ class Node:
     def metric(self, name, **labels):
         return self.metrics(**labels)[name]
 
-    def bytes_without_chunks(self):
-        """Free, or lent to the metadata store, which keeps a reserve and gives space back only in large steps."""
-        lines = re.findall(r'^engine_space_bytes\{.*state="(?:free|store)".*\} (\S+)$', self.metrics_text(), re.MULTILINE)
-        return sum(map(float, lines))
-
     def rss(self):
         """Resident memory in bytes."""
         status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
