@@ -3,6 +3,8 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <utility>
 
 #include "block/mapped_chunks.h"
@@ -128,6 +130,17 @@ Task<Result<void>> StoredVolume::wait(Gate::Pass* pass, CancelToken cancel) {
   co_return Result<void>{};
 }
 
+replica::PageLatches::Hold StoredVolume::turn_of(Piece piece) const {
+  using Mode = replica::PageLatches::Mode;
+  // A single node's own writes cross no network.
+  const control::ClusterMap& map = context_.client.map();
+  const bool may_be_late = context_.doubts != nullptr || map.is_cluster() || map.nodes.size() > 1;
+  auto place = std::bit_cast<std::array<uint32_t, 4>>(info_.id);
+  place[2] ^= piece.chunk;
+  place[3] ^= piece.extent.offset / info_.block_bytes;
+  return {*context_.latches, std::bit_cast<engine::ChunkId>(place), {}, may_be_late ? Mode::alone : Mode::change};
+}
+
 void StoredVolume::note_outcome(uint32_t chunk, Errc code) {
   if (code == Errc::timed_out) overdue_.insert(data_.layers().front().id.chunk(chunk));
 }
@@ -138,7 +151,7 @@ Task<Result<void>> StoredVolume::await_overdue(Time until) {
     // A clone of itself is never made, but is refused only when all earlier changes of the chunk have ended.
     client::Client& client = context_.client;
     const Time now = context_.loop.now();
-    const bool may_skip = client.map().is_cluster() && now + kLeaderlessAfter < until;
+    const bool may_skip = client.map().nodes.size() > 1 && now + kLeaderlessAfter < until;
     auto cloned = co_await client.chunk_clone(chunk, chunk, {.deadline = may_skip ? now + kLeaderlessAfter : until});
     const Errc code = cloned.code();
     if (may_skip && code == Errc::unavailable) {
@@ -196,16 +209,19 @@ Task<Result<void>> StoredVolume::write(uint64_t offset, mem::BufChain data, Call
   CO_TRY(commit_to(context));
   Range left{offset, data.size()};
   CO_TRY(check_change(left, kMaxTransfer));
-  while (left.length > 0) {
+  Result<void> written;
+  while (left.length > 0 && written) {
     const auto [chunk, extent] = first_piece(left);
     skip(left, extent.length);
     mem::BufChain part = left.length == 0 ? std::move(data) : data.split_front(extent.length);
+    auto turn = turn_of({chunk, extent});
+    if (!turn.granted()) CO_TRY(co_await turn.wait(context.abandoned));
     const auto own = data_.known_own_chunk(chunk);
-    Result<void> written = own ? co_await write_to(*own, extent.offset, std::move(part), context)
-                               : co_await write_chunk(chunk, extent.offset, std::move(part), context);
+    written = own ? co_await write_to(*own, extent.offset, std::move(part), context)
+                  : co_await write_chunk(chunk, extent.offset, std::move(part), context);
     note_outcome(chunk, written.code());
-    if (!written) co_return co_await answer(std::move(written).error(), &pass);
   }
+  if (!written) co_return co_await answer(std::move(written).error(), &pass);
   counted.succeeded();
   co_return Result<void>{};
 }
@@ -240,8 +256,13 @@ Task<Result<void>> StoredVolume::compare_and_write(uint64_t offset, mem::BufChai
     co_return Error(Errc::invalid_argument, "a compare-and-write must not cross a 4 MiB boundary");
   }
   CO_TRY(const engine::ChunkId own, co_await data_.own_chunk(chunk, context));
-  auto done = co_await context_.client.chunk_compare_and_write(own, extent.offset, std::move(expected), std::move(data),
-                                                               context);
+  Result<void> done;
+  {
+    auto turn = turn_of({chunk, extent});
+    if (!turn.granted()) CO_TRY(co_await turn.wait(context.abandoned));
+    done = co_await context_.client.chunk_compare_and_write(own, extent.offset, std::move(expected), std::move(data),
+                                                            context);
+  }
   note_outcome(chunk, done.code());
   // That they differ is an answer.
   if (done || done.code() == Errc::condition_failed) counted.succeeded();
@@ -281,6 +302,8 @@ Task<Result<void>> StoredVolume::zero(Range range, CallContext context) {
 }
 
 Task<Result<void>> StoredVolume::zero_piece(Piece piece, CallContext context) {
+  auto turn = turn_of(piece);
+  if (!turn.granted()) CO_TRY(co_await turn.wait(context.abandoned));
   CO_TRY(const engine::ChunkId own, co_await data_.own_chunk(piece.chunk, context));
   co_return co_await context_.client.chunk_zero(own, piece.extent, context);
 }
@@ -299,6 +322,8 @@ Task<Result<void>> StoredVolume::discard(Range range, CallContext context) {
 }
 
 Task<Result<void>> StoredVolume::discard_piece(Piece piece, CallContext context) {
+  auto turn = turn_of(piece);
+  if (!turn.granted()) CO_TRY(co_await turn.wait(context.abandoned));
   const auto [chunk, extent] = piece;
   const uint64_t chunk_bytes = std::min<uint64_t>(kChunkBytes, info_.bytes - uint64_t{chunk} * kChunkBytes);
   if (extent.length == chunk_bytes) co_return co_await data_.drop(chunk, context);
@@ -360,6 +385,8 @@ Task<Result<void>> StoredVolume::clone_piece(LayeredData* source, Piece piece, C
   CO_TRY(const auto from, co_await source->visible_chunk(piece.chunk, context));
   if (from) {
     CO_TRY(const engine::ChunkId own, co_await data_.own_chunk(piece.chunk, context));
+    auto turn = turn_of(piece);
+    if (!turn.granted()) CO_TRY(co_await turn.wait(context.abandoned));
     auto cloned = co_await context_.client.chunk_clone_range(*from, own, piece.extent, context);
     if (cloned.code() == Errc::not_found) co_return Error(Errc::busy, "the source has changed: try again");
     co_return cloned;

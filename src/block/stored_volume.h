@@ -16,6 +16,7 @@
 #include "client/client.h"
 #include "mem/pool.h"
 #include "reactor/loop.h"
+#include "replica/page_latches.h"
 
 namespace cairn::block {
 
@@ -40,6 +41,7 @@ class StoredVolume final : public Volume {
     CatalogKeeper& keeper;
     Doubts* doubts = nullptr;  // null: there are none, the node is here
     std::shared_ptr<LayeredData::Shared> shared = std::make_shared<LayeredData::Shared>();
+    std::shared_ptr<replica::PageLatches> latches = std::make_shared<replica::PageLatches>(loop);
   };
   StoredVolume(const Context& context, VolumeInfo info, std::vector<LayerRecord> layers);
 
@@ -110,6 +112,9 @@ class StoredVolume final : public Volume {
   };
 
   Activity& counts();
+  // Changes that begin at the same byte take turns, or a leader could take one for the repetition of the other
+  // (replica/late_writes.h).
+  replica::PageLatches::Hold turn_of(Piece piece) const;
   Task<Result<void>> wait(Gate::Pass* pass, CancelToken cancel);
   void note_outcome(uint32_t chunk, Errc code);
   // The answer to a change that failed so.

@@ -75,6 +75,13 @@ TEST_F(LateWrite, OfAKilledGatewayLosesToTheLeadersOwnGateway) {
   expect_later_write_wins(kLeader);
 }
 
+TEST_F(LateWrite, IsNotTakenForTheRepetitionOfAnother) {
+  begin_write(seconds(1));
+  begin_write(seconds(1));
+  world.stop(kDelayed, ClusterMachine::End::kill);
+  expect_later_write_wins(0);
+}
+
 TEST_F(LateWrite, IsNotRepeatedAfterItsHostsConnectionWasReset) {
   begin_write(milliseconds(300));
   connection.cancel(Errc::closed);
