@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A pool with one replica loses a node. The other pool, the lists and the checks go on, and its contents can be removed."""
+"""A pool with one replica loses a node. All else goes on, and the contents of the pool can be removed."""
 
 import pathlib
 import sys

@@ -113,7 +113,8 @@ class LostChanges(unittest.TestCase):
                 client.read(handle)
             except nfs.NfsError:
                 unreadable.append(path)
-        self.assertCountEqual([name["path"] for name in self.node.answer("check", "lost")["files"]["names"]], unreadable)
+        names = self.node.answer("check", "lost")["files"]["names"]
+        self.assertCountEqual([name["path"] for name in names], unreadable)
         self.assertIn(f"projects:{unreadable[0]}\n", self.node.cli("check", "lost").stdout)
 
 

@@ -20,8 +20,8 @@ constexpr int64_t kLastVoteUnixNs = 9'000'000'000'000'000'000;
 
 }  // namespace
 
-QuorumClock::QuorumClock(const WallClock& system_clock, const Clock& monotonic)
-    : system_(system_clock),
+QuorumClock::QuorumClock(const WallClock& own_clock, const Clock& monotonic)
+    : system_(own_clock),
       monotonic_(monotonic),
       expected_offset_(system_offset()),
       earliest_offset_(system_offset()),

@@ -29,7 +29,7 @@ class QuorumClock final : public BoundedClock {
   static constexpr Duration kMaxDowntime = seconds(86'400);
 
   // Both outlive it. `monotonic` counts from the machine's boot.
-  QuorumClock(const WallClock& system_clock, const Clock& monotonic);
+  QuorumClock(const WallClock& own_clock, const Clock& monotonic);
 
   int64_t unix_ns() const override;
   int64_t earliest_unix_ns() const override;
