@@ -429,6 +429,26 @@ TEST(IscsiServer, WhoWaitsForAVolumesLimitsHoldsNoMemory) {
   EXPECT_EQ(asked->kind(), Opcode::ready_to_transfer);
 }
 
+TEST(IscsiServer, AWaitingCommandWritesNothingAfterADetachOrAnExpel) {
+  for (const bool detached : {true, false}) {
+    Rig rig;
+    Initiator initiator(rig);
+    ASSERT_TRUE(initiator.login());
+    initiator.settle();
+    rig.volumes[0]->limit();
+    rig.volumes[0]->allow();  // WRITE SAME takes one turn to begin, and one for each step.
+    initiator.send(initiator.command({0x41, 0, 0, 0, 0, 0, 0, 0, 2}, ScsiCommandPdu::kWrite, 512),
+                   std::string(512, 'x'));
+    ASSERT_EQ(initiator.next(), std::nullopt);
+    block::Target target = *rig.exports.targets().at("disks");
+    detached ? target.volumes.clear() : target.hosts.push_back({.name = "iqn.2026-12.example:other"});
+    rig.volumes[0]->allow();
+    rig.exports.set(target);
+    (void)initiator.next();
+    EXPECT_EQ(rig.volumes[0]->bytes()[0], std::byte{}) << detached;
+  }
+}
+
 // What has no memory is to be repeated; pings are answered, and the session stays (P16).
 TEST(IscsiServer, AVolumeThatStallsEndsNoSession) {
   Rig rig({}, size_t{4} << 20);

@@ -89,7 +89,11 @@ Session::Session(const Context& context, const SessionParameters& agreed, std::s
 
 bool Session::update(std::shared_ptr<const block::Target> target) {
   if (!nexus_) return true;
-  if (target == nullptr || !target->keeps(agreed_.initiator, agreed_.from, nexus_->target())) return false;
+  if (target == nullptr || !target->keeps(agreed_.initiator, agreed_.from, nexus_->target())) {
+    // Now, because the connection ends only in a later round, and a command that waits could begin before.
+    tasks_->call_off({});
+    return false;
+  }
   nexus_->update(std::move(target));
   return true;
 }
