@@ -13,6 +13,7 @@
 #include "node/setup_reactor.h"
 #include "node/waiting.h"
 #include "node/web/web_front.h"
+#include "reactor/host_name.h"
 #include "srpc/verbs/system_connection_manager.h"
 #include "srpc/verbs/system_verbs.h"
 
@@ -85,12 +86,8 @@ Result<void> GatewayProcess::start() {
                  fmt::format("{} is the data directory of a storage node; a gateway needs its own (--data)",
                              directory_->path()));
   }
-  auto node = Address::parse(settings().gateway_node);
-  if (!node) {
-    return Error(Errc::invalid_argument,
-                 fmt::format("gateway.node: '{}' is not an IP address with a port; use for example 192.0.2.1:7400",
-                             settings().gateway_node));
-  }
+  auto node = resolve_endpoint(settings().gateway_node);
+  if (!node) return Error(Errc::invalid_argument, "gateway.node: " + node.error().message());
   node_ = *node;
   TRY(check_srpc_settings(settings(), Address::loopback(0)));
   if (settings().srpc_tls != "required" && !node_.is_loopback()) {

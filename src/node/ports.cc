@@ -8,6 +8,7 @@
 #include "base/fd.h"
 #include "node/listen_error.h"
 #include "node/patience.h"
+#include "reactor/host_name.h"
 
 namespace cairn::node {
 namespace {
@@ -41,12 +42,11 @@ Result<Address> listen_at(const NodeSettings& settings, Service service) {
   const Row& row = kRows[index];
   const bool by_default = row.address == nullptr || (settings.*row.address).empty();
   const std::string& address = by_default ? settings.listen_default : settings.*row.address;
-  const auto parsed = Address::parse(address, 0);
+  const auto parsed = resolve_host(address, 0);
   if (!parsed) {
-    return Error(
-        Errc::invalid_argument,
-        fmt::format("listen.{}: '{}' is not an IP address; use for example 127.0.0.1, 0.0.0.0 or ::, without a port",
-                    by_default ? "default" : row.name, address));
+    return Error(Errc::invalid_argument,
+                 fmt::format("listen.{}: {}; use for example 127.0.0.1, 0.0.0.0 or ::, without a port",
+                             by_default ? "default" : row.name, parsed.error().message()));
   }
   Address at = *parsed;
   if (row.port != nullptr && (settings.*row.port).has_value()) {
@@ -71,21 +71,24 @@ Result<HeldPort> take_port(const NodeSettings& settings, Service service) {
 
 Result<Address> public_address(const NodeSettings& settings, const Address& port) {
   if (settings.volumes_public_address.empty()) return Address();
-  auto at = Address::parse(settings.volumes_public_address, port.port());
+  auto at = resolve_host(settings.volumes_public_address, port.port());
   if (at) return at;
   return Error(
       Errc::invalid_argument,
-      fmt::format("volumes.public_address: '{}' is not an IP address; use for example 192.0.2.1, without a port",
-                  settings.volumes_public_address));
+      fmt::format("volumes.public_address: {}; use for example 192.0.2.1, without a port", at.error().message()));
 }
 
 Result<void> check_cluster_address(const NodeSettings& settings) {
-  const auto address = Address::parse(settings.cluster_address, 0);
+  const auto address = resolve_host(settings.cluster_address, 0);
+  if (!address && is_host_name(settings.cluster_address))
+    return Error(Errc::invalid_argument, "cluster.address: " + address.error().message());
   if (settings.cluster_address.empty() || (address && !stands_for_all(*address))) return {};
-  return Error(Errc::invalid_argument,
-               fmt::format("cluster.address: '{}' is not a single IP address; use the address at which other nodes "
-                           "reach this machine, such as 192.0.2.1, without a port",
-                           settings.cluster_address));
+  return Error(
+      Errc::invalid_argument,
+      fmt::format(
+          "cluster.address: '{}' is not a single IP address or a host name; use the address at which other nodes "
+          "reach this machine, such as 192.0.2.1, without a port",
+          settings.cluster_address));
 }
 
 bool stands_for_all(const Address& address) {

@@ -149,7 +149,8 @@ TEST(Ports, WellKnownByBaseAndSingly) {
   EXPECT_EQ(at({"ports.base=9100", "ports.s3=0"}, Service::s3), "127.0.0.1:0");
   EXPECT_EQ(at({"listen.default=0.0.0.0", "listen.admin=::1"}, Service::admin), "[::1]:7070");
   EXPECT_EQ(at({"listen.default=0.0.0.0"}, Service::s3), "0.0.0.0:9000");
-  EXPECT_THAT(at({"listen.s3=localhost"}, Service::s3), HasSubstr("'localhost' is not an IP address"));
+  EXPECT_EQ(at({"listen.s3=localhost"}, Service::s3), "127.0.0.1:9000");
+  EXPECT_THAT(at({"listen.s3=10.1"}, Service::s3), HasSubstr("'10.1' is not an IP address"));
 }
 
 TEST(Ports, HostsOfVolumesAreToldAPublicAddress) {
@@ -235,7 +236,7 @@ TEST(CommandLine, ActionsAndUsage) {
     EXPECT_EQ(line.exit_code, kExitUsage);
   }
   for (const char* bad :
-       {"listen.default=localhost", "listen.s3=:9000", "listen.srpc=0.0.0.0", "cluster.address=0.0.0.0",
+       {"listen.default=10.1", "listen.s3=:9000", "listen.srpc=0.0.0.0", "cluster.address=0.0.0.0",
         "volumes.open_networks=10.1.0.0/33", "device.size=100MiB", "device.path=a,./a", "s3.public_hosts=https://a"}) {
     EXPECT_EQ(parse({"--check-config", "--set", bad}).action, Action::done) << bad;
   }

@@ -242,7 +242,7 @@ class Refusals(Alone):
 
     def test_wrong_settings_are_usage_errors(self):
         for settings, parts in (({"reactros": 1}, ["did you mean reactors?"]), ({"device.size": "much"}, ["is not a size"]),
-                                ({"ports.s3": 70000}, ["65535"]), ({"listen.default": "localhost"}, ["not an IP address"])):
+                                ({"ports.s3": 70000}, ["65535"]), ({"listen.default": "127.0.1"}, ["not an IP address"])):
             done = self.cairnd(settings=settings)
             with self.subTest(settings=settings):
                 self.assert_refused(done, *parts, code=2 if "listen.default" not in settings else done.returncode)

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include "reactor/deadline.h"
+#include "reactor/host_name.h"
 #include "replica/old_clients.h"
 #include "replica/small_or_data.h"
 #include "srpc/reactor_host.h"
@@ -43,8 +44,8 @@ Result<Invitation> fetch_invitation(const JoinToken& token, bool tls) {
       srpc::ReactorHost::create({.mode = Mode::economy, .wake_cost = microseconds(50), .memory = size_t{16} << 20}));
   std::vector<std::string> failures;
   for (const std::string& address : token.addresses) {
-    TRY(const Address node, Address::parse(address));
-    auto invitation = host->run(&ask_node, host.get(), &token, node, tls);
+    const Result<Address> node = resolve_endpoint(address);
+    auto invitation = node ? host->run(&ask_node, host.get(), &token, *node, tls) : Result<Invitation>(node.error());
     if (invitation || invitation.code() == Errc::permission_denied) return invitation;
     const Error& error = invitation.error();
     failures.push_back(fmt::format("{}: {}", address,

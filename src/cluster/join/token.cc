@@ -13,6 +13,7 @@
 #include "control/map_history.h"
 #include "control/sealed_message.h"
 #include "reactor/address.h"
+#include "reactor/host_name.h"
 
 namespace cairn::cluster {
 namespace {
@@ -149,7 +150,7 @@ Result<JoinToken> JoinToken::parse(std::string_view text) {
   if (!message) return damaged_token();
   const auto cluster = control::parse_id(message->cluster(), "join token");
   const std::vector<std::string> addresses(message->addresses().begin(), message->addresses().end());
-  const auto is_address = [](const std::string& address) { return Address::parse(address).has_value(); };
+  const auto is_address = [](const std::string& address) { return HostAndPort::parse(address).has_value(); };
   if (!cluster || addresses.empty() || addresses.size() > kMaxAddresses ||
       !std::ranges::all_of(addresses, is_address)) {
     return damaged_token();

@@ -16,6 +16,7 @@
 #include "node/command_line.h"
 #include "node/file/remote_files.h"
 #include "node/reactor_settings.h"
+#include "reactor/host_name.h"
 #include "reactor/stop_signals.h"
 #include "reactor/worker.h"
 #include "srpc/key_file.h"
@@ -91,12 +92,9 @@ class MountProcess {
 Result<void> serve_mount(MountOptions options, const std::function<void()>& mounted) {
   StopSignals signals;
   RemoteFiles::Options remote{.node = {}, .keys = {}, .tls = options.tls};
-  remote.node = Address::parse(options.node).value_or(Address());
-  if (!remote.node.valid()) {
-    return Error(
-        Errc::invalid_argument,
-        fmt::format("--node: '{}' is not an IP address with a port; use for example 192.0.2.1:7400", options.node));
-  }
+  const Result<Address> node = resolve_endpoint(options.node);
+  if (!node) return Error(Errc::invalid_argument, "--node: " + node.error().message());
+  remote.node = *node;
   TRY(remote.keys, srpc::read_key_file(options.key_file));
   // It is unmounted by this name, after the working directory has been left.
   std::error_code ignored;
