@@ -16,7 +16,7 @@ uint64_t bytes_of(const Append& request) {
 
 }  // namespace
 
-void Raft::lead(Time now) {
+void Raft::lead(Time now, std::shared_ptr<const Members> members) {
   role_ = Role::leader;
   leader_ = self();
   leading_since_ = now;
@@ -27,7 +27,7 @@ void Raft::lead(Time now) {
   progress_.clear();
   meet_members();
   // Entries of earlier terms count as agreed on only with one of this term behind them (figure 8 of the paper).
-  append_own(nullptr);
+  append_own(std::move(members));
   term_begin_ = log_.last();
 }
 
@@ -114,6 +114,7 @@ bool Raft::transfer(MemberId to, Time now) {
 void Raft::persisted(Index last, Term term) {
   if (log_.term_at(last) != term) return;  // something else has taken its place
   persisted_ = std::max(persisted_, last);
+  end_abstention_if_durable();
   if (role_ != Role::leader) return;
   if (const auto own = progress_.find(self()); own != progress_.end()) own->second.match = persisted_;
   advance_commit();
@@ -168,6 +169,8 @@ void Raft::on_reply(MemberId from, const Heartbeat& request, Time sent, const He
     progress.probe_from(progress.match + 1);
     progress.state = Progress::State::stream;
   }
+  // Only an append finds out what it has lost, and tells it when it has caught up.
+  if (reply.abstains && leads() && progress.match == log_.last()) append_own(nullptr);
 }
 
 void Raft::on_reply(MemberId from, const Append& request, Time sent, const AppendReply& reply) {

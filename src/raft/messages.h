@@ -46,10 +46,11 @@ struct Heartbeat {
 };
 struct HeartbeatReply {
   Term term;
-  Index commit;          // that the sender knows of, and has: up to here its log is the leader's for sure
-  bool may_lead = true;  // it has the whole state and isn't stopping
-  bool copying = false;  // it takes no entries now
-  bool quiet = false;    // it has accepted Order::quiet
+  Index commit;           // that the sender knows of, and has: up to here its log is the leader's for sure
+  bool may_lead = true;   // it has the whole state and isn't stopping
+  bool copying = false;   // it takes no entries now
+  bool quiet = false;     // it has accepted Order::quiet
+  bool abstains = false;  // it may have lost entries that it had acknowledged
 };
 
 struct Append {

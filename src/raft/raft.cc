@@ -58,6 +58,7 @@ void Raft::follow(Term term, MemberId leader) {
   role_ = Role::follower;
   leader_ = leader;
   if (leader != MemberId()) elections_ = 0;
+  has_had_leader_ = has_had_leader_ || leader != MemberId();
   transfer_to_ = {};
   progress_.clear();
 }
@@ -98,7 +99,7 @@ void Raft::campaign(bool trial, bool called, Time now) {
     election_at_ = now + options_.heartbeat + random_below(options_.heartbeat * 2);
   }
   if (!trial) {
-    ballot_ = {.term = ballot_.term + 1, .vote = self()};
+    ballot_ = {.term = next_term(now), .vote = self()};
     save_ = true;
   }
   for (const MemberId member : log_.members().all()) {
@@ -132,6 +133,7 @@ void Raft::count_votes(bool called, Time now) {
 // Only a log that has everything that may have been committed can lead.
 bool Raft::is_current(const VoteRequest& request) const {
   if (has(PlantedBug::vote_for_stale_log)) return true;
+  if (abstains()) return false;
   return std::pair(request.last_term, request.last) >= std::max(std::pair(log_.last_term(), log_.last()), vote_floor_);
 }
 
@@ -176,7 +178,11 @@ HeartbeatReply Raft::on_request(const Heartbeat& request, Time now) {
   heard_ = now;
   rest(now);
   const bool copy = request.order == Heartbeat::Order::copy;
-  if (!copy) {
+  // The leader names only entries that this replica has acknowledged.
+  if (!copying_ && !abstains() && request.commit > std::max(log_.last(), vote_floor_.second)) abstain(now);
+  if (abstains()) {
+    // The leader may be wrong about this log, so only an append can commit more of it.
+  } else if (!copy) {
     note_commit(request.commit, request.settled);
   } else {
     // The more of its own log it applies, the less is left to copy. Equal terms at one index mean equal logs up to it.
@@ -195,7 +201,8 @@ HeartbeatReply Raft::on_request(const Heartbeat& request, Time now) {
           .commit = std::min(commit_, persisted_),
           .may_lead = can_lead(),
           .copying = copying_,
-          .quiet = quiet_};
+          .quiet = quiet_,
+          .abstains = abstains()};
 }
 
 // Where the logs may still be the same: before the term that differs, since one term has one leader.
@@ -223,6 +230,9 @@ Raft::Taken Raft::on_request(const Append& request, Time now) {
   if (prev >= log_.base() && log_.term_at(prev) != prev_term) {
     return {.reply = refuse(request), .contradicts = prev <= commit_};
   }
+  // Terms never decrease along a log.
+  if (prev < log_.base() && log_.term_at(log_.base()) < prev_term)
+    return {.reply = refuse(request), .contradicts = true};
   must_copy_ = asked_to_copy_ = false;
   Taken taken{.reply = {.term = ballot_.term, .taken = true, .last = request.last()}};
   while (known < request.entries.size() && log_.term_at(request.prev + known + 1) == request.entries[known].term) {
@@ -240,6 +250,7 @@ Raft::Taken Raft::on_request(const Append& request, Time now) {
   }
   // Behind the request's last entry the logs may differ.
   note_commit(std::min(request.commit, request.last()), std::min(request.settled, request.last()));
+  if (abstains()) note_append_while_abstaining(request);
   return taken;
 }
 

@@ -66,6 +66,8 @@ class Raft {
     uint32_t appends_in_flight = 64;
     uint64_t bytes_in_flight = uint64_t{8} << 20;
     PlantedBug bug = PlantedBug::none;
+    // An election after a long time without a leader skips up to so many terms; see next_term().
+    uint32_t term_jump = 0;
   };
 
   // What the replica knows when it starts: its ballot, and its log from the last applied entry on. `rng` outlives it.
@@ -129,6 +131,16 @@ class Raft {
   // The log once went this far, and was given up for a copy of the state that may end earlier. Entries may have been
   // committed on this replica's word, so it helps no shorter log to lead, its own included.
   void set_vote_floor(Term term, Index index) { vote_floor_ = {term, index}; }
+
+  // --- Lost state (recovery.cc) ---
+  // This replica has lost entries or votes. It neither votes nor leads until it has all that a leader has committed.
+  void abstain(Time now);
+  bool abstains() const { return abstains_until_.has_value(); }
+  // Becomes the leader and only voter without an election, in `term` or a later one. Entries that only others have are
+  // lost, and those others must never be heard again.
+  void restart_alone(Term term, Time now);
+  // It leads, has heard from a leader within an election timeout, or has run for less than that.
+  bool has_leader(Time now) const { return role_ == Role::leader || now < heard_ + options_.election_timeout; }
 
   // --- Quiet groups ---
   // It leads, and all members have all of its log and respond.
@@ -198,11 +210,16 @@ class Raft {
   Duration random_below(Duration limit);
   bool is_sole_voter() const;
   Result<void> check_members_settled() const;
-  bool can_lead() const { return may_lead_ && !copying_ && std::pair(log_.last_term(), log_.last()) >= vote_floor_; }
+  bool can_lead() const {
+    return may_lead_ && !copying_ && !abstains() && std::pair(log_.last_term(), log_.last()) >= vote_floor_;
+  }
   void raise_settled(Index settled);
+  Term next_term(Time now);
+  void note_append_while_abstaining(const Append& request);
+  void end_abstention_if_durable();
   void campaign(bool trial, bool called, Time now);
   void count_votes(bool called, Time now);
-  void lead(Time now);
+  void lead(Time now, std::shared_ptr<const Members> members = nullptr);
   void append_own(std::shared_ptr<const Members> members);
   void meet_members();
   void advance_commit();
@@ -225,6 +242,8 @@ class Raft {
   Index settled_{};
   Term settled_term_{};  // 0: not known
   std::pair<Term, Index> vote_floor_{};
+  std::optional<Index> abstains_until_;  // this entry is durable
+  bool has_had_leader_ = false;
 
   Role role_ = Role::follower;
   MemberId leader_{};

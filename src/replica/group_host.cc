@@ -72,6 +72,11 @@ void GroupHost::join(Group::Context* context, engine::GroupId group, const contr
   const control::GroupEntry& entry = *map_.find_group(group);
   context->raft.map_epoch = entry.epoch;
   context->raft.preferred = entry.replicated() && entry.members.front() == context->raft.self.value;
+  if (entry.survivor == context->raft.self.value && entry.lost_chunks == entry.recovered) {
+    context->raft.begins_empty = true;
+    context->raft.founders.voters = {context->raft.self};
+    if (control::latest_child(map_, group)) context->raft.founders.last_hash = entry.range.last;
+  }
   if (context->raft.self.value > entry.founders) return;
   // It was split while it had a single replica.
   if (entry.founders == 1 && control::latest_child(map_, group)) context->raft.founders.last_hash = entry.range.last;
@@ -90,6 +95,7 @@ Task<std::unique_ptr<Group>> GroupHost::open_group(ShardRef ref, engine::GroupId
   opened_.emplace(ref.device, ref.number, id);
   std::unique_ptr<Group> group = co_await Group::open(std::move(context), id);
   if (as == As::owner) follow_range(ref, *group);
+  if (group->raft() != nullptr && is_distrusted(ref.device, id)) group->raft()->abstain();
   co_return group;
 }
 

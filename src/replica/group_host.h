@@ -98,6 +98,13 @@ class GroupHost {
   }
   LateWrites& late_writes() { return late_writes_; }
 
+  // Devices that have lost acknowledged writes, in group_host_rollback.cc.
+  const std::vector<ShardRef>& shards() const { return shards_; }
+  // The replicas that the map of `epoch`, or an earlier one, puts on the device abstain until they have caught up.
+  void distrust(Id128 device, uint64_t epoch);
+  // Whether all of them have. The device is trusted again from then on.
+  bool has_caught_up(Id128 device);
+
  private:
   struct Copy {
     control::ReplicaEntry place;
@@ -124,6 +131,7 @@ class GroupHost {
   Task<void> reopen(engine::GroupId id);
   const ShardRef* find_shard(const control::ReplicaEntry& place) const;
 
+  bool is_distrusted(Id128 device, engine::GroupId group) const;
   // In group_host_splits.cc.
   Group* own_at(engine::GroupId group, const control::ReplicaEntry& place) const;
   // The child that a group with one replica has yet to split off.
@@ -150,6 +158,11 @@ class GroupHost {
   Copies received_;
   std::set<std::tuple<Id128, uint32_t, engine::GroupId>> opened_;  // since the start, by device and shard
   std::set<engine::GroupId> unflushed_splits_;                     // children of groups with one replica
+  struct Distrust {
+    uint64_t epoch = 0;
+    std::optional<std::set<engine::GroupId>> groups{};  // that are behind; none: all, since the map is still older
+  };
+  std::map<Id128, Distrust> distrusted_;  // by device
   Leftovers leftovers_;
   Timer ticker_;  // while there are replicated groups
   Timer give_up_;

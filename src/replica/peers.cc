@@ -87,10 +87,30 @@ bool Peers::has_several(engine::GroupId group) const {
   return entry != nullptr && entry->replicas.size() > 1;
 }
 
+void Peers::set_gate(PeerGate gate) {
+  gate_ = std::move(gate);
+  members_.clear();
+}
+
+Result<void> Peers::check_contact(engine::GroupId group, raft::MemberId member) const {
+  if (gate_.closed) return Error(Errc::unavailable, "this node has not rejoined its cluster yet");
+  const control::GroupEntry* entry = map_.find_group(group);
+  if (entry == nullptr || (entry->recovered == 0 && gate_.unheard_devices.empty())) return {};
+  const auto at = static_cast<size_t>(std::ranges::find(entry->members, member.value) - entry->members.begin());
+  if (at == entry->members.size()) {
+    // A higher number belongs to a member that is newer than this map.
+    if (entry->recovered == 0 || member.value > entry->last_member) return {};
+    return Error(Errc::unavailable, "the member was dropped from the group");
+  }
+  if (!gate_.unheard_devices.contains(entry->replicas[at].device)) return {};
+  return Error(Errc::unavailable, "the two nodes have not compared their journal positions yet");
+}
+
 Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
   if (closing_) return Error(Errc::closed, "the node is stopping");
   const uint64_t key = uint64_t{group.value} << 32 | to.value;
   if (const auto known = members_.find(key); known != members_.end()) return known->second;
+  TRY(check_contact(group, to));
   const control::GroupEntry* entry = map_.find_group(group);
   if (entry == nullptr) return Error(Errc::unavailable, "the group is not in the cluster map");
   const auto found = std::ranges::find(entry->members, to.value);
@@ -241,7 +261,8 @@ Task<Result<raft::HeartbeatReply>> Peers::ask(engine::GroupId group, raft::Membe
                                  .commit = raft::Index(answer.commit),
                                  .may_lead = answer.may_lead != 0,
                                  .copying = answer.copying != 0,
-                                 .quiet = answer.granted != 0};
+                                 .quiet = answer.granted == 1,
+                                 .abstains = answer.granted == methods::RaftAnswer::kAbstains};
 }
 
 Task<Result<raft::AppendReply>> Peers::append(engine::GroupId group, raft::MemberId to, const raft::Append* request,

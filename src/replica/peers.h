@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include <set>
 #include "base/metrics.h"
 #include "control/cluster_map.h"
 #include "mem/pool.h"
@@ -34,6 +35,15 @@ struct FollowerReport {
   raft::Index history_gap;  // WriteHistory::gap(); only with heartbeats
   uint64_t room = 0;        // bytes that its shard has left for clients
   bool demoted = false;     // Fitness::demoted; only with heartbeats
+};
+
+// With whom a node's replicas must not exchange messages yet: another node may know that this one has lost data or was
+// dropped (cluster/recovery/witness.h).
+struct PeerGate {
+  bool closed = false;  // with nobody, and they hold no elections
+  std::set<Id128> unheard_devices{};
+
+  bool operator==(const PeerGate&) const = default;
 };
 
 class Peers {
@@ -59,6 +69,11 @@ class Peers {
   void set_map(control::ClusterMap map);
   // Whether the map gives the group more than one replica.
   bool has_several(engine::GroupId group) const;
+  uint32_t cluster_format() const { return map_.format; }
+  void set_gate(PeerGate gate);
+  const PeerGate& gate() const { return gate_; }
+  // Errors: unavailable (the gate is closed for the member, or a recovery has dropped it).
+  Result<void> check_contact(engine::GroupId group, raft::MemberId member) const;
   // Ends what is under way.
   Task<void> close();
 
@@ -134,6 +149,7 @@ class Peers {
   std::vector<std::unique_ptr<srpc::Channel>> retired_;
   std::unordered_map<uint64_t, Link*> members_;  // by group and member: saves a search of the map for each message
   Kept kept_;
+  PeerGate gate_;
   bool closing_ = false;
   Scope scope_;
 };

@@ -21,6 +21,7 @@ using engine::EntryKind;
 
 // The commit index is saved when a group's replay would hold more than 1/kReplayShare of the shard's free space.
 constexpr uint64_t kReplayShare = 16;
+constexpr uint32_t kTermJump = 4096;
 
 Result<raft::EntryInfo> info_of(const Entry& entry) {
   raft::EntryInfo info{.term = raft::Term(entry.term.value), .bytes = EntryPacker::bytes_of(entry)};
@@ -68,6 +69,11 @@ Result<void> RaftLog::load_state() {
   if (options_.founders.voters.empty()) {
     state_.copying = true;
     state_.begin_local = shard_.effective_index(group_);
+  } else if (options_.begins_empty) {
+    // The shard may have numbered the entries of an earlier replica.
+    state_.begin_local = shard_.last_index(group_);
+    state_.begin = state_.copied_until = raft::Index(1);
+    state_.begin_term = state_.ballot.term;
   }
   return {};
 }
@@ -118,13 +124,15 @@ Result<void> RaftLog::load_log() {
   raft::Raft::Options options{.self = options_.self,
                               .election_timeout = options_.election_timeout,
                               .heartbeat = options_.heartbeat,
-                              .bug = peers_.bug()};
+                              .bug = peers_.bug(),
+                              .term_jump = kTermJump};
   // A follower with as little memory as this node would refuse a larger request.
   options.append_bytes = static_cast<uint32_t>(std::min<uint64_t>(options.append_bytes, peers_.full_credit()));
   raft_.emplace(options, loop_.rng(), state_.ballot, std::move(outline), now());
   shard_.pool().add_reclaimer(*this);
   raft_->set_vote_floor(state_.floor_term, state_.floor);
   if (state_.copying) raft_->begin_copy();
+  if (!state_.copying) (void)note_term(base);
   if (state_.ballot.term.value == SoloLog::kTerm.value && shard_.split_children().contains(group_)) {
     raft_->hasten_first_election(options_.preferred, now());
   }
@@ -172,6 +180,7 @@ void RaftLog::on_write_failed(const Error& why) {
 Result<void> RaftLog::taking_part() const {
   if (failed_) return *failed_;
   if (takes_part()) return {};
+  if (diverged_) return Error(Errc::unavailable, "the replica has diverged from its group; see cairn health");
   return Error(Errc::unavailable, stopping_ ? "the replica is being closed" : "the replica is being copied");
 }
 
@@ -179,7 +188,7 @@ Result<void> RaftLog::taking_part() const {
 
 void RaftLog::tick() {
   // One whose state is being copied votes, and waits.
-  if (!raft_ || failed_ || stopping_ || restoring_) return;
+  if (!raft_ || failed_ || stopping_ || restoring_ || diverged_) return;
   const Time now = clock_.now();
   // Another shard may have fenced the device. The others should elect a leader before a write finds out.
   if (Result<void> health = shard_.health(); !health && peers_.has_several(group_)) return fail(health.error());
@@ -188,7 +197,9 @@ void RaftLog::tick() {
   behind_since_ = behind ? std::min(behind_since_, now) : Time::never();
   if (behind_since_ + options_.election_timeout < now) (void)hand_over();
   if (writer_.waiting_since() + options_.heartbeat < loop_.now()) persisted_.give_up(persisted_.level(), Errc::busy);
-  if (now >= abstains_until_ || raft_->role() != raft::Role::follower) raft_->tick(now);
+  const bool may_campaign = now >= abstains_until_ && !peers_.gate().closed;
+  if (may_campaign || raft_->role() != raft::Role::follower) raft_->tick(now);
+  if (takes_part()) guard_history();
   if (raft_->role() != raft::Role::leader) asked_.set();  // who waits to read needn't any more
   abandon_hopeless();
   if (window_.borrowed() > 0 && takes_part()) trim();
@@ -285,7 +296,7 @@ Task<Result<void>> RaftLog::read_barrier(CancelToken cancel) {
 // --- The shard ---
 
 void RaftLog::on_written(engine::Index index, engine::Term term) {
-  if (!takes_part()) return;
+  if (!has_state()) return;
   const raft::Index of_group = state_.of_group(index);
   // What was taken back meanwhile may have been written all the same.
   if (raft_->log().term_at(of_group) != raft::Term(term.value)) return;
@@ -347,7 +358,9 @@ Task<Result<void>> RaftLog::apply_next(raft::Index next) {
 // Perhaps several: those whose effects the checkpoint had already.
 void RaftLog::note_applied() {
   const raft::Index applied = state_.of_group(shard_.applied_index(group_));
+  bool has_new_term = false;
   for (raft::Index at(applied_.level() + 1); at <= applied; ++at) {
+    has_new_term |= note_term(at);
     if (!raft_->has(raft::PlantedBug::forget_applied_writes)) history_.record(window_.at(at).id, at);
     const Entry& entry = window_.at(at).entry;
     if (!engine::is_of_chunk(entry.kind)) continue;
@@ -357,7 +370,7 @@ void RaftLog::note_applied() {
   settle_proposals(applied);
   raft_->applied(applied);
   applied_.raise(applied.value);
-  if (replay_bytes_ > shard_.usage().free_bytes / kReplayShare) save_commit_index();
+  if (has_new_term || replay_bytes_ > shard_.usage().free_bytes / kReplayShare) save_commit_index();
   trim();
 }
 
@@ -374,7 +387,7 @@ void RaftLog::save_commit_index() {
 Task<Result<raft::VoteReply>> RaftLog::on_request(raft::VoteRequest request) {
   const Visit visit(*this);
   if (failed_) co_return *failed_;
-  if (!raft_ || stopping_) co_return taking_part().error();
+  if (!raft_ || stopping_ || diverged_) co_return taking_part().error();
   const raft::VoteReply reply = raft_->on_request(request, clock_.now());
   act();
   CO_TRY(co_await saved_.reach(saves_));
@@ -384,7 +397,7 @@ Task<Result<raft::VoteReply>> RaftLog::on_request(raft::VoteRequest request) {
 Task<Result<raft::HeartbeatReply>> RaftLog::on_request(raft::Heartbeat request) {
   const Visit visit(*this);
   if (failed_) co_return *failed_;
-  if (!raft_ || stopping_) co_return taking_part().error();
+  if (!raft_ || stopping_ || diverged_) co_return taking_part().error();
   const raft::HeartbeatReply reply =
       request.order == raft::Heartbeat::Order::quiet ? take_quiet_order(request) : raft_->on_request(request, now());
   act();
@@ -403,8 +416,8 @@ Task<Result<raft::AppendReply>> RaftLog::on_request(raft::Append request, std::v
   }
   const raft::Raft::Taken taken = raft_->on_request(request, clock_.now());
   if (taken.contradicts) {
-    fail(Error(Errc::corrupt, "its applied entries differ from the leader's log: its disk has lost data"));
-    co_return *failed_;
+    diverge();
+    co_return taking_part().error();
   }
   if (taken.first != raft::Index()) {
     if (taken.cut) cut(taken.first);

@@ -56,6 +56,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
     uint64_t window_bytes = uint64_t{16} << 20;  // beyond it, entries that are applied here are forgotten
     bool preferred = false;                      // the map's choice for the leader
     std::function<void()> on_split{};            // state().members.last_hash may have changed
+    bool begins_empty = false;                   // it is the only founder of a group that has lost all its replicas
   };
 
   RaftLog(const Context& context, engine::GroupId group, Options options);
@@ -160,11 +161,22 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   // As it has last told this leader.
   bool is_demoted(raft::MemberId member) const { return demoted_members_.contains(member); }
 
+  // Lost state, in raft_log_recovery.cc. See raft::Raft::abstain().
+  void abstain();
+  // Restarts the group from this replica, if the entry asks for that and it has not happened yet.
+  void follow_recovery(const control::GroupEntry& entry);
+  // It has committed entries that the leader lacks. It keeps them, and takes no part until an operator decides.
+  bool has_diverged() const { return diverged_; }
+  // The learner that steering would promote if the group had a third replica; 0: none.
+  raft::MemberId standby() const { return standby_; }
+  void set_standby(raft::MemberId member) { standby_ = member; }
+
   // The state of this replica is no use: the leader's log doesn't reach back to it, or doesn't fit its shard.
   bool must_copy() const {
     // Orders that the leader sent before it learned of a copy's end still arrive after it.
-    const bool ordered = raft_->must_copy() && copied_at_ + options_.election_timeout < now();
-    return (state_.copying || ordered || is_starved()) && !failed_ && !stopping_ && shard_.health();
+    const bool ordered =
+        raft_->must_copy() && shares_leaders_history() && copied_at_ + options_.election_timeout < now();
+    return (state_.copying || ordered || is_starved()) && !failed_ && !diverged_ && !stopping_ && shard_.health();
   }
   // From now on the shard's entries of the group are those that bring the copy. Votes go on. False: it isn't needed any
   // more.
@@ -252,7 +264,14 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
     if (!sessions_.empty() && sessions_of_ != std::pair(raft_->term(), raft_->role())) end_sessions();
   }
 
-  bool takes_part() const { return raft_ && !failed_ && !stopping_ && !state_.copying && !restoring_; }
+  bool shares_leaders_history() const;
+  void guard_history();
+  Task<void> compare_history(raft::MemberId leader, raft::Term term);
+  bool note_term(raft::Index index);
+  void diverge();
+
+  bool takes_part() const { return has_state() && !diverged_; }
+  bool has_state() const { return raft_ && !failed_ && !stopping_ && !state_.copying && !restoring_; }
   Result<void> taking_part() const;
   bool has_abandoned() const { return applied_.level() < abandoned_.value; }
   Fences& fences();
@@ -271,7 +290,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   Task<Result<raft::AppendReply>> append_to(raft::MemberId to, const raft::Append* request, FollowerReport* report);
   Task<Result<EntryPacker>> pack(const raft::Append* request);
   bool can_apply() const {
-    return takes_part() && applied_.level() < std::min(raft_->commit().value, persisted_.level());
+    return has_state() && applied_.level() < std::min(raft_->commit().value, persisted_.level());
   }
   void apply_chunks();
   Task<void> apply();
@@ -340,6 +359,12 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   bool stopping_ = false;
   Time behind_since_ = Time::never();  // the group has agreed on more than this disk has
   std::optional<Error> failed_;
+  bool diverged_ = false;
+  bool comparing_history_ = false;
+  raft::Term compared_term_{};  // whose leader has all that is committed here
+  raft::Index applied_at_tick_{};
+  Time commit_saved_at_{INT64_MIN};
+  raft::MemberId standby_{};
   std::map<raft::MemberId, std::shared_ptr<QuietSession>> sessions_;  // by the member at their other end
   std::pair<raft::Term, raft::Role> sessions_of_{};                   // in which they were joined
   std::pair<raft::Index, Time> idle_since_{};                         // the log has ended there since then

@@ -113,6 +113,7 @@ Task<Result<void>> RaftLog::end_copy(CopiedState copied) {
   CO_TRY(co_await saved_.reach(saves_));
   raft_->resign(now());
   raft_->restore(copied.index, copied.term, std::move(copied.members));
+  (void)note_term(copied.index);
   changes_.reset(copied.index);
   history_.widen_gap(copied.index);
   abandoned_ = {};

@@ -177,7 +177,7 @@ bool RaftLog::has_room_to_catch_up(raft::MemberId member) const {
 }
 
 LeaderHint RaftLog::leader_hint() const {
-  if (failed_ || stopping_) return {};
+  if (failed_ || stopping_ || diverged_) return {};
   const bool leader = raft_->role() == raft::Role::leader;
   return {.leader = raft_->leader(), .term = raft_->term(), .floor = leader ? raft_->log().last() : raft::Index()};
 }

@@ -5,6 +5,7 @@
 //   raft_append   RaftAppend      | an EntryFrame for each entry, | payload in whole pages, RaftTaken
 //                                 | bodies if they fit            | bodies otherwise
 //   raft_session  its id, or 0                                                              its id
+//   raft_terms    the group and two members                                                 None | a TermHistory
 //
 // Small questions of all groups between two reactors share a message. docs/srpc/wire-format.md has the frame around it.
 #pragma once
@@ -39,6 +40,10 @@ static_assert(sizeof(RaftQuestion) == 48);
 struct RaftAnswer {
   // For may_lead: it may, but its node is demoted. Earlier releases take any value but 0 for yes.
   static constexpr uint8_t kDemoted = 2;
+  // In `granted`, for a heartbeat. A leader of an older release may take it for consent to go quiet, which is safe
+  // because the sender does not vote.
+  static constexpr uint8_t kAbstains = 2;
+
   Le16 error;           // Errc
   uint8_t granted = 0;  // the vote, or the order to go quiet
   uint8_t copying = 0;
@@ -95,6 +100,20 @@ struct RaftSession {
   static constexpr std::string_view kName = "raft_session";
   using Request = SessionId;
   using Reply = SessionId;
+};
+
+struct RaftTermsRequest {
+  Le32 group;
+  Le32 to;
+  Le32 from;
+};
+static_assert(sizeof(RaftTermsRequest) == 12);
+// From cluster format 3 on.
+struct RaftTerms {
+  static constexpr srpc::MethodId kId{0x0508};
+  static constexpr std::string_view kName = "raft_terms";
+  using Request = RaftTermsRequest;
+  using Reply = srpc::None;
 };
 
 // One entry of the log; its index follows from its place in the message.

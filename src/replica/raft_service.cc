@@ -23,6 +23,15 @@ void RaftService::register_with(srpc::Server& server) {
   server.register_method<methods::RaftAppend>(*this, &RaftService::append,
                                               {.max_concurrent = 8192, .max_tail = methods::kMaxTail});
   server.register_method<methods::RaftSession>(*this, &RaftService::renew, {.max_data = 0});
+  server.register_method<methods::RaftTerms>(*this, &RaftService::terms, {.max_data = 0});
+}
+
+Task<Result<srpc::Message<srpc::None>>> RaftService::terms(srpc::CallContext& /*context*/,
+                                                           srpc::Message<methods::RaftTermsRequest> request) {
+  CO_TRY(const RaftLog* log, find(request.meta.group, request.meta.to, request.meta.from));
+  srpc::Message<srpc::None> reply;
+  reply.tail = log->state().terms.encode();
+  co_return reply;
 }
 
 Task<Result<srpc::Message<methods::SessionId>>> RaftService::renew(srpc::CallContext& /*context*/,
@@ -32,7 +41,7 @@ Task<Result<srpc::Message<methods::SessionId>>> RaftService::renew(srpc::CallCon
   co_return srpc::Message<methods::SessionId>{.meta = {.id = id}};
 }
 
-Result<RaftLog*> RaftService::find(Le32 group, Le32 member) {
+Result<RaftLog*> RaftService::find(Le32 group, Le32 member, Le32 from) {
   Group* found = host_.own(engine::GroupId(group));
   if (found == nullptr || found->raft() == nullptr)
     return Error(Errc::unavailable, "this node has no replica of the group");
@@ -40,6 +49,7 @@ Result<RaftLog*> RaftService::find(Le32 group, Le32 member) {
     return Error(Errc::unavailable, "this node's replica is a different member of the group");
   }
   if (host_.stalled_for(found->id()) >= kDeviceHungAfter) return Error(Errc::unavailable, "the replica's device hangs");
+  TRY(host_.peers()->check_contact(found->id(), raft::MemberId(from)));
   return found->raft();
 }
 
@@ -74,7 +84,7 @@ Task<Result<srpc::Message<srpc::None>>> RaftService::ask(srpc::CallContext& cont
 }
 
 Task<void> RaftService::answer_one(RaftQuestion question, std::shared_ptr<Round> round, size_t number) {
-  const auto log = find(question.group, question.to);
+  const auto log = find(question.group, question.to, question.from);
   Result<RaftAnswer> result = log ? co_await answer(*log, question) : Result<RaftAnswer>(log.error());
   RaftAnswer& answer = round->answers[number];
   answer = result.value_or(RaftAnswer{});
@@ -112,6 +122,7 @@ Task<Result<RaftAnswer>> RaftService::answer(RaftLog* log, RaftQuestion question
                                                   .whole = question.whole,
                                                   .session = question.settled_term}));
   answer.granted = reply.quiet ? 1 : 0;
+  if (reply.abstains) answer.granted = RaftAnswer::kAbstains;
   answer.term = reply.term.value;
   answer.commit = reply.commit.value;
   answer.copying = reply.copying ? 1 : 0;
@@ -123,7 +134,7 @@ Task<Result<RaftAnswer>> RaftService::answer(RaftLog* log, RaftQuestion question
 
 Task<Result<srpc::Message<methods::RaftTakenReply>>> RaftService::append(
     srpc::CallContext& /*context*/, srpc::Message<methods::RaftAppendRequest> request) {
-  CO_TRY(RaftLog * log, find(request.meta.group, request.meta.to));
+  CO_TRY(RaftLog * log, find(request.meta.group, request.meta.to, request.meta.from));
   if (host_.stalled_for(engine::GroupId(request.meta.group)) >= kDeviceStalledAfter) {
     co_return Error(Errc::unavailable, "the replica's device stalls");
   }

@@ -23,11 +23,13 @@ class RaftService {
                                                               srpc::Message<methods::RaftAppendRequest> request);
   Task<Result<srpc::Message<methods::SessionId>>> renew(srpc::CallContext& context,
                                                         srpc::Message<methods::SessionId> request);
+  Task<Result<srpc::Message<srpc::None>>> terms(srpc::CallContext& context,
+                                                srpc::Message<methods::RaftTermsRequest> request);
   struct Round;
   Task<void> answer_one(methods::RaftQuestion question, std::shared_ptr<Round> round, size_t number);
   Task<Result<methods::RaftAnswer>> answer(RaftLog* log, methods::RaftQuestion question);
   // The member of the group that is meant.
-  Result<RaftLog*> find(Le32 group, Le32 member);
+  Result<RaftLog*> find(Le32 group, Le32 member, Le32 from);
 
   GroupHost& host_;
   CopyService copies_;

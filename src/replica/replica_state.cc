@@ -8,6 +8,7 @@ namespace {
 // Followed by the members (raft::Members::encode). The shard's record has the checksum.
 struct StateOnDisk {
   static constexpr uint16_t kVersion = 2;
+  static constexpr uint16_t kVersionWithTerms = 3;  // a TermHistory comes before the members
   static constexpr uint16_t kCopying = 1;
   Le16 version;
   Le16 flags;
@@ -34,7 +35,7 @@ static_assert(sizeof(StateOnDisk) == 128);
 
 std::string ReplicaState::encode() const {
   StateOnDisk disk{};
-  disk.version = StateOnDisk::kVersion;
+  disk.version = terms.empty() ? StateOnDisk::kVersion : StateOnDisk::kVersionWithTerms;
   disk.flags = copying ? StateOnDisk::kCopying : uint16_t{0};
   disk.self = self.value;
   disk.map_epoch = map_epoch;
@@ -52,7 +53,8 @@ std::string ReplicaState::encode() const {
   disk.floor = floor.value;
   disk.committed = committed.value;
   disk.copy_done = progress.done;
-  return std::string(reinterpret_cast<const char*>(&disk), sizeof disk) + members.encode();
+  return std::string(reinterpret_cast<const char*>(&disk), sizeof disk) + (terms.empty() ? "" : terms.encode()) +
+         members.encode();
 }
 
 Result<ReplicaState> ReplicaState::decode(std::string_view bytes) {
@@ -60,7 +62,7 @@ Result<ReplicaState> ReplicaState::decode(std::string_view bytes) {
   if (bytes.size() < sizeof disk) return Error(Errc::corrupt, "the state of a replica is too short");
   // cairn-allow(memcpy): a record, not payload
   std::memcpy(&disk, bytes.data(), sizeof disk);
-  if (disk.version > StateOnDisk::kVersion) {
+  if (disk.version > StateOnDisk::kVersionWithTerms) {
     return Error(Errc::unsupported, "the state of a replica was written by a newer release: upgrade this node");
   }
   if (disk.copy_scan > static_cast<uint32_t>(CopyProgress::Scan::none)) {
@@ -83,7 +85,11 @@ Result<ReplicaState> ReplicaState::decode(std::string_view bytes) {
                     .seen = raft::Index(disk.copy_seen),
                     .done = disk.copy_done};
   state.copying = (disk.flags & StateOnDisk::kCopying) != 0;
-  TRY(state.members, raft::Members::decode(bytes.substr(sizeof disk)));
+  bytes.remove_prefix(sizeof disk);
+  if (disk.version == StateOnDisk::kVersionWithTerms) {
+    TRY(state.terms, TermHistory::decode(bytes));
+  }
+  TRY(state.members, raft::Members::decode(bytes));
   return state;
 }
 

@@ -15,6 +15,7 @@
 #include "engine/types.h"
 #include "raft/members.h"
 #include "raft/raft.h"
+#include "replica/term_history.h"
 
 namespace cairn::replica {
 
@@ -49,6 +50,7 @@ struct ReplicaState {
   bool copying = false;
   CopyProgress progress;
   raft::Members members;
+  TermHistory terms;  // empty before cluster format 3
 
   std::string encode() const;
   // Errors: corrupt, unsupported.

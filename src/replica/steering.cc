@@ -69,6 +69,30 @@ raft::Members next_members(const RaftLog& log, const control::GroupEntry& entry)
   return next;
 }
 
+// Two voters stop when either fails, so a group on its way from one to three or more skips that step. Returns the
+// member that stays a learner.
+MemberId keep_sole_voter(const RaftLog& log, const control::GroupEntry& entry, raft::Members& next) {
+  const MemberId self = log.raft().self();
+  if (log.raft().log().members().voters.size() != 1 || next.voters.size() != 2 || entry.is_leaving(self.value))
+    return {};
+  const MemberId other = next.voters[next.voters.front() == self ? 1 : 0];
+  next.voters = {self};
+  next.learners.insert(std::ranges::upper_bound(next.learners, other), other);
+  return other;
+}
+
+// The child that the group has yet to split off. After a recovery it may lack several splits; the oldest comes first.
+std::optional<engine::GroupId> next_child(const control::ClusterMap& map, engine::GroupId group, uint32_t last_hash) {
+  const auto latest = control::latest_child(map, group);
+  if (!latest || map.find_group(*latest)->range.first > last_hash) return std::nullopt;
+  if (map.find_group(group)->recovered == 0) return latest;
+  for (engine::GroupId child = group + 1; child < *latest; ++child) {
+    const control::GroupEntry& entry = *map.find_group(child);
+    if (entry.split_epoch != 0 && entry.parent == group && entry.range.first <= last_hash) return child;
+  }
+  return latest;
+}
+
 void place_leader(RaftLog& log, const control::GroupEntry& entry) {
   const MemberId self = log.raft().self();
   const MemberId preferred(entry.members.front());
@@ -88,6 +112,7 @@ void place_leader(RaftLog& log, const control::GroupEntry& entry) {
 
 void steer(RaftLog& log, const control::ClusterMap& map, engine::GroupId group) {
   const control::GroupEntry& entry = *map.find_group(group);
+  log.follow_recovery(entry);
   if (!log.leads() || !entry.replicated()) return;
   const raft::Members& now = log.raft().log().members();
   const bool is_older = entry.epoch < now.map_epoch && !log.raft().has(raft::PlantedBug::older_map_sets_members);
@@ -95,13 +120,13 @@ void steer(RaftLog& log, const control::ClusterMap& map, engine::GroupId group) 
   if (now.last_hash != log.state().members.last_hash) return;  // a split is being applied
   if (!has_members_of(now, entry)) {
     // Before any later change of members, because the child begins with those that the parent had.
-    const auto child = control::latest_child(map, group);
-    const control::GroupEntry* split_off = child ? map.find_group(*child) : nullptr;
-    if (split_off != nullptr && split_off->range.first <= now.last_hash) {
+    if (const auto child = next_child(map, group, now.last_hash)) {
+      const control::GroupEntry* split_off = map.find_group(*child);
       (void)log.split(*child, split_off->range.first, split_off->split_epoch);
       return;
     }
     raft::Members next = next_members(log, entry);
+    log.set_standby(map.replicas_of(entry.pool) >= 3 ? keep_sole_voter(log, entry, next) : MemberId());
     if (next != now) {
       (void)log.change_members(std::move(next.voters), std::move(next.learners), entry.epoch);
       return;

@@ -1,0 +1,41 @@
+// TermHistory: the terms of a replica's committed entries, which it remembers long after the entries themselves. With
+// it, a replica that is behind can tell whether its own committed entries are part of the leader's history.
+//
+// Invariant: the runs ascend in term and index, and do not overlap. There may be gaps between them.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "raft/types.h"
+
+namespace cairn::replica {
+
+class TermHistory {
+ public:
+  static constexpr size_t kMaxRuns = 16;
+
+  // Notes a committed entry, and returns whether it begins a run. All members have the log up to `settled`.
+  bool note(raft::Index index, raft::Term term, raft::Index settled);
+  // Whether no log can have both this history and that entry.
+  bool excludes(raft::Index index, raft::Term term) const;
+  bool empty() const { return runs_.empty(); }
+
+  std::string encode() const;
+  // Removes what it reads from the front of `bytes`. Errors: corrupt.
+  static Result<TermHistory> decode(std::string_view& bytes);
+
+ private:
+  struct Run {
+    raft::Term term;
+    raft::Index first;
+    raft::Index last;
+  };
+
+  std::vector<Run> runs_;
+};
+
+}  // namespace cairn::replica
