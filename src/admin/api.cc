@@ -10,6 +10,7 @@
 #include "admin/file_routes.h"
 #include "admin/object_routes.h"
 #include "admin/pool_routes.h"
+#include "admin/recovery_routes.h"
 #include "admin/secrets.h"
 #include "admin/share_routes.h"
 #include "base/log.h"
@@ -40,6 +41,8 @@ const Api::Route Api::kRoutes[] = {
     {"POST", "/v1/cluster/init", Access::token, &Api::init_cluster, Input::body},
     {"POST", "/v1/cluster/token", Access::token, &Api::issue_token, Input::body},
     {"POST", "/v1/cluster/restore", Access::token, &Api::restore_cluster},
+    {"POST", "/v1/cluster/recover", Access::token, &Api::with_json<recover_cluster>, Input::body},
+    {"POST", "/v1/cluster/readdress", Access::token, &Api::with_json<readdress_cluster>, Input::body},
     {"POST", "/v1/cluster/upgrade", Access::token, &Api::upgrade_cluster, Input::body},
     {"POST", "/v1/cluster/rebuild-rate", Access::token, &Api::limit_rebuild, Input::body},
     {"GET", "/v1/nodes", Access::token, &Api::list_nodes},
@@ -49,6 +52,7 @@ const Api::Route Api::kRoutes[] = {
     {"GET", "/v1/pools", Access::token, &Api::with_json<list_pools>},
     {"POST", "/v1/pools", Access::token, &Api::with_json<create_pool, 201>, Input::body},
     {"GET", "/v1/pools/{}", Access::token, &Api::with_json<show_pool>},
+    {"DELETE", "/v1/pools/{}", Access::volumes, &Api::with_json<remove_pool>},
     {"POST", "/v1/pools/{}/update", Access::token, &Api::with_json<update_pool>, Input::body},
     {"GET", "/v1/buckets", Access::token, &Api::list_buckets},
     {"POST", "/v1/buckets", Access::token, &Api::create_bucket, Input::body},

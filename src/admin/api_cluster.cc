@@ -28,6 +28,7 @@ json nodes_of(const cluster::Health& health) {
                      {"name", node.entry.name},
                      {"state", cluster::name_of(node.state)},
                      {"address", node.entry.address},
+                     {"host", node.entry.host},
                      {"version", release.version},
                      {"format", release.format},
                      {"rack", node.entry.rack},
@@ -171,7 +172,7 @@ Task<Response> Api::drain_node(const Call& call) {
   const auto node = co_await context_.node.cluster().depart(
       std::string(call.argument), *stop ? cluster::Departure::stay : cluster::Departure::drain);
   if (!node) co_return error_response(node.error());
-  co_return json_response({{"id", node->to_string()}, {"draining", !*stop}});
+  co_return json_response({{"id", node->node.to_string()}, {"draining", !*stop}});
 }
 
 Task<Response> Api::remove_node(const Call& call) {
@@ -180,7 +181,8 @@ Task<Response> Api::remove_node(const Call& call) {
   const auto node = co_await context_.node.cluster().depart(
       std::string(call.argument), *dead ? cluster::Departure::remove_dead : cluster::Departure::remove);
   if (!node) co_return error_response(node.error());
-  co_return json_response({{"id", node->to_string()}, {"removing", true}}, 202);
+  co_return json_response({{"id", node->node.to_string()}, {"removing", true}, {"lost_groups", node->lost_groups}},
+                          202);
 }
 
 }  // namespace cairn::admin

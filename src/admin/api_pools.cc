@@ -5,8 +5,10 @@
 #include <optional>
 #include <utility>
 
+#include <fmt/ranges.h>
 #include "admin/pool_routes.h"
 #include "base/printable.h"
+#include "file/catalog.h"
 
 namespace cairn::admin {
 namespace {
@@ -14,7 +16,8 @@ namespace {
 using nlohmann::json;
 
 constexpr std::string_view kTwoReplicasWarning =
-    "2 replicas tolerate no failure: I/O needs both, and a group that loses one for good can't be recovered; use 3";
+    "2 replicas tolerate no failure: I/O needs both, and if one is lost for good it waits for cairn cluster recover; "
+    "use 3";
 
 json pool_json(const cluster::PoolSummary& pool) {
   return {{"name", pool.name},
@@ -89,6 +92,24 @@ Result<cluster::PoolRule> rule_members(const json& body) {
   return rule;
 }
 
+Task<Result<std::vector<std::string>>> users_of_pool(const ObjectCall& call) {
+  std::vector<std::string> users;
+  CO_TRY(const auto buckets, co_await call.store().list_buckets(call.within()));
+  for (const auto& bucket : buckets) {
+    if (bucket.pool == call.name) users.push_back("bucket " + bucket.name);
+  }
+  CO_TRY(const auto file_systems,
+         co_await file::Catalog(*call.context.files).list({.deadline = call.within().deadline}));
+  for (const file::FileSystem& file_system : file_systems) {
+    if (file_system.pool == call.name) users.push_back("file system " + file_system.config.name);
+  }
+  const block::VolumeManager& volumes = call.context.node.volumes();
+  for (const auto& [name, volume] : volumes.catalog().volumes) {
+    if (volumes.pool_of(volume) == call.name) users.push_back("volume " + name);
+  }
+  co_return users;
+}
+
 }  // namespace
 
 json pools_json(const cluster::Health& health) {
@@ -120,6 +141,22 @@ JsonTask update_pool(const ObjectCall& call) {
   CO_TRY(co_await call.context.node.cluster().reconfigure(
       [&](const cluster::Survey& survey) { return cluster::change_pool(survey, call.name, rule); }));
   co_return co_await describe_pool(call, call.name);
+}
+
+JsonTask remove_pool(const ObjectCall& call) {
+  constexpr size_t kMostNamed = 10;
+  CO_TRY(const std::vector<std::string> users, co_await users_of_pool(call));
+  CO_TRY(co_await call.context.node.cluster().reconfigure(
+      [&](const cluster::Survey& survey) -> Result<cluster::MapChange> {
+        auto change = cluster::remove_pool(survey, call.name);
+        if (!change || users.empty()) return change;
+        return Error(
+            Errc::condition_failed,
+            fmt::format("pool '{}' is in use; first remove {}{}", call.name,
+                        fmt::join(std::span(users).first(std::min(users.size(), kMostNamed)), ", "),
+                        users.size() > kMostNamed ? fmt::format(" and {} more", users.size() - kMostNamed) : ""));
+      }));
+  co_return json{{"deleted", call.name}};
 }
 
 JsonTask update_node(const ObjectCall& call) {

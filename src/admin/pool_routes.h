@@ -9,6 +9,7 @@ JsonTask list_pools(const ObjectCall& call);
 JsonTask create_pool(const ObjectCall& call);
 JsonTask show_pool(const ObjectCall& call);
 JsonTask update_pool(const ObjectCall& call);
+JsonTask remove_pool(const ObjectCall& call);
 JsonTask update_node(const ObjectCall& call);
 JsonTask update_device(const ObjectCall& call);
 

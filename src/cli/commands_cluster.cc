@@ -10,6 +10,7 @@
 #include "cli/commands.h"
 #include "cli/input.h"
 #include "cli/progress_line.h"
+#include "cli/recovery.h"
 
 namespace cairn::cli {
 namespace {
@@ -220,6 +221,7 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
   restore->callback([&chosen] {
     chosen = [](Session& s) { return show(s, s.client.post("/v1/cluster/restore", json::object()), &render_restored); };
   });
+  add_recovery_commands(*cluster, chosen);
 }
 
 }  // namespace cairn::cli

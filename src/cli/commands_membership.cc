@@ -7,6 +7,7 @@
 
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/input.h"
 #include "cli/progress_line.h"
 
 namespace cairn::cli {
@@ -81,9 +82,25 @@ std::expected<void, Failure> follow_departure(const Session& session, const std:
   }
 }
 
+std::expected<void, Failure> confirm_loss_of_pools(const Session& session) {
+  const auto pools = session.client.get("/v1/pools");
+  if (!pools) return std::unexpected(pools.error());
+  std::string names;
+  for (const json& pool : list_of(*pools, "pools")) {
+    if (number_of(pool, "replicas") > 1 || number_of(part_of(pool, "groups"), "unavailable") == 0) continue;
+    names.append(names.empty() ? "" : ", ").append(text_of(pool, "name"));
+  }
+  if (names.empty()) return {};
+  return confirm(
+      fmt::format("What the node holds of these pools has no other copy, and is discarded: {}. Remove it?", names));
+}
+
 Outcome depart(const Session& session, const NodeArguments& given, bool removes) {
   if (given.node.empty()) {
     return std::unexpected(Failure{Exit::usage, "invalid_argument", "specify a node: cairn node list shows them"});
+  }
+  if (given.dead && session.asks) {
+    if (const auto agreed = confirm_loss_of_pools(session); !agreed) return std::unexpected(agreed.error());
   }
   const std::string path = "/v1/nodes/" + percent_encode(given.node);
   auto answer = removes ? session.client.remove(path + (given.dead ? "?dead=true" : ""))
@@ -101,6 +118,10 @@ Outcome depart(const Session& session, const NodeArguments& given, bool removes)
                ? fmt::format("node {} was removed; cairn health shows the rebuild, and whether it needs another node\n",
                              name)
                : fmt::format("node {} was removed and stops automatically\n", name);
+  }
+  if (const uint64_t lost = number_of(*answer, "lost_groups"); lost > 0) {
+    text +=
+        fmt::format("{} groups had no other replica and are empty now; cairn check lost names what is damaged\n", lost);
   }
   return session.json ? answer->dump(2) + "\n" : text;
 }
@@ -159,7 +180,9 @@ void add_membership_commands(CLI::App& app, Action& chosen) {
     });
   }
   drain->add_flag("--stop", given->stop, "stop the drain, so that the node accepts replicas again");
-  remove->add_flag("--dead", given->dead, "the node is lost: rebuild its replicas from the others");
+  remove->add_flag(
+      "--dead", given->dead,
+      "the node is lost: rebuild its replicas from the others, and give up its part of pools with one replica");
 }
 
 }  // namespace cairn::cli

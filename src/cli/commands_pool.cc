@@ -1,4 +1,4 @@
-// pool list, create, set, show; node set; device set.
+// pool list, create, set, show, remove; node set; device set.
 #include <fmt/format.h>
 
 #include <memory>
@@ -73,6 +73,10 @@ std::string render_pool(const json& pool, const Style& style) {
 
 std::string render_changed_pool(const json& pool, const Style& style) {
   return render_pool_row(pool, style) + "\nReplicas move in the background. To wait for them: cairn health --wait 1h\n";
+}
+
+std::string render_removed_pool(const json& answer, const Style&) {
+  return fmt::format("removed pool {}\n", text_of(answer, "deleted"));
 }
 
 std::string render_node_labels(const json& node, const Style&) {
@@ -169,6 +173,13 @@ void add_pool_commands(CLI::App& app, Action& chosen) {
   shown->callback([&chosen, given] {
     chosen = [given](Session& s) {
       return show(s, s.client.get("/v1/pools/" + percent_encode(given->name)), &render_pool);
+    };
+  });
+  auto* remove = pool->add_subcommand("remove", "remove a pool that no bucket, volume or file system uses");
+  remove->add_option("name", given->name, "the pool's name")->required()->type_name("NAME");
+  remove->callback([&chosen, given] {
+    chosen = [given](Session& s) {
+      return show(s, s.client.remove("/v1/pools/" + percent_encode(given->name)), &render_removed_pool);
     };
   });
   add_label_commands(app, chosen, given);

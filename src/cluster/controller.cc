@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "base/log.h"
+#include "cluster/addresses/own_address.h"
 #include "cluster/planner/planner.h"
+#include "cluster/recovery/recovery_plan.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
 
@@ -52,9 +54,10 @@ Controller::Controller(const Context& context)
       wanted_(context.reactor),
       scope_(context.reactor) {}
 
-void Controller::start(ControlPlane& plane) {
+void Controller::start(ControlPlane& plane, control::NodeEntry self) {
   ASSERT(plane_ == nullptr);
   plane_ = &plane;
+  self_ = std::move(self);
   scope_.spawn(&Controller::run, this);
 }
 
@@ -103,7 +106,13 @@ Task<Result<void>> Controller::poll() {
   if (followed_.epoch != context_.local.map().epoch) followed_ = context_.local.map();
   std::vector<EtcdMember> members;
   bool member_failing = false;
+  const bool distrusts_member = std::exchange(distrusts_member_, false);
   auto polled = co_await offload(context_.control_thread, context_.reactor, [&]() -> Result<ControlPlane::Round> {
+    if (distrusts_member) plane_->discard_member(followed_);
+    if (!has_same_addresses(*followed_.find_node(self_.id), self_)) {
+      plane_->locate(followed_);
+      return Error(Errc::unavailable, "the cluster map has another address for this node");
+    }
     plane_->follow(followed_);
     member_failing = plane_->member_failing();
     TRY(ControlPlane::Round round, plane_->poll());
@@ -144,6 +153,7 @@ Task<bool> Controller::steer() {
   std::vector<GroupCondition> groups;
   const Plan next = co_await offload(context_.control_thread, context_.reactor, [&] {
     groups = assess(seen);
+    if (auto finished = finish_recoveries(seen, groups)) return Plan{.map = std::move(finished)};
     Plan planned = plan(seen, groups);
     if (planned.stray_etcd_member) (void)plane_->client().remove(*planned.stray_etcd_member);
     return planned;

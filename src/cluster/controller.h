@@ -30,7 +30,9 @@ class Controller {
   explicit Controller(const Context& context);
 
   // Once, when the node is part of a cluster. `plane` outlives the controller.
-  void start(ControlPlane& plane);
+  void start(ControlPlane& plane, control::NodeEntry self);
+  // This node's etcd member has gone back to an earlier state, and must not vote with it.
+  void distrust_etcd_member() { distrusts_member_ = true; }
   Task<void> close();
 
   Task<Survey> survey();
@@ -53,6 +55,8 @@ class Controller {
   ControlPlane* plane_ = nullptr;
   EtcdObservation etcd_;
   bool member_failing_ = false;
+  bool distrusts_member_ = false;
+  control::NodeEntry self_;  // with the addresses at which this process listens
   Time etcd_failing_since_ = Time::never();
   std::vector<Id128> live_nodes_;
   control::ClusterMap followed_;                    // a copy for the control thread

@@ -19,13 +19,6 @@ bool on_loopback(const control::NodeEntry& node) {
   return address && address->is_loopback();
 }
 
-void take_addresses(control::NodeEntry& entry, const control::NodeEntry& self) {
-  entry.address = self.address;
-  entry.poll_groups = self.poll_groups;
-  entry.etcd_client = self.etcd_client;
-  entry.etcd_peer = self.etcd_peer;
-}
-
 // Also if the node is draining already.
 Result<void> check_room(Survey survey, const control::NodeEntry& node) {
   control::ClusterMap next = survey.map;
@@ -41,7 +34,8 @@ Result<void> check_room(Survey survey, const control::NodeEntry& node) {
 Result<control::NodeEntry> find_node(const control::ClusterMap& map, std::string_view name) {
   const control::NodeEntry* found = nullptr;
   for (const control::NodeEntry& node : map.nodes) {
-    if (node.name != name && node.address != name && (name.size() < 4 || !node.id.to_string().starts_with(name))) {
+    if (node.name != name && (name.empty() || node.host != name) && node.address != name &&
+        (name.size() < 4 || !node.id.to_string().starts_with(name))) {
       continue;
     }
     if (found != nullptr) return Error(Errc::invalid_argument, "several nodes match; give a longer prefix of the id");
@@ -49,6 +43,13 @@ Result<control::NodeEntry> find_node(const control::ClusterMap& map, std::string
   }
   if (found == nullptr) return Error(Errc::not_found, "no such node: specify an id or address from cairn node list");
   return *found;
+}
+
+void take_addresses(control::NodeEntry& entry, const control::NodeEntry& self) {
+  entry.address = self.address;
+  entry.poll_groups = self.poll_groups;
+  entry.etcd_client = self.etcd_client;
+  entry.etcd_peer = self.etcd_peer;
 }
 
 Result<void> check_address(const control::ClusterMap& map, const control::NodeEntry& self) {
@@ -85,6 +86,13 @@ Result<void> register_node(control::ClusterMap& map, const control::NodeEntry& s
   TRY(check_address(map, self));
   const auto known = std::ranges::find(map.nodes, self.id, &control::NodeEntry::id);
   if (known != map.nodes.end()) {
+    if (known->runs_etcd && known->etcd_peer != self.etcd_peer &&
+        std::ranges::count(map.nodes, true, &control::NodeEntry::runs_etcd) == 1) {
+      return Error(
+          Errc::condition_failed,
+          fmt::format("this node runs the only member of etcd, which still responds at {}; stop it there first",
+                      known->etcd_peer));
+    }
     // Its member is known to etcd by the old address. The planner replaces it.
     if (known->etcd_peer != self.etcd_peer || known->etcd_client != self.etcd_client) known->runs_etcd = false;
     take_addresses(*known, self);
@@ -113,6 +121,23 @@ control::ClusterMap with_new_etcd(control::ClusterMap map, const control::NodeEn
   return map;
 }
 
+std::set<engine::GroupId> unreplicated_groups_on(const Survey& survey, const Id128& owner) {
+  std::set<engine::GroupId> found;
+  if (survey.map.format < control::kRecoveryFormat) return found;
+  const auto is_there = [&](const ReplicaCondition& replica) {
+    return replica.node == owner || replica.place.device == owner;
+  };
+  const auto is_as_expected = [&](const ReplicaCondition& replica) { return replica.absent == is_there(replica); };
+  const std::vector<GroupCondition> groups = assess(survey);
+  for (engine::GroupId id; id.value < groups.size(); ++id) {
+    const GroupCondition& group = groups[id.value];
+    if (group.leader || group.wanted > 1 || survey.map.groups[id.value].pool == control::kDefaultPool) continue;
+    if (std::ranges::any_of(group.replicas, is_there) && std::ranges::all_of(group.replicas, is_as_expected))
+      found.insert(id);
+  }
+  return found;
+}
+
 Result<void> check_departure(const Survey& survey, const Id128& id, Departure how) {
   const control::NodeEntry* node = survey.map.find_node(id);
   if (node == nullptr || how == Departure::stay) return {};
@@ -127,13 +152,14 @@ Result<void> check_departure(const Survey& survey, const Id128& id, Departure ho
     return Error(Errc::condition_failed,
                  fmt::format("node {} is up; remove it without --dead, so that its data moves first", node->name));
   }
-  const auto stuck = std::ranges::count_if(assess(survey), [&](const GroupCondition& group) {
+  const auto unavailable = std::ranges::count_if(assess(survey), [&](const GroupCondition& group) {
     return !group.leader && std::ranges::find(group.replicas, id, &ReplicaCondition::node) != group.replicas.end();
   });
+  const auto stuck = unavailable - std::ssize(unreplicated_groups_on(survey, id));
   if (stuck == 0) return {};
-  return Error(Errc::condition_failed,
-               fmt::format("{} groups have no quorum without node {}; cairn health names the nodes to bring back",
-                           stuck, node->name));
+  return Error(Errc::condition_failed, fmt::format("{} groups have no quorum without node {}; cairn health names the "
+                                                   "nodes to bring back; if they are lost: cairn cluster recover",
+                                                   stuck, node->name));
 }
 
 Result<void> check_device_drain(const Survey& survey, const Id128& id) {

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include <set>
 #include "cluster/survey.h"
 #include "control/cluster_map.h"
 
@@ -16,6 +17,8 @@ inline constexpr uint32_t kMaxReplicas = 7;
 // By its name, its address, or the first four or more digits of its id. Errors: not_found, invalid_argument.
 Result<control::NodeEntry> find_node(const control::ClusterMap& map, std::string_view name);
 
+// Also the number of poll groups.
+void take_addresses(control::NodeEntry& entry, const control::NodeEntry& self);
 // Whether the others can tell this node from all of them, and reach it. Errors: invalid_argument, already_exists.
 Result<void> check_address(const control::ClusterMap& map, const control::NodeEntry& self);
 // Enters a new node with its devices, or the new addresses and poll groups of a known one.
@@ -26,6 +29,9 @@ Result<void> register_node(control::ClusterMap& map, const control::NodeEntry& s
 control::ClusterMap with_new_etcd(control::ClusterMap map, const control::NodeEntry& self);
 
 enum class Departure : uint8_t { stay, drain, remove, remove_dead };
+// The groups of pools with one replica, except the default pool, that are lost with this node or device. Whoever
+// declares it lost gives them up.
+std::set<engine::GroupId> unreplicated_groups_on(const Survey& survey, const Id128& owner);
 // Whether the data is safe without the node, and has room elsewhere. Errors: condition_failed, no_space.
 Result<void> check_departure(const Survey& survey, const Id128& node, Departure how);
 Result<void> set_departure(control::ClusterMap& map, const Id128& node, Departure how);

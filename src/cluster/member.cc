@@ -45,22 +45,46 @@ Member::Member(const Context& context)
                    .local = local_,
                    .peers = peers_,
                    .node = context.watch.node}),
-      founding_(context.reactor, 1) {}
+      founding_(context.reactor, 1),
+      witness_({.loop = context.reactor,
+                .registry = context.watch.registry,
+                .pool = context.watch.pool,
+                .connectors = context.watch.connectors,
+                .keys = &context.watch.keys,
+                .alarms = context.alarms,
+                .node = context.witnessed,
+                .id = context.watch.node}),
+      addresses_({.reactor = context.reactor,
+                  .control_thread = context.control_thread,
+                  .watch = context_.watch,
+                  .controller = controller_,
+                  .witness = witness_,
+                  .alarms = context.alarms,
+                  .founding = founding_,
+                  .stop_node = context.stop_node}) {}
 
 void Member::register_with(srpc::Server& server) {
   peers_.register_with(server);
+  witness_.register_with(server);
+  addresses_.register_with(server);
   server.register_method<methods::Join>(*this, &Member::on_join, {.max_concurrent = 16, .max_data = 0, .guests = true});
 }
 
-void Member::start(ControlPlane* plane) {
+void Member::start(ControlPlane* plane, const OwnAddress& own, std::string_view marks) {
   peers_.open();
   plane_ = plane;
-  if (plane != nullptr) controller_.start(*plane);
+  if (plane == nullptr) return;
+  addresses_.start(*plane, own);
+  witness_.start(marks);
+  controller_.start(*plane, own.node);
 }
 
 Task<void> Member::close() {
   plane_ = nullptr;
+  addresses_.cancel();
   co_await controller_.close();
+  co_await addresses_.close();
+  co_await witness_.close();
   co_await peers_.close();
 }
 
@@ -118,7 +142,7 @@ Task<Result<void>> Member::init(uint32_t replicas) {
                     fmt::format("a device has failed ({}); repair or remove it first: cairn status", shard.problem));
   }
   CO_TRY(const Founder::Prepared prepared, co_await context_.founder.prepare());
-  control::ClusterMap map = with_new_etcd(local_.map(), prepared.self);
+  control::ClusterMap map = with_new_etcd(local_.map(), prepared.own.node);
   map.replicas = replicas;
   const Result<void> founded = co_await controller_.found(*prepared.plane, std::move(map));
   co_await context_.founder.conclude();
@@ -126,7 +150,7 @@ Task<Result<void>> Member::init(uint32_t replicas) {
   if (!local_.map().is_cluster())
     co_return Error(Errc::busy, "a device was added or removed during the request; try again");
   LOG(info, "this node has formed a cluster with {} replicas", replicas);
-  start(prepared.plane);
+  start(prepared.plane, prepared.own, "");
   co_return Result<void>();
 }
 
@@ -150,9 +174,12 @@ Result<IssuedToken> Member::token(Duration valid_for) {
   std::vector<std::string> addresses;
   for (const control::NodeEntry& node : map.nodes) {
     if (!peers_.answers(node.id)) continue;
-    addresses.insert(node.id == context_.watch.node ? addresses.begin() : addresses.end(), node.address);
+    const bool is_own = node.id == context_.watch.node;
+    const std::string& host = is_own && map.format >= control::kRecoveryFormat ? addresses_.own().host : node.host;
+    addresses.insert(is_own ? addresses.begin() : addresses.end(),
+                     host.empty() ? node.address : host + node.address.substr(node.address.rfind(':')));
   }
-  const bool loopback = Address::parse(addresses.front()).value_or(Address()).is_loopback();
+  const bool loopback = Address::parse(addresses_.own().node.address).value_or(Address()).is_loopback();
   const uint64_t expires = now_unix_s() + static_cast<uint64_t>((valid_for.ms() + 999) / 1000);
   const JoinToken token = JoinToken::issue(context_.watch.keys.proving(), map.cluster, std::move(addresses), expires);
   return IssuedToken{.text = token.to_string(), .expires_unix_s = expires, .loopback = loopback};
@@ -184,13 +211,17 @@ Task<Result<srpc::Message<srpc::None>>> Member::on_join(srpc::CallContext& conte
   co_return reply;
 }
 
-Task<Result<Id128>> Member::depart(std::string node, Departure how) {
+Task<Result<Departed>> Member::depart(std::string node, Departure how) {
   CO_TRY(require_cluster());
   const Survey survey = co_await controller_.survey();
   CO_TRY(const control::NodeEntry entry, find_node(survey.map, node));
   CO_TRY(check_departure(survey, entry.id, how));
+  Departed departed{.node = entry.id};
+  if (how == Departure::remove_dead) {
+    CO_TRY(departed.lost_groups, co_await accept_loss(entry.id));
+  }
   CO_TRY(co_await change([&entry, how](control::ClusterMap& map) { return set_departure(map, entry.id, how); }));
-  co_return entry.id;
+  co_return departed;
 }
 
 Task<Result<void>> Member::set_rebuild_rate(uint64_t bytes_per_second) {
@@ -213,15 +244,17 @@ Task<Result<void>> Member::restore() {
       static_cast<size_t>(std::ranges::count_if(survey.map.nodes, [&](auto& n) { return survey.is_up(n.id); }));
   // The others could have a working etcd, or found one as well.
   if (2 * up <= survey.map.nodes.size()) {
-    co_return Error(Errc::condition_failed,
-                    fmt::format("only {} of {} nodes respond; start more than half of them, and run this again", up,
-                                survey.map.nodes.size()));
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format("only {} of {} nodes respond; start more than half of them, and run this again. If they have new "
+                    "addresses: cairn cluster readdress; if they are lost: cairn cluster recover",
+                    up, survey.map.nodes.size()));
   }
   const bool is_newest = std::ranges::all_of(
       survey.nodes, [&](auto& item) { return !item.second.report || item.second.report->epoch <= survey.map.epoch; });
   if (!is_newest) co_return Error(Errc::busy, "another node has a newer cluster map; run this again in a moment");
   LOG(warn, "recreating etcd from epoch {} of the cluster map", survey.map.epoch);
-  co_return co_await controller_.found(plane, with_new_etcd(survey.map, *survey.map.find_node(context_.watch.node)));
+  co_return co_await controller_.found(plane, with_new_etcd(survey.map, addresses_.own().node));
 }
 
 }  // namespace cairn::cluster

@@ -2,12 +2,13 @@
 // that join, and what operators ask for. On the node's first reactor. On a single node it is idle until init().
 //
 //   Member member(context);  member.register_with(server);   // before the reactor runs
-//   member.start(plane);                                     // null on a single node
+//   member.start(plane, own, marks);                         // null on a single node
 //   co_await member.close();
 #pragma once
 
 #include <string>
 
+#include "cluster/addresses/address_manager.h"
 #include "cluster/controller.h"
 #include "cluster/operations.h"
 #include "cluster/peer_watch.h"
@@ -19,7 +20,7 @@ class Founder {
  public:
   struct Prepared {
     ControlPlane* plane = nullptr;  // outlives the member
-    control::NodeEntry self;
+    OwnAddress own;
   };
   // The node stops changing its map by itself, and stores the cluster's new secrets.
   virtual Task<Result<Prepared>> prepare() = 0;
@@ -40,19 +41,24 @@ class Member final : public Operations {
     OffloadPool& control_thread;
     Founder& founder;
     PeerWatch::Context watch;
+    Witness::Node& witnessed;
+    Alarms& alarms;
+    std::function<void()> stop_node;
   };
   explicit Member(const Context& context);
   Member(const Member&) = delete;
   Member& operator=(const Member&) = delete;
 
   void register_with(srpc::Server& server);
-  void start(ControlPlane* plane);
+  // `marks`: see Witness::start().
+  void start(ControlPlane* plane, const OwnAddress& own, std::string_view marks);
   Task<void> close();
 
   // Controller::change, which waits out an election in etcd.
   Task<Result<void>> change(MapChange change);
 
   bool etcd_member_failing() const { return controller_.etcd_member_failing(); }
+  void distrust_etcd_member() { controller_.distrust_etcd_member(); }
 
   Task<Health> health() override;
   Task<Survey> survey() override { return controller_.survey(); }
@@ -60,13 +66,19 @@ class Member final : public Operations {
   Task<Result<void>> init(uint32_t replicas) override;
   Task<Result<uint32_t>> upgrade(bool force) override;
   Result<IssuedToken> token(Duration valid_for) override;
-  Task<Result<Id128>> depart(std::string node, Departure how) override;
+  Task<Result<Departed>> depart(std::string node, Departure how) override;
   Task<Result<void>> set_rebuild_rate(uint64_t bytes_per_second) override;
   Task<Result<void>> restore() override;
+  // In recovery/member_recovery.cc.
+  Task<Result<Recovery>> recover(RecoveryOptions options) override;
+  Task<Result<uint32_t>> accept_loss(Id128 owner) override;
+  Task<Result<std::vector<control::NodeEntry>>> readdress(std::vector<std::string> addresses) override;
 
  private:
   Result<void> require_cluster() const;
   uint64_t now_unix_s() const;
+  Task<Result<Recovery>> prepare_recovery(RecoveryOptions options);
+  Task<void> wait_for_leaders(RecoveryPlan plan);
   Task<Result<srpc::Message<srpc::None>>> on_join(srpc::CallContext& context,
                                                   srpc::Message<methods::JoinRequest> request);
 
@@ -76,6 +88,8 @@ class Member final : public Operations {
   Controller controller_;
   ControlPlane* plane_ = nullptr;  // null: a single node, or closed
   Semaphore founding_;             // also held while a change is checked and applied
+  Witness witness_;
+  AddressManager addresses_;
 };
 
 }  // namespace cairn::cluster

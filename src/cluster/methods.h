@@ -54,4 +54,20 @@ struct Join {
   using Reply = srpc::None;
 };
 
+// JournalMarks in both directions, as the tail or as data (recovery/witness.h).
+struct Marks {
+  static constexpr srpc::MethodId kId{0x0710};
+  static constexpr std::string_view kName = "cluster_marks";
+  using Request = srpc::None;
+  using Reply = srpc::None;
+};
+
+// The reply's tail has the node's id and the addresses that it has now (addresses/node_probe.h).
+struct Identify {
+  static constexpr srpc::MethodId kId{0x0711};
+  static constexpr std::string_view kName = "cluster_identify";
+  using Request = srpc::None;
+  using Reply = srpc::None;
+};
+
 }  // namespace cairn::cluster::methods

@@ -8,6 +8,7 @@
 #include "cluster/health.h"
 #include "cluster/map_changes.h"
 #include "cluster/pool_changes.h"
+#include "cluster/recovery/recovery.h"
 #include "reactor/task.h"
 
 namespace cairn::cluster {
@@ -16,6 +17,11 @@ struct IssuedToken {
   std::string text;
   uint64_t expires_unix_s = 0;
   bool loopback = false;  // only nodes on this machine can join
+};
+
+struct Departed {
+  Id128 node{};
+  uint32_t lost_groups = 0;  // that had their only replica there
 };
 
 class Operations {
@@ -33,11 +39,17 @@ class Operations {
 
   // These fail with condition_failed on a single node.
   virtual Result<IssuedToken> token(Duration valid_for) = 0;
-  // Returns the node's id when the map says so; the controller does the work.
-  virtual Task<Result<Id128>> depart(std::string node, Departure how) = 0;
+  // Returns when the map says so; the controller does the work.
+  virtual Task<Result<Departed>> depart(std::string node, Departure how) = 0;
   virtual Task<Result<void>> set_rebuild_rate(uint64_t bytes_per_second) = 0;
   // Replaces a lost etcd by a new one, from the newest map that the nodes have.
   virtual Task<Result<void>> restore() = 0;
+  // Restarts what has no quorum from what is left, or only says what that would do. Errors: as Recovery::prepare().
+  virtual Task<Result<Recovery>> recover(RecoveryOptions options) = 0;
+  // Restarts the unreplicated_groups_on() a lost node or device, empty as a rule. Returns how many begin empty.
+  virtual Task<Result<uint32_t>> accept_loss(Id128 owner) = 0;
+  // See AddressManager::readdress().
+  virtual Task<Result<std::vector<control::NodeEntry>>> readdress(std::vector<std::string> addresses) = 0;
 
  protected:
   ~Operations() = default;

@@ -8,6 +8,7 @@
 #include "base/printable.h"
 #include "cluster/map_changes.h"
 #include "cluster/planner/feasibility.h"
+#include "cluster/recovery/recovery_plan.h"
 #include "control/pool_names.h"
 #include "control/pools.h"
 
@@ -62,6 +63,16 @@ void apply_rule(const PoolRule& rule, control::PoolEntry& pool) {
   if (rule.device_class) pool.device_class = rule.device_class == kAnyClass ? "" : *rule.device_class;
 }
 
+// So they need no device, and fail with no node, that the default pool could do without.
+void align_removed_pools(control::ClusterMap& map) {
+  for (control::PoolEntry& pool : map.pools) {
+    if (!pool.removed) continue;
+    pool.replicas = 0;
+    pool.domain = map.pools.front().domain;
+    pool.device_class = map.pools.front().device_class;
+  }
+}
+
 // The default pool's count is the map's, which other pools may have inherited.
 void apply_rule(const PoolRule& rule, control::PoolId pool, control::ClusterMap& map) {
   apply_rule(rule, map.pools[pool.value]);
@@ -71,6 +82,7 @@ void apply_rule(const PoolRule& rule, control::PoolId pool, control::ClusterMap&
     map.replicas = map.pools.front().replicas;
   }
   map.pools.front().replicas = 0;
+  align_removed_pools(map);
 }
 
 uint32_t first_group_count(const control::ClusterMap& map, const control::PoolEntry& pool) {
@@ -111,6 +123,19 @@ Result<MapChange> if_feasible(const Survey& survey, MapChange change) {
   return change;
 }
 
+// Its groups move to where the new rule wants them.
+MapChange reuse_pool(size_t number, control::PoolEntry pool) {
+  return [number, pool = std::move(pool)](control::ClusterMap& map) -> Result<void> {
+    control::PoolEntry next = pool;
+    next.groups = map.pools[number].groups;
+    if (map.pools[number] == next) return {};
+    if (!map.pools[number].removed || control::find_pool(map, pool.name))
+      return Error(Errc::busy, "another pool has just been created; run this again");
+    map.pools[number] = std::move(next);
+    return {};
+  };
+}
+
 }  // namespace
 
 Result<MapChange> create_pool(const Survey& survey, const std::string& name, const PoolRule& rule) {
@@ -122,10 +147,15 @@ Result<MapChange> create_pool(const Survey& survey, const std::string& name, con
   if (control::find_pool(survey.map, name)) return exists;
   const Error too_many(Errc::too_large, fmt::format("a cluster has at most {} pools and {} groups", control::kMaxPools,
                                                     control::kMaxGroups));
-  if (survey.map.pools.size() >= control::kMaxPools) return too_many;
+
   // On a single node the count stays open, so that the pool gets that of `cairn cluster init`.
   control::PoolEntry pool{.name = name, .replicas = survey.map.replicas};
   apply_rule(rule, pool);
+  const std::vector<control::PoolEntry>& pools = survey.map.pools;
+  if (const auto spare = std::ranges::find(pools, true, &control::PoolEntry::removed); spare != pools.end()) {
+    return if_feasible(survey, reuse_pool(static_cast<size_t>(spare - pools.begin()), std::move(pool)));
+  }
+  if (pools.size() >= control::kMaxPools) return too_many;
   TRY(auto places, place_pool(survey, pool, first_group_count(survey.map, pool)));
   return MapChange([=, places = std::move(places)](control::ClusterMap& map) -> Result<void> {
     if (const auto found = control::find_pool(map, name)) {
@@ -156,6 +186,29 @@ Result<MapChange> change_pool(const Survey& survey, const std::string& name, con
   return if_feasible(survey, [rule, pool](control::ClusterMap& map) {
     apply_rule(rule, pool, map);
     return Result<void>();
+  });
+}
+
+Result<MapChange> remove_pool(const Survey& survey, const std::string& name) {
+  TRY(const control::PoolId pool, control::pool_named(survey.map, name));
+  if (pool == control::kDefaultPool) return Error(Errc::invalid_argument, "the default pool can't be removed");
+  if (survey.map.format < control::kRecoveryFormat) {
+    return Error(Errc::condition_failed,
+                 "removing a pool needs cluster format 3; when all nodes run this release, run: cairn cluster upgrade");
+  }
+  RecoveryPlan plan;
+  if (survey.map.is_cluster()) {
+    const std::vector<engine::GroupId>& groups = survey.map.pools[pool.value].groups;
+    TRY(plan, plan_recovery(survey, {.discard_diverged = true, .groups = std::set(groups.begin(), groups.end())}));
+    plan.lost_nodes.clear();  // they may come back for the other pools
+  }
+  return MapChange([pool, name, plan = std::move(plan)](control::ClusterMap& map) -> Result<void> {
+    control::PoolEntry& entry = map.pools[pool.value];
+    if (entry.name != name) return {};
+    entry.name = fmt::format("(removed {})", pool.value);
+    entry.removed = true;
+    align_removed_pools(map);
+    return apply_recovery(map, plan);
   });
 }
 

@@ -33,6 +33,9 @@ struct NodeLabels {
 // Errors: also already_exists, too_large.
 Result<MapChange> create_pool(const Survey& survey, const std::string& name, const PoolRule& rule);
 Result<MapChange> change_pool(const Survey& survey, const std::string& name, const PoolRule& rule);
+// The caller has made sure that nothing uses the pool. Its groups stay, with the default pool's rule, so that what is
+// left in them is still deleted; those without a quorum are restarted. Errors: also busy.
+Result<MapChange> remove_pool(const Survey& survey, const std::string& name);
 // `node`: as find_node() takes it.
 Result<MapChange> label_node(const Survey& survey, std::string_view node, const NodeLabels& labels);
 Result<MapChange> label_device(const Survey& survey, const Id128& device, const std::string& device_class);

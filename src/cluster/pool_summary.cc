@@ -93,7 +93,9 @@ std::vector<PoolSummary> summarise_pools(const Survey& survey, const std::vector
     }
   }
   std::vector<PoolSummary> pools;
-  for (const control::PoolId pool : topology.pools()) pools.push_back(summarise_pool(topology, pool, shards, groups));
+  for (const control::PoolId pool : topology.pools()) {
+    if (!topology.pool(pool).removed) pools.push_back(summarise_pool(topology, pool, shards, groups));
+  }
   return pools;
 }
 

@@ -14,6 +14,46 @@ constexpr uint64_t kInSyncLag = 1000;
 
 Duration duration_of(uint64_t ms) { return milliseconds(static_cast<int64_t>(std::min(ms, uint64_t{1} << 40))); }
 
+std::optional<LogReport> log_report_of(const replica::RaftLog& log) {
+  const raft::Raft& raft = log.raft();
+  const replica::ReplicaState& state = log.state();
+  const bool has_leader = raft.has_leader(log.now()) && !log.has_diverged();
+  if (!log.health() || (has_leader && !state.copying)) return std::nullopt;
+  return LogReport{.last = {raft.log().last_term().value, raft.log().last().value},
+                   .vote_floor = {state.floor_term.value, state.floor.value},
+                   .members = raft.log().members(),
+                   .last_hash = state.members.last_hash,
+                   .has_leader = has_leader,
+                   .copying = state.copying,
+                   .abstains = raft.abstains(),
+                   .diverged = log.has_diverged()};
+}
+
+void encode_log(const LogReport& log, proto::Log& out) {
+  out.set_last_term(log.last.first);
+  out.set_last_index(log.last.second);
+  out.set_floor_term(log.vote_floor.first);
+  out.set_floor_index(log.vote_floor.second);
+  out.set_members(log.members.encode());
+  out.set_last_hash(log.last_hash);
+  out.set_has_leader(log.has_leader);
+  out.set_copying(log.copying);
+  out.set_abstains(log.abstains);
+  out.set_diverged(log.diverged);
+}
+
+Result<LogReport> decode_log(const proto::Log& log) {
+  TRY(raft::Members members, raft::Members::decode(log.members()));
+  return LogReport{.last = {log.last_term(), log.last_index()},
+                   .vote_floor = {log.floor_term(), log.floor_index()},
+                   .members = std::move(members),
+                   .last_hash = log.last_hash(),
+                   .has_leader = log.has_leader(),
+                   .copying = log.copying(),
+                   .abstains = log.abstains(),
+                   .diverged = log.diverged()};
+}
+
 }  // namespace
 
 ReplicaReport report_of(const replica::Group& group) {
@@ -29,6 +69,7 @@ ReplicaReport report_of(const replica::Group& group) {
   }
   const raft::Raft& raft = log->raft();
   report.member = raft.self().value;
+  report.log = log_report_of(*log);
   // Also while it transfers leadership and takes no proposals: the group has its quorum.
   report.leads = log->health().has_value() && raft.has_applied_all();
   if (!report.leads) return report;
@@ -36,7 +77,9 @@ ReplicaReport report_of(const replica::Group& group) {
   report.term = raft.term().value;
   report.membership_committed = !members.is_joint() && raft.log().members_since() <= raft.commit();
   for (const raft::MemberId member : members.all()) {
-    if (members.votes(member)) report.voters.push_back(member.value);
+    // The planner has nothing to wait for in a standby: it is promoted as soon as the group needs its vote.
+    if (members.votes(member) || (member == log->standby() && members.voters.size() == 1))
+      report.voters.push_back(member.value);
     const raft::Progress* progress = raft.progress(member);
     const bool follows = progress != nullptr && !progress->silent && progress->state == raft::Progress::State::stream &&
                          progress->match + kInSyncLag >= raft.commit();
@@ -97,6 +140,7 @@ std::string NodeReport::encode() const {
     out.set_failed_ms(replica.failed_for.ms());
     out.set_leads(replica.leads);
     out.set_term(replica.term);
+    if (replica.log) encode_log(*replica.log, *out.mutable_log());
     out.set_membership_committed(replica.membership_committed);
     out.mutable_voters()->Assign(replica.voters.begin(), replica.voters.end());
     out.mutable_in_sync()->Assign(replica.in_sync.begin(), replica.in_sync.end());
@@ -154,6 +198,9 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                                .membership_committed = replica.membership_committed(),
                                .voters = {replica.voters().begin(), replica.voters().end()},
                                .in_sync = {replica.in_sync().begin(), replica.in_sync().end()}});
+    if (replica.has_log()) {
+      TRY(report.replicas.back().log, decode_log(replica.log()));
+    }
   }
   return report;
 }

@@ -7,11 +7,14 @@
 #include <string_view>
 #include <vector>
 
+#include <optional>
+#include <utility>
 #include "base/alarms.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "cluster/links/link_fault.h"
 #include "control/cluster_map.h"
+#include "raft/members.h"
 
 namespace cairn::replica {
 class Group;
@@ -34,6 +37,22 @@ struct ShardReport {
   bool operator==(const ShardReport&) const = default;
 };
 
+// What a recovery must know of a replica.
+struct LogReport {
+  using Position = std::pair<uint64_t, uint64_t>;  // term and index
+
+  Position last{};
+  Position vote_floor{};
+  raft::Members members{};          // the last in its log
+  uint32_t last_hash = UINT32_MAX;  // as far as it has applied splits
+  bool has_leader = false;
+  bool copying = false;
+  bool abstains = false;
+  bool diverged = false;
+
+  bool operator==(const LogReport&) const = default;
+};
+
 struct ReplicaReport {
   uint32_t group = 0;
   uint32_t member = 0;  // 0: the group is not replicated
@@ -46,6 +65,8 @@ struct ReplicaReport {
   bool membership_committed = false;
   std::vector<uint32_t> voters{};
   std::vector<uint32_t> in_sync{};  // members that answer and have nearly all of the log
+  // None: it has failed, or is a whole replica that leads or hears from its leader.
+  std::optional<LogReport> log{};
 
   bool operator==(const ReplicaReport&) const = default;
 };

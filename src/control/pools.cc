@@ -88,7 +88,7 @@ engine::GroupId split_group(ClusterMap& map, engine::GroupId parent) {
 std::optional<PoolId> find_pool(const ClusterMap& map, std::string_view name) {
   if (name == kDefaultPoolName) return kDefaultPool;
   const auto found = std::ranges::find(map.pools, name, &PoolEntry::name);
-  if (found == map.pools.end()) return std::nullopt;
+  if (found == map.pools.end() || found->removed) return std::nullopt;
   return PoolId(static_cast<uint8_t>(found - map.pools.begin()));
 }
 

@@ -51,7 +51,7 @@ std::vector<PoolLimits> limits_of_pools(const ClusterMap& map, const SplitLoad& 
       total += shard.total_bytes;
       smallest = std::min(smallest, shard.total_bytes);
     }
-    if (shards == 0) continue;
+    if (shards == 0 || map.pools[number].removed) continue;
     const uint64_t replicas = map.replicas_of(PoolId(static_cast<uint8_t>(number)));
     const uint64_t for_shards = kReplicasPerShard * shards / replicas;
     const uint64_t for_nodes = nodes.size() > replicas ? kGroupsPerNode * nodes.size() : 0;

@@ -34,9 +34,9 @@ Result<void> first_error(std::vector<Result<void>> results) {
 
 Task<Result<control::ClusterMap>> enter_cluster(Enrolment* enrolment, Reactor* reactor,
                                                 std::optional<control::ClusterMap> stored, control::NodeEntry self,
-                                                std::vector<control::DeviceEntry> devices) {
+                                                std::vector<control::DeviceEntry> devices, const srpc::KeyRing* keys) {
   co_return co_await offload(enrolment->thread(), *reactor,
-                             [&] { return enrolment->enter(std::move(stored), std::move(self), devices); });
+                             [&] { return enrolment->enter(std::move(stored), std::move(self), devices, *keys); });
 }
 
 }  // namespace
@@ -187,10 +187,15 @@ Result<void> Process::set_up_map(Worker& worker, control::MapStore& maps, std::o
                                    std::cref(devices_), line_.settings.values().cluster_groups)));
     return {};
   }
+  const srpc::KeyRing keys(directory_->cluster_keys());
   const uint64_t stored_epoch = stored ? stored->epoch : 0;
   TRY(map_, wait_for(worker.call(&enter_cluster, &enrolment_, &worker.reactor(), std::move(stored), self,
-                                 entries_of(devices_, self.id))));
+                                 entries_of(devices_, self.id), &keys)));
   if (map_.epoch > stored_epoch) TRY(wait_for(worker.call(&control::MapStore::replace, &maps, map_)));
+  if (map_.find_node(self.id) == nullptr) {
+    // As every later start will be refused.
+    return wait_for(worker.call(&load_map, std::ref(maps), std::cref(identity))).error();
+  }
   return enrolment_.confirm();
 }
 

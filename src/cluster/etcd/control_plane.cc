@@ -44,12 +44,20 @@ ControlPlane::ControlPlane(const Options& options, const Certificate& own)
                             .authority_certificate = options.authority.certificate,
                             .own = own}) {}
 
-void ControlPlane::follow(const control::ClusterMap& map) {
+void ControlPlane::discard_member(const control::ClusterMap& map) {
+  if (etcd_endpoints(map, node_).size() >= 3) supervisor_.discard_data();
+}
+
+void ControlPlane::locate(const control::ClusterMap& map) {
   // Revisions and leases of another etcd mean nothing.
   if (std::exchange(generation_, map.etcd_generation) != map.etcd_generation) lease_ = 0;
   stored_.offer(map);
   known_epoch_ = map.epoch;
   client_.set_endpoints(etcd_endpoints(map, node_));
+}
+
+void ControlPlane::follow(const control::ClusterMap& map) {
+  locate(map);
   const Result<void> stepped = supervisor_.step(map);
   // What etcd refuses or fails to answer is tried again, and shows in `cairn health`.
   if (stepped || stepped.code() == Errc::unavailable || stepped.code() == Errc::condition_failed) return;

@@ -45,6 +45,10 @@ class ControlPlane {
   void use_endpoints(std::vector<std::string> endpoints) { client_.set_endpoints(std::move(endpoints)); }
   // Finds etcd by this node's map from now on, and brings its own member a step toward it.
   void follow(const control::ClusterMap& map);
+  // The same, but leaves its own member alone.
+  void locate(const control::ClusterMap& map);
+  // Its own member joins again without its data, if the others can have a quorum without it.
+  void discard_member(const control::ClusterMap& map);
   // Only starts its own member, if that has data. Asks nobody, and so returns at once.
   void start_member(const control::ClusterMap& map) { (void)supervisor_.restart(map); }
   // A new etcd on this node alone, which holds `map`.

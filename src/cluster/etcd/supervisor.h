@@ -45,12 +45,12 @@ class EtcdSupervisor {
   // It has had to be started again a moment ago, or has failed to join.
   bool failing() const { return clock_.now() < failing_until_; }
   void stop() { process_.stop(); }
+  void discard_data();
   std::string log_path() const { return options_.directory + "/etcd.log"; }
 
  private:
   std::string data_path() const;
   bool has_data() const;
-  void discard_data();
   void switch_generation(uint32_t generation);
   Result<void> join(const control::ClusterMap& map);
   // `others` matter only at the first start as part of an existing etcd.

@@ -16,7 +16,8 @@ std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::
   }
   for (size_t number = 0; number < groups.size(); ++number) {
     const GroupCondition& group = groups[number];
-    if (std::ranges::any_of(group.replicas, &ReplicaCondition::absent)) return std::nullopt;
+    // Rebuilds go first. A group without a leader may never have one again, and must not hold up the others.
+    if (group.leader && std::ranges::any_of(group.replicas, &ReplicaCondition::absent)) return std::nullopt;
     const control::GroupEntry& entry = survey.map.groups[number];
     const size_t wanted = std::min<size_t>(survey.map.replicas_of(entry.pool), survey.map.nodes.size());
     const auto voters = static_cast<size_t>(std::ranges::count_if(group.replicas, &ReplicaCondition::votes));

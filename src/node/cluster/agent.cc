@@ -8,8 +8,10 @@
 #include "base/log.h"
 #include "base/version.h"
 #include "node/cluster/reactor_report.h"
+#include "node/cluster_setup.h"
 #include "node/device_keeper.h"
 #include "node/faults/fault_detector.h"
+#include "node/files.h"
 #include "node/part.h"
 #include "replica/catch_ups.h"
 
@@ -44,6 +46,17 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
   co_return Result<void>();
 }
 
+namespace {
+
+Task<Result<void>> visit_host(StorageNode* node, const std::function<void(replica::GroupHost&)>* visit) {
+  (*visit)(node->groups());
+  co_return Result<void>();
+}
+
+void stop_process() { ::kill(::getpid(), SIGTERM); }
+
+}  // namespace
+
 ClusterAgent::ClusterAgent(const Context& context)
     : context_(context),
       clock_({reactor(), context.parts.front()->storage(), context.enrolment.thread(), context.wall_clock,
@@ -60,8 +73,13 @@ ClusterAgent::ClusterAgent(const Context& context)
                          .local = *this,
                          .node = context.directory.identity().node_id,
                          .rebuild_after = context.settings.cluster_rebuild_after,
-                         .clock = &context.wall_clock}}) {
+                         .clock = &context.wall_clock},
+               .witnessed = *this,
+               .alarms = context.parts.front()->storage().alarms(),
+               .stop_node = &stop_process}) {
   member_.register_with(context.parts.front()->server());
+  if (context.enrolment.plane() == nullptr) return;
+  for (const auto& part : context.parts) part->storage().groups().peers()->set_gate({.closed = true});
 }
 
 Reactor& ClusterAgent::reactor() const { return context_.parts.front()->worker().reactor(); }
@@ -79,7 +97,7 @@ Task<Result<void>> ClusterAgent::start(DeviceKeeper* devices) {
   devices_->share_map([this](cluster::MapChange change) { return member_.change(std::move(change)); });
   devices_->set_survey([this] { return member_.survey(); });
   co_await clock_.start();
-  member_.start(context_.enrolment.plane());
+  member_.start(context_.enrolment.plane(), context_.enrolment.own_address(), context_.enrolment.marks());
   co_return Result<void>();
 }
 
@@ -87,6 +105,17 @@ Task<Result<void>> ClusterAgent::stop() {
   co_await member_.close();
   co_await clock_.close();
   co_return Result<void>();
+}
+
+Task<Result<admin::DeviceRemoved>> ClusterAgent::remove_device(Id128 device, bool lost) {
+  const std::vector<control::DeviceEntry> own = devices_of(map(), context_.directory.identity().node_id);
+  uint32_t emptied = 0;
+  if (lost && map().is_cluster() && own.size() > 1 && std::ranges::count(own, device, &control::DeviceEntry::id) > 0) {
+    CO_TRY(emptied, co_await member_.accept_loss(device));
+  }
+  CO_TRY(admin::DeviceRemoved removed, co_await devices_->remove(device, lost));
+  removed.lost_groups += emptied;
+  co_return removed;
 }
 
 const control::ClusterMap& ClusterAgent::map() const { return devices_->map(); }
@@ -98,17 +127,18 @@ std::string ClusterAgent::map_update_for(uint64_t epoch) {
 Task<Result<void>> ClusterAgent::adopt(control::ClusterMap next) {
   const control::ClusterMap& now = map();
   if (removed_ || next.epoch <= now.epoch || next.etcd_generation < now.etcd_generation) co_return Result<void>();
-  if (next.cluster != now.cluster || !next.is_cluster() || next.group_count() < now.group_count() ||
+  const bool is_member = next.find_node(context_.directory.identity().node_id) != nullptr;
+  // A recovery that has dropped this node may have begun from a map with fewer groups.
+  if (next.cluster != now.cluster || !next.is_cluster() || (is_member && next.group_count() < now.group_count()) ||
       context_.enrolment.plane() == nullptr) {
     co_return Error(Errc::invalid_argument, "the cluster map belongs to another cluster");
   }
-  const Id128 self = context_.directory.identity().node_id;
-  if (next.find_node(self) != nullptr) co_return co_await devices_->adopt(std::move(next));
+  if (is_member) co_return co_await devices_->adopt(std::move(next));
   // The reactors never see this map, so what is on the devices stays. The next start finds it, and refuses.
   removed_ = true;
   LOG(warn, "this node was removed from the cluster and is stopping");
   const Result<void> stored = co_await devices_->store_only(std::move(next));
-  ::kill(::getpid(), SIGTERM);
+  stop_process();
   co_return stored;
 }
 
@@ -148,6 +178,17 @@ void ClusterAgent::add_failure_times(cluster::NodeReport& report) {
   }
 }
 
+Task<void> ClusterAgent::visit_hosts(std::function<void(replica::GroupHost&)> visit) {
+  visit(context_.parts.front()->storage().groups());
+  co_await on_other_reactors([&visit](StorageNode& node) { return visit_host(&node, &visit); });
+}
+
+Task<Result<void>> ClusterAgent::store_marks(std::string bytes) {
+  if (!marks_thread_) marks_thread_.emplace("cairn-marks", 1);
+  const std::string path = context_.enrolment.marks_path();
+  co_return co_await offload(*marks_thread_, reactor(), [&] { return write_file_durably(path, bytes, 0600); });
+}
+
 cluster::Secrets ClusterAgent::secrets() const {
   const DataDirectory& directory = context_.directory;
   cluster::Secrets secrets{.admin_token = directory.admin_token(),
@@ -165,7 +206,7 @@ Task<Result<cluster::Founder::Prepared>> ClusterAgent::prepare() {
   const control::NodeEntry own = *map().find_node(identity.node_id);
   auto self = co_await offload(enrolment.thread(), reactor(),
                                [&] { return enrolment.prepare_founding(identity.cluster_id, own); });
-  if (self) co_return Prepared{.plane = enrolment.plane(), .self = *std::move(self)};
+  if (self) co_return Prepared{.plane = enrolment.plane(), .own = enrolment.own_address()};
   co_await conclude();
   co_return std::move(self).error();
 }

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "admin/node_view.h"
 #include "cluster/member.h"
 #include "node/clock/clock_monitor.h"
 #include "node/cluster/enrolment.h"
@@ -19,7 +20,7 @@ class Part;
 class StorageNode;
 class VolumeKeeper;
 
-class ClusterAgent final : private cluster::LocalNode, private cluster::Founder {
+class ClusterAgent final : private cluster::LocalNode, private cluster::Founder, private cluster::Witness::Node {
  public:
   // All outlive the agent. Made before the reactors run.
   struct Context {
@@ -37,6 +38,8 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder 
   Task<Result<void>> stop();
   cluster::Operations& operations() { return member_; }
   ClockMonitor& clock() { return clock_; }
+  // DeviceKeeper::remove(). In a cluster, `lost` first gives up the groups that have no other replica.
+  Task<Result<admin::DeviceRemoved>> remove_device(Id128 device, bool lost);
 
  private:
   const control::ClusterMap& map() const override;
@@ -48,6 +51,10 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder 
   Task<void> conclude() override;
   Task<Result<void>> change_alone(std::function<void(control::ClusterMap&)> change) override;
 
+  Task<void> visit_hosts(std::function<void(replica::GroupHost&)> visit) override;
+  Task<Result<void>> store_marks(std::string bytes) override;
+  void on_directory_rolled_back() override { member_.distrust_etcd_member(); }
+
   Reactor& reactor() const;
   Task<void> on_other_reactors(std::function<Task<Result<void>>(StorageNode&)> step);
   // Reactors know what has failed; since when is remembered here.
@@ -56,6 +63,7 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder 
   const Context context_;
   ClockMonitor clock_;
   cluster::Member member_;
+  std::optional<OffloadPool> marks_thread_;  // the control thread may wait for etcd for many seconds
   DeviceKeeper* devices_ = nullptr;
   // By device and shard; for a replica, by zero and group.
   std::map<std::pair<Id128, uint32_t>, Time> failed_since_;

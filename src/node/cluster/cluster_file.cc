@@ -31,7 +31,8 @@ Result<std::optional<ClusterFile>> ClusterFile::load(const std::string& director
                    .address = text("address"),
                    .etcd_client = text("etcd_client"),
                    .etcd_peer = text("etcd_peer"),
-                   .authority = {text("authority_certificate"), text("authority_key")}};
+                   .authority = {text("authority_certificate"), text("authority_key")},
+                   .host = text("host")};
   if (file.cluster.is_zero() || stage == kStageNames.end() || !Address::parse(file.address) ||
       !Address::parse(file.etcd_client) || !Address::parse(file.etcd_peer)) {
     return Error(Errc::corrupt, fmt::format("{} is corrupt; restore it from a backup, or remove this node from the "
@@ -45,14 +46,15 @@ Result<std::optional<ClusterFile>> ClusterFile::load(const std::string& director
 }
 
 Result<void> ClusterFile::save(const std::string& directory) const {
-  const nlohmann::json document = {{"cluster_id", cluster.to_string()},
-                                   {"stage", kStageNames[static_cast<size_t>(stage)]},
-                                   {"address", address},
-                                   {"etcd_client", etcd_client},
-                                   {"etcd_peer", etcd_peer},
-                                   {"seeds", seeds},
-                                   {"authority_certificate", authority.certificate},
-                                   {"authority_key", authority.key}};
+  nlohmann::json document = {{"cluster_id", cluster.to_string()},
+                             {"stage", kStageNames[static_cast<size_t>(stage)]},
+                             {"address", address},
+                             {"etcd_client", etcd_client},
+                             {"etcd_peer", etcd_peer},
+                             {"seeds", seeds},
+                             {"authority_certificate", authority.certificate},
+                             {"authority_key", authority.key}};
+  if (!host.empty()) document["host"] = host;
   return write_file_durably(path_in(directory), document.dump(2) + "\n", 0600);
 }
 

@@ -24,6 +24,7 @@ struct ClusterFile {
   std::string etcd_peer{};
   std::vector<std::string> seeds{};  // where etcd is, for a join that has no map yet
   cluster::Certificate authority{};
+  std::string host{};  // cluster.address, if that was a name
 
   bool operator==(const ClusterFile&) const = default;
 

@@ -13,11 +13,14 @@
 #include "node/files.h"
 #include "node/listen_error.h"
 #include "reactor/held_port.h"
+#include "reactor/host_name.h"
 
 namespace cairn::node {
 namespace {
 
 constexpr Duration kRegisterTime = seconds(30);
+constexpr Duration kAskOthersTime = seconds(1);
+constexpr Duration kAskOriginalTime = seconds(3);
 constexpr std::string_view kClusterOrigin = "the cluster";
 
 std::string host_of(const std::string& address) {
@@ -41,6 +44,7 @@ Result<cluster::JoinToken> token_of(const std::string& argument) {
 
 Result<void> Enrolment::load() {
   TRY(file_, ClusterFile::load(line_.data_directory));
+  if (file_) marks_ = read_small_file(marks_path()).value_or("");
   if (line_.join) TRY(read_token());
   return derive_settings();
 }
@@ -71,7 +75,18 @@ Result<void> Enrolment::derive_settings() {
   Settings& settings = line_.settings;
   const NodeSettings& values = settings.values();
   if (file_ && values.cluster_address.empty()) {
-    TRY(settings.set("cluster.address", host_of(file_->address), kClusterOrigin));
+    TRY(settings.set("cluster.address", file_->host.empty() ? host_of(file_->address) : file_->host, kClusterOrigin));
+  }
+  if (is_host_name(values.cluster_address)) {
+    own_.host = values.cluster_address;
+    auto address = resolve_host(own_.host, 0);
+    // The name server may depend on this cluster's storage.
+    if (!address && file_ && file_->host == own_.host) {
+      LOG(warn, "cluster.address: {}; using its last address", address.error().message());
+      address = Address::parse(file_->address);
+    }
+    if (!address) return Error(Errc::invalid_argument, "cluster.address: " + address.error().message());
+    TRY(settings.set("cluster.address", host_of(address->to_string()), "the name " + own_.host));
   }
   if (!values.cluster_address.empty()) {
     TRY(check_cluster_address(values));
@@ -116,6 +131,8 @@ Result<void> Enrolment::choose_addresses(control::NodeEntry& self, bool probe) c
 }
 
 void Enrolment::remember(const control::NodeEntry& self) {
+  own_.node = self;
+  file_->host = own_.host;
   file_->address = self.address;
   file_->etcd_client = self.etcd_client;
   file_->etcd_peer = self.etcd_peer;
@@ -168,54 +185,74 @@ Result<void> Enrolment::make_plane(const control::NodeEntry& self) {
   return {};
 }
 
+Result<control::ClusterMap> Enrolment::ask_other_nodes(const control::ClusterMap& stored, const srpc::KeyRing& keys) {
+  const control::NodeEntry& self = own_.node;
+  const bool tls = line_.settings.values().srpc_tls == "required";
+  std::set<std::string> others;
+  for (const control::NodeEntry& node : stored.nodes) {
+    if (node.id != self.id) others.insert(node.address);
+  }
+  TRY(cluster::ProbeFindings findings,
+      cluster::probe_before_start(std::move(others), stored, keys, tls, kAskOthersTime));
+  control::ClusterMap newest = std::move(findings.newer_map).value_or(stored);
+  const control::NodeEntry* mapped = newest.find_node(self.id);
+  if (mapped == nullptr || mapped->address == self.address) return newest;
+  own_.moved_from = mapped->address;
+  own_.was_replaced = mapped->address != stored.find_node(self.id)->address;
+  TRY(findings, cluster::probe_before_start({mapped->address}, newest, keys, tls, kAskOriginalTime));
+  if (!findings.has_twin_of(self)) return newest;
+  return Error(Errc::condition_failed,
+               fmt::format("node {} is already running at {}, and two copies of a node must not run; stop that one "
+                           "first, or join with an empty data directory and empty devices",
+                           mapped->name, mapped->address));
+}
+
 Result<control::ClusterMap> Enrolment::enter(std::optional<control::ClusterMap> stored, control::NodeEntry self,
-                                             const std::vector<control::DeviceEntry>& devices) {
+                                             const std::vector<control::DeviceEntry>& devices,
+                                             const srpc::KeyRing& keys) {
   TRY(choose_addresses(self, false));
   TRY(make_plane(self));
   remember(self);
-  if (stored) {
-    const control::NodeEntry& known = *stored->find_node(self.id);
-    if (known.address == self.address && known.poll_groups == self.poll_groups &&
-        known.etcd_client == self.etcd_client && known.etcd_peer == self.etcd_peer) {
-      // Now, so that etcd has its quorum by the time the devices have recovered.
-      plane_->start_member(*stored);
-      return *std::move(stored);
-    }
-    if (stored->nodes.size() == 1) {
-      control::ClusterMap map = cluster::with_new_etcd(*std::move(stored), self);
-      TRY(plane_->found(map));
-      return map;
-    }
+  if (!stored) return register_with_etcd(stored, self, devices);
+  TRY(control::ClusterMap newest, ask_other_nodes(*stored, keys));
+  if (newest.find_node(self.id) == nullptr) return newest;
+  const auto is_current = [&self](const control::ClusterMap& map) {
+    const control::NodeEntry& known = *map.find_node(self.id);
+    return cluster::has_same_addresses(known, self) && known.poll_groups == self.poll_groups;
+  };
+  if (is_current(*stored) && is_current(newest)) {
+    // Now, so that etcd has its quorum by the time the devices have recovered.
+    if (stored->etcd_generation == newest.etcd_generation) plane_->start_member(*stored);
+    return *std::move(stored);
   }
-  return register_with_etcd(stored, self, devices);
+  if (newest.nodes.size() > 1) return register_with_etcd(newest, self, devices);
+  control::ClusterMap map = cluster::with_new_etcd(std::move(newest), self);
+  TRY(plane_->found(map));
+  return map;
 }
 
 Result<control::ClusterMap> Enrolment::register_with_etcd(const std::optional<control::ClusterMap>& stored,
                                                           const control::NodeEntry& self,
                                                           const std::vector<control::DeviceEntry>& devices) {
   plane_->use_endpoints(stored ? cluster::etcd_endpoints(*stored, self.id) : file_->seeds);
-  if (stored) {
+  const control::NodeEntry* known = stored ? stored->find_node(self.id) : nullptr;
+  if (known != nullptr) {
     LOG(info, "this node's address or number of reactors has changed; updating the cluster map");
-    const control::NodeEntry& known = *stored->find_node(self.id);
-    const bool same_member = known.etcd_peer == self.etcd_peer && known.etcd_client == self.etcd_client;
-    if (!same_member && known.runs_etcd && cluster::etcd_endpoints(*stored, self.id).size() == 1) {
-      return Error(Errc::condition_failed,
-                   fmt::format("this node runs the only member of etcd, at {}; start it with that address and port, "
-                               "and change them when the cluster has three nodes",
-                               known.etcd_peer));
-    }
-    if (same_member) plane_->start_member(*stored);
+    if (known->etcd_peer == self.etcd_peer && known->etcd_client == self.etcd_client) plane_->start_member(*stored);
   }
   const SystemClock clock;
   for (const Time until = clock.now() + kRegisterTime;;) {
     auto map = plane_->change([&](control::ClusterMap& next) { return cluster::register_node(next, self, devices); });
     if (map.code() != Errc::unavailable && map.code() != Errc::timed_out) return map;
+    // The running node goes on trying, and can be told where the others are (cluster::AddressManager).
+    if (known != nullptr && known->poll_groups == self.poll_groups) return *stored;
     if (clock.now() >= until) {
       return Error(
           Errc::unavailable,
           fmt::format("can't reach the cluster's etcd ({}); {}", map.error().message(),
-                      stored ? "start the other nodes, or this one with its earlier address, ports and reactors"
-                             : "restart this node when etcd is reachable, and the join will continue"));
+                      known != nullptr
+                          ? fmt::format("start the other nodes, or this one with reactors={}", known->poll_groups)
+                          : "restart this node when etcd is reachable, and the join will continue"));
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }

@@ -13,6 +13,8 @@
 #include <string>
 #include <vector>
 
+#include "cluster/addresses/node_probe.h"
+#include "cluster/addresses/own_address.h"
 #include "cluster/etcd/control_plane.h"
 #include "cluster/join/token.h"
 #include "node/cluster/cluster_file.h"
@@ -41,9 +43,10 @@ class Enrolment {
 
   // Whether the node starts as part of a cluster, with this map in its store. Errors: corrupt.
   Result<bool> is_clustered(const std::optional<control::ClusterMap>& stored);
-  // On thread(). The cluster's map with this node as it is now. The caller stores it, and then calls confirm().
+  // On thread(). The cluster's map with this node as it is now; with its earlier address, if etcd can't be reached;
+  // or without it, if it was removed. The caller stores it, and then calls confirm().
   Result<control::ClusterMap> enter(std::optional<control::ClusterMap> stored, control::NodeEntry self,
-                                    const std::vector<control::DeviceEntry>& devices);
+                                    const std::vector<control::DeviceEntry>& devices, const srpc::KeyRing& keys);
   Result<void> confirm();
 
   // On thread(), for `cairn cluster init`: this node as the cluster is to know it.
@@ -56,10 +59,16 @@ class Enrolment {
   // Null: a single node.
   cluster::ControlPlane* plane() { return plane_.get(); }
   OffloadPool& thread() { return thread_; }
+  const cluster::OwnAddress& own_address() const { return own_; }
+  // See cluster::Witness. What the file had at the start, or "".
+  const std::string& marks() const { return marks_; }
+  std::string marks_path() const { return line_.data_directory + "/journal_marks"; }
 
  private:
   Result<void> read_token();
   Result<void> derive_settings();
+  // The newest map that the other nodes have. Errors: condition_failed (this node runs elsewhere).
+  Result<control::ClusterMap> ask_other_nodes(const control::ClusterMap& stored, const srpc::KeyRing& keys);
   // Gives `self` its three addresses. With `probe`, the ports of etcd must be free.
   Result<void> choose_addresses(control::NodeEntry& self, bool probe) const;
   Result<std::string> etcd_address(Service service, const Address& host, const std::string& known, bool probe) const;
@@ -72,6 +81,8 @@ class Enrolment {
   CommandLine& line_;
   std::optional<ClusterFile> file_;
   std::optional<cluster::JoinToken> token_;
+  cluster::OwnAddress own_;
+  std::string marks_;
   OffloadPool thread_;  // outlives the plane: etcd is its child
   std::unique_ptr<cluster::ControlPlane> plane_;
 };

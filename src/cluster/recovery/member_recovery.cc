@@ -1,0 +1,93 @@
+// The operator's commands for a cluster that can't help itself.
+#include <algorithm>
+
+#include "base/log.h"
+#include "cluster/member.h"
+#include "reactor/turn.h"
+
+namespace cairn::cluster {
+namespace {
+
+constexpr Duration kConclusionTime = seconds(25);
+constexpr Duration kElectionTime = seconds(10);
+constexpr Duration kSurveyPause = milliseconds(250);
+
+}  // namespace
+
+Task<Result<Recovery>> Member::prepare_recovery(RecoveryOptions options) {
+  for (const Time began = context_.reactor.now();;) {
+    CO_TRY(require_cluster());
+    Result<Recovery> recovery = Recovery::prepare(co_await controller_.survey(), options);
+    const Duration waited = context_.reactor.now() - began;
+    // A replica takes a moment to notice that its leader is gone.
+    const bool may_change = recovery ? recovery->plan.electing_groups > 0 && options.confirmed != recovery->digest() &&
+                                           waited < kElectionTime
+                                     : recovery.code() == Errc::busy && waited < kConclusionTime;
+    if (!may_change) co_return recovery;
+    CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
+  }
+}
+
+Task<void> Member::wait_for_leaders(RecoveryPlan plan) {
+  for (const Time until = context_.reactor.now() + kElectionTime;
+       plane_ != nullptr && context_.reactor.now() < until;) {
+    const std::vector<GroupCondition> groups = assess(co_await controller_.survey());
+    if (std::ranges::all_of(plan.groups, [&](const GroupRecovery& one) { return groups[one.group.value].stable; }))
+      break;
+    (void)co_await context_.reactor.sleep(kSurveyPause);
+  }
+}
+
+Task<Result<Recovery>> Member::recover(RecoveryOptions options) {
+  CO_TRY(co_await founding_.take());
+  const Turn turn(founding_);
+  CO_TRY(Recovery recovery, co_await prepare_recovery(options));
+  if (!options.confirmed) co_return recovery;
+  if (options.confirmed != recovery.digest()) {
+    co_return Error(Errc::condition_failed,
+                    "the state of the cluster is not the one that was confirmed; nothing was changed, run this again");
+  }
+  if (!recovery.is_needed()) co_return recovery;
+  CO_TRY(require_cluster());
+  LOG(warn, "recovering {} groups{} from epoch {} of the cluster map, without {} nodes", recovery.plan.groups.size(),
+      recovery.restarts_etcd ? " and etcd" : "", recovery.map.epoch, recovery.plan.lost_nodes.size());
+  if (recovery.restarts_etcd) {
+    CO_TRY(control::ClusterMap next, recovery.apply_with_new_etcd(addresses_.own().node));
+    CO_TRY(co_await controller_.found(*plane_, std::move(next)));
+  } else {
+    CO_TRY(co_await change([&recovery](control::ClusterMap& next) { return recovery.apply(next); }));
+  }
+  co_await wait_for_leaders(recovery.plan);
+  co_return recovery;
+}
+
+Task<Result<uint32_t>> Member::accept_loss(Id128 owner) {
+  for (const Time until = context_.reactor.now() + kConclusionTime; context_.reactor.now() < until;) {
+    CO_TRY(require_cluster());
+    const Survey survey = co_await controller_.survey();
+    const RecoveryRequest request{.groups = unreplicated_groups_on(survey, owner)};
+    if (request.groups->empty()) co_return 0;
+    CO_TRY(const RecoveryPlan plan, plan_recovery(survey, request));
+    const auto is_suspect = [&](const Id128& node) { return survey.nodes.at(node).state == NodeState::suspect; };
+    if (plan.electing_groups > 0 || std::ranges::any_of(plan.lost_nodes, is_suspect)) {
+      CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
+      continue;
+    }
+    CO_TRY(require_cluster());
+    CO_TRY(co_await change([&plan](control::ClusterMap& next) { return apply_recovery(next, plan); }));
+    const auto emptied = std::ranges::count(plan.groups, GroupRecovery::Loss::everything, &GroupRecovery::loss);
+    LOG(error, "{} groups had their only replica on {}; their data is discarded", emptied, owner.to_string());
+    co_await wait_for_leaders(plan);
+    co_return static_cast<uint32_t>(emptied);
+  }
+  co_return Error(Errc::busy,
+                  "it holds the only copy of some data, and may still be running; stop it or repair its network, and "
+                  "run this again");
+}
+
+Task<Result<std::vector<control::NodeEntry>>> Member::readdress(std::vector<std::string> addresses) {
+  CO_TRY(require_cluster());
+  co_return co_await addresses_.readdress(std::move(addresses));
+}
+
+}  // namespace cairn::cluster

@@ -1,0 +1,252 @@
+#include "cluster/recovery/recovery_plan.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "cluster/planner/places.h"
+
+namespace cairn::cluster {
+namespace {
+
+// A replica on a working device of a node that responds.
+struct Remnant {
+  control::ReplicaEntry place{};
+  Id128 node{};
+  uint32_t member = 0;
+  LogReport log{};
+
+  bool is_whole() const { return !log.copying; }
+  bool has_diverged() const { return log.diverged; }
+  bool votes_for(const Remnant& other) const {
+    return !log.abstains && !log.diverged && other.log.last >= std::max(log.last, log.vote_floor);
+  }
+};
+using Remnants = std::vector<Remnant>;
+
+template <typename Predicate>
+bool any_remnant(const Remnants& remnants, raft::MemberId member, Predicate predicate) {
+  return std::ranges::any_of(remnants,
+                             [&](const Remnant& one) { return one.member == member.value && predicate(one); });
+}
+
+bool can_elect(const Remnants& remnants) {
+  return std::ranges::any_of(remnants, [&](const Remnant& candidate) {
+    if (candidate.log.has_leader) return true;
+    const auto agrees = [&](const Remnant& voter) { return voter.votes_for(candidate); };
+    const auto vote_of = [&](raft::MemberId member) { return any_remnant(remnants, member, agrees) ? 1 : 0; };
+    const raft::Members& members = candidate.log.members;
+    return candidate.is_whole() && agrees(candidate) && members.votes(raft::MemberId(candidate.member)) &&
+           members.agreed<int>(vote_of) == 1;
+  });
+}
+
+// Whether the others were a quorum, and so may have committed entries that the survivor lacks.
+bool may_lack_writes(const Remnants& remnants, const Remnant& survivor) {
+  const auto agrees = [&](const Remnant& voter) { return voter.votes_for(survivor); };
+  const auto may_be_ahead = [&](raft::MemberId member) { return any_remnant(remnants, member, agrees) ? 0 : 1; };
+  return !agrees(survivor) || survivor.log.members.agreed<int>(may_be_ahead) == 1;
+}
+
+uint32_t highest_member(const control::GroupEntry& entry) {
+  return std::max(entry.last_member, entry.replicated() ? std::ranges::max(entry.members) : 1U);
+}
+
+class RecoveryPlanner {
+ public:
+  RecoveryPlanner(const Survey& survey, const RecoveryRequest& request)
+      : survey_(survey),
+        request_(request),
+        groups_(assess(survey)),
+        topology_(survey.map),
+        loads_(loads_of(survey, topology_, groups_)) {
+    for (const auto& [id, node] : survey.nodes) {
+      if (!node.report) continue;
+      for (const ReplicaReport& replica : node.report->replicas) reports_[{id, replica.group}] = &replica;
+      for (const ShardReport& shard : node.report->shards) {
+        if (shard.problem.empty()) working_.emplace(shard.place.device, shard.place.shard);
+      }
+    }
+  }
+
+  // Parents have lower numbers than their children, and so come first.
+  Result<RecoveryPlan> run() && {
+    for (engine::GroupId group; group.value < groups_.size(); ++group) {
+      if (!request_.groups || request_.groups->contains(group)) TRY(plan_group(group));
+    }
+    return std::move(plan_);
+  }
+
+ private:
+  using Loss = GroupRecovery::Loss;
+
+  Remnants remnants_of(engine::GroupId group) const {
+    Remnants remnants;
+    for (const ReplicaCondition& replica : groups_[group.value].replicas) {
+      if (!working_.contains({replica.place.device, replica.place.shard})) continue;
+      const auto found = reports_.find({replica.node, group.value});
+      const ReplicaReport* report = found == reports_.end() ? nullptr : found->second;
+      if (report != nullptr && !report->log && !report->problem.empty()) continue;
+      // One that is not open yet has nothing. A single replica (member 0) leads once it has been converted.
+      const bool is_open = report != nullptr && (report->member == replica.member || report->member == 0);
+      remnants.push_back(
+          {.place = replica.place,
+           .node = replica.node,
+           .member = replica.member,
+           .log = is_open ? report->log.value_or(LogReport{.has_leader = true}) : LogReport{.copying = true}});
+    }
+    return remnants;
+  }
+
+  Result<void> plan_group(engine::GroupId group) {
+    const Remnants remnants = remnants_of(group);
+    if (std::ranges::any_of(remnants, &Remnant::has_diverged)) {
+      resolve_divergence(group, remnants);
+      return {};
+    }
+    if (groups_[group.value].leader) return {};
+    Remnants whole = remnants;
+    std::erase_if(whole, [](const Remnant& one) { return !one.is_whole(); });
+    const bool has_election = can_elect(remnants);
+    if (!has_election && whole.empty() && follow_parent(group)) return {};
+    const bool is_opening = whole.empty() && remnants.size() == groups_[group.value].replicas.size();
+    if (has_election || is_opening) {
+      ++plan_.electing_groups;
+      return {};
+    }
+    if (whole.empty()) return begin_empty(group);
+    put_most_advanced_first(whole);
+    restart(group, whole, may_lack_writes(remnants, whole.front()) ? Loss::recent_writes : Loss::none);
+    return {};
+  }
+
+  static void put_most_advanced_first(Remnants& remnants) {
+    std::ranges::sort(remnants, std::greater(), [](const Remnant& one) { return std::pair(one.log.last, one.member); });
+  }
+
+  void resolve_divergence(engine::GroupId group, const Remnants& remnants) {
+    Remnants kept = remnants;
+    std::erase_if(kept, [this](const Remnant& one) {
+      return !one.is_whole() || (request_.discard_diverged ? one.has_diverged() : request_.keep != one.node);
+    });
+    if (kept.empty()) {
+      ++plan_.undecided_groups;
+      return;
+    }
+    put_most_advanced_first(kept);
+    if (kept.front().has_diverged() || !groups_[group.value].leader)
+      return restart(group, {kept.front()}, Loss::other_history);
+    // The group goes on as it is, and the planner replaces these replicas.
+    control::GroupEntry entry = survey_.map.groups[group.value];
+    entry.survivor = 0;
+    for (const Remnant& one : remnants) {
+      if (one.has_diverged() && !entry.is_leaving(one.member)) entry.leaving.push_back(one.member);
+    }
+    plan_.groups.push_back({.group = group, .loss = Loss::other_history, .entry = std::move(entry)});
+  }
+
+  bool follow_parent(engine::GroupId group) {
+    const control::GroupEntry& entry = survey_.map.groups[group.value];
+    const auto parent = survivors_.find(entry.parent);
+    if (entry.split_epoch == 0 || parent == survivors_.end() || parent->second.log.last_hash < entry.range.first)
+      return false;
+    Remnant child = parent->second;
+    child.log = {};
+    restart(group, {child}, Loss::recent_writes);
+    return true;
+  }
+
+  Result<void> begin_empty(engine::GroupId group) {
+    if (group == control::kSystemGroup) {
+      return Error(Errc::condition_failed,
+                   "no whole replica of group 0 is left, which holds the users and the names of all buckets, volumes "
+                   "and file systems; bring back a node or device that has one");
+    }
+    const control::GroupEntry& entry = survey_.map.groups[group.value];
+    const std::optional<control::Slot> slot = loads_.best(group, 0, [](uint32_t) { return true; });
+    if (slot) loads_.add({group, *slot}, 0);
+    // If the pool's rule allows no device that is left, the planner moves the group when there is one.
+    const std::optional<control::ReplicaEntry> place = slot ? topology_.entry_of(*slot) : any_place();
+    if (!place) return Error(Errc::no_space, fmt::format("no working device is left for group {}", group.value));
+    restart(group, {{.place = *place, .member = highest_member(entry) + 1, .log = {.last_hash = entry.range.last}}},
+            Loss::everything);
+    return {};
+  }
+
+  std::optional<control::ReplicaEntry> any_place() const {
+    for (const auto& [device, shard] : working_) {
+      const control::ReplicaEntry place{.device = device, .shard = shard};
+      if (topology_.find(place)) return place;
+    }
+    return std::nullopt;
+  }
+
+  // From the first of `kept`. The others follow it like replicas that are behind, so that their data stays.
+  void restart(engine::GroupId group, const Remnants& kept, Loss loss) {
+    control::GroupEntry entry = survey_.map.groups[group.value];
+    entry.survivor = kept.front().member;
+    ASSERT(entry.survivor != 0);
+    entry.last_member = std::max(highest_member(entry), entry.survivor);
+    entry.replicas.clear();
+    entry.members.clear();
+    entry.leaving.clear();
+    for (const Remnant& one : kept) {
+      entry.replicas.push_back(one.place);
+      entry.members.push_back(one.member);
+    }
+    for (const ReplicaCondition& replica : groups_[group.value].replicas) {
+      if (!survey_.is_up(replica.node)) plan_.lost_nodes.insert(replica.node);
+    }
+    survivors_[group] = kept.front();
+    plan_.groups.push_back({.group = group, .loss = loss, .entry = std::move(entry)});
+  }
+
+  const Survey& survey_;
+  const RecoveryRequest& request_;
+  const std::vector<GroupCondition> groups_;
+  const control::Topology topology_;
+  control::ShardLoads loads_;
+  std::map<std::pair<Id128, uint32_t>, const ReplicaReport*> reports_;  // by node and group
+  std::set<std::pair<Id128, uint32_t>> working_;                        // devices and their shards
+  std::map<engine::GroupId, Remnant> survivors_;
+  RecoveryPlan plan_;
+};
+
+}  // namespace
+
+Result<RecoveryPlan> plan_recovery(const Survey& survey, const RecoveryRequest& request) {
+  ASSERT(!request.keep || !request.discard_diverged);
+  return RecoveryPlanner(survey, request).run();
+}
+
+Result<void> apply_recovery(control::ClusterMap& map, const RecoveryPlan& plan) {
+  ASSERT(plan.groups.empty() || map.format >= control::kRecoveryFormat);
+  for (const auto& [group, loss, planned] : plan.groups) {
+    control::GroupEntry& entry = map.groups.at(group.value);
+    if (entry.recovered > planned.epoch) continue;  // a MapChange may be applied twice
+    if (entry.epoch != planned.epoch) return Error(Errc::busy, "the cluster map has just changed; run this again");
+    const engine::HashRange range = entry.range;  // a map of format 1 had none
+    entry = planned;
+    entry.range = range;
+    entry.epoch = entry.recovered = map.epoch;
+    if (loss == GroupRecovery::Loss::everything) entry.lost_chunks = map.epoch;
+  }
+  for (control::NodeEntry& node : map.nodes) {
+    if (plan.lost_nodes.contains(node.id)) node.draining = node.removing = true;
+  }
+  return {};
+}
+
+std::optional<control::ClusterMap> finish_recoveries(const Survey& survey, const std::vector<GroupCondition>& groups) {
+  std::optional<control::ClusterMap> next;
+  for (size_t group = 0; group < groups.size(); ++group) {
+    if (survey.map.groups[group].survivor == 0 || !groups[group].stable) continue;
+    if (!next) ++next.emplace(survey.map).epoch;
+    next->groups[group].survivor = 0;
+  }
+  return next;
+}
+
+}  // namespace cairn::cluster

@@ -1,0 +1,59 @@
+// The map that restarts groups which can't elect a leader any more, and what that may cost. A function of a survey.
+//
+//   what is left of the group                   what happens
+//   enough voters for an election               nothing
+//   a whole replica                             the most advanced one becomes the only voter; absent ones are dropped
+//   a parent that has not split it off yet      it continues where that parent does
+//   replicas with different committed entries   nothing, unless the request says which to keep
+//   no whole replica                            it begins empty
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "cluster/survey.h"
+
+namespace cairn::cluster {
+
+struct RecoveryRequest {
+  // Where replicas have diverged: the node whose history counts, or that the diverged ones are given up.
+  std::optional<Id128> keep{};
+  bool discard_diverged = false;
+  // None: all.
+  std::optional<std::set<engine::GroupId>> groups{};
+};
+
+struct GroupRecovery {
+  enum class Loss : uint8_t {
+    none,           // every quorum included a replica that is left
+    recent_writes,  // possibly
+    other_history,  // the writes of one side of a divergence
+    everything,
+  };
+
+  engine::GroupId group{};
+  Loss loss = Loss::none;
+  control::GroupEntry entry{};  // with the epochs that it had before
+
+  bool operator==(const GroupRecovery&) const = default;
+};
+
+struct RecoveryPlan {
+  std::vector<GroupRecovery> groups{};
+  std::set<Id128> lost_nodes{};   // they do not respond, and lose a replica
+  uint32_t electing_groups = 0;   // they have no leader, but can get one by themselves
+  uint32_t undecided_groups = 0;  // they have diverged
+
+  bool operator==(const RecoveryPlan&) const = default;
+};
+
+// Errors: condition_failed (the system group has no whole replica), no_space (an empty group has no place).
+Result<RecoveryPlan> plan_recovery(const Survey& survey, const RecoveryRequest& request);
+// `map` has the next epoch and format 3. Errors: busy (one of the groups has changed since the survey).
+Result<void> apply_recovery(control::ClusterMap& map, const RecoveryPlan& plan);
+// The next map, if groups have restarted. Their survivors must not do so again if they are rolled back later.
+std::optional<control::ClusterMap> finish_recoveries(const Survey& survey, const std::vector<GroupCondition>& groups);
+
+}  // namespace cairn::cluster
