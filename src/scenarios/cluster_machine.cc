@@ -38,6 +38,38 @@ void ClusterMachine::replace_disk(uint64_t data_bytes) {
   world_.check.that(formatted.has_value(), "formatting failed");
 }
 
+ClusterMachine::Snapshot ClusterMachine::snapshot() const {
+  ASSERT(!running());
+  Snapshot taken{.disk = std::vector<std::byte>(disk_->size_bytes()), .map = map_, .marks = marks_};
+  disk_->peek(0, taken.disk);
+  for (const auto& [key, value] : store_->contents()) taken.store.push_back({key, value});
+  return taken;
+}
+
+void ClusterMachine::revert(const Snapshot& snapshot) {
+  ASSERT(!running());
+  disk_ = std::make_unique<SimDisk>(loop_, SimDisk::Options{.size_bytes = snapshot.disk.size()});
+  disk_->poke(0, snapshot.disk);
+  std::vector<kv::Mutation> deletes;
+  for (const auto& [key, value] : store_->contents()) deletes.push_back({key, std::nullopt});
+  const bool reverted = store_->write(deletes) && store_->write(snapshot.store) &&
+                        world_.sim.run(loop_, &kv::MemoryStore::flush, store_.get());
+  world_.check.that(reverted, "the metadata store can't be reverted");
+  map_ = snapshot.map;
+  marks_ = snapshot.marks;
+}
+
+Task<void> ClusterMachine::visit_hosts(std::function<void(replica::GroupHost&)> visit) {
+  visit(node_->groups());
+  co_return;
+}
+
+Task<Result<void>> ClusterMachine::store_marks(std::string bytes) {
+  if (users_->token().cancelled() && end_ != End::stop) co_return Error(Errc::closed);
+  marks_ = std::move(bytes);
+  co_return Result<void>();
+}
+
 void ClusterMachine::give_map(const control::ClusterMap& map) {
   map_ = map;
   if (running()) node_->set_map(map);
@@ -62,6 +94,12 @@ void ClusterMachine::start(Disk disk) {
   node_ = std::make_unique<node::StorageNode>(
       node::StorageNode::Context{loop_, *registry_, pool_, world_.wall_clock(), connectors_, &clock_},
       std::move(options));
+  if (world_.shape.witnesses) {
+    witness_ = std::make_unique<cluster::Witness>(
+        cluster::Witness::Context{loop_, *registry_, pool_, connectors_, nullptr, node_->alarms(), *this, id()});
+    witness_->register_with(node_->server());
+    node_->groups().peers()->set_gate({.closed = true});
+  }
   world_.net.set_unplugged(address_, false);
   const Result<void> opened = world_.sim.run(loop_, &ClusterMachine::open, this, disk);
   world_.check.that(opened.has_value(), "machine {} doesn't start: {}", number_,
@@ -78,6 +116,7 @@ Task<Result<void>> ClusterMachine::open(Disk disk) {
     co_await node_->stand_in(device(), std::move(seats), end_ == End::stop, Error(Errc::device_fenced, "missing"));
   }
   world_.net.listen(address_, &node_->server());
+  if (witness_) witness_->start(marks_);
   node_->start_background();
   if (world_.file_worker) node_->start_file_worker();
   if (world_.bucket_worker) node_->start_bucket_worker(*world_.bucket_worker);
@@ -106,6 +145,7 @@ void ClusterMachine::begin_stop(End how) {
 void ClusterMachine::finish_stop() {
   loop_.freeze({});
   world_.sim.run(loop_, &ClusterMachine::close, this);
+  witness_.reset();
   node_.reset();
   users_.reset();
   if (end_ != End::stop) {
@@ -123,6 +163,7 @@ void ClusterMachine::finish_stop() {
 Task<void> ClusterMachine::close() {
   const Time deadline = loop_.now() + (end_ == End::stop ? seconds(1) : Duration{});
   co_await node_->hand_over(deadline);
+  if (witness_) co_await witness_->close();
   if (end_ != End::stop) co_await client().close();
   co_await users_->join();
   co_await node_->close_clients();

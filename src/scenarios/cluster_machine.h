@@ -5,6 +5,10 @@
 #include <memory>
 #include <span>
 
+#include <map>
+#include <string>
+#include <vector>
+#include "cluster/recovery/witness.h"
 #include "kv/memory_store.h"
 #include "node/storage_node.h"
 #include "reactor/scope.h"
@@ -14,7 +18,7 @@ namespace cairn::scenarios {
 
 class ClusterWorld;
 
-class ClusterMachine {
+class ClusterMachine final : private cluster::Witness::Node {
  public:
   ClusterMachine(ClusterWorld& world, uint32_t number, std::span<std::byte> memory);
   ClusterMachine(const ClusterMachine&) = delete;
@@ -33,9 +37,22 @@ class ClusterMachine {
   bool running() const { return node_ != nullptr; }
   // Stores the map, and applies it if the node runs.
   void give_map(const control::ClusterMap& map);
-  const control::ClusterMap& map() const { return map_; }
+  const control::ClusterMap& map() const override { return map_; }
   // An empty disk under a new id. Not while it runs.
   void replace_disk(uint64_t data_bytes);
+  // All that it has stored. Neither is for a machine that runs.
+  struct Snapshot {
+    std::vector<std::byte> disk{};
+    std::vector<kv::Mutation> store{};
+    control::ClusterMap map{};
+    std::string marks{};
+  };
+  Snapshot snapshot() const;
+  void revert(const Snapshot& snapshot);
+  // What its witness has stored.
+  cluster::JournalMarks marks() const {
+    return cluster::JournalMarks::decode(marks_).value_or(cluster::JournalMarks());
+  }
   // Of the clock that leases go by.
   void set_drift(int64_t ppm) { clock_.ppm = ppm; }
 
@@ -71,6 +88,8 @@ class ClusterMachine {
   engine::ShardExtent extent() const;
   Task<Result<void>> open(Disk disk);
   Task<void> close();
+  Task<void> visit_hosts(std::function<void(replica::GroupHost&)> visit) override;
+  Task<Result<void>> store_marks(std::string bytes) override;
 
   ClusterWorld& world_;
   const uint32_t number_;
@@ -86,10 +105,12 @@ class ClusterMachine {
   std::unique_ptr<kv::MemoryStore> store_;
   control::ClusterMap map_;
   End end_ = End::stop;
+  std::string marks_;
   // Of one incarnation.
   std::unique_ptr<Registry> registry_;
   std::unique_ptr<node::StorageNode> node_;
   std::unique_ptr<Scope> users_;
+  std::unique_ptr<cluster::Witness> witness_;  // null: the world has none
 };
 
 }  // namespace cairn::scenarios

@@ -28,6 +28,7 @@ ClusterWorld::Shape draw_cluster_shape(uint64_t seed) {
   shape.data_bytes = uint64_t{8} << 20;
   shape.checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30);
   shape.format = rng.chance(1, 8) ? control::kFirstFormat : control::kLatestFormat;
+  shape.witnesses = true;
   return shape;
 }
 

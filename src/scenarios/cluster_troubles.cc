@@ -6,6 +6,7 @@
 #include <array>
 
 #include "base/units.h"
+#include "scenarios/cluster_recovery.h"
 
 namespace cairn::scenarios {
 
@@ -34,6 +35,8 @@ std::span<const ClusterTroubles::Kind> ClusterTroubles::kinds() {
       Kind{"trouble.membership", &T::change_members, false},
       Kind{"trouble.stale_map", &T::hold_map, false},
       Kind{"trouble.split", &T::split, false},
+      Kind{"trouble.rollback", &T::roll_back, false},
+      Kind{"trouble.lost_quorum", &T::lose_quorum, false},
   };
   return kKinds;
 }
@@ -51,6 +54,9 @@ ClusterTroubles::ClusterTroubles(ClusterWorld& world, ClusterWorkload* filler, b
     for (const Kind& kind : kinds()) {
       if (filler == nullptr && kind.strike == &ClusterTroubles::fill) continue;
       if (world_.map.pools.empty() && kind.strike == &ClusterTroubles::split) continue;
+      const bool needs_witnesses =
+          kind.strike == &ClusterTroubles::roll_back || kind.strike == &ClusterTroubles::lose_quorum;
+      if (needs_witnesses && !world_.shape.witnesses) continue;
       world_.coverage.expect(kind.name);
       if (world_.rng.chance(1, 3) && (kind.is_single || !single)) chosen_.push_back(&kind);
     }
@@ -61,6 +67,9 @@ ClusterTroubles::ClusterTroubles(ClusterWorld& world, ClusterWorkload* filler, b
   };
   maps_lag_ = has("trouble.stale_map");
   splits_ = has("trouble.split");
+  // It takes two strikes or more.
+  if (has("trouble.rollback"))
+    chosen_.insert(chosen_.end(), 3, &*std::ranges::find(kinds(), "trouble.rollback", &Kind::name));
   for (const std::string_view name : {"trouble.membership", "trouble.membership", "trouble.transfer"}) {
     if (maps_lag_) chosen_.push_back(&*std::ranges::find(kinds(), name, &Kind::name));
   }
@@ -213,12 +222,70 @@ bool ClusterTroubles::remove_disk() {
   return true;
 }
 
+bool ClusterTroubles::can_lose_state() const {
+  // A replica that its data doesn't fit is a second failure, and without a quorum nothing can be deleted.
+  if (std::ranges::find(chosen_, "trouble.full_disk", &Kind::name) != chosen_.end()) return false;
+  return !disk_lost_ && is_settled();
+}
+
+bool ClusterTroubles::roll_back() {
+  // More than a few restarts write before the machine has heard from anybody.
+  constexpr uint64_t kMarginBytes = 32 * kKiB;
+  if (wanted_replicas_ < 3 || !can_lose_state()) return false;
+  if (backup_ && !is_witnessed_beyond(world_, *backup_->machine, backup_->position + kMarginBytes)) return false;
+  ClusterMachine& machine = backup_ ? *backup_->machine : victim();
+  machine.stop(MachineEnd::power_loss);
+  machine.disk().faults() = {};
+  broken_[machine.number()] = false;
+  if (!backup_) {
+    backup_ = {.machine = &machine, .snapshot = machine.snapshot()};
+    machine.start();
+    backup_->position = machine.shard().journal_position().at_open;
+    return false;
+  }
+  disk_lost_ = true;
+  machine.revert(backup_->snapshot);
+  // So that its vote would decide.
+  if (world_.rng.chance(1, 2)) victim().stop(MachineEnd::power_loss);
+  machine.start();
+  return true;
+}
+
+bool ClusterTroubles::lose_quorum() {
+  if (world_.map.format < control::kRecoveryFormat || wanted_replicas_ < 2) return false;
+  repair();
+  control(true);
+  const engine::GroupId group = any_group();
+  std::vector<ClusterMachine*> lost;
+  for (const auto& machine : world_.machines) {
+    if (world_.member_of(group, *machine) != 0) lost.push_back(machine.get());
+  }
+  if (!can_lose_state()) return false;
+  for (size_t left = 1 + world_.rng.below(lost.size() / 2); left > 0; --left) {
+    lost.erase(lost.begin() + static_cast<ptrdiff_t>(world_.rng.below(lost.size())));
+  }
+  if (!survives_without(world_, lost)) return false;
+  for (ClusterMachine* machine : lost) machine->begin_stop(MachineEnd::power_loss);
+  for (ClusterMachine* machine : lost) machine->finish_stop();
+  world_.sim.run_for(seconds(4));
+  const auto plan = recover_groups(world_);
+  world_.check.that(plan && !plan->groups.empty(), "nothing is recovered:{}", world_.describe());
+  // With the old map, in which they are a quorum.
+  world_.start();
+  world_.sim.run_for(seconds(2));
+  if (filler_ != nullptr) filler_->fire(8);
+  world_.sim.run_for(milliseconds(500));
+  world_.publish_map();
+  const bool restarted = world_.wait_until([this] { return finish_recoveries(world_); }, seconds(30));
+  world_.check.that(restarted, "a recovered group does not restart:{}", world_.describe());
+  world_.publish_map();
+  return true;
+}
+
 // For good: so only once, and only where the others can replace it.
 bool ClusterTroubles::lose_disk() {
   ClusterMachine& machine = victim();
-  // A replica that its data doesn't fit is a second failure, and without a quorum nothing can be deleted.
-  if (std::ranges::find(chosen_, "trouble.full_disk", &Kind::name) != chosen_.end()) return false;
-  if (disk_lost_ || wanted_replicas_ < 3 || !is_settled()) return false;
+  if (wanted_replicas_ < 3 || !can_lose_state()) return false;
   disk_lost_ = true;
   machine.stop(MachineEnd::power_loss);
   for (uint32_t group = 0; group < world_.map.group_count(); ++group) {

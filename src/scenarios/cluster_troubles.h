@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include <optional>
 #include "scenarios/cluster_workload.h"
 #include "scenarios/cluster_world.h"
 
@@ -28,6 +29,12 @@ class ClusterTroubles {
   // The map has nothing left to ask for.
   bool is_settled() const;
   std::string to_string() const;
+
+  // These need a world with witnesses, and lose no acknowledged write. False: not possible now.
+  // The first call takes a snapshot of a machine. A later one reverts to it, once the others have seen a newer state.
+  bool roll_back();
+  // Repairs all else. Then a group loses all replicas but one, and is recovered; the lost machines return together.
+  bool lose_quorum();
 
  private:
   struct Kind {
@@ -63,6 +70,7 @@ class ClusterTroubles {
   bool hold_map();
   bool split();
   void squeeze_memory();
+  bool can_lose_state() const;
   bool add_replica(engine::GroupId group);
   uint32_t staying(engine::GroupId group) const;
 
@@ -76,6 +84,12 @@ class ClusterTroubles {
   uint32_t wanted_replicas_;
   Time convert_at_{};
   bool disk_lost_ = false;
+  struct Backup {
+    ClusterMachine* machine = nullptr;
+    ClusterMachine::Snapshot snapshot{};
+    uint64_t position = 0;  // of its journal
+  };
+  std::optional<Backup> backup_;
   // By machine.
   std::vector<bool> broken_;  // runs without a working disk
   std::vector<Time> map_held_until_;

@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+"""Nodes and devices that are lost for good, with pools of one and two replicas, and before the format step."""
+
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import release, suite  # noqa: E402
+from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
+from cairntest.recovery import Objects, RecoveryTest, problem  # noqa: E402
+
+
+class ReleasedCluster(Cluster):
+    def make_node(self, settings=None):
+        return Member("256MiB", {"nfs.rpcbind_socket": ""}, self.token, command=[release.cairnd("8a4aacd6")])
+
+
+class LostNodes(RecoveryTest):
+    def test_the_first_of_two_nodes(self):
+        cluster = self.cluster(2)
+        first, second = cluster.nodes
+        objects = Objects(first)
+        eventually(lambda: cluster.listed()[second.id]["replicas"] == 16 and not first.health()["groups"]["copying"],
+                   "the second node has all groups")
+        first.stop()
+        second.answer("cluster", "recover", "--yes")
+        self.assert_serves(second, objects)
+
+    def test_before_the_format_step(self):
+        cluster = self.cluster(kind=ReleasedCluster)
+        last, *lost = cluster.nodes
+        objects = Objects(last)
+        self.assert_serves(release.replace(last), objects)
+        cluster.wait_healthy()
+        for node in lost:
+            node.kill()
+        self.assertTrue(last.answer("cluster", "recover", "--yes")["upgrades_format"])
+        self.assert_serves(last, objects)
+
+    def test_dropped_nodes_that_have_run_together_stop_at_the_first_contact(self):
+        cluster = self.cluster()
+        last, *lost = cluster.nodes
+        objects = Objects(last)
+        for node in lost:
+            node.kill()
+        last.answer("cluster", "recover", "--yes")
+        objects.write(last)
+        eventually(lambda: list(cluster.listed()) == [last.id], "the lost nodes are removed")
+        last.stop()
+        for node in lost:
+            node.start()
+        last.start()
+        eventually(lambda: not any(node.alive() for node in lost), "they stop")
+        self.assert_serves(last, objects)
+
+
+class SmallPools(RecoveryTest):
+    def lose_a_device(self, replicas):
+        """The last node loses the second of its devices, which holds a part of the pool `small`."""
+        cluster = self.cluster()
+        for node in cluster.nodes:
+            device = node.answer("device", "add", str(node.folder / "second"))["id"]
+            node.answer("device", "set", device, "--class", "second")
+        node.answer("pool", "create", "small", "--replicas", str(replicas), "--class", "second")
+        cluster.wait_healthy()
+        objects = Objects(node, "small" if replicas > 1 else "default")
+        node.kill()
+        (node.folder / "second").unlink()
+        problem(node.start(), "device_failed")
+        return cluster, device, objects
+
+    def test_a_device_with_one_of_two_replicas(self):
+        cluster, device, objects = self.lose_a_device(2)
+        done = cluster.any().answer("cluster", "recover", "--yes")
+        self.assertEqual([(part["pool"], part["loss"]) for part in done["losses"]], [("small", "none")])
+        self.assertEqual((done["lost_nodes"], done["restarts_etcd"]), ([], False))
+        cluster.nodes[-1].answer("device", "remove", device)
+        cluster.wait_healthy()
+        self.assert_serves(cluster.any(), objects)
+
+    def test_a_device_with_the_only_replica(self):
+        cluster, device, objects = self.lose_a_device(1)
+        self.assertGreater(cluster.nodes[-1].answer("device", "remove", device, "--lost")["lost_groups"], 0)
+        cluster.wait_healthy()
+        self.assert_serves(cluster.any(), objects)
+        self.assert_serves(cluster.any(), Objects(cluster.any(), "small"))
+
+    def test_a_node_with_the_only_replica_and_then_the_pool_are_removed(self):
+        cluster = self.cluster()
+        first, _, dead = cluster.nodes
+        for pool in ("scratch", "unused"):
+            first.answer("pool", "create", pool, "--replicas", "1")
+        first.answer("volume", "create", "tmp", "64MiB", "--pool", "scratch")
+        for noun in ("bucket", "fs"):
+            first.answer(noun, "create", "tmp", "--pool", "scratch")
+        self.assert_refused(first, ["pool", "remove", "scratch"], "bucket tmp, file system tmp, volume tmp")
+        self.assert_refused(first, ["pool", "remove", "default"], "can't be removed")
+        self.assert_refused(first, ["pool", "remove", "nothing"], "there is no pool")
+        for noun in ("bucket", "fs"):
+            first.answer(noun, "remove", "tmp")
+        objects = Objects(first)
+        cluster.wait_healthy()
+        dead.kill()
+        problem(first, "groups_unavailable")
+
+        first.answer("pool", "remove", "unused")
+        self.assertGreater(first.answer("node", "remove", dead.id, "--dead")["lost_groups"], 0)
+        cluster.add()
+        first.answer("volume", "remove", "tmp")
+        first.answer("pool", "remove", "scratch")
+        self.assertEqual([pool["name"] for pool in first.answer("pool", "list")["pools"]], ["default"])
+        self.assert_refused(first, ["bucket", "create", "late", "--pool", "scratch"], "there is no pool")
+        cluster.wait_healthy()
+        self.assert_serves(first, objects)
+
+        self.assertEqual(first.answer("pool", "create", "scratch", "--replicas", "2")["replicas"], 2)
+        self.assert_serves(first, Objects(first, "scratch"))
+        cluster.wait_healthy()
+
+
+if __name__ == "__main__":
+    suite.main()

@@ -1,0 +1,138 @@
+#!/usr/bin/env python3
+"""Nodes and devices that go back to a snapshot, and copies of a node."""
+
+import pathlib
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import suite  # noqa: E402
+from cairntest.cluster import Member, eventually  # noqa: E402
+from cairntest.node import NodeError  # noqa: E402
+from cairntest.recovery import Objects, RecoveryTest, commands_in, copy_directory, problem  # noqa: E402
+
+
+def let_nodes_take_note():
+    """They exchange and store their journal positions and commit indexes once a second."""
+    time.sleep(5)
+
+
+def snapshot_of(node):
+    """As a hypervisor takes it: the node runs on afterwards, and knows nothing of it."""
+    node.pause()
+    copy_directory(node.data, node.folder / "snapshot")
+    node.resume()
+    return node.folder / "snapshot"
+
+
+class Rollback(RecoveryTest):
+    def lose_writes(self, witnessed):
+        """B is off, and has writes that A never got and that C has lost."""
+        cluster = self.cluster()
+        a, b, c = cluster.nodes
+        objects = Objects(a)
+        if not witnessed:
+            a.kill()
+        snapshot = snapshot_of(c)
+        if witnessed:
+            objects.write(a)
+            let_nodes_take_note()
+            a.kill()
+        objects.write(b)
+        let_nodes_take_note()
+        b.kill()
+        c.kill()
+        copy_directory(snapshot, c.data)
+        c.start()
+        a.start()
+        return cluster, objects
+
+    def test_a_node_that_is_known_to_have_gone_back_does_not_vote(self):
+        cluster, objects = self.lose_writes(witnessed=True)
+        a, b, c = cluster.nodes
+        found = problem(a, "rolled_back")
+        self.assertIn(c.id[:8], found["what"])
+        let_nodes_take_note()
+        self.assertEqual(a.health()["groups"]["unavailable"], 16)
+        b.start()
+        self.assertTrue(a.answer(*commands_in(found["cure"])[0])["healthy"])
+        b.kill()
+        self.assert_serves(c, objects)
+
+    def resolve_divergence(self, choice):
+        cluster, objects = self.lose_writes(witnessed=False)
+        a, b, _ = cluster.nodes
+        eventually(lambda: not a.health()["groups"]["unavailable"], "A and C elect leaders")
+        self.assertEqual(len(objects.wrong(a)), 16)
+        b.start()
+        problem(a, "replica_diverged")
+        let_nodes_take_note()
+        self.assert_refused(a, ["cluster", "recover", "--yes"], "have diverged")
+        cure, = (one["cure"] for one in a.health()["problems"] if f"--keep {b.id[:8]}" in one["cure"])
+        a.answer(*commands_in(cure)[choice], "--yes")
+        cluster.wait_healthy()
+        return a, objects
+
+    def test_writes_that_only_one_replica_has_can_be_kept(self):
+        self.assert_serves(*self.resolve_divergence(0))
+
+    def test_or_given_up(self):
+        node, objects = self.resolve_divergence(1)
+        self.assertLessEqual(set(objects.wrong(node)), set(list(objects.written)[16:]))
+
+    def test_only_a_device_goes_back(self):
+        cluster = self.cluster()
+        a, b, c = cluster.nodes
+        snapshot = snapshot_of(c)
+        objects = Objects(a)
+        let_nodes_take_note()
+        for node in cluster.nodes:
+            node.kill()
+        (snapshot / "device0").replace(c.data / "device0")
+        problem(c.start(), "rolled_back")
+        a.start()
+        b.start()
+        cluster.wait_healthy()
+        self.assert_serves(c, objects)
+
+
+class Copies(RecoveryTest):
+    def test_the_original_keeps_its_place_or_gets_it_back(self):
+        cluster = self.cluster()
+        first, _, original = cluster.nodes
+        objects = Objects(first)
+        copy = Member("256MiB")
+        self.addCleanup(copy.close)
+        snapshot = snapshot_of(original)
+
+        def start_copy():
+            copy_directory(snapshot, copy.data)
+            copy.start()
+            eventually(lambda: cluster.listed()[original.id]["address"] == copy.endpoint("srpc"), "it has the place")
+            objects.write(first)
+
+        def assert_original_serves():
+            cluster.wait_healthy()
+            self.assertEqual(cluster.listed()[original.id]["address"], original.endpoint("srpc"))
+            self.assert_serves(original, objects)
+
+        self.assertRaisesRegex(NodeError, "is already running at", start_copy)
+        assert_original_serves()
+
+        original.pause()
+        start_copy()
+        original.resume()
+        eventually(lambda: not copy.alive(), "the copy stops")
+        self.assertEqual(copy.stop(), 0)
+        assert_original_serves()
+
+        original.stop()
+        start_copy()
+        self.assertRaisesRegex(NodeError, "is already running at", original.start)
+        copy.kill()
+        original.start()
+        assert_original_serves()
+
+
+if __name__ == "__main__":
+    suite.main()
