@@ -17,7 +17,7 @@ BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build cca
   libjemalloc-dev libfuse3-dev robin-map-dev python3 etcd-server"
 TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 mypy git python3-swiftclient
   awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin
-  libnfs-utils samba samba-vfs-modules smbclient"
+  libnfs-utils samba samba-vfs-modules smbclient libfaketime"
 DEB_PACKAGES="debhelper"
 FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
   libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs chromium nfs-common rpcbind dbench stress-ng
