@@ -4,7 +4,6 @@ CAIRN_NODES_PER_RACK: the size of the three racks (3)."""
 
 import os
 import pathlib
-import re
 import sys
 import unittest
 
@@ -74,18 +73,19 @@ class Pools(unittest.TestCase):
             s3.put("data", str(number), body)
         share = 3 * 1600 * len(body) / 4
 
-        def copies():
-            logs = "".join(node.log_path.read_text() for node in cluster.nodes)
-            return sum(map(int, re.findall(r"cluster map \d+: (\d+) replicas added", logs)))
-        before = copies()
+        def written():
+            """Data that all nodes have written to its final location. Journals and checkpoints are no copies."""
+            for node in cluster.nodes:
+                node.answer("checkpoint")
+            return sum(node.metric("engine_written_bytes_total", kind=kind)
+                       for node in cluster.nodes for kind in ("payload", "home"))
+        before = written()
         fourth = cluster.add()
         eventually(lambda: cluster.listed().get(fourth.id, {}).get("replicas"), "the first move")
         groups = cluster.wait_healthy(SETTLE_SECONDS)["groups"]["total"]
         listed = cluster.listed().values()
-        # Each copy, to whichever node, counts with the mean size of those that the fourth node has.
-        received = cluster.listed()[fourth.id]
-        moved = (copies() - before) * received["replica_bytes"] / received["replicas"]
-        print(f"{copies() - before} copies of {groups} groups, {moved / share:.3f} of the share; the nodes hold "
+        moved = written() - before
+        print(f"{groups} groups; copied {moved / share:.3f} of the share; the nodes hold "
               f"{[round(node['replica_bytes'] / share, 3) for node in listed]} and lead "
               f"{[node['leaders'] for node in listed]} groups")
         self.assertAlmostEqual(moved / share, 1, delta=0.1)
