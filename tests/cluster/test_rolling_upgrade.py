@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A cluster of the first commit with clusters is upgraded node by node under load, and then takes the format step. That
-commit is built from this repository's history, once, into the build folder."""
+"""A cluster of each earlier format is upgraded node by node under load, and then takes the format step. The earlier
+commits are built from this repository's history, once, into the build folder."""
 
 import pathlib
 import shutil
@@ -14,10 +14,7 @@ from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 from cairntest.strict_load import strict_load  # noqa: E402
 
 NEW = str(nodes.bin_folder() / "cairnd")
-
-
-def old() -> str:
-    return release.cairnd(release.FIRST_CLUSTER_COMMIT)
+LATEST = 3
 
 
 class Restartable(Member):
@@ -32,26 +29,36 @@ class Restartable(Member):
 
 
 class OldCluster(Cluster):
+    def __init__(self, program, count, replicas=3):
+        super().__init__(count, replicas=replicas)
+        self.program = program
+
     def make_node(self, settings=None):
-        return Restartable(old(), settings, self.token)
+        return Restartable(self.program, settings, self.token)
 
 
-class RollingUpgrade(unittest.TestCase):
+class FromFormat1(unittest.TestCase):
+    commit, format = release.FIRST_CLUSTER_COMMIT, 1
+
+    def setUp(self):
+        self.old = release.cairnd(self.commit)
+        self.step = {"format": LATEST, "previous_format": self.format}
+
     def refusal(self, node, *options):
         done = node.cli("cluster", "upgrade", *options)
         self.assertEqual(done.returncode, 5, done.stdout)
-        self.assertEqual(node.answer("status")["format"], 1)
+        self.assertEqual(node.answer("status")["format"], self.format)
         return done.stderr
 
     def old_gateway(self, node):
-        gateway = Restartable(old(), {"gateway.node": node.endpoint("srpc"), "srpc.keys": "required"})
+        gateway = Restartable(self.old, {"gateway.node": node.endpoint("srpc"), "srpc.keys": "required"})
         self.addCleanup(gateway.close)
         gateway.data.mkdir(mode=0o700)
         shutil.copy(node.data / "cluster_key", gateway.data / "cluster_key")
         return gateway.start()
 
     def test_three_nodes_under_load(self):
-        with OldCluster(3) as cluster, strict_load(cluster) as load:
+        with OldCluster(self.old, 3) as cluster, strict_load(cluster) as load:
             def restart(node, program):
                 node.restart_as(program)
                 cluster.wait_healthy()
@@ -62,9 +69,9 @@ class RollingUpgrade(unittest.TestCase):
             restart(second, NEW)
             self.assertRegex(self.refusal(first, "--force"), f"older release: {third.id[:8]} ")
             self.assertEqual({node["id"]: node["format"] for node in first.answer("node", "list")["nodes"]},
-                             {first.id: 2, second.id: 2, third.id: 1})
+                             {first.id: LATEST, second.id: LATEST, third.id: self.format})
             restart(third, NEW)
-            restart(second, old())
+            restart(second, self.old)
             self.assertRegex(self.refusal(third), f"older release: {second.id[:8]} ")
             restart(second, NEW)
 
@@ -73,51 +80,55 @@ class RollingUpgrade(unittest.TestCase):
             gateway.restart_as(NEW)
             eventually(lambda: first.health()["format"]["can_upgrade"], "the step is available")
             self.assertIn("cairn cluster upgrade", first.cli("health").stdout)
-            self.assertEqual(third.answer("cluster", "upgrade"), {"format": 2, "previous_format": 1})
-            self.assertEqual([node.answer("status")["format"] for node in cluster.nodes], [2, 2, 2])
-            self.assertEqual(first.answer("cluster", "upgrade"), {"format": 2, "previous_format": 2})
+            self.assertEqual(third.answer("cluster", "upgrade"), self.step)
+            self.assertEqual([node.answer("status")["format"] for node in cluster.nodes], [LATEST] * 3)
+            self.assertEqual(first.answer("cluster", "upgrade"), {"format": LATEST, "previous_format": LATEST})
             load.wait_for_progress()
             restart(first, NEW)
 
-            with self.assertRaisesRegex(nodes.NodeError, "the cluster uses format 2, which this cairnd does not know"):
+            with self.assertRaisesRegex(nodes.NodeError, f"uses format {LATEST}, which this cairnd does not know"):
                 with cluster.make_node():
                     pass
             self.assertEqual(gateway.stop(), 0)
         self.assertEqual(load.failures(), {})
 
     def test_a_new_node_joins_in_the_old_format_and_a_silent_one_stops_the_step(self):
-        with OldCluster(1, replicas=1) as cluster:
+        with OldCluster(self.old, 1, replicas=1) as cluster:
             cluster.nodes.append(Restartable(NEW, token=cluster.token))
             first, second = cluster.nodes
             second.start()
             cluster.wait_healthy()
-            self.assertEqual(second.answer("status")["format"], 1)
+            self.assertEqual(second.answer("status")["format"], self.format)
             first.restart_as(NEW)
             cluster.wait_healthy()
             second.kill()
             self.assertRegex(self.refusal(first), f"do not respond: {second.id[:8]} ")
             second.start()
             cluster.wait_healthy()
-            self.assertEqual(first.answer("cluster", "upgrade")["previous_format"], 1)
+            self.assertEqual(first.answer("cluster", "upgrade")["previous_format"], self.format)
 
     def test_a_single_node_can_go_back_until_the_step(self):
-        with Restartable(old(), {"srpc.keys": "required"}) as node:
+        with Restartable(self.old, {"srpc.keys": "required"}) as node:
             node.s3().create_bucket("old")
             node.s3().put("old", "key", payload.make(1, 100_000))
             gateway = self.old_gateway(node)
-            for program in (NEW, old(), NEW):
+            for program in (NEW, self.old, NEW):
                 node.restart_as(program)
             eventually(lambda: node.health()["format"]["old_clients"], "the old gateway is noticed")
             self.assertIn("--force", self.refusal(node))
-            self.assertEqual(node.answer("cluster", "upgrade", "--force"), {"format": 2, "previous_format": 1})
-            self.assertIn("does not know format 2", node.cli("health").stdout)
+            self.assertEqual(node.answer("cluster", "upgrade", "--force"), self.step)
+            self.assertIn(f"does not know format {LATEST}", node.cli("health").stdout)
             with self.assertRaisesRegex(nodes.NodeError, "newer release"):
                 gateway.restart()
             with self.assertRaisesRegex(nodes.NodeError, "newer"):
-                node.restart_as(old())
+                node.restart_as(self.old)
             node._command = [NEW]
-            self.assertEqual(node.start().answer("status")["format"], 2)
+            self.assertEqual(node.start().answer("status")["format"], LATEST)
             self.assertEqual(node.s3().get("old", "key").body, payload.make(1, 100_000))
+
+
+class FromFormat2(FromFormat1):
+    commit, format = release.FORMAT_2_COMMIT, 2
 
 
 if __name__ == "__main__":
