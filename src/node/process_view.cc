@@ -123,7 +123,7 @@ Task<Result<void>> Process::drain_device(Id128 device, bool on) {
 }
 
 Task<Result<admin::DeviceRemoved>> Process::remove_device(Id128 device, bool lost) {
-  co_return co_await keeper_->remove(device, lost);
+  co_return co_await agent_->remove_device(device, lost);
 }
 
 Task<Result<admin::DeviceCheck>> Process::check_device(Id128 device) { co_return co_await keeper_->check(device); }
