@@ -26,10 +26,10 @@ struct ReportIndex {
     }
   }
 
-  const ReplicaReport* replica(uint32_t node, uint32_t group) const {
+  const ReplicaReport* replica(uint32_t node, uint32_t group, uint32_t member) const {
     const ReplicaReport* last = nullptr;
     for (const auto& [from, report] : replicas[group]) {
-      if (from == node) last = report;
+      if (from == node && (last == nullptr || report->member == member)) last = report;
     }
     return last;
   }
@@ -68,7 +68,7 @@ GroupCondition assess_group(const control::Topology& topology, const ReportIndex
     const Id128 node_id = map.devices[slot.device].node;
     const NodeObservation& node = *index.nodes[topology.node_of(slot)];
     const uint32_t member = entry.replicated() ? entry.members[i] : 0;
-    const ReplicaReport* report = index.replica(topology.node_of(slot), number);
+    const ReplicaReport* report = index.replica(topology.node_of(slot), number, member);
     const auto absence = absence_of(node, index.shards[topology.index_of(slot)], report);
     group.replicas.push_back({.place = entry.replicas[i],
                               .slot = slot,

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "engine/recovery.h"
 #include "node/absent_shard.h"
 #include "node/faults/fault_detector.h"
@@ -32,6 +34,7 @@ object::LocalGroups groups_of(const replica::GroupHost& host) {
   return [&host] {
     std::vector<engine::GroupId> ids;
     for (const replica::Group* group : host.groups()) ids.push_back(group->id());
+    ids.erase(std::ranges::unique(ids).begin(), ids.end());
     return ids;
   };
 }

@@ -34,7 +34,9 @@ GroupHost::GroupHost(const Peers::Context& context) : GroupHost(context.loop, co
   if (context.clock != nullptr) clock_ = context.clock;
   peers_ = std::make_unique<Peers>(context);
   catch_ups_ = std::make_unique<CatchUps>(loop_, *peers_, [this](Group& group) {
-    return open_group(*find_shard(groups_.at(group.id()).place), group.id(), As::copy);
+    const auto found = find_copy(group.id(), [&](const Copy& copy) { return copy.group.get() == &group; });
+    ASSERT(found != groups_.end());
+    return open_group(*find_shard(found->second.place), group.id(), As::copy);
   });
 }
 
@@ -201,21 +203,21 @@ void GroupHost::begin_settling() {
 // The map may change at each step.
 Task<void> GroupHost::settle() {
   while (std::exchange(settle_again_, false) && !scope_.token().cancelled()) {
-    std::vector<engine::GroupId> going;
+    std::vector<std::pair<engine::GroupId, control::ReplicaEntry>> going;
     std::vector<engine::GroupId> changing;
     for (const auto& [id, copy] : groups_) {
       const raft::MemberId member = member_at(id, copy.place);
       const RaftLog* log = copy.group->raft();
       const bool is_another = member != raft::MemberId() && log != nullptr && log->state().self != member;
       const bool is_known = log != nullptr && map_.find_group(id)->epoch >= log->state().map_epoch;
-      if (is_known && (!belongs(id, copy.place) || is_another)) going.push_back(id);
+      if (is_known && (!belongs(id, copy.place) || is_another)) going.emplace_back(id, copy.place);
       if (!copy.group->replicated() && member != raft::MemberId()) changing.push_back(id);
     }
     for (const engine::GroupId id : changing) {
       co_await reopen(id);
       keep_ticking();
     }
-    for (const engine::GroupId id : going) co_await retire(id);
+    for (const auto& [id, place] : going) co_await retire(id, place);
     co_await settle_splits();
     for (uint32_t number = 0; number < map_.group_count(); ++number) {
       for (size_t i = 0; i < map_.groups[number].replicas.size(); ++i) {
@@ -238,7 +240,12 @@ Task<void> GroupHost::open_new(ShardRef ref, engine::GroupId id) {
   const control::GroupEntry& entry = *map_.find_group(id);
   // Any other group with a single replica comes here by a move.
   const bool may_open = entry.replicated() ? peers_ != nullptr : !map_.pools.empty() && id.value >= map_.first_groups;
-  if (!may_open || groups_.contains(id) || leftovers_.has(here, id) || waits_for_split(ref, id)) co_return;
+  const auto is_in_the_way = [&](const Copy& copy) {
+    return copy.place == here || !belongs(id, copy.place) || !copy.group->replicated();
+  };
+  if (!may_open || find_copy(id, is_in_the_way) != groups_.end() || leftovers_.has(here, id) ||
+      waits_for_split(ref, id))
+    co_return;
   auto group = co_await open_group(ref, id, As::owner);
   follow_range(ref, *group);  // the map may have changed meanwhile
   if (RaftLog* log = group->raft()) log->tick();
@@ -247,9 +254,10 @@ Task<void> GroupHost::open_new(ShardRef ref, engine::GroupId id) {
 }
 
 // What the shard has of it is emptied by a group that asks nobody: the others go on with theirs.
-Task<void> GroupHost::retire(engine::GroupId id) {
-  auto node = groups_.extract(id);
-  if (node.empty()) co_return;
+Task<void> GroupHost::retire(engine::GroupId id, control::ReplicaEntry place) {
+  const auto found = find_copy(id, [&](const Copy& one) { return one.place == place; });
+  if (found == groups_.end()) co_return;
+  auto node = groups_.extract(found);
   Copy& copy = node.mapped();
   copy.group->give_up_waiting();
   co_await catch_ups_->stop(id);
@@ -404,6 +412,20 @@ Result<Group*> GroupHost::find(engine::GroupId group, uint64_t client_epoch) {
     return Error(Errc::stale_epoch, fmt::format("group {} is not on this node", group.value));
   }
   return Error(Errc::unavailable, fmt::format("group {} is not served here", group.value));
+}
+
+RaftLog* GroupHost::log_of(engine::GroupId group, raft::MemberId member) const {
+  const auto found = find_copy(group, [member](const Copy& copy) {
+    return copy.group->raft() != nullptr && copy.group->raft()->state().self == member;
+  });
+  return found == groups_.end() ? nullptr : found->second.group->raft();
+}
+
+Duration GroupHost::stalled_for(engine::GroupId group, const RaftLog& log) const {
+  if (fitness_.stalled_devices.empty()) return {};
+  const auto own = find_copy(group, [&](const Copy& copy) { return copy.group->raft() == &log; });
+  const auto found = fitness_.stalled_devices.find(own->second.place.device);
+  return found == fitness_.stalled_devices.end() ? Duration{} : found->second;
 }
 
 CopyStatus GroupHost::copies() const { return catch_ups_ == nullptr ? CopyStatus() : catch_ups_->status(); }

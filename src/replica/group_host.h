@@ -81,21 +81,23 @@ class GroupHost {
   // on from here is frozen, or has another leader.
   Result<Group*> find(engine::GroupId group, uint64_t client_epoch = 0);
   // For callers on this reactor, who have the same map. Null: it isn't here.
+  // While a replica moves between two shards of this reactor, the one that leads.
   Group* own(engine::GroupId group) const {
-    const auto found = groups_.find(group);
-    return found == groups_.end() ? nullptr : found->second.group.get();
+    const auto first = groups_.lower_bound(group);
+    if (first == groups_.end() || first->first != group) return nullptr;
+    const auto second = std::next(first);
+    const RaftLog* log = second != groups_.end() && second->first == group ? second->second.group->raft() : nullptr;
+    return (log != nullptr && log->raft().role() == raft::Role::leader ? second : first)->second.group.get();
   }
+  // Null: that member isn't here.
+  RaftLog* log_of(engine::GroupId group, raft::MemberId member) const;
   std::vector<Group*> groups() const;
   // States that are being copied to replicas here.
   CopyStatus copies() const;
   ClientLoad& client_load() { return client_load_; }
   Fitness& fitness() { return fitness_; }
-  // Of the device of a group that is here.
-  Duration stalled_for(engine::GroupId group) const {
-    if (fitness_.stalled_devices.empty()) return {};
-    const auto found = fitness_.stalled_devices.find(groups_.at(group).place.device);
-    return found == fitness_.stalled_devices.end() ? Duration{} : found->second;
-  }
+  // Of the device of a replica that is here.
+  Duration stalled_for(engine::GroupId group, const RaftLog& log) const;
   LateWrites& late_writes() { return late_writes_; }
 
   // Devices that have lost acknowledged writes, in group_host_rollback.cc.
@@ -110,7 +112,8 @@ class GroupHost {
     control::ReplicaEntry place;
     std::unique_ptr<Group> group;
   };
-  using Copies = std::map<engine::GroupId, Copy>;
+  // Two of a group only while it moves between shards.
+  using Copies = std::multimap<engine::GroupId, Copy>;
 
   enum class As : uint8_t { owner, copy };
   Task<std::unique_ptr<Group>> open_group(ShardRef ref, engine::GroupId id, As as);
@@ -127,7 +130,14 @@ class GroupHost {
   void begin_settling();
   Task<void> settle();
   Task<void> open_new(ShardRef ref, engine::GroupId id);
-  Task<void> retire(engine::GroupId id);
+  Task<void> retire(engine::GroupId id, control::ReplicaEntry place);
+  template <typename Predicate>
+  Copies::const_iterator find_copy(engine::GroupId group, Predicate matches) const {
+    for (auto at = groups_.lower_bound(group); at != groups_.end() && at->first == group; ++at) {
+      if (matches(at->second)) return at;
+    }
+    return groups_.end();
+  }
   Task<void> reopen(engine::GroupId id);
   const ShardRef* find_shard(const control::ReplicaEntry& place) const;
 

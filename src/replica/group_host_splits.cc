@@ -23,8 +23,8 @@ control::ReplicaEntry place_of(const GroupHost::ShardRef& ref) { return {.device
 }  // namespace
 
 Group* GroupHost::own_at(engine::GroupId group, const control::ReplicaEntry& place) const {
-  const auto found = groups_.find(group);
-  return found != groups_.end() && found->second.place == place ? found->second.group.get() : nullptr;
+  const auto found = find_copy(group, [&](const Copy& copy) { return copy.place == place; });
+  return found != groups_.end() ? found->second.group.get() : nullptr;
 }
 
 std::optional<engine::GroupId> GroupHost::pending_child(const ShardRef& ref, engine::GroupId group) const {

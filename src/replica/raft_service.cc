@@ -42,15 +42,12 @@ Task<Result<srpc::Message<methods::SessionId>>> RaftService::renew(srpc::CallCon
 }
 
 Result<RaftLog*> RaftService::find(Le32 group, Le32 member, Le32 from) {
-  Group* found = host_.own(engine::GroupId(group));
-  if (found == nullptr || found->raft() == nullptr)
-    return Error(Errc::unavailable, "this node has no replica of the group");
-  if (found->raft()->state().self != raft::MemberId(member)) {
-    return Error(Errc::unavailable, "this node's replica is a different member of the group");
-  }
-  if (host_.stalled_for(found->id()) >= kDeviceHungAfter) return Error(Errc::unavailable, "the replica's device hangs");
-  TRY(host_.peers()->check_contact(found->id(), raft::MemberId(from)));
-  return found->raft();
+  const engine::GroupId id(group);
+  RaftLog* log = host_.log_of(id, raft::MemberId(member));
+  if (log == nullptr) return Error(Errc::unavailable, "this node does not have that member of the group");
+  if (host_.stalled_for(id, *log) >= kDeviceHungAfter) return Error(Errc::unavailable, "the replica's device hangs");
+  TRY(host_.peers()->check_contact(id, raft::MemberId(from)));
+  return log;
 }
 
 // The questions of one message. One group whose disk hangs must not keep the others' answers.
@@ -135,7 +132,7 @@ Task<Result<RaftAnswer>> RaftService::answer(RaftLog* log, RaftQuestion question
 Task<Result<srpc::Message<methods::RaftTakenReply>>> RaftService::append(
     srpc::CallContext& /*context*/, srpc::Message<methods::RaftAppendRequest> request) {
   CO_TRY(RaftLog * log, find(request.meta.group, request.meta.to, request.meta.from));
-  if (host_.stalled_for(engine::GroupId(request.meta.group)) >= kDeviceStalledAfter) {
+  if (host_.stalled_for(engine::GroupId(request.meta.group), *log) >= kDeviceStalledAfter) {
     co_return Error(Errc::unavailable, "the replica's device stalls");
   }
   CO_TRY(std::vector<KeptEntry> entries, unpack_entries(request.meta.entries, request.tail, std::move(request.data)));

@@ -173,6 +173,32 @@ TEST(Planner, AFailedDeviceIsRebuiltOnAnotherOfItsNode) {
   EXPECT_EQ(model.replicas_on(second), 32U);
 }
 
+TEST(Planner, ANewDeviceRelievesAFullOneWhileANodeIsDown) {
+  ModelCluster model = cluster_of(3);
+  control::upgrade_format(model.map);
+  model.group_bytes = 63 * kMiB;
+  model.down[ModelCluster::node_id(2)] = seconds(30);
+  model.copies_locally = true;
+  const std::vector added = {model.add_device(0), model.add_device(1)};
+  model.settle();
+  for (const Id128& device : added) EXPECT_GE(model.replicas_on(device), 8U);
+  for (uint32_t node = 0; node < 3; ++node) EXPECT_EQ(model.replicas_on(ModelCluster::node_id(node)), 32U);
+  EXPECT_GE(model.fewest_working, 2U);
+}
+
+TEST(Planner, ADeviceIsDrainedWhileANodeIsDown) {
+  ModelCluster model = cluster_of(3);
+  control::upgrade_format(model.map);
+  model.down[ModelCluster::node_id(2)] = kAnHour;
+  model.copies_locally = true;
+  const Id128 added = model.add_device(0);
+  model.map.devices.front().draining = true;
+  model.settle();
+  EXPECT_EQ(model.replicas_on(added), 32U);
+  EXPECT_EQ(model.replicas_on(model.map.devices.front().id), 0U);
+  EXPECT_GE(model.fewest_working, 2U);
+}
+
 TEST(Planner, AlwaysComesToRestAndKeepsItsInvariants) {
   for (uint64_t seed = 1; seed <= 40; ++seed) {
     SCOPED_TRACE(seed);

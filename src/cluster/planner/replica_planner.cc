@@ -21,6 +21,8 @@ constexpr double kLocalTolerance = 0.05;
 constexpr double kLocalToleranceWithSpareNodes = 0.15;
 // The best replica to give up depends on what the other groups give up, so the choice is made several times.
 constexpr int kSurplusPasses = 4;
+// Replicas leave a shard that is so full, also while the balancer waits.
+constexpr uint64_t kReliefPercent = 80;
 
 enum class Fate : uint8_t {
   stays,
@@ -54,7 +56,9 @@ class ReplicaPlanner {
     }
     std::ranges::sort(order);
     for (const auto& [whole, share, group] : order) repair(group);
-    if (enough_nodes_are_up() && !outage_ && !waiting_) balance();
+    balances_ = enough_nodes_are_up() && !outage_ && !waiting_;
+    if (balances_) balance();
+    if (!waiting_) relieve_full_shards();
     return std::move(plan_);
   }
 
@@ -91,6 +95,14 @@ class ReplicaPlanner {
            group.whole_replicas() == group.wanted;
   }
 
+  // The newer replica on the same node that is to replace it, or null.
+  const ReplicaCondition* successor_of(uint32_t number, const ReplicaCondition& replica) const {
+    for (const ReplicaCondition& other : groups_[number].replicas) {
+      if (other.node == replica.node && other.member > replica.member) return &other;
+    }
+    return nullptr;
+  }
+
   // The one of `kept` that the group misses least.
   const ReplicaCondition* most_dispensable(uint32_t number, const std::vector<const ReplicaCondition*>& kept) const {
     const control::GroupEntry& entry = plan_.groups[number];
@@ -103,8 +115,8 @@ class ReplicaPlanner {
       // goes only if moving it back would be worth it. More than one means that the count was lowered.
       const bool by_state = replica->votes == (kept.size() == groups_[number].wanted + 1);
       const double bias = replica->member == entry.last_member ? ShardLoads::kTolerance : 0;
-      return std::tuple(fate_of(*replica), shares_domain, replica->absent, by_state,
-                        loads_.load(held(number, replica->slot)) - bias);
+      return std::tuple(successor_of(number, *replica) != nullptr, fate_of(*replica), shares_domain, replica->absent,
+                        by_state, loads_.load(held(number, replica->slot)) - bias);
     };
     return *std::ranges::max_element(kept, {}, rank);
   }
@@ -112,7 +124,11 @@ class ReplicaPlanner {
   void count_copies(uint32_t number) {
     const GroupCondition& group = groups_[number];
     const bool has_leaving = !plan_.groups[number].leaving.empty();
-    if (group.whole_replicas() < group.wanted || has_leaving) ++short_groups_;
+    // One that only waits for an absent replica takes no part of the nodes' bandwidth.
+    const auto absent = static_cast<size_t>(std::ranges::count_if(group.replicas, &ReplicaCondition::absent));
+    if (group.whole_replicas() + absent < group.wanted || has_leaving) ++short_groups_;
+    const auto moves_locally = [&](const ReplicaCondition& one) { return successor_of(number, one) != nullptr; };
+    if (group.leader && std::ranges::any_of(group.replicas, moves_locally)) ++local_copies_;
     for (const ReplicaCondition& replica : group.replicas) {
       if (!replica.leaving && group.leader && !replica.votes) ++copies_[node_of(replica)];
     }
@@ -150,6 +166,13 @@ class ReplicaPlanner {
     const GroupCondition& group = groups_[number];
     if (!group.stable || is_at_rest(number)) return;
     if (!plan_.groups[number].leaving.empty()) return erase_departed(number);
+    for (const ReplicaCondition& replica : group.replicas) {
+      const ReplicaCondition* successor = successor_of(number, replica);
+      if (successor == nullptr) continue;
+      if (successor->is_whole()) return retire(number, replica);
+      if ((successor->absent || successor->misplaced) && group.whole_replicas() > 0) retire(number, *successor);
+      return;
+    }
     for (const ReplicaCondition& replica : group.replicas) {
       const Fate fate = fate_of(replica);
       const bool useless = fate == Fate::given_up || (fate != Fate::stays && !replica.votes);
@@ -195,6 +218,10 @@ class ReplicaPlanner {
         continue;
       }
       if (fate == Fate::moves) {
+        if (const auto place = loads_.best(engine::GroupId(number), group.bytes, own_node);
+            place && others + 1 < group.replicas.size() && may_copy_locally(number, replica)) {
+          return copy_locally(number, replica, *place);
+        }
         if (others + 1 < group.replicas.size() || short_groups_ >= kLocalMoves) return;
         ++short_groups_;
       }
@@ -245,6 +272,58 @@ class ReplicaPlanner {
     loads_.offer(std::move(movable), [this](ShardLoads::Replica replica) { return move_within_its_node(replica); });
   }
 
+  // A group with no replica to spare gets the new one first. For a moment its node then has two votes, so a group that
+  // would survive the loss of that node does not move this way.
+  bool may_copy_locally(uint32_t number, const ReplicaCondition& replica) const {
+    const GroupCondition& group = groups_[number];
+    const auto is_steady = [&](const ReplicaCondition& one) {
+      return !one.leaving && one.votes && (one.absent || one.in_sync) && successor_of(number, one) == nullptr;
+    };
+    return survey_.map.format >= control::kRecoveryFormat && local_copies_ < kLocalMoves && group.stable &&
+           !changed(number) && replica.is_whole() && std::ranges::all_of(group.replicas, is_steady) &&
+           (group.whole_replicas() < 3 || !is_at_rest(number));
+  }
+
+  void copy_locally(uint32_t number, const ReplicaCondition& replica, control::Slot place) {
+    if (place.device == replica.slot.device) return;  // The map allows a group one replica on a device.
+    loads_.remove(held(number, replica.slot));
+    assign(number, place);
+    ++local_copies_;
+  }
+
+  // The balancer waits for absent nodes and for whole groups. New space must not.
+  void relieve_full_shards() {
+    std::vector<bool> is_full(topology_.shard_count());
+    for (const auto& [id, node] : survey_.nodes) {
+      if (!node.report) continue;
+      for (const ShardReport& shard : node.report->shards) {
+        if (shard.free_bytes() >= shard.total_bytes / 100 * (100 - kReliefPercent)) continue;
+        if (const auto slot = topology_.find(shard.place)) is_full[topology_.index_of(*slot)] = true;
+      }
+    }
+    std::vector<ShardLoads::Replica> movable;
+    for (uint32_t number = 0; number < groups_.size(); ++number) {
+      for (const ReplicaCondition& replica : groups_[number].replicas) {
+        if (is_full[topology_.index_of(replica.slot)] && !replica.leaving)
+          movable.push_back(held(number, replica.slot));
+      }
+    }
+    loads_.offer(std::move(movable), [this](ShardLoads::Replica replica) { return relieve(replica); });
+  }
+
+  ShardLoads::Verdict relieve(ShardLoads::Replica replica) {
+    const uint32_t number = replica.group.value;
+    const GroupCondition& group = groups_[number];
+    const ReplicaCondition& condition = *std::ranges::find(group.replicas, replica.slot, &ReplicaCondition::slot);
+    if (!balances_ && is_at_rest(number)) (void)move_to_another_node(replica);
+    if (!balances_ && is_at_rest(number)) (void)move_within_its_node(replica);
+    if (may_copy_locally(number, condition)) {
+      const auto place = loads_.better_on_its_node(replica, group.bytes, kLocalTolerance);
+      if (place) copy_locally(number, condition, *place);
+    }
+    return changed(number) ? ShardLoads::Verdict::moved : ShardLoads::Verdict::stays;
+  }
+
   control::GroupEntry& edit(uint32_t number) {
     plan_.groups[number].epoch = survey_.map.epoch + 1;
     return plan_.groups[number];
@@ -288,6 +367,8 @@ class ReplicaPlanner {
   std::vector<std::vector<const ReplicaCondition*>> surplus_;  // by group: they go when the others are whole
   std::vector<uint32_t> copies_;                               // by node
   uint32_t short_groups_ = 0;
+  uint32_t local_copies_ = 0;  // groups with two replicas on one node
+  bool balances_ = false;
   bool waiting_ = false;  // a repair waits for its turn
   ReplicaPlan plan_;
 };

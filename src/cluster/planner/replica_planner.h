@@ -5,7 +5,7 @@
 //
 // All progress is in the map and in the groups, so any node can take over as controller at any step.
 //
-// Invariants: no node has two replicas of a group. A replica is added to a failure domain that has one already only to
+// Invariants: a replica is added to a node or failure domain that has one already only to
 // replace that one. A member number is never used twice. A replica leaves the map only after its group has committed a
 // membership without it. A working replica is given up before its replacement exists only to move it between the shards
 // of one node, while all others are in sync.
