@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include "admin/api_routes.h"
-#include "admin/share_routes.h"
 #include "base/units.h"
 
 namespace cairn::admin {
@@ -105,14 +104,7 @@ Response token_response(const Result<cluster::IssuedToken>& token, int status) {
 }  // namespace
 
 Task<Response> Api::health(const Call&) {
-  cluster::Health health = co_await context_.node.cluster().health();
-  if (const json smb = smb_status_json(context_.node); smb["problem"].is_string()) {
-    health.problems.push_back({.code = "smb_failed",
-                               .what = "SMB on this node: " + smb["problem"].get<std::string>(),
-                               .danger = "SMB clients can't use shares through this node; no data is at risk",
-                               .cure = "remove the cause; the node keeps trying to start Samba"});
-  }
-  co_return json_response(health_json(health));
+  co_return json_response(health_json(co_await context_.node.cluster().health()));
 }
 
 Task<Response> Api::list_nodes(const Call&) {

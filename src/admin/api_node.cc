@@ -203,7 +203,7 @@ Task<Response> Api::status(const Call&) {
   if (!status) co_return error_response(status.error());
   json answer = to_json(*status);
   answer["smb"] = smb_status_json(context_.node);
-  if (const json problem = answer["smb"]["problem"]; problem.is_string()) {
+  if (const json problem = answer["smb"]["problem"]; problem.is_string() && !status->cluster.is_cluster) {
     answer["problems"].push_back("SMB: " + problem.get<std::string>());
     answer["health"] = "degraded";
   }

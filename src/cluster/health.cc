@@ -129,6 +129,12 @@ bool single_node_has_work(const Survey& survey, const std::vector<GroupCondition
   return control::next_move(survey.map, load).value_or(std::nullopt).has_value();
 }
 
+// A node can't be removed the usual way.
+bool needs_recovery(const Survey& survey, const Health& health) {
+  const auto lacks_quorum = [](const PoolSummary& pool) { return pool.replicas > 1 && pool.unavailable_groups > 0; };
+  return !survey.etcd.problem.empty() || std::ranges::any_of(health.pools, lacks_quorum);
+}
+
 void explain_groups(const Survey& survey, const std::vector<GroupCondition>& groups, Health& health) {
   const control::Topology topology(survey.map);
   uint32_t wanted = 0;  // by the degraded groups, at most
@@ -158,13 +164,17 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
     health.problems.emplace_back(
         "groups_unavailable", fmt::format("{} of {} groups have no quorum", health.unavailable_groups, health.groups),
         unavailable_for, "reads and writes of their data fail",
-        needed.empty() ? "wait for the election; if this persists, check the network between the nodes"
-                       : fmt::format("bring back these nodes or their devices: {}", fmt::join(needed, ", ")));
+        needed.empty()
+            ? "wait for the election; if this persists, check the network between the nodes"
+            : fmt::format("bring back these nodes or their devices: {}; if they are lost: cairn cluster recover",
+                          fmt::join(needed, ", ")));
   }
   if (is_outage(survey, groups)) {
-    health.problems.emplace_back("rebuild_paused", "rebuilding is paused because too many nodes are down", Duration{},
-                                 "missing replicas are not replaced",
-                                 "bring the nodes back; if one is permanently lost: cairn node remove NODE --dead");
+    health.problems.emplace_back(
+        "rebuild_paused", "rebuilding is paused because too many nodes are down", Duration{},
+        "missing replicas are not replaced",
+        fmt::format("bring the nodes back; if they are lost: {}",
+                    needs_recovery(survey, health) ? "cairn cluster recover" : "cairn node remove NODE --dead"));
   }
   const auto staying = static_cast<size_t>(std::ranges::count(survey.map.nodes, false, &control::NodeEntry::removing));
   if (health.degraded_groups > 0) {
@@ -227,7 +237,8 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
     if (replica.problem.empty() || !failed.empty()) continue;
     health.problems.emplace_back(
         "replica_failed", fmt::format("group {} has failed on node {}: {}", replica.group, node.name, replica.problem),
-        replica.failed_for, "that replica is offline", "see the node's log");
+        replica.failed_for, "that replica is offline",
+        fmt::format("restart that node; if its device is full: cairn device add PATH --node {}", node.name));
     break;
   }
   if (damaged > 0) {
@@ -255,9 +266,12 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
   }
 }
 
-std::string cure_of_silent(const Survey& survey, const NodeSummary& node) {
+std::string cure_of_silent(const Survey& survey, const NodeSummary& node, const Health& health) {
   if (node.silent_for > seconds(2) && is_known_to_run(survey, node.entry.id))
     return "it runs: repair the network to it";
+  if (needs_recovery(survey, health)) {
+    return "start it or repair its network; if it is lost: cairn cluster recover";
+  }
   return fmt::format("start it or repair its network; if it is lost: cairn node remove {} --dead", node.entry.name);
 }
 
@@ -272,7 +286,7 @@ void explain_nodes(const Survey& survey, bool outage, Health& health) {
               ? fmt::format("one replica is missing in {}", count_of(node.replicas, "group"))
               : fmt::format("one replica is missing in {}; after {} it is rebuilt on another node, if one has room",
                             count_of(node.replicas, "group"), format_duration(survey.rebuild_after)),
-          cure_of_silent(survey, node));
+          cure_of_silent(survey, node, health));
       continue;
     }
     if (const std::string& why = survey.nodes.at(node.entry.id).report->not_serving; !why.empty()) {
@@ -303,7 +317,9 @@ void explain_nodes(const Survey& survey, bool outage, Health& health) {
         "clock_skew",
         fmt::format("the clock of node {} is {} {} this node's", name,
                     format_duration(nanoseconds(std::abs(offset.ns))), offset.ns > 0 ? "ahead of" : "behind"),
-        Duration{}, "timestamps differ, and beyond 15 minutes S3 refuses signatures; data is safe",
+        Duration{},
+        "the nodes use the time that a quorum confirms; with more wrong clocks, S3 refuses signatures and data can "
+        "expire early",
         "run NTP on all nodes");
   }
 }
@@ -342,10 +358,11 @@ Health health_of(const Survey& survey) {
   explain_nodes(survey, is_outage(survey, groups), health);
   const bool etcd_down = !survey.etcd.problem.empty();
   if (etcd_down) {
-    health.problems.emplace_back(
-        "etcd_unavailable", "etcd is unavailable: " + survey.etcd.problem, survey.etcd.failed_for,
-        "I/O does not need it, but no node can join or leave, and nothing is rebuilt",
-        "start the nodes that run it (cairn node list); if its data is lost: cairn cluster restore");
+    health.problems.emplace_back("etcd_unavailable", "etcd is unavailable: " + survey.etcd.problem,
+                                 survey.etcd.failed_for,
+                                 "I/O does not need it, but no node can join or leave, and nothing is rebuilt",
+                                 "start the nodes that run it (cairn node list); if its data is lost: cairn cluster "
+                                 "restore; if those nodes are lost: cairn cluster recover");
   }
   explain_links(survey, health);
   explain_alarms(survey, health);

@@ -102,7 +102,6 @@ TEST(Health, ClocksAndEtcdAreReportedAndEndangerNoData) {
   EXPECT_TRUE(health.healthy);
   ASSERT_THAT(codes_of(health), ElementsAre("clock_skew", "etcd_unavailable"));
   EXPECT_THAT(health.problems[0].what, HasSubstr("node n2 is 10m behind"));
-  // S3 refuses the requests that come through that node.
   survey.nodes[ModelCluster::node_id(2)].clock_offset = seconds(-3600);
   EXPECT_FALSE(health_of(survey).healthy);
 }

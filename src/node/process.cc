@@ -246,12 +246,14 @@ Result<void> Process::make_parts() {
     volume_front_->nvmf.set_reactor(part->index(), part->worker().reactor());
     part->set_peers(parts_);
   }
-  agent_.emplace(ClusterAgent::Context{.parts = parts_,
-                                       .directory = *directory_,
-                                       .settings = line_.settings.values(),
-                                       .wall_clock = wall_clock_,
-                                       .enrolment = enrolment_,
-                                       .volumes = volumes_});
+  agent_.emplace(ClusterAgent::Context{
+      .parts = parts_,
+      .directory = *directory_,
+      .settings = line_.settings.values(),
+      .wall_clock = wall_clock_,
+      .enrolment = enrolment_,
+      .volumes = volumes_,
+      .smb_problem = [this] { return serving_.load() ? smb_->status().problem : std::string(); }});
   for (const auto& part : parts_) part->worker().start(fmt::format("cairn-{}", part->index()));
   LOG(info, "{} reactors, {} of memory{}", count, format_size(resources_.arena_bytes),
       arena_->huge() ? " in huge pages" : "");

@@ -183,7 +183,9 @@ class Lacking(unittest.TestCase):
                     eventually(lambda: smb.state(node) == "failed", "the node reports it")
                     self.assertIn("in use", tenants.answer(node, "status")["problems"][0])
                     self.assertEqual(node.health()["problems"][0]["code"], "smb_failed")
+                    self.assertEqual(node.cli("health").returncode, 1)
                 eventually(lambda: smb.state(node) == "serving", "Samba starts")
+                self.assertEqual(node.answer("health")["problems"], [])
 
 
 if __name__ == "__main__":

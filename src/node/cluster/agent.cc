@@ -157,6 +157,12 @@ Task<cluster::NodeReport> ClusterAgent::report() {
     report.volume_problem = volumes.error().message();
     report.volumes_pending = volumes.code() != Errc::no_space;
   }
+  if (const std::string problem = context_.smb_problem(); !problem.empty()) {
+    report.alarms.push_back({.code = "smb_failed",
+                             .what = "SMB has failed: " + problem,
+                             .danger = "SMB clients can't use shares through that node; no data is at risk",
+                             .cure = "remove the cause; the node keeps trying to start Samba"});
+  }
   report.etcd_failing = member_.etcd_member_failing();
   if (context_.parts.front()->data_directory_is_full()) report.full_directory = context_.directory.absolute_path();
   add_failure_times(report);

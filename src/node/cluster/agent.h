@@ -30,6 +30,7 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder,
     cluster::QuorumClock& wall_clock;
     Enrolment& enrolment;
     const VolumeKeeper& volumes;
+    std::function<std::string()> smb_problem;  // empty: none
   };
   explicit ClusterAgent(const Context& context);
 
