@@ -21,6 +21,8 @@ ClusterMachine::ClusterMachine(ClusterWorld& world, uint32_t number, std::span<s
 
 ClusterMachine::~ClusterMachine() { ASSERT(!running()); }
 
+int64_t ClusterMachine::SystemCalendar::unix_ns() const { return world.wall_clock().unix_ns() + error.ns; }
+
 engine::ShardExtent ClusterMachine::extent() const {
   return {.device = device(), .length = disk_->size_bytes(), .journal_bytes = engine::kMinJournalBytes};
 }
@@ -91,9 +93,10 @@ void ClusterMachine::start(Disk disk) {
   options.bug = world_.input.bug;
   options.shard.cache_bytes = options.shard.dirty_bytes = pool_.total_bytes() / 8;
   options.shard.checkpoint_interval = world_.shape.checkpoint_interval;
+  calendar_ = std::make_unique<cluster::QuorumClock>(system_calendar_, clock_);
+  const WallClock& wall_clock = world_.shape.quorum_clocks ? *calendar_ : world_.wall_clock();
   node_ = std::make_unique<node::StorageNode>(
-      node::StorageNode::Context{loop_, *registry_, pool_, world_.wall_clock(), connectors_, &clock_},
-      std::move(options));
+      node::StorageNode::Context{loop_, *registry_, pool_, wall_clock, connectors_, &clock_}, std::move(options));
   if (world_.shape.witnesses) {
     witness_ = std::make_unique<cluster::Witness>(
         cluster::Witness::Context{loop_, *registry_, pool_, connectors_, nullptr, node_->alarms(), *this, id()});

@@ -4,10 +4,10 @@
 
 #include <memory>
 #include <span>
-
-#include <map>
 #include <string>
 #include <vector>
+
+#include "cluster/clock/quorum_clock.h"
 #include "cluster/recovery/witness.h"
 #include "kv/memory_store.h"
 #include "node/storage_node.h"
@@ -56,6 +56,9 @@ class ClusterMachine final : private cluster::Witness::Node {
   // Of the clock that leases go by.
   void set_drift(int64_t ppm) { clock_.ppm = ppm; }
 
+  void set_calendar_error(Duration error) { system_calendar_.error = error; }
+  cluster::QuorumClock& calendar() { return *calendar_; }
+  kv::MemoryStore& store() { return *store_; }
   node::StorageNode& node() { return *node_; }
   client::SrpcClient& client() { return static_cast<client::SrpcClient&>(node_->client()); }
   // Null: it doesn't run, or has no replica of the group that takes part in Raft.
@@ -85,6 +88,14 @@ class ClusterMachine final : private cluster::Witness::Node {
     int64_t ppm = 0;
   };
 
+  struct SystemCalendar final : WallClock {
+    explicit SystemCalendar(const ClusterWorld& its_world) : world(its_world) {}
+    int64_t unix_ns() const override;
+
+    const ClusterWorld& world;
+    Duration error{};
+  };
+
   engine::ShardExtent extent() const;
   Task<Result<void>> open(Disk disk);
   Task<void> close();
@@ -95,6 +106,7 @@ class ClusterMachine final : private cluster::Witness::Node {
   const uint32_t number_;
   SimLoop loop_;
   DriftingClock clock_{loop_};
+  SystemCalendar system_calendar_{world_};
   Registry pool_registry_;
   mem::Pool pool_;
   Scope scope_;
@@ -107,6 +119,7 @@ class ClusterMachine final : private cluster::Witness::Node {
   End end_ = End::stop;
   std::string marks_;
   // Of one incarnation.
+  std::unique_ptr<cluster::QuorumClock> calendar_;
   std::unique_ptr<Registry> registry_;
   std::unique_ptr<node::StorageNode> node_;
   std::unique_ptr<Scope> users_;

@@ -22,7 +22,8 @@ class ClusterWorld {
     uint64_t data_bytes = uint64_t{24} << 20;  // for which each disk has room
     Duration checkpoint_interval = milliseconds(500);
     uint32_t format = control::kFirstFormat;
-    bool witnesses = false;  // each machine runs a cluster::Witness, which rollbacks and recoveries need
+    bool witnesses = false;      // each machine runs a cluster::Witness, which rollbacks and recoveries need
+    bool quorum_clocks = false;  // services go by ClusterMachine::calendar(), which the scenario must update
   };
 
   ClusterWorld(const RunInput& run_input, const Shape& world_shape);

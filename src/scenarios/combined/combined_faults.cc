@@ -6,6 +6,7 @@
 
 #include "base/units.h"
 #include "engine/geometry.h"
+#include "scenarios/cluster_recovery.h"
 
 namespace cairn::scenarios {
 
@@ -14,6 +15,8 @@ std::span<const CombinedFaults::Kind> CombinedFaults::kinds() {
   static constexpr std::array kKinds = {
       Kind{"fault.kill", Part::node, &F::kill},
       Kind{"fault.power_loss", Part::node, &F::power_loss},
+      Kind{"fault.late_writes", Part::node, &F::kill_with_late_writes},
+      Kind{"fault.wrong_clock", Part::node, &F::wrong_clock},
       Kind{"fault.freeze", Part::node, &F::freeze},
       Kind{"fault.stutter", Part::node, &F::stutter, "node_slow"},
       Kind{"fault.isolated", Part::node, &F::isolate, "node_not_serving"},
@@ -31,6 +34,8 @@ std::span<const CombinedFaults::Kind> CombinedFaults::kinds() {
       Kind{"fault.failed_disk", Part::node, &F::fail_disk, "device_failed"},
       Kind{"fault.failed_reads", Part::data, &F::fail_reads},
       Kind{"fault.corrupt_pages", Part::data, &F::corrupt_pages},
+      Kind{"fault.corrupt_keys", Part::data, &F::corrupt_keys},
+      Kind{"fault.rollback", Part::data, &F::roll_back},
       Kind{"fault.replaced_disk", Part::data, &F::replace_disk},
   };
   return kKinds;
@@ -39,6 +44,8 @@ std::span<const CombinedFaults::Kind> CombinedFaults::kinds() {
 CombinedFaults::CombinedFaults(CombinedWorld& world)
     : world_(world), rng_(world.cluster.rng), history_(fmt::format("{} machines:", world.size())) {
   for (const Kind& kind : kinds()) world_.cluster.coverage.expect(kind.name);
+  world_.cluster.coverage.expect("fault.lost_quorum");
+  world_.cluster.coverage.expect("fault.rollback_witnessed");
 }
 
 ClusterMachine& CombinedFaults::draw_victim() {
@@ -53,6 +60,7 @@ const CombinedFaults::Kind& CombinedFaults::strike(ClusterMachine& victim, bool 
                           (world_.cluster.sim.now() - Time{}).seconds());
   world_.cluster.sim.trace().event(kind->name, victim.number());
   world_.cluster.coverage.hit(kind->name);
+  struck_at_ = world_.cluster.sim.now();
   (this->*kind->strike)(victim);
   return *kind;
 }
@@ -79,8 +87,32 @@ void CombinedFaults::repair() {
       world_.volumes.stop(machine->number(), ClusterMachine::End::power_loss);
     }
     machine->disk().faults() = {};
+    machine->set_calendar_error({});
     if (!machine->running()) world_.start(machine->number());
   }
+  // A real node rebuilds its device.
+  for (const auto& [machine, key] : std::exchange(corrupt_keys_, {})) {
+    const auto& contents = machine->store().contents();
+    const auto found = contents.find(key);
+    if (found != contents.end()) (void)machine->store().write(std::vector<kv::Mutation>{{key, found->second}});
+  }
+}
+
+void CombinedFaults::lose_quorum() {
+  ClusterWorld& cluster = world_.cluster;
+  const auto first = static_cast<uint32_t>(rng_.chance(1, 2) ? 0 : rng_.below(world_.size() - 1));
+  const std::array lost = {&world_.machine(first), &world_.machine(first + 1)};
+  if (!survives_without(cluster, lost)) return;
+  history_ += fmt::format(" loss of {} and {};", first, first + 1);
+  for (const ClusterMachine* machine : lost) world_.volumes.unplug(machine->number());
+  for (ClusterMachine* machine : lost) power_loss(*machine);
+  run_for(seconds(4));
+  const auto plan = recover_groups(cluster);
+  if (!cluster.check.that(plan.has_value(), "the recovery is refused:{}", cluster.describe())) return;
+  if (!plan->groups.empty()) cluster.coverage.hit("fault.lost_quorum");
+  const bool restarted = cluster.wait_until([&] { return finish_recoveries(cluster); }, seconds(30));
+  cluster.check.that(restarted, "a recovered group does not restart:{}", cluster.describe());
+  cluster.publish_map();
 }
 
 Duration CombinedFaults::draw_ms(int64_t least, int64_t most) {
@@ -151,6 +183,44 @@ void CombinedFaults::corrupt_pages(ClusterMachine& victim) {
     (void)victim.disk().rot(engine::kMinJournalBytes + engine::kUnitBytes, victim.disk().size_bytes());
   }
   world_.start(victim.number());
+}
+
+void CombinedFaults::corrupt_keys(ClusterMachine& victim) {
+  for (const engine::GroupId group : world_.redundant_groups()) {
+    const std::string prefix = replica::Group::store_prefix(group) + 'd';
+    for (const auto& [key, value] : victim.store().contents()) {
+      if (key.starts_with(prefix) && rng_.chance(1, 4)) corrupt_keys_.emplace_back(&victim, key);
+    }
+  }
+  for (const auto& [machine, key] : corrupt_keys_) machine->store().corrupt_key(key);
+}
+
+// The volumes' hosts go on writing between the snapshot and the return to it.
+void CombinedFaults::roll_back(ClusterMachine& victim) {
+  power_loss(victim);
+  const ClusterMachine::Snapshot snapshot = victim.snapshot();
+  world_.start(victim.number());
+  const uint64_t position = victim.shard().journal_position().at_open + 32 * kKiB;
+  const auto is_witnessed = [&] { return is_witnessed_beyond(world_.cluster, victim, position); };
+  const bool witnessed = world_.cluster.wait_until(is_witnessed, seconds(10));
+  struck_at_ = world_.cluster.sim.now();
+  if (!witnessed) return;
+  world_.cluster.coverage.hit("fault.rollback_witnessed");
+  power_loss(victim);
+  victim.revert(snapshot);
+  world_.start(victim.number());
+}
+
+void CombinedFaults::kill_with_late_writes(ClusterMachine& victim) {
+  world_.volumes.hold_up(victim.number(), draw_ms(300, 3000));
+  run_for(milliseconds(200));
+  kill(victim);
+}
+
+// Once, since two wrong clocks could be a quorum.
+void CombinedFaults::wrong_clock(ClusterMachine& victim) {
+  if (std::exchange(clock_was_wrong_, true)) return;
+  victim.set_calendar_error(seconds(86'400) * (rng_.chance(2, 3) ? 1000 : -1000));
 }
 
 void CombinedFaults::replace_disk(ClusterMachine& victim) {

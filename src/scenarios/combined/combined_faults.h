@@ -6,6 +6,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "scenarios/combined/combined_world.h"
@@ -32,9 +33,12 @@ class CombinedFaults {
   ClusterMachine& draw_victim();
   // `others_whole`: no other node has a fault, or is catching up.
   const Kind& strike(ClusterMachine& victim, bool others_whole);
+  Time struck_at() const { return struck_at_; }
   // Lets time pass, in which slow nodes stall.
   void run_for(Duration time);
   void repair();
+  // Two nodes die at a moment at which the others have everything, and the operator recovers the cluster.
+  void lose_quorum();
   std::string to_string() const { return history_; }
 
  private:
@@ -64,7 +68,11 @@ class CombinedFaults {
   void fail_disk(ClusterMachine& victim);
   void fail_reads(ClusterMachine& victim);
   void corrupt_pages(ClusterMachine& victim);
+  void corrupt_keys(ClusterMachine& victim);
   void replace_disk(ClusterMachine& victim);
+  void roll_back(ClusterMachine& victim);
+  void kill_with_late_writes(ClusterMachine& victim);
+  void wrong_clock(ClusterMachine& victim);
 
   CombinedWorld& world_;
   Rng& rng_;
@@ -75,6 +83,9 @@ class CombinedFaults {
   };
   std::optional<Stutter> stutter_;
   std::set<uint32_t> failed_disks_;
+  std::vector<std::pair<ClusterMachine*, std::string>> corrupt_keys_;
+  bool clock_was_wrong_ = false;
+  Time struck_at_{};
   std::string history_;
 };
 

@@ -32,6 +32,7 @@ class CombinedScenario {
   void one_lasting_fault();
   void check_diagnosis(const CombinedFaults::Kind& kind, const ClusterMachine& victim);
   void overlapping_faults();
+  void lost_quorum();
   void settle();
   void finish_file_steps();
   void verify();
@@ -112,10 +113,9 @@ void CombinedScenario::stir() {
 void CombinedScenario::one_lasting_fault() {
   ClusterMachine& victim = faults_.draw_victim();
   stir();
-  const Time began = sim_.now();
   const CombinedFaults::Kind& kind = faults_.strike(victim, true);
   probe_.expect_progress(kind.part == CombinedFaults::Part::link ? std::nullopt : std::optional(victim.number()),
-                         began);
+                         faults_.struck_at());
   work_for(ProgressProbe::kLongestPause + seconds(3) + up_to(rng_.chance(1, 8) ? 25'000 : 2'000));
   if (check_.ok()) check_diagnosis(kind, victim);
   probe_.expect_nothing();
@@ -144,6 +144,15 @@ void CombinedScenario::overlapping_faults() {
     (void)faults_.strike(faults_.draw_victim(), false);
     work_for(up_to(rng_.chance(1, 2) ? 500 : 6000));
   }
+}
+
+void CombinedScenario::lost_quorum() {
+  faults_.repair();
+  settle();
+  if (!world_.volumes.wait_until_served(seconds(30))) return;
+  stir();
+  faults_.lose_quorum();
+  work_for(up_to(6000));
 }
 
 void CombinedScenario::settle() {
@@ -197,7 +206,7 @@ RunOutcome CombinedScenario::run() {
     hosts.start();
     work_for(seconds(1) + up_to(2000));
     one_lasting_fault();
-    overlapping_faults();
+    rng_.chance(1, 8) ? lost_quorum() : overlapping_faults();
     faults_.repair();
     (void)world_.control();
     hosts.finish();

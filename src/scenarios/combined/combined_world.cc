@@ -20,7 +20,9 @@ ClusterWorld::Shape draw_combined_shape(uint64_t seed) {
           .replicas = 3,
           .data_bytes = uint64_t{64} << 20,
           .checkpoint_interval = seconds(rng.chance(1, 3) ? 3 : 30),
-          .format = control::kLatestFormat};
+          .format = control::kLatestFormat,
+          .witnesses = true,
+          .quorum_clocks = true};
 }
 
 void start_fault_detection(node::StorageNode& node) {
@@ -82,7 +84,21 @@ cluster::Survey CombinedWorld::survey() {
   return survey;
 }
 
+// As the pings between nodes do.
+void CombinedWorld::exchange_clocks() {
+  const auto runs = [](const auto& one) { return one->running() && !one->loop().frozen(); };
+  for (const auto& one : cluster.machines) {
+    if (!runs(one)) continue;
+    for (const auto& other : cluster.machines) {
+      if (other == one || !runs(other) || cluster.net.is_cut(one->address(), other->address())) continue;
+      one->calendar().note_peer(one->map(), other->id(), other->calendar().system_unix_ns());
+    }
+    one->calendar().update(one->map());
+  }
+}
+
 bool CombinedWorld::control() {
+  exchange_clocks();
   const cluster::Survey seen = survey();
   cluster::ReplicaPlan plan = cluster::plan_replicas(seen, cluster::assess(seen));
   const bool changed = plan.groups != cluster.map.groups;

@@ -37,6 +37,7 @@ class CombinedWorld {
 
  private:
   cluster::Survey survey();
+  void exchange_clocks();
 
   std::vector<Time> reported_at_;  // by machine
 };
