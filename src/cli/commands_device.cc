@@ -206,7 +206,16 @@ std::string render_devices(const json& answer, const Style& style) {
     const std::string node = text_of(device, "node");
     const std::string path = (node.empty() ? "" : node + ":") + text_or(device, "path", "?");
     if (state == "unknown") {
-      table.add({{path, Tone::strong}, {id, Tone::faint}, {state, Tone::bad}, "-", "-", "-", "-", "-", "-", "-"});
+      table.add({{path, Tone::strong},
+                 {id, Tone::faint},
+                 {state, Tone::bad},
+                 {"-"},
+                 {"-"},
+                 {"-"},
+                 {"-"},
+                 {"-"},
+                 {"-"},
+                 {"-"}});
       notes += style(Tone::bad, fmt::format("device {}: {}", id, text_of(device, "health"))) + "\n";
       continue;
     }

@@ -103,7 +103,8 @@ std::string render_file_systems(const json& answer, const Style& style) {
                {"CREATED"}});
   for (const json& one : list_of(answer, "file_systems")) {
     if (one.contains("available") && one["available"] == false) {
-      table.add({{text_of(one, "name"), Tone::strong}, {"unavailable", Tone::bad}, "", "", text_of(one, "pool"), ""});
+      table.add(
+          {{text_of(one, "name"), Tone::strong}, {"unavailable", Tone::bad}, {""}, {""}, text_of(one, "pool"), {""}});
       continue;
     }
     const json& usage = part_of(one, "usage");
