@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "control/splits.h"
+#include "reactor/deadline.h"
 #include "replica/catch_ups.h"
 #include "replica/steering.h"
 
@@ -243,7 +244,7 @@ Task<void> GroupHost::open_new(ShardRef ref, engine::GroupId id) {
   const auto is_in_the_way = [&](const Copy& copy) {
     return copy.place == here || !belongs(id, copy.place) || !copy.group->replicated();
   };
-  if (!may_open || find_copy(id, is_in_the_way) != groups_.end() || leftovers_.has(here, id) ||
+  if (!may_open || is_retiring(here, id) || find_copy(id, is_in_the_way) != groups_.end() || leftovers_.has(here, id) ||
       waits_for_split(ref, id))
     co_return;
   auto group = co_await open_group(ref, id, As::owner);
@@ -257,15 +258,26 @@ Task<void> GroupHost::open_new(ShardRef ref, engine::GroupId id) {
 Task<void> GroupHost::retire(engine::GroupId id, control::ReplicaEntry place) {
   const auto found = find_copy(id, [&](const Copy& one) { return one.place == place; });
   if (found == groups_.end()) co_return;
-  auto node = groups_.extract(found);
-  Copy& copy = node.mapped();
+  retiring_.emplace(place.device, place.shard, id);
+  scope_.spawn(&GroupHost::empty, this, id, std::move(groups_.extract(found).mapped()));
+  // A device that hangs must not keep the others from getting its replicas.
+  while (is_retiring(place, id) && !fitness_.stalled_devices.contains(place.device)) {
+    Deadline look_again(loop_, loop_.now() + kTick);
+    (void)co_await retired_.wait(look_again.token());
+  }
+}
+
+Task<void> GroupHost::empty(engine::GroupId id, Copy copy) {
   copy.group->give_up_waiting();
   co_await catch_ups_->stop(id);
   const Result<void> left = co_await copy.group->raft()->leave();
   co_await copy.group->close();
   const ShardRef* ref = find_shard(copy.place);
-  if (!left || ref == nullptr) co_return;
-  leftovers_.add(copy.place, co_await open_group(*ref, id, As::copy));
+  if (left && ref != nullptr) leftovers_.add(copy.place, co_await open_group(*ref, id, As::copy));
+  retiring_.erase({copy.place.device, copy.place.shard, id});
+  retired_.set();
+  retired_.reset();
+  begin_settling();
 }
 
 // It had no other replica before. Writes are refused from the freeze to its first entry as Raft's leader: a few journal
@@ -316,7 +328,9 @@ Task<void> GroupHost::close() {
 Task<void> GroupHost::leave(Id128 device) {
   const auto on_it = [device](const auto& item) { return item.second.place.device == device; };
   ASSERT(std::ranges::none_of(received_, on_it));
-  while (settling_) (void)co_await settled_.wait();
+  const auto retires_there = [device](const auto& replica) { return std::get<0>(replica) == device; };
+  while (settling_ || std::ranges::any_of(retiring_, retires_there))
+    (void)co_await (settling_ ? settled_ : retired_).wait();
   settling_ = true;
   settled_.reset();
   // From here on nothing is opened or copied there.

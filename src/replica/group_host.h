@@ -138,6 +138,10 @@ class GroupHost {
     }
     return groups_.end();
   }
+  Task<void> empty(engine::GroupId id, Copy copy);
+  bool is_retiring(const control::ReplicaEntry& place, engine::GroupId id) const {
+    return retiring_.contains({place.device, place.shard, id});
+  }
   Task<void> reopen(engine::GroupId id);
   const ShardRef* find_shard(const control::ReplicaEntry& place) const;
 
@@ -172,7 +176,9 @@ class GroupHost {
     uint64_t epoch = 0;
     std::optional<std::set<engine::GroupId>> groups{};  // that are behind; none: all, since the map is still older
   };
-  std::map<Id128, Distrust> distrusted_;  // by device
+  std::map<Id128, Distrust> distrusted_;                             // by device
+  std::set<std::tuple<Id128, uint32_t, engine::GroupId>> retiring_;  // neither served nor among the leftovers yet
+  Event retired_{loop_};                                             // pulsed
   Leftovers leftovers_;
   Timer ticker_;  // while there are replicated groups
   Timer give_up_;

@@ -60,7 +60,8 @@ bool GroupHost::waits_for_split(const ShardRef& ref, engine::GroupId group) cons
   for (; entry->split_epoch != 0; entry = map_.find_group(entry->parent)) {
     const Group* ancestor = own_at(entry->parent, place);
     if (ancestor == nullptr) {
-      if (belongs(entry->parent, place) || leftovers_.has(place, entry->parent) || is_stray(ref, entry->parent))
+      if (belongs(entry->parent, place) || is_retiring(place, entry->parent) || leftovers_.has(place, entry->parent) ||
+          is_stray(ref, entry->parent))
         return true;
     } else if (ancestor->replicated()) {
       const RaftLog* log = ancestor->raft();

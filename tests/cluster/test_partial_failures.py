@@ -46,10 +46,11 @@ class PartialFailures(unittest.TestCase):
 
     def assert_served_by(self, *nodes):
         for node in nodes:
+            s3 = node.s3()
             for number in range(32):
                 body = payload.make(number, 100_000)
-                node.s3().put("probe", str(number), body)
-                self.assertEqual(node.s3().get("probe", str(number)).body, body)
+                s3.put("probe", str(number), body)
+                self.assertEqual(s3.get("probe", str(number)).body, body)
             eventually(lambda: self.write_volume(node), "the volume takes writes")
             self.assertEqual(health.readyz(node), 200)
         self.load.wait_for_progress()
