@@ -114,12 +114,21 @@ class CompactionWatch final : public rocksdb::EventListener {
     return outputs_.erase(name) > 0 ? SpacePriority::compaction : SpacePriority::flush;
   }
 
+  // Not called for CompactionGuard's merges, which may thus use the space of flushes: they are small, and free some.
+  void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo& info) override {
+    const std::lock_guard lock(mutex_);
+    jobs_.insert(info.job_id);
+  }
   void OnTableFileCreationStarted(const rocksdb::TableFileCreationBriefInfo& info) override {
     const std::lock_guard lock(mutex_);
-    if (info.reason == rocksdb::TableFileCreationReason::kCompaction) outputs_.insert(file_name(info.file_path));
+    if (jobs_.contains(info.job_id)) outputs_.insert(file_name(info.file_path));
   }
   void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo&) override { note_backlog(*db); }
-  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo&) override { note_backlog(*db); }
+  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override {
+    note_backlog(*db);
+    const std::lock_guard lock(mutex_);
+    jobs_.erase(info.job_id);
+  }
 
  private:
   void note_backlog(rocksdb::DB& db) {
@@ -130,6 +139,7 @@ class CompactionWatch final : public rocksdb::EventListener {
 
   DeviceFiles& files_;
   std::mutex mutex_;
+  std::set<int> jobs_;
   std::set<std::string> outputs_;  // announced, and not created yet
 };
 
