@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "engine/journal.h"
 #include "tools/inspect/checkpoint_view.h"
 #include "tools/inspect/device_view.h"
 
@@ -47,6 +48,7 @@ class ShardCheck {
   Task<Result<void>> look_at_superblocks();
   void compare_with_store();
   Task<Result<void>> look_at_journal();
+  Task<Result<void>> read_inline_pages(engine::Lsn first, uint32_t count);
   void claim_units();
   void claim(const engine::Chunk& chunk, Place place);
   void share_units();
@@ -112,6 +114,17 @@ void ShardCheck::compare_with_store() {
   }
 }
 
+// A replay passes over unreadable ones, because a node tries again when it needs them.
+Task<Result<void>> ShardCheck::read_inline_pages(engine::Lsn first, uint32_t count) {
+  CO_TRY(auto memory, co_await pool_.alloc(kPageBytes, mem::Purpose::internal));
+  for (uint32_t page = 0; page < count; ++page) {
+    const uint64_t offset = engine::Journal::device_offset(layout_, first + uint64_t{page} * kPageBytes);
+    if (co_await engine::read(device_, offset, memory)) continue;
+    problem(fmt::format("the device can't read a small write in the journal, at offset {}", offset));
+  }
+  co_return Result<void>{};
+}
+
 Task<Result<void>> ShardCheck::look_at_journal() {
   const engine::JournalIdentity identity{.device = extent_.device, .shard = extent_.shard};
   CO_TRY(const auto replay,
@@ -121,6 +134,7 @@ Task<Result<void>> ShardCheck::look_at_journal() {
     problem(fmt::format("{} pages of small writes are corrupt in the journal", replay.rotten_pages));
   report_.journal_entries = replay.entries.size();
   for (const engine::ReplayedEntry& entry : replay.entries) {
+    CO_TRY(co_await read_inline_pages(entry.inline_lsn, entry.record.plan.inline_pages()));
     const engine::Record& record = entry.record;
     clones_in_journal_ |= record.kind == engine::EntryKind::chunk_clone;
     const uint32_t first = record.offset / kPageBytes;
