@@ -11,6 +11,8 @@ from cairntest.cluster import Member, eventually  # noqa: E402
 
 
 class LostChanges(unittest.TestCase):
+    attempts = 0
+
     def setUp(self):
         node = Member("256MiB", {"engine.checkpoint_interval": "1h", "s3.index_range_objects": 64})
         node.settings["device.path"] = f"{node.folder / 'a'},{node.folder / 'b'}"
@@ -26,6 +28,14 @@ class LostChanges(unittest.TestCase):
         pathlib.Path(path).unlink()
         self.node.start().answer("device", "remove", path, "--lost")
         eventually(lambda: self.node.cli("volume", "list").returncode == 0, "the volumes are known")
+
+    def start_over(self):
+        """A checkpoint that the node makes by itself has saved the changes that the test wanted to lose."""
+        self.attempts += 1
+        self.assertLess(self.attempts, 5, "no change was lost")
+        self.doCleanups()
+        self.setUp()
+        getattr(self, self._testMethodName)()
 
     def files(self):
         return self.enterContext(nfs.Client(self.node.endpoint("nfs")))
@@ -43,6 +53,8 @@ class LostChanges(unittest.TestCase):
         forgotten = node.answer("volume", "create", "forgotten", "64MiB")
         fill(b"o")
         self.lose_device()
+        if node.answer("snapshot", "list")["snapshots"]:
+            return self.start_over()
         self.assertEqual(node.answer("check", "lost")["volumes"], ["v"])
         node.answer("volume", "accept-loss", "v")
         fill(b"n")
@@ -86,7 +98,8 @@ class LostChanges(unittest.TestCase):
             client.create(client.mount(f"/late-{name}"), "file")
         self.lose_device()
         client = self.files()
-        self.assertTrue(any("old" not in client.names(client.mount(f"/{name}")) for name in names))
+        if all("old" in client.names(client.mount(f"/{name}")) for name in names):
+            return self.start_over()
         for name in names:
             new = client.create(client.mount(f"/{name}"), "new")
             self.assertNotEqual(new, old[name])

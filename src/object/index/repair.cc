@@ -7,6 +7,7 @@
 #include "client/losses.h"
 #include "control/pools.h"
 #include "control/sealed_message.h"
+#include "object/config/config_record.h"
 #include "object/index/key_mover.h"
 #include "object/keys.h"
 
@@ -41,6 +42,30 @@ std::vector<StoredRange*> link_ranges(Id128 bucket, std::map<Id128, StoredRange>
     record.range.next = chain[i + 1]->record.id;
   }
   return chain;
+}
+
+// A key with versions takes no writes in a bucket that has forgotten their beginning. True: the first range has
+// changed.
+Task<Result<bool>> restore_versioning(const Core& core, StoredRange first, const std::map<Id128, StoredRange>& ranges,
+                                      CallContext context) {
+  const std::string key = keys::config(first.record.id);
+  CO_TRY(const auto bytes, co_await core.client.kv_get(first.group, key, core.call(context)));
+  CO_TRY(ConfigRecord stored, bytes ? ConfigRecord::decode(*bytes) : ConfigRecord());
+  if (stored.config.versioning != Versioning::off) co_return stored.revision != first.record.revision;
+  for (const auto& [id, range] : ranges) {
+    const std::string prefix = keys::space_prefix(keys::kHistories, id);
+    kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix), .max_items = 1, .keys_only = true};
+    CO_TRY(const auto histories, co_await core.client.kv_scan(range.group, std::move(options), core.call(context)));
+    if (histories.items.empty()) continue;
+    stored.config.versioning = Versioning::enabled;
+    stored.revision = ++first.record.revision;
+    CO_TRY(std::string config, stored.encode());
+    Commit commit;
+    commit.put(key, std::move(config));
+    CO_TRY(co_await first.store(core, std::move(commit), context.deadline));
+    co_return true;
+  }
+  co_return false;
 }
 
 }  // namespace
@@ -95,6 +120,10 @@ Task<Result<bool>> IndexRepair::repair(Id128 bucket, uint64_t loss, CallContext 
   // Splits resume once it is marked, and what was read meanwhile may not fit together.
   CO_TRY(const uint64_t meanwhile, co_await read_mark(bucket, context));
   if (meanwhile >= loss) co_return true;
+  if (ranges.size() > 1) {
+    CO_TRY(const bool changed, co_await restore_versioning(core_, ranges.at(bucket), ranges, context));
+    if (changed) co_return false;
+  }
   const std::vector<StoredRange*> chain = link_ranges(bucket, ranges);
   // From the end, so that no link leads to a range that isn't ready.
   for (const StoredRange* range : std::views::reverse(chain)) {
