@@ -219,6 +219,7 @@ Task<void> Part::watch_health() {
 void Part::watch_store(DeviceSeat& seat) {
   seat.stores().settle_space();  // chunks take and free units without telling the store
   const Id128 device = seat.device().info.device;
+  storage_.device_watch().note_store_request(device, seat.stores().oldest_request());
   if (Result<void> health = seat.stores().health(); !health && failed_devices_.insert(device).second) {
     shared_.on_device_failed(device, std::move(health).error().with_context("metadata store"));
   }

@@ -104,7 +104,7 @@ class StorageNode {
   void start_file_worker() { file_service_.start(); }
   // Notices devices that stall.
   void start_device_watch() { watching_.spawn(&StorageNode::watch_devices, this); }
-  const DeviceWatch& device_watch() const { return device_watch_; }
+  DeviceWatch& device_watch() { return device_watch_; }
   // Of poll group 0 only.
   FaultDetector& faults() { return *faults_; }
   // See client::SrpcClient::set_key_copy.

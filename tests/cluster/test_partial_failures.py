@@ -117,6 +117,18 @@ class PartialFailures(unittest.TestCase):
             eventually(lambda: self.second.health()["groups"]["degraded"] == 0, "the rebuild")
         self.assert_recovers()
 
+    def test_reads_of_metadata_hang_while_writes_complete(self):
+        self.form()
+
+        def is_noticed():
+            self.faulty.answer("check", "scrub", "--background")
+            return "device_failed" in health.problems(self.second)
+        with stalling.hung_store_reads(self.faulty):
+            self.faulty.cut_off = True
+            eventually(is_noticed, "the device counts as failed")
+            self.assert_served_by(self.second, self.third)
+        self.assert_recovers()
+
     def test_a_slow_disk_is_replaced(self):
         disk = self.enterContext(stalling.FreezableDisk())
         self.form(disk)

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/log.h"
 #include "replica/fitness.h"
 
@@ -9,7 +11,8 @@ namespace cairn::node {
 
 void DeviceWatch::sample(Time now) {
   for (auto& [id, watched] : devices_) {
-    const engine::DeviceProgress progress = watched.device->progress();
+    engine::DeviceProgress progress = watched.device->progress();
+    progress.oldest = std::min(progress.oldest, watched.store_request);
     // After a pause of the process, timers run before completions: the age alone proves nothing.
     const bool waits = progress.oldest != Time::never() && progress.oldest == watched.last.oldest;
     watched.unchanged = waits ? watched.unchanged + 1 : 0;

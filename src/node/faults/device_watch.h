@@ -24,6 +24,11 @@ class DeviceWatch {
     samples_.erase(id);
   }
 
+  // The oldest in flight of the device's metadata store, which has threads of its own.
+  void note_store_request(const Id128& id, Time began) {
+    if (const auto found = devices_.find(id); found != devices_.end()) found->second.store_request = began;
+  }
+
   // About twice a second.
   void sample(Time now);
   const std::map<Id128, Sample>& samples() const { return samples_; }
@@ -34,6 +39,7 @@ class DeviceWatch {
   struct Watched {
     const engine::BlockDevice* device = nullptr;
     engine::DeviceProgress last{};
+    Time store_request = Time::never();
     int unchanged = 0;  // samples in a row with the same oldest request
   };
 

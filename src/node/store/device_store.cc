@@ -14,22 +14,6 @@ namespace {
 constexpr size_t kStoreHelperThreads = 4;
 constexpr uint64_t kLeastFlushReserve = 4 * kMiB;
 
-// The kernel reports a failed flush to only one of the threads that share a descriptor.
-class SharedDisk final : public kv::PosixDevice {
- public:
-  explicit SharedDisk(const engine::DiskFile& disk) : PosixDevice(disk.fd()), disk_(disk) {}
-
-  Result<void> flush() override {
-    Result<void> flushed = PosixDevice::flush();
-    if (!flushed) disk_.set_flush_failed();
-    if (flushed && disk_.flush_failed()) return Error(Errc::io_error, "an earlier flush failed");
-    return flushed;
-  }
-
- private:
-  const engine::DiskFile& disk_;
-};
-
 Result<std::optional<NodeRecord>> record_in(kv::DeviceFiles& files) {
   const auto reader = files.open(engine::kNodeRecordFile);
   if (!reader) return std::optional<NodeRecord>();

@@ -18,6 +18,7 @@
 #include "kv/integrity/store_scrubber.h"
 #include "kv/rocks_store.h"
 #include "node/store/node_record.h"
+#include "node/store/shared_disk.h"
 #include "node/store/store_space.h"
 #include "reactor/offload.h"
 
@@ -68,6 +69,7 @@ class DeviceStore {
   StoreSpace& space() { return space_; }
   // Its own, so that a hung device holds up no other.
   OffloadPool& helpers() { return helpers_; }
+  Time oldest_request() const { return device_->oldest_request(); }
 
  private:
   kv::DeviceFiles::Options file_options(Id128 device, uint64_t device_bytes);
@@ -76,7 +78,7 @@ class DeviceStore {
 
   const Id128 id_;
   const Duration scrub_interval_;
-  const std::unique_ptr<kv::RawDevice> device_;
+  const std::unique_ptr<SharedDisk> device_;
   kv::RocksStore::Options database_options_;
   StoreSpace space_;
   std::unique_ptr<kv::DeviceFiles> files_;

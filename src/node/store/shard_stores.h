@@ -46,6 +46,8 @@ class ShardStores {
   void settle_space();
   // Errors: the store on the device has failed a write or flush.
   Result<void> health() const;
+  // See SharedDisk.
+  Time oldest_request() const { return device_store_ == nullptr ? Time::never() : device_store_->oldest_request(); }
 
   // Of all reactors: each step adds its own.
   struct Progress {

@@ -2,6 +2,7 @@
 
 import contextlib
 import pathlib
+import subprocess
 import tempfile
 import threading
 
@@ -30,6 +31,19 @@ class FreezableDisk(contextlib.ExitStack):
             yield
         finally:
             suite.run(["fsfreeze", "--unfreeze", self.mount])
+
+
+@contextlib.contextmanager
+def hung_store_reads(node):
+    """The metadata store reads with pread, and the engine through io_uring."""
+    tracer = subprocess.Popen([suite.need("strace"), "-fqqq", "-o", "/dev/null", "-e", "trace=pread64", "-e",
+                               "inject=pread64:delay_enter=600s", "-P", node.data / "device0",
+                               "-p", str(node.process.pid)])
+    try:
+        yield
+    finally:
+        tracer.kill()
+        tracer.wait()
 
 
 @contextlib.contextmanager

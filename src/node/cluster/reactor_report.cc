@@ -1,0 +1,40 @@
+#include "node/cluster/reactor_report.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/storage_node.h"
+#include "replica/catch_ups.h"
+
+namespace cairn::node {
+
+Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report) {
+  for (const auto& own : node->shards()) {
+    const engine::SpaceUsage usage = own.usage();
+    const Result<void> health = node->health_of(own);
+    report->shards.push_back(
+        {.place = {.device = own.device, .shard = own.number},
+         .total_bytes = usage.total_bytes,
+         .used_bytes = usage.used_bytes + usage.shared_bytes + usage.pending_bytes + usage.freeing_bytes,
+         .reserve_bytes = usage.reserve_bytes,
+         .damaged_pages = own.shard->scrub_status().damaged_pages,
+         .problem = health ? "" : health.error().to_string(),
+         .hangs = !node->device_watch().health(own.device)});
+  }
+  for (const replica::Group* group : node->groups().groups()) {
+    cluster::ReplicaReport& replica = report->replicas.emplace_back(cluster::report_of(*group));
+    // Until the log has the entry's epoch, a leader with an older map could still add a member that is to leave.
+    const uint64_t epoch = node->groups().map().find_group(group->id())->epoch;
+    if (group->raft() != nullptr)
+      replica.membership_committed &= group->raft()->raft().log().members().map_epoch >= epoch;
+  }
+  for (Alarm& alarm : node->alarms().list()) report->alarms.push_back(std::move(alarm));
+  for (std::string& client : node->old_clients().addresses()) report->old_clients.push_back(std::move(client));
+  if (const replica::CopyStatus copies = node->groups().copies(); copies.groups > 0 && copies.began != Time{}) {
+    report->copied_bytes += copies.done_bytes;
+    report->copying_for = std::max(report->copying_for, node->loop().now() - copies.began);
+  }
+  co_return Result<void>();
+}
+
+}  // namespace cairn::node
