@@ -66,7 +66,8 @@ VolumeHostsWorkload::Host VolumeHostsWorkload::make_host() {
 Task<void> VolumeHostsWorkload::think(Host* host, int64_t most_ms) {
   if (host->rng.chance(1, 8)) host->path = static_cast<uint32_t>(host->rng.below(world_.size()));
   (void)co_await world_.hosts_loop().sleep(
-      milliseconds(static_cast<int64_t>(host->rng.below(static_cast<uint64_t>(most_ms)))));
+      milliseconds(static_cast<int64_t>(host->rng.below(static_cast<uint64_t>(most_ms)))) *
+      (most_ms < 1000 ? pause_factor_ : 1));
 }
 
 Task<std::optional<Result<uint64_t>>> VolumeHostsWorkload::attempt(Host* host, VolumeWorld::Command command) {

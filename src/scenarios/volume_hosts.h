@@ -22,6 +22,8 @@ class VolumeHostsWorkload {
   VolumeHostsWorkload& operator=(const VolumeHostsWorkload&) = delete;
 
   void start();
+  // Hosts pause so many times longer between their commands.
+  void set_pause_factor(int64_t factor) { pause_factor_ = factor; }
   // The faults are over. Lets the hosts end, and checks all data.
   void finish();
   // Failed paths and error responses that hosts have met at this node so far; the administrator's don't count.
@@ -65,6 +67,7 @@ class VolumeHostsWorkload {
   Check& check_;
   Coverage& coverage_;
   bool ending_ = false;
+  int64_t pause_factor_ = 1;
   Slots slots_{};
   uint64_t increments_ = 0;
   uint64_t doubtful_increments_ = 0;

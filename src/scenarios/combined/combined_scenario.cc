@@ -29,7 +29,7 @@ class CombinedScenario {
   void fire(uint64_t object_requests, bool new_file_work);
   void work_for(Duration time);
   void stir();
-  void one_lasting_fault();
+  void one_lasting_fault(VolumeHostsWorkload& hosts);
   void check_diagnosis(const CombinedFaults::Kind& kind, const ClusterMachine& victim);
   void overlapping_faults();
   void lost_quorum();
@@ -110,15 +110,18 @@ void CombinedScenario::stir() {
   faults_.run_for(microseconds(static_cast<int64_t>(rng_.below(1500))));
 }
 
-void CombinedScenario::one_lasting_fault() {
+void CombinedScenario::one_lasting_fault(VolumeHostsWorkload& hosts) {
   ClusterMachine& victim = faults_.draw_victim();
   stir();
   const CombinedFaults::Kind& kind = faults_.strike(victim, true);
   probe_.expect_progress(kind.part == CombinedFaults::Part::link ? std::nullopt : std::optional(victim.number()),
                          faults_.struck_at());
+  // The moments around a fault deserve the CPU time more than the wait does.
+  hosts.set_pause_factor(8);
   work_for(ProgressProbe::kLongestPause + seconds(3) + up_to(rng_.chance(1, 8) ? 25'000 : 2'000));
   if (check_.ok()) check_diagnosis(kind, victim);
   probe_.expect_nothing();
+  hosts.set_pause_factor(2);
 }
 
 void CombinedScenario::check_diagnosis(const CombinedFaults::Kind& kind, const ClusterMachine& victim) {
@@ -205,7 +208,7 @@ RunOutcome CombinedScenario::run() {
     VolumeHostsWorkload hosts(world_.volumes);
     hosts.start();
     work_for(seconds(1) + up_to(2000));
-    one_lasting_fault();
+    one_lasting_fault(hosts);
     rng_.chance(1, 8) ? lost_quorum() : overlapping_faults();
     faults_.repair();
     (void)world_.control();
