@@ -21,6 +21,19 @@ kv::Mutation count_record(uint64_t checkpoint, uint64_t chunks) {
   return {key_prefix(KeySpace::chunk_count), encode_chunk_count({.checkpoint = checkpoint, .chunks = chunks})};
 }
 
+// A dirty page doesn't know its chunk, but that is among those whose maps have changed.
+void note_lost_page(ShardState& state, HomePage home, uint32_t crc) {
+  for (const auto& [id, chunk] : state.chunks) {
+    if (!chunk.slots.loaded() || !state.image.holds(id)) continue;
+    for (uint32_t index = 0; index < chunk.slots.size(); ++index) {
+      if (chunk.slots[index].unit != unit_of(home)) continue;
+      (void)state.damaged.add(id, index * kPagesPerUnit + static_cast<uint32_t>(home.value % kPagesPerUnit), home, crc);
+    }
+  }
+  state.damaged.prune();
+  state.metrics.damaged_pages.set(static_cast<int64_t>(state.damaged.pages()));
+}
+
 }  // namespace
 
 bool Checkpointer::covers_all_applied() const {
@@ -226,6 +239,7 @@ Task<Result<mem::Buf>> Checkpointer::load_from_journal(const DirtyLayer::Arrival
   LOG(error,
       "shard {}: a small write can't be read back from the journal at position {}: the page at offset {} is lost",
       state_.extent.shard, page.lsn.value, state_.layout.page_offset(home));
+  note_lost_page(state_, home, page.crc);
   co_return Error(Errc::corrupt);
 }
 

@@ -18,6 +18,9 @@ constexpr Duration kLongestWait = seconds(60);  // what a pass has to read chang
 constexpr Duration kLongestYield = milliseconds(100);
 constexpr Duration kSaveInterval = seconds(600);
 constexpr size_t kMostToMend = 4096;
+// More than a checkpoint takes to give up an unreadable page.
+constexpr int kCheckpointTries = 40;
+constexpr Duration kCheckpointPause = milliseconds(500);
 
 // Of the interval: what is left is for times without a moment of quiet.
 constexpr Duration goal_of(Duration interval) { return interval / 10 * 9; }
@@ -152,7 +155,11 @@ Task<void> Scrubber::check_journal(CancelToken token) {
   if (rot.empty()) co_return;
   state_.metrics.corrupt_pages.add();
   LOG(error, "shard {}: {} does not match its checksum; a checkpoint will replace it", state_.extent.shard, rot);
-  listener_.want_checkpoint();
+  // The pass skips small writes until they are written back, and so would miss one that the journal has lost.
+  for (int tries = 0; tries < kCheckpointTries && !token.cancelled(); ++tries) {
+    if ((co_await listener_.checkpoint()).code() != Errc::io_error) break;
+    (void)co_await state_.context.loop.sleep(kCheckpointPause, token);
+  }
 }
 
 // Units from number `from` on that lie side by side on the device. The first one gets `memory`; there are more when

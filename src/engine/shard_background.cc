@@ -105,7 +105,14 @@ Task<void> ShardImpl::checkpoint_loop() {
     }
     ++checkpoints_begun_;
     state_.context.loop.disarm(interval_timer_);
+    const uint64_t damaged_before = state_.damaged.pages();
     last_checkpoint_ = co_await checkpointer_.run();
+    // It may have found small writes that the journal has lost.
+    if (state_.damaged.pages() > damaged_before) {
+      for (const DamagedChunk& chunk : state_.damaged.list(SIZE_MAX)) {
+        for (const uint32_t page : chunk.pages) scrubber_.look_after(chunk.chunk, page);
+      }
+    }
     while (state_.slots.shrink()) co_await state_.context.loop.yield();
     checkpoints_done_ = checkpoints_begun_;
     checkpoint_done_.set();
