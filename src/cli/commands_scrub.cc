@@ -98,7 +98,7 @@ AdminClient::Answer begin_scrub(const Session& session, const ScrubOptions& opti
 
 // Of a pass that was waited for. Empty: all data was read, and is intact.
 std::string scrub_failure(const json& answer) {
-  if (number_of(answer, "damaged_pages") > 0) return "damaged";
+  if (number_of(answer, "damaged_pages") > 0 || !list_of(answer, "damaged_metadata").empty()) return "damaged";
   return is_set(answer, "finished") ? "" : "unavailable";
 }
 
@@ -135,6 +135,9 @@ std::string render_scrub(const json& answer, const Style& style) {
                     fmt::format("passes     {}\nrepaired   {} pages\ncorrupt    {}\n", number_of(answer, "passes"),
                                 number_of(answer, "repaired_pages"),
                                 style(damaged == 0 ? Tone::good : Tone::bad, fmt::format("{} pages", damaged)));
+  if (is_set(answer, "finished") && answer.contains("metadata_bytes")) {
+    out += fmt::format("metadata   {} verified\n", format_size(number_of(answer, "metadata_bytes")));
+  }
   for (const json& file : list_of(answer, "damaged_metadata")) {
     if (file.is_string()) out += fmt::format("metadata   {}\n", printable(file.get<std::string>()));
   }
@@ -152,7 +155,7 @@ void add_scrub_command(CLI::App& check, Action& chosen) {
   scrub->footer(
       "Starts a pass now and waits for it, showing progress on a terminal. If the command is interrupted, the pass\n"
       "continues on the node. Background passes are spread over engine.scrub_interval. The exit code is 1 if data is "
-      "corrupt, or could not be read.");
+      "corrupt or could not be read,\nand once after a node without replicas has repaired metadata.");
   const auto options = std::make_shared<ScrubOptions>();
   scrub->add_flag("--all", options->all, "scrub all nodes of the cluster, at the same time")
       ->excludes(add_node_option(*scrub, options->node, "scrub another node"));

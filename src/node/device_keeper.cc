@@ -250,7 +250,7 @@ Task<Result<void>> DeviceKeeper::drain(Id128 device, bool on, cluster::Operation
   if (on) CO_TRY(cluster::check_device_drain(co_await cluster->survey(), device));
   CO_TRY(co_await set_draining(device, on));
   allow_salvage();
-  rebalancer_.wake();
+  rebalancer_.retry();
   co_return Result<void>{};
 }
 
@@ -333,7 +333,7 @@ Task<Result<admin::DeviceCheck>> DeviceKeeper::check(Id128 device) {
   }
   CO_TRY(const OwnDevice* own, find(device));
   admin::DeviceCheck check{.id = device, .path = own->disk.path()};
-  if (own->is_self_contained()) own->store->acknowledge_repairs();
+  if (own->is_self_contained()) own->store->repairs_seen.acknowledged = own->store->files().repaired_pages();
   raise_corruption_alarms();
   if (const auto alarm = corruption_alarm(*own)) check.problems.push_back(alarm->what);
   const auto header = co_await recognise_device(setup(), own->disk);

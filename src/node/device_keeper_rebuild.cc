@@ -45,7 +45,7 @@ Task<void> DeviceKeeper::rebuild_corrupt_devices() {
       if (reactor().now() < rebuild.next_try) continue;
       const Result<void> done = co_await advance_rebuild(entry.id, &rebuild);
       if (done) continue;
-      if (std::exchange(rebuild.obstacle, done.error().message()).empty()) {
+      if (std::exchange(rebuild.obstacle, done.error().message()) != done.error().message()) {
         LOG(warn, "device {} is corrupt, and its rebuild waits: {}", entry.id.to_string(), rebuild.obstacle);
       }
     }
@@ -104,8 +104,13 @@ Task<Result<void>> DeviceKeeper::begin_rebuild(Id128 device, Rebuild* rebuild) {
       if (replica.device != device) continue;
       const uint16_t poll_group = before.map.locate(replica)->poll_group % count();
       Loop* loop = &context_.parts[poll_group]->worker().reactor();
-      CO_TRY(co_await on(poll_group,
-                         [&](StorageNode& node) { return read_keys_elsewhere(&node, loop, engine::GroupId(number)); }));
+      const engine::GroupId group(number);
+      Result<void> read =
+          co_await on(poll_group, [&](StorageNode& node) { return read_keys_elsewhere(&node, loop, group); });
+      if (read) continue;
+      // At random, because nodes that check at the same time take the leadership from each other.
+      rebuild->next_try = reactor().now() + nanoseconds(static_cast<int64_t>(context_.rng.below(2 * kRebuildRetry.ns)));
+      co_return read;
     }
   }
   *rebuild = {};

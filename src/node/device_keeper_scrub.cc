@@ -63,8 +63,17 @@ void DeviceKeeper::scrub_metadata(bool start, admin::ScrubReport& report) {
   add_to_report(*directory_scrubber_, "data directory", start, report);
   for (const auto& own : devices_) {
     if (!own->is_self_contained()) continue;
-    add_to_report(own->store->scrubber(), "device " + own->info.device.to_string().substr(0, 8), start, report);
-    report.repaired_pages += own->store->files().repaired_pages();
+    const std::string place = "device " + own->info.device.to_string().substr(0, 8);
+    add_to_report(own->store->scrubber(), place, start, report);
+    const uint64_t repaired = own->store->files().repaired_pages();
+    report.repaired_pages += repaired;
+    // As with fsck, one run fails for what was corrected, and the next one is clean.
+    auto& seen = own->store->repairs_seen;
+    if (start) seen.acknowledged = std::max(seen.acknowledged, seen.reported);
+    if (report.asked || repaired == seen.acknowledged || map().is_cluster()) continue;
+    seen.reported = repaired;
+    report.damaged_metadata.push_back(fmt::format(
+        "{}: {} pages were corrupt, and are repaired; the device may be failing", place, repaired - seen.acknowledged));
   }
   raise_corruption_alarms();  // health must not lag behind the scrub's result
 }
@@ -75,7 +84,7 @@ std::optional<Alarm> DeviceKeeper::corruption_alarm(const OwnDevice& device) con
   const StoreDamage damage = device.store->scrubber().status().damage;
   if (damage.empty()) {
     // Without replicas, the next bad pages may be a loss, so the operator must hear of the first ones.
-    const uint64_t repaired = device.store->unacknowledged_repairs();
+    const uint64_t repaired = device.store->files().repaired_pages() - device.store->repairs_seen.acknowledged;
     if (repaired == 0 || map().is_cluster()) return std::nullopt;
     return Alarm{.code = "metadata_repaired",
                  .what = fmt::format("device {} had {} corrupt pages of metadata, which are repaired", id, repaired),
@@ -155,7 +164,7 @@ Task<Result<void>> DeviceKeeper::drain_with_loss(const OwnDevice* device) {
   if (!device->is_self_contained() || !device->store->scrubber().status().has_loss) co_return Result<void>{};
   accepted_losses_.insert(id);
   allow_salvage();
-  rebalancer_.wake();
+  rebalancer_.retry();
   for (const Time until = reactor().now() + kWait; (co_await condition_of(id)).working_groups > 0;) {
     if (reactor().now() >= until) {
       co_return Error(Errc::unavailable, fmt::format("{} groups are still on {}; the drain now omits their unreadable "

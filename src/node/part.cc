@@ -293,7 +293,7 @@ Task<Result<bool>> Part::ensure_access_key() {
   // The node must start without a quorum: it may be the one that is missing.
   if (clustered && !keys) co_return true;
   // They lie on a missing device. What works must not wait for it.
-  if (keys.code() == Errc::device_fenced) {
+  if (keys.code() == Errc::device_fenced || keys.code() == Errc::corrupt) {
     LOG(error, "can't serve S3: can't read the bucket names and access keys: {}", keys.error().message());
     co_return true;
   }

@@ -29,6 +29,11 @@ class Rebalancer {
   void start() { scope_.spawn(&Rebalancer::run, this); }
   // The map or the devices have changed: looks now.
   void wake() { wanted_.set(); }
+  // The same, also for groups whose last move has failed.
+  void retry() {
+    stuck_.clear();
+    wake();
+  }
   // Gives up the move under way, and begins none until go_on().
   Task<void> rest();
   void go_on() { turn_.give(); }

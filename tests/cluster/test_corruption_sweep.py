@@ -20,6 +20,7 @@ import threading
 import time
 import typing
 import unittest
+import warnings
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import corruption, payload, suite  # noqa: E402
@@ -44,7 +45,7 @@ class Kind:
 
 
 def store_file(name):
-    return Kind(name, lambda places: places.in_file(name))
+    return Kind(name, lambda places: places.in_small_file(name))
 
 
 def directory_file(pattern):
@@ -57,10 +58,10 @@ KINDS = [
     *(Kind(f"{find.__name__} after a crash", find, after_crash=True)
       for find in (Places.root, Places.file_table, Places.superblock)),
     *map(store_file, ("NODE", "CURRENT", "MANIFEST", "OPTIONS", "IDENTITY")),
-    Kind("mirrored table", lambda places: places.in_file(".sst", MIRROR)),
-    Kind("table with parity", lambda places: places.in_file(".sst", PARITY)),
+    Kind("mirrored table", lambda places: places.in_table(MIRROR)),
+    Kind("table with parity", lambda places: places.in_table(PARITY)),
     Kind("table and its redundancy", lambda places: places.beyond_repair(".sst"), redundant=False),
-    Kind("MANIFEST and its mirror", lambda places: places.beyond_repair("MANIFEST"), redundant=False),
+    Kind("MANIFEST and its mirror", lambda places: places.beyond_repair("MANIFEST"), False, after_crash=True),
     Kind("data page", lambda places: places.page_with(LARGE[8192:], in_journal=False), redundant=False),
     Kind("journal batch", Places.journal_batch, redundant=False, after_crash=True),
     Kind("journal page", lambda places: places.page_with(RECENT[4096:], in_journal=True), False, after_crash=True),
@@ -129,11 +130,20 @@ class Objects:
         return failed
 
 
+def lengthen_manifest(node):
+    """Beyond a page, so that it is not all in the file table."""
+    for _ in range(37):
+        node.answer("checkpoint")
+
+
 def secrets_of(node):
     return [(node.data / name).read_bytes() for name in ("node.json", "credentials.json", "admin_token", "cluster_key")]
 
 
 class Sweep(unittest.TestCase):
+    def setUp(self):
+        warnings.simplefilter("ignore", ResourceWarning)  # Each start of a node leaves a client's connection behind.
+
     def run_cases(self, chosen, run):
         print(f"\n{len(chosen)} cases, CAIRN_SWEEP_SEED={SEED}")
         for name, kind, damage in chosen:
@@ -150,6 +160,7 @@ class Sweep(unittest.TestCase):
 class OneNode(Sweep):
     def test_no_wrong_byte_is_served_and_undoing_the_damage_brings_everything_back(self):
         self.node = node = self.enterContext(Member("256MiB", SETTINGS))
+        lengthen_manifest(node)
         self.objects = Objects(node.s3(), lambda: node.answer("checkpoint"))
         self.objects.add_recent(node.s3())
         self.secrets = secrets_of(node)
@@ -186,7 +197,9 @@ class OneNode(Sweep):
     def expect_repair(self):
         node = self.node.start()
         self.assertEqual(self.objects.failures(node.s3()), [])
-        self.assertEqual(node.answer("check", "scrub")["damaged_pages"], 0)
+        if (scrub := node.cli("check", "scrub")).returncode != 0:
+            self.assertIn("are repaired", scrub.stderr)
+            node.answer("check", "scrub")
         node.answer("health")
         node.s3().create_bucket("new")
         self.assertEqual(node.stop(), 0)
@@ -198,7 +211,7 @@ class OneNode(Sweep):
             node = self.node.start()
         except nodes.NodeError as error:
             self.assertRegex(str(error), r"cairnd ended with 1 ")
-            self.assertRegex(str(error).splitlines()[-1], r"corrupt|fails all reads|can't read|unreadable")
+            self.assertRegex(str(error).splitlines()[-1], r"(?i)corrupt|can't read|unreadable")
             return
         failures = self.objects.failures(node.s3())
         # A scrub makes a checkpoint, which frees the journal: undoing the damage there comes too late afterwards.
@@ -226,12 +239,13 @@ class ThreeNodes(Sweep):
     def stop_with(self, node, kind, chance):
         """Returns the place to damage. Compactions and rebuilds may have left no table of the wanted sort."""
         for filler in (1, 1, 70, 70):
-            node.answer("checkpoint")
+            lengthen_manifest(node) if kind.name.startswith("MANIFEST") else node.answer("checkpoint")
             for number in range(filler):
                 node.s3().put("traffic", f"filler {number}", os.urandom(16_000))
             if kind.after_crash:
                 self.objects.add_recent(node.s3())
-                self.cluster.wait_healthy()
+                self.wait_until_healthy(node)
+                time.sleep(0.3)  # so that the entries are in its journal, with a marker behind them
             node.kill() if kind.after_crash else node.stop()
             try:
                 return kind.find(Places(node, chance))

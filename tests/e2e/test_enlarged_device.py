@@ -55,7 +55,7 @@ class Enlarged(WithDevices):
         content.check()
 
     def test_the_first_of_two_devices_of_a_running_node(self):
-        node = self.make_node("a", "b", settings={"reactors": 3, "memory.arena": "192MiB"}).start()
+        node = self.make_node("a", "b", settings={"reactors": 2}).start()
         content = Content(self, node)
         content.add()
         self.assertIn("enlarge it to 382 MiB", node.cli("device", "add", self.paths("a")).stderr)

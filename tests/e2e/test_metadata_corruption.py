@@ -35,8 +35,9 @@ def unreadable(node):
 
 def write_through_compactions(node):
     """More flushes than RocksDB takes without a compaction."""
+    client = node.s3()
     for number in range(40):
-        node.s3().put("bucket", f"new {number}", b"x")
+        client.put("bucket", f"new {number}", b"x")
         eventually(lambda: node.cli("checkpoint").returncode == 0, "a checkpoint succeeds", 20)
 
 
@@ -57,7 +58,7 @@ class SingleNode(unittest.TestCase):
         node.stop()
         damage_object(node, "20", with_redundancy=False)
         self.assertIn("1 corrupt pages, of which a node can repair 1", corruption.inspect(node).stdout)
-        self.assertEqual(node.start().answer("check", "scrub")["repaired_pages"], 1)
+        self.assertIn("1 pages were corrupt, and are repaired", node.start().cli("check", "scrub").stderr)
         self.assertEqual(unreadable(node), [])
         self.assertEqual(codes(node), {"metadata_repaired"})
         self.assertIn(f"cairn device check {self.device}", node.cli("status").stdout)
@@ -70,7 +71,7 @@ class SingleNode(unittest.TestCase):
         node = self.node
         node.stop()
         damage_object(node, "20", with_redundancy=True)
-        self.assertRegex(node.start().cli("check", "scrub").stdout, rf"device {self.device}: \d+\.sst")
+        self.assertRegex(node.start().cli("check", "scrub").stderr, rf"device {self.device}: \d+\.sst")
         write_through_compactions(node)
         node.kill()
         self.assertEqual(unreadable(node.start()), ["20"])
@@ -118,7 +119,7 @@ class SingleNode(unittest.TestCase):
         corruption.FlippedBit(node, node.data / "cluster_key", [8])
         node.answer("device", "set", self.device, "--class", "ssd")  # writes the node record
         corruption.FlippedBit(node, max(node.data.glob("store/*.sst")), [20])
-        self.assertRegex(node.cli("check", "scrub").stdout, r"(?s)directory: \d+\.sst.*directory: cluster_key")
+        self.assertRegex(node.cli("check", "scrub").stderr, r"(?s)directory: \d+\.sst.*directory: cluster_key")
         self.assertEqual(codes(node), {"data_directory_corrupt"})
         node.restart().answer("check", "scrub")
         self.assertEqual((codes(node), unreadable(node), (node.data / "cluster_key").read_bytes()), (set(), [], key))

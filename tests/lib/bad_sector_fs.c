@@ -16,7 +16,7 @@ enum { kPage = 4096, kMostPages = 16 };
 
 static int covered;
 static ino_t bad_inode;
-static _Atomic off_t bad_pages[kMostPages];  // -1: healed
+static off_t bad_pages[kMostPages];  // -1: healed
 static int bad_count;
 
 static const char* relative(const char* path) { return path[1] == '\0' ? "." : path + 1; }
@@ -104,6 +104,6 @@ int main(int argc, char** argv) {
       .rename = on_rename,   .link = on_link,       .chmod = on_chmod,     .truncate = on_truncate,
       .open = on_open,       .read = on_read,       .write = on_write,     .statfs = on_statfs,
       .release = on_release, .readdir = on_readdir, .create = on_create,   .fallocate = on_fallocate};
-  char* arguments[] = {argv[0], "-f", argv[1]};
-  return fuse_main(3, arguments, &operations, NULL);
+  char* arguments[] = {argv[0], "-f", "-s", argv[1]};
+  return fuse_main(4, arguments, &operations, NULL);
 }

@@ -38,6 +38,11 @@ struct PageRun {
   std::bitset<kSegmentPages> unreadable;
 };
 
+// Tells a failed device from bad sectors that cover a whole segment.
+bool reads_elsewhere(RawDevice& device) {
+  return device.read(TableRoot::kSlots[0][0], PageBuffer(kDevicePageBytes).span()).has_value();
+}
+
 // Empty if the page of CRCs is corrupt, and so is the data from which it could be computed again.
 PageCrcs expected_crcs(const Redundancy& redundancy, uint64_t segment, const PageRun& spare, const PageCrcs& actual) {
   if (redundancy.kind == Redundancy::Kind::mirror) {
@@ -64,19 +69,19 @@ std::string reconstruct_page(Redundancy::Kind kind, const PageRun& data, const P
 }  // namespace
 
 Result<CheckedSegment> check_segment(RawDevice& device, const FileEntry& file, uint64_t segment) {
-  const Error dead(Errc::io_error, "the device fails all reads of a part of its metadata store");
+  const Error dead(Errc::io_error, "the device fails all reads of its metadata store");
   const Redundancy& redundancy = file.redundancy;
   const uint64_t start = segment * kSegmentBytes;
   ASSERT(start < file.bytes_in_extents());
   const uint64_t bytes = std::min(kSegmentBytes, file.bytes_in_extents() - start);
   PageRun data(device, file.extents, start, bytes);
   if (!redundancy.covers(segment)) {
-    if (data.is_dead()) return dead;
+    if (data.is_dead() && !reads_elsewhere(device)) return dead;
     return CheckedSegment{.data = std::move(data.pages), .lost = data.unreadable};
   }
   const PageRun spare(device, redundancy.extents, redundancy_bytes(redundancy.kind, start),
                       redundancy_bytes(redundancy.kind, bytes));
-  if (data.is_dead() && spare.is_dead()) return dead;
+  if (data.is_dead() && spare.is_dead() && !reads_elsewhere(device)) return dead;
 
   const PageCrcs actual = crcs_of_pages(data.pages.view());
   const PageCrcs expected = expected_crcs(redundancy, segment, spare, actual);

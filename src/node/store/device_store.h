@@ -61,9 +61,12 @@ class DeviceStore {
 
   // Of a complete store.
   kv::StoreScrubber& scrubber() { return *scrubber_; }
-  // Pages repaired since the operator last checked the device. On one thread.
-  uint64_t unacknowledged_repairs() const { return files_->repaired_pages() - acknowledged_repairs_; }
-  void acknowledge_repairs() { acknowledged_repairs_ = files_->repaired_pages(); }
+  // Of files().repaired_pages(): how many a scrub has shown to the operator, and how many need no more mention. On one
+  // thread.
+  struct {
+    uint64_t reported = 0;
+    uint64_t acknowledged = 0;
+  } repairs_seen;
 
   kv::DeviceFiles& files() { return *files_; }
   StoreSpace& space() { return space_; }
@@ -84,7 +87,6 @@ class DeviceStore {
   std::unique_ptr<kv::DeviceFiles> files_;
   std::unique_ptr<kv::RocksStore> database_;
   std::optional<kv::StoreScrubber> scrubber_;
-  uint64_t acknowledged_repairs_ = 0;
   std::optional<NodeRecord> found_record_;
   std::atomic<bool> complete_{false};
   OffloadPool helpers_;

@@ -37,7 +37,7 @@ class Places:
 
     def file_table(self):
         copy = self.chance.choice(self.store.table_copies)
-        return self.device, [locate(copy, self.chance.randrange(self.store.table_bytes))]
+        return self.device, [locate(copy, self.chance.randrange(len(self.store.table)))]
 
     def superblock(self):
         return self._within(disk_format.MIB + self.chance.randrange(4) * 4 * PAGE, 112)
@@ -68,9 +68,17 @@ class Places:
         return self.chance.choice([file for name, file in self.store.files.items()
                                    if pattern in name and file.stored > 0 and kind in (None, file.kind)])
 
-    def in_file(self, pattern, kind=None):
-        file = self._file(pattern, kind)
+    def in_table(self, kind):
+        file = self._file(".sst", kind)
         return self.device, [locate(file.extents, self.chance.randrange(file.stored))]
+
+    def in_small_file(self, pattern):
+        """The last bytes of one that was not closed are in the file table."""
+        file = self.chance.choice([file for name, file in self.store.files.items() if pattern in name])
+        if (at := self.chance.randrange(file.size)) < file.stored:
+            return self.device, [locate(file.extents, at)]
+        copy = self.chance.choice(self.store.table_copies)
+        return self.device, [locate(copy, self.store.table.index(file.tail) + at - file.stored)]
 
     def table_footer(self):
         file = self._file(".sst")

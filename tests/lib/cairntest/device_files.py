@@ -70,12 +70,13 @@ class DeviceFiles:
         intact = [root for root in roots if root[:8] == b"CAIRNFSR"
                   and struct.unpack_from("<I", root, 8)[0] == crc32c(root[12:struct.unpack_from("<I", root, 12)[0]])]
         root = max(intact, key=lambda one: struct.unpack_from("<Q", one, 40)[0])
-        version, table_crc, _, self.generation, self.table_bytes = struct.unpack_from("<II16sQQ", root, 16)
+        version, table_crc, _, self.generation, table_bytes = struct.unpack_from("<II16sQQ", root, 16)
         assert version == 1
         fields = _Fields(root[56:])
         self.table_copies = [fields.extents() for _ in range(2)]
-        copies = [self._read(copy, self.table_bytes) for copy in self.table_copies]
-        fields = _Fields(next(copy for copy in copies if crc32c(copy) == table_crc))
+        copies = [self._read(copy, table_bytes) for copy in self.table_copies]
+        self.table = next(copy for copy in copies if crc32c(copy) == table_crc)
+        fields = _Fields(self.table)
         self.owned = fields.extents()
         self.files = {fields.text().decode(): File(fields.number(), fields.text(), fields.extents())
                       for _ in range(fields.number())}
