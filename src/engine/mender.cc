@@ -21,6 +21,25 @@ namespace {
 // alone: its pages get new places that way.
 constexpr int kCheckpointsToWait = 2;
 
+// Whether a checkpoint would give up a small write of the unit that no replica can replace. Until one does, the journal
+// may yet read right.
+Task<bool> has_irreplaceable_page(ShardState* state, ChunkId chunk, uint32_t index, CancelToken token) {
+  const auto places = places_of(*state, chunk, index);
+  if (places.empty() || state->dirty.none_of(places.front().unit)) co_return false;
+  const UnitSlot& slot = places.front();
+  auto memory = co_await state->context.pool.alloc(kPageBytes, mem::Purpose::internal, token);
+  for (uint32_t page = 0; page < kPagesPerUnit && memory; ++page) {
+    const DirtyPage* dirty = state->dirty.find(home_page(slot.unit, page));
+    if (!slot.is_present(page) || dirty == nullptr || dirty->settled || !dirty->buf.empty()) continue;
+    const uint64_t offset = Journal::device_offset(state->layout, dirty->lsn);
+    if (co_await read(state->context.device, offset, *memory) && crc32c(memory->bytes()) == slot.crc[page]) continue;
+    std::vector<SpoiledPage> wanted{
+        {.page = index * kPagesPerUnit + page, .crc = slot.crc[page], .bytes = memory->writable()}};
+    if (!co_await refetch(*state, chunk, std::move(wanted), token)) co_return true;
+  }
+  co_return false;
+}
+
 }  // namespace
 
 // Pages that are on their way home know only their unit: it can't be replaced under them.
@@ -56,7 +75,8 @@ Task<uint16_t> Mender::gather(std::vector<UnitSlot> places, mem::Buf memory) {
 
 Task<bool> Mender::mend(ChunkId chunk, uint32_t index, CancelToken token) {
   const ChunkPin pin = state_.slots.pin(chunk);
-  if (journal_.fenced() || !co_await state_.slots.load(chunk) || !co_await settle(chunk, index)) co_return false;
+  if (journal_.fenced() || !co_await state_.slots.load(chunk)) co_return false;
+  if (co_await has_irreplaceable_page(&state_, chunk, index, token) || !co_await settle(chunk, index)) co_return false;
   auto memory = co_await state_.context.pool.alloc(kUnitBytes, mem::Purpose::internal, token);
   const auto places = places_of(state_, chunk, index);
   if (places.empty() || !memory) co_return false;

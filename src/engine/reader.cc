@@ -17,6 +17,25 @@ namespace {
 // A page can be replaced again while it is looked up again; a page that is so often will be read from memory soon.
 constexpr int kMaxTries = 16;
 
+// Each failure may take a disk seconds.
+constexpr int kMostFailedRereads = 4;
+
+// After a failed read. Pages that stay unread are zero, so they fail their checksums and are treated as corrupt.
+Task<void> reread_by_pages(ShardState* state, const ReadPlan* plan, mem::BufChain memory) {
+  int failures = 0;
+  for (const ReadPiece& piece : plan->pieces) {
+    if (piece.source != ReadPiece::Source::device && piece.source != ReadPiece::Source::journal) continue;
+    for (uint32_t i = 0; i < piece.pages; ++i) {
+      const uint64_t at = piece.source == ReadPiece::Source::device ? state->layout.page_offset(piece.home + i)
+                                                                    : Journal::device_offset(state->layout, piece.lsn);
+      mem::Buf page = memory.split_front(kPageBytes).slices().front();
+      if (failures < kMostFailedRereads && co_await read(state->context.device, at, page)) continue;
+      ++failures;
+      std::memset(page.writable(), 0, page.size());
+    }
+  }
+}
+
 }  // namespace
 
 // A tenth of the cache is for newcomers: what is read ahead must still be there when it is asked for.
@@ -86,9 +105,14 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
       DeviceGroup reads(state_.context.device, plan->pieces.size());
       add_reads(reads, *plan, memory);
       const Time begin = state_.context.loop.now();
-      CO_TRY(end_reads(id, co_await reads, begin));
+      const Result<void> done = end_reads(id, co_await reads, begin);
+      if (!done) {
+        if (done.code() != Errc::io_error || state_.options.repair == nullptr) co_return done.error();
+        co_await reread_by_pages(&state_, &*plan, memory);
+      }
       Finding finding = check(id, *plan, memory);
       if (!finding.spoiled.empty() && !co_await refetch(state_, id, std::move(finding.spoiled), token)) {
+        if (!done) co_return done.error();
         co_return Error(Errc::corrupt,
                         fmt::format("chunk {}: data on the device does not match its checksum; the log has the offset",
                                     id.to_string()));

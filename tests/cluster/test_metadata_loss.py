@@ -9,7 +9,7 @@ import unittest
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "e2e")]
-from cairntest import corruption, device_files, release, suite  # noqa: E402
+from cairntest import corruption, device_files, payload, release, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 from test_metadata_corruption import BODIES, codes, damage_object, fill, unreadable, write_through_compactions  # noqa: E402
@@ -61,6 +61,25 @@ class InACluster(unittest.TestCase):
         for node in self.cluster.nodes:
             node.start()
         self.assert_all_repaired(self.cluster.nodes)
+
+
+class BadSectors(unittest.TestCase):
+    def test_the_leader_reads_around_its_own(self):
+        cluster = self.enterContext(Cluster(3, "256MiB", {"cluster.groups": 4, "device.shards": 1}))
+        body = payload.make("large", 256 << 10)
+        cluster.nodes[0].s3().create_bucket("bucket")
+        cluster.nodes[0].s3().put("bucket", "large", body)
+        for node in cluster.nodes:
+            eventually(lambda: node.metric("engine_space_bytes", state="used") >= len(body), "it has the chunk")
+        for number, node in enumerate(cluster.nodes):
+            node.stop()
+            place = corruption.Places(node, random).page_with(body[number * 8192:], in_journal=False)
+            self.addCleanup(corruption.FailedRead(node, *place).release)
+            self.addCleanup(node.start().kill)
+        self.assertTrue(node.s3().get("bucket", "large").body == body)
+        for node in cluster.nodes:
+            eventually(lambda: node.cli("check", "scrub").returncode == 0, "a scrub finds nothing")
+        cluster.wait_healthy()
 
 
 class OfTheRelease(unittest.TestCase):
