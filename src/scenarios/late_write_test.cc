@@ -39,6 +39,12 @@ class LateWrite : public ::testing::Test {
     world.node(kDelayed)->receive([this] { return write_zeroes(); });
     world.cluster.sim.run_for(milliseconds(5));
   }
+  // VolumeWorld::stop() would return only after the write has arrived.
+  void kill_gateway() {
+    ClusterMachine& machine = *world.cluster.machines[kDelayed];
+    machine.loop().freeze(seconds(3600));
+    world.cluster.net.break_connections(machine.address());
+  }
   uint64_t value_after(Duration time) {
     world.cluster.sim.run_for(time);
     return world.call(0, VolumeWorld::read("v", 0)).value();
@@ -57,28 +63,28 @@ class LateWrite : public ::testing::Test {
 
 TEST_F(LateWrite, OfAKilledGatewayLandsIfNobodyHasWrittenSince) {
   begin_write(seconds(1));
-  world.stop(kDelayed, ClusterMachine::End::kill);
+  kill_gateway();
   EXPECT_EQ(value_after({}), 7U);
   EXPECT_EQ(value_after(seconds(2)), 0U);
 }
 
 TEST_F(LateWrite, OfAKilledGatewayLosesToAnotherPath) {
   begin_write(seconds(1));
-  world.stop(kDelayed, ClusterMachine::End::kill);
+  kill_gateway();
   expect_later_write_wins(0);
 }
 
 TEST_F(LateWrite, OfAKilledGatewayLosesToTheLeadersOwnGateway) {
   world.cluster.sim.run_for(seconds(8));
   begin_write(seconds(1));
-  world.stop(kDelayed, ClusterMachine::End::kill);
+  kill_gateway();
   expect_later_write_wins(kLeader);
 }
 
 TEST_F(LateWrite, IsNotTakenForTheRepetitionOfAnother) {
   begin_write(seconds(1));
   begin_write(seconds(1));
-  world.stop(kDelayed, ClusterMachine::End::kill);
+  kill_gateway();
   expect_later_write_wins(0);
 }
 
