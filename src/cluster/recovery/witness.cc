@@ -153,6 +153,7 @@ Task<Result<void>> Witness::exchange(Id128 node, srpc::Channel* channel) {
                         scope_.token());
     CO_TRY(co_await channel->wait_attempt(connecting.token()));
   }
+  follow_map();
   const JournalMarks sent = marks_for(node);
   CO_TRY(Message request, co_await pack(sent));
   CO_TRY(Message reply,
@@ -168,6 +169,7 @@ Task<Result<void>> Witness::exchange(Id128 node, srpc::Channel* channel) {
 Task<Result<Witness::Message>> Witness::on_marks(srpc::CallContext& /*context*/, Message request) {
   if (!open_ || displaced_) co_return Error(Errc::unavailable, "the node is starting or stopping");
   CO_TRY(JournalMarks marks, JournalMarks::decode(replica::take_small_or_data(request)));
+  follow_map();
   JournalMarks reply = marks_for(marks.node);
   const std::vector<Id128>& removed = context_.node.map().removed_nodes;
   if (std::ranges::find(removed, marks.node) == removed.end()) CO_TRY(co_await take(std::move(marks)));
