@@ -7,6 +7,8 @@ namespace cairn::cluster {
 
 void plan_leaders(const Survey& survey, const std::vector<GroupCondition>& groups, control::ClusterMap& map) {
   const auto at_rest = [&](const GroupCondition& group) {
+    // One that has lost its quorum may stay so for good.
+    if (!group.leader) return std::ranges::any_of(group.replicas, &ReplicaCondition::absent);
     return group.stable && group.whole_replicas() == group.replicas.size();
   };
   if (map.groups != survey.map.groups || !std::ranges::all_of(groups, at_rest)) return;
@@ -21,6 +23,7 @@ void plan_leaders(const Survey& survey, const std::vector<GroupCondition>& group
     std::vector<uint64_t> led(map.nodes.size());
     for (const engine::GroupId group : topology.pool(pool).groups) led[leader_of(group)] += weight_of(group);
     for (const engine::GroupId group : topology.pool(pool).groups) {
+      if (!groups[group.value].leader) continue;
       const auto& replicas = groups[group.value].replicas;
       const auto idlest = std::ranges::min_element(replicas, {}, [&](const ReplicaCondition& replica) {
         return std::pair(led[topology.node_of(replica.slot)], counts[topology.node_of(replica.slot)]);

@@ -267,7 +267,7 @@ class ReplicaPlanner {
     }
     loads_.offer(movable, [this](ShardLoads::Replica replica) { return move_to_another_node(replica); });
     for (uint32_t number = 0; number < groups_.size(); ++number) {
-      if (!is_at_rest(number)) return;
+      if (groups_[number].leader && !is_at_rest(number)) return;
     }
     loads_.offer(std::move(movable), [this](ShardLoads::Replica replica) { return move_within_its_node(replica); });
   }

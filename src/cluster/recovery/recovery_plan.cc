@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include <tuple>
 #include "cluster/planner/places.h"
 
 namespace cairn::cluster {
@@ -64,7 +65,8 @@ class RecoveryPlanner {
         loads_(loads_of(survey, topology_, groups_)) {
     for (const auto& [id, node] : survey.nodes) {
       if (!node.report) continue;
-      for (const ReplicaReport& replica : node.report->replicas) reports_[{id, replica.group}] = &replica;
+      for (const ReplicaReport& replica : node.report->replicas)
+        reports_[{id, replica.group, replica.member}] = &replica;
       for (const ShardReport& shard : node.report->shards) {
         if (shard.problem.empty()) working_.emplace(shard.place.device, shard.place.shard);
       }
@@ -86,16 +88,16 @@ class RecoveryPlanner {
     Remnants remnants;
     for (const ReplicaCondition& replica : groups_[group.value].replicas) {
       if (!working_.contains({replica.place.device, replica.place.shard})) continue;
-      const auto found = reports_.find({replica.node, group.value});
+      auto found = reports_.find({replica.node, group.value, replica.member});
+      if (found == reports_.end()) found = reports_.find({replica.node, group.value, 0});
       const ReplicaReport* report = found == reports_.end() ? nullptr : found->second;
       if (report != nullptr && !report->log && !report->problem.empty()) continue;
       // One that is not open yet has nothing. A single replica (member 0) leads once it has been converted.
-      const bool is_open = report != nullptr && (report->member == replica.member || report->member == 0);
-      remnants.push_back(
-          {.place = replica.place,
-           .node = replica.node,
-           .member = replica.member,
-           .log = is_open ? report->log.value_or(LogReport{.has_leader = true}) : LogReport{.copying = true}});
+      remnants.push_back({.place = replica.place,
+                          .node = replica.node,
+                          .member = replica.member,
+                          .log = report != nullptr ? report->log.value_or(LogReport{.has_leader = true})
+                                                   : LogReport{.copying = true}});
     }
     return remnants;
   }
@@ -208,8 +210,8 @@ class RecoveryPlanner {
   const std::vector<GroupCondition> groups_;
   const control::Topology topology_;
   control::ShardLoads loads_;
-  std::map<std::pair<Id128, uint32_t>, const ReplicaReport*> reports_;  // by node and group
-  std::set<std::pair<Id128, uint32_t>> working_;                        // devices and their shards
+  std::map<std::tuple<Id128, uint32_t, uint32_t>, const ReplicaReport*> reports_;  // by node, group and member
+  std::set<std::pair<Id128, uint32_t>> working_;                                   // devices and their shards
   std::map<engine::GroupId, Remnant> survivors_;
   RecoveryPlan plan_;
 };

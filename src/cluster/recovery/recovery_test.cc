@@ -1,0 +1,109 @@
+#include "cluster/recovery/recovery.h"
+
+#include <gtest/gtest.h>
+
+#include "cluster/pool_changes.h"
+#include "cluster/testing/model_cluster.h"
+
+namespace cairn::cluster {
+namespace {
+
+const Id128 kLastNode = ModelCluster::node_id(0);
+const Id128 kLostNode = ModelCluster::node_id(2);
+
+// A cluster of format 1 that has lost two of three nodes.
+Survey survey_of_last_node() {
+  ModelCluster model = cluster_of(3, 4);
+  model.down = {{ModelCluster::node_id(1), seconds(60)}, {kLostNode, seconds(60)}};
+  Survey survey = model.survey();
+  survey.etcd = {.problem = "no quorum", .failed_for = seconds(60)};
+  NodeReport& report = *survey.nodes[kLastNode].report;
+  report.format = control::kLatestFormat;
+  const raft::Members members{
+      .voters = {raft::MemberId(1), raft::MemberId(2), raft::MemberId(3)}, .leaving = {}, .learners = {}};
+  for (uint32_t group = 0; group < 4; ++group)
+    report.replicas.push_back({.group = group, .member = 1, .log = LogReport{.last = {2, 9}, .members = members}});
+  EXPECT_EQ(NodeReport::decode(report.encode()).value(), report);
+  return survey;
+}
+
+ModelCluster cluster_with_lost_scratch_groups() {
+  ModelCluster model = cluster_of(3, 16);
+  control::upgrade_format(model.map);
+  EXPECT_EQ(model.apply(create_pool(model.survey(), "scratch", {.replicas = 1})), Errc::ok);
+  model.settle();
+  model.down[kLostNode] = seconds(3600);
+  return model;
+}
+
+TEST(Recovery, TakesTheFormatStepAndStartsANewEtcd) {
+  const Survey survey = survey_of_last_node();
+  const control::ClusterMap map = Recovery::prepare(survey, {})->apply_with_new_etcd(survey.map.nodes[0]).value();
+  EXPECT_EQ(control::ClusterMap::decode(map.encode()).value(), map);
+  EXPECT_EQ(map.format, control::kLatestFormat);
+  EXPECT_GT(map.etcd_generation, survey.map.etcd_generation);
+  EXPECT_TRUE(map.find_node(kLostNode)->removing);
+  for (const control::GroupEntry& group : map.groups) {
+    EXPECT_EQ(group.members, std::vector{group.survivor});
+    EXPECT_EQ(group.recovered, map.epoch);
+  }
+}
+
+TEST(Recovery, NeedsAConclusiveSurvey) {
+  const auto code_with = [](auto change) {
+    Survey survey = survey_of_last_node();
+    change(survey);
+    return Recovery::prepare(survey, {}).code();
+  };
+  EXPECT_EQ(code_with([](Survey& s) { s.nodes[kLostNode].state = NodeState::suspect; }), Errc::busy);
+  EXPECT_EQ(code_with([](Survey& s) { s.etcd.failed_for = seconds(1); }), Errc::busy);
+  EXPECT_EQ(code_with([](Survey& s) { ++s.nodes[kLastNode].report->epoch; }), Errc::busy);
+  EXPECT_EQ(code_with([](Survey& s) { s.nodes[kLastNode].report->format = control::kGrowthFormat; }),
+            Errc::condition_failed);
+}
+
+TEST(Recovery, AGreaterLossNeedsANewConfirmation) {
+  Survey survey = survey_of_last_node();
+  const std::string digest = Recovery::prepare(survey, {})->digest();
+  survey.nodes[kLastNode].report->replicas[1].log->copying = true;
+  EXPECT_EQ(Recovery::prepare(survey, {})->plan.groups[1].loss, GroupRecovery::Loss::everything);
+  EXPECT_NE(Recovery::prepare(survey, {})->digest(), digest);
+}
+
+TEST(Recovery, IsRefusedForAGroupThatHasChanged) {
+  const Recovery recovery = Recovery::prepare(survey_of_last_node(), {}).value();
+  control::ClusterMap map = recovery.map;
+  map.groups[0].epoch = ++map.epoch;
+  EXPECT_EQ(recovery.apply(map).code(), Errc::busy);
+}
+
+TEST(Recovery, ADeadNodeTakesOnlyUnreplicatedGroupsWithIt) {
+  ModelCluster model = cluster_with_lost_scratch_groups();
+  EXPECT_TRUE(check_departure(model.survey(), kLostNode, Departure::remove_dead));
+  model.down[ModelCluster::node_id(1)] = seconds(60);
+  EXPECT_FALSE(check_departure(model.survey(), kLostNode, Departure::remove_dead));
+}
+
+TEST(Recovery, UnavailableGroupsStopNoSplitAndNoChangeOfLeaders) {
+  ModelCluster model = cluster_with_lost_scratch_groups();
+  model.add_node();
+  model.add_node();
+  model.settle();
+  EXPECT_GT(model.map.pools[0].groups.size(), 16U);
+  EXPECT_GE(model.led_by(ModelCluster::node_id(3)), model.map.pools[0].groups.size() / 5);
+}
+
+TEST(Recovery, PoolsCanBeRemovedAndCreatedWithoutEnd) {
+  ModelCluster model = cluster_of(3, 4);
+  control::upgrade_format(model.map);
+  for (uint32_t round = 0; round <= control::kMaxPools; ++round) {
+    ASSERT_EQ(model.apply(create_pool(model.survey(), "scratch", {.replicas = 1})), Errc::ok);
+    ASSERT_EQ(model.apply(remove_pool(model.survey(), "scratch")), Errc::ok);
+  }
+  EXPECT_EQ(remove_pool(model.survey(), "scratch").code(), Errc::not_found);
+  ASSERT_EQ(model.apply(change_pool(model.survey(), "default", {.replicas = 2})), Errc::ok);
+  EXPECT_EQ(model.map.replicas_of(control::PoolId(1)), 2U);
+}
+
+}  // namespace
+}  // namespace cairn::cluster
