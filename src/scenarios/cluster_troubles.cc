@@ -67,9 +67,6 @@ ClusterTroubles::ClusterTroubles(ClusterWorld& world, ClusterWorkload* filler, b
   };
   maps_lag_ = has("trouble.stale_map");
   splits_ = has("trouble.split");
-  // It takes two strikes or more.
-  if (has("trouble.rollback"))
-    chosen_.insert(chosen_.end(), 3, &*std::ranges::find(kinds(), "trouble.rollback", &Kind::name));
   for (const std::string_view name : {"trouble.membership", "trouble.membership", "trouble.transfer"}) {
     if (maps_lag_) chosen_.push_back(&*std::ranges::find(kinds(), name, &Kind::name));
   }
@@ -241,7 +238,13 @@ bool ClusterTroubles::roll_back() {
     backup_ = {.machine = &machine, .snapshot = machine.snapshot()};
     machine.start();
     backup_->position = machine.shard().journal_position().at_open;
-    return false;
+    for (int step = 0; step < 14; ++step) {
+      if (filler_ != nullptr) filler_->fire(2);
+      if (splits_ && step == 2) (void)split();
+      control(false);
+      world_.sim.run_for(milliseconds(250));
+    }
+    return world_.rng.chance(2, 3) && roll_back();
   }
   disk_lost_ = true;
   machine.revert(backup_->snapshot);

@@ -31,7 +31,7 @@ class ClusterTroubles {
   std::string to_string() const;
 
   // These need a world with witnesses, and lose no acknowledged write. False: not possible now.
-  // The first call takes a snapshot of a machine. A later one reverts to it, once the others have seen a newer state.
+  // Takes a snapshot of a machine. This call or a later one reverts to it, once the others have seen a newer state.
   bool roll_back();
   // Repairs all else. Then a group loses all replicas but one, and is recovered; the lost machines return together.
   bool lose_quorum();

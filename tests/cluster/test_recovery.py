@@ -109,7 +109,7 @@ class SmallPools(RecoveryTest):
         first.answer("volume", "remove", "tmp")
         first.answer("pool", "remove", "scratch")
         self.assertEqual([pool["name"] for pool in first.answer("pool", "list")["pools"]], ["default"])
-        self.assert_refused(first, ["bucket", "create", "late", "--pool", "scratch"], "there is no pool")
+        self.assert_refused(first, ["bucket", "create", "late", "--pool", "scratch"], "choose one of: default\n")
         cluster.wait_healthy()
         self.assert_serves(first, objects)
 

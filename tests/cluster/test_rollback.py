@@ -124,6 +124,9 @@ class Copies(RecoveryTest):
         original.resume()
         eventually(lambda: not copy.alive(), "the copy stops")
         self.assertEqual(copy.stop(), 0)
+        cluster.wait_healthy()
+        # The copy has fenced the original's write session, which the next upload finds out.
+        self.assertIn(original.s3().request("PUT", objects.buckets[0], "next", body=bytes(70_000)).status, (200, 503))
         assert_original_serves()
 
         original.stop()

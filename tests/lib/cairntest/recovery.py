@@ -25,10 +25,13 @@ class Objects:
                 key = str(len(self.written))
                 self.written[bucket, key] = payload.make(bucket + key, size)
                 client.put(bucket, key, self.written[bucket, key])
+        client.drop()
 
     def wrong(self, node):
         client = node.s3()
-        return [name for name, body in self.written.items() if client.request("GET", *name).body != body]
+        names = [name for name, body in self.written.items() if client.request("GET", *name).body != body]
+        client.drop()
+        return names
 
 
 def copy_directory(source, target):
