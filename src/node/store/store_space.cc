@@ -69,7 +69,9 @@ void StoreSpace::settle(uint32_t shard, engine::UnitLoan& loan) {
     for (const engine::UnitRun run : std::exchange(own.returned, {})) loan.repay(run);
   }
   publish(own, loan);
-  if (const uint64_t shortfall = files_->shortfall_bytes(); shortfall > 0 && own.lendable_bytes > 0) {
+  // One loan often meets the target, so the shard that always answers first would otherwise fill alone.
+  const bool has_its_share = own.lendable_bytes > 0 && own.lendable_bytes >= lendable_bytes_ / shards_.size() / 8 * 7;
+  if (const uint64_t shortfall = files_->shortfall_bytes(); shortfall > 0 && has_its_share) {
     const auto share = static_cast<uint64_t>(__uint128_t{shortfall} * own.lendable_bytes / lendable_bytes_);
     kv::DeviceExtents lent;
     for (const engine::UnitRun run : loan.borrow(std::max(share, kLeastLoanBytes) / engine::kUnitBytes)) {
