@@ -113,6 +113,23 @@ class SingleNode(unittest.TestCase):
         self.assertEqual(list(client.list_keys(bucket)), readable)
         self.assertEqual(unreadable(node), [])
 
+    def test_a_restart_opens_a_group_whose_keys_were_unreadable(self):
+        node = self.enterContext(Member("256MiB", {"device.shards": 1}))
+        node.s3().create_bucket("bucket")
+        for key in "12":
+            node.s3().put("bucket", key, BODIES[key])
+        node.stop()
+        # Each of these objects ends a block, and the block after the last one has the group's applied index.
+        places = corruption.Places(node, random)
+        end, name = max((places.store.content(name).find(BODIES[key][-64:-32]), name)
+                        for name in places.store.files for key in "12")
+        damaged = corruption.FlippedBit(node, places.device, places.store.files[name].with_redundancy(end + 150))
+        node.start()
+        eventually(lambda: "replica_failed" in codes(node), "health reports it", 20)
+        damaged.undo()
+        node.restart().answer("health", "--wait", "60s")
+        self.assertEqual((codes(node), node.s3().get("bucket", "2").body), (set(), BODIES["2"]))
+
     def test_a_restart_repairs_the_data_directory(self):
         node = self.node
         key = (node.data / "cluster_key").read_bytes()
