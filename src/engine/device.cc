@@ -22,11 +22,14 @@ struct Head {
   std::optional<uint64_t> first_nonzero;  // when foreign
 };
 
-Task<Result<Head>> read_head(DeviceContext context) {
+// A device in use needs only one readable copy of its header. One that is to be formatted must have no bad sector
+// there.
+Task<Result<Head>> read_head(DeviceContext context, bool for_format = false) {
   Head head;
   if (context.device.size_bytes() < kDeviceHeaderBytes) co_return head;
   CO_TRY(auto memory, co_await context.pool.alloc(kDeviceHeaderBytes, mem::Purpose::internal));
   const Result<void> read_whole = co_await read(context.device, 0, memory);
+  if (!read_whole && for_format) co_return read_whole.error();
   for (const uint64_t offset : kDeviceHeaderCopies) {
     if (read_whole || co_await read(context.device, offset, memory.slice(offset, kPageBytes))) continue;
     std::memset(memory.writable() + offset, 0, kPageBytes);
@@ -123,7 +126,7 @@ ShardExtent DeviceInfo::extent(uint32_t shard) const {
 
 Task<Result<DeviceInfo>> format_device(DeviceContext context, FormatOptions options, Rng& rng) {
   CO_TRY(const auto geometry, plan_device(context.device.size_bytes(), options.shards));
-  CO_TRY(const auto head, co_await read_head(context));
+  CO_TRY(const auto head, co_await read_head(context, /*for_format=*/true));
   if (!options.force) CO_TRY(may_format(head));
   if (head.header && head.header->state == DeviceHeader::formatting) {
     LOG(warn, "an earlier format of the device was interrupted before any data was stored; formatting it again");
