@@ -100,6 +100,9 @@ Result<void> DataDirectory::restore(const std::string& path,
 }
 
 Result<Fd> DataDirectory::take_lock(const std::string& path) {
+  // Without writing its pid, since a start that is refused changes nothing. lock() explains a failure.
+  Fd file(::open((path + "/lock").c_str(), O_RDWR | O_CLOEXEC));
+  if (file && ::flock(file.get(), LOCK_EX | LOCK_NB) == 0) return file;
   DataDirectory directory;
   directory.path_ = path;
   TRY(directory.lock());

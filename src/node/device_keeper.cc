@@ -291,6 +291,7 @@ Task<Result<admin::DeviceRemoved>> DeviceKeeper::remove(Id128 device, bool lost)
   std::erase_if(devices_, [&](const auto& other) { return other.get() == own; });
   std::erase_if(missing_, [&](const auto& other) { return other.get() == gone; });
   LOG(info, "device {} was removed", path);
+  raise_corruption_alarms();
   rebalancer_.wake();
   co_return admin::DeviceRemoved{.blank = own != nullptr && blank.has_value(), .lost_groups = groups};
 }
