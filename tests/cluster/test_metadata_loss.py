@@ -12,7 +12,8 @@ sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "e2e")]
 from cairntest import corruption, device_files, payload, release, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
-from test_metadata_corruption import BODIES, codes, damage_object, fill, unreadable, write_through_compactions  # noqa: E402
+from test_metadata_corruption import (  # noqa: E402
+    BODIES, codes, damage_object, fill, unreadable, write_through_compactions)
 
 RELEASE = "8a4aacd6"  # The last one without redundancy in its files.
 
@@ -124,8 +125,8 @@ class OfTheRelease(unittest.TestCase):
         self.node.stop()
         before = self.files()
         name = before.content("CURRENT").decode().strip()
-        log, starts = before.content(name), [0]
-        while (end := starts[-1] + 7 + struct.unpack_from("<H", log, starts[-1] + 4)[0]) + 7 < before.files[name].stored:
+        log, starts = before.content(name)[:before.files[name].stored], [0]
+        while (end := starts[-1] + 7 + struct.unpack_from("<H", log, starts[-1] + 4)[0]) + 7 < len(log):
             starts.append(end)
         for start in (*random.sample(starts, 5), starts[-1]):
             damaged = corruption.FlippedBit(self.node, before.path, [before.device_offset(name, start + 5)])
