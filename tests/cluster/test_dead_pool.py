@@ -52,6 +52,28 @@ class DeadPool(unittest.TestCase):
         # All that may stay is this node's share of a file whose records are unavailable.
         eventually(lambda: pools.used_by_class([node]).total() < pools.Data.bytes / 2, "the space is freed")
 
+    def test_what_the_pool_had_is_removed_after_its_groups_began_empty(self):
+        cluster = self.enterContext(Cluster(3, "512MiB"))
+        node, dead = cluster.nodes[0], cluster.nodes[2]
+        node.answer("pool", "create", "scratch", "--replicas", "1")
+        cluster.wait_healthy()
+        pools.Data(node, "scratch")
+        names = [f"tmp{number}" for number in range(20)]
+        for name in names:
+            node.answer("fs", "create", name, "--pool", "scratch")
+            node.answer("bucket", "create", name, "--pool", "scratch")
+        dead.kill()
+        eventually(lambda: node.cli("node", "remove", dead.id, "--dead").returncode == 0, "the node is removed")
+        eventually(lambda: node.answer("check", "lost")["hidden_groups"] == 0, "all groups serve")
+        self.assertTrue(node.answer("check", "lost")["files"]["unchecked_file_systems"])
+        for name in names:
+            node.answer("fs", "remove", name)
+            node.answer("bucket", "remove", name)
+        node.answer("fs", "remove", "scratch", "--force")
+        node.answer("volume", "remove", "scratch-clone")
+        node.answer("volume", "remove", "scratch", "--snapshots")
+        eventually(lambda: node.cli("pool", "remove", "scratch").returncode == 0, "the pool is removed")
+
 
 if __name__ == "__main__":
     suite.main()
