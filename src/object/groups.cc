@@ -23,7 +23,9 @@ Result<uint64_t> decode_group_bound(const std::optional<std::string>& bytes) {
 
 std::vector<std::string> pool_names(const control::ClusterMap& map) {
   std::vector<std::string> names{std::string(control::kDefaultPoolName)};
-  for (size_t pool = 1; pool < map.pools.size(); ++pool) names.push_back(map.pools[pool].name);
+  for (size_t pool = 1; pool < map.pools.size(); ++pool) {
+    if (!map.pools[pool].removed) names.push_back(map.pools[pool].name);
+  }
   return names;
 }
 
