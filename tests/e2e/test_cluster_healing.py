@@ -68,8 +68,9 @@ class Healing(unittest.TestCase):
             load.wait_for_progress()
         # The lost node comes back with its old data. It learns of its removal, and never starts again.
         second.ready_path.unlink()
-        log = suite.run(second.arguments(), timeout=120).stdout
-        self.assertIn("removed from the cluster", log)
+        log = suite.run(second.arguments(), timeout=120, check=False).stdout
+        self.assertIn("removed from its cluster", log)
+        self.assertNotIn("is up", log)
         self.assertNotIn("serving volumes as gateway", log)
         self.assertIn("removed from its cluster", suite.run(second.arguments(), check=False).stdout)
         third.kill()
