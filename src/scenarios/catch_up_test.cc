@@ -86,6 +86,7 @@ TEST_F(CatchUpTest, AReturningFollowerCopiesOnlyWhatChanged) {
   for (uint64_t i = 0; i < 4; ++i)
     ASSERT_TRUE(
         call(&client::Client::kv_batch, kGroup, keys(i * 100, 100, 10, std::string(2000, 'v')), mem::Purpose::client));
+  world.sim.run_for(milliseconds(20));  // the last batch was acknowledged when either follower had it
   machine(2).stop(End::kill);
   for (uint32_t i = 0; i < 15; ++i) ASSERT_TRUE(write(i, 'b', i * 8192));
   ASSERT_TRUE(call(&client::Client::chunk_delete, chunk(15)));
