@@ -202,7 +202,17 @@ Task<void> Routes::probe(engine::GroupId group, raft::MemberId member) {
   request.meta.group = group.value;
   const auto reply = co_await (*channel)->call<replica::methods::GroupLeader>(
       std::move(request), {.deadline = context_.loop.now() + kProbeTimeout});
-  if (reply) (void)learn(group, reply->meta.get());
+  if (!reply) co_return;
+  const replica::LeaderHint hint = reply->meta.get();
+  Route& route = routes_[group.value];
+  (void)learn(group, hint);
+  if (hint.leader != member || hint.term != route.target.leader.term) co_return;
+  // One refusal by the leader moves the guess on, perhaps to a member that can't be reached. No new term would end
+  // the calls that wait there.
+  if (route.target.leader.leader != member && channel_to(group, member)) aim(route, member);
+  for (Flight& flight : flights_) {
+    if (flight.group_ == group && flight.sent_to_.leader != member) flight.source_.cancel(Errc::closed);
+  }
 }
 
 Routes::Flight::Flight(Routes& routes, engine::GroupId group, const Target& target, CancelToken caller)

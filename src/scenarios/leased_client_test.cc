@@ -64,6 +64,26 @@ TEST_F(LeasedCalls, OwnGroupIsNeitherWrittenNorReadWithoutALease) {
   EXPECT_EQ(unknown_outcomes, 0);
 }
 
+TEST_F(LeasedCalls, ReadThatTheLeaderRefusesDoesNotStayAtAnUnreachableFollower) {
+  open_on(follower(2));
+  Pending first;
+  begin_write(&first, 'a');
+  ASSERT_EQ(finish(first), Errc::ok);
+  // The renewal reaches all but the leader.
+  lease.until = world.sim.now() + seconds(20);
+  for (ClusterMachine* one : {&follower(1), home}) one->node().server().serve_until(lease.name, lease.until);
+  client->set_lease(lease);
+  world.sim.run_for(block::kGatewayLease);
+  Pending reading;
+  begin(&reading, &client::Client::chunk_read, &*client, chunk(1), 0U, 1U, client::CallContext{});
+  world.sim.run_for(milliseconds(300));
+  world.net.cut(home->address(), follower(1).address());
+  world.sim.run_for(milliseconds(300));
+  EXPECT_FALSE(reading.result);
+  leader().node().server().serve_until(lease.name, lease.until);
+  EXPECT_EQ(finish(reading), Errc::ok);
+}
+
 TEST_F(LeasedCalls, WriteOfUnknownOutcomeIsAnsweredOnlyAfterItsLease) {
   open_on(follower());
   Pending first;
