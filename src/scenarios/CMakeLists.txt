@@ -8,10 +8,13 @@ foreach(scenario_and_seeds "engine;3000" "node;1000" "kv;2000" "group;1000" "srp
   list(GET scenario_and_seeds 1 seeds)
   add_test(NAME simulation_${scenario} COMMAND cairn-sim --scenario ${scenario} --seeds ${seeds} --from 1 --quiet
     --require-coverage)
-  set_tests_properties(simulation_${scenario} PROPERTIES LABELS "simulation;full" PROCESSORS 2 TIMEOUT 3600)
+  set_tests_properties(simulation_${scenario} PROPERTIES LABELS "simulation;full" PROCESSORS 2 TIMEOUT 7200)
   math(EXPR sample "(${seeds} + 19) / 20")
   if(sample GREATER 300)
     set(sample 300)
+  endif()
+  if(scenario STREQUAL "combined")
+    set(sample 60)  # its seeds take the longest
   endif()
   add_test(NAME simulation_${scenario}_sample COMMAND cairn-sim --scenario ${scenario} --seeds ${sample} --from 1 --quiet)
   set_tests_properties(simulation_${scenario}_sample PROPERTIES LABELS simulation PROCESSORS 2 TIMEOUT 600)

@@ -146,6 +146,8 @@ INSTANTIATE_TEST_SUITE_P(Versions, SabotageTest,
                          ::testing::Values(SabotageCase{"versions", Sabotage::bypass_locks},
                                            SabotageCase{"versions", Sabotage::forget_a_write},
                                            SabotageCase{"versions", Sabotage::resurrect_deletes}));
+INSTANTIATE_TEST_SUITE_P(Combined, SabotageTest,
+                         ::testing::Values(SabotageCase{"combined", Sabotage::no_fault_detection}));
 INSTANTIATE_TEST_SUITE_P(Node, SabotageTest,
                          ::testing::Values(SabotageCase{"node", Sabotage::disk_lies_about_flush},
                                            SabotageCase{"node", Sabotage::store_lies_about_flush}));

@@ -28,6 +28,7 @@ enum class Sabotage : uint8_t {
   intruder_has_the_key,
   lives_look_alike,  // a restarted server says that it is the one of before
   bypass_locks,      // clients bypass governance retention, and the model isn't told
+  no_fault_detection,
 };
 
 // What a scenario may use of the arena.

@@ -53,16 +53,18 @@ ClusterMachine& CombinedFaults::draw_victim() {
   return manager && rng_.chance(1, 3) ? world_.machine(*manager) : world_.any_machine();
 }
 
-const CombinedFaults::Kind& CombinedFaults::strike(ClusterMachine& victim, bool others_whole) {
+const CombinedFaults::Kind& CombinedFaults::draw_kind(bool others_whole) {
   const Kind* kind = nullptr;
   while (kind == nullptr || (kind->part == Part::data && !others_whole)) kind = &kinds()[rng_.below(kinds().size())];
-  history_ += fmt::format(" {} of {} at {:.1f} s;", kind->name.substr(kind->name.find('.') + 1), victim.number(),
-                          (world_.cluster.sim.now() - Time{}).seconds());
-  world_.cluster.sim.trace().event(kind->name, victim.number());
-  world_.cluster.coverage.hit(kind->name);
-  struck_at_ = world_.cluster.sim.now();
-  (this->*kind->strike)(victim);
   return *kind;
+}
+
+void CombinedFaults::strike(const Kind& kind, ClusterMachine& victim) {
+  history_ += fmt::format(" {} of {} at {:.1f} s;", kind.name.substr(kind.name.find('.') + 1), victim.number(),
+                          (world_.cluster.sim.now() - Time{}).seconds());
+  world_.cluster.sim.trace().event(kind.name, victim.number());
+  world_.cluster.coverage.hit(kind.name);
+  (this->*kind.strike)(victim);
 }
 
 void CombinedFaults::run_for(Duration time) {
@@ -102,7 +104,7 @@ void CombinedFaults::lose_quorum() {
   ClusterWorld& cluster = world_.cluster;
   const auto first = static_cast<uint32_t>(rng_.chance(1, 2) ? 0 : rng_.below(world_.size() - 1));
   const std::array lost = {&world_.machine(first), &world_.machine(first + 1)};
-  if (!survives_without(cluster, lost)) return;
+  if (pages_were_corrupted_ || !survives_without(cluster, lost)) return;
   history_ += fmt::format(" loss of {} and {};", first, first + 1);
   for (const ClusterMachine* machine : lost) world_.volumes.unplug(machine->number());
   for (ClusterMachine* machine : lost) power_loss(*machine);
@@ -178,6 +180,7 @@ void CombinedFaults::fail_reads(ClusterMachine& victim) {
 
 // With a restart, which writes the data back and empties the caches.
 void CombinedFaults::corrupt_pages(ClusterMachine& victim) {
+  pages_were_corrupted_ = true;
   end(victim, ClusterMachine::End::stop);
   for (int page = 0; page < 20; ++page) {
     (void)victim.disk().rot(engine::kMinJournalBytes + engine::kUnitBytes, victim.disk().size_bytes());
@@ -202,12 +205,11 @@ void CombinedFaults::roll_back(ClusterMachine& victim) {
   world_.start(victim.number());
   const uint64_t position = victim.shard().journal_position().at_open + 32 * kKiB;
   const auto is_witnessed = [&] { return is_witnessed_beyond(world_.cluster, victim, position); };
-  const bool witnessed = world_.cluster.wait_until(is_witnessed, seconds(10));
-  struck_at_ = world_.cluster.sim.now();
-  if (!witnessed) return;
+  if (!world_.cluster.wait_until(is_witnessed, seconds(10))) return;
   world_.cluster.coverage.hit("fault.rollback_witnessed");
   power_loss(victim);
   victim.revert(snapshot);
+  rolled_back_ = true;
   world_.start(victim.number());
 }
 

@@ -32,13 +32,14 @@ class CombinedFaults {
   // The volume manager's node as often as not.
   ClusterMachine& draw_victim();
   // `others_whole`: no other node has a fault, or is catching up.
-  const Kind& strike(ClusterMachine& victim, bool others_whole);
-  Time struck_at() const { return struck_at_; }
+  const Kind& draw_kind(bool others_whole);
+  void strike(const Kind& kind, ClusterMachine& victim);
   // Lets time pass, in which slow nodes stall.
   void run_for(Duration time);
   void repair();
   // Two nodes die at a moment at which the others have everything, and the operator recovers the cluster.
   void lose_quorum();
+  bool has_rolled_back() const { return rolled_back_; }
   std::string to_string() const { return history_; }
 
  private:
@@ -85,7 +86,8 @@ class CombinedFaults {
   std::set<uint32_t> failed_disks_;
   std::vector<std::pair<ClusterMachine*, std::string>> corrupt_keys_;
   bool clock_was_wrong_ = false;
-  Time struck_at_{};
+  bool rolled_back_ = false;
+  bool pages_were_corrupted_ = false;
   std::string history_;
 };
 

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <deque>
+#include <set>
 
 #include "file/catalog.h"
+#include "scenarios/cluster_recovery.h"
 #include "scenarios/combined/combined_faults.h"
 #include "scenarios/combined/progress_probe.h"
 #include "scenarios/file_user.h"
@@ -33,6 +35,7 @@ class CombinedScenario {
   void check_diagnosis(const CombinedFaults::Kind& kind, const ClusterMachine& victim);
   void overlapping_faults();
   void lost_quorum();
+  void recover_scratch_pool();
   void settle();
   void finish_file_steps();
   void verify();
@@ -91,7 +94,7 @@ void CombinedScenario::fire(uint64_t object_requests, bool new_file_work) {
 void CombinedScenario::work_for(Duration time) {
   for (const Time end = sim_.now() + time; sim_.now() < end && check_.ok();) {
     fire(rng_.below(3), rng_.chance(1, 2));
-    probe_.tick();
+    probe_.check_pauses();
     faults_.run_for(up_to(rng_.chance(1, 3) ? 3 : 500));
     if (sim_.now() < control_at_) continue;
     control_at_ = sim_.now() + kControlInterval;
@@ -113,9 +116,9 @@ void CombinedScenario::stir() {
 void CombinedScenario::one_lasting_fault(VolumeHostsWorkload& hosts) {
   ClusterMachine& victim = faults_.draw_victim();
   stir();
-  const CombinedFaults::Kind& kind = faults_.strike(victim, true);
-  probe_.expect_progress(kind.part == CombinedFaults::Part::link ? std::nullopt : std::optional(victim.number()),
-                         faults_.struck_at());
+  const CombinedFaults::Kind& kind = faults_.draw_kind(true);
+  probe_.expect_progress(kind.part == CombinedFaults::Part::link ? std::nullopt : std::optional(victim.number()));
+  faults_.strike(kind, victim);
   // The moments around a fault deserve the CPU time more than the wait does.
   hosts.set_pause_factor(8);
   work_for(ProgressProbe::kLongestPause + seconds(3) + up_to(rng_.chance(1, 8) ? 25'000 : 2'000));
@@ -144,7 +147,8 @@ void CombinedScenario::overlapping_faults() {
     if (left == 2) (void)world_.volumes.wait_until_served(seconds(30));
     work_for(up_to(1500));
     stir();
-    (void)faults_.strike(faults_.draw_victim(), false);
+    ClusterMachine& victim = faults_.draw_victim();
+    faults_.strike(faults_.draw_kind(false), victim);
     work_for(up_to(rng_.chance(1, 2) ? 500 : 6000));
   }
 }
@@ -156,6 +160,19 @@ void CombinedScenario::lost_quorum() {
   stir();
   faults_.lose_quorum();
   work_for(up_to(6000));
+}
+
+// A replica that went back in time does not serve, and this pool has no other: the operator decides.
+void CombinedScenario::recover_scratch_pool() {
+  if (!faults_.has_rolled_back()) return;
+  std::set<engine::GroupId> groups;
+  for (engine::GroupId group; group.value < cluster_.map.group_count(); ++group) {
+    if (cluster_.map.replicas_of(cluster_.map.groups[group.value].pool) > 1) continue;
+    if (!cluster_.wait_until([&] { return cluster_.leader_of(group) != nullptr; }, seconds(5))) groups.insert(group);
+  }
+  if (groups.empty() || !recover_groups(cluster_, {.groups = std::move(groups)})) return;
+  (void)cluster_.wait_until([this] { return finish_recoveries(cluster_); }, seconds(30));
+  cluster_.publish_map();
 }
 
 void CombinedScenario::settle() {
@@ -170,6 +187,7 @@ void CombinedScenario::settle() {
     if (std::ranges::count(health.problems, "corruption", &cluster::Problem::code) > 0) {
       for (const auto& machine : cluster_.machines) machine->shard().start_scrub();
     }
+    recover_scratch_pool();
     if (sim_.now() < end) continue;
     check_.fail("nothing is broken, and the cluster doesn't become healthy: {}{}",
                 health.problems.empty() ? "" : health.problems.back().what, cluster_.describe());

@@ -25,7 +25,8 @@ ClusterWorld::Shape draw_combined_shape(uint64_t seed) {
           .quorum_clocks = true};
 }
 
-void start_fault_detection(node::StorageNode& node) {
+void start_fault_detection(const RunInput& input, node::StorageNode& node) {
+  if (input.sabotage == Sabotage::no_fault_detection) return;
   node.start_device_watch();
   node.faults().start();
 }
@@ -56,7 +57,7 @@ void CombinedWorld::start_services(object::BucketWorker::Options bucket_worker) 
   for (const auto& one : cluster.machines) {
     one->node().start_file_worker();
     one->node().start_bucket_worker(bucket_worker);
-    start_fault_detection(one->node());
+    start_fault_detection(cluster.input, one->node());
   }
   cluster.file_worker = true;
   cluster.bucket_worker = std::move(bucket_worker);
@@ -64,7 +65,7 @@ void CombinedWorld::start_services(object::BucketWorker::Options bucket_worker) 
 
 void CombinedWorld::start(uint32_t number) {
   volumes.start(number);
-  start_fault_detection(machine(number).node());
+  start_fault_detection(cluster.input, machine(number).node());
 }
 
 cluster::Survey CombinedWorld::survey() {

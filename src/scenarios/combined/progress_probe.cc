@@ -46,11 +46,12 @@ Task<Result<void>> ProgressProbe::make_bucket_and_file(ClusterMachine* machine) 
   co_return reply.ok() ? Result<void>() : Errc::io_error;
 }
 
-void ProgressProbe::expect_progress(std::optional<uint32_t> except, Time since) {
-  for (uint32_t node = 0; node < world_.size(); ++node) {
-    for (Client& client : clients_[node]) {
-      client.expected = node != except;
-      client.succeeded = since;
+void ProgressProbe::expect_progress(std::optional<uint32_t> except) {
+  for (const auto& machine : world_.cluster.machines) {
+    if (machine->number() == except) continue;
+    for (size_t service = 0; service < kServices.size(); ++service) {
+      clients_[machine->number()].at(service) = {.expected = true, .succeeded = world_.cluster.sim.now()};
+      machine->users().spawn(&ProgressProbe::keep_using, this, machine.get(), service);
     }
   }
 }
@@ -61,33 +62,32 @@ void ProgressProbe::expect_nothing() {
   }
 }
 
-void ProgressProbe::tick() {
-  const Time now = world_.cluster.sim.now();
-  for (const auto& machine : world_.cluster.machines) {
+void ProgressProbe::check_pauses() {
+  for (uint32_t node = 0; node < world_.size(); ++node) {
     for (size_t service = 0; service < kServices.size(); ++service) {
-      Client& client = clients_[machine->number()].at(service);
-      if (!client.expected) continue;
-      if (now - client.succeeded > kLongestPause) {
-        return world_.cluster.check.fail(
-            "no {} request through node {} has succeeded for 15 s; the last {}:{}", kServices.at(service).name,
-            machine->number(), client.last ? "hangs" : client.last.error().to_string(), world_.cluster.describe());
-      }
-      if (client.in_flight || (client.last && now < client.began + kProbePause)) continue;
-      client.in_flight = true;
-      client.began = now;
-      machine->users().spawn(&ProgressProbe::attempt, this, machine.get(), service);
+      const Client& client = clients_[node].at(service);
+      if (!client.expected || world_.cluster.sim.now() - client.succeeded <= kLongestPause) continue;
+      return world_.cluster.check.fail(
+          "no {} request through node {} has succeeded for 15 s; the last {}:{}", kServices.at(service).name, node,
+          client.last ? "hangs" : client.last.error().to_string(), world_.cluster.describe());
     }
   }
 }
 
-Task<void> ProgressProbe::attempt(ClusterMachine* machine, size_t service) {
+Task<void> ProgressProbe::keep_using(ClusterMachine* machine, size_t service) {
   Client& client = clients_[machine->number()].at(service);
-  client.last = co_await (this->*kServices.at(service).request)(machine);
-  client.in_flight = false;
-  if (!client.last || !client.expected) co_return;
-  const Duration pause = machine->loop().now() - std::exchange(client.succeeded, machine->loop().now());
-  if (pause > seconds(5))
-    world_.cluster.coverage.hit(pause > seconds(10) ? "combined.paused_10s" : "combined.paused_5s");
+  SimLoop& loop = machine->loop();
+  while (client.expected) {
+    client.last = co_await (this->*kServices.at(service).request)(machine);
+    if (client.last && client.expected) {
+      if (world_.cluster.check.ok()) check_pauses();
+      const Duration pause = loop.now() - std::exchange(client.succeeded, loop.now());
+      if (pause > seconds(5)) {
+        world_.cluster.coverage.hit(pause > seconds(10) ? "combined.paused_10s" : "combined.paused_5s");
+      }
+    }
+    if (!co_await loop.sleep(client.last ? kProbePause : kProbePause / 5, machine->users().token())) break;
+  }
 }
 
 Task<Result<void>> ProgressProbe::use_groups(ClusterMachine* machine) {

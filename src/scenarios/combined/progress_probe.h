@@ -18,17 +18,14 @@ class ProgressProbe {
 
   // Makes its bucket, volume and file.
   void prepare(Id128 file_system);
-  // On all nodes but that one.
-  void expect_progress(std::optional<uint32_t> except, Time since);
+  // Starts the clients, once, on all nodes but that one.
+  void expect_progress(std::optional<uint32_t> except);
   void expect_nothing();
-  // Starts the requests that are due, and checks the pauses.
-  void tick();
+  void check_pauses();
 
  private:
   struct Client {
     bool expected = false;
-    bool in_flight = false;
-    Time began{};
     Time succeeded{};
     Result<void> last{};
   };
@@ -39,7 +36,7 @@ class ProgressProbe {
   static const std::array<Service, 4> kServices;
 
   Task<Result<void>> make_bucket_and_file(ClusterMachine* machine);
-  Task<void> attempt(ClusterMachine* machine, size_t service);
+  Task<void> keep_using(ClusterMachine* machine, size_t service);
   Task<Result<void>> use_groups(ClusterMachine* machine);
   Task<Result<void>> use_bucket(ClusterMachine* machine);
   Task<Result<void>> use_volume(ClusterMachine* machine);
