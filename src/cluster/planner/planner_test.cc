@@ -181,7 +181,8 @@ TEST(Planner, ANewDeviceRelievesAFullOneWhileANodeIsDown) {
   model.copies_locally = true;
   const std::vector added = {model.add_device(0), model.add_device(1)};
   model.settle();
-  for (const Id128& device : added) EXPECT_GE(model.replicas_on(device), 8U);
+  // Three of the 16 replicas of each shard must go for it to be less than 80 % full.
+  for (const Id128& device : added) EXPECT_GE(model.replicas_on(device), 6U);
   for (uint32_t node = 0; node < 3; ++node) EXPECT_EQ(model.replicas_on(ModelCluster::node_id(node)), 32U);
   EXPECT_GE(model.fewest_working, 2U);
 }
