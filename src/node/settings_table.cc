@@ -224,7 +224,8 @@ const Setting kTable[] = {
     {.name = "cluster.address",
      .member = &S::cluster_address,
      .default_text = "",
-     .help = "IP address at which other nodes reach this one; SRPC and etcd listen on it; empty: the node's current "
+     .help = "IP address or host name at which other nodes reach this one; SRPC and etcd listen on it; empty: the "
+             "node's current "
              "address in its cluster, else loopback"},
     {.name = "cluster.groups",
      .member = &S::cluster_groups,
