@@ -17,7 +17,8 @@ ReplicaState sample_state() {
           .committed = raft::Index(960),
           .copying = true,
           .progress = {.since = raft::Index(1), .round = raft::Index(2), .seen = raft::Index(3), .done = {{5}}},
-          .members = {.voters = {MemberId(2), MemberId(4)}, .leaving = {MemberId(3)}, .learners = {MemberId(7)}}};
+          .members = {.voters = {MemberId(2), MemberId(4)}, .leaving = {MemberId(3)}, .learners = {MemberId(7)}},
+          .terms = {}};
 }
 
 TEST(ReplicaState, SurvivesAndEveryCutIsRefused) {
