@@ -187,6 +187,26 @@ TEST(Planner, ANewDeviceRelievesAFullOneWhileANodeIsDown) {
   EXPECT_GE(model.fewest_working, 2U);
 }
 
+TEST(Planner, ReplicasThatLackTheSpaceToCatchUpMoveToANewDevice) {
+  ModelCluster model = cluster_of(3);
+  model.group_bytes = 63 * kMiB;
+  const Id128 full = model.map.devices.back().id;
+  const auto replicas_that_leave = [&] {
+    const Survey seen = model.survey();
+    std::vector<GroupCondition> groups = assess(seen);
+    for (GroupCondition& group : groups) {
+      for (ReplicaCondition& replica : group.replicas) replica.in_sync = replica.place.device != full;
+    }
+    size_t leaving = 0;
+    const control::ClusterMap next = plan(seen, groups).map.value_or(model.map);
+    for (const auto& group : next.groups) leaving += group.leaving.size();
+    return leaving;
+  };
+  EXPECT_EQ(replicas_that_leave(), 0U);
+  (void)model.add_device(2);
+  EXPECT_GE(replicas_that_leave(), 6U);
+}
+
 TEST(Planner, ADeviceIsDrainedWhileANodeIsDown) {
   ModelCluster model = cluster_of(3);
   control::upgrade_format(model.map);

@@ -321,7 +321,24 @@ class ReplicaPlanner {
       const auto place = loads_.better_on_its_node(replica, group.bytes, kLocalTolerance);
       if (place) copy_locally(number, condition, *place);
     }
+    if (!condition.absent && !condition.in_sync) restart_elsewhere(replica, condition);
     return changed(number) ? ShardLoads::Verdict::moved : ShardLoads::Verdict::stays;
+  }
+
+  // A replica may lack the space to catch up, and other moves would wait for it forever.
+  void restart_elsewhere(ShardLoads::Replica replica, const ReplicaCondition& condition) {
+    const uint32_t number = replica.group.value;
+    const GroupCondition& group = groups_[number];
+    const size_t others = others_whole(group, condition);
+    if (!group.stable || changed(number) || !plan_.groups[number].leaving.empty()) return;
+    if (others < 2 || others + 1 < group.replicas.size() || group.replicas.size() != group.wanted) return;
+    const Exclusion excluded = exclusion_of(number, replica.slot);
+    auto place = loads_.better_on_its_node(replica, group.bytes, kLocalTolerance);
+    if (!place) place = loads_.better(replica, group.bytes, excluded.filter());
+    if (!place) return;
+    loads_.remove(replica);
+    loads_.add({replica.group, *place}, group.bytes);
+    retire(number, condition);
   }
 
   control::GroupEntry& edit(uint32_t number) {
