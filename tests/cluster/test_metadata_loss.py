@@ -47,7 +47,7 @@ class InACluster(unittest.TestCase):
         self.assert_all_repaired(self.cluster.nodes)
 
     def test_a_damaged_replica_votes_while_a_dead_node_is_replaced(self):
-        intact, dead, damaged = self.cluster.nodes
+        dead, intact, damaged = self.cluster.nodes  # The first one to stop has missed entries.
         damage_object(damaged, "20", with_redundancy=True)
         intact.start(), damaged.start()
         write_through_compactions(damaged)
