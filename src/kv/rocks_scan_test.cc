@@ -37,6 +37,7 @@ class TinyFileStore {
   void open(size_t cache_bytes) {
     close();
     database_ = std::make_shared<RocksDatabase>();
+    database_->guard = std::make_shared<CompactionGuard>(nullptr);
     database_->path = path_;
     database_->disk = std::make_shared<DiskWatch>(path_);
     rocksdb::Options options = rocks_options({.path = path_}, rocksdb::NewLRUCache(cache_bytes, 0));

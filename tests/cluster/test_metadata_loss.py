@@ -54,6 +54,7 @@ class InACluster(unittest.TestCase):
         self.assertEqual(unreadable(damaged), [])
         eventually(lambda: "lacks two other intact replicas" in intact.cli("health").stdout, "the rebuild waits")
         eventually(lambda: intact.cli("node", "remove", dead.id, "--dead").returncode == 0, "the node is removed")
+        self.cluster.token = intact.answer("cluster", "token")["join_token"]
         self.assert_all_repaired([intact, damaged, self.cluster.add()])
 
     def test_the_only_intact_copy_of_a_block_is_not_given_up(self):
