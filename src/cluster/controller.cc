@@ -106,9 +106,10 @@ Task<Result<void>> Controller::poll() {
   if (followed_.epoch != context_.local.map().epoch) followed_ = context_.local.map();
   std::vector<EtcdMember> members;
   bool member_failing = false;
-  const bool distrusts_member = std::exchange(distrusts_member_, false);
+  bool distrusts_member = std::exchange(distrusts_member_, false);
   auto polled = co_await offload(context_.control_thread, context_.reactor, [&]() -> Result<ControlPlane::Round> {
-    if (distrusts_member) plane_->discard_member(followed_);
+    if (distrusts_member) TRY(plane_->discard_member(followed_));
+    distrusts_member = false;
     if (!has_same_addresses(*followed_.find_node(self_.id), self_)) {
       plane_->locate(followed_);
       return Error(Errc::unavailable, "the cluster map has another address for this node");
@@ -120,6 +121,7 @@ Task<Result<void>> Controller::poll() {
     return round;
   });
   member_failing_ = member_failing;
+  distrusts_member_ |= distrusts_member;
   CO_TRY(ControlPlane::Round round, std::move(polled));
   etcd_.members = std::move(members);
   live_nodes_ = std::move(round.live_nodes);

@@ -44,8 +44,17 @@ ControlPlane::ControlPlane(const Options& options, const Certificate& own)
                             .authority_certificate = options.authority.certificate,
                             .own = own}) {}
 
-void ControlPlane::discard_member(const control::ClusterMap& map) {
-  if (etcd_endpoints(map, node_).size() >= 3) supervisor_.discard_data();
+Result<void> ControlPlane::discard_member(const control::ClusterMap& map) {
+  constexpr int kFewestWithOneToSpare = 3;
+  if (std::ssize(etcd_endpoints(map, node_)) < kFewestWithOneToSpare) return {};
+  locate(map);
+  // The map also names members that are still learners.
+  const auto members = client_.members();
+  if (members && std::ranges::count(*members, false, &EtcdMember::learner) < kFewestWithOneToSpare) return {};
+  supervisor_.stop();
+  TRY(client_.get("/", false));
+  supervisor_.discard_data();
+  return {};
 }
 
 void ControlPlane::locate(const control::ClusterMap& map) {

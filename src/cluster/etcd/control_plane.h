@@ -47,8 +47,9 @@ class ControlPlane {
   void follow(const control::ClusterMap& map);
   // The same, but leaves its own member alone.
   void locate(const control::ClusterMap& map);
-  // Its own member joins again without its data, if the others can have a quorum without it.
-  void discard_member(const control::ClusterMap& map);
+  // Stops its own member, and discards its data once the others have shown a quorum without it. If they can never have
+  // one, the member stays. Errors: unavailable (call it again instead of follow()).
+  Result<void> discard_member(const control::ClusterMap& map);
   // Only starts its own member, if that has data. Asks nobody, and so returns at once.
   void start_member(const control::ClusterMap& map) { (void)supervisor_.restart(map); }
   // A new etcd on this node alone, which holds `map`.

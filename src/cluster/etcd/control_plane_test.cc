@@ -71,6 +71,15 @@ class ControlPlaneTest : public ::testing::Test {
   control::ClusterMap first_;
 };
 
+TEST_F(ControlPlaneTest, KeepsAMemberThatTheQuorumNeeds) {
+  ASSERT_NO_FATAL_FAILURE(found(4, control::kGrowthFormat));
+  // The map names two more members, which have not joined yet.
+  control::ClusterMap map = first_;
+  for (const Id128 id : {Id128{{5}}, Id128{{6}}}) map.nodes.emplace_back(first_.nodes.front()).id = id;
+  EXPECT_TRUE(plane_->discard_member(map));
+  EXPECT_TRUE(plane_->poll());
+}
+
 TEST_F(ControlPlaneTest, StoresAMapThatIsLargerThanARequest) {
   ASSERT_NO_FATAL_FAILURE(found(60'000, control::kGrowthFormat));
   ASSERT_GT(first_.encode().size(), size_t{2} << 20);

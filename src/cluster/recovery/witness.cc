@@ -244,6 +244,8 @@ Task<std::map<Id128, Witness::Journals>> Witness::read_journals() {
 }
 
 std::optional<Id128> Witness::find_witness(const Id128& device, const engine::JournalPosition& position) {
+  // A device may also go back while the node runs, when it is reattached or formatted anew.
+  if (const auto own = marks_.own.find(device); own != marks_.own.end()) evidence_[device][context_.id] = own->second;
   std::optional<Id128> found;
   for (const auto& [witness, mark] : evidence_[device]) {
     // The same run goes back when a virtual machine is reverted with its memory.
