@@ -35,7 +35,7 @@ TEST(ReplicaState, SurvivesAndEveryCutIsRefused) {
 
 TEST(ReplicaState, OfANewerReleaseIsLeftAlone) {
   std::string bytes = sample_state().encode();
-  ++bytes[0];
+  bytes[0] = 4;
   EXPECT_EQ(ReplicaState::decode(bytes).code(), Errc::unsupported);
 }
 
