@@ -65,6 +65,7 @@ TEST_F(LeasedCalls, OwnGroupIsNeitherWrittenNorReadWithoutALease) {
 }
 
 TEST_F(LeasedCalls, ReadThatTheLeaderRefusesDoesNotStayAtAnUnreachableFollower) {
+  make_leader(machine(0));
   open_on(follower(2));
   Pending first;
   begin_write(&first, 'a');
@@ -79,7 +80,7 @@ TEST_F(LeasedCalls, ReadThatTheLeaderRefusesDoesNotStayAtAnUnreachableFollower) 
   world.sim.run_for(milliseconds(300));
   world.net.cut(home->address(), follower(1).address());
   world.sim.run_for(milliseconds(300));
-  EXPECT_FALSE(reading.result);
+  EXPECT_EQ(reading.result, std::nullopt) << world.describe();
   leader().node().server().serve_until(lease.name, lease.until);
   EXPECT_EQ(finish(reading), Errc::ok);
 }
