@@ -80,7 +80,7 @@ class NetWire {
     Time end_arrives = Time::never();
     bool sender_waits = false;
     bool oversized = false;  // it is stuck at a packet that the link drops
-    Time reset_arrives{};  // not before this; until then, what is on its way is out of reach of faults
+    Time reset_arrives{};    // not before this; until then, what is on its way is out of reach of faults
   };
   // What `side` sends.
   Direction& from(int side) { return directions_[static_cast<size_t>(side)]; }
