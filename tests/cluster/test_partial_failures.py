@@ -25,7 +25,7 @@ class PartialFailures(unittest.TestCase):
         self.faulty, self.second, self.third = self.cluster.nodes
         if disk:
             self.device = self.faulty.answer("device", "add", disk.path)["id"]
-            eventually(lambda: self.listed_device()["replicas"] > 0, "the device is used")
+            eventually(lambda: self.listed_device()["groups"] > 0, "the device is used")
             self.cluster.wait_healthy()
         self.target = self.second.answer("volume", "create", "probe", "256MiB")["targets"][0]
         self.second.s3().create_bucket("probe")
@@ -113,7 +113,8 @@ class PartialFailures(unittest.TestCase):
             self.assert_served_by(self.second, self.third)
             health.wait_for(self.second, "device_failed", self.device[:8])
             self.assertEqual(self.listed_device()["state"], "failed")
-            eventually(lambda: self.listed_device()["replicas"] == 0, "its replicas are given up")
+            # Its node is suspect while it waits, once, for the device to store the new map.
+            eventually(lambda: self.listed_device().get("groups") == 0, "its replicas are given up")
             eventually(lambda: self.second.health()["groups"]["degraded"] == 0, "the rebuild")
         self.assert_recovers()
 

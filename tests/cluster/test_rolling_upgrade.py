@@ -118,7 +118,7 @@ class FromFormat1(unittest.TestCase):
             self.assertIn("--force", self.refusal(node))
             self.assertEqual(node.answer("cluster", "upgrade", "--force"), self.step)
             self.assertIn(f"does not know format {LATEST}", node.cli("health").stdout)
-            with self.assertRaisesRegex(nodes.NodeError, "newer release"):
+            with self.assertRaisesRegex(nodes.NodeError, "newer (release|one)"):
                 gateway.restart()
             with self.assertRaisesRegex(nodes.NodeError, "newer"):
                 node.restart_as(self.old)
