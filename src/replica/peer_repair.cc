@@ -67,6 +67,12 @@ Task<Result<mem::BufChain>> PeerRepair::fetch(engine::ChunkId chunk, uint32_t fi
   request.meta.length = static_cast<uint32_t>(crcs.size() * kPageBytes);
   Best best;
   const Time until = host_.loop().now() + kRepairPatience;
+  (void)co_await ask_all(&request, crcs, &best, token);
+  if (best.matches == crcs.size()) co_return std::move(best.pages);
+  // Followers apply a write or a clone after the leader, so only the answer of one that has caught up is final.
+  if (const Group* own = host_.own(group); own != nullptr && own->raft() != nullptr && own->serves_here()) {
+    request.meta.seen = own->raft()->state().of_group(own->raft()->applied_index()).value;
+  }
   while (!co_await ask_all(&request, crcs, &best, token) && host_.loop().now() < until) {
     CO_TRY(co_await host_.loop().sleep(kRest, token));
   }
