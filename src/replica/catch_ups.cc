@@ -23,12 +23,18 @@ constexpr Duration kGatherAtMost = seconds(3);
 CatchUps::CatchUps(Loop& loop, Peers& peers, OpenCopy open_copy)
     : loop_(loop), peers_(peers), open_copy_(std::move(open_copy)), rate_(loop), changed_(loop), scope_(loop) {}
 
+CatchUps::Attempt* CatchUps::attempt_of(const Group* group) const {
+  for (auto [at, end] = attempts_.equal_range(group->id()); at != end; ++at) {
+    if (at->second->group == group) return at->second.get();
+  }
+  return nullptr;
+}
+
 void CatchUps::begin(Group& group) {
-  auto& attempt = attempts_[group.id()];
-  if (attempt != nullptr) return;
+  if (attempt_of(&group) != nullptr) return;
+  const auto& attempt = attempts_.emplace(group.id(), std::make_unique<Attempt>())->second;
   last_begun_ = loop_.now();
   if (attempts_.size() == 1) first_begun_ = last_begun_;
-  attempt = std::make_unique<Attempt>();
   attempt->group = &group;
   scope_.spawn(&CatchUps::run, this, attempt.get());
 }
@@ -38,13 +44,12 @@ void CatchUps::cancel(Attempt& attempt) {
   if (attempt.copy != nullptr) attempt.copy->give_up_waiting();
 }
 
-void CatchUps::cancel(engine::GroupId group) {
-  const auto found = attempts_.find(group);
-  if (found != attempts_.end()) cancel(*found->second);
+void CatchUps::cancel(const Group* group) {
+  if (Attempt* attempt = attempt_of(group)) cancel(*attempt);
 }
 
-Task<void> CatchUps::stop(engine::GroupId group) {
-  while (attempts_.contains(group)) {
+Task<void> CatchUps::stop(const Group* group) {
+  while (attempt_of(group) != nullptr) {
     cancel(group);
     (void)co_await changed_.wait();
   }
@@ -56,11 +61,10 @@ Task<void> CatchUps::close() {
 }
 
 CopyStatus CatchUps::status() const {
-  CopyStatus status{.groups = static_cast<uint32_t>(attempts_.size()),
-                    .done_bytes = copied_bytes_,
-                    .total_bytes = copied_bytes_,
-                    .began = began_};
+  CopyStatus status{.groups = 0, .done_bytes = copied_bytes_, .total_bytes = copied_bytes_, .began = began_};
   for (const auto& [group, attempt] : attempts_) {
+    if (attempt->stopping.cancelled()) continue;
+    ++status.groups;
     if (attempt->catch_up == nullptr) continue;
     const CatchUp::Progress progress = attempt->catch_up->progress();
     status.done_bytes += progress.done_bytes;
@@ -70,8 +74,9 @@ CopyStatus CatchUps::status() const {
 }
 
 size_t CatchUps::count(Attempt::State state) const {
-  return static_cast<size_t>(
-      std::ranges::count_if(attempts_, [state](const auto& item) { return item.second->state == state; }));
+  return static_cast<size_t>(std::ranges::count_if(attempts_, [state](const auto& item) {
+    return item.second->state == state && !item.second->stopping.cancelled();
+  }));
 }
 
 bool CatchUps::knows_all() const {
@@ -111,7 +116,7 @@ Task<void> CatchUps::run(Attempt* attempt) {
       LOG(error, "group {}: the state can't be copied: {}", group.value, copied.error().to_string());
     }
   }
-  attempts_.erase(group);
+  std::erase_if(attempts_, [attempt](const auto& item) { return item.second.get() == attempt; });
   if (attempts_.empty()) {
     copied_bytes_ = 0;
     began_ = {};

@@ -38,8 +38,8 @@ class CatchUps {
   void begin(Group& group);
   // Ends the copy of this group, if there is one: it goes on where it was when it is begun again. Nobody begins it
   // meanwhile. cancel() only tells it to end.
-  Task<void> stop(engine::GroupId group);
-  void cancel(engine::GroupId group);
+  Task<void> stop(const Group* group);
+  void cancel(const Group* group);
   // After the peers' end, which cuts short what is asked of them.
   Task<void> close();
 
@@ -56,6 +56,7 @@ class CatchUps {
     CancelSource stopping;
     enum class State : uint8_t { prepares, waits, copies, rests } state = State::prepares;
   };
+  Attempt* attempt_of(const Group* group) const;
   Task<void> run(Attempt* attempt);
   Task<Result<void>> copy(Attempt* attempt);
   Task<Result<void>> wait_for_turn(Attempt* attempt);
@@ -68,7 +69,8 @@ class CatchUps {
   Peers& peers_;
   const OpenCopy open_copy_;
   CopyRate rate_;
-  std::map<engine::GroupId, std::unique_ptr<Attempt>> attempts_;
+  // A replica that hangs on its device must not hold up the one that replaces it.
+  std::multimap<engine::GroupId, std::unique_ptr<Attempt>> attempts_;
   // Since there was nothing to copy.
   Time first_begun_{};
   Time last_begun_{};

@@ -269,7 +269,7 @@ Task<void> GroupHost::retire(engine::GroupId id, control::ReplicaEntry place) {
 
 Task<void> GroupHost::empty(engine::GroupId id, Copy copy) {
   copy.group->give_up_waiting();
-  co_await catch_ups_->stop(id);
+  co_await catch_ups_->stop(copy.group.get());
   const Result<void> left = co_await copy.group->raft()->leave();
   co_await copy.group->close();
   const ShardRef* ref = find_shard(copy.place);
@@ -343,10 +343,10 @@ Task<void> GroupHost::leave(Id128 device) {
   }
   for (auto& [id, copy] : going) {
     copy.group->give_up_waiting();
-    if (catch_ups_ != nullptr) catch_ups_->cancel(id);
+    if (catch_ups_ != nullptr) catch_ups_->cancel(copy.group.get());
   }
   for (auto& [id, copy] : going) {
-    if (catch_ups_ != nullptr) co_await catch_ups_->stop(id);
+    if (catch_ups_ != nullptr) co_await catch_ups_->stop(copy.group.get());
     co_await copy.group->close();
   }
   co_await leftovers_.give_up(device);
