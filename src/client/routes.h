@@ -60,7 +60,7 @@ class Routes {
   bool failed(engine::GroupId group, const Target& target, const replica::LeaderHint& hint);
 
   // One call in flight to a replicated group. Its token is cancelled with the caller's, and with Errc::closed when a
-  // later term has a leader.
+  // later term has a leader, or another member confirms that it leads.
   class Flight : public boost::intrusive::list_base_hook<> {
    public:
     Flight(Routes& routes, engine::GroupId group, const Target& target, CancelToken caller);

@@ -239,7 +239,7 @@ Task<Result<void>> DeviceKeeper::drain(Id128 device, bool on, cluster::Operation
     const control::DeviceEntry* entry = mover_.map().find_device(own->info.device);
     return entry != nullptr && entry->id != device && !entry->draining;
   });
-  // A node never has two replicas of a group, so one that moves within its node needs a copy on another meanwhile.
+  // As a rule, a replica that moves within its node is dropped first, and copied again from another node.
   if (on && map().is_cluster() && map().nodes.size() == 1) {
     co_return Error(Errc::invalid_argument, "in a cluster, a device is drained to other nodes: add a node first");
   }

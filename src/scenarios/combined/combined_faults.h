@@ -29,7 +29,7 @@ class CombinedFaults {
 
   explicit CombinedFaults(CombinedWorld& world);
 
-  // The volume manager's node as often as not.
+  // Any node, with a bias towards the volume manager's.
   ClusterMachine& draw_victim();
   // `others_whole`: no other node has a fault, or is catching up.
   const Kind& draw_kind(bool others_whole);
