@@ -63,17 +63,21 @@ bool Roster::grants_lease(uint16_t gateway, const SessionId& id) const {
 
 Task<Result<Roster>> Roster::load(client::Client& client, client::CallContext context) {
   const std::string prefix = ManagerRecord::key();
-  const kv::ScanOptions all{.begin = prefix, .end = prefix + '~'};
-  CO_TRY(const kv::ScanResult found, co_await client.kv_scan(client.system_group(), all, context));
-  if (found.more) co_return Error(Errc::corrupt, "the gateway list has too many records");
+  kv::ScanOptions rest{.begin = prefix, .end = prefix + '~'};
   Roster roster;
-  for (const auto& [key, value] : found.items) {
-    if (key == prefix) {
-      CO_TRY(roster.manager, ManagerRecord::decode(value));
-    } else {
-      CO_TRY(const SessionRecord session, SessionRecord::decode(value));
-      roster.sessions[session.gateway] = session;
+  // It fits one page, but a page ends early before a corrupt block.
+  for (bool more = true; more;) {
+    CO_TRY(const kv::ScanResult found, co_await client.kv_scan(client.system_group(), rest, context));
+    for (const auto& [key, value] : found.items) {
+      if (key == prefix) {
+        CO_TRY(roster.manager, ManagerRecord::decode(value));
+      } else {
+        CO_TRY(const SessionRecord session, SessionRecord::decode(value));
+        roster.sessions[session.gateway] = session;
+      }
     }
+    more = found.more;
+    if (more) rest.begin = found.items.back().key + '\0';
   }
   co_return roster;
 }

@@ -79,12 +79,17 @@ Task<Result<bool>> RecordStore::list(Node directory, uint64_t cookie, size_t max
     const std::string begin = keys::listed(directory.inode, cookie + 1);
     std::map<uint64_t, Listed> found;
     CO_TRY(const auto live, co_await scan(begin, end, max_entries, cancel));
+    const uint64_t listed_to = cookie;
     CO_TRY(cookie, collect_listed(live, directory.snapshot, found));
-    if (directory.snapshot != 0) {
-      // A page has room for all versions of one entry, so the listing advances.
-      CO_TRY(const auto old, co_await scan(keys::kHistory + begin, keys::kHistory + end, 2 * kMaxSnapshots, cancel));
+    // A page may end within the versions of its first entry.
+    for (std::string from = keys::kHistory + begin; directory.snapshot != 0;) {
+      CO_TRY(const auto old, co_await scan(from, keys::kHistory + end, 2 * kMaxSnapshots, cancel));
       CO_TRY(const uint64_t complete_to, collect_listed(old, directory.snapshot, found));
-      cookie = std::min(cookie, complete_to);
+      if (complete_to > listed_to) {
+        cookie = std::min(cookie, complete_to);
+        break;
+      }
+      from = old.items.back().key + '\0';
     }
     for (auto& [at, listed] : found) {
       if (at > cookie) break;
