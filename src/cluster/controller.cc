@@ -108,7 +108,7 @@ Task<Result<void>> Controller::poll() {
   bool member_failing = false;
   bool distrusts_member = std::exchange(distrusts_member_, false);
   auto polled = co_await offload(context_.control_thread, context_.reactor, [&]() -> Result<ControlPlane::Round> {
-    if (distrusts_member) TRY(plane_->discard_member(followed_));
+    if (distrusts_member || plane_->must_discard_member(followed_)) TRY(plane_->discard_member(followed_));
     distrusts_member = false;
     if (!has_same_addresses(*followed_.find_node(self_.id), self_)) {
       plane_->locate(followed_);

@@ -3,6 +3,7 @@
 docs/internals/testing.md lists the suites that do so for the other codes."""
 
 import itertools
+import json
 import mmap
 import pathlib
 import shutil
@@ -130,6 +131,21 @@ class Cures(unittest.TestCase):
         self.assertEqual(health.commands(health.wait_for(asked, "no_place")), health.commands(problem))
         health.run_cure(asked, problem, NODE=new.id[:8], NAME="rack2")
         self.assert_cured()
+
+    def test_an_etcd_member_with_a_corrupt_value_is_replaced(self):
+        asked, node, _ = self.form()
+        node.stop()
+        database = next((node.data / "etcd").glob("*/member/snap/db"))
+        content = database.read_bytes()
+        cluster = bytes.fromhex(json.loads((node.data / "cluster.json").read_text())["cluster_id"])
+        self.assertIn(cluster, content)
+        database.write_bytes(content.replace(cluster, cluster[::-1]))
+        node.start()
+        eventually(lambda: "has a corrupt database" in node.log_path.read_text(), "the node notices")
+        self.assert_cured()
+        self.cluster.wait_healthy()
+        eventually(lambda: database.exists() and cluster in database.read_bytes(), "the member has the map again")
+        self.assertNotIn(cluster[::-1], database.read_bytes())
 
     def test_etcd_member_failing_and_etcd_unavailable(self):
         asked, node, _ = self.form()

@@ -144,7 +144,7 @@ Result<json> EtcdClient::call(const char* path, const json& request) {
     auto reply = post(fmt::format("{}{}/v3/{}", kHttps, endpoint, path), body);
     if (reply.code() != Errc::unavailable) return reply;
     last = std::move(reply).error().with_context(endpoint);
-    current_ = (current_ + 1) % endpoints_.size();
+    use_next_endpoint();
   }
   return last;
 }

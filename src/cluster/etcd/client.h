@@ -33,6 +33,9 @@ class EtcdClient {
 
   // host:port each, the preferred one first.
   void set_endpoints(std::vector<std::string> endpoints);
+  // These two: after a call has succeeded.
+  const std::string& endpoint() const { return endpoints_.at(current_); }
+  void use_next_endpoint() { current_ = (current_ + 1) % endpoints_.size(); }
   // From any thread: the call in flight and all later ones fail soon.
   void interrupt() { interrupted_ = true; }
 

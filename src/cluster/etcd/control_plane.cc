@@ -51,6 +51,8 @@ Result<void> ControlPlane::discard_member(const control::ClusterMap& map) {
   // The map also names members that are still learners.
   const auto members = client_.members();
   if (members && std::ranges::count(*members, false, &EtcdMember::learner) < kFewestWithOneToSpare) return {};
+  supervisor_.switch_generation(map.etcd_generation);
+  supervisor_.distrust_data();
   supervisor_.stop();
   TRY(client_.get("/", false));
   supervisor_.discard_data();
@@ -101,6 +103,23 @@ Result<void> ControlPlane::read_map() {
   return {};
 }
 
+// etcd has no checksums of its values, so a member with a corrupt database responds as if it were sound.
+Result<void> ControlPlane::read_map_from_sound_member() {
+  if (read_map()) return {};
+  TRY(client_.get("/", false));
+  const std::string suspect = client_.endpoint();
+  Result<void> again = read_map();
+  if (again || client_.endpoint() != suspect) return again;
+  client_.use_next_endpoint();
+  TRY(read_map());
+  const control::NodeEntry* self = stored_.map().find_node(node_);
+  if (client_.endpoint() != suspect && self != nullptr && self->etcd_client == suspect) {
+    LOG(warn, "this node's etcd member has a corrupt database, and is replaced: {}", again.error().message());
+    supervisor_.distrust_data();
+  }
+  return {};
+}
+
 Result<void> ControlPlane::announce() {
   if (lease_ != 0) {
     TRY(const bool alive, client_.renew_lease(lease_));
@@ -134,7 +153,7 @@ Result<ControlPlane::Round> ControlPlane::poll() {
   } else {
     TRY(read_live_nodes());
   }
-  TRY(read_map());
+  TRY(read_map_from_sound_member());
   Round round{.map = {}, .live_nodes = live_nodes_};
   if (stored_.map().epoch > known_epoch_) round.map = stored_.map();
   return round;

@@ -50,8 +50,12 @@ class ControlPlane {
   // Stops its own member, and discards its data once the others have shown a quorum without it. If they can never have
   // one, the member stays. Errors: unavailable (call it again instead of follow()).
   Result<void> discard_member(const control::ClusterMap& map);
+  // That has been begun, perhaps before a restart, or the member has a corrupt map.
+  bool must_discard_member(const control::ClusterMap& map) const { return supervisor_.is_distrusted(map); }
   // Only starts its own member, if that has data. Asks nobody, and so returns at once.
-  void start_member(const control::ClusterMap& map) { (void)supervisor_.restart(map); }
+  void start_member(const control::ClusterMap& map) {
+    if (!must_discard_member(map)) (void)supervisor_.restart(map);
+  }
   // A new etcd on this node alone, which holds `map`.
   Result<void> found(const control::ClusterMap& map);
 
@@ -73,6 +77,7 @@ class ControlPlane {
 
  private:
   Result<void> read_map();
+  Result<void> read_map_from_sound_member();
   Result<void> read_live_nodes();
   Result<void> announce();
 

@@ -17,6 +17,7 @@ constexpr Duration kEtcdRestartPause = seconds(2);
 constexpr Duration kEtcdJoinPause = seconds(60);  // the planner leaves the node alone for so long
 constexpr uintmax_t kMaxEtcdLogBytes = uintmax_t{8} << 20;
 constexpr std::string_view kGenerationPrefix = "generation-";
+constexpr const char* kDistrustedMark = "/distrusted";
 
 // Written anew at each start, so they need not be durable.
 Result<void> write_private(const std::string& path, const std::string& text) {
@@ -59,7 +60,16 @@ void EtcdSupervisor::discard_data() {
   fs::remove_all(data_path(), ignored);
 }
 
+void EtcdSupervisor::distrust_data() const { (void)write_private(data_path() + kDistrustedMark, ""); }
+
+bool EtcdSupervisor::is_distrusted(const control::ClusterMap& map) const {
+  std::error_code ignored;
+  return fs::exists(
+      fmt::format("{}/{}{}{}", options_.directory, kGenerationPrefix, map.etcd_generation, kDistrustedMark), ignored);
+}
+
 void EtcdSupervisor::switch_generation(uint32_t generation) {
+  if (generation_ == generation) return;
   process_.stop();
   generation_ = generation;
   next_start_ = {};
@@ -78,7 +88,7 @@ Result<void> EtcdSupervisor::found(const control::ClusterMap& map) {
 }
 
 Result<void> EtcdSupervisor::restart(const control::ClusterMap& map) {
-  if (generation_ != map.etcd_generation) switch_generation(map.etcd_generation);
+  switch_generation(map.etcd_generation);
   if (process_.running() || !has_data() || clock_.now() < next_start_) return {};
   if (next_start_ != Time{} && map.find_node(options_.node)->runs_etcd) {
     if (!failing()) LOG(warn, "etcd exited and is being restarted; see {}", log_path());

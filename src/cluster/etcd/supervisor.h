@@ -45,13 +45,16 @@ class EtcdSupervisor {
   // It has had to be started again a moment ago, or has failed to join.
   bool failing() const { return clock_.now() < failing_until_; }
   void stop() { process_.stop(); }
+  void switch_generation(uint32_t generation);
   void discard_data();
+  // A mark that lasts as long as the data, also across restarts.
+  void distrust_data() const;
+  bool is_distrusted(const control::ClusterMap& map) const;
   std::string log_path() const { return options_.directory + "/etcd.log"; }
 
  private:
   std::string data_path() const;
   bool has_data() const;
-  void switch_generation(uint32_t generation);
   Result<void> join(const control::ClusterMap& map);
   // `others` matter only at the first start as part of an existing etcd.
   Result<void> start(const control::ClusterMap& map, const std::vector<EtcdMember>& others, bool founds);
