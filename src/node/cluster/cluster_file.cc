@@ -55,6 +55,8 @@ Result<void> ClusterFile::save(const std::string& directory) const {
                              {"authority_certificate", authority.certificate},
                              {"authority_key", authority.key}};
   if (!host.empty()) document["host"] = host;
+  // So that no change by the node is one of a single bit, which would be taken for corruption.
+  document["digest"] = std::hash<std::string>()(document.dump());
   return write_file_durably(path_in(directory), document.dump(2) + "\n", 0600);
 }
 

@@ -86,6 +86,10 @@ Result<void> Enrolment::derive_settings() {
       address = Address::parse(file_->address);
     }
     if (!address) return Error(Errc::invalid_argument, "cluster.address: " + address.error().message());
+    if (address->is_loopback() && own_.host != "localhost") {
+      LOG(warn, "cluster.address: {} resolves to a loopback address, which other machines can't reach; see /etc/hosts",
+          own_.host);
+    }
     TRY(settings.set("cluster.address", host_of(address->to_string()), "the name " + own_.host));
   }
   if (!values.cluster_address.empty()) {
