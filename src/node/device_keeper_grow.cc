@@ -17,9 +17,20 @@
 namespace cairn::node {
 namespace {
 
+// Each takes memory and a journal. This is also the limit of the setting device.shards.
+constexpr uint32_t kMostShardsAfterGrowth = 64;
+
 uint32_t shards_that_fit(const OwnDevice& device, uint64_t bytes) {
   const uint64_t space = bytes - std::min(bytes, engine::kDeviceHeaderBytes);
-  return static_cast<uint32_t>(std::min<uint64_t>(space / device.info.geometry.shard_bytes, engine::kMaxShards));
+  return static_cast<uint32_t>(std::min<uint64_t>(space / device.info.geometry.shard_bytes, kMostShardsAfterGrowth));
+}
+
+// Empty: it can have shards for all of its space.
+std::string limit_of_growth(const OwnDevice& device, uint64_t bytes) {
+  const uint64_t usable = kMostShardsAfterGrowth * device.info.geometry.shard_bytes;
+  if (bytes < usable + device.info.geometry.shard_bytes) return {};
+  return fmt::format("; it can use only {} in {} shards: for more, drain it, remove it and add it again",
+                     format_size(usable), kMostShardsAfterGrowth);
 }
 
 // The numbers behind the device's may be another's. New ones keep each shard on its reactor.
@@ -67,7 +78,8 @@ Task<Result<void>> DeviceKeeper::grow(OwnDevice* device) {
   }
   CO_TRY(co_await reopen(device));
   CO_TRY(device, find(before.id));
-  LOG(info, "device {} has grown to {} shards", device->disk.path(), device->info.geometry.shard_count);
+  LOG(info, "device {} has grown to {} shards{}", device->disk.path(), device->info.geometry.shard_count,
+      limit_of_growth(*device, device->disk.size_bytes()));
   if (device->first_shard != old_first_shard) CO_TRY(co_await clear_store(old_first_shard, old_shards));
   co_return Result<void>{};
 }
@@ -94,6 +106,10 @@ Task<Result<admin::DeviceAdded>> DeviceKeeper::add_again(OwnDevice* device, std:
   const engine::DeviceGeometry geometry = device->info.geometry;
   const auto size = static_cast<uint64_t>(std::max<off_t>(::lseek(device->disk.fd(), 0, SEEK_END), 0));
   const uint32_t shards = shards_that_fit(*device, size);
+  const std::string limit = limit_of_growth(*device, size);
+  if (geometry.shard_count >= kMostShardsAfterGrowth) {
+    co_return Error(Errc::already_exists, fmt::format("{} is already a device of this node{}", path, limit));
+  }
   if (shards <= geometry.shard_count) {
     co_return Error(Errc::already_exists,
                     fmt::format("{} is already a device of this node; to give it another shard, enlarge it to {} MiB",
@@ -113,8 +129,8 @@ Task<Result<admin::DeviceAdded>> DeviceKeeper::add_again(OwnDevice* device, std:
   CO_TRY(co_await grow(device));
   co_return admin::DeviceAdded{.id = id,
                                .shards = shards,
-                               .warning = fmt::format("the device was in use, and has grown from {} to {} shards",
-                                                      geometry.shard_count, shards)};
+                               .warning = fmt::format("the device was in use, and has grown from {} to {} shards{}",
+                                                      geometry.shard_count, shards, limit)};
 }
 
 }  // namespace cairn::node

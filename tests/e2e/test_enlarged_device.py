@@ -54,6 +54,23 @@ class Enlarged(WithDevices):
         node.restart()
         content.check()
 
+    def test_far_beyond_its_size_within_the_limits_of_shards_and_memory(self):
+        node = self.make_node("a", settings={"engine.cache": "16MiB"}).start()
+        content = Content(self, node)
+        content.add()
+        os.truncate(self.folder / "a", 200_000 * MIB)
+        added = node.answer("device", "add", self.paths("a"))
+        self.assertEqual(added["shards"], 64)
+        self.assertIn("add it again", added["warning"])
+        self.assertIn("add it again", node.cli("device", "add", self.paths("a")).stderr)
+        node.answer("health", "--wait", "150s")
+        client, body = node.s3(), payload.make("cached", 40_000)
+        for number in range(1000):
+            client.put("bucket", f"filler {number}", body)
+            self.assertEqual(client.get("bucket", f"filler {number}").body, body)
+        self.assertLessEqual(node.metric("engine_cache_bytes") + node.metric("engine_dirty_bytes"), 16 * MIB)
+        content.check()
+
     def test_the_first_of_two_devices_of_a_running_node(self):
         node = self.make_node("a", "b", settings={"reactors": 2}).start()
         content = Content(self, node)
