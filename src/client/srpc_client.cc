@@ -42,7 +42,7 @@ SrpcClient::SrpcClient(Context context, control::ClusterMap map, Options options
       options_(options),
       metrics_(context.registry),
       routes_({context.loop, context.registry, context.connectors, map_, options.keys,
-               context.own_groups == nullptr ? nullptr : &context.own_groups->fitness().suspects},
+               context.own_groups == nullptr ? options.suspects : &context.own_groups->fitness().suspects},
               context.client_id),
       idle_(context.loop) {
   ASSERT(map_.group_count() > 0);

@@ -44,6 +44,7 @@ class SrpcClient final : public Client {
     uint32_t lost_tries = 4;
     const srpc::KeyRing* keys = nullptr;  // of the cluster; outlives the client
     raft::PlantedBug bug = raft::PlantedBug::none;
+    std::set<Id128>* suspects = nullptr;  // outside a node: gets the nodes to which calls stall
   };
 
   SrpcClient(Context context, control::ClusterMap map, Options options);

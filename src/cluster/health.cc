@@ -218,7 +218,8 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
     const bool is_short = shard.problem.empty() && shard.free_bytes() < shard.total_bytes / 20;
     if (is_short && (fullest == nullptr || shard.free_bytes() < fullest->free_bytes())) fullest = &shard;
     const std::string device = shard.place.device.to_string().substr(0, 8);
-    if (shard.problem.empty() && shard.slow_latency > Duration{} && slow.insert(shard.place.device).second) {
+    if (shard.problem.empty() && shard.slow_latency > Duration{} && !is_found_slow(survey, node.id) &&
+        slow.insert(shard.place.device).second) {
       health.problems.emplace_back(
           "device_slow",
           fmt::format("device {} of node {} is slow: a request takes {} ms", device, node.name,
@@ -268,11 +269,12 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
 
 std::string cure_of_silent(const Survey& survey, const NodeSummary& node, const Health& health) {
   if (node.silent_for > seconds(2) && is_known_to_run(survey, node.entry.id))
-    return "it runs: repair the network to it";
-  if (needs_recovery(survey, health)) {
-    return "start it or repair its network; if it is lost: cairn cluster recover";
-  }
-  return fmt::format("start it or repair its network; if it is lost: cairn node remove {} --dead", node.entry.name);
+    return "it runs: repair the network to it, or restart it if it hangs";
+  // Without silence it responds to pings, and sends no report.
+  const char* first = node.silent_for == Duration{} ? "restart it if it hangs," : "start it";
+  const std::string if_lost =
+      needs_recovery(survey, health) ? "cluster recover" : fmt::format("node remove {} --dead", node.entry.name);
+  return fmt::format("{} or repair its network; if it is lost: cairn {}", first, if_lost);
 }
 
 void explain_nodes(const Survey& survey, bool outage, Health& health) {

@@ -63,6 +63,15 @@ TEST(Health, NamesTheLinkToANodeThatRunsAndDoesNotAdviseItsRemoval) {
   EXPECT_THAT(health.problems[2].what, HasSubstr("node n0 can't call node n2"));
 }
 
+TEST(Health, DoesNotAdviseReplacingTheDevicesOfASlowNode) {
+  Survey survey = cluster_of(3).survey();
+  survey.nodes[ModelCluster::node_id(1)].report->shards[0].slow_latency = milliseconds(400);
+  ASSERT_THAT(codes_of(health_of(survey)), ElementsAre("device_slow"));
+  survey.nodes[ModelCluster::node_id(0)].report->link_faults = {
+      {.peer = ModelCluster::node_id(1), .latency = milliseconds(400)}};
+  EXPECT_THAT(codes_of(health_of(survey)), ElementsAre("node_slow"));
+}
+
 TEST(Health, IsNotHealthyWhileRequestsFailOrACopyIsBad) {
   using Change = void (*)(NodeReport&);
   for (const Change change :
@@ -122,7 +131,7 @@ TEST(NodeReport, SurvivesItsEncoding) {
   report.shards.front().failed_for = seconds(7);
   report.shards.front().hangs = report.demoted = true;
   report.shards.front().slow_latency = milliseconds(70);
-  report.link_faults = {{ModelCluster::node_id(1), seconds(4), milliseconds(90)}};
+  report.link_faults = {{ModelCluster::node_id(1), seconds(4), milliseconds(90), "192.0.2.9"}};
   report.heard_from = {ModelCluster::node_id(2)};
   report.not_serving = "no quorum";
   report.alarms = {{"code", "what", "danger", "cure", true, seconds(3)}};

@@ -104,6 +104,7 @@ std::string NodeReport::encode() const {
     out.set_peer(control::id_bytes(fault.peer));
     out.set_since_ms(fault.since.ms());
     out.set_latency_ms(fault.latency.ms());
+    out.set_client(fault.client);
   }
   for (const Id128& node : heard_from) message.add_heard_from(control::id_bytes(node));
   message.set_version(version);
@@ -162,7 +163,8 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
   report.not_serving = message.not_serving();
   for (const proto::LinkFault& fault : message.link_faults()) {
     TRY(const Id128 peer, control::parse_id(fault.peer(), kWhat));
-    report.link_faults.emplace_back(peer, duration_of(fault.since_ms()), duration_of(fault.latency_ms()));
+    report.link_faults.emplace_back(peer, duration_of(fault.since_ms()), duration_of(fault.latency_ms()),
+                                    fault.client());
   }
   for (const std::string& node : message.heard_from()) {
     TRY(const Id128 id, control::parse_id(node, kWhat));

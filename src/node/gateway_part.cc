@@ -48,7 +48,12 @@ GatewayPart::GatewayPart(Shared& shared, uint32_t index, std::span<std::byte> me
                      shared.retire_name),
       doubts_(worker_.reactor(), shared.join_again),
       volumes_({worker_.reactor(), volume_client_, pool_, *this, &doubts_}),
-      volume_front_(shared.volume_front, index, worker_.reactor(), pool_, registry_, volumes_, *rng_) {}
+      volume_front_(shared.volume_front, index, worker_.reactor(), pool_, registry_, volumes_, *rng_) {
+  if (index > 0) return;
+  links_.emplace(
+      cluster::LinkWatch::Context{worker_.reactor(), registry_, to_node_, keys(), client_.map(), shared.gateway},
+      nullptr);
+}
 
 std::unique_ptr<srpc::Connector> GatewayPart::ToNode::make(const control::NodeEntry& node, uint16_t poll_group) {
   control::NodeEntry reached = node;
@@ -89,7 +94,7 @@ Task<Result<void>> GatewayPart::bar() {
 
 Task<Result<void>> GatewayPart::enter_cluster(control::ClusterMap map) {
   co_await client_.close();
-  in_cluster_ = true;
+  if (!std::exchange(in_cluster_, true) && links_) links_->start();
   // It only reads the roster from now on, for which it needs no lease.
   client_.open_again(Id128::random(*rng_));
   co_return co_await set_map(std::move(map));
@@ -116,6 +121,7 @@ Task<Result<void>> GatewayPart::stop_serving(Duration grace) {
 
 Task<Result<void>> GatewayPart::close() {
   volumes_.close();
+  if (links_) co_await links_->close();
   co_await volume_client_.close();
   co_await client_.close();
   co_await transports_.close();

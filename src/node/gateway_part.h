@@ -21,6 +21,7 @@
 #include "block/volume_host.h"
 #include "block/volume_manager.h"
 #include "client/srpc_client.h"
+#include "cluster/links/client_watch.h"
 #include "control/cluster_map.h"
 #include "mem/arena.h"
 #include "mem/home_mail.h"
@@ -114,6 +115,7 @@ class GatewayPart final : private block::CatalogKeeper {
   block::Doubts doubts_;
   block::VolumeHost volumes_;
   VolumeFront volume_front_;
+  std::optional<cluster::ClientWatch> links_;  // on the first reactor
 };
 
 }  // namespace cairn::node

@@ -46,6 +46,22 @@ object::Janitor::Options janitor_options(const StorageNode::Options& options, co
           .local_groups = groups_of(host)};
 }
 
+uint64_t shards_of_node(const control::ClusterMap& map, const Id128& node) {
+  uint64_t shards = 0;
+  for (const control::DeviceEntry& device : map.devices) shards += device.node == node ? device.shards : 0;
+  return shards;
+}
+
+// The memory budgets were divided among the shards that the node had at its start.
+engine::ShardOptions shard_options(const StorageNode::Options& options, const control::ClusterMap& map) {
+  engine::ShardOptions shard = options.shard;
+  const uint64_t at_start = shards_of_node(options.map, options.node);
+  const uint64_t now = shards_of_node(map, options.node);
+  if (at_start == 0 || now <= at_start) return shard;
+  for (uint64_t* bytes : {&shard.cache_bytes, &shard.dirty_bytes, &shard.map_bytes}) *bytes = *bytes / now * at_start;
+  return shard;
+}
+
 }  // namespace
 
 std::unique_ptr<srpc::Connector> StorageNode::Routes::make(const control::NodeEntry& node, uint16_t poll_group) {
@@ -91,8 +107,18 @@ StorageNode::StorageNode(const Context& context, Options options)
   }
 }
 
+void StorageNode::set_demoted(bool demoted) {
+  host_.fitness().demoted = demoted;
+  samples_since_visit_ = 0;
+}
+
+bool StorageNode::is_visit_overdue() const { return samples_since_visit_ > 4 && host_.map().nodes.size() > 1; }
+
 Task<void> StorageNode::watch_devices() {
   while (co_await loop().sleep(milliseconds(500), watching_.token())) {
+    if (samples_since_visit_) ++*samples_since_visit_;
+    // Without a log line: the other reactor may hang in one, holding the log's lock.
+    if (is_visit_overdue()) host_.fitness().demoted = true;
     device_watch_.sample(loop().now());
     auto& stalled = host_.fitness().stalled_devices;
     stalled.clear();
@@ -123,7 +149,7 @@ Task<Result<void>> StorageNode::open(std::vector<Seat> seats, std::vector<Error>
   for (const Seat& seat : seats) {
     Registry& registry = seat.registry == nullptr ? context_.registry : *seat.registry;
     auto shard = co_await engine::recover_shard({context_.loop, registry, context_.pool, seat.device, seat.store},
-                                                seat.extent, options_.shard, seat.loan);
+                                                seat.extent, shard_options(options_, host_.map()), seat.loan);
     if (!shard) {
       Error why = std::move(shard).error().with_context(fmt::format("shard {}", seat.extent.shard));
       if (broken == nullptr || !means_missing(why.code())) co_return why;

@@ -105,6 +105,10 @@ class StorageNode {
   // Notices devices that stall.
   void start_device_watch() { watching_.spawn(&StorageNode::watch_devices, this); }
   DeviceWatch& device_watch() { return device_watch_; }
+  // By the fault detector, which visits the reactors in turn. When its visits stop, another reactor hangs. Leases and
+  // maps no longer arrive then, so this one demotes itself.
+  void set_demoted(bool demoted);
+  bool is_visit_overdue() const;
   // Of poll group 0 only.
   FaultDetector& faults() { return *faults_; }
   // See client::SrpcClient::set_key_copy.
@@ -185,6 +189,7 @@ class StorageNode {
   file::FileClient files_;
   std::function<void(const control::ClusterMap&)> on_map_;
   DeviceWatch device_watch_;
+  std::optional<uint32_t> samples_since_visit_;  // not a time, since the whole process may pause
   std::unique_ptr<FaultDetector> faults_;
   Scope watching_{context_.loop};
 };

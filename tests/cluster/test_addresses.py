@@ -7,7 +7,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import network, suite  # noqa: E402
+from cairntest import files, network, suite  # noqa: E402
 from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 from cairntest.node import NodeError, bin_folder  # noqa: E402
 from cairntest.recovery import Objects, RecoveryTest, commands_in, problem  # noqa: E402
@@ -50,6 +50,19 @@ class NewAddresses(RecoveryTest):
         first.kill()
         self.assert_serves(third, objects)
         third.answer("cluster", "rebuild-rate", "100MB/s")
+
+    def test_a_mount_follows_a_node_that_has_moved(self):
+        cluster = self.cluster()
+        first, second, _ = cluster.nodes
+        first.answer("fs", "create", "files")
+        with files.mounted(first, "files") as (folder, _):
+            second.settings["cluster.address"] = "127.2.0.2"
+            second.restart()
+            cluster.wait_healthy()
+            for number in range(32):
+                (folder / str(number)).write_bytes(bytes([number]) * 100_000)
+                self.assertEqual((folder / str(number)).read_bytes(), bytes([number]) * 100_000)
+            cluster.wait_healthy()
 
     def test_nodes_with_names_find_each_other(self):
         hosts = pathlib.Path(self.enterContext(tempfile.NamedTemporaryFile()).name)

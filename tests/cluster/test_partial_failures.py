@@ -3,13 +3,14 @@
 and its cure must end it. The simulator's scenario `combined` checks the length of the pause."""
 
 import pathlib
+import shutil
 import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import health, iscsi, network, payload, stalling, suite  # noqa: E402
+from cairntest import files, health, iscsi, network, payload, stalling, suite  # noqa: E402
 from cairntest.checked_load import CheckedLoad  # noqa: E402
-from cairntest.cluster import eventually  # noqa: E402
+from cairntest.cluster import Member, eventually  # noqa: E402
 
 MIB = 1 << 20
 
@@ -19,9 +20,14 @@ def leads(node):
 
 
 class PartialFailures(unittest.TestCase):
-    def form(self, disk=None, **settings):
+    def form(self, disk=None, system=None, **settings):
         """The first node, which is the volume manager and the controller, is the one to fail."""
-        self.cluster = self.enterContext(network.NetworkCluster(3, "512MiB", settings))
+        self.cluster = network.NetworkCluster(3, "512MiB", settings)
+        if system:
+            self.cluster.nodes.append(first := self.cluster.make_node())
+            first.data, first.settings["device.path"] = system.mount / "data", first.folder / "device"
+            first.start()
+        self.enterContext(self.cluster)
         self.faulty, self.second, self.third = self.cluster.nodes
         if disk:
             self.device = self.faulty.answer("device", "add", disk.path)["id"]
@@ -44,7 +50,7 @@ class PartialFailures(unittest.TestCase):
         except OSError:
             return False
 
-    def assert_served_by(self, *nodes):
+    def assert_requests_succeed(self, *nodes):
         for node in nodes:
             s3 = node.s3()
             for number in range(32):
@@ -54,6 +60,9 @@ class PartialFailures(unittest.TestCase):
             eventually(lambda: self.write_volume(node), "the volume takes writes")
             self.assertEqual(health.readyz(node), 200)
         self.load.wait_for_progress()
+
+    def assert_served_by(self, *nodes):
+        self.assert_requests_succeed(*nodes)
         eventually(lambda: leads(self.faulty) == 0, "the faulty node leads no group")
 
     def assert_recovers(self):
@@ -98,6 +107,72 @@ class PartialFailures(unittest.TestCase):
         self.assert_served_by(self.second, self.third)
         self.assert_recovers()
 
+    def cut_from_clients(self):
+        """Only its SRPC port, which gateway processes and mounts use."""
+        self.faulty.machine.drop(incoming=f"ip saddr {network.SUBNET}.254 tcp dport 9002")
+
+    def assert_client_is_named(self):
+        health.wait_for(self.second, "link_down", f"at {network.SUBNET}.254 can't call node {self.faulty.id[:8]}")
+        self.assertEqual(self.faulty.cli("health").returncode, 1)
+
+    def test_a_mount_that_is_cut_from_one_node(self):
+        self.form()
+        self.second.answer("fs", "create", "probe")
+        with files.mounted(self.second, "probe") as (folder, _):
+            self.cut_from_clients()
+            for number in range(32):
+                (folder / str(number)).write_bytes(payload.make(number, 100_000))
+                self.assertEqual((folder / str(number)).read_bytes(), payload.make(number, 100_000))
+            self.assert_client_is_named()
+            self.assert_recovers()
+
+    def test_a_gateway_process_that_is_cut_from_one_node(self):
+        self.form()
+        gateway = Member(settings={"gateway.node": self.second.endpoint("srpc"), "srpc.keys": "required"})
+        gateway.data.mkdir(mode=0o700)
+        shutil.copy(self.second.data / "cluster_key", gateway.data)
+        with gateway:
+            eventually(lambda: self.write_volume(gateway), "the gateway serves")
+            self.cut_from_clients()
+            eventually(lambda: self.write_volume(gateway), "the volume takes writes")
+            self.assert_client_is_named()
+            self.assert_recovers()
+
+    def test_a_node_that_loses_a_fifth_of_its_packets(self):
+        self.form()
+        self.faulty.machine.drop(incoming=f"ip saddr {self.cluster.PEERS} iifname eth0 numgen random mod 5 0")
+        self.faulty.cut_off = True
+        self.assert_served_by(self.second, self.third)
+        health.wait_for(self.second, "node_slow", f"node {self.faulty.id[:8]} at")
+        self.assert_recovers()
+
+    def assert_survives(self, fault):
+        """For faults with which the node's admin API may hang. The cluster map must still be able to change."""
+        with fault:
+            self.faulty.cut_off = True
+            self.assert_requests_succeed(self.second, self.third)
+            self.second.answer("pool", "create", "later", "--replicas", "2")
+            self.second.answer("snapshot", "create", "probe@later")
+            health.wait_for(self.second, "node_down", self.faulty.id[:8])
+            self.second.answer("bucket", "create", "later", "--pool", "later")
+            for number in range(32):
+                self.third.s3().put("later", str(number), bytes(100_000))
+            self.assert_requests_succeed(self.second, self.third)
+        self.assert_recovers()
+
+    def test_one_of_two_reactors_hangs(self):
+        self.form(reactors=2)
+        self.assert_survives(stalling.hung_thread(self.faulty, "cairn-1"))
+
+    def test_the_first_of_two_reactors_hangs(self):
+        self.form(reactors=2)
+        self.assert_survives(stalling.hung_thread(self.faulty, "cairn-0"))
+
+    def test_the_disk_of_the_data_directory_hangs(self):
+        system = self.enterContext(stalling.FreezableFileSystem(1024))
+        self.form(system=system)
+        self.assert_survives(system.frozen())
+
     def test_a_slow_node(self):
         self.form()
         with stalling.stuttering(lambda: stalling.paused(self.faulty)):
@@ -113,7 +188,6 @@ class PartialFailures(unittest.TestCase):
             self.assert_served_by(self.second, self.third)
             health.wait_for(self.second, "device_failed", self.device[:8])
             self.assertEqual(self.listed_device()["state"], "failed")
-            # Its node is suspect while it waits, once, for the device to store the new map.
             eventually(lambda: self.listed_device().get("groups") == 0, "its replicas are given up")
             eventually(lambda: self.second.health()["groups"]["degraded"] == 0, "the rebuild")
         self.assert_recovers()

@@ -5,11 +5,13 @@
 #include <utility>
 
 #include "reactor/deadline.h"
+#include "replica/map_transfer.h"
 
 namespace cairn::cluster {
 namespace {
 
 constexpr size_t kNeighbours = 8;
+constexpr size_t kClientNeighbours = 3;
 constexpr Duration kProbeInterval = milliseconds(500);
 // A complaint must reach the volume manager before that fences the gateways that it no longer hears.
 constexpr Duration kProbeTimeout = milliseconds(750);
@@ -17,6 +19,12 @@ constexpr Duration kFrameLifetime = seconds(2);
 constexpr Duration kSuspicionTime = seconds(10);
 // A shorter failure counts as slowness.
 constexpr Duration kLinkDownAfter = seconds(3);
+// Two probes, since a client's machine may be overloaded.
+constexpr Duration kClientComplainsAfter = kProbeTimeout * 2;
+
+std::span<const Id128> complaints_in(const methods::ProbeFrame& frame) {
+  return std::span(frame.complaints).first(std::min<size_t>(frame.complaint_count, frame.complaints.size()));
+}
 
 }  // namespace
 
@@ -33,13 +41,15 @@ void LinkWatch::follow_map() {
   const std::vector<control::NodeEntry>& nodes = context_.map.nodes;
   if (std::exchange(followed_epoch_, context_.map.epoch) != context_.map.epoch) {
     neighbours_.clear();
-    const auto self = std::ranges::find(nodes, context_.node, &control::NodeEntry::id) - nodes.begin();
+    const auto self = is_client() ? context_.node.bytes.back()
+                                  : std::ranges::find(nodes, context_.node, &control::NodeEntry::id) - nodes.begin();
     // Spread out, because nodes that have joined together tend to share a rack.
-    const size_t count = std::min(kNeighbours + 1, nodes.size());
-    for (size_t i = 1; i < count; ++i) neighbours_.insert(nodes[(self + i * nodes.size() / count) % nodes.size()].id);
+    const size_t count = std::min(is_client() ? kClientNeighbours : kNeighbours + 1, nodes.size());
+    for (size_t i = 0; i < count; ++i) neighbours_.insert(nodes[(self + i * nodes.size() / count) % nodes.size()].id);
   }
   for (const Id128& node : neighbours_) suspect(node);
   std::erase_if(heard_, [this](const auto& item) { return !is_fresh(item.second); });
+  of_clients_.expire(kFrameLifetime, context_.loop.now());
 }
 
 void LinkWatch::suspect(const Id128& node) {
@@ -72,6 +82,7 @@ Task<void> LinkWatch::keep_probing(control::NodeEntry node, Link* link) {
     const bool was_faulty = link->is_faulty();
     co_await probe(node.id, link, &channel);
     if (link->is_faulty() != was_faulty) probe_now();
+    if (context_.take_map && !link->fails()) co_await update_map(&channel);
     Deadline pause(loop, next, scope_.token());
     (void)co_await news_.wait(pause.token());
   }
@@ -92,15 +103,22 @@ Task<void> LinkWatch::probe(Id128 node, Link* link, srpc::Channel* channel) {
   }
   // An earlier release lacks the method.
   const bool responded = reply ? reply->meta.sender == node : reply.code() == Errc::unsupported;
-  if (responded && reply) take(reply->meta);
+  if (responded && reply && !is_client()) take(reply->meta);
   has_reached_a_peer_ = has_reached_a_peer_ || responded;
   if (link->fails() && link->failing_since + kLinkDownAfter <= loop.now()) {
     link->round_trips = {};
-  } else if (was_connected) {
+  } else if (was_connected && !is_client()) {
     link->round_trips.add(loop.now() - sent, round_trip_of_others(*link));
   }
   link->failing_since = responded ? Time::never() : std::min(link->failing_since, sent);
   link->slow_since = link->round_trips.is_slow() ? std::min(link->slow_since, sent) : Time::never();
+}
+
+Task<void> LinkWatch::update_map(srpc::Channel* channel) {
+  if (channel->peer_map_epoch() <= context_.map.epoch || std::exchange(fetching_map_, true)) co_return;
+  auto map = (co_await replica::fetch_map(channel, &context_.map, scope_.token())).value_or(std::nullopt);
+  fetching_map_ = false;
+  if (map) context_.take_map(*std::move(map));
 }
 
 std::optional<Duration> LinkWatch::round_trip_of_others(const Link& link) const {
@@ -112,8 +130,8 @@ std::optional<Duration> LinkWatch::round_trip_of_others(const Link& link) const 
   return median_of(std::move(medians));
 }
 
-Task<Result<LinkWatch::Frame>> LinkWatch::on_probe(srpc::CallContext& /*call*/, Frame request) {
-  take(request.meta);
+Task<Result<LinkWatch::Frame>> LinkWatch::on_probe(srpc::CallContext& call, Frame request) {
+  request.meta.is_client != 0 ? take_from_client(request.meta, call.peer) : take(request.meta);
   co_return frame_for(request.meta.sender);
 }
 
@@ -122,10 +140,15 @@ LinkWatch::Frame LinkWatch::frame_for(const Id128& receiver) const {
   methods::ProbeFrame& frame = message.meta;
   frame.sender = context_.node;
   frame.device_latency_us = static_cast<uint32_t>(std::min<int64_t>(device_latency_.us(), UINT32_MAX));
-  frame.accused = static_cast<uint8_t>(std::ranges::any_of(
-      heard_, [&](const auto& item) { return is_fresh(item.second) && item.second.complaints.contains(receiver); }));
+  frame.is_client = static_cast<uint8_t>(is_client());
+  frame.accused =
+      static_cast<uint8_t>(of_clients_.accused() == receiver || std::ranges::any_of(heard_, [&](const auto& item) {
+                             return is_fresh(item.second) && item.second.complaints.contains(receiver);
+                           }));
   if (is_isolated()) return message;
   for (const auto& [node, link] : links_) {
+    if (frame.is_client != 0 && link.fails() && context_.loop.now() < link.failing_since + kClientComplainsAfter)
+      continue;
     if (link.is_faulty() && frame.complaint_count < frame.complaints.size()) {
       frame.complaints.at(frame.complaint_count++) = node;
     }
@@ -135,8 +158,7 @@ LinkWatch::Frame LinkWatch::frame_for(const Id128& receiver) const {
 
 void LinkWatch::take(const methods::ProbeFrame& frame) {
   if (context_.map.find_node(frame.sender) == nullptr) return;
-  const auto listed =
-      std::span(frame.complaints).first(std::min<size_t>(frame.complaint_count, frame.complaints.size()));
+  const auto listed = complaints_in(frame);
   Heard heard{.at = context_.loop.now(),
               .device_latency = microseconds(uint32_t{frame.device_latency_us}),
               .accused = frame.accused != 0,
@@ -146,6 +168,15 @@ void LinkWatch::take(const methods::ProbeFrame& frame) {
   // The probes forward the complaints.
   for (const Id128& node : listed) suspect(node);
   if (is_news) probe_now();
+}
+
+void LinkWatch::take_from_client(const methods::ProbeFrame& frame, const std::string& peer) {
+  std::set<Id128> running;
+  for (const Id128& node : complaints_in(frame)) {
+    suspect(node);
+    if (const auto link = links_.find(node); link != links_.end() && !link->second.fails()) running.insert(node);
+  }
+  of_clients_.take(frame.sender, peer.substr(0, peer.rfind(':')), running, context_.loop.now());
 }
 
 void LinkWatch::probe_now() {
@@ -167,7 +198,8 @@ bool LinkWatch::is_isolated() const {
 
 std::vector<LinkFault> LinkWatch::faults() const {
   const Time now = context_.loop.now();
-  std::vector<LinkFault> faults;
+  std::vector<LinkFault> faults = of_clients_.faults(now);
+  std::erase_if(faults, [](const LinkFault& fault) { return fault.since < kLinkDownAfter; });
   for (const auto& [node, link] : links_) {
     if (link.fails() && link.failing_since + kLinkDownAfter <= now) {
       faults.push_back({.peer = node, .since = now - link.failing_since});

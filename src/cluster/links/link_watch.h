@@ -10,14 +10,18 @@
 //
 // A node always probes up to eight others, and any other while there is a reason to. A probe is larger than a standard
 // Ethernet frame in both directions, so a wrong MTU fails it.
+//
+// A process that is not in the map is a client. It only probes, and complains only of links that are down.
 #pragma once
 
 #include <array>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
 #include <vector>
 
+#include "cluster/links/client_complaints.h"
 #include "cluster/links/latency_window.h"
 #include "cluster/links/link_fault.h"
 #include "reactor/scope.h"
@@ -34,10 +38,11 @@ struct ProbeFrame {
   Id128 sender;
   Le32 device_latency_us;  // of its slowest device; 0: they are idle
   uint8_t accused;         // a third node has complained to the sender of the receiver
+  uint8_t is_client;
   uint8_t complaint_count;
   std::array<Id128, 254> complaints;  // the nodes that the sender can't use
 };
-static_assert(sizeof(ProbeFrame) == 4086);
+static_assert(sizeof(ProbeFrame) == 4087);
 
 struct Probe {
   static constexpr srpc::MethodId kId{0x0730};
@@ -58,6 +63,8 @@ class LinkWatch {
     const srpc::KeyRing* keys;
     const control::ClusterMap& map;
     Id128 node;
+    // For a client that has no other way to learn that a node has moved.
+    std::function<void(control::ClusterMap)> take_map{};
   };
   explicit LinkWatch(const Context& context);
 
@@ -109,6 +116,9 @@ class LinkWatch {
   Task<Result<Frame>> on_probe(srpc::CallContext& call, Frame request);
   Frame frame_for(const Id128& receiver) const;
   void take(const methods::ProbeFrame& frame);
+  void take_from_client(const methods::ProbeFrame& frame, const std::string& peer);
+  Task<void> update_map(srpc::Channel* channel);
+  bool is_client() const { return context_.map.find_node(context_.node) == nullptr; }
   bool is_fresh(const Heard& heard) const;
   void probe_now();
 
@@ -117,6 +127,8 @@ class LinkWatch {
   std::set<Id128> neighbours_;
   std::map<Id128, Link> links_;  // each is erased by its keep_probing()
   std::map<Id128, Heard> heard_;
+  ClientComplaints of_clients_;
+  bool fetching_map_ = false;
   uint64_t followed_epoch_ = 0;
   Duration device_latency_{};
   bool has_reached_a_peer_ = false;

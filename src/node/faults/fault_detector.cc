@@ -23,9 +23,8 @@ struct ReactorFindings {
 };
 
 Task<Result<void>> visit_reactor(StorageNode* storage, bool demoted, ReactorFindings* found) {
-  replica::Fitness& fitness = storage->groups().fitness();
-  fitness.demoted = demoted;
-  found->suspects.merge(std::exchange(fitness.suspects, {}));
+  storage->set_demoted(demoted);
+  found->suspects.merge(std::exchange(storage->groups().fitness().suspects, {}));
   for (const auto& [id, sample] : storage->device_watch().samples()) {
     DeviceWatch::Sample& worst = found->devices[id];
     worst = {std::max(worst.stalled_for, sample.stalled_for), std::max(worst.latency, sample.latency)};
@@ -49,6 +48,8 @@ FaultDetector::FaultDetector(StorageNode& storage, const cluster::LinkWatch::Con
 
 const control::ClusterMap& FaultDetector::map() const { return storage_.groups().map(); }
 
+bool FaultDetector::is_demoted() const { return demotion_.is_demoted() || storage_.is_visit_overdue(); }
+
 void FaultDetector::start(OtherReactors others) {
   others_ = std::move(others);
   scope_.spawn(&FaultDetector::run, this);
@@ -71,7 +72,9 @@ Task<void> FaultDetector::run() {
 
 Task<void> FaultDetector::visit_reactors() {
   ReactorFindings found;
-  const Step step = [&found, demoted = is_demoted()](StorageNode& one) { return visit_reactor(&one, demoted, &found); };
+  const Step step = [&found, demoted = demotion_.is_demoted()](StorageNode& one) {
+    return visit_reactor(&one, demoted, &found);
+  };
   (void)co_await step(storage_);
   if (others_) co_await others_(step);
   for (const Id128& node : found.suspects) links_.suspect(node);
@@ -103,7 +106,7 @@ bool FaultDetector::is_isolated() const {
 std::string FaultDetector::cause() const {
   if (map().nodes.size() == 1) return {};
   if (is_isolated()) return "it can't call any other node";
-  if (links_.is_accused()) return "another node can't call it, or finds it slow";
+  if (links_.is_accused()) return "a node or client can't call it, or finds it slow";
   for (const auto& [id, device] : devices_) {
     if (device.stalled_for >= replica::kDeviceStalledAfter) return fmt::format("device {} stalls", id.to_string());
     if (device.latencies.is_slow()) return fmt::format("device {} is slow", id.to_string());
@@ -112,15 +115,16 @@ std::string FaultDetector::cause() const {
 }
 
 void FaultDetector::decide() {
-  const bool was_demoted = is_demoted();
+  const bool was_demoted = demotion_.is_demoted();
   // Having started before the others is no fault.
   if (links_.has_reached_a_peer() && std::exchange(waits_for_peers_, false)) demotion_ = {};
   const std::string why = cause();
   demotion_.observe(!why.empty(), loop_.now());
-  if (is_demoted() && !was_demoted) LOG(warn, "this node leaves leadership to others: {}", why);
-  if (!is_demoted() && was_demoted) LOG(info, "this node takes leadership again");
-  demoted_gauge_.set(is_demoted() ? 1 : 0);
-  faulty_links_gauge_.set(std::ssize(links_.faults()));
+  const bool demoted = demotion_.is_demoted();
+  if (demoted && !was_demoted) LOG(warn, "this node leaves leadership to others: {}", why);
+  if (!demoted && was_demoted) LOG(info, "this node takes leadership again");
+  demoted_gauge_.set(demoted ? 1 : 0);
+  faulty_links_gauge_.set(std::ranges::count(links_.faults(), "", &cluster::LinkFault::client));
 }
 
 // Every service needs this group, and a real request finds any cause.
@@ -137,6 +141,7 @@ Task<void> FaultDetector::read_system_group() {
 Result<void> FaultDetector::serves() const {
   if (map().nodes.size() == 1) return {};
   if (is_isolated() && is_demoted()) return Error(Errc::unavailable, "it can't call any other node");
+  if (storage_.is_visit_overdue()) return Error(Errc::unavailable, "one of its reactors hangs");
   if (served_at_ + kNotServingAfter < loop_.now()) {
     return Error(Errc::unavailable, "it can't reach a quorum of the system group");
   }

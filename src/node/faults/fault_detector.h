@@ -32,7 +32,7 @@ class FaultDetector {
 
   // A fault is seen, and perhaps not confirmed yet.
   bool is_suspect() const { return !cause().empty(); }
-  bool is_demoted() const { return demotion_.is_demoted(); }
+  bool is_demoted() const;
   // Why requests through this node fail.
   Result<void> serves() const;
   void add_to(cluster::NodeReport& report) const;

@@ -79,13 +79,22 @@ Task<Result<void>> RemoteFiles::connect() {
   }
   client_.emplace(client::SrpcClient::Context{context_.reactor, context_.registry, context_.pool, *this,
                                               Id128::random(context_.reactor.rng())},
-                  *std::move(map), client::SrpcClient::Options{.keys = &keys_});
+                  *std::move(map), client::SrpcClient::Options{.keys = &keys_, .suspects = &suspects_});
+  const cluster::LinkWatch::Context watch{context_.reactor,
+                                          context_.registry,
+                                          *this,
+                                          &keys_,
+                                          client_->map(),
+                                          Id128::random(context_.reactor.rng()),
+                                          [this](control::ClusterMap next) { client_->set_map(std::move(next)); }};
+  links_.emplace(watch, &suspects_).start();
   files_.emplace(file::FileClient::Context{context_.reactor, context_.pool, *client_});
   co_return Result<void>{};
 }
 
 Task<void> RemoteFiles::close() {
   files_.reset();
+  if (links_) co_await links_->close();
   if (client_) co_await client_->close();
   co_await transports_.close();
 }

@@ -5,6 +5,7 @@
 #include <optional>
 #include <vector>
 
+#include "cluster/links/client_watch.h"
 #include "file/file_client.h"
 #include "node/srpc_transports.h"
 
@@ -44,7 +45,9 @@ class RemoteFiles final : private client::SrpcClient::Connectors {
   srpc::KeyRing keys_;
   SrpcTransports transports_;
   srpc::ChannelMetrics metrics_;
+  std::set<Id128> suspects_;
   std::optional<client::SrpcClient> client_;
+  std::optional<cluster::ClientWatch> links_;
   std::optional<file::FileClient> files_;
 };
 

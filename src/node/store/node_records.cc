@@ -1,5 +1,6 @@
 #include "node/store/node_records.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -68,7 +69,7 @@ Task<void> NodeRecords::write_outdated() {
     if (epoch == record_.map_epoch || in_flight_.contains(device) || !device->store->files().health()) continue;
     in_flight_.insert(device);
     writers_.spawn(&NodeRecords::write_in_background, this, device);
-    Deadline hangs(reactor_, reactor_.now() + replica::kDeviceHungAfter);
+    Deadline hangs(reactor_, std::min(reactor_.now(), device->store->oldest_request()) + replica::kDeviceHungAfter);
     co_await wait_for(device, hangs.token());
   }
 }

@@ -1,6 +1,8 @@
 """Disks and processes that stall without an error. Needs root."""
 
 import contextlib
+import ctypes
+import os
 import pathlib
 import subprocess
 import tempfile
@@ -9,20 +11,15 @@ import threading
 from cairntest import mounts, suite
 
 
-class FreezableDisk(contextlib.ExitStack):
-    """A loop device whose writes hang while the file system under it is frozen."""
-
-    def __init__(self, mebibytes=512):
+class FreezableFileSystem(contextlib.ExitStack):
+    def __init__(self, mebibytes):
         super().__init__()
         folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(dir=mounts.image_folder())))
         self.mount = folder / "fs"
         self.mount.mkdir()
-        suite.run(["mkfs.ext4", "-q", folder / "image", f"{mebibytes + 128}M"])
+        suite.run(["mkfs.ext4", "-q", folder / "image", f"{mebibytes}M"])
         suite.run(["mount", "-o", "loop", folder / "image", self.mount])
         self.callback(mounts.unmount, self.mount)
-        suite.run(["fallocate", "-l", f"{mebibytes}M", self.mount / "disk"])
-        self.path = suite.run(["losetup", "--find", "--show", self.mount / "disk"]).stdout.strip()
-        self.callback(suite.run, ["losetup", "--detach", self.path])
 
     @contextlib.contextmanager
     def frozen(self):
@@ -31,6 +28,16 @@ class FreezableDisk(contextlib.ExitStack):
             yield
         finally:
             suite.run(["fsfreeze", "--unfreeze", self.mount])
+
+
+class FreezableDisk(FreezableFileSystem):
+    """A loop device whose writes hang while the file system under it is frozen."""
+
+    def __init__(self, mebibytes=512):
+        super().__init__(mebibytes + 128)
+        suite.run(["fallocate", "-l", f"{mebibytes}M", self.mount / "disk"])
+        self.path = suite.run(["losetup", "--find", "--show", self.mount / "disk"]).stdout.strip()
+        self.callback(suite.run, ["losetup", "--detach", self.path])
 
 
 @contextlib.contextmanager
@@ -44,6 +51,25 @@ def hung_store_reads(node):
     finally:
         tracer.kill()
         tracer.wait()
+
+
+@contextlib.contextmanager
+def hung_thread(node, name):
+    """As in a system call that never returns. The process's other threads run on."""
+    seize, interrupt, detach, all_threads = 0x4206, 0x4207, 17, 0x40000000  # ptrace(2), waitpid(2)
+    thread = next(int(task.name) for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
+                  if (task / "comm").read_text().strip() == name)
+    libc = ctypes.CDLL(None, use_errno=True)
+
+    def ptrace(request):
+        assert libc.ptrace(request, thread, None, None) == 0, os.strerror(ctypes.get_errno())
+    ptrace(seize)
+    ptrace(interrupt)
+    os.waitpid(thread, all_threads)
+    try:
+        yield
+    finally:
+        ptrace(detach)
 
 
 @contextlib.contextmanager
