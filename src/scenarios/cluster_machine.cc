@@ -15,7 +15,7 @@ ClusterMachine::ClusterMachine(ClusterWorld& world, uint32_t number, std::span<s
       pool_(loop_, pool_registry_, memory, memory.size() / 3, memory.size() / 6),
       scope_(loop_),
       address_(world.net.add_node(loop_, pool_, scope_)),
-      connectors_(world.net, address_) {
+      connectors_(std::make_unique<SimConnectors>(world.net, address_)) {
   replace_disk(world.shape.data_bytes);
 }
 
@@ -38,6 +38,12 @@ void ClusterMachine::replace_disk(uint64_t data_bytes) {
   const engine::Shard::Context context{loop_, *registry_, pool_, *disk_, *store_};
   const Result<void> formatted = world_.sim.run(loop_, &engine::Shard::format, context, extent());
   world_.check.that(formatted.has_value(), "formatting failed");
+}
+
+void ClusterMachine::change_address() {
+  ASSERT(!running());
+  address_ = world_.net.add_node(loop_, pool_, scope_);
+  connectors_ = std::make_unique<SimConnectors>(world_.net, address_);
 }
 
 ClusterMachine::Snapshot ClusterMachine::snapshot() const {
@@ -96,10 +102,10 @@ void ClusterMachine::start(Disk disk) {
   calendar_ = std::make_unique<cluster::QuorumClock>(system_calendar_, clock_);
   const WallClock& wall_clock = world_.shape.quorum_clocks ? *calendar_ : world_.wall_clock();
   node_ = std::make_unique<node::StorageNode>(
-      node::StorageNode::Context{loop_, *registry_, pool_, wall_clock, connectors_, &clock_}, std::move(options));
+      node::StorageNode::Context{loop_, *registry_, pool_, wall_clock, *connectors_, &clock_}, std::move(options));
   if (world_.shape.witnesses) {
     witness_ = std::make_unique<cluster::Witness>(
-        cluster::Witness::Context{loop_, *registry_, pool_, connectors_, nullptr, node_->alarms(), *this, id()});
+        cluster::Witness::Context{loop_, *registry_, pool_, *connectors_, nullptr, node_->alarms(), *this, id()});
     witness_->register_with(node_->server());
     node_->groups().peers()->set_gate({.closed = true});
   }

@@ -40,6 +40,8 @@ class ClusterMachine final : private cluster::Witness::Node {
   const control::ClusterMap& map() const override { return map_; }
   // An empty disk under a new id. Not while it runs.
   void replace_disk(uint64_t data_bytes);
+  // Not while it runs. The map must be told.
+  void change_address();
   // All that it has stored. Neither is for a machine that runs.
   struct Snapshot {
     std::vector<std::byte> disk{};
@@ -110,8 +112,8 @@ class ClusterMachine final : private cluster::Witness::Node {
   Registry pool_registry_;
   mem::Pool pool_;
   Scope scope_;
-  const Net::Node address_;
-  SimConnectors connectors_;
+  Net::Node address_;
+  std::unique_ptr<SimConnectors> connectors_;
   uint32_t disks_ = 0;  // it has had
   std::unique_ptr<SimDisk> disk_;
   std::unique_ptr<kv::MemoryStore> store_;

@@ -29,7 +29,7 @@ ClusterWorld::ClusterWorld(const RunInput& run_input, const Shape& world_shape)
   gateway_connectors_ = std::make_unique<SimConnectors>(net, gateway_address_);
   gateway_ = std::make_unique<client::SrpcClient>(
       client::SrpcClient::Context{gateway_loop_, gateway_registry_, gateway_pool_, *gateway_connectors_, Id128{{7}}},
-      map, client::SrpcClient::Options{.bug = input.bug});
+      map, client::SrpcClient::Options{.bug = input.bug, .suspects = &gateway_suspects});
   publish_map();
 }
 

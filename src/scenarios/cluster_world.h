@@ -74,6 +74,7 @@ class ClusterWorld {
   client::SrpcClient& gateway() { return *gateway_; }
   mem::Pool& gateway_pool() { return gateway_pool_; }
   SimLoop& gateway_loop() { return gateway_loop_; }
+  replica::Connectors& gateway_connectors() { return *gateway_connectors_; }
   Net::Node gateway_address() const { return gateway_address_; }
   const WallClock& wall_clock() const { return wall_clock_; }
   // Only the calendar: timers and leases don't notice.
@@ -88,6 +89,8 @@ class ClusterWorld {
   Net net{sim};
   control::ClusterMap map;
   std::vector<std::unique_ptr<ClusterMachine>> machines;
+  std::set<Id128> gateway_suspects;
+  bool may_be_full = false;                                    // workloads repeat what is refused for lack of space
   bool file_worker = false;                                    // as the next
   std::optional<object::BucketWorker::Options> bucket_worker;  // for machines that start from now on
 

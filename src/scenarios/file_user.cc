@@ -71,6 +71,7 @@ Task<void> FileUser::attempt(ClusterMachine* machine) {
   co_await machine->loop().yield();  // A paused process begins nothing.
   while (!steps_.empty() && world.check.ok() && !machine->users().token().cancelled()) {
     const file::Reply reply = co_await send(*machine, steps_.front());
+    if (reply.status == file::Status::no_space && world.may_be_full) break;
     // Sometimes the reply is lost on its way to the client.
     if (machine->users().token().cancelled() || reply.status == file::Status::unavailable || rng_.chance(1, 20)) {
       world.coverage.hit("files.sent_again");

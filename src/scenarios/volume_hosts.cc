@@ -75,6 +75,11 @@ Task<std::optional<Result<uint64_t>>> VolumeHostsWorkload::attempt(Host* host, V
   const Errc code = answer ? answer->code() : Errc::closed;
   // The volume's reservations changed while the command waited; it is repeated at once.
   if (code == Errc::busy) co_return std::nullopt;
+  if (code == Errc::no_space && world_.cluster.may_be_full) {
+    coverage_.hit("volumes.no_space");
+    (void)co_await world_.hosts_loop().sleep(milliseconds(200));
+    co_return std::nullopt;
+  }
   if (code != Errc::stale_epoch && code != Errc::unavailable && code != Errc::closed && code != Errc::timed_out &&
       code != Errc::cancelled) {
     co_return answer;

@@ -29,6 +29,9 @@ std::span<const CombinedFaults::Kind> CombinedFaults::kinds() {
       Kind{"fault.link_blocked", Part::link, &F::block_link, "link_down"},
       Kind{"fault.link_mtu", Part::link, &F::shrink_link_mtu, "link_down"},
       Kind{"fault.slow_link", Part::link, &F::slow_link, "node_slow"},
+      Kind{"fault.mount_link_cut", Part::link, &F::cut_mount_link},
+      Kind{"fault.mount_link_mtu", Part::link, &F::shrink_mount_mtu},
+      Kind{"fault.new_address", Part::node, &F::change_address},
       Kind{"fault.hung_disk", Part::node, &F::hang_disk, "device_failed"},
       Kind{"fault.slow_disk", Part::node, &F::slow_disk, "device_slow"},
       Kind{"fault.failed_disk", Part::node, &F::fail_disk, "device_failed"},
@@ -36,6 +39,7 @@ std::span<const CombinedFaults::Kind> CombinedFaults::kinds() {
       Kind{"fault.corrupt_pages", Part::data, &F::corrupt_pages},
       Kind{"fault.corrupt_keys", Part::data, &F::corrupt_keys},
       Kind{"fault.rollback", Part::data, &F::roll_back},
+      Kind{"fault.copy_takes_over", Part::data, &F::start_copy},
       Kind{"fault.replaced_disk", Part::data, &F::replace_disk},
   };
   return kKinds;
@@ -199,17 +203,36 @@ void CombinedFaults::corrupt_keys(ClusterMachine& victim) {
 }
 
 // The volumes' hosts go on writing between the snapshot and the return to it.
-void CombinedFaults::roll_back(ClusterMachine& victim) {
+bool CombinedFaults::revert_to_snapshot(ClusterMachine& victim) {
   power_loss(victim);
   const ClusterMachine::Snapshot snapshot = victim.snapshot();
   world_.start(victim.number());
   const uint64_t position = victim.shard().journal_position().at_open + 32 * kKiB;
   const auto is_witnessed = [&] { return is_witnessed_beyond(world_.cluster, victim, position); };
-  if (!world_.cluster.wait_until(is_witnessed, seconds(10))) return;
+  if (!world_.cluster.wait_until(is_witnessed, seconds(10))) return false;
   world_.cluster.coverage.hit("fault.rollback_witnessed");
   power_loss(victim);
   victim.revert(snapshot);
   rolled_back_ = true;
+  return true;
+}
+
+void CombinedFaults::roll_back(ClusterMachine& victim) {
+  if (revert_to_snapshot(victim)) world_.start(victim.number());
+}
+
+// An older clone of the machine starts elsewhere while the original is off.
+void CombinedFaults::start_copy(ClusterMachine& victim) {
+  if (revert_to_snapshot(victim)) change_address(victim);
+}
+
+void CombinedFaults::change_address(ClusterMachine& victim) {
+  rng_.chance(1, 2) ? kill(victim) : power_loss(victim);
+  victim.disk().faults() = {};
+  victim.change_address();
+  control::ClusterMap& map = world_.cluster.map;
+  std::ranges::find(map.nodes, victim.id(), &control::NodeEntry::id)->address = std::to_string(victim.address());
+  ++map.epoch;
   world_.start(victim.number());
 }
 

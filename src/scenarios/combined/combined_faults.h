@@ -17,7 +17,7 @@ class CombinedFaults {
  public:
   enum class Part : uint8_t {
     node,  // its own clients may fail
-    link,  // between the victim and one other node; the clients of both must be served
+    link,  // between the victim and one other node or the mount; the clients of both must be served
     data,  // it loses what it has stored, so the others must be whole
   };
   struct Kind {
@@ -48,6 +48,8 @@ class CombinedFaults {
   Duration draw_ms(int64_t least, int64_t most);
   std::vector<Net::Node> others(const ClusterMachine& victim);
   Net::Node one_other(const ClusterMachine& victim);
+  // Leaves the victim off. False: nobody has seen it get ahead of the snapshot, and it runs on.
+  bool revert_to_snapshot(ClusterMachine& victim);
   void end(ClusterMachine& victim, ClusterMachine::End how);
 
   void kill(ClusterMachine& victim) { end(victim, ClusterMachine::End::kill); }
@@ -64,6 +66,12 @@ class CombinedFaults {
   void block_link(ClusterMachine& victim) { net().block_calls(one_other(victim), victim.address()); }
   void shrink_link_mtu(ClusterMachine& victim) { net().drop_large_packets(victim.address(), one_other(victim)); }
   void slow_link(ClusterMachine& victim) { net().delay(victim.address(), one_other(victim), draw_ms(40, 300)); }
+  void cut_mount_link(ClusterMachine& victim) { net().cut(victim.address(), world_.cluster.gateway_address()); }
+  void shrink_mount_mtu(ClusterMachine& victim) {
+    net().drop_large_packets(victim.address(), world_.cluster.gateway_address());
+  }
+  void change_address(ClusterMachine& victim);
+  void start_copy(ClusterMachine& victim);
   void hang_disk(ClusterMachine& victim);
   void slow_disk(ClusterMachine& victim);
   void fail_disk(ClusterMachine& victim);

@@ -7,6 +7,7 @@
 #include "file/catalog.h"
 #include "scenarios/cluster_recovery.h"
 #include "scenarios/combined/combined_faults.h"
+#include "scenarios/combined/disk_filler.h"
 #include "scenarios/combined/progress_probe.h"
 #include "scenarios/file_user.h"
 #include "scenarios/run_outcome.h"
@@ -35,6 +36,7 @@ class CombinedScenario {
   void check_diagnosis(const CombinedFaults::Kind& kind, const ClusterMachine& victim);
   void overlapping_faults();
   void lost_quorum();
+  void full_disk();
   void recover_scratch_pool();
   void settle();
   void finish_file_steps();
@@ -162,6 +164,24 @@ void CombinedScenario::lost_quorum() {
   work_for(up_to(6000));
 }
 
+void CombinedScenario::full_disk() {
+  faults_.repair();
+  settle();
+  if (!world_.volumes.wait_until_served(seconds(30))) return;
+  cluster_.coverage.hit("fault.full_disk");
+  DiskFiller filler(world_);
+  filler.fill();
+  check_.that(!world_.health().healthy, "writes are refused, and the cluster is healthy");
+  stir();
+  work_for(up_to(3000));
+  ClusterMachine& victim = faults_.draw_victim();
+  faults_.strike(faults_.draw_kind(false), victim);
+  work_for(up_to(5000));
+  faults_.repair();
+  (void)world_.control();
+  if (check_.ok()) filler.empty();
+}
+
 // A replica that went back in time does not serve, and this pool has no other: the operator decides.
 void CombinedScenario::recover_scratch_pool() {
   if (!faults_.has_rolled_back()) return;
@@ -218,8 +238,8 @@ void CombinedScenario::verify() {
 
 RunOutcome CombinedScenario::run() {
   for (const char* const name :
-       {"combined.group_split", "combined.replica_moved", "versions.index_split", "versions.protected",
-        "volumes.snapshot", "volumes.preempted", "files.read snapshot"}) {
+       {"fault.full_disk", "volumes.no_space", "combined.group_split", "combined.replica_moved", "versions.index_split",
+        "versions.protected", "volumes.snapshot", "volumes.preempted", "files.read snapshot"}) {
     cluster_.coverage.expect(name);
   }
   if (prepare()) {
@@ -227,7 +247,11 @@ RunOutcome CombinedScenario::run() {
     hosts.start();
     work_for(seconds(1) + up_to(2000));
     one_lasting_fault(hosts);
-    rng_.chance(1, 8) ? lost_quorum() : overlapping_faults();
+    if (rng_.chance(1, 10)) {
+      full_disk();
+    } else {
+      rng_.chance(1, 8) ? lost_quorum() : overlapping_faults();
+    }
     faults_.repair();
     (void)world_.control();
     hosts.finish();

@@ -34,7 +34,12 @@ void start_fault_detection(const RunInput& input, node::StorageNode& node) {
 }  // namespace
 
 CombinedWorld::CombinedWorld(const RunInput& input)
-    : volumes(input, draw_combined_shape(input.seed)), reported_at_(size()) {
+    : volumes(input, draw_combined_shape(input.seed)),
+      reported_at_(size()),
+      mount_links_(
+          {cluster.gateway_loop(), mount_registry_, cluster.gateway_connectors(), nullptr, cluster.gateway().map(),
+           Id128{{7}}, [this](control::ClusterMap map) { cluster.gateway().set_map(std::move(map)); }},
+          &cluster.gateway_suspects) {
   const auto place = [this](uint32_t from_end) {
     return control::ReplicaEntry{.device = machine(size() - from_end).device(), .shard = 0};
   };
@@ -43,6 +48,11 @@ CombinedWorld::CombinedWorld(const RunInput& input)
   control::add_pool(cluster.map, {.name = kScratchPool, .replicas = 1}, {{place(1)}});
   ++cluster.map.epoch;
   cluster.publish_map();
+  mount_links_.start();
+}
+
+CombinedWorld::~CombinedWorld() {
+  cluster.sim.run(cluster.gateway_loop(), &cluster::ClientWatch::close, &mount_links_);
 }
 
 std::vector<engine::GroupId> CombinedWorld::redundant_groups() const {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cluster/health.h"
+#include "cluster/links/client_watch.h"
 #include "scenarios/volume_world.h"
 
 namespace cairn::scenarios {
@@ -12,10 +13,14 @@ namespace cairn::scenarios {
 class CombinedWorld {
  public:
   static constexpr const char* kSecondPool = "second";
-  // It has one replica and no data. Work that goes through all groups must not stop at it.
+  // It has one replica, and no data to keep. Work that goes through all groups must not stop at it.
   static constexpr const char* kScratchPool = "scratch";
+  static constexpr uint8_t kScratchPoolNumber = 2;
 
   explicit CombinedWorld(const RunInput& input);
+  CombinedWorld(const CombinedWorld&) = delete;
+  CombinedWorld& operator=(const CombinedWorld&) = delete;
+  ~CombinedWorld();
 
   uint32_t size() const { return volumes.size(); }
   ClusterMachine& machine(uint32_t number) { return *cluster.machines.at(number); }
@@ -40,6 +45,9 @@ class CombinedWorld {
   void exchange_clocks();
 
   std::vector<Time> reported_at_;  // by machine
+  // The cluster's gateway stands for a mount: nobody sends it maps.
+  Registry mount_registry_;
+  cluster::ClientWatch mount_links_;
 };
 
 }  // namespace cairn::scenarios

@@ -47,6 +47,8 @@ Task<Result<void>> ProgressProbe::make_bucket_and_file(ClusterMachine* machine) 
 }
 
 void ProgressProbe::expect_progress(std::optional<uint32_t> except) {
+  mount_client_ = {.expected = true, .succeeded = world_.cluster.sim.now()};
+  mount_.spawn(&ProgressProbe::keep_using_mount, this);
   for (const auto& machine : world_.cluster.machines) {
     if (machine->number() == except) continue;
     for (size_t service = 0; service < kServices.size(); ++service) {
@@ -57,6 +59,7 @@ void ProgressProbe::expect_progress(std::optional<uint32_t> except) {
 }
 
 void ProgressProbe::expect_nothing() {
+  mount_client_.expected = false;
   for (auto& of_node : clients_) {
     for (Client& client : of_node) client.expected = false;
   }
@@ -65,13 +68,27 @@ void ProgressProbe::expect_nothing() {
 void ProgressProbe::check_pauses() {
   for (uint32_t node = 0; node < world_.size(); ++node) {
     for (size_t service = 0; service < kServices.size(); ++service) {
-      const Client& client = clients_[node].at(service);
-      if (!client.expected || world_.cluster.sim.now() - client.succeeded <= kLongestPause) continue;
-      return world_.cluster.check.fail(
-          "no {} request through node {} has succeeded for 15 s; the last {}:{}", kServices.at(service).name, node,
-          client.last ? "hangs" : client.last.error().to_string(), world_.cluster.describe());
+      check_pause(clients_[node].at(service), kServices.at(service).name, node);
     }
   }
+  check_pause(mount_client_, "key", std::nullopt);
+}
+
+void ProgressProbe::check_pause(const Client& client, const char* service, std::optional<uint32_t> node) {
+  ClusterWorld& cluster = world_.cluster;
+  if (!cluster.check.ok() || !client.expected || cluster.sim.now() - client.succeeded <= kLongestPause) return;
+  cluster.check.fail("no {} request through {} has succeeded for 15 s; the last {}:{}", service,
+                     node ? fmt::format("node {}", *node) : "the mount",
+                     client.last ? "hangs" : client.last.error().to_string(), cluster.describe());
+}
+
+Task<void> ProgressProbe::keep_using_mount() {
+  SimLoop& loop = world_.cluster.gateway_loop();
+  do {
+    mount_client_.last = co_await write_keys(&world_.cluster.gateway(), world_.size(), {.cancel = mount_.token()});
+    check_pauses();
+    if (mount_client_.last) mount_client_.succeeded = loop.now();
+  } while (mount_client_.expected && co_await loop.sleep(kProbePause, mount_.token()));
 }
 
 Task<void> ProgressProbe::keep_using(ClusterMachine* machine, size_t service) {
@@ -80,7 +97,7 @@ Task<void> ProgressProbe::keep_using(ClusterMachine* machine, size_t service) {
   while (client.expected) {
     client.last = co_await (this->*kServices.at(service).request)(machine);
     if (client.last && client.expected) {
-      if (world_.cluster.check.ok()) check_pauses();
+      check_pauses();
       const Duration pause = loop.now() - std::exchange(client.succeeded, loop.now());
       if (pause > seconds(5)) {
         world_.cluster.coverage.hit(pause > seconds(10) ? "combined.paused_10s" : "combined.paused_5s");
@@ -91,10 +108,14 @@ Task<void> ProgressProbe::keep_using(ClusterMachine* machine, size_t service) {
 }
 
 Task<Result<void>> ProgressProbe::use_groups(ClusterMachine* machine) {
-  const std::string key = fmt::format("~{}{}", kProbeName, machine->number());
+  return write_keys(&machine->client(), machine->number(), probe_context(machine));
+}
+
+Task<Result<void>> ProgressProbe::write_keys(client::Client* client, uint32_t writer, client::CallContext call) {
+  const std::string key = fmt::format("~{}{}", kProbeName, writer);
   for (const engine::GroupId group : world_.redundant_groups()) {
     kv::Batch batch{.conditions = {}, .mutations = {{key, std::string(kProbeBytes, 'p')}}};
-    CO_TRY(co_await machine->client().kv_batch(group, std::move(batch), mem::Purpose::client, probe_context(machine)));
+    CO_TRY(co_await client->kv_batch(group, std::move(batch), mem::Purpose::client, call));
   }
   co_return Result<void>();
 }

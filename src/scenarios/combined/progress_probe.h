@@ -1,4 +1,5 @@
-// ProgressProbe: a client of each service on each node, which checks that requests succeed while a fault lasts.
+// ProgressProbe: a client of each service on each node, and a mount, which check that requests succeed while a fault
+// lasts.
 #pragma once
 
 #include <array>
@@ -14,7 +15,11 @@ class ProgressProbe {
   // docs/operating/failures.md promises this.
   static constexpr Duration kLongestPause = seconds(15);
 
-  explicit ProgressProbe(CombinedWorld& world) : world_(world), clients_(world.size()) {}
+  explicit ProgressProbe(CombinedWorld& world)
+      : world_(world), clients_(world.size()), mount_(world.cluster.gateway_loop()) {}
+  ProgressProbe(const ProgressProbe&) = delete;
+  ProgressProbe& operator=(const ProgressProbe&) = delete;
+  ~ProgressProbe() { world_.cluster.sim.run(world_.cluster.gateway_loop(), &Scope::close, &mount_); }
 
   // Makes its bucket, volume and file.
   void prepare(Id128 file_system);
@@ -37,6 +42,9 @@ class ProgressProbe {
 
   Task<Result<void>> make_bucket_and_file(ClusterMachine* machine);
   Task<void> keep_using(ClusterMachine* machine, size_t service);
+  Task<void> keep_using_mount();
+  void check_pause(const Client& client, const char* service, std::optional<uint32_t> node);
+  Task<Result<void>> write_keys(client::Client* client, uint32_t writer, client::CallContext call);
   Task<Result<void>> use_groups(ClusterMachine* machine);
   Task<Result<void>> use_bucket(ClusterMachine* machine);
   Task<Result<void>> use_volume(ClusterMachine* machine);
@@ -46,6 +54,8 @@ class ProgressProbe {
   Id128 file_system_;
   file::Node file_;
   std::vector<std::array<Client, 4>> clients_;  // by node and service
+  Client mount_client_;
+  Scope mount_;
 };
 
 }  // namespace cairn::scenarios
