@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/units.h"
 #include "engine/chunk_record.h"
+#include "engine/damage_record.h"
 #include "engine/device_header.h"
 #include "engine/journal_format.h"
 #include "engine/sealed_block.h"
@@ -94,6 +95,7 @@ void fuzz_value(std::string value, bool seal_it) {
   (void)decode_mark(value);
   (void)decode_identity(value);
   (void)decode_chunk_count(value);
+  (void)decode_damage(value);
   const auto chunk = decode_chunk(value, 1000);
   if (!chunk) return;
   ASSERT(chunk->slots.size() <= kUnitsPerChunk && chunk->size <= kChunkBytes);

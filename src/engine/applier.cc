@@ -141,6 +141,10 @@ void Applier::write_inline(PendingEntry& entry, Chunk& chunk) {
     // A rotten one keeps its checksum, which no bytes on the device match now: so it is found, and can be repaired.
     if (keep) page.buf = own_page(payload.slice(size_t{i} * kPageBytes, kPageBytes).slices().front());
     state_.dirty.put(home, std::move(page));
+    if (entry.corrupt_pages != 0 && (entry.corrupt_pages >> i & 1) != 0) {
+      (void)state_.damaged.add(record.chunk, of_chunk, home, record.page_crcs[of_write]);
+      state_.metrics.damaged_pages.set(static_cast<int64_t>(state_.damaged.pages()));
+    }
   }
 }
 

@@ -21,6 +21,11 @@ kv::Mutation count_record(uint64_t checkpoint, uint64_t chunks) {
   return {key_prefix(KeySpace::chunk_count), encode_chunk_count({.checkpoint = checkpoint, .chunks = chunks})};
 }
 
+kv::Mutation damage_record(const DamagedPages& damaged) {
+  if (damaged.pages() == 0) return {key_prefix(KeySpace::damage), std::nullopt};
+  return {key_prefix(KeySpace::damage), encode_damage(damaged.to_record())};
+}
+
 // A dirty page doesn't know its chunk, but that is among those whose maps have changed.
 void note_lost_page(ShardState& state, HomePage home, uint32_t crc) {
   for (const auto& [id, chunk] : state.chunks) {
@@ -239,6 +244,7 @@ Task<Result<mem::Buf>> Checkpointer::load_from_journal(const DirtyLayer::Arrival
   LOG(error,
       "shard {}: a small write can't be read back from the journal at position {}: the page at offset {} is lost",
       state_.extent.shard, page.lsn.value, state_.layout.page_offset(home));
+  state_.damaged.note_journal_copy(home, page.crc, page.lsn);
   note_lost_page(state_, home, page.crc);
   co_return Error(Errc::corrupt);
 }
@@ -263,6 +269,8 @@ Task<Result<void>> Checkpointer::write_maps(const Cut& cut) {
   }
   last.push_back({key_prefix(KeySpace::scrub), encode_scrub_mark(state_.scrub)});
   state_.scrub_moved = false;
+  if (state_.damaged.pages() > 0) state_.has_damage_record = true;
+  if (state_.has_damage_record) last.push_back(damage_record(state_.damaged));
   const StoreIdentity identity{.device = state_.extent.device,
                                .shard = state_.extent.shard,
                                .checkpoint = cut.checkpoint,

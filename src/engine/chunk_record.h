@@ -2,6 +2,7 @@
 // do.
 //
 //   00 'c' chunk(16)      a chunk's map
+//   00 'd'                the pages that are known to be damaged (damage_record.h)
 //   00 'e' group(4, BE)   of a group with a state: an index that was applied when pages were last written home
 //   00 'g' group(4, BE)   the group's last index whose effects on chunks are in the map records
 //   00 'k' group(4, BE)   the group's last index whose effects on keys are in the store
@@ -102,6 +103,7 @@ static_assert(sizeof(SplitOnDisk) == 16);
 
 enum class KeySpace : char {
   chunk = 'c',
+  damage = 'd',
   effective_mark = 'e',
   group_mark = 'g',
   kv_mark = 'k',

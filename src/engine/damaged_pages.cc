@@ -46,4 +46,26 @@ std::vector<DamagedChunk> DamagedPages::list(size_t limit) const {
   return chunks;
 }
 
+std::vector<DamagedPage> DamagedPages::to_record() const {
+  std::vector<DamagedPage> record;
+  for (const auto& [key, found] : pages_) {
+    if (record.size() == kMaxRecordedDamage) break;
+    record.push_back({.chunk = key.chunk,
+                      .page = key.page,
+                      .crc = found.crc,
+                      .home = found.home,
+                      .journal_copy = journal_copy(found.home, found.crc)});
+  }
+  return record;
+}
+
+void DamagedPages::note_journal_copy(HomePage home, uint32_t crc, Lsn lsn) {
+  if (journal_copies_.size() < kMostPages) journal_copies_[{home, crc}] = lsn;
+}
+
+std::optional<Lsn> DamagedPages::journal_copy(HomePage home, uint32_t crc) const {
+  const auto found = journal_copies_.find({home, crc});
+  return found == journal_copies_.end() ? std::nullopt : std::optional(found->second);
+}
+
 }  // namespace cairn::engine

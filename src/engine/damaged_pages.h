@@ -6,9 +6,12 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <utility>
 #include <vector>
 
 #include "engine/chunk_map.h"
+#include "engine/damage_record.h"
 #include "engine/dirty_pages.h"
 #include "engine/geometry.h"
 #include "engine/shard.h"
@@ -37,6 +40,12 @@ class DamagedPages {
 
   // At most `limit` chunks.
   std::vector<DamagedChunk> list(size_t limit) const;
+  // What a checkpoint saves.
+  std::vector<DamagedPage> to_record() const;
+
+  // A checkpoint could not write this page back. Its bytes stay in the journal's ring until that wraps around.
+  void note_journal_copy(HomePage home, uint32_t crc, Lsn lsn);
+  std::optional<Lsn> journal_copy(HomePage home, uint32_t crc) const;
 
  private:
   struct Key {
@@ -53,6 +62,8 @@ class DamagedPages {
   const ChunkMap& chunks_;
   const DirtyPages& dirty_;
   std::map<Key, Found> pages_;
+  // Apart from `pages_`, whose entries a scrub removes before it finds them again.
+  std::map<std::pair<HomePage, uint32_t>, Lsn> journal_copies_;
 };
 
 }  // namespace cairn::engine

@@ -40,6 +40,14 @@ Task<bool> has_irreplaceable_page(ShardState* state, ChunkId chunk, uint32_t ind
   co_return false;
 }
 
+// The fault that made a checkpoint give up a page may have ended since.
+Task<bool> read_journal_copy(ShardState* state, const Journal* journal, HomePage home, uint32_t crc, mem::Buf page) {
+  const std::optional<Lsn> lsn = state->damaged.journal_copy(home, crc);
+  if (!lsn || !co_await read(state->context.device, Journal::device_offset(state->layout, *lsn), page)) co_return false;
+  const bool is_overwritten = journal->next() > *lsn + journal->capacity();
+  co_return !is_overwritten && crc32c(page.bytes()) == crc;
+}
+
 }  // namespace
 
 // Pages that are on their way home know only their unit: it can't be replaced under them.
@@ -119,7 +127,8 @@ Task<bool> Mender::fill_in(ChunkId chunk, uint32_t index, std::vector<UnitSlot> 
     const mem::Buf cached = state_.cache.find_page(home_page(place->unit, page));
     if (cached && crc32c(cached.bytes()) == crc) {
       mem::copy_payload(state_.context.pool.copied(), bytes, cached.bytes());
-    } else {
+    } else if (!co_await read_journal_copy(&state_, &journal_, home_page(place->unit, page), crc,
+                                           memory.slice(size_t{page} * kPageBytes, kPageBytes))) {
       missing.push_back({.page = index * kPagesPerUnit + page, .crc = crc, .bytes = bytes.data()});
     }
   }

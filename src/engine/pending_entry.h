@@ -21,6 +21,7 @@ struct PendingEntry {
   // After a replay: the checkpoint has its effects already (kv_batch: in the store; chunk_*: in the chunk's map, which
   // was loaded from a checkpoint that was cut off).
   bool covered = false;
+  uint32_t corrupt_pages = 0;  // after a replay: a bit for each inline page
   // Its chunks' slots must be there when it is applied.
   ChunkPins pins{};
 

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "engine/chunk_record.h"
+#include "engine/damage_record.h"
 #include "engine/group_units.h"
 #include "engine/replay.h"
 #include "engine/shard_impl.h"
@@ -44,6 +45,7 @@ class Recovery final : private ReplayFilter {
   Task<void> scan(kv::ScanOptions options, Result<kv::ScanResult>* page);
   void take_over(Replay replay);
   Task<Result<void>> hold_slots();
+  Task<void> load_damage();
   bool add_entry(ReplayedEntry replayed);
   bool is_covered(const Record& record) const;
   bool clone_has(Unit unit, const Record& record);
@@ -282,6 +284,7 @@ bool Recovery::add_entry(ReplayedEntry replayed) {
   pending.inline_lsn = replayed.inline_lsn;
   pending.durable = true;
   pending.covered = covered;
+  pending.corrupt_pages = replayed.rotten_pages;
   if (!covered) {
     pending.reserved_units = home_units(record);
     state_.space.reserve_again(pending.reserved_units);
@@ -367,6 +370,24 @@ Task<Result<void>> Recovery::hold_slots() {
   co_return Result<void>{};
 }
 
+// Without a readable record, reads and the scrub find the pages again.
+Task<void> Recovery::load_damage() {
+  const auto value = co_await state_.context.store.get(key_prefix(KeySpace::damage));
+  if (!value || !*value) co_return;
+  state_.has_damage_record = true;
+  const auto pages = decode_damage(**value);
+  if (!pages) co_return;
+  for (const DamagedPage& one : *pages) {
+    const ChunkPin pin = state_.slots.pin(one.chunk);
+    if (!state_.chunks.contains(one.chunk) || !co_await state_.slots.load(one.chunk)) continue;
+    (void)state_.damaged.add(one.chunk, one.page, one.home, one.crc);
+    if (one.journal_copy) state_.damaged.note_journal_copy(one.home, one.crc, *one.journal_copy);
+    shard_.scrubber_.look_after(one.chunk, one.page);
+  }
+  state_.damaged.prune();
+  state_.metrics.damaged_pages.set(static_cast<int64_t>(state_.damaged.pages()));
+}
+
 Task<Result<void>> Recovery::load_maps() {
   CO_TRY(co_await load_marks(KeySpace::group_mark, group_marks_));
   CO_TRY(co_await load_marks(KeySpace::kv_mark, kv_marks_));
@@ -400,6 +421,7 @@ Task<Result<void>> Recovery::load(const Superblock& superblock) {
     if (!held) damage(held.error().message());
   }
   if (state_.damage) co_return Result<void>{};
+  co_await load_damage();
   LOG(info, "shard {}: loaded {} chunks and replayed {} journal entries", state_.extent.shard, state_.chunks.size(),
       entries);
 

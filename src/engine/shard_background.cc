@@ -105,10 +105,10 @@ Task<void> ShardImpl::checkpoint_loop() {
     }
     ++checkpoints_begun_;
     state_.context.loop.disarm(interval_timer_);
-    const uint64_t damaged_before = state_.damaged.pages();
+    const uint64_t corrupt_before = state_.metrics.corrupt_pages.value();
     last_checkpoint_ = co_await checkpointer_.run();
     // It may have found small writes that the journal has lost.
-    if (state_.damaged.pages() > damaged_before) {
+    if (state_.metrics.corrupt_pages.value() > corrupt_before) {
       for (const DamagedChunk& chunk : state_.damaged.list(SIZE_MAX)) {
         for (const uint32_t page : chunk.pages) scrubber_.look_after(chunk.chunk, page);
       }

@@ -197,6 +197,31 @@ TEST_F(ShardScrubTest, RotInTheJournalIsCuredByACheckpoint) {
   for (uint64_t i = 1; i <= 5; ++i) EXPECT_EQ(rig.read(chunk_id(i)).value(), pattern(4096, i));
 }
 
+TEST_F(ShardScrubTest, ACorruptJournalPageStaysReportedAndReturnsWhenItReadsRight) {
+  rig.start();
+  for (uint64_t i = 1; i <= 3; ++i) ASSERT_TRUE(rig.write(chunk_id(i), 0, pattern(4096, i)));
+  rig.crash();
+  const auto page = std::ranges::search(*rig.contents, pattern(4096, 1));
+  ASSERT_FALSE(page.empty());
+  const auto place = static_cast<size_t>(page.begin() - rig.contents->begin());
+  (*rig.contents)[place] ^= std::byte{1};
+  rig.open();
+  EXPECT_EQ(damaged().size(), 1U) << "before anybody has read it";
+  ASSERT_TRUE(rig.checkpoint());
+  rig.crash();
+  rig.open();
+  rig.loop.run_for(seconds(1));
+  EXPECT_EQ(damaged().size(), 1U) << "after the checkpoint has given it up";
+  EXPECT_EQ(rig.read(chunk_id(1)).code(), Errc::corrupt);
+
+  rig.crash();
+  (*rig.contents)[place] ^= std::byte{1};
+  rig.open();
+  rig.loop.run_for(seconds(1));
+  EXPECT_TRUE(damaged().empty());
+  for (uint64_t i = 1; i <= 3; ++i) EXPECT_EQ(rig.read(chunk_id(i)).value(), pattern(4096, i));
+}
+
 TEST_F(ShardScrubTest, ARottenSuperblockIsWrittenAnew) {
   rig.start();
   ASSERT_TRUE(rig.write(chunk_id(1), 0, pattern(4096, 1)));

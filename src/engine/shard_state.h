@@ -98,6 +98,7 @@ struct ShardState {
   DirtyPages dirty;
   PageCache cache;
   DamagedPages damaged;
+  bool has_damage_record = false;  // the store may have one
   SlotCache slots;
   CheckpointPace pace;
   GroupLogs groups;

@@ -188,7 +188,10 @@ class OneNode(Sweep):
                 return
             self.expect_no_wrong_answer(kind)
             damaged.undo()
-            self.assertEqual(self.objects.failures(node.start().s3()), [])
+            node.start()
+            if kind.name == "journal page":
+                node.answer("health", "--wait", "20s")
+            self.assertEqual(self.objects.failures(node.s3()), [])
         finally:
             if node.process:
                 node.kill()
@@ -214,8 +217,10 @@ class OneNode(Sweep):
             self.assertRegex(str(error).splitlines()[-1], r"(?i)corrupt|can't read|unreadable")
             return
         failures = self.objects.failures(node.s3())
-        # A scrub makes a checkpoint, which frees the journal: undoing the damage there comes too late afterwards.
-        if not kind.after_crash:
+        if kind.name == "journal page":  # The scrub's checkpoint gives the page up, and a restart must remember that.
+            self.assertEqual(node.cli("check", "scrub").returncode, 1)
+            node.restart()
+        elif not kind.after_crash:
             self.assertEqual(node.cli("check", "scrub").returncode, 1)
         if failures or not kind.after_crash:
             eventually(lambda: node.cli("health").returncode != 0, "health reports it", 10)
