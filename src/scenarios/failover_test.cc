@@ -114,6 +114,8 @@ TEST_F(FailoverTest, AFollowerThatWasRestartedStillResolvesLaterWrites) {
     machine(number).start();
     world.sim.run_for(seconds(1));
   }
+  // The client learns the new floor from a refusal. An attempt whose refusal dies with the leader stays unknown.
+  ASSERT_TRUE(write(1, 'b'));
   EXPECT_LT(pause_by([&] { machine(0).stop(End::power_loss); }).ms(), 2500);
 }
 
