@@ -70,7 +70,11 @@ bool CompactionGuard::waits_for_space() {
 
 void CompactionGuard::maintain(rocksdb::DB& db) {
   const bool pause = waits_for_space() || !corrupt_tables().empty();
-  if (pause != paused_ && db.SetOptions({{"disable_auto_compactions", pause ? "true" : "false"}}).ok()) paused_ = pause;
+  if (pause != paused_) {
+    // The option takes effect even if this fails to write the OPTIONS file, as it does on a full device.
+    (void)db.SetOptions({{"disable_auto_compactions", pause ? "true" : "false"}});
+    paused_ = db.GetOptions().disable_auto_compactions;
+  }
   if (paused_) merge_newest_tables(db);
 }
 
