@@ -5,8 +5,10 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "client/losses.h"
 #include "client/outages.h"
 #include "file/leader/keys.h"
+#include "file/leader/lost_mappings.h"
 #include "file/leader/records.h"
 #include "reactor/scope.h"
 
@@ -23,11 +25,13 @@ std::string_view live_key_of(const kv::KeyValue& record) {
   return is_earlier_value(record) ? key.substr(1, key.size() - keys::history("", 0).size()) : key;
 }
 
-// Snapshot 0 is the live file system.
-bool snapshot_has(uint32_t snapshot, const kv::KeyValue& record) {
-  if (snapshot == 0) return !is_earlier_value(record);
-  return epoch_of_record(record.value).value_or(0) <= snapshot &&
-         (!is_earlier_value(record) || snapshot < keys::replaced_in(record.key));
+// The file in the first snapshot that has the record, or the live one. None: that snapshot has been removed.
+std::optional<Node> owner_of(const kv::KeyValue& record, const std::vector<Snapshot>& snapshots) {
+  const uint64_t inode = keys::number_at<8>(live_key_of(record), 1);
+  if (!is_earlier_value(record)) return Node{inode};
+  const auto first =
+      std::ranges::find_if(snapshots, [&](const Snapshot& one) { return snapshot_has(one.number, record); });
+  return first == snapshots.end() ? std::nullopt : std::optional(Node{inode, first->number});
 }
 
 }  // namespace
@@ -49,6 +53,10 @@ Task<Result<void>> LostFiles::check_file_system() {
   lost_.clear();
   counted_.clear();
   links_.clear();
+  incomplete_.clear();
+  if (client::last_loss(files_.client(), files_.client().group_of_key(current_.id)) != 0) {
+    CO_TRY(co_await scan(keys::inode(0).front(), &LostFiles::check_inodes));
+  }
   CO_TRY(co_await scan(keys::kMapping, &LostFiles::check_mappings));
   // No record leads from a file to its name. Each pass over all names finds at least one more level of each path.
   for (size_t known = 0; std::exchange(known, links_.size()) != links_.size();) {
@@ -59,16 +67,22 @@ Task<Result<void>> LostFiles::check_file_system() {
   co_return Result<void>{};
 }
 
-Task<Result<void>> LostFiles::scan(char kind, Visit visit) {
+Task<Result<kv::ScanResult>> LostFiles::read_page(std::string begin, std::string end) {
   client::Client& client = files_.client();
   const std::string prefix = keys::prefix(current_.id);
-  for (const std::string& begin : {prefix + kind, prefix + keys::kHistory + kind}) {
-    kv::ScanOptions next{.begin = begin, .end = kv::prefix_end(begin)};
+  CO_TRY(auto page,
+         co_await client.kv_scan(client.group_of_key(current_.id), {.begin = prefix + begin, .end = prefix + end}, {}));
+  for (kv::KeyValue& item : page.items) item.key.erase(0, prefix.size());
+  co_return page;
+}
+
+Task<Result<void>> LostFiles::scan(char kind, Visit visit) {
+  for (std::string begin : {std::string{kind}, std::string{keys::kHistory, kind}}) {
+    const std::string end = kv::prefix_end(begin);
     for (bool more = true; more;) {
-      CO_TRY(auto page, co_await client.kv_scan(client.group_of_key(current_.id), next, {}));
+      CO_TRY(const auto page, co_await read_page(begin, end));
       more = page.more;
-      if (more) next.begin = page.items.back().key + '\0';
-      for (kv::KeyValue& item : page.items) item.key.erase(0, prefix.size());
+      if (more) begin = page.items.back().key + '\0';
       CO_TRY(co_await (this->*visit)(page.items));
       co_await files_.loop().yield();
     }
@@ -76,20 +90,31 @@ Task<Result<void>> LostFiles::scan(char kind, Visit visit) {
   co_return Result<void>{};
 }
 
+void LostFiles::note_lost(Node node) {
+  if (++report_.lost > LostFileReport::kMaxNames) return;
+  lost_.push_back(node);
+  links_.try_emplace(node);
+}
+
+Task<Result<void>> LostFiles::check_inodes(const Page& page) {
+  for (const kv::KeyValue& record : page) {
+    CO_TRY(const Inode inode, unseal_record<Inode>(record.value));
+    const std::optional<Node> node = owner_of(record, current_.config.snapshots);
+    if (!node || inode.chunks == 0 || inode.attributes.links == 0) continue;
+    CO_TRY(const bool lost, co_await has_lost_mappings(std::bind_front(&LostFiles::read_page, this), *node));
+    if (lost && incomplete_.insert(*node).second) note_lost(*node);
+  }
+  co_return Result<void>{};
+}
+
 Task<Result<void>> LostFiles::check_mappings(const Page& page) {
-  const std::vector<Snapshot>& snapshots = current_.config.snapshots;
   std::vector<Probe> probes;
   for (const kv::KeyValue& record : page) {
     CO_TRY(const Mapping mapping, unseal_record<Mapping>(record.value));
     if (mapping.is_inline() || mapping.length == 0) continue;
-    Node node{keys::number_at<8>(live_key_of(record), 1)};
-    if (is_earlier_value(record)) {
-      const auto first =
-          std::ranges::find_if(snapshots, [&](const Snapshot& one) { return snapshot_has(one.number, record); });
-      if (first == snapshots.end()) continue;
-      node.snapshot = first->number;
+    if (const auto node = owner_of(record, current_.config.snapshots); node && !incomplete_.contains(*node)) {
+      probes.push_back({.record = &record, .node = *node, .chunk = mapping.chunk});
     }
-    probes.push_back({.record = &record, .node = node, .chunk = mapping.chunk});
   }
   Scope reads(files_.loop());
   for (Probe& probe : probes) {
@@ -103,9 +128,7 @@ Task<Result<void>> LostFiles::check_mappings(const Page& page) {
     if (!in_use) continue;
     std::erase_if(counted_, [&](Node node) { return node.inode != probe.node.inode; });
     counted_.insert(probe.node);
-    if (++report_.lost > LostFileReport::kMaxNames) continue;
-    lost_.push_back(probe.node);
-    links_.try_emplace(probe.node);
+    note_lost(probe.node);
   }
   co_return Result<void>{};
 }

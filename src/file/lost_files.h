@@ -51,6 +51,9 @@ class LostFiles {
   Task<Result<void>> check_file_system();
   // The records of this kind, and then their earlier values. Keys are given without the file system's prefix.
   Task<Result<void>> scan(char kind, Visit visit);
+  Task<Result<kv::ScanResult>> read_page(std::string begin, std::string end);
+  void note_lost(Node node);
+  Task<Result<void>> check_inodes(const Page& page);
   Task<Result<void>> check_mappings(const Page& page);
   Task<void> check_chunk(Probe* probe);
   Task<Result<bool>> is_in_use(const Probe& probe);
@@ -64,6 +67,7 @@ class LostFiles {
   // Of the file system that is being checked.
   FileSystem current_;
   std::vector<Node> lost_;
+  std::set<Node> incomplete_;   // they have lost mappings
   std::set<Node> counted_;      // of the inode that the scan has reached
   std::map<Node, Link> links_;  // of the lost files and their ancestors
 };

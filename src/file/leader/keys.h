@@ -35,6 +35,8 @@ inline constexpr std::string_view kHeader = "H";
 inline constexpr std::string_view kSettings = "G";
 inline constexpr std::string_view kLoss = "L";
 inline constexpr char kMapping = 'm';
+// Never stored: the leader derives it for an inode that has lost mappings (lost_mappings.h).
+inline constexpr char kLostMappings = '!';
 inline constexpr char kJob = 'j';
 inline constexpr char kHistory = 'h';
 inline constexpr char kRetained = 'z';

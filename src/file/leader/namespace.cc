@@ -8,6 +8,7 @@
 
 #include "client/losses.h"
 #include "file/leader/keys.h"
+#include "file/leader/lost_mappings.h"
 #include "file/leader/worker.h"
 #include "file/operations/operations.h"
 #include "kv/prefix_store.h"
@@ -40,6 +41,15 @@ Status repeat_refusal(const Request& request, Reply& reply, uint64_t recorded) {
   return status;
 }
 
+Task<Result<std::optional<std::string>>> derive_lost_mappings(const RecordStore* store, Node file, CancelToken cancel) {
+  constexpr size_t kRecordsPerScan = 1000;
+  const auto scan = [store, cancel](std::string begin, std::string end) {
+    return store->scan(std::move(begin), std::move(end), kRecordsPerScan, cancel);
+  };
+  CO_TRY(const bool lost, co_await has_lost_mappings(scan, file));
+  co_return lost ? std::optional(seal_record(Job(), 0)) : std::nullopt;
+}
+
 }  // namespace
 
 Namespace::Namespace(const Context& context, engine::GroupId group, Id128 id, const Namespace* failed)
@@ -50,7 +60,8 @@ Namespace::Namespace(const Context& context, engine::GroupId group, Id128 id, co
              .settings = {},
              .cache = RecordCache(context.cache_budget),
              .activity = Activity(context.loop),
-             .incarnation = context.loop.rng().next() | 1},
+             .incarnation = context.loop.rng().next() | 1,
+             .follows_loss = loss_ != 0},
       opening_(context.loop, 1),
       workers_{{{.work = Event(context.loop)}, {.work = Event(context.loop)}}} {
   if (failed == nullptr || failed->full_until_ <= context.loop.now()) return;
@@ -122,7 +133,9 @@ Task<Result<void>> Namespace::load(std::vector<Transaction::Miss> misses, Cancel
     const std::string cached_as = RecordCache::key_in(miss.snapshot, miss.key);
     const uint64_t evictions = state_.cache.evictions(cached_as);
     Result<std::optional<std::string>> value;
-    if (miss.snapshot == 0) {
+    if (miss.key.front() == keys::kLostMappings) {
+      value = co_await derive_lost_mappings(&store_, {keys::number_at<8>(miss.key, 1), miss.snapshot}, cancel);
+    } else if (miss.snapshot == 0) {
       value = co_await store_.get(miss.key, cancel);
     } else {
       CO_TRY(co_await confirm(base_batch_, cancel));  // The store must have all that the snapshot has.

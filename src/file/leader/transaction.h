@@ -27,7 +27,8 @@ struct LeaderState {
   Settings settings;
   RecordCache cache;
   Activity activity;
-  uint64_t incarnation = 0;  // random
+  uint64_t incarnation = 0;   // random
+  bool follows_loss = false;  // the group may have lost keys
 };
 
 class Transaction {
@@ -67,6 +68,7 @@ class Transaction {
   // For a check that may miss what an earlier leader knew.
   const Activity& known_activity() const { return state_.activity; }
   uint64_t incarnation() const { return state_.incarnation; }
+  bool follows_loss() const { return state_.follows_loss; }
   uint64_t take_number() { return header.next_number++; }
 
   // Errors: no_space.

@@ -45,7 +45,11 @@ FsResult<Span> span_of(const ChunkWrite& write) {
 
 FsResult<std::optional<Mapping>> find_mapping(Transaction& transaction, const File& file, uint64_t index) {
   if (index >= std::min(file.inode.chunks, file.inode.cut)) return std::optional<Mapping>();
-  return transaction.find<Mapping>(keys::mapping(file.node.inode, index), file.node.snapshot);
+  auto mapping = transaction.find<Mapping>(keys::mapping(file.node.inode, index), file.node.snapshot);
+  if (!transaction.follows_loss() || !mapping || *mapping) return mapping;
+  TRY(const auto lost, transaction.find<Job>(keys::numbered(keys::kLostMappings, file.node.inode), file.node.snapshot));
+  if (lost) return Status::io_error;
+  return mapping;
 }
 
 bool needs_copy(const Transaction& transaction, const Mapping& mapping) {
