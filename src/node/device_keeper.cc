@@ -248,17 +248,6 @@ Task<Result<void>> DeviceKeeper::drain(Id128 device, bool on, cluster::Operation
     co_return Error(Errc::invalid_argument, "there is no other device to move its data to: add one first");
   }
   if (on) CO_TRY(cluster::check_device_drain(co_await cluster->survey(), device));
-  // Health advises the drain at the first bad read, but it may skip keys only once the scrubber has confirmed the loss.
-  const auto has_unconfirmed_loss = [&](const auto& own) {
-    if (!on || map().is_cluster() || own->info.device != device || !own->is_self_contained()) return false;
-    const kv::StoreScrubber::Status status = own->store->scrubber().status();
-    return !status.has_loss &&
-           std::ranges::any_of(status.damage, [](auto& file) { return file.second.lost_pages > 0; });
-  };
-  const Time until = reactor().now() + seconds(10);
-  while (std::ranges::any_of(devices_, has_unconfirmed_loss) && reactor().now() < until) {
-    CO_TRY(co_await reactor().sleep(milliseconds(100), scope_.token()));
-  }
   CO_TRY(co_await set_draining(device, on));
   allow_salvage();
   rebalancer_.retry();

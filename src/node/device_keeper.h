@@ -34,6 +34,7 @@
 #include "node/part.h"
 #include "node/rebalancer.h"
 #include "node/store/node_records.h"
+#include "node/store/skipped_keys.h"
 #include "node/store/store_keeper.h"
 
 namespace cairn::node {
@@ -191,6 +192,7 @@ class DeviceKeeper final : private Reactors {
   std::optional<Alarm> corruption_alarm(const OwnDevice& device) const;
   void raise_corruption_alarms();
   void allow_salvage();
+  Task<Result<void>> verify_store_again(Id128 device);
   // On a single node: lets the drain of a device omit the keys that its store has lost, and waits for it.
   Task<Result<void>> drain_with_loss(const OwnDevice* device);
 
@@ -227,8 +229,8 @@ class DeviceKeeper final : private Reactors {
   std::map<Id128, Watch> watches_;
   std::map<Id128, uint64_t> noted_bytes_;
   std::optional<kv::StoreScrubber> directory_scrubber_;
-  std::map<std::string, Alarm> corruption_alarms_;  // that are raised
-  std::set<Id128> accepted_losses_;
+  std::map<std::string, Alarm> corruption_alarms_;                 // that are raised
+  std::map<Id128, std::shared_ptr<SkippedKeys>> accepted_losses_;  // by device
   std::map<Id128, Rebuild> rebuilds_;
   Time next_growth_{};
   Semaphore changing_;  // one add or remove at a time

@@ -56,12 +56,24 @@ Task<bool> DeviceKeeper::is_corrupt(Id128 device) {
   if (const Missing* gone = find_missing(device)) co_return gone->device.why.code() == Errc::corrupt;
   const OwnDevice* own = find(device).value_or(nullptr);
   if (own == nullptr || !own->is_self_contained() || !own->store->files().health()) co_return false;
-  bool corrupt = own->store->scrubber().status().has_loss;
+  bool corrupt = own->store->scrubber().status().loss_confirmed;
   bool fenced = false;
   for (uint16_t poll_group = 0; poll_group < count(); ++poll_group) {
     (void)co_await on(poll_group, [&](StorageNode& node) { return look_at_shards(&node, device, &corrupt, &fenced); });
   }
   co_return corrupt && !fenced;
+}
+
+// The scrubber's finding may be a minute old, and from a moment in which the device failed all reads.
+Task<Result<void>> DeviceKeeper::verify_store_again(Id128 device) {
+  for (bool first = true;; first = false) {
+    const OwnDevice* own = find(device).value_or(nullptr);
+    if (own == nullptr || !own->is_self_contained()) co_return Result<void>{};
+    kv::StoreScrubber& scrubber = own->store->scrubber();
+    if (first && scrubber.status().loss_confirmed) scrubber.start_pass();
+    if (!scrubber.status().asked) co_return Result<void>{};
+    CO_TRY(co_await reactor().sleep(kRebuildPoll, scope_.token()));
+  }
 }
 
 Task<Result<void>> DeviceKeeper::advance_rebuild(Id128 device, Rebuild* rebuild) {
@@ -113,6 +125,7 @@ Task<Result<void>> DeviceKeeper::begin_rebuild(Id128 device, Rebuild* rebuild) {
       co_return read;
     }
   }
+  CO_TRY(co_await verify_store_again(device));
   *rebuild = {};
   // The reads have moved leaders, and the reports take a moment to show the new ones.
   for (int looks = 0;; ++looks) {

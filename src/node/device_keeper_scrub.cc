@@ -81,8 +81,8 @@ void DeviceKeeper::scrub_metadata(bool start, admin::ScrubReport& report) {
 std::optional<Alarm> DeviceKeeper::corruption_alarm(const OwnDevice& device) const {
   if (!device.is_self_contained()) return std::nullopt;
   const std::string id = device.info.device.to_string().substr(0, 8);
-  const StoreDamage damage = device.store->scrubber().status().damage;
-  if (damage.empty()) {
+  const kv::StoreScrubber::Status status = device.store->scrubber().status();
+  if (status.damage.empty()) {
     // Without replicas, the next bad pages may be a loss, so the operator must hear of the first ones.
     const uint64_t repaired = device.store->files().repaired_pages() - device.store->repairs_seen.acknowledged;
     if (repaired == 0 || map().is_cluster()) return std::nullopt;
@@ -93,11 +93,11 @@ std::optional<Alarm> DeviceKeeper::corruption_alarm(const OwnDevice& device) con
                  .unhealthy = false};
   }
   Alarm alarm{.code = "metadata_corrupt",
-              .what = fmt::format("device {} has corrupt metadata in {}", id, damaged_names(damage)),
+              .what = fmt::format("device {} has corrupt metadata in {}", id, damaged_names(status.damage)),
               .danger = "nothing is lost, but the device does not take the repair",
               .cure = fmt::format(
                   "add a device if there is no other, then: cairn device drain {0}; cairn device remove {0}", id)};
-  if (std::ranges::none_of(damage, [](const auto& file) { return file.second.lost_pages > 0; })) return alarm;
+  if (!status.has_loss()) return alarm;
   if (!map().is_cluster()) {
     alarm.danger = "reads of the affected keys fail; cairn check lost names the objects";
     alarm.cure += " --lost";
@@ -143,14 +143,17 @@ std::vector<std::string> DeviceKeeper::corruption() const {
   return lines;
 }
 
-// Never in a cluster, where a copy would take the gaps to a replica that could have been whole.
+// Never in a cluster, where a copy would take the gaps to a replica that could have been whole. The loss needs no
+// confirmation by the scrubber, because a scan reads a block again before it skips it.
 void DeviceKeeper::allow_salvage() {
   for (const auto& own : devices_) {
     if (!own->is_self_contained()) continue;
     const control::DeviceEntry* entry = map().find_device(own->info.device);
     kv::RocksStore::GapFilter may_skip;
-    if (!map().is_cluster() && entry != nullptr && entry->draining && own->store->scrubber().status().has_loss) {
-      may_skip = accepted_losses_.contains(entry->id) ? &are_dispensable : &are_small_objects;
+    if (!map().is_cluster() && entry != nullptr && entry->draining && own->store->scrubber().status().has_loss()) {
+      may_skip = &are_small_objects;
+      const auto accepted = accepted_losses_.find(entry->id);
+      if (accepted != accepted_losses_.end()) may_skip = std::bind_front(&SkippedKeys::skip, accepted->second);
     } else {
       accepted_losses_.erase(own->info.device);
     }
@@ -161,8 +164,16 @@ void DeviceKeeper::allow_salvage() {
 Task<Result<void>> DeviceKeeper::drain_with_loss(const OwnDevice* device) {
   constexpr Duration kWait = seconds(40);
   const Id128 id = device->info.device;
-  if (!device->is_self_contained() || !device->store->scrubber().status().has_loss) co_return Result<void>{};
-  accepted_losses_.insert(id);
+  if (!device->is_self_contained() || !device->store->scrubber().status().has_loss()) co_return Result<void>{};
+  if (map().format < control::kRecoveryFormat) {
+    if ((co_await condition_of(id)).working_groups == 0) co_return Result<void>{};
+    co_return Error(Errc::condition_failed, "giving up unreadable keys needs cluster format 3: cairn cluster upgrade");
+  }
+  accepted_losses_.try_emplace(id, std::make_shared<SkippedKeys>());
+  mover_.set_lost_keys_check([this, losses = accepted_losses_](engine::GroupId group) {
+    const auto source = losses.find(map().find_group(group)->replicas.front().device);
+    return source != losses.end() && source->second->has(group);
+  });
   allow_salvage();
   rebalancer_.retry();
   for (const Time until = reactor().now() + kWait; (co_await condition_of(id)).working_groups > 0;) {

@@ -180,10 +180,11 @@ Task<Result<void>> GroupMover::move(control::Move move, Progress* progress, Canc
   if (result) {
     LOG(debug, "copied group {} ({} bytes)", move.group.value, progress->copied_bytes);
     result = co_await change_map(
-        [move](control::ClusterMap& map) {
+        [move, has_lost_keys = has_lost_keys_ && has_lost_keys_(move.group)](control::ClusterMap& map) {
           control::GroupEntry& group = map.groups[move.group.value];
           group.epoch = map.epoch;
           group.replicas = {move.to};
+          if (has_lost_keys) group.recovered = map.epoch;
         },
         cancel);
     // Whose the group is will be known at the next start; until then nobody may write to it.

@@ -73,6 +73,9 @@ class GroupMover {
   // Errors: those of both shards and of reading, no_space; the group is where it was then. One at a time.
   Task<Result<void>> move(control::Move move, Progress* progress, CancelToken cancel);
 
+  // Asked when a group has been copied: whether keys were omitted, so that services must repair their state.
+  void set_lost_keys_check(std::function<bool(engine::GroupId)> check) { has_lost_keys_ = std::move(check); }
+
   // What control::next_move wants to know.
   Task<Result<control::Load>> load();
 
@@ -87,6 +90,7 @@ class GroupMover {
   Task<Result<void>> finish_frozen(Way* way);
   Task<Result<void>> tell(uint16_t poll_group, control::ClusterMap map);
 
+  std::function<bool(engine::GroupId)> has_lost_keys_;
   Loop& loop_;
   Reactors& reactors_;
   control::MapStore& maps_;

@@ -3,11 +3,12 @@
 
 import pathlib
 import random
+import re
 import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import corruption, payload, suite  # noqa: E402
+from cairntest import corruption, nfs, payload, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import Member, eventually  # noqa: E402
 
@@ -112,6 +113,34 @@ class SingleNode(unittest.TestCase):
         node.answer("health", "--wait", "60s")
         self.assertEqual(list(client.list_keys(bucket)), readable)
         self.assertEqual(unreadable(node), [])
+
+    def test_a_file_whose_mapping_is_given_up_fails_and_is_named(self):
+        node = self.node
+        for name in map("files-{}".format, range(20)):  # until one is not in the system group
+            node.answer("fs", "create", name)
+            before = node.answer("status")["groups"][0]["last_index"]
+            bodies = {f"file{number}": payload.make(f"{name} {number}", 12_000) for number in range(12)}
+            with nfs.Client(node.endpoint("nfs"), uid=0, gid=0) as client:
+                root = client.mount(f"/{name}")
+                for file, body in bodies.items():
+                    client.write(client.create(root, file), 0, body)
+                client.write(client.create(root, "sparse"), 8 << 20, b"end")
+            if node.answer("status")["groups"][0]["last_index"] < before + 24:
+                break
+        node.stop()
+        places = corruption.Places(node, random)
+        corruption.FlippedBit(node, *places.in_tables(bodies.pop("file5")[6000:6032], with_redundancy=True))
+        node.start().cli("check", "scrub")
+        node.answer("device", "add", str(node.folder / "new"))
+        node.cli("device", "drain", self.device)
+        node.answer("device", "remove", self.device, "--lost")
+        with nfs.Client(node.endpoint("nfs"), uid=0, gid=0) as client:
+            self.assertRaisesRegex(nfs.NfsError, "IO", client.read, client.lookup(root, "file5"))
+            self.assertTrue(all(client.read(client.lookup(root, file)) == body for file, body in bodies.items()))
+            self.assertEqual(client.read(client.lookup(root, "sparse"), count=10), bytes(10))
+            self.assertEqual(re.findall(r"/(?:file\d+|sparse)", node.cli("check", "lost").stdout), ["/file5"])
+            client.remove(root, "file5")
+        node.answer("check", "lost")
 
     def test_a_restart_opens_a_group_whose_keys_were_unreadable(self):
         node = self.enterContext(Member("256MiB", {"device.shards": 1}))

@@ -44,8 +44,12 @@ StoreScrubber::Damage StoreScrubber::damage() const {
   return all;
 }
 
+bool StoreScrubber::Status::has_loss() const {
+  return std::ranges::any_of(damage, [](const auto& file) { return file.second.lost_pages > 0; });
+}
+
 StoreScrubber::Status StoreScrubber::status() const {
-  return {.asked = asked_, .checked_bytes = checked_bytes_, .damage = damage(), .has_loss = has_loss_};
+  return {.asked = asked_, .checked_bytes = checked_bytes_, .damage = damage(), .loss_confirmed = loss_confirmed_};
 }
 
 void StoreScrubber::rest(Duration time) {
@@ -121,7 +125,7 @@ void StoreScrubber::recheck_damaged_files() {
     check_file(name);
     next_recheck_[name] = clock_.now() + kRecheckInterval;
   }
-  has_loss_ = std::ranges::any_of(
+  loss_confirmed_ = std::ranges::any_of(
       damage(), [&](const auto& file) { return file.second.lost_pages > 0 && before.contains(file.first); });
 }
 

@@ -33,8 +33,10 @@ class StoreScrubber {
     bool asked = false;  // a requested pass has not ended yet
     uint64_t checked_bytes = 0;
     Damage damage{};
-    // Data is lost, and a second read has confirmed it.
-    bool has_loss = false;
+    bool loss_confirmed = false;  // by a second read
+
+    // Some of the damage exceeds the redundancy.
+    bool has_loss() const;
   };
 
   // `store` outlives it.
@@ -71,7 +73,7 @@ class StoreScrubber {
   Damage other_damage_;
   std::atomic<bool> stopping_{false};
   std::atomic<bool> asked_{false};
-  std::atomic<bool> has_loss_{false};
+  std::atomic<bool> loss_confirmed_{false};
   std::atomic<uint64_t> checked_bytes_{0};
   std::thread thread_;
 };
