@@ -361,7 +361,14 @@ Service::Reply<methods::LeaseCheck> Service::lease_check(srpc::CallContext& cont
 Service::Reply<methods::GroupStatusMethod> Service::group_status(srpc::CallContext& context,
                                                                  Request<methods::GroupStatusMethod> request) {
   CO_TRY(const Group* group, find(context, request.meta.group));
-  const GroupStatus status = group->status();
+  GroupStatus status = group->status();
+  // Callers compare replicas, whose shards number the entries differently after a state copy.
+  if (const RaftLog* log = group->raft(); log != nullptr && !log->state().copying) {
+    status.last_index = engine::Index(log->state().of_group(status.last_index).value);
+    status.applied_index = engine::Index(log->state().of_group(status.applied_index).value);
+  } else if (log != nullptr && status.health) {
+    status.health = Error(Errc::unavailable, "the replica is being copied");
+  }
   srpc::Message<methods::StatusReply> reply;
   reply.meta.term = status.term.value;
   reply.meta.last_index = status.last_index.value;
