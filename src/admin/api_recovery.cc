@@ -20,7 +20,8 @@ json node_address_json(const control::NodeEntry& node) {
 
 json losses_json(const cluster::Recovery& recovery) {
   // In the order of GroupRecovery::Loss.
-  constexpr std::array kLossNames = {"none", "recent_writes", "other_history", "everything"};
+  constexpr std::array kLossNames = {"none",       "recent_writes",   "other_history",
+                                     "everything", "unreadable_keys", "partial_copy"};
   std::map<std::pair<control::PoolId, cluster::GroupRecovery::Loss>, std::vector<uint32_t>> groups;
   for (const cluster::GroupRecovery& one : recovery.plan.groups)
     groups[{one.entry.pool, one.loss}].push_back(one.group.value);

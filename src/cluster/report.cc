@@ -19,14 +19,17 @@ std::optional<LogReport> log_report_of(const replica::RaftLog& log) {
   const replica::ReplicaState& state = log.state();
   const bool has_leader = raft.has_leader(log.now()) && !log.has_diverged();
   if (!log.health() || (has_leader && !state.copying)) return std::nullopt;
-  return LogReport{.last = {raft.log().last_term().value, raft.log().last().value},
-                   .vote_floor = {state.floor_term.value, state.floor.value},
-                   .members = raft.log().members(),
-                   .last_hash = state.members.last_hash,
-                   .has_leader = has_leader,
-                   .copying = state.copying,
-                   .abstains = raft.abstains(),
-                   .diverged = log.has_diverged()};
+  return LogReport{
+      .last = {raft.log().last_term().value, raft.log().last().value},
+      .vote_floor = {state.floor_term.value, state.floor.value},
+      .members = raft.log().members(),
+      .last_hash = state.members.last_hash,
+      .has_leader = has_leader,
+      .copying = state.copying,
+      .abstains = raft.abstains(),
+      .diverged = log.has_diverged(),
+      .has_all_keys = state.begin != raft::Index() || state.progress.scan == replica::CopyProgress::Scan::none,
+      .lacks_keys = state.copying ? log.is_copy_blocked() : !state.suspect_keys.empty()};
 }
 
 void encode_log(const LogReport& log, proto::Log& out) {
@@ -40,6 +43,8 @@ void encode_log(const LogReport& log, proto::Log& out) {
   out.set_copying(log.copying);
   out.set_abstains(log.abstains);
   out.set_diverged(log.diverged);
+  out.set_has_all_keys(log.has_all_keys);
+  out.set_lacks_keys(log.lacks_keys);
 }
 
 Result<LogReport> decode_log(const proto::Log& log) {
@@ -51,7 +56,9 @@ Result<LogReport> decode_log(const proto::Log& log) {
                    .has_leader = log.has_leader(),
                    .copying = log.copying(),
                    .abstains = log.abstains(),
-                   .diverged = log.diverged()};
+                   .diverged = log.diverged(),
+                   .has_all_keys = log.has_all_keys(),
+                   .lacks_keys = log.lacks_keys()};
 }
 
 }  // namespace

@@ -49,6 +49,8 @@ struct LogReport {
   bool copying = false;
   bool abstains = false;
   bool diverged = false;
+  bool has_all_keys = false;  // of a copy: some may be old, but no range is missing
+  bool lacks_keys = false;    // a copy is blocked by the leader's corrupt keys; a whole replica has suspect ones
 
   bool operator==(const LogReport&) const = default;
 };

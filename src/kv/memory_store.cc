@@ -60,6 +60,11 @@ Task<Result<std::optional<std::string>>> MemoryStore::get(std::string_view key) 
 Task<Result<ScanResult>> MemoryStore::scan(ScanOptions options) {
   if (const Errc fault = begin(Operation::scan); fault != Errc::ok) co_return Error(fault, "memory store: scan");
   CO_TRY(co_await take_time(latency_.read_max));
+  if (options.skip_corrupt) {
+    auto readable = map_;
+    for (const std::string& key : corrupt_) readable.erase(key);
+    co_return scan_map(readable, options);
+  }
   ScanResult page = scan_map(map_, options);
   if (std::ranges::any_of(page.items, [this](const KeyValue& item) { return corrupt_.contains(item.key); })) {
     co_return Error(Errc::corrupt, "memory store: scan");

@@ -38,6 +38,7 @@ struct ScanOptions {
   size_t max_bytes = size_t{1} << 20;  // keys (a view may count its prefix) and values; at least one item is returned
   bool keys_only = false;              // values come back empty
   bool reverse = false;                // from the end of the range: items descend
+  bool skip_corrupt = false;           // forward only: keys that can't be read are omitted, and the scan succeeds
 };
 
 struct ScanResult {

@@ -68,8 +68,9 @@ rocksdb::Status salvage_if_allowed(RocksDatabase& database, rocksdb::Status stat
                                    size_t prefix_size, ScanResult& result) {
   database.guard->note(status);
   std::unique_lock lock(database.salvage_mutex);
-  const RocksStore::GapFilter may_skip = database.may_skip;
+  RocksStore::GapFilter may_skip = database.may_skip;
   lock.unlock();
+  if (options.skip_corrupt) may_skip = [](std::string_view, std::string_view) { return true; };
   if (!may_skip || options.reverse || options.end.empty()) return status;
   status = salvage_page(*database.db, database.guard->corrupt_tables(), may_skip, options, prefix_size, result);
   database.guard->note(status);

@@ -3,12 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/sha256.h"
-#include "kv/batch.h"
 #include "replica/copy_methods.h"
-#include "replica/kv_frames.h"
 #include "replica/peer_repair.h"
-#include "replica/small_or_data.h"
 
 namespace cairn::replica {
 namespace {
@@ -59,6 +55,7 @@ void CatchUp::set_paced(bool paced) {
 }
 
 Task<Result<RaftLog::CopiedState>> CatchUp::run() {
+  if (const auto& members = context_.log.members_after_recovery()) co_return co_await finish_alone(*members);
   auto copied = co_await copy();
   if (copied.code() == Errc::no_space) (void)co_await delete_what_is_gone();
   co_return copied;
@@ -123,16 +120,23 @@ Task<Result<void>> CatchUp::scan_chunks() {
     CO_TRY(const ChunkList list, co_await this->list(progress_.done, progress_.since, &applied));
     if (progress_.done.is_zero()) progress_.round = applied;
     if (live_from_ == raft::Index()) live_from_ = applied;
-    CO_TRY(co_await save_progress());
+    CO_TRY(co_await begin_chunks());
     set_paced(true);
     CO_TRY(co_await target_.take(list, engine::Index(0), &pace_));
+    unfinished_.erase(unfinished_.upper_bound(list.after), unfinished_.upper_bound(list.until));
+    end_chunks();
     if (!list.more) break;
     progress_.done = list.until;
     // If a new leader doesn't know them, the next scan finds these changes.
     const Result<void> followed = co_await follow_changes({progress_.done, ""}, &progress_.round, {});
     if (!followed && followed.code() != Errc::not_found) co_return followed;
   }
-  progress_ = {.scan = Scan::keys, .since = progress_.round, .round = {}, .seen = progress_.seen, .done = {}};
+  progress_ = {.scan = Scan::keys,
+               .since = progress_.round,
+               .round = {},
+               .seen = progress_.seen,
+               .done = {},
+               .finished_until = progress_.finished_until};
   co_return co_await save_progress();
 }
 
@@ -148,69 +152,18 @@ Task<Result<void>> CatchUp::delete_what_is_gone() {
   co_return Result<void>{};
 }
 
-Task<Result<void>> CatchUp::scan_keys() {
-  for (std::string& begin = next_key_;;) {
-    CO_TRY(co_await follow_changes({.end_key = begin}, &progress_.since, {}));
-    // Most of it may be here, from before or from an attempt that was cut off.
-    CO_TRY(const kv::ScanResult own,
-           co_await context_.copy.kv_scan(
-               {.begin = begin, .max_items = SIZE_MAX, .max_bytes = methods::kPageOfKeyBytes}, context_.stopping));
-    std::string end = own.more ? own.items.back().key + '\0' : std::string();
-    srpc::Message<methods::CopyKeysRequest> request;
-    request.meta.begin_bytes = static_cast<uint16_t>(begin.size());
-    request.meta.digest = sha256(encode_items(own));
-    request.tail = begin + end;
-    CO_TRY(const auto reply, co_await ask<methods::CopyKeys>(std::move(request)));
-    note_seen(reply.meta.applied);
-    if (reply.meta.same == 0) {
-      CO_TRY(const kv::ScanResult page, decode_items(metadata_bytes(reply.data), reply.meta.count));
-      if (reply.meta.more != 0) {
-        if (page.items.empty())
-          co_return Error(Errc::protocol_error, "copy_keys: an empty page is marked as having more items");
-        end = page.items.back().key + '\0';
-      }
-      CO_TRY(co_await make_same(begin, end, &page.items));
-      key_bytes_ += reply.data.size();
-      CO_TRY(co_await context_.rate.take(reply.data.size(), context_.stopping));
-    } else {
-      for (const kv::KeyValue& item : own.items) key_bytes_ += item.key.size() + item.value.size();
-    }
-    if (end.empty()) break;
-    begin = std::move(end);
-  }
-  progress_.scan = Scan::none;
-  CO_TRY(co_await save_progress());
-  co_return co_await follow_changes({}, &progress_.since, {});
-}
-
-// The replica's keys in [begin, end) become `wanted`. Mostly they are.
-Task<Result<void>> CatchUp::make_same(std::string begin, std::string end, const std::vector<kv::KeyValue>* wanted) {
-  std::vector<bool> there(wanted->size());
-  std::vector<kv::Mutation> mutations;
-  for (bool more = true; more;) {
-    CO_TRY(const kv::ScanResult page,
-           co_await context_.copy.kv_scan({.begin = begin, .end = end, .max_bytes = methods::kPageOfKeyBytes},
-                                          context_.stopping));
-    for (const kv::KeyValue& item : page.items) {
-      const auto found = std::ranges::lower_bound(*wanted, item.key, {}, &kv::KeyValue::key);
-      if (found == wanted->end() || found->key != item.key) {
-        mutations.push_back({.key = item.key, .value = std::nullopt});
-      } else {
-        there[static_cast<size_t>(found - wanted->begin())] = found->value == item.value;
-      }
-    }
-    more = page.more;
-    if (more) begin = page.items.back().key + '\0';
-    // Deletes of keys that only the replica has, however many.
-    if (more) CO_TRY(co_await target_.put(std::exchange(mutations, {})));
-  }
-  for (size_t i = 0; i < wanted->size(); ++i) {
-    if (!there[i]) mutations.push_back({.key = (*wanted)[i].key, .value = (*wanted)[i].value});
-  }
-  co_return co_await target_.put(std::move(mutations));
+Task<Result<TermHistory>> CatchUp::fetch_terms() {
+  if (context_.peers.cluster_format() < control::kRecoveryFormat) co_return TermHistory();
+  srpc::Message<methods::RaftTermsRequest> request;
+  request.meta.to = context_.log.raft().leader().value;
+  request.meta.from = context_.log.raft().self().value;
+  CO_TRY(const auto reply, co_await ask<methods::RaftTerms>(std::move(request)));
+  std::string_view bytes = reply.tail;
+  co_return TermHistory::decode(bytes);
 }
 
 Task<Result<RaftLog::CopiedState>> CatchUp::finish() {
+  CO_TRY(TermHistory terms, co_await fetch_terms());
   srpc::Message<methods::CopyHoldRequest> hold;
   hold.meta.milliseconds = static_cast<uint32_t>(clone_hold_.ms());
   CO_TRY(const auto held, co_await ask<methods::CopyHold>(std::move(hold)));
@@ -232,7 +185,8 @@ Task<Result<RaftLog::CopiedState>> CatchUp::finish() {
   co_return RaftLog::CopiedState{.index = raft::Index(held.meta.index),
                                  .term = raft::Term(held.meta.term),
                                  .members = std::move(members),
-                                 .until = raft::Index(released.meta.index)};
+                                 .until = raft::Index(released.meta.index),
+                                 .terms = std::move(terms)};
 }
 
 Task<void> CatchUp::announce_end() { (void)co_await ask<methods::CopyDone>({}); }

@@ -20,6 +20,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -80,8 +81,7 @@ class CatchUp final : private ChunkReader {
   Task<Result<ChunkList>> list(engine::ChunkId after, raft::Index since, raft::Index* applied);
   Task<Result<void>> scan_chunks();
   Task<Result<void>> delete_what_is_gone();
-  Task<Result<void>> scan_keys();
-  Task<Result<void>> make_same(std::string begin, std::string end, const std::vector<kv::KeyValue>* wanted);
+  Task<Result<TermHistory>> fetch_terms();
   Task<Result<RaftLog::CopiedState>> finish();
 
   // In catch_up_changes.cc. The part of the state that a scan has passed, so that only changes can bring it further.
@@ -93,7 +93,21 @@ class CatchUp final : private ChunkReader {
   // not_found (the leader doesn't know them), and what ends an attempt.
   Task<Result<void>> follow_changes(Reach reach, raft::Index* cursor, raft::Index upto);
   Task<Result<void>> copy_changed_chunks(const std::vector<ChangedChunk>* chunks);
+  Task<Result<void>> copy_pieces(std::vector<CopyTarget::Piece> pieces);
+
+  // In catch_up_keys.cc.
+  Task<Result<void>> scan_keys();
+  // Returns where the next page begins, or "" after the last one.
+  Task<Result<std::string>> copy_key_page(std::string begin);
+  Task<Result<void>> make_same(KeyRange range, const std::vector<kv::KeyValue>* wanted, bool has_gaps);
   Task<Result<void>> copy_changed_keys(const std::vector<std::string>* keys);
+  Result<void> may_salvage(const Error& why);
+
+  // In catch_up_partial.cc. The first two enclose a step that can leave chunks half copied.
+  Task<Result<void>> begin_chunks();
+  void end_chunks();
+  Task<Result<void>> find_unfinished_chunks();
+  Task<Result<RaftLog::CopiedState>> finish_alone(raft::Members members);
 
   const Context context_;
   const engine::GroupId group_;
@@ -103,6 +117,8 @@ class CatchUp final : private ChunkReader {
   // The key scan continues here in the next attempt: no single leader may be able to read all keys.
   std::string next_key_;
   raft::Index live_from_;  // what the leader had applied when this attempt began: later changes are not paced
+  bool step_open_ = true;  // a restart may have interrupted one
+  std::set<engine::ChunkId> unfinished_;  // left by interrupted steps
   bool paced_ = true;
   bool throttles_ = false;  // writes came faster than they were copied, the last time that changes were followed
   Duration clone_hold_ = seconds(1);
@@ -122,7 +138,7 @@ Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask(srpc::Message<typena
   if (!channel->connected())
     co_return Error(Errc::unavailable, "no connection to the leader: " + channel->last_error());
   request.meta.group = group_.value;
-  request.meta.term = context_.log.term().value;
+  if constexpr (requires { request.meta.term; }) request.meta.term = context_.log.term().value;
   if constexpr (requires { request.meta.seen; }) request.meta.seen = progress_.seen.value;
   co_return co_await channel->call<M>(std::move(request),
                                       {.deadline = context_.loop.now() + kCallTime, .cancel = context_.stopping});

@@ -2,16 +2,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/batch.h"
 #include "replica/catch_up.h"
 #include "replica/change_frames.h"
-#include "replica/kv_frames.h"
 #include "replica/small_or_data.h"
 
 namespace cairn::replica {
 namespace {
-
-constexpr size_t kKeysPerCall = 128;
 
 Task<void> delete_into(Group* copy, engine::ChunkId chunk, CancelToken cancel, Result<void>* result) {
   Result<void> deleted = co_await copy->chunk_delete(chunk, cancel);
@@ -45,7 +41,6 @@ Task<Result<void>> CatchUp::follow_changes(Reach reach, raft::Index* cursor, raf
     std::erase_if(changes.chunks, [&](const ChangedChunk& chunk) { return chunk.id > reach.last_chunk; });
     if (reach.end_key) std::erase_if(changes.keys, [&](const std::string& key) { return key >= *reach.end_key; });
     if (context_.peers.bug() == raft::PlantedBug::catch_up_skips_keys) changes.keys.clear();
-    CO_TRY(co_await save_progress());
     CO_TRY(co_await copy_changed_chunks(&changes.chunks));
     CO_TRY(co_await copy_changed_keys(&changes.keys));
     applied_before = reply.meta.applied;
@@ -58,18 +53,20 @@ Task<Result<void>> CatchUp::follow_changes(Reach reach, raft::Index* cursor, raf
 
 // Deletes come first, since they make room; whole chunks last, since they share what their parents have by then.
 Task<Result<void>> CatchUp::copy_changed_chunks(const std::vector<ChangedChunk>* chunks) {
-  std::vector<CopyTarget::Piece> pieces;
+  std::vector<CopyTarget::Piece> updates;
+  std::vector<CopyTarget::Piece> of_new_chunks;
   std::vector<ListedChunk> whole;
-  Result<void> deleted;
-  Scope deletes(context_.loop);
+  std::vector<engine::ChunkId> gone;
+  const bool tracks_steps = progress_.finished_until != engine::Index();
   for (const ChangedChunk& chunk : *chunks) {
     if (!chunk.exists) {
       const bool skipped = context_.peers.bug() == raft::PlantedBug::catch_up_skips_deletes;
       if (!context_.copy.chunk_stat(chunk.id) || skipped) continue;
-      deletes.spawn(&delete_into, &context_.copy, chunk.id, context_.stopping, &deleted);
+      gone.push_back(chunk.id);
     } else if (chunk.whole || chunk.size == 0) {
       whole.push_back({.id = chunk.id, .size = chunk.size, .parent = chunk.parent});
     } else {
+      auto& pieces = !tracks_steps || context_.copy.chunk_stat(chunk.id) ? updates : of_new_chunks;
       for (const engine::Extent& range : chunk.ranges) {
         // Pieces end at multiples of their size, so that whole units stay whole.
         for (uint32_t at = range.offset; at < std::min(range.end(), chunk.size);) {
@@ -81,37 +78,36 @@ Task<Result<void>> CatchUp::copy_changed_chunks(const std::vector<ChangedChunk>*
       }
     }
   }
+  // Updates stay outside the step, since each page is right for some moment wherever the copy ends. That takes a
+  // second save, but only in a batch that has both kinds.
+  const bool has_step = tracks_steps && (!of_new_chunks.empty() || !whole.empty() ||
+                                         progress_.finished_until != CopyProgress::kAllFinished);
+  const bool has_updates = !updates.empty();
+  if (has_step && !has_updates) {
+    CO_TRY(co_await begin_chunks());
+  } else {
+    CO_TRY(co_await save_progress());
+  }
+  Result<void> deleted;
+  Scope deletes(context_.loop);
+  for (const engine::ChunkId& id : gone) deletes.spawn(&delete_into, &context_.copy, id, context_.stopping, &deleted);
   co_await deletes.join();
   CO_TRY(std::move(deleted));
+  CO_TRY(co_await copy_pieces(std::move(updates)));
+  if (has_step && has_updates) CO_TRY(co_await begin_chunks());
+  CO_TRY(co_await copy_pieces(std::move(of_new_chunks)));
+  CO_TRY(co_await target_.take_chunks(std::move(whole), &pace_));
+  for (const ChangedChunk& chunk : *chunks) unfinished_.erase(chunk.id);
+  end_chunks();
+  co_return Result<void>{};
+}
+
+Task<Result<void>> CatchUp::copy_pieces(std::vector<CopyTarget::Piece> pieces) {
   const Time began = context_.loop.now();
   CO_TRY(const uint64_t bytes, co_await target_.take_pieces(std::move(pieces)));
   if (bytes > 0) {
     const Duration rest = piece_pace_.after(bytes, context_.loop.now() - began);
     if (rest.ns > 0) CO_TRY(co_await context_.loop.sleep(rest, context_.stopping));
-  }
-  CO_TRY(co_await target_.take_chunks(std::move(whole), &pace_));
-  co_return Result<void>{};
-}
-
-Task<Result<void>> CatchUp::copy_changed_keys(const std::vector<std::string>* keys) {
-  for (size_t at = 0; at < keys->size();) {
-    kv::ScanResult wanted;
-    for (size_t i = at; i < std::min(keys->size(), at + kKeysPerCall); ++i) wanted.items.push_back({(*keys)[i], {}});
-    srpc::Message<methods::CopyValuesRequest> request;
-    request.meta.count = static_cast<uint32_t>(wanted.items.size());
-    const std::string bytes = encode_items(wanted);
-    CO_TRY(request.data,
-           co_await metadata_chain(&context_.peers.pool(), bytes, mem::Purpose::internal, context_.stopping));
-    CO_TRY(auto reply, co_await ask<methods::CopyValues>(std::move(request)));
-    const std::string batch = metadata_bytes(std::exchange(reply.data, {}));
-    CO_TRY(auto mutations, kv::decode_batch(batch));
-    if (mutations.empty() || mutations.size() > wanted.items.size()) {
-      co_return Error(Errc::protocol_error, "copy_values: the response has the wrong number of values");
-    }
-    at += mutations.size();
-    key_bytes_ += batch.size();
-    CO_TRY(co_await target_.put(std::move(mutations)));
-    if (paced_) CO_TRY(co_await context_.rate.take(batch.size(), context_.stopping));
   }
   co_return Result<void>{};
 }

@@ -136,11 +136,11 @@ Task<Result<void>> CatchUps::copy(Attempt* attempt) {
   if (result) result = co_await copy->note_copy(attempt->stopping);
   attempt->catch_up = &catch_up;
   // A new replica hears of its leader soon.
-  while (result && group.raft()->raft().leader() == raft::MemberId()) {
+  while (result && group.raft()->raft().leader() == raft::MemberId() && !group.raft()->members_after_recovery()) {
     result = co_await loop_.sleep(kPoll, attempt->stopping);
   }
   // Before its turn, so that the end of all can be foretold.
-  if (result) (void)co_await catch_up.measure();
+  if (result && !group.raft()->members_after_recovery()) (void)co_await catch_up.measure();
   Duration pause = kShortestPause;
   std::string problem;  // of the attempt before
   while (result) {

@@ -151,4 +151,15 @@ struct CopyKeys {
   using Reply = CopyKeysReply;
 };
 
+// The same two, after an operator has given up the keys that the leader can't read. The first omits such keys. The
+// second ends before one, or fails with corrupt if that is the first.
+struct SalvageKeys : CopyKeys {
+  static constexpr srpc::MethodId kId{0x0518};
+  static constexpr std::string_view kName = "salvage_keys";
+};
+struct SalvageValues : CopyValues {
+  static constexpr srpc::MethodId kId{0x0519};
+  static constexpr std::string_view kName = "salvage_values";
+};
+
 }  // namespace cairn::replica::methods

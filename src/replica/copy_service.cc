@@ -25,6 +25,9 @@ constexpr uint64_t kScanningLag = 64;  // entries
 // Written during the last step of a copy: the log must still have it afterwards.
 constexpr uint64_t kLastStepBytes = uint64_t{8} << 20;
 constexpr srpc::MethodOptions kFew{.max_concurrent = 64, .max_data = 0};
+constexpr srpc::MethodOptions kWithKeys{.max_concurrent = 64, .max_data = kv::kMaxBatchBytes};
+constexpr srpc::MethodOptions kWithRange{
+    .max_concurrent = 64, .max_data = 0, .max_tail = 2 * (methods::kMaxKeyBytes + 1)};
 
 raft::Index applied_by(const RaftLog& log) { return log.state().of_group(log.applied_index()); }
 
@@ -32,13 +35,13 @@ raft::Index applied_by(const RaftLog& log) { return log.state().of_group(log.app
 
 void CopyService::register_with(srpc::Server& server) {
   server.register_method<methods::CopyList>(*this, &CopyService::list, kFew);
-  server.register_method<methods::CopyValues>(*this, &CopyService::values,
-                                              {.max_concurrent = 64, .max_data = kv::kMaxBatchBytes});
+  server.register_method<methods::CopyValues>(*this, &CopyService::values<&Group::copy_key>, kWithKeys);
   server.register_method<methods::CopyDone>(*this, &CopyService::done, kFew);
   server.register_method<methods::CopyChanges>(*this, &CopyService::changes, kFew);
   server.register_method<methods::CopyHold>(*this, &CopyService::hold, kFew);
-  server.register_method<methods::CopyKeys>(
-      *this, &CopyService::keys, {.max_concurrent = 64, .max_data = 0, .max_tail = 2 * (methods::kMaxKeyBytes + 1)});
+  server.register_method<methods::CopyKeys>(*this, &CopyService::keys<&Group::copy_keys>, kWithRange);
+  server.register_method<methods::SalvageKeys>(*this, &CopyService::keys<&Group::salvage_keys>, kWithRange);
+  server.register_method<methods::SalvageValues>(*this, &CopyService::values<&Group::salvage_key>, kWithKeys);
 }
 
 Result<Group*> CopyService::leading(Le32 group, Le64 term, raft::Index seen) {
@@ -128,6 +131,7 @@ CopyService::Reply<methods::CopyChanges> CopyService::changes(srpc::CallContext&
   co_return reply;
 }
 
+template <auto kRead>
 CopyService::Reply<methods::CopyValues> CopyService::values(srpc::CallContext& context,
                                                             Request<methods::CopyValues> request) {
   CO_TRY(kv::ScanResult keys, decode_items(metadata_bytes(request.data), request.meta.count));
@@ -136,7 +140,9 @@ CopyService::Reply<methods::CopyValues> CopyService::values(srpc::CallContext& c
   size_t bytes = 0;
   for (kv::KeyValue& item : keys.items) {
     CO_TRY(Group * group, leading(request.meta.group, request.meta.term, raft::Index(request.meta.seen)));
-    CO_TRY(auto value, co_await group->copy_key(item.key, context.cancel));
+    auto read = co_await (group->*kRead)(item.key, context.cancel);
+    if (read.code() == Errc::corrupt && !batch.empty()) break;
+    CO_TRY(auto value, std::move(read));
     bytes += item.key.size() + (value ? value->size() : 0) + sizeof(kv::MutationHeader);
     if (bytes > kCopyBatchBytes && !batch.empty()) break;
     batch.push_back({.key = std::move(item.key), .value = std::move(value)});
@@ -155,6 +161,7 @@ CopyService::Reply<methods::CopyDone> CopyService::done(srpc::CallContext& /*con
   co_return srpc::Message<srpc::None>{};
 }
 
+template <auto kRead>
 CopyService::Reply<methods::CopyKeys> CopyService::keys(srpc::CallContext& context,
                                                         Request<methods::CopyKeys> request) {
   if (request.meta.begin_bytes > request.tail.size())
@@ -165,7 +172,7 @@ CopyService::Reply<methods::CopyKeys> CopyService::keys(srpc::CallContext& conte
                         .end = request.tail.substr(request.meta.begin_bytes),
                         .max_items = SIZE_MAX,
                         .max_bytes = methods::kPageOfKeyBytes};
-  CO_TRY(const kv::ScanResult page, co_await group->copy_keys(std::move(range), context.cancel));
+  CO_TRY(const kv::ScanResult page, co_await (group->*kRead)(std::move(range), context.cancel));
   CO_TRY(group, leading(request.meta.group, request.meta.term, {}));
   reply.meta.applied = applied_by(*group->raft()).value;
   const std::string items = encode_items(page);

@@ -20,10 +20,13 @@ class CopyService {
   using Request = srpc::Message<typename M::Request>;
 
   Reply<methods::CopyList> list(srpc::CallContext& context, Request<methods::CopyList> request);
+  // `kRead` is the method of Group that reads them.
+  template <auto kRead>
   Reply<methods::CopyValues> values(srpc::CallContext& context, Request<methods::CopyValues> request);
   Reply<methods::CopyDone> done(srpc::CallContext& context, Request<methods::CopyDone> request);
   Reply<methods::CopyChanges> changes(srpc::CallContext& context, Request<methods::CopyChanges> request);
   Reply<methods::CopyHold> hold(srpc::CallContext& context, Request<methods::CopyHold> request);
+  template <auto kRead>
   Reply<methods::CopyKeys> keys(srpc::CallContext& context, Request<methods::CopyKeys> request);
 
   // The group, if this replica leads it in `term` and has applied `seen`. Also one that can't serve clients, for want

@@ -269,6 +269,7 @@ Task<Result<std::optional<std::string>>> Group::kv_get(std::string key, CancelTo
   const UnderWay under_way(*this);
   CO_TRY(co_await before_key_read(cancel));
   const uint64_t began = tenure();
+  CO_TRY(or_elsewhere(check_trusted(key)));
   co_return checked(or_elsewhere(co_await kv_->get(std::move(key))), began);
 }
 
@@ -276,13 +277,14 @@ Task<Result<kv::ScanResult>> Group::kv_scan(kv::ScanOptions options, CancelToken
   const UnderWay under_way(*this);
   CO_TRY(co_await before_key_read(cancel));
   const uint64_t began = tenure();
-  co_return checked(co_await scan_readable_keys(std::move(options)), began);
+  co_return checked(or_elsewhere(co_await scan_readable_keys(std::move(options))), began);
 }
 
 Task<Result<void>> Group::kv_batch(kv::Batch batch, mem::Purpose purpose, WriteContext write) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_read(write.cancel));  // conditions are reads
   write.tenure = tenure();
+  for (const kv::Condition& condition : batch.conditions) CO_TRY(or_elsewhere(check_trusted(condition.key)));
   const bool changes = !batch.mutations.empty();
   if (batch.brings_data) CO_TRY(room_for_data());
   if (changes && (purpose == mem::Purpose::client || is_bulk_insert(batch))) CO_TRY(kv_->room_to_grow());

@@ -155,6 +155,11 @@ class Group final : private StateMachine {
   Task<Result<std::vector<engine::ChunkId>>> copy_list(engine::ChunkId after, size_t limit, CancelToken cancel);
   Task<Result<std::optional<std::string>>> copy_key(std::string key, CancelToken cancel);
   Task<Result<kv::ScanResult>> copy_keys(kv::ScanOptions options, CancelToken cancel);
+  // The same for a copy that does without corrupt keys. These become suspect here, since the copy has other values.
+  Task<Result<std::optional<std::string>>> salvage_key(std::string key, CancelToken cancel);
+  Task<Result<kv::ScanResult>> salvage_keys(kv::ScanOptions options, CancelToken cancel);
+  // If the store can read all suspect keys again, the replica compares them with the leader's. At any rate of calls.
+  Task<void> recheck_suspect_keys();
   // About: all keys, and the chunks behind `after` that changed after `since`.
   Task<uint64_t> bytes_to_copy(engine::ChunkId after, engine::Index since);
   // Notes which keys change from now on; writes pause for a moment. take_changed_keys() gives those since the last
@@ -264,6 +269,8 @@ class Group final : private StateMachine {
     return read;
   }
   Error on_corrupt_keys(Error why);
+  // Errors: corrupt (it is suspect).
+  Result<void> check_trusted(const std::string& key) const;
   Task<Result<kv::ScanResult>> scan_readable_keys(kv::ScanOptions options);
   // Of a call that has changed nothing: unavailable, if this replica has failed and there are others.
   Error refusal(Error why) const;
@@ -297,6 +304,7 @@ class Group final : private StateMachine {
   Semaphore edits_;              // writes that hold data and need memory for the pages around it
   std::optional<Error> failed_;  // couldn't be opened
   bool closing_ = false;
+  Time next_key_check_{};
   size_t under_way_ = 0;
   Event idle_;
 

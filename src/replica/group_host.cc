@@ -111,6 +111,9 @@ void GroupHost::tick(void* self) {
     replicated = true;
     const control::GroupEntry& entry = *host.map_.find_group(id);
     if (host.fitness_.demoted) copy.group->raft()->shed_leadership(entry);
+    if (!copy.group->raft()->state().suspect_keys.empty()) {
+      host.scope_.spawn(&Group::recheck_suspect_keys, copy.group.get());
+    }
     if (copy.group->raft()->is_quiet(entry)) {
       ++quiet;
       continue;

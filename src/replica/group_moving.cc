@@ -42,13 +42,18 @@ Task<Result<std::vector<engine::ChunkId>>> Group::copy_list(engine::ChunkId afte
 Task<Result<std::optional<std::string>>> Group::copy_key(std::string key, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_copy(cancel));
-  co_return or_elsewhere(co_await kv_->get(std::move(key)));
+  auto value = co_await kv_->get(key);
+  if (const Result<void> trusted = check_trusted(key); !trusted) value = trusted.error();
+  if (value.code() == Errc::corrupt) (void)on_corrupt_keys(value.error());
+  co_return value;
 }
 
 Task<Result<kv::ScanResult>> Group::copy_keys(kv::ScanOptions options, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_copy(cancel));
-  co_return co_await scan_readable_keys(std::move(options));
+  auto page = co_await scan_readable_keys(std::move(options));
+  if (page.code() == Errc::corrupt) (void)on_corrupt_keys(page.error());
+  co_return page;
 }
 
 Task<void> Group::watch_keys(size_t most_bytes) {

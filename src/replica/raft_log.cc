@@ -68,6 +68,7 @@ Result<void> RaftLog::load_state() {
   state_.ballot.term = raft::Term(SoloLog::kTerm.value);
   if (options_.founders.voters.empty()) {
     state_.copying = true;
+    state_.progress = first_progress();
     state_.begin_local = shard_.effective_index(group_);
   } else if (options_.begins_empty) {
     // The shard may have numbered the entries of an earlier replica.
@@ -378,7 +379,7 @@ void RaftLog::note_applied() {
 // takes a quorum that stores what was in flight, and so needs space. No response waits for this record.
 void RaftLog::save_commit_index() {
   replay_bytes_ = 0;
-  state_.committed = raft::Index(applied_.level());
+  state_.committed = std::max(state_.committed, raft::Index(applied_.level()));
   (void)writer_.save(state_.encode());
 }
 
@@ -414,6 +415,7 @@ Task<Result<raft::AppendReply>> RaftLog::on_request(raft::Append request, std::v
     CO_TRY(raft::EntryInfo info, info_of(kept.entry));
     request.entries.push_back(std::move(info));
   }
+  if (guarded_tail_ > raft_->commit() && replaces_guarded_tail(request)) raft_->know_committed(guarded_tail_);
   const raft::Raft::Taken taken = raft_->on_request(request, clock_.now());
   if (taken.contradicts) {
     diverge();

@@ -167,6 +167,24 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   void follow_recovery(const control::GroupEntry& entry);
   // It has committed entries that the leader lacks. It keeps them, and takes no part until an operator decides.
   bool has_diverged() const { return diverged_; }
+  // Another member may have voted after it had gone back, so any entry here may be committed.
+  void guard_tail();
+  // Set when a recovery restarts the group from this replica in the middle of a copy.
+  const std::optional<raft::Members>& members_after_recovery() const { return members_after_recovery_; }
+
+  // Corrupt keys, in raft_log_corruption.cc. See ReplicaState::suspect_keys.
+  Task<Result<void>> suspect_keys(KeyRange range);
+  void forget_suspect_keys() { state_.suspect_keys = {}; }
+  // Begins a copy that compares all keys, if all other members are in sync.
+  void compare_keys_again();
+  void note_corrupt_keys() { has_corrupt_keys_ = true; }
+  bool has_corrupt_keys() const { return has_corrupt_keys_; }
+  void note_leader_lacks_keys(bool lacks);
+  // The copy needs keys that the leader can't read, and no other replica has taken over.
+  bool is_copy_blocked() const;
+  // An operator has decided that the blocked copy goes on without them.
+  bool accepts_key_loss() const { return accepts_key_loss_; }
+
   // The learner that steering would promote if the group had a third replica; 0: none.
   raft::MemberId standby() const { return standby_; }
   void set_standby(raft::MemberId member) { standby_ = member; }
@@ -176,7 +194,8 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
     // Orders that the leader sent before it learned of a copy's end still arrive after it.
     const bool ordered =
         raft_->must_copy() && shares_leaders_history() && copied_at_ + options_.election_timeout < now();
-    return (state_.copying || ordered || is_starved()) && !failed_ && !diverged_ && !stopping_ && shard_.health();
+    return (state_.copying || ordered || must_compare_keys_ || is_starved()) && !failed_ && !diverged_ && !stopping_ &&
+           shard_.health();
   }
   // From now on the shard's entries of the group are those that bring the copy. Votes go on. False: it isn't needed any
   // more.
@@ -187,7 +206,8 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
     raft::Index index;  // of the group's log: everything up to it is in the state
     raft::Term term;
     raft::Members members;
-    raft::Index until;  // some of it may be as new as this
+    raft::Index until;    // some of it may be as new as this
+    TermHistory terms{};  // the leader's; empty: not known
   };
   Task<Result<void>> note_progress(CopyProgress progress);
   // The shard has the whole state, and applied all that brought it.
@@ -269,6 +289,10 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   Task<void> compare_history(raft::MemberId leader, raft::Term term);
   bool note_term(raft::Index index);
   void diverge();
+  // The last entry that no leader may replace.
+  raft::Index guarded_index() const;
+  bool replaces_guarded_tail(const raft::Append& request) const;
+  CopyProgress first_progress() const;
 
   bool takes_part() const { return has_state() && !diverged_; }
   bool has_state() const { return raft_ && !failed_ && !stopping_ && !state_.copying && !restoring_; }
@@ -363,7 +387,13 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   bool comparing_history_ = false;
   raft::Term compared_term_{};  // whose leader has all that is committed here
   raft::Index applied_at_tick_{};
-  Time commit_saved_at_{INT64_MIN};
+  raft::Index guarded_tail_{};
+  uint64_t followed_recovery_ = 0;  // GroupEntry::recovered
+  std::optional<raft::Members> members_after_recovery_;
+  std::optional<std::pair<raft::Term, Time>> leader_lacks_keys_;  // since when
+  bool accepts_key_loss_ = false;
+  bool has_corrupt_keys_ = false;
+  bool must_compare_keys_ = false;
   raft::MemberId standby_{};
   std::map<raft::MemberId, std::shared_ptr<QuietSession>> sessions_;  // by the member at their other end
   std::pair<raft::Term, raft::Role> sessions_of_{};                   // in which they were joined

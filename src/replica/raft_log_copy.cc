@@ -38,6 +38,11 @@ void RaftLog::copy_ended() {
   act();
 }
 
+CopyProgress RaftLog::first_progress() const {
+  if (peers_.cluster_format() < control::kRecoveryFormat) return {};
+  return {.finished_until = CopyProgress::kAllFinished};
+}
+
 // What the group has agreed on is applied first. The indexes of the rest will be those of entries that bring the copy.
 Task<Result<void>> RaftLog::stop_applying() {
   while (applied_.level() < std::min(raft_->commit().value, persisted_.level())) {
@@ -55,10 +60,15 @@ Task<Result<void>> RaftLog::stop_applying() {
   std::tie(state_.floor_term, state_.floor) =
       std::max(std::pair(state_.floor_term, state_.floor), std::pair(state_.begin_term, state_.begin));
   raft_->set_vote_floor(state_.floor_term, state_.floor);
+  // A split that is not applied has not taken the child's chunks away.
+  const uint32_t last_hash = state_.members.last_hash;
   state_.members = raft_->log().members();
-  state_.progress = {};
+  state_.members.last_hash = last_hash;
+  guarded_tail_ = {};
+  state_.progress = first_progress();
   state_.progress.seen = state_.progress.since = raft::Index(applied_.level());
   if (applied_.level() > 0) state_.progress.scan = CopyProgress::Scan::none;
+  if (std::exchange(must_compare_keys_, false)) state_.progress.scan = CopyProgress::Scan::keys;
   save_state();
   CO_TRY(co_await saved_.reach(saves_));
   writer_.cut(state_.begin_local + 1);
@@ -107,6 +117,8 @@ Task<Result<void>> RaftLog::end_copy(CopiedState copied) {
   state_.copied_until = copied.until;
   state_.committed = copied.index;
   state_.members = copied.members;
+  // A gap in the history would hide a divergence from a replica that left within it.
+  if (!copied.terms.empty()) state_.terms = std::move(copied.terms);
   state_.copying = false;
   state_.progress = {};
   save_state();
@@ -121,6 +133,9 @@ Task<Result<void>> RaftLog::end_copy(CopiedState copied) {
   persisted_.reset(copied.index.value);
   applied_.reset(copied.index.value);
   restoring_ = false;
+  members_after_recovery_.reset();
+  leader_lacks_keys_.reset();
+  accepts_key_loss_ = false;
   copied_at_ = now();
   LOG(info, "group {}: member {} has copied the state up to entry {}", group_.value, options_.self.value,
       copied.index.value);

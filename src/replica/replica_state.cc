@@ -10,6 +10,7 @@ struct StateOnDisk {
   static constexpr uint16_t kVersion = 2;
   static constexpr uint16_t kVersionWithTerms = 3;  // a TermHistory comes before the members
   static constexpr uint16_t kCopying = 1;
+  static constexpr uint16_t kExtended = 2;  // finished_until and the suspect keys follow the terms
   Le16 version;
   Le16 flags;
   Le32 self;
@@ -35,8 +36,10 @@ static_assert(sizeof(StateOnDisk) == 128);
 
 std::string ReplicaState::encode() const {
   StateOnDisk disk{};
-  disk.version = terms.empty() ? StateOnDisk::kVersion : StateOnDisk::kVersionWithTerms;
-  disk.flags = copying ? StateOnDisk::kCopying : uint16_t{0};
+  const bool is_extended = progress.finished_until != engine::Index() || !suspect_keys.empty();
+  disk.version = terms.empty() && !is_extended ? StateOnDisk::kVersion : StateOnDisk::kVersionWithTerms;
+  disk.flags =
+      static_cast<uint16_t>((copying ? StateOnDisk::kCopying : 0) | (is_extended ? StateOnDisk::kExtended : 0));
   disk.self = self.value;
   disk.map_epoch = map_epoch;
   disk.term = ballot.term.value;
@@ -53,8 +56,14 @@ std::string ReplicaState::encode() const {
   disk.floor = floor.value;
   disk.committed = committed.value;
   disk.copy_done = progress.done;
-  return std::string(reinterpret_cast<const char*>(&disk), sizeof disk) + (terms.empty() ? "" : terms.encode()) +
-         members.encode();
+  std::string bytes(reinterpret_cast<const char*>(&disk), sizeof disk);
+  if (disk.version == StateOnDisk::kVersionWithTerms) bytes += terms.encode();
+  if (is_extended) {
+    const Le64 finished_until(progress.finished_until.value);
+    bytes.append(reinterpret_cast<const char*>(&finished_until), sizeof finished_until);
+    bytes += suspect_keys.encode();
+  }
+  return bytes + members.encode();
 }
 
 Result<ReplicaState> ReplicaState::decode(std::string_view bytes) {
@@ -88,6 +97,15 @@ Result<ReplicaState> ReplicaState::decode(std::string_view bytes) {
   bytes.remove_prefix(sizeof disk);
   if (disk.version == StateOnDisk::kVersionWithTerms) {
     TRY(state.terms, TermHistory::decode(bytes));
+  }
+  if ((disk.flags & StateOnDisk::kExtended) != 0) {
+    Le64 finished_until;
+    if (bytes.size() < sizeof finished_until) return Error(Errc::corrupt, "the state of a replica is too short");
+    // cairn-allow(memcpy): a record, not payload
+    std::memcpy(&finished_until, bytes.data(), sizeof finished_until);
+    bytes.remove_prefix(sizeof finished_until);
+    state.progress.finished_until = engine::Index(finished_until);
+    TRY(state.suspect_keys, KeyRanges::decode(bytes));
   }
   TRY(state.members, raft::Members::decode(bytes));
   return state;

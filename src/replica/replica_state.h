@@ -15,6 +15,7 @@
 #include "engine/types.h"
 #include "raft/members.h"
 #include "raft/raft.h"
+#include "replica/key_ranges.h"
 #include "replica/term_history.h"
 
 namespace cairn::replica {
@@ -29,6 +30,9 @@ struct CopyProgress {
   raft::Index round{};
   raft::Index seen{};  // some of it may be as new as this: it can't go on with a leader that knows less
   engine::ChunkId done{};
+  // Chunks with a later change may be half copied. 0: not known, as in a copy that began before cluster format 3.
+  static constexpr engine::Index kAllFinished{UINT64_MAX};
+  engine::Index finished_until{};
 };
 
 struct ReplicaState {
@@ -51,6 +55,8 @@ struct ReplicaState {
   CopyProgress progress;
   raft::Members members;
   TermHistory terms;  // empty before cluster format 3
+  // A state copy could not read these keys here, so they may differ from the group's. They are not served.
+  KeyRanges suspect_keys{};
 
   std::string encode() const;
   // Errors: corrupt, unsupported.

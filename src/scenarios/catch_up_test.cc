@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/units.h"
+#include "replica/catch_ups.h"
 #include "scenarios/cluster_test_base.h"
 
 namespace cairn::scenarios {
@@ -12,7 +13,10 @@ namespace {
 struct CatchUpTest : ClusterTestBase {
   static constexpr uint32_t kChunkSize = 512 * kKiB;
 
-  CatchUpTest() : ClusterTestBase({.machines = 4, .data_bytes = 40 * kMiB}) { make_leader(machine(0)); }
+  explicit CatchUpTest(uint32_t format = control::kFirstFormat)
+      : ClusterTestBase({.machines = 4, .data_bytes = 40 * kMiB, .format = format}) {
+    make_leader(machine(0));
+  }
   ~CatchUpTest() override {
     stop_load = true;
     world.sim.run(world.gateway_loop(), &Scope::join, &background);
@@ -169,6 +173,59 @@ TEST_F(CatchUpTest, YieldsToClientsOfTheLeaderAndStillEnds) {
   EXPECT_LE(machine(3).node().groups().copies().done_bytes, 8 * kMiB);
   (void)wait_for_copy(machine(3), seconds(1));
   expect_equal_replicas();
+}
+
+TEST_F(CatchUpTest, ARepairWaitsForFollowersThatHaveNotAppliedAClone) {
+  fill_chunks(1);
+  machine(0).stop(End::stop);  // empties its cache
+  machine(0).start();
+  make_leader(machine(0));
+  machine(0).disk().faults().read_error_ppm = 1'000'000;
+  ASSERT_TRUE(call(&client::Client::chunk_clone, chunk(0), chunk(1)));
+  ASSERT_FALSE(machine(1).shard().stat(chunk(1)) || machine(2).shard().stat(chunk(1)));
+  EXPECT_TRUE(world.sim.run(machine(0).loop(), &replica::Group::copy_read, machine(0).node().groups().own(kGroup),
+                            chunk(1), 0U, 4096U, CancelToken()));
+  EXPECT_GT(machine(0).disk().stats().read_errors, 0U);
+}
+
+// From cluster format 3 on, a copy also records which chunks are half copied.
+struct TrackedCatchUpTest : CatchUpTest {
+  TrackedCatchUpTest() : CatchUpTest(control::kRecoveryFormat) {}
+};
+
+TEST_F(TrackedCatchUpTest, EndsOnASlowDiskWhileChunksAreCreatedAndUpdated) {
+  fill_chunks(1);
+  slow_down(machine(3), milliseconds(40));
+  load_pause = milliseconds(25);
+  background.spawn(&CatchUpTest::write_pages, this, 64U);
+  add_replica_on_fourth_machine();
+  (void)wait_for_copy(machine(3), seconds(30));
+  slow_down(machine(3), microseconds(50));
+  expect_equal_replicas();
+}
+
+struct TwoCopiesTest : ClusterTestBase {
+  TwoCopiesTest() : ClusterTestBase({.replicas = 1}) {}
+};
+
+// As when a replica hangs on its device, and the one that replaces it is on the same reactor.
+TEST_F(TwoCopiesTest, OfOneGroupAreTrackedApart) {
+  machine(0).stop(End::kill);
+  for (const size_t number : {1, 2}) world.add_replica(kGroup, machine(number));
+  world.publish_map();
+  world.sim.run_for(seconds(1));
+  replica::Group* hung = machine(1).node().groups().own(kGroup);
+  replica::Group* replacement = machine(2).node().groups().own(kGroup);
+  replica::CatchUps copies(machine(1).loop(), *machine(1).node().groups().peers(), nullptr);
+  copies.begin(*hung);
+  copies.cancel(hung);
+  EXPECT_EQ(copies.status().groups, 0U) << "a cancelled copy keeps no place";
+  copies.begin(*replacement);
+  copies.cancel(hung);
+  EXPECT_EQ(copies.status().groups, 1U);
+  copies.cancel(replacement);
+  world.sim.run_for(seconds(1));
+  world.sim.run(machine(1).loop(), &replica::CatchUps::close, &copies);
 }
 
 TEST_F(CatchUpTest, FollowersGetPayloadWithoutACopy) {

@@ -221,6 +221,7 @@ bool ClusterWorld::replicas_are_level() const {
       if (member == 0) continue;
       if (log == nullptr || log->state().self.value != member || log->must_copy()) return false;
       if (log->state().of_group(log->applied_index()) != last) return false;
+      if (!log->state().suspect_keys.empty()) return false;
     }
   }
   return true;

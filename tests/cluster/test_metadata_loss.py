@@ -12,6 +12,7 @@ sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "e2e")]
 from cairntest import corruption, device_files, payload, release, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
+from cairntest.recovery import commands_in, problem  # noqa: E402
 from test_metadata_corruption import (  # noqa: E402
     BODIES, codes, damage_object, fill, unreadable, write_through_compactions)
 
@@ -63,6 +64,49 @@ class InACluster(unittest.TestCase):
         for node in self.cluster.nodes:
             node.start()
         self.assert_all_repaired(self.cluster.nodes)
+
+
+class WithAStaleReplica(unittest.TestCase):
+    """One node has missed changes and must compare all keys, and the third is down."""
+
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(3, "256MiB", {"cluster.groups": 4}))
+        self.stale, self.dead, self.current = self.cluster.nodes
+        fill(self.current)
+        self.current.s3().put("bucket", "deleted", b"old")
+        self.cluster.wait_healthy()
+        self.stale.stop()
+        self.current.s3().put("bucket", "missed", b"new")
+        self.current.s3().delete("bucket", "deleted")
+        self.dead.stop(), self.current.stop()
+
+    def start_with_damage_on(self, node):
+        damage_object(node, "20", with_redundancy=True)
+        self.stale.start(), self.current.start()
+
+    def assert_serves_all(self):
+        client = self.stale.s3()
+        eventually(lambda: client.request("GET", "bucket", "missed").body == b"new", "the group has a quorum")
+        self.assertEqual(unreadable(self.stale), [])
+        self.assertEqual(client.request("GET", "bucket", "deleted").status, 404)
+
+    def test_a_damaged_follower_catches_up(self):
+        self.start_with_damage_on(self.stale)
+        self.assert_serves_all()
+        self.dead.start()
+        self.cluster.wait_healthy(300)
+        self.assert_serves_all()
+
+    def test_a_damaged_leader_needs_the_printed_recovery(self):
+        self.start_with_damage_on(self.current)
+        [command] = commands_in(problem(self.current, "catch_up_blocked")["cure"])
+        self.assertIn("give up the corrupt keys", self.stale.cli(*command).stdout)
+        self.stale.answer(*command, "--yes")
+        self.assert_serves_all()
+        self.cluster.token = self.stale.answer("cluster", "token")["join_token"]
+        self.cluster.add()
+        self.cluster.wait_healthy(300)
+        self.assert_serves_all()
 
 
 class BadSectors(unittest.TestCase):

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Nodes and devices that are lost for good, with pools of one and two replicas, and before the format step."""
 
+import json
 import pathlib
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import release, suite  # noqa: E402
+from cairntest import payload, release, suite  # noqa: E402
 from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 from cairntest.recovery import Objects, RecoveryTest, problem  # noqa: E402
 
@@ -25,6 +26,31 @@ class LostNodes(RecoveryTest):
         first.stop()
         second.answer("cluster", "recover", "--yes")
         self.assert_serves(second, objects)
+
+    def test_the_last_node_is_in_the_middle_of_its_copies(self):
+        cluster = self.cluster(settings={"cluster.groups": 4})
+        last, *lost = cluster.nodes
+        objects = Objects(last)
+        cluster.wait_healthy()
+        last.answer("cluster", "rebuild-rate", "1MiB/s")
+        last.stop()
+        missed = {(objects.buckets[n % 4], f"missed {n}"): payload.make(n, 3 << 20) for n in range(12)}
+        for name, body in missed.items():
+            lost[0].s3().put(*name, body)
+        for node in lost:
+            node.stop()
+        for node in cluster.nodes:
+            node.start()
+        used = last.metric("engine_space_bytes", state="used")
+        eventually(lambda: last.metric("engine_space_bytes", state="used") > used + (20 << 20), "it has copied a part")
+        for node in lost:
+            node.kill()
+        self.assertIn("partial_copy", [part["loss"] for part in last.answer("cluster", "recover", "--yes")["losses"]])
+        self.assert_serves(last, objects)
+        named = {(one["bucket"], one["key"]) for one in json.loads(last.cli("check", "lost", "--json").stdout)["names"]}
+        for name, body in missed.items():
+            reply = last.s3().request("GET", *name)
+            self.assertTrue(reply.status >= 500 if name in named else reply.status == 404 or reply.body == body, name)
 
     def test_before_the_format_step(self):
         cluster = self.cluster(kind=ReleasedCluster)

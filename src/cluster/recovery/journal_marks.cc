@@ -39,6 +39,7 @@ std::string JournalMarks::encode() const {
   message.set_recovery_epoch(recovery_epoch);
   encode_marks(own, *message.mutable_own());
   encode_marks(witnessed, *message.mutable_witnessed());
+  encode_marks(voted_from, *message.mutable_voted_from());
   for (const Id128& device : rolled_back) message.add_rolled_back(control::id_bytes(device));
   return control::seal_message(kMarksSeal, kMarksVersion, message);
 }
@@ -49,6 +50,7 @@ Result<JournalMarks> JournalMarks::decode(std::string_view bytes) {
   TRY(marks.node, control::parse_id(message.node(), kMarksName));
   TRY(marks.own, decode_marks(message.own()));
   TRY(marks.witnessed, decode_marks(message.witnessed()));
+  TRY(marks.voted_from, decode_marks(message.voted_from()));
   for (const std::string& device : message.rolled_back()) {
     TRY(const Id128 id, control::parse_id(device, kMarksName));
     marks.rolled_back.insert(id);

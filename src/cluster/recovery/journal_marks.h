@@ -27,6 +27,8 @@ struct JournalMarks {
   MarksByDevice own{};
   MarksByDevice witnessed{};      // of the receiver's devices; when stored, of all other nodes' devices
   std::set<Id128> rolled_back{};  // only stored: own devices that have not caught up
+  // Only sent: where own devices were opened, if their replicas may have voted since.
+  MarksByDevice voted_from{};
 
   bool operator==(const JournalMarks&) const = default;
 

@@ -75,7 +75,7 @@ Task<Result<uint32_t>> Member::accept_loss(Id128 owner) {
     }
     CO_TRY(require_cluster());
     CO_TRY(co_await change([&plan](control::ClusterMap& next) { return apply_recovery(next, plan); }));
-    const auto emptied = std::ranges::count(plan.groups, GroupRecovery::Loss::everything, &GroupRecovery::loss);
+    const auto emptied = std::ranges::count_if(plan.groups, &loses_chunks, &GroupRecovery::loss);
     LOG(error, "{} groups had their only replica on {}; their data is discarded", emptied, owner.to_string());
     co_await wait_for_leaders(plan);
     co_return static_cast<uint32_t>(emptied);

@@ -18,6 +18,7 @@ struct Remnant {
   Id128 node{};
   uint32_t member = 0;
   LogReport log{};
+  uint64_t bytes = 0;
 
   bool is_whole() const { return !log.copying; }
   bool has_diverged() const { return log.diverged; }
@@ -48,7 +49,15 @@ bool can_elect(const Remnants& remnants) {
 bool may_lack_writes(const Remnants& remnants, const Remnant& survivor) {
   const auto agrees = [&](const Remnant& voter) { return voter.votes_for(survivor); };
   const auto may_be_ahead = [&](raft::MemberId member) { return any_remnant(remnants, member, agrees) ? 0 : 1; };
-  return !agrees(survivor) || survivor.log.members.agreed<int>(may_be_ahead) == 1;
+  return !agrees(survivor) || survivor.log.lacks_keys || survivor.log.members.agreed<int>(may_be_ahead) == 1;
+}
+
+std::optional<Remnant> most_complete_copy(Remnants remnants) {
+  std::erase_if(remnants, [](const Remnant& one) { return one.is_whole(); });
+  if (remnants.empty()) return std::nullopt;
+  return std::ranges::max(remnants, {}, [](const Remnant& one) {
+    return std::tuple(one.log.has_all_keys, one.log.last, one.bytes, one.member);
+  });
 }
 
 uint32_t highest_member(const control::GroupEntry& entry) {
@@ -93,11 +102,12 @@ class RecoveryPlanner {
       const ReplicaReport* report = found == reports_.end() ? nullptr : found->second;
       if (report != nullptr && !report->log && !report->problem.empty()) continue;
       // One that is not open yet has nothing. A single replica (member 0) leads once it has been converted.
-      remnants.push_back({.place = replica.place,
-                          .node = replica.node,
-                          .member = replica.member,
-                          .log = report != nullptr ? report->log.value_or(LogReport{.has_leader = true})
-                                                   : LogReport{.copying = true}});
+      remnants.push_back(
+          {.place = replica.place,
+           .node = replica.node,
+           .member = replica.member,
+           .log = report != nullptr ? report->log.value_or(LogReport{.has_leader = true}) : LogReport{.copying = true},
+           .bytes = report != nullptr ? report->bytes : 0});
     }
     return remnants;
   }
@@ -108,7 +118,7 @@ class RecoveryPlanner {
       resolve_divergence(group, remnants);
       return {};
     }
-    if (groups_[group.value].leader) return {};
+    if (unblock_copy(group, remnants) || groups_[group.value].leader) return {};
     Remnants whole = remnants;
     std::erase_if(whole, [](const Remnant& one) { return !one.is_whole(); });
     const bool has_election = can_elect(remnants);
@@ -118,14 +128,15 @@ class RecoveryPlanner {
       ++plan_.electing_groups;
       return {};
     }
-    if (whole.empty()) return begin_empty(group);
+    if (whole.empty()) return restart_from_copy(group, remnants) ? Result<void>() : begin_empty(group);
     put_most_advanced_first(whole);
     restart(group, whole, may_lack_writes(remnants, whole.front()) ? Loss::recent_writes : Loss::none);
     return {};
   }
 
   static void put_most_advanced_first(Remnants& remnants) {
-    std::ranges::sort(remnants, std::greater(), [](const Remnant& one) { return std::pair(one.log.last, one.member); });
+    std::ranges::sort(remnants, std::greater(),
+                      [](const Remnant& one) { return std::tuple(one.log.last, !one.log.lacks_keys, one.member); });
   }
 
   void resolve_divergence(engine::GroupId group, const Remnants& remnants) {
@@ -149,22 +160,55 @@ class RecoveryPlanner {
     plan_.groups.push_back({.group = group, .loss = Loss::other_history, .entry = std::move(entry)});
   }
 
+  // Only one copy may fill the gaps with its own keys, and no replica with other values for them may return.
+  bool unblock_copy(engine::GroupId group, const Remnants& remnants) {
+    const std::optional<Remnant> copy = most_complete_copy(remnants);
+    if (!copy || !copy->log.lacks_keys || std::ranges::count_if(remnants, &Remnant::is_whole) != 1) return false;
+    control::GroupEntry entry = survey_.map.groups[group.value];
+    entry.survivor = 0;
+    std::erase(entry.leaving, copy->member);
+    const auto stays = [&](const Remnant& one) { return one.is_whole() || one.member == copy->member; };
+    for (const uint32_t member : entry.members) {
+      if (!any_remnant(remnants, raft::MemberId(member), stays) && !entry.is_leaving(member))
+        entry.leaving.push_back(member);
+    }
+    give_up_silent_nodes(group);
+    plan_.groups.push_back({.group = group, .loss = Loss::unreadable_keys, .entry = std::move(entry)});
+    return true;
+  }
+
+  bool restart_from_copy(engine::GroupId group, const Remnants& remnants) {
+    std::optional<Remnant> copy = most_complete_copy(remnants);
+    if (!copy || (!copy->log.has_all_keys && (copy->bytes == 0 || group == control::kSystemGroup))) return false;
+    // As in RaftLog::follow_recovery().
+    if (copy->log.members.voters.empty()) copy->log.last_hash = survey_.map.groups[group.value].range.last;
+    restart(group, {*copy}, Loss::partial_copy);
+    return true;
+  }
+
+  void give_up_silent_nodes(engine::GroupId group) {
+    for (const ReplicaCondition& replica : groups_[group.value].replicas) {
+      if (!survey_.is_up(replica.node)) plan_.lost_nodes.insert(replica.node);
+    }
+  }
+
   bool follow_parent(engine::GroupId group) {
     const control::GroupEntry& entry = survey_.map.groups[group.value];
     const auto parent = survivors_.find(entry.parent);
     if (entry.split_epoch == 0 || parent == survivors_.end() || parent->second.log.last_hash < entry.range.first)
       return false;
     Remnant child = parent->second;
-    child.log = {};
-    restart(group, {child}, Loss::recent_writes);
+    child.log = {.copying = child.log.copying};
+    restart(group, {child}, child.is_whole() ? Loss::recent_writes : Loss::partial_copy);
     return true;
   }
 
   Result<void> begin_empty(engine::GroupId group) {
     if (group == control::kSystemGroup) {
-      return Error(Errc::condition_failed,
-                   "no whole replica of group 0 is left, which holds the users and the names of all buckets, volumes "
-                   "and file systems; bring back a node or device that has one");
+      return Error(
+          Errc::condition_failed,
+          "no replica with the keys of group 0 is left, which are the users and the names of all buckets, volumes "
+          "and file systems; bring back a node or device that has one");
     }
     const control::GroupEntry& entry = survey_.map.groups[group.value];
     const std::optional<control::Slot> slot = loads_.best(group, 0, [](uint32_t) { return true; });
@@ -198,9 +242,7 @@ class RecoveryPlanner {
       entry.replicas.push_back(one.place);
       entry.members.push_back(one.member);
     }
-    for (const ReplicaCondition& replica : groups_[group.value].replicas) {
-      if (!survey_.is_up(replica.node)) plan_.lost_nodes.insert(replica.node);
-    }
+    give_up_silent_nodes(group);
     survivors_[group] = kept.front();
     plan_.groups.push_back({.group = group, .loss = loss, .entry = std::move(entry)});
   }
@@ -233,7 +275,7 @@ Result<void> apply_recovery(control::ClusterMap& map, const RecoveryPlan& plan) 
     entry = planned;
     entry.range = range;
     entry.epoch = entry.recovered = map.epoch;
-    if (loss == GroupRecovery::Loss::everything) entry.lost_chunks = map.epoch;
+    if (loses_chunks(loss)) entry.lost_chunks = map.epoch;
   }
   for (control::NodeEntry& node : map.nodes) {
     if (plan.lost_nodes.contains(node.id)) node.draining = node.removing = true;

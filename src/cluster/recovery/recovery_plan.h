@@ -5,7 +5,9 @@
 //   a whole replica                             the most advanced one becomes the only voter; absent ones are dropped
 //   a parent that has not split it off yet      it continues where that parent does
 //   replicas with different committed entries   nothing, unless the request says which to keep
-//   no whole replica                            it begins empty
+//   one whole replica, with corrupt keys        the copy that waits for them goes on; absent replicas are dropped
+//   only replicas in the middle of a copy       the most complete one restarts it, without its half-copied chunks
+//   nothing                                     it begins empty
 #pragma once
 
 #include <cstdint>
@@ -31,6 +33,8 @@ struct GroupRecovery {
     recent_writes,  // possibly
     other_history,  // the writes of one side of a divergence
     everything,
+    unreadable_keys,  // they go back to older values, or are absent
+    partial_copy,     // what the survivor has not copied, and the chunks that it was copying
   };
 
   engine::GroupId group{};
@@ -39,6 +43,10 @@ struct GroupRecovery {
 
   bool operator==(const GroupRecovery&) const = default;
 };
+
+inline bool loses_chunks(GroupRecovery::Loss loss) {
+  return loss == GroupRecovery::Loss::everything || loss == GroupRecovery::Loss::partial_copy;
+}
 
 struct RecoveryPlan {
   std::vector<GroupRecovery> groups{};
@@ -49,7 +57,7 @@ struct RecoveryPlan {
   bool operator==(const RecoveryPlan&) const = default;
 };
 
-// Errors: condition_failed (the system group has no whole replica), no_space (an empty group has no place).
+// Errors: condition_failed (no replica has the system group's keys), no_space (an empty group has no place).
 Result<RecoveryPlan> plan_recovery(const Survey& survey, const RecoveryRequest& request);
 // `map` has the next epoch and format 3. Errors: busy (one of the groups has changed since the survey).
 Result<void> apply_recovery(control::ClusterMap& map, const RecoveryPlan& plan);

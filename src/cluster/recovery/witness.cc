@@ -36,6 +36,17 @@ void report_divergence(Alarms& alarms, const Id128& node, ptrdiff_t groups) {
            node.to_string().substr(0, 8))});
 }
 
+void report_blocked_copies(Alarms& alarms, ptrdiff_t groups) {
+  constexpr const char* kCode = "catch_up_blocked";
+  if (groups == 0) return alarms.clear(kCode);
+  alarms.raise(
+      kCode, {.code = kCode,
+              .what = fmt::format("it can't catch up in {} groups, because their only current replica has corrupt keys",
+                                  groups),
+              .danger = "those keys are unreadable, and the groups may have no quorum",
+              .cure = "bring back the missing nodes and devices; if they are lost: cairn cluster recover"});
+}
+
 }  // namespace
 
 Witness::Witness(const Context& context)
@@ -178,7 +189,8 @@ Task<Result<Witness::Message>> Witness::on_marks(srpc::CallContext& /*context*/,
 
 JournalMarks Witness::marks_for(const Id128& node) const {
   const control::ClusterMap& map = context_.node.map();
-  JournalMarks marks{.node = context_.id, .epoch = map.epoch, .recovery_epoch = marks_.recovery_epoch};
+  JournalMarks marks{
+      .node = context_.id, .epoch = map.epoch, .recovery_epoch = marks_.recovery_epoch, .voted_from = voted_from_};
   if (!unheard_.contains(node) && std::ranges::includes(stored_.rolled_back, marks_.rolled_back))
     marks.own = marks_.own;
   // The stored mark of a device that is missing may be older than the receiver's.
@@ -204,6 +216,7 @@ Task<Result<void>> Witness::take(JournalMarks marks) {
   if (!open_) co_return Error(Errc::closed, "the node is stopping");
   marks_.epoch = std::max(marks_.epoch, marks.epoch);
   if (unheard_.contains(marks.node)) needed_epoch_ = std::max(needed_epoch_, marks.recovery_epoch);
+  for (const auto& [device, opened] : marks.voted_from) co_await guard_against_votes(device, opened);
   for (const auto& [device, mark] : marks.own) marks_.witnessed[device] = mark;
   bool has_evidence = false;
   for (const auto& [device, mark] : marks.witnessed) {
@@ -221,10 +234,13 @@ Task<Result<void>> Witness::take(JournalMarks marks) {
 Task<std::map<Id128, Witness::Journals>> Witness::read_journals() {
   std::map<Id128, Journals> devices;
   ptrdiff_t diverged = 0;
+  ptrdiff_t blocked = 0;
   co_await context_.node.visit_hosts([&](replica::GroupHost& host) {
-    diverged += std::ranges::count_if(host.groups(), [](const replica::Group* group) {
-      return group->raft() != nullptr && group->raft()->has_diverged();
-    });
+    for (const replica::Group* group : host.groups()) {
+      if (group->raft() == nullptr) continue;
+      if (group->raft()->has_diverged()) ++diverged;
+      if (group->raft()->is_copy_blocked()) ++blocked;
+    }
     for (const replica::GroupHost::ShardRef& ref : host.shards()) {
       if (!ref.shard->health()) continue;
       Journals& journals = devices[ref.device];
@@ -235,6 +251,7 @@ Task<std::map<Id128, Witness::Journals>> Witness::read_journals() {
     }
   });
   report_divergence(context_.alarms, context_.id, diverged);
+  report_blocked_copies(context_.alarms, blocked);
   // The sum over a part of the shards says nothing.
   std::erase_if(devices, [this](const auto& item) {
     const control::DeviceEntry* entry = context_.node.map().find_device(item.first);
@@ -274,6 +291,7 @@ Task<void> Witness::examine() {
       context_.alarms.clear(rollback_key(device));
     }
     marks_.own[device] = {.run = run_of(journals.position), .position = journals.position.now};
+    opened_[device] = {.run = run_of(journals.position), .position = journals.position.at_open};
   }
 }
 
@@ -298,8 +316,36 @@ Task<void> Witness::update_gate() {
   for (const control::DeviceEntry& device : map.devices) {
     if (unheard_.contains(device.node)) gate.unheard_devices.insert(device.id);
   }
+  if (!gate.closed && unheard_.size() + 1 < map.nodes.size()) note_votes_possible();
   if (std::exchange(gate_, gate) == gate) co_return;
   co_await context_.node.visit_hosts([&gate](replica::GroupHost& host) { host.peers()->set_gate(gate); });
+}
+
+void Witness::note_votes_possible() {
+  // A device that has moved to another node is no longer among the own marks.
+  for (MarksByDevice* devices : {&opened_, &voted_from_}) {
+    std::erase_if(*devices, [this](const auto& item) { return !marks_.own.contains(item.first); });
+  }
+  for (const auto& [device, opened] : opened_) {
+    const bool is_known = marks_.rolled_back.contains(device) || rolled_back_runs_.contains({device, opened.run});
+    if (!is_known) voted_from_[device] = opened;
+  }
+}
+
+// A device that has voted with less than this node has seen of it may have elected a leader that lacks committed
+// entries. The replicas here may not know that their last entries are among those.
+Task<void> Witness::guard_against_votes(Id128 device, JournalMark opened) {
+  const auto seen = marks_.witnessed.find(device);
+  if (seen == marks_.witnessed.end() || seen->second.run == opened.run || seen->second.position <= opened.position ||
+      !guarded_runs_.emplace(device, opened.run).second)
+    co_return;
+  co_await context_.node.visit_hosts([device](replica::GroupHost& host) {
+    for (replica::Group* group : host.groups()) {
+      const auto& replicas = host.map().find_group(group->id())->replicas;
+      if (group->raft() != nullptr && std::ranges::count(replicas, device, &control::ReplicaEntry::device) > 0)
+        group->raft()->guard_tail();
+    }
+  });
 }
 
 Task<void> Witness::store() {

@@ -95,6 +95,8 @@ class Witness {
   std::optional<Id128> find_witness(const Id128& device, const engine::JournalPosition& position);
   Task<void> distrust(Id128 device);
   Task<void> update_gate();
+  void note_votes_possible();
+  Task<void> guard_against_votes(Id128 device, JournalMark opened);
 
   Task<void> store();
   void follow_map();
@@ -108,6 +110,9 @@ class Witness {
   JournalMarks stored_;
   std::map<Id128, std::map<Id128, JournalMark>> evidence_;  // not examined yet, by own device and witness
   std::set<std::pair<Id128, uint64_t>> rolled_back_runs_;
+  MarksByDevice opened_;      // own devices, with their positions at that time
+  MarksByDevice voted_from_;  // those of them that have been trusted while another node could be reached
+  std::set<std::pair<Id128, uint64_t>> guarded_runs_;  // of other nodes' devices
   std::map<Id128, Peer> peers_;
   std::set<Id128> untried_;
   std::set<Id128> unheard_;
