@@ -444,7 +444,8 @@ TEST(IscsiServer, AWaitingCommandWritesNothingAfterADetachOrAnExpel) {
     detached ? target.volumes.clear() : target.hosts.push_back({.name = "iqn.2026-12.example:other"});
     rig.volumes[0]->allow();
     rig.exports.set(target);
-    (void)initiator.next();
+    const auto reply = initiator.next();
+    if (detached) EXPECT_EQ(sense_of(reply), (Sense{5, 0x2500}));  // LOGICAL UNIT NOT SUPPORTED
     EXPECT_EQ(rig.volumes[0]->bytes()[0], std::byte{}) << detached;
   }
 }

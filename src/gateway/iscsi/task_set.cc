@@ -245,7 +245,11 @@ Task<scsi::Reply> TaskSet::perform(Entry& task) {
   if (call.volume != nullptr && !scsi::may_use(context_.nexus, *call.volume, command.access)) {
     co_return scsi::Status::reservation_conflict;
   }
-  co_return co_await command.handler(call);
+  scsi::Reply reply = co_await command.handler(call);
+  // A long command stops for either reason between its steps.
+  if (reply.status == scsi::Status::reservation_conflict && call.volume != nullptr && !context_.nexus.has(*call.volume))
+    co_return scsi::kNoLogicalUnit;
+  co_return reply;
 }
 
 Task<void> TaskSet::run(Entry* task) {
