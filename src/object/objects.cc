@@ -189,7 +189,8 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
     if (!old) co_return fail(old.error());
     Result<void> ready = check(replacement.conditions, *old, name);
     if (!ready) co_return co_await refuse(bucket, name.key, *old, ready.error(), context);
-    ready = apply_lock_settings(bucket.config(), record.attributes, latest_unix_ns(core_.wall));
+    ready = apply_lock_settings(bucket.config(), record.attributes, latest_unix_ns(core_.wall),
+                                disagreement_of(core_.wall));
     if (ready && replacement.sink != nullptr) ready = co_await replacement.sink->flush();
     if (!ready) co_return fail(ready.error());
     Change change{.data = record.data.id};

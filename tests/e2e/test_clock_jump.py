@@ -7,7 +7,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import s3, suite  # noqa: E402
+from cairntest import s3, suite, tenants  # noqa: E402
 from cairntest.clocks import YEARS, Perishables, SkewedMember, wait_for_problem  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 
@@ -31,6 +31,8 @@ class ClockJump(unittest.TestCase):
         node.set_clock(YEARS)
         wait_for_problem(node, "clock_jumped")
         self.assert_whole(future)
+        put = self.bucket.user.request("PUT", "kept", "new", headers=tenants.content_md5(b""), stamp=future)
+        self.assertEqual(put.status, 503, "its retention would be years too long")
         node.kill()
         node.start()
         self.assert_whole(future)

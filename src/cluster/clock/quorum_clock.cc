@@ -45,6 +45,11 @@ int64_t QuorumClock::latest_unix_ns() const {
   return latest - now > kClocksAgreeWithin.ns ? latest : now;
 }
 
+Duration QuorumClock::disagreement() const {
+  if (agreed_) return {};
+  return nanoseconds(std::max(spread_ns_.load(), system_offset() - expected_offset_));
+}
+
 void QuorumClock::note_peer(const control::ClusterMap& map, Id128 node, int64_t its_unix_ns) {
   const Time now = monotonic_.now();
   votes_[node] = {.offset = std::clamp<int64_t>(its_unix_ns, 0, kLastVoteUnixNs) - now.ns, .at = now};
@@ -70,6 +75,7 @@ void QuorumClock::confirm(int64_t offset) {
 
 void QuorumClock::update_alone(Duration elapsed) {
   agreed_ = false;
+  spread_ns_ = 0;
   const int64_t own = system_offset();
   const int64_t ahead = own - expected_offset_;
   if (ahead < -kMaxStep.ns || ahead > (kMaxStep + unmeasured_).ns) {
@@ -90,10 +96,14 @@ void QuorumClock::count_votes(const control::ClusterMap& map) {
   for (const control::NodeEntry& node : map.nodes) {
     if (const auto vote = votes_.find(node.id); vote != votes_.end()) offsets.push_back(vote->second.offset);
   }
-  if (offsets.size() == 1) return;
+  if (offsets.size() == 1) {
+    spread_ns_ = 0;
+    return;
+  }
   std::ranges::sort(offsets);
   const int64_t low = offsets[(offsets.size() - 1) / 2];
   const int64_t high = offsets[offsets.size() / 2];
+  spread_ns_ = high - low;
   // Between two opinions, the time that was agreed before decides.
   expected_offset_ = std::clamp(expected_offset_.load(), low, high);
   if (high - low <= kClocksAgreeWithin.ns) {

@@ -34,6 +34,7 @@ class QuorumClock final : public BoundedClock {
   int64_t unix_ns() const override;
   int64_t earliest_unix_ns() const override;
   int64_t latest_unix_ns() const override;
+  Duration disagreement() const override;
   // This node's vote. With the median in its place, the nodes would only confirm each other's errors.
   int64_t system_unix_ns() const { return system_.unix_ns(); }
 
@@ -78,6 +79,7 @@ class QuorumClock final : public BoundedClock {
   Shared expected_offset_;
   Shared earliest_offset_;
   Shared latest_offset_;
+  Shared spread_ns_{0};  // between the two middle votes
   // The bound in case the monotonic clock jumps too, or nobody confirms the time any more.
   Shared earliest_limit_unix_ns_{0};
   // cairn-allow(lock): as above

@@ -79,6 +79,17 @@ TEST_F(QuorumClockTest, ANodeThatStartsWrongExpiresNothingByItself) {
   }
 }
 
+TEST_F(QuorumClockTest, ADisagreementLastsUntilAThirdClockDecides) {
+  for (const Duration own : {Duration(), kThreeYears}) {
+    error = own;
+    start(3);
+    pass(seconds(1), {kThreeYears - own});
+    EXPECT_EQ(clock->disagreement(), kThreeYears);
+    pass(seconds(1), {kThreeYears - own, {}});
+    EXPECT_EQ(clock->disagreement(), Duration());
+  }
+}
+
 TEST_F(QuorumClockTest, ExpiryStopsWithoutAQuorum) {
   start(5);
   pass(seconds(1), {{}, {}});

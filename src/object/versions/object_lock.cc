@@ -5,6 +5,9 @@
 namespace cairn::object {
 namespace {
 
+// A single node that was off for less than this keeps taking writes.
+constexpr Duration kMaxRetentionError = seconds(int64_t{30} * 86'400);
+
 Error locked() { return {Errc::permission_denied, "object lock"}; }
 
 bool binds(const Retention& retention, bool bypass_governance, int64_t now_unix_ns) {
@@ -25,12 +28,16 @@ Result<void> check_retention_change(const Retention& before, const Retention& af
   return {};
 }
 
-Result<void> apply_lock_settings(const BucketConfig& config, Attributes& version, int64_t now_unix_ns) {
+Result<void> apply_lock_settings(const BucketConfig& config, Attributes& version, int64_t now_unix_ns,
+                                 Duration clock_disagreement) {
   if (!config.object_lock && (version.retention.mode != LockMode::none || version.legal_hold)) {
     return Error(Errc::invalid_argument, "The bucket has no object lock configuration.");
   }
   const DefaultRetention& rule = config.default_retention;
   if (version.retention.mode != LockMode::none || rule.mode == LockMode::none) return {};
+  // Nobody can shorten it afterwards.
+  if (rule.mode == LockMode::compliance && clock_disagreement > kMaxRetentionError)
+    return Error(Errc::unavailable, "the date is in doubt, so no retention can be computed; see cairn health");
   // With every leap day that the years may have: a version must not be kept for less than was asked for.
   const int64_t days = int64_t{rule.days} + int64_t{rule.years} * 365 + (rule.years + 3) / 4;
   version.retention = {.mode = rule.mode, .until_unix_ns = seconds(now_unix_ns / 1'000'000'000 + 1 + days * 86'400).ns};

@@ -16,6 +16,7 @@ Result<void> check_retention_change(const Retention& before, const Retention& af
 
 // Gives a new version the bucket's default retention, unless it has its own. Errors: invalid_argument, for a lock in a
 // bucket without object lock.
-Result<void> apply_lock_settings(const BucketConfig& config, Attributes& version, int64_t now_unix_ns);
+Result<void> apply_lock_settings(const BucketConfig& config, Attributes& version, int64_t now_unix_ns,
+                                 Duration clock_disagreement = {});
 
 }  // namespace cairn::object
