@@ -9,6 +9,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "block/catalog.h"
+#include "block/catalog_backup.h"
 #include "block/reservations.h"
 #include "client/client.h"
 #include "reactor/task.h"
@@ -64,6 +65,7 @@ class CatalogChanger {
   virtual bool settled() const = 0;
   // Returns when all reactors know what has changed. The editor's errors change nothing.
   virtual Task<Result<void>> change(Editor editor, client::CallContext context) = 0;
+  virtual Task<Result<CatalogBackup::Family>> take_backup(uint64_t family, client::CallContext context) = 0;
 
  protected:
   ~CatalogChanger() = default;

@@ -3,11 +3,14 @@
 //   a ◄── b ◄── c     b is not wanted any more: what c sees in b becomes c's (chunks are cloned, no data moves),
 //   a ◄───────  c     then c stands on a, and b's chunks are deleted
 //
-// A crash in between repeats a step, which changes nothing then. An unavailable group holds up only the layers of
-// its pool, and of a removed volume only the chunks that it has itself.
+// A crash in between repeats a step, which changes nothing then. An unavailable group holds up only its own chunks.
+//
+// A group can be recovered from any one replica. While one of the pool lags, b is therefore emptied and stays below c:
+// that replica has the chunks only in b. catalog_backup.h covers a replica of the system group that lags.
 #pragma once
 
-#include <optional>
+#include <map>
+#include <set>
 #include <vector>
 
 #include "block/catalog_change.h"
@@ -23,8 +26,8 @@ namespace cairn::block {
 class LayerCleaner {
  public:
   // All outlive the cleaner. What is spawned in `scope` ends before it.
-  LayerCleaner(Loop& loop, client::Client& client, CatalogChanger& changer)
-      : loop_(loop), client_(client), changer_(changer), outages_(loop, client), work_(loop) {}
+  LayerCleaner(Loop& loop, client::Client& client, CatalogChanger& changer, CatalogBackup& backup)
+      : loop_(loop), client_(client), changer_(changer), backup_(backup), outages_(loop, client), work_(loop) {}
 
   // Runs until the token is cancelled.
   Task<void> run(CancelToken token);
@@ -33,18 +36,24 @@ class LayerCleaner {
   size_t waiting() const { return changer_.catalog().unwanted_layers().size(); }
 
  private:
+  using Groups = std::set<engine::GroupId>;
+
   // Tries each layer once. Returns the first error.
   Task<Result<void>> clean_all(CancelToken token);
   // Whether a volume or a snapshot sees its chunks.
   bool is_visible(LayerId layer) const;
   Task<Result<void>> clean(LayerId layer, CancelToken token);
-  Task<Result<void>> hand_down(LayerId layer, std::vector<LayerId> children, CancelToken token);
+  // Whether all replicas of the layer's pool have what their groups have acknowledged.
+  Task<bool> has_all_copies(LayerId layer, CancelToken token);
+  // Clones its chunks into its children. True: no layer stands on it any more.
+  Task<Result<bool>> hand_down(LayerId layer, CancelToken token);
   // To those of them that don't have one of this number.
   Task<Result<void>> give(engine::ChunkId chunk, const std::vector<LayerId>* to, CancelToken token);
   Task<Result<void>> erase(LayerId layer, CancelToken token);
-  // Of the family's layers from `first` to `last`. It goes on in the other groups after an error.
-  template <typename F>
-  Task<Result<void>> for_each_chunk(LayerId first, LayerId last, CancelToken token, F what);
+  // `only`: in these groups; null: in all. `loss`: the pool's last one when the work began.
+  Task<Result<void>> delete_chunks(LayerId layer, const Groups* only, uint64_t loss, CancelToken token);
+  Task<Result<void>> delete_chunk(engine::ChunkId chunk, uint64_t loss, CancelToken token);
+  // Of the family's layers from `first` to `last`.
   template <typename F>
   Task<Result<void>> for_each_chunk_in(engine::GroupId group, LayerId first, LayerId last, CancelToken token, F what);
 
@@ -53,6 +62,8 @@ class LayerCleaner {
   Loop& loop_;
   client::Client& client_;
   CatalogChanger& changer_;
+  CatalogBackup& backup_;
+  std::map<LayerId, Time> kept_;  // emptied as far as possible, and when to try again if the pool still lags
   client::Outages outages_;
   Event work_;
 };

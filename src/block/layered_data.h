@@ -38,6 +38,8 @@ class LayeredData {
 
   // The volume's own first, then its ancestors, nearest first. While no call is under way.
   void set_layers(std::vector<LayerRecord> layers);
+  // The cleaner may empty a layer that stays in the list, once its readers have paused.
+  void forget_places() { view_ = shared_->places.new_view(); }
   const std::vector<LayerRecord>& layers() const { return layers_; }
 
   // Exactly range.length bytes.

@@ -85,7 +85,7 @@ class LeasedClient final : public client::Client {
                               CallContext context) override {
     return direct_.kv_batch(group, std::move(batch), purpose, context);
   }
-  Task<void> await_copies(engine::GroupId group, Time written_by, CancelToken cancel) override {
+  Task<bool> await_copies(engine::GroupId group, Time written_by, CancelToken cancel) override {
     return direct_.await_copies(group, written_by, cancel);
   }
   Task<Result<void>> lease_renew(engine::GroupId group, Id128 what, Duration ttl, CallContext context) override {

@@ -86,6 +86,25 @@ TEST_F(LostCatalog, AForgottenVolumesLunIsSkippedOnce) {
   EXPECT_EQ(number_of("next"), number_of("new") + 1);
 }
 
+TEST_F(LostCatalog, LossesFromTheSameStateSkipDifferentLuns) {
+  std::set<uint32_t> numbers;
+  for (int loss = 0; loss < 4; ++loss) {
+    ASSERT_TRUE(world_.create("new", kChunk));
+    EXPECT_TRUE(numbers.insert(number_of("new")).second);
+    lose_changes();
+  }
+}
+
+TEST_F(LostCatalog, ACopyThatWorksForgetsFewerLunsThanAreSkipped) {
+  world_.client.set_copy_hook([this](engine::GroupId group) { copy_ = world_.client.contents(group); });
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(world_.create(std::to_string(i), kChunk));
+  world_.client.set_copy_hook({});
+  const uint32_t highest = number_of("99");
+  lose_changes();
+  ASSERT_TRUE(world_.create("new", kChunk));
+  EXPECT_GT(number_of("new"), highest);
+}
+
 TEST_F(LostCatalog, ARemovedVolumeKeepsOnlyWhatUnavailableGroupsHave) {
   snapshot("s");
   fill('b');

@@ -62,7 +62,7 @@ bool detach_member(TargetRecord& target, Id128 volume) {
 }
 
 void retire_next_numbers(TargetRecord& target) {
-  size_t left = kMaxRetired / 4;
+  size_t left = kNumbersSkippedPerLoss;
   for (uint32_t number = 1; number <= kMaxMembers && left > 0; ++number) {
     if (target.members.contains(number) || std::ranges::count(target.retired, number, &RetiredNumber::number) > 0)
       continue;

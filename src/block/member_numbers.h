@@ -13,6 +13,8 @@
 
 namespace cairn::block {
 
+inline constexpr uint32_t kNumbersSkippedPerLoss = 32;
+
 // Whether the target may have forgotten numbers that became free, so that only the connected hosts know of them.
 bool may_reuse_numbers(const TargetRecord& target);
 // `number` 0: any, if possible none of `stale`. Errors: already_exists, invalid_argument (no such number, or the target

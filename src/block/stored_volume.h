@@ -69,6 +69,7 @@ class StoredVolume final : public Volume {
   // On this reactor. Null: nothing.
   const Activity* activity() const { return activity_.get(); }
   void forget_activity() { activity_.reset(); }
+  void forget_places() { data_.forget_places(); }
 
   const VolumeInfo& info() const override { return info_; }
   bool is_near(uint64_t offset) const override;

@@ -131,6 +131,7 @@ Task<std::set<uint32_t>> VolumeManager::stale_numbers(std::string target) {
 }
 
 Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) {
+  co_await limit_forgettable_numbers(context.cancel);
   const std::set<uint32_t> stale = co_await stale_numbers(wanted.target.value_or(""));
   const Id128 id = Id128::random(context_.loop.rng());
   const Id128 target_id = Id128::random(context_.loop.rng());
@@ -412,6 +413,7 @@ Task<Result<void>> VolumeManager::remove_target(std::string name, CallContext co
 }
 
 Task<Result<void>> VolumeManager::attach(std::string target, std::string volume, uint32_t number, CallContext context) {
+  co_await limit_forgettable_numbers(context.cancel);
   const std::set<uint32_t> stale = co_await stale_numbers(target);
   co_return co_await change(
       [=](CatalogEdit& edit) -> Result<void> {

@@ -15,6 +15,7 @@ Task<Result<void>> VolumeHost::pause(std::set<Id128> volumes, Time until) {
     const std::shared_ptr<StoredVolume> volume = found->second;
     CO_TRY(co_await volume->pause(deadline.token()));
     paused_.insert(id);
+    volume->forget_places();
     CO_TRY(co_await volume->await_overdue(until));
   }
   co_return Result<void>{};
@@ -157,6 +158,7 @@ Task<Result<void>> VolumeHost::apply(const HostUpdate* update) {
     const ReservationState before = known->second->reservations();
     // The node has what was counted.
     known->second->forget_activity();
+    known->second->forget_places();
     set(volume);
     tell_lost(volume.info.id, before, volume.reservations);
   }

@@ -50,7 +50,8 @@ VolumeManager::VolumeManager(const Context& context)
       resizing_(context.loop, 1),
       open_(context.loop),
       scope_(std::make_unique<Scope>(context.loop)),
-      cleaner_(context.loop, context.client, *this) {
+      backup_(context.client, [this](kv::Batch batch, CallContext call) { return store(std::move(batch), call); }),
+      cleaner_(context.loop, context.client, *this, backup_) {
   open_.set();
 }
 
@@ -72,7 +73,7 @@ Task<void> VolumeManager::start_later() {
 
 Task<Result<void>> VolumeManager::try_to_start(CallContext context) {
   if (!known_) {
-    auto loaded = co_await Catalog::load(context_.client, context);
+    auto loaded = co_await load_catalog(context);
     if (!loaded) {
       known_ = Error(Errc::unavailable, "can't read the volume catalog: " + loaded.error().message());
       co_return std::move(loaded).error();
@@ -84,6 +85,19 @@ Task<Result<void>> VolumeManager::try_to_start(CallContext context) {
   scope_->spawn(&LayerCleaner::run, &cleaner_, scope_->token());
   cleaner_.look();
   co_return Result<void>{};
+}
+
+Task<Result<Catalog>> VolumeManager::load_catalog(CallContext context) {
+  if (!known_ || backup_.is_outdated()) CO_TRY(co_await backup_.restore(context));
+  co_return co_await Catalog::load(context_.client, context);
+}
+
+Task<Result<CatalogBackup::Family>> VolumeManager::take_backup(uint64_t family, CallContext context) {
+  CO_TRY(co_await wait_to_change(context));
+  const Turn turn(changing_);
+  if (!known_ || !settled_ || backup_.is_outdated())
+    co_return Error(Errc::unavailable, "the volume catalog is being read again");
+  co_return co_await backup_.take(catalog_, family, context);
 }
 
 Result<void> VolumeManager::forget_reservations(CatalogEdit& edit) {
@@ -114,6 +128,8 @@ Task<Result<void>> VolumeManager::change(Editor editor, CallContext context) {
 Task<Result<void>> VolumeManager::change_alone(Editor editor, CallContext context) {
   // An editor's refusal is an answer, too, and must not come from an old catalog.
   CO_TRY(co_await confirm(context));
+  if (backup_.is_outdated() && std::exchange(settled_, false) && !clustered_)
+    scope_->spawn(&VolumeManager::settle_later, this);
   if (!settled_) {
     auto settled = co_await settle();
     if (!settled) co_return std::move(settled).error().with_context("the outcome of an earlier change is unknown");
@@ -241,7 +257,7 @@ Task<Result<void>> VolumeManager::settle(std::set<Id128> frozen) {
 Task<Result<void>> VolumeManager::find_out() {
   const CallContext context{.deadline = context_.loop.now() + kMostStore, .cancel = scope_->token()};
   CO_TRY(co_await barrier(context));
-  CO_TRY(Catalog stored, co_await Catalog::load(context_.client, context));
+  CO_TRY(Catalog stored, co_await load_catalog(context));
   CO_TRY(co_await adopt(std::move(stored)));
   settled_ = true;
   co_return Result<void>{};

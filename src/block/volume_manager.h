@@ -173,6 +173,8 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   static Task<Result<void>> wait_for_turn(Loop& loop, Semaphore* turns, CallContext context);
   Task<Result<void>> resize_alone(std::string name, uint64_t bytes, bool may_shrink, CallContext context);
   Task<Result<void>> change(Editor editor, CallContext context) override;
+  Task<Result<CatalogBackup::Family>> take_backup(uint64_t family, CallContext context) override;
+  Task<Result<Catalog>> load_catalog(CallContext context);
   // The caller has changing_ then, and the catalog is known.
   Task<Result<void>> wait_to_change(CallContext context);
   // Adds the term's epoch to the conditions.
@@ -195,6 +197,7 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   // In volume_numbers.cc. The editor may run twice.
   Task<Result<Plan>> plan_with_unused_layers(const Editor& editor, CallContext context);
   Task<Result<void>> skip_lost_member_numbers(CallContext context);
+  Task<void> limit_forgettable_numbers(CancelToken cancel);
   Task<Result<void>> commit(Plan plan, CallContext context);
   Task<Result<void>> pause(std::set<Id128> volumes);
   // What is paused goes on as before, but the frozen ones can't be changed.
@@ -229,10 +232,12 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   Semaphore changing_;
   Semaphore resizing_;  // while one clears what is beyond the old or new size, no other may put that into use
   uint64_t members_skipped_for_ = 0;  // the epoch of a loss
+  uint64_t attachments_ = 0;
   bool clustered_ = false;
   std::optional<kv::Condition> epoch_;  // of the term
   Event open_;                          // for changes
   std::unique_ptr<Scope> scope_;        // a new one for each term
+  CatalogBackup backup_;
   LayerCleaner cleaner_;
 };
 

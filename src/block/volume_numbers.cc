@@ -44,22 +44,29 @@ Task<Result<VolumeManager::Plan>> VolumeManager::plan_with_unused_layers(const E
   co_return plan;
 }
 
+// So a copy of the catalog that works never lacks more numbers than are skipped after a loss.
+Task<void> VolumeManager::limit_forgettable_numbers(CancelToken cancel) {
+  if (attachments_++ % (kNumbersSkippedPerLoss / 2) != 0) co_return;
+  co_await context_.client.await_copies(context_.client.system_group(), context_.loop.now(), cancel);
+}
+
 Task<Result<void>> VolumeManager::skip_lost_member_numbers(CallContext context) {
   client::Client& client = context_.client;
   const uint64_t loss = client::last_loss(client, client.system_group());
   if (loss <= members_skipped_for_) co_return Result<void>{};
   CO_TRY(const auto mark, co_await client.kv_get(client.system_group(), kTargetsLossKey, context));
-  if (client::loss_in_mark(mark) < loss) {
+  const std::string current = client::counter_mark(client, client.system_group());
+  if (const uint32_t strides = client::strides_between(mark, current); strides > 0) {
     // One batch for each, since all together may be too large.
     for (auto targets = catalog_.targets; auto& [name, target] : targets) {
       Plan plan;
       RecordChange& change = plan.change[target.key()];
       change.before = target;
-      retire_next_numbers(target);
+      for (uint32_t i = 0; i < strides; ++i) retire_next_numbers(target);
       change.after = target;
       CO_TRY(co_await commit(std::move(plan), context));
     }
-    kv::Batch batch{.conditions = {}, .mutations = {{kTargetsLossKey, std::to_string(loss)}}};
+    kv::Batch batch{.conditions = {}, .mutations = {{kTargetsLossKey, current}}};
     CO_TRY(co_await store(std::move(batch), context));
   }
   members_skipped_for_ = loss;

@@ -9,10 +9,10 @@ namespace cairn::block {
 
 Task<Result<void>> VolumeManager::begin_term(kv::Condition epoch, Paths paths, CallContext context) {
   ASSERT(clustered_ && !known_ && gateways_.empty());
-  CO_TRY(Catalog stored, co_await Catalog::load(context_.client, context));
+  epoch_ = std::move(epoch);
+  CO_TRY(Catalog stored, co_await load_catalog(context));
   if (scope_->token().cancelled()) co_return known_;
   catalog_ = std::move(stored);
-  epoch_ = std::move(epoch);
   paths_ = std::move(paths);
   open_.reset();
   known_ = {};

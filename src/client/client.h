@@ -151,9 +151,9 @@ class Client {
                                       CallContext context) = 0;
 
   // Before the only other record of something is erased. Waits until what the group had acknowledged at `written_by`
-  // would outlive the loss of its device or of its quorum: a single node's key copy has it, or each replica that
-  // responds. It gives up on a copy that fails or lags.
-  virtual Task<void> await_copies(engine::GroupId group, Time written_by, CancelToken cancel) = 0;
+  // would outlive the loss of its device or of its quorum: a single node's key copy has it, or each replica.
+  // False: it has given up on a copy that is down or lags, at most a second after `written_by` for a replica.
+  virtual Task<bool> await_copies(engine::GroupId group, Time written_by, CancelToken cancel) = 0;
 
   // Leases: "somebody still uses `what`", kept in memory by the group's leader until `ttl` (at most kMaxLease) has
   // passed since the last renewal; forgotten when the leader changes or restarts. Errors: busy when it keeps too many.

@@ -31,11 +31,27 @@ inline uint64_t last_loss(const Client& client, control::PoolId pool) {
 // A service stores the epoch of the last loss that it has dealt with, in decimal, beside the state that it has
 // repaired. Repairing again is harmless, so a mark that can't be read counts as absent.
 inline uint64_t loss_in_mark(const std::optional<std::string>& mark) {
-  return parse_decimal(mark.value_or("")).value_or(0);
+  return mark ? parse_decimal(mark->substr(0, mark->find(' '))).value_or(0) : 0;
 }
 
-// By how many strides a counter advances after the loss. It depends on the epoch, because the next loss may take this
-// advance with it.
-constexpr uint32_t strides_after(uint64_t loss) { return 1 + static_cast<uint32_t>(loss % 251); }
+// The mark beside a counter also has the number of the group's losses.
+inline std::string counter_mark(uint64_t loss, const control::GroupEntry& entry) {
+  return std::to_string(loss) + ' ' + std::to_string(entry.losses);
+}
+inline std::string counter_mark(const Client& client, engine::GroupId group) {
+  return counter_mark(last_loss(client, group), *client.map().find_group(group));
+}
+
+// A counter advances by one stride for each loss between its stored mark and the current one. A loss that takes an
+// earlier advance with it therefore leads beyond that.
+inline uint32_t strides_between(const std::optional<std::string>& stored, const std::string& current) {
+  if (loss_in_mark(stored) >= loss_in_mark(current)) return 0;
+  const auto count_in = [](const std::string& mark) {
+    const size_t space = mark.find(' ');
+    return space == std::string::npos ? 0 : parse_decimal<uint32_t>(mark.substr(space + 1)).value_or(0);
+  };
+  const uint32_t before = count_in(stored.value_or(""));
+  return std::max(count_in(current), before + 1) - before;
+}
 
 }  // namespace cairn::client

@@ -100,7 +100,7 @@ class SrpcClient final : public Client {
   Task<Result<kv::ScanResult>> kv_scan(engine::GroupId group, kv::ScanOptions options, CallContext context) override;
   Task<Result<void>> kv_batch(engine::GroupId group, kv::Batch batch, mem::Purpose purpose,
                               CallContext context) override;
-  Task<void> await_copies(engine::GroupId group, Time written_by, CancelToken cancel) override;
+  Task<bool> await_copies(engine::GroupId group, Time written_by, CancelToken cancel) override;
   Task<Result<void>> lease_renew(engine::GroupId group, Id128 what, Duration ttl, CallContext context) override;
   Task<Result<LeaseCheck>> lease_check(engine::GroupId group, std::vector<Id128> what, CallContext context) override;
 
@@ -198,7 +198,7 @@ class SrpcClient final : public Client {
   Task<Result<replica::WriteOutcome>> resolve(engine::GroupId group, replica::WriteTag tag, CallContext context);
   Task<replica::WriteOutcome> ask_each_replica(engine::GroupId group, replica::WriteTag tag, CallContext context);
   // In srpc_client_copies.cc.
-  Task<void> flush_key_copy(Time written_by, CancelToken cancel);
+  Task<bool> flush_key_copy(Time written_by, CancelToken cancel);
   // None: it doesn't respond, or has failed.
   Task<std::optional<uint64_t>> last_index_of(engine::GroupId group, uint32_t member, CallContext context);
 

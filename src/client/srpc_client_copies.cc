@@ -10,10 +10,10 @@ constexpr Duration kReplicaLagPoll = milliseconds(5);
 
 }  // namespace
 
-Task<void> SrpcClient::await_copies(engine::GroupId group, Time written_by, CancelToken cancel) {
+Task<bool> SrpcClient::await_copies(engine::GroupId group, Time written_by, CancelToken cancel) {
   if (!is_replicated(group)) co_return co_await flush_key_copy(written_by, cancel);
   const CallContext context{.deadline = written_by + kMaxReplicaLag, .cancel = cancel};
-  if (context_.loop.now() >= context.deadline) co_return;
+  if (context_.loop.now() >= context.deadline) co_return false;
   const std::vector<uint32_t> members = map_.find_group(group)->members;
   std::vector<std::optional<uint64_t>> indexes;
   indexes.reserve(members.size());
@@ -24,6 +24,7 @@ Task<void> SrpcClient::await_copies(engine::GroupId group, Time written_by, Canc
       indexes[i] = co_await last_index_of(group, members[i], context);
     }
   }
+  co_return newest&& std::ranges::min(indexes) >= newest;
 }
 
 Task<std::optional<uint64_t>> SrpcClient::last_index_of(engine::GroupId group, uint32_t member, CallContext context) {
@@ -39,14 +40,16 @@ Task<std::optional<uint64_t>> SrpcClient::last_index_of(engine::GroupId group, u
   co_return uint64_t{reply->meta.last_index};
 }
 
-Task<void> SrpcClient::flush_key_copy(Time written_by, CancelToken cancel) {
-  if (key_copy_ == nullptr || map_.is_cluster() || map_.devices.size() < 2) co_return;
-  if (!co_await flushing_key_copy_.take(1, cancel)) co_return;
+Task<bool> SrpcClient::flush_key_copy(Time written_by, CancelToken cancel) {
+  if (key_copy_ == nullptr || map_.is_cluster() || map_.devices.size() < 2) co_return true;
+  if (!co_await flushing_key_copy_.take(1, cancel)) co_return false;
   const Turn turn(flushing_key_copy_);
-  if (key_copy_flushed_ > written_by) co_return;
+  if (key_copy_flushed_ > written_by) co_return true;
   const Time began = context_.loop.now();
   // A full data directory is reported elsewhere, and must not keep anybody from freeing space.
-  if (co_await key_copy_->flush()) key_copy_flushed_ = began;
+  if (!co_await key_copy_->flush()) co_return false;
+  key_copy_flushed_ = began;
+  co_return true;
 }
 
 }  // namespace cairn::client

@@ -211,6 +211,7 @@ proto::Map to_proto(const ClusterMap& map) {
     out.set_last_member(group.last_member);
     out.set_recovered(group.recovered);
     out.set_survivor(group.survivor);
+    out.set_losses(group.losses);
     if (!map.pools.empty()) {
       out.set_pool(group.pool.value);
       out.set_first_hash(group.range.first);
@@ -290,7 +291,8 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                      .leaving = {group.leaving().begin(), group.leaving().end()},
                      .last_member = group.last_member(),
                      .recovered = group.recovered(),
-                     .survivor = group.survivor()};
+                     .survivor = group.survivor(),
+                     .losses = group.losses()};
     if (!map.pools.empty()) {
       if (group.pool() >= std::min<size_t>(map.pools.size(), kMaxPools))
         return Error(Errc::corrupt, "cluster map: a group belongs to an unknown pool");

@@ -93,6 +93,8 @@ struct GroupEntry {
   uint64_t recovered = 0;
   // The member that is to restart the group as its only voter; 0 once it has.
   uint32_t survivor = 0;
+  // How often `recovered` or `lost_chunks` has been set. Earlier releases do not count.
+  uint32_t losses = 0;
 
   bool is_leaving(uint32_t member) const;
   bool replicated() const { return !members.empty(); }

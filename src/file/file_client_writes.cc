@@ -3,6 +3,7 @@
 #include <array>
 #include <bit>
 
+#include "client/losses.h"
 #include "engine/geometry.h"
 #include "file/file_client.h"
 #include "mem/copy.h"
@@ -141,7 +142,7 @@ Task<Result<void>> FileClient::change_chunk(const ChunkPlan& plan, const Piece& 
   client::Client& client = context_.client;
   if (context_.loop.now() >= context.deadline) co_return Error(Errc::unavailable, "the leader's response came late");
   // A write would make a lost chunk anew, and what it had would then read as zeroes.
-  if (plan.length > 0 && client.lost_chunks(client.group_of_chunk(plan.id)) > plan.since)
+  if (plan.length > 0 && client::last_loss(client, client.group_of_chunk(plan.id)) > plan.since)
     CO_TRY(co_await client.chunk_read(plan.id, 0, 0, context));
   const auto begin = static_cast<uint32_t>(piece.write.offset % kChunkBytes);
   if (piece.write.punches_hole)

@@ -92,7 +92,8 @@ Task<Result<void>> LostGroups::begin_anew(Id128 lost, const std::vector<control:
                      .pool = group.pool,
                      .range = group.range,
                      .split_epoch = group.split_epoch,
-                     .parent = group.parent};
+                     .parent = group.parent,
+                     .losses = group.losses + 1};
           }
           std::erase_if(next.devices, [lost](const control::DeviceEntry& device) { return device.id == lost; });
         },

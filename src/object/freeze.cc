@@ -26,14 +26,18 @@ Task<Result<void>> wait_until_thawed(Core& core, engine::GroupId group, Id128 id
   }
 }
 
+Task<Result<std::optional<Guard>>> Freeze::try_take(Guard guard, std::string guard_key, CallContext context) {
+  nonce_ = Id128::random(core_.loop.rng()).to_string();
+  Commit commit;
+  commit.require_present(guard, std::move(guard_key));
+  require_not_frozen(commit, id_);
+  commit.put(keys::frozen(id_), nonce_);
+  co_return co_await commit.run_repeatable(core_, group_, mem::Purpose::internal, context.deadline);
+}
+
 Task<Result<std::optional<Guard>>> Freeze::take(Guard guard, std::string guard_key, CallContext context) {
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
-    nonce_ = Id128::random(core_.loop.rng()).to_string();
-    Commit commit;
-    commit.require_present(guard, guard_key);
-    require_not_frozen(commit, id_);
-    commit.put(keys::frozen(id_), nonce_);
-    CO_TRY(const auto blocked, co_await commit.run_repeatable(core_, group_, mem::Purpose::internal, context.deadline));
+    CO_TRY(const auto blocked, co_await try_take(guard, guard_key, context));
     if (!blocked) co_return std::optional<Guard>();
     if (*blocked == guard) co_return blocked;
     CO_TRY(co_await wait_until_thawed(core_, group_, id_, context));

@@ -27,6 +27,8 @@ class Freeze {
   // Takes it, after waiting for others. `guard` names the key that must be there. None: taken; Guard: what `guard` says
   // is missing.
   Task<Result<std::optional<Guard>>> take(Guard guard, std::string guard_key, CallContext context);
+  // The same, but another freeze gives Guard::frozen.
+  Task<Result<std::optional<Guard>>> try_take(Guard guard, std::string guard_key, CallContext context);
   // Adds "still mine" and the end of the freeze to a decision.
   void end_with(Commit& commit) const;
   // Gives up, best effort.

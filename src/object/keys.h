@@ -5,6 +5,7 @@
 //     G/                                    more than the number of any group with an index, in decimal (groups.h)
 //     K/ access key                         access key
 //     L/sessions                            the loss after which session numbers were skipped (client/losses.h)
+//     L/unnamed/ bucket                     BucketRecord: it was removed as lost, and may return
 //     M/ name                               named encryption key; the managed key's name is empty
 //     N/                                    the last session number
 //     S/ session                            SessionRecord
@@ -57,6 +58,7 @@ inline constexpr std::string_view kGroupBound = "G/";
 inline constexpr std::string_view kAccessKeys = "K/";
 inline constexpr std::string_view kSessionCounter = "N/";
 inline constexpr std::string_view kSessionLoss = "L/sessions";
+inline constexpr std::string_view kUnnamedBuckets = "L/unnamed/";
 inline constexpr std::string_view kRepairMarks = "l/";
 inline constexpr std::string_view kSessions = "S/";
 inline constexpr std::string_view kBucketStates = "b/";

@@ -9,15 +9,29 @@ namespace cairn::object {
 Task<Result<void>> Buckets::remove_lost(std::string name, CallContext context) {
   CO_TRY(auto found, co_await find(name, context));
   if (!found) co_return Error(Errc::not_found, "bucket");
+  // Without the first range, only the directory's mark tells: see mark_protected().
+  bool may_be_locked = found->record.revision > 0;
   for (Id128 id = found->record.id; !id.is_zero();) {
     const client::CallContext probe{.deadline = core_.loop.now() + client::Outages::kProbeTimeout,
                                     .cancel = context.cancel};
     const auto range = co_await read_range(core_, id, probe);
     if (client::is_unreachable(range.code()) || client::out_of_service(range.code())) {
+      if (may_be_locked) {
+        co_return Error(Errc::permission_denied,
+                        "the bucket may have locked objects; bring its groups back, or give them up as cairn health "
+                        "advises, and then remove it");
+      }
+      Commit note;
+      note.put(std::string(keys::kUnnamedBuckets) + found->record.id.to_string(), found->bytes);
+      CO_TRY(co_await note.run(core_.client, core_.client.system_group(), mem::Purpose::internal, context.deadline));
       forget(name);
       co_return co_await drop_entry(std::move(name), std::move(found->bytes), context);
     }
     if (!range) co_return range.error();
+    if (*range && id == found->record.id) {
+      CO_TRY(const BucketPtr bucket, co_await load_config((*range)->record, context));
+      may_be_locked = !bucket || bucket->config.object_lock;
+    }
     id = *range ? (*range)->record.range.next : Id128();
   }
   co_return co_await remove(std::move(name), context);

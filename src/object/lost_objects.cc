@@ -59,6 +59,10 @@ Task<Result<void>> LostObjects::look_at_group(engine::GroupId group, std::vector
   for (const BucketRecord& record : after) {
     if (record.range.bucket.is_zero()) chains.push_back(record.range.next);
   }
+  if (is_first_range() && !after.empty()) {
+    CO_TRY(const auto lost, co_await find_lost_keys(base_, group, context_));
+    report_.keys.insert(report_.keys.end(), lost.begin(), lost.end());
+  }
   co_return Result<void>{};
 }
 

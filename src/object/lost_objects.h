@@ -15,6 +15,7 @@
 
 #include "object/chunk_range.h"
 #include "object/core.h"
+#include "object/index/lost_keys.h"
 #include "object/records.h"
 
 namespace cairn::object {
@@ -30,6 +31,7 @@ struct LostReport {
   uint64_t hidden_groups = 0;  // whose objects can't even be listed
   std::vector<Name> names;     // of lost ones, at most kMaxNames
   std::set<engine::GroupId> unavailable_groups{};
+  std::vector<LostKeys> keys{};
 
   static constexpr size_t kMaxNames = 10'000;
 };

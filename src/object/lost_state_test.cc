@@ -46,6 +46,146 @@ TEST_F(LostState, NoDataIdIsUsedAgainAfterRepeatedLosses) {
   for (uint64_t i = 0; i < 3; ++i) EXPECT_TRUE(get_in("tmp", key_of(i)).value() == pattern(kChunkedBytes, i));
 }
 
+TEST_F(LostState, NoDataIdIsUsedAgainWhateverTheEpochsOfTheLosses) {
+  add_scratch_pool();
+  const auto before = world.client.contents(system);
+  for (uint64_t i = 0; i < 2; ++i) {
+    reopen();
+    for (int epoch = 0; epoch < 250; ++epoch) world.client.lose_chunks({});
+    world.client.recover(system, before);
+    ASSERT_TRUE(put_in("tmp", key_of(i), i));
+  }
+  EXPECT_TRUE(get_in("tmp", key_of(0)).value() == pattern(kChunkedBytes, 0));
+}
+
+TEST_F(LostState, ABucketThatMayHaveLockedObjectsKeepsItsName) {
+  enable_object_lock();
+  fill(24);
+  split_all({.versions = 16});
+  for (const Id128& id : range_ids("b")) {
+    if (world.client.group_of_key(id) == system) continue;
+    world.client.set_leaderless({world.client.group_of_key(id)});
+    EXPECT_EQ(wait(&Store::remove_lost_bucket).code(), Errc::permission_denied);
+  }
+  world.client.set_leaderless({});
+}
+
+TEST_F(LostState, LifecycleGoesOnBeforeAndBehindAnUnavailableRange) {
+  fill(40);
+  for (size_t i = 0; i < 40; ++i) upload_parts(key_of(i));
+  split_all({.versions = 16});
+  const std::vector<Id128> ids = range_ids("b");
+  const auto middle = std::ranges::find_if(ids, [&](Id128 id) {
+    return world.client.group_of_key(id) != system &&
+           world.client.group_of_key(id) != world.client.group_of_key(ids[0]);
+  });
+  ASSERT_LT(middle, ids.end() - 1);
+  const engine::GroupId dead = world.client.group_of_key(*middle);
+  ASSERT_TRUE(configure(
+      [](BucketConfig& config) { config.lifecycle = {{.enabled = true, .expire_days = 1, .abort_upload_days = 1}}; }));
+  world.wall.offset = kTestDay * 3;
+  world.client.set_leaderless({dead});
+  world.client.set_remote({dead});
+  split_all({});
+  world.client.set_leaderless({});
+  for (const Id128& id : ids) {
+    const size_t left = records(keys::object(id, "")) + records(keys::upload_prefix(id, ""));
+    EXPECT_EQ(left > 0, world.client.group_of_key(id) == dead);
+  }
+}
+
+TEST_F(LostState, ExpiryGoesOnBehindABucketThatIsUnavailable) {
+  const Attributes expires{.delete_at_unix_s = world.wall.unix_ns() / seconds(1).ns + 1000};
+  for (size_t i = 0; i < 4; ++i) write(key_of(i), "x", expires);
+  add_scratch_pool();
+  // What a later range of that bucket has, if it shares this group.
+  const kv::Batch entry{.conditions = {}, .mutations = {{keys::expiry(1, Id128{{1}}, "key"), "tmp"}}};
+  ASSERT_TRUE(run(&client::Client::kv_batch, &world.client, world.client.group_of_key(range_ids("b").front()), entry,
+                  mem::Purpose::client, client::CallContext{}));
+  world.client.set_missing(scratch);
+  world.wall.offset = kTestDay;
+  start_splitter({}, seconds(3600));
+  loop.run_for(seconds(10));
+  EXPECT_EQ(records(keys::kObjects), 0U);
+}
+
+TEST_F(LostState, ASweepLeavesOutOnlyTheChunksOfAGroupWithoutAnIndex) {
+  add_scratch_pool();
+  for (size_t i = 0; i < 8; ++i) ASSERT_TRUE(put_in("tmp", key_of(i)));
+  const engine::GroupId index = world.client.group_of_key(range_ids("tmp").front());
+  scratch.erase(index);
+  const engine::GroupId dead = *scratch.begin();
+  size_t left = 8;
+  for (uint32_t i = 0; i < 32; ++i) {
+    const engine::ChunkId orphan = DataId::make(1, uint64_t{1} << 56 | 999).chunk(i);
+    ASSERT_TRUE(
+        run(&client::Client::chunk_zero, &world.client, orphan, engine::Extent{0, 4096}, client::CallContext{}));
+    left += world.client.group_of_chunk(orphan) == dead ? 1U : 0U;
+  }
+  JanitorMetrics metrics(world.registry);
+  Sweep sweep(base, metrics);
+  const auto chunks_after_sweep = [&] {
+    (void)run(&Sweep::run, &sweep, Identity{.owner = kNode, .life = Id128{{9}}}, client::CallContext{});
+    return world.client.chunks().size();
+  };
+  world.client.set_leaderless({dead});
+  EXPECT_EQ(chunks_after_sweep(), left);
+  world.client.set_leaderless({index});
+  ASSERT_TRUE(run(&Store::remove_lost_bucket, store.get(), std::string("tmp"), CallContext{}));
+  EXPECT_EQ(chunks_after_sweep(), left) << "the bucket may return";
+  world.client.set_leaderless({});
+  EXPECT_EQ(chunks_after_sweep(), 8U);
+}
+
+TEST_F(LostState, TheChunksOfForgottenObjectsAreDeletedOnRequest) {
+  add_scratch_pool();
+  ASSERT_TRUE(put_in("tmp", "kept"));
+  const engine::GroupId index = world.client.group_of_key(range_ids("tmp").front());
+  const auto before = world.client.contents(index);
+  ASSERT_TRUE(put_in("tmp", "forgotten"));
+  reopen();
+  world.client.recover(index, before);
+  JanitorMetrics metrics(world.registry);
+  Sweep sweep(base, metrics);
+  const auto report = run(&Sweep::check, &sweep, Identity{}, std::vector<Id128>(), client::CallContext{}).value();
+  EXPECT_TRUE(run(&Sweep::delete_orphans, &sweep, report, client::CallContext{}));
+  EXPECT_EQ(world.client.chunks().size(), 1U);
+  EXPECT_TRUE(get_in("tmp", "kept"));
+}
+
+TEST_F(LostState, ASplitWaitsForAllReplicasOfItsTarget) {
+  fill(24);
+  const auto all = world.client.all_groups();
+  world.client.set_lagging({all.begin(), all.end()});
+  split_all({.versions = 16});
+  EXPECT_EQ(records(keys::kBucketStates), 1U);
+  world.client.set_lagging({});
+  split_all({.versions = 16});
+  EXPECT_EQ(ranges(), 2U);
+}
+
+TEST_F(LostState, UsageIsCountedAgainWithVersionsAndBesideWrites) {
+  fill(2400);
+  set_versioning(Versioning::enabled);
+  for (size_t i = 0; i < 2400; i += 40) {
+    write(key_of(i), "second");
+    hide(key_of(i + 1));
+    ASSERT_TRUE(erase({key_of(i + 2), write(key_of(i + 2), "gone")}));
+  }
+  const engine::GroupId first = world.client.group_of_key(range_ids("b").front());
+  const auto before = world.client.contents(first);
+  write("last", "counted in the first range, and then moved");
+  split_all({.versions = 2300});
+  Usage expected = used();
+  reopen();
+  world.client.recover(first, before);
+  start_splitter({}, milliseconds(100));
+  for (size_t i = 0; i < 1200; ++i) write(key_of(i * 7 % 2400) + "+", "x");
+  expected += {1200, 1200, 1200, 1200};
+  loop.run_for(seconds(1));
+  EXPECT_EQ(used(), expected);
+}
+
 TEST_F(LostState, ABucketThatTheDirectoryHasForgottenReturns) {
   const auto before = world.client.contents(system);
   add_scratch_pool();

@@ -18,6 +18,7 @@
 #include "base/trace.h"
 #include "mem/buf_chain.h"
 #include "object/config/bucket.h"
+#include "object/index/index_range.h"
 #include "object/object_attributes.h"
 #include "reactor/cancel.h"
 #include "reactor/task.h"
@@ -132,6 +133,7 @@ struct ListQuery {
   bool reverse = false;      // the same range, from its end
   // Of list_versions: the older versions of start_after come first; in reverse, the newer ones of end_before.
   std::optional<VersionId> after_version{};
+  RangeKeys within{};  // of list_versions: no other part of the index is read
 };
 
 struct ListResult {
@@ -288,6 +290,7 @@ class ObjectStore {
     std::string key_marker{};
     std::string upload_id_marker{};
     size_t max_uploads = 1000;
+    RangeKeys within{};
   };
   struct UploadList {
     std::vector<UploadInfo> uploads{};  // by key, then by time

@@ -81,6 +81,11 @@ void set_range(proto::IndexRange& out, const IndexRange& range) {
   out.set_moving_end(range.moving_end);
   out.set_moving_versions(range.moving.versions);
   out.set_moving_bytes(range.moving.bytes);
+  out.set_cancelled(range.cancelled);
+  out.set_copied_from(range.copied_from);
+  out.set_closed(range.closed);
+  out.set_lost_begin(range.lost.begin);
+  out.set_lost_end(range.lost.end);
 }
 
 Result<IndexRange> get_range(const proto::IndexRange& in) {
@@ -91,7 +96,11 @@ Result<IndexRange> get_range(const proto::IndexRange& in) {
                    .versions_to_move = in.versions_to_move(),
                    .moving_begin = in.moving_begin(),
                    .moving_end = in.moving_end(),
-                   .moving = {in.moving_versions(), in.moving_bytes()}};
+                   .moving = {in.moving_versions(), in.moving_bytes()},
+                   .cancelled = in.cancelled(),
+                   .copied_from = in.copied_from(),
+                   .closed = in.closed(),
+                   .lost = {in.lost_begin(), in.lost_end()}};
   TRY(range.bucket, parse_id<Id128>(in.bucket(), kWhat));
   TRY(range.next, parse_id<Id128>(in.next(), kWhat));
   TRY(range.source, parse_id<Id128>(in.source(), kWhat));

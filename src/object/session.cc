@@ -27,7 +27,7 @@ constexpr size_t kRetriesPerRequest = 16;
 constexpr uint32_t kChunksToProbe = 4;
 constexpr uint32_t kProbeRounds = 8;
 // More sessions than the system group can have forgotten in a loss: each reactor opens one when it starts.
-constexpr uint32_t kSessionStride = 1 << 16;
+constexpr uint32_t kSessionStride = 1 << 20;
 // Higher ones would name the chunks of volumes and files.
 constexpr uint32_t kLastSession = (uint32_t{engine::kFirstVersionedTag} << 24) - 1;
 
@@ -154,12 +154,13 @@ Task<Result<std::shared_ptr<Fences>>> Session::reserve_number(CallContext contex
       CO_TRY(last, decode_session_counter(*old));
     }
     Commit commit;
-    if (const uint64_t loss = client::last_loss(core_.client, group); loss != 0) {
+    if (client::last_loss(core_.client, group) != 0) {
       const std::string mark_key(keys::kSessionLoss);
-      CO_TRY(const auto mark, co_await core_.client.kv_get(group, mark_key, core_.call(context)));
-      if (client::loss_in_mark(mark) < loss && last < kLastSession) {
-        last += kSessionStride * client::strides_after(loss);
-        commit.put(mark_key, std::to_string(loss));
+      CO_TRY(const auto stored, co_await core_.client.kv_get(group, mark_key, core_.call(context)));
+      std::string mark = client::counter_mark(core_.client, group);
+      if (const uint64_t strides = client::strides_between(stored, mark); strides > 0) {
+        last = static_cast<uint32_t>(std::min<uint64_t>(kLastSession, last + strides * kSessionStride));
+        commit.put(mark_key, std::move(mark));
       }
     }
     if (last >= kLastSession) co_return Error(Errc::too_large, "all session numbers are used up");

@@ -55,7 +55,7 @@ Task<Result<BucketPtr>> Store::find_bucket(std::string name, CallContext context
 Task<Result<BucketPtr>> Store::update_bucket(std::string name, BucketEdit edit, CallContext context) {
   Result<BucketPtr> updated = co_await buckets_.update(name, edit, context);
   if (updated.code() != Errc::unavailable || updated.error().message() != "uncounted") co_return updated;
-  // The first count reads only current versions, so it must end before there are others.
+  // An earlier release counts only current versions, so it must end before there are others.
   CO_TRY(co_await usage(name, context));
   co_return co_await buckets_.update(std::move(name), std::move(edit), context);
 }
@@ -162,6 +162,7 @@ Task<Result<ListResult>> Store::list_versions(std::string bucket, ListQuery quer
   CO_TRY(co_await buckets_.refresh(std::move(bucket), ref, context));
   for (;;) {
     IndexScan index(core_, router_, ref, context);
+    CO_TRY(co_await index.restrict_to(query.within));
     CO_TRY(auto result, co_await object::list_versions(index, query));
     CO_TRY(const bool again, co_await must_list_again(ref, false, context));
     if (!again) co_return result;
@@ -236,6 +237,7 @@ Task<Result<ObjectStore::UploadList>> Store::list_uploads(std::string bucket, Up
   CO_TRY(Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
   for (;;) {
     IndexScan index(core_, router_, ref, context);
+    CO_TRY(co_await index.restrict_to(query.within));
     CO_TRY(auto result, co_await object::list_uploads(index, query));
     const bool empty = result.uploads.empty() && result.common_prefixes.empty();
     CO_TRY(const bool again, co_await must_list_again(ref, empty, context));

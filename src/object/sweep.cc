@@ -58,28 +58,37 @@ Task<Result<void>> Sweep::run_for_removed(std::vector<Id128> nodes, client::Call
   co_return co_await sweep_sessions(std::move(sessions), context);
 }
 
-Task<void> Sweep::skip_unavailable_pools(CancelToken cancel) {
+Task<Result<void>> Sweep::delete_orphans(OrphanReport report, client::CallContext context) {
+  if (report.sessions.empty()) co_return Result<void>{};
+  CO_TRY(Sessions known, co_await list_sessions(context));
+  CO_TRY(co_await find_gaps(context));
+  for (const uint32_t number : report.sessions) CO_TRY(co_await sweep_session(number, known[number].owner, context));
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Sweep::find_gaps(client::CallContext context) {
   client::Outages outages(base_.loop, base_.client);
-  // With one pool there would be nothing left to do, and the group's own error says more.
-  if (base_.client.map().pools.size() > 1) co_await outages.probe(base_.client.all_groups(), cancel);
-  skipped_pools_ = outages.pools();
-  base_.skipped = [&client = base_.client, pools = skipped_pools_](engine::GroupId group) {
-    return pools.contains(client.map().find_group(group)->pool);
+  co_await outages.probe(base_.client.all_groups(), context.cancel);
+  CO_TRY(gaps_, co_await SweepGaps::around(base_, outages.groups(), context));
+  // Nothing would be left to do, and the group's own error says more.
+  if (!gaps_.pools.empty() && base_.client.map().pools.size() <= 1) gaps_ = {};
+  base_.skipped = [&client = base_.client, gaps = gaps_](engine::GroupId group) {
+    return gaps.has(client.map(), group);
   };
+  co_return Result<void>{};
 }
 
 Task<Result<void>> Sweep::sweep_sessions(Sessions sessions, client::CallContext context) {
   if (sessions.empty()) co_return Result<void>{};
-  co_await skip_unavailable_pools(context.cancel);
+  CO_TRY(co_await find_gaps(context));
   for (const auto& [number, record] : sessions) {
-    if (partly_swept_.contains(number) && partly_swept_[number] == skipped_pools_) continue;
+    if (partly_swept_.contains(number) && partly_swept_[number] == gaps_) continue;
     partly_swept_.erase(number);
     CO_TRY(co_await sweep_session(number, record.owner, context));
-    if (!skipped_pools_.empty()) partly_swept_[number] = skipped_pools_;
+    if (!gaps_.groups.empty()) partly_swept_[number] = gaps_;
   }
-  if (skipped_pools_.empty()) co_return Result<void>{};
-  co_return Error(Errc::unavailable, fmt::format("pool '{}' has unavailable groups",
-                                                 control::name_of(base_.client.map(), *skipped_pools_.begin())));
+  if (gaps_.groups.empty()) co_return Result<void>{};
+  co_return Error(Errc::unavailable, fmt::format("group {} is unavailable", gaps_.groups.begin()->value));
 }
 
 References Sweep::references_of(const std::vector<engine::ChunkId>& chunks) {
@@ -105,6 +114,9 @@ Task<Result<void>> Sweep::sweep_session(uint32_t session, Id128 owner, client::C
       References references = references_of(range.chunks);
       CO_TRY(co_await references.mark(base_, context));
       CO_TRY(co_await references.confirm_unreferenced(base_, context));
+      // Other nodes may reach those groups, and the session isn't fenced there.
+      CO_TRY(const SweepGaps now, co_await SweepGaps::around(base_, gaps_.groups, context));
+      if (now != gaps_) co_return Error(Errc::unavailable, "the buckets in unavailable groups have changed");
       for (const engine::ChunkId& chunk : range.chunks) {
         if (references.state(DataId::of_chunk(chunk)) != References::State::none) continue;
         CO_TRY(co_await base_.client.chunk_delete(chunk, context));
@@ -116,7 +128,7 @@ Task<Result<void>> Sweep::sweep_session(uint32_t session, Id128 owner, client::C
     more = !range.end;
     if (more) LOG(info, "write session {}: scanned {} chunks, deleted {} unreferenced ones", session, seen, deleted);
   }
-  if (!skipped_pools_.empty()) co_return Result<void>{};
+  if (!gaps_.groups.empty()) co_return Result<void>{};
   kv::Batch batch;
   batch.mutations.push_back({keys::session(session), std::nullopt});
   CO_TRY(
@@ -131,8 +143,9 @@ Task<Result<void>> Sweep::sweep_session(uint32_t session, Id128 owner, client::C
 
 Task<Result<OrphanReport>> Sweep::check(Identity identity, std::vector<Id128> removed, client::CallContext context) {
   OrphanReport report;
-  co_await skip_unavailable_pools(context.cancel);
-  for (const control::PoolId pool : skipped_pools_)
+  CO_TRY(co_await find_gaps(context));
+  report.unavailable_groups = gaps_.groups;
+  for (const control::PoolId pool : gaps_.pools)
     report.skipped_pools.emplace_back(control::name_of(base_.client.map(), pool));
   for (engine::ChunkId after;;) {
     // Who lived at any time during the walk may have had data that was not committed yet when it was looked for.
@@ -168,6 +181,7 @@ Task<Result<OrphanReport>> Sweep::check(Identity identity, std::vector<Id128> re
               break;
             }
             ++report.orphans;
+            report.sessions.insert(data.session());
             if (report.examples.size() < OrphanReport::kMaxExamples) report.examples.push_back(chunk.to_string());
         }
       }

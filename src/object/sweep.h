@@ -17,6 +17,7 @@
 #include "object/data_id.h"
 #include "object/records.h"
 #include "object/references.h"
+#include "object/sweep_gaps.h"
 
 namespace cairn::object {
 
@@ -28,7 +29,9 @@ struct OrphanReport {
   uint64_t in_flight = 0;                    // by nothing yet, and their writer lives
   uint64_t orphans = 0;                      // by nothing, and their writer is dead or unknown
   std::vector<std::string> examples;         // ids of orphans, at most kMaxExamples
-  std::vector<std::string> skipped_pools{};  // not looked at, because a group is unavailable
+  std::vector<std::string> skipped_pools{};  // not looked at, because an index may be unavailable
+  std::set<engine::GroupId> unavailable_groups{};
+  std::set<uint32_t> sessions{};  // that wrote the orphans
 
   static constexpr size_t kMaxExamples = 100;
 };
@@ -45,20 +48,21 @@ class Sweep {
   Task<Result<void>> run_for_removed(std::vector<Id128> nodes, client::CallContext context);
   // Looks at all chunks and deletes nothing. The sessions of other nodes count as live, except those of `removed`.
   Task<Result<OrphanReport>> check(Identity identity, std::vector<Id128> removed, client::CallContext context);
+  // Deletes what check() has found. After a loss, no record of their sessions may be left for run().
+  Task<Result<void>> delete_orphans(OrphanReport report, client::CallContext context);
 
  private:
   using Sessions = std::map<uint32_t, SessionRecord>;
   Task<Result<Sessions>> list_sessions(client::CallContext context);
-  // Any index of a pool may refer to any of its chunks, so one unavailable group excludes the whole pool.
-  Task<void> skip_unavailable_pools(CancelToken cancel);
+  Task<Result<void>> find_gaps(client::CallContext context);
   Task<Result<void>> sweep_sessions(Sessions sessions, client::CallContext context);
   Task<Result<void>> sweep_session(uint32_t session, Id128 owner, client::CallContext context);
   static References references_of(const std::vector<engine::ChunkId>& chunks);
 
   Base base_;
-  std::set<control::PoolId> skipped_pools_;
-  // Sessions that were swept in all pools but these, which a retry need not do again.
-  std::map<uint32_t, std::set<control::PoolId>> partly_swept_;
+  SweepGaps gaps_;
+  // Sessions that were swept but for these gaps, which a retry need not do again.
+  std::map<uint32_t, SweepGaps> partly_swept_;
   JanitorMetrics& metrics_;
   size_t range_chunks_;
 };

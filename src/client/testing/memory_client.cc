@@ -347,14 +347,26 @@ std::vector<engine::ChunkId> MemoryClient::chunks() const {
   return out;
 }
 
-Task<void> MemoryClient::await_copies(engine::GroupId group, Time /*written_by*/, CancelToken /*cancel*/) {
+Task<bool> MemoryClient::await_copies(engine::GroupId group, Time /*written_by*/, CancelToken /*cancel*/) {
   if (copy_hook_) copy_hook_(group);
-  co_return;
+  co_return !lagging_.contains(group) && !leaderless_.contains(group);
 }
 
 void MemoryClient::recover(engine::GroupId group, Map keys) {
   groups_[group.value].map = std::move(keys);
   map_.groups[group.value].recovered = ++epoch_;
+  ++map_.groups[group.value].losses;
+}
+
+void MemoryClient::recover_with_saved_chunks(engine::GroupId group, Map keys) {
+  recover(group, std::move(keys));
+  const auto is_in_group = [&](const auto& item) { return group_of_chunk(item.first) == group; };
+  std::erase_if(chunks_, is_in_group);
+  for (const auto& item : saved_chunks_) {
+    if (is_in_group(item)) chunks_.insert(item);
+  }
+  used_ = 0;
+  for (const auto& [id, chunk] : chunks_) used_ += pages_of(chunk.bytes.size());
 }
 
 }  // namespace cairn::client

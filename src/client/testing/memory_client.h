@@ -86,7 +86,7 @@ class MemoryClient final : public Client {
   Task<Result<kv::ScanResult>> kv_scan(engine::GroupId group, kv::ScanOptions options, CallContext context) override;
   Task<Result<void>> kv_batch(engine::GroupId group, kv::Batch batch, mem::Purpose purpose,
                               CallContext context) override;
-  Task<void> await_copies(engine::GroupId group, Time written_by, CancelToken cancel) override;
+  Task<bool> await_copies(engine::GroupId group, Time written_by, CancelToken cancel) override;
   Task<Result<void>> lease_renew(engine::GroupId group, Id128 what, Duration ttl, CallContext context) override;
   Task<Result<LeaseCheck>> lease_check(engine::GroupId group, std::vector<Id128> what, CallContext context) override;
 
@@ -116,6 +116,11 @@ class MemoryClient final : public Client {
   void lose_chunks(const std::set<engine::GroupId>& groups);
   // The group is recovered from a replica that has only these keys. Its chunks stay.
   void recover(engine::GroupId group, std::map<std::string, std::string, std::less<>> keys);
+  // The same with the chunks that the replica had at save_chunks().
+  void save_chunks() { saved_chunks_ = chunks_; }
+  void recover_with_saved_chunks(engine::GroupId group, std::map<std::string, std::string, std::less<>> keys);
+  // A replica of these groups is down, so await_copies() fails.
+  void set_lagging(std::set<engine::GroupId> groups) { lagging_ = std::move(groups); }
   // Called by await_copies().
   void set_copy_hook(std::function<void(engine::GroupId)> hook) { copy_hook_ = std::move(hook); }
   // Reads of the chunk answer Errc::corrupt from now on.
@@ -159,6 +164,7 @@ class MemoryClient final : public Client {
   control::ClusterMap map_;
   std::deque<Group> groups_;  // they stay in place when more are added
   std::map<engine::ChunkId, Chunk> chunks_;
+  std::map<engine::ChunkId, Chunk> saved_chunks_;
   uint64_t used_ = 0;
   uint64_t epoch_ = 1;
   bool powered_ = true;
@@ -170,6 +176,7 @@ class MemoryClient final : public Client {
   std::set<engine::GroupId> missing_;
   std::set<engine::GroupId> remote_;
   std::set<engine::GroupId> leaderless_;
+  std::set<engine::GroupId> lagging_;
   bool keys_full_ = false;
   std::array<uint64_t, 9> calls_{};
 };

@@ -56,6 +56,7 @@ Namespace::Namespace(const Context& context, engine::GroupId group, Id128 id, co
     : context_(context),
       store_(context.host, group, id),
       loss_(store_.last_loss()),
+      loss_mark_(client::counter_mark(loss_, *context.host.map().find_group(group))),
       state_{.header = {},
              .settings = {},
              .cache = RecordCache(context.cache_budget),
@@ -102,12 +103,12 @@ Task<Result<void>> Namespace::load_state(CancelToken cancel) {
 // Clients may hold handles of files and snapshots that the group has forgotten, and other groups have their chunks.
 Task<Result<void>> Namespace::skip_lost_numbers(CancelToken cancel) {
   CO_TRY(const auto mark, co_await store_.get(keys::kLoss, cancel));
-  if (client::loss_in_mark(mark) >= loss_) co_return Result<void>{};
-  const uint32_t strides = client::strides_after(loss_);
+  const uint32_t strides = client::strides_between(mark, loss_mark_);
+  if (strides == 0) co_return Result<void>{};
   Header& header = state_.header;
-  header.next_number += uint64_t{strides} << 32;
-  header.next_version = std::max(2U, header.next_version + (strides << 22));
-  header.epoch += strides << 12;
+  header.next_number += uint64_t{strides} << 38;
+  header.next_version = std::max(2U, header.next_version + (strides << 26));
+  header.epoch += strides << 18;
   stores_loss_ = true;
   co_return Result<void>{};
 }

@@ -109,6 +109,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   const Context& context_;
   RecordStore store_;
   const uint64_t loss_;
+  const std::string loss_mark_;
   bool stores_loss_ = false;  // with the next batch
   LeaderState state_;
   ListingCache listings_;

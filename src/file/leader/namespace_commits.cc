@@ -120,8 +120,7 @@ Task<Result<void>> Namespace::commit(Batch& batch) {
       .brings_data = batch.growth == Transaction::Growth::data};
   // After the header, because the last batch of a file system erases it.
   changes.mutations.reserve(batch.writes.size() + 3);
-  if (std::exchange(stores_loss_, false))
-    changes.mutations.push_back({std::string(keys::kLoss), std::to_string(loss_)});
+  if (std::exchange(stores_loss_, false)) changes.mutations.push_back({std::string(keys::kLoss), loss_mark_});
   for (auto& [key, value] : batch.writes) changes.mutations.push_back({key, std::move(value)});
   for (CompletionLog* log : {&completions_, &completed_writes_})
     log->write(batch.header.sequence, context_.loop.now(), changes.mutations);

@@ -1,6 +1,7 @@
 #include "object/accounts/usage.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "kv/prefix_store.h"
@@ -14,7 +15,7 @@ namespace {
 
 constexpr size_t kMaxBucketsWithCounters = 10'000;
 constexpr int64_t kIdleCounterNs = seconds(60).ns;
-// Between two pages of the first count, for the writers that the freeze has held back.
+// Between two pages of a count, for the writers that the freeze has held back.
 constexpr Duration kCountingPause = milliseconds(5);
 
 std::string encode_usage(const Usage& usage, int64_t unix_ns) {
@@ -52,6 +53,41 @@ Task<Result<void>> add_to_merged(Core& core, Commit& commit, Buckets::Ref bucket
   co_return Result<void>{};
 }
 
+// Shortens the span to about a page of records. Those of one key stay together.
+Task<Result<std::string>> end_of_page(const Core& core, const StoredRange& range, KeySpan span, CallContext context) {
+  for (const std::string_view tag : {keys::kObjects, keys::kVersions}) {
+    kv::ScanOptions options = keys_between(tag, range.record.id, span.begin, span.end);
+    if (options.begin >= options.end) continue;
+    options.keys_only = true;
+    CO_TRY(const auto page, co_await core.client.kv_scan(range.group, std::move(options), core.call(context)));
+    if (page.more) span.end = keys::key_at(page.items.back().key) + '\0';
+  }
+  co_return std::move(span.end);
+}
+
+Task<Result<Usage>> count_keys(const Core& core, const StoredRange& range, KeySpan span, CallContext context) {
+  Usage found;
+  std::set<std::string> versioned;  // their current version is stored twice
+  for (const std::string_view tag : {keys::kVersions, keys::kObjects}) {
+    kv::ScanOptions options = keys_between(tag, range.record.id, span.begin, span.end);
+    for (bool more = true; more && options.begin < options.end;) {
+      CO_TRY(const auto page, co_await core.client.kv_scan(range.group, options, core.call(context)));
+      for (const kv::KeyValue& item : page.items) {
+        CO_TRY(const ObjectRecord object, ObjectRecord::decode(item.value));
+        if (object.delete_marker) continue;
+        const auto size = static_cast<int64_t>(object.data.size);
+        const std::string key = keys::key_at(item.key);
+        if (tag == keys::kVersions) versioned.insert(key);
+        if (tag == keys::kObjects) found += {.objects = 1, .bytes = size};
+        if (tag == keys::kVersions || !versioned.contains(key)) found += {.versions = 1, .version_bytes = size};
+      }
+      more = page.more;
+      if (more) options.begin = keys::fit(page.items.back().key + '\0');
+    }
+  }
+  co_return found;
+}
+
 }  // namespace
 
 UsageCounters::Pending UsageCounters::add_to(Commit& commit, Id128 bucket, const Usage& change) {
@@ -82,10 +118,9 @@ void UsageCounters::finish(Pending pending, const std::optional<Guard>& blocked)
 
 Task<Result<Usage>> UsageCounters::read(Buckets::Ref bucket, CallContext context) {
   context.bucket = bucket.bucket_id();
-  while (!bucket.state->record.counted) {
-    CO_TRY(co_await count_page(bucket, context));
+  while (!bucket.state->record.counted && bucket.range() == IndexRange()) {
+    CO_TRY(co_await count_page({bucket.state->record, bucket.state->bytes, bucket.group}, context));
     CO_TRY(co_await buckets_.refresh(bucket.state->record.info.name, bucket, context));
-    if (!bucket.state->record.counted) CO_TRY(co_await core_.loop.sleep(kCountingPause, context.cancel));
   }
   Usage sum;
   for (Id128 id = bucket.bucket_id(); !id.is_zero();) {
@@ -127,30 +162,30 @@ Task<Result<Usage>> UsageCounters::sum_of_range(Id128 range, CallContext context
   co_return Error(Errc::busy, "the bucket's usage changes too often to be read");
 }
 
-Task<Result<void>> UsageCounters::count_page(Buckets::Ref bucket, CallContext context) {
-  Freeze freeze(core_, bucket.group, bucket.id);
-  CO_TRY(const auto missing, co_await freeze.take(Guard::bucket, keys::bucket_state(bucket.id), context));
-  if (missing) co_return Error(Errc::not_found, "bucket");
-  BucketRecord record = bucket.state->record;
-  kv::ScanOptions options{.begin = keys::object(bucket.id, record.counted_below),
-                          .end = kv::prefix_end(keys::object(bucket.id, ""))};
-  CO_TRY(const auto page, co_await core_.client.kv_scan(bucket.group, std::move(options), core_.call(context)));
-  Usage found;
-  for (const kv::KeyValue& item : page.items) {
-    CO_TRY(const ObjectRecord object, ObjectRecord::decode(item.value));
-    const auto size = static_cast<int64_t>(object.data.size);
-    found += {1, size, 1, size};
+Task<Result<void>> UsageCounters::count_page(StoredRange range, CallContext context) {
+  BucketRecord& record = range.record;
+  KeySpan span{std::max(record.counted_below, record.range.begin), record.range.end};
+  CO_TRY(span.end, co_await end_of_page(core_, range, span, context));
+  Freeze freeze(core_, range.group, record.id);
+  CO_TRY(const auto refused, co_await freeze.try_take(Guard::bucket, keys::bucket_state(record.id), context));
+  if (refused == Guard::bucket) co_return Error(Errc::not_found, "bucket");
+  if (refused) co_return co_await thaw_range(core_, range.bucket(), record.id, context);
+  CO_TRY(Usage found, co_await count_keys(core_, range, span, context));
+  if (record.counted_below.empty()) {
+    CO_TRY(const Usage old, co_await sum_of_range(record.id, context));
+    found += {-old.objects, -old.bytes, -old.versions, -old.version_bytes};
   }
-  record.counted = !page.more;
-  record.counted_below = page.more ? std::string(keys::key_of_object(page.items.back().key)) + '\0' : "";
+  record.counted = span.end == record.range.end;
+  record.counted_below = record.counted ? "" : span.end;
   Commit commit;
-  commit.require_unchanged(Guard::bucket, keys::bucket_state(bucket.id), bucket.state->bytes);
-  commit.put(keys::bucket_state(bucket.id), record.encode());
-  CO_TRY(co_await add_to_merged(core_, commit, bucket, found, context));
+  range.require_unchanged(commit);
+  commit.put(keys::bucket_state(record.id), record.encode());
+  CO_TRY(co_await add_to_merged(core_, commit, {record.id, range.group}, found, context));
   freeze.end_with(commit);
   CO_TRY(const auto blocked,
-         co_await commit.run_repeatable(core_, bucket.group, mem::Purpose::internal, context.deadline));
+         co_await commit.run_repeatable(core_, range.group, mem::Purpose::internal, context.deadline));
   if (blocked) co_await freeze.thaw(context);
+  if (!record.counted) CO_TRY(co_await core_.loop.sleep(kCountingPause, context.cancel));
   co_return Result<void>{};
 }
 

@@ -6,7 +6,8 @@
 // commit's condition.
 //
 // A bucket of the first release has no such records. It is counted a page at a time while it is frozen, and b/ says how
-// far that has got: changes below that key are counted as they happen.
+// far that has got: changes below that key are counted as they happen. The ranges of a split index are counted in the
+// same way after a loss, but only in the background.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +18,7 @@
 
 #include "object/buckets.h"
 #include "object/commit.h"
+#include "object/index/ranges.h"
 
 namespace cairn::object {
 
@@ -39,15 +41,15 @@ class UsageCounters {
   // After the commit. Not when its outcome is unknown: that counter is never used again.
   void finish(Pending pending, const std::optional<Guard>& blocked);
 
-  // Counts the bucket first, if that hasn't been done.
+  // Counts a bucket of the first release first, if that hasn't been done.
   Task<Result<Usage>> read(Buckets::Ref bucket, CallContext context);
   // The sum of the records of one range of the index: of the changes that were committed there.
   Task<Result<Usage>> sum_of_range(Id128 range, CallContext context);
   Task<Result<void>> merge(Buckets::Ref bucket, CallContext context);
+  // Of a range that isn't counted yet. It does nothing if the record has changed.
+  Task<Result<void>> count_page(StoredRange range, CallContext context);
 
  private:
-  Task<Result<void>> count_page(Buckets::Ref bucket, CallContext context);
-
   Core& core_;
   Buckets& buckets_;
   std::map<Id128, std::vector<Counter>> idle_;

@@ -1,6 +1,7 @@
 #include "object/background/bucket_worker.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/bounded_clock.h"
@@ -70,21 +71,25 @@ Task<Result<void>> BucketWorker::delete_expired(engine::GroupId group) {
     return visible == nullptr ? Result<void>() : Errc::condition_failed;
   };
   conditions.only_if_stored = true;
+  Result<void> first_error;
+  std::set<Id128> failed;  // ranges
   for (bool more = true; more;) {
     CO_TRY(const auto page, co_await core_.client.kv_scan(group, options, core_.background_call()));
     for (const kv::KeyValue& item : page.items) {
       const std::optional<keys::ExpiryKey> expiry = keys::parse_expiry(item.key);
       if (!expiry) co_return Error(Errc::corrupt, "an expiry with a malformed key");
+      if (failed.contains(expiry->bucket)) continue;
       // The id in the entry may be an index range's. In another bucket of this name the conditions would do no harm.
       const Result<Removed> removed = co_await store_.remove(item.value, expiry->key, conditions, context());
       if (removed) core_.metrics.expired.add();
-      if (!removed && removed.code() != Errc::condition_failed && removed.code() != Errc::not_found)
-        co_return removed.error();
+      if (removed || removed.code() == Errc::condition_failed || removed.code() == Errc::not_found) continue;
+      failed.insert(expiry->bucket);
+      if (first_error) first_error = removed.error();
     }
     more = page.more;
     if (more) options.begin = page.items.back().key + '\0';
   }
-  co_return Result<void>{};
+  co_return first_error;
 }
 
 Task<Result<void>> BucketWorker::restore_buckets(engine::GroupId group) {
@@ -125,17 +130,15 @@ Task<Result<void>> BucketWorker::for_each_bucket(engine::GroupId group, BucketSt
 
 Task<Result<void>> BucketWorker::maintain_bucket(BucketRecord record) {
   CallContext call = context();
-  if (!record.range.bucket.is_zero()) {
-    // Lifecycle rules are applied to the whole bucket, with its first range.
-    CO_TRY(co_await usage_.merge({record.id, core_.client.group_of_key(record.id)}, call));
-    co_return co_await splitter_.request_if_large(std::move(record));
-  }
-  call.bucket = record.id;
+  call.bucket = record.range.bucket.is_zero() ? record.id : record.range.bucket;
+  CO_TRY(co_await usage_.merge({record.id, core_.client.group_of_key(record.id)}, call));
   CO_TRY(co_await restore_bucket(record));
   CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(record.info.name, call));
-  CO_TRY(co_await usage_.merge(ref, call));
   CO_TRY(co_await splitter_.request_if_large(record));
-  CO_TRY(const uint64_t removed, co_await apply_lifecycle(store_, ref.state->bucket, core_.wall, call.cancel));
+  if (!record.range.source.is_zero()) co_return Result<void>{};
+  // Each range by itself, so that an unavailable one holds up no other.
+  const RangeKeys part{record.id, {record.range.begin, record.range.end}};
+  CO_TRY(const uint64_t removed, co_await apply_lifecycle(store_, ref.state->bucket, part, core_.wall, call.cancel));
   core_.metrics.expired.add(removed);
   if (removed > 0) LOG(info, "bucket {}: lifecycle rules expired {} versions and uploads", record.info.name, removed);
   co_return Result<void>{};

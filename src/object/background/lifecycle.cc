@@ -23,8 +23,12 @@ bool rule_covers(const LifecycleRule& rule, const ObjectInfo& object) {
 
 class LifecyclePass {
  public:
-  LifecyclePass(ObjectStore& store, BucketPtr bucket, const WallClock& wall, CancelToken cancel)
-      : store_(store), bucket_(std::move(bucket)), wall_(wall), context_{.cancel = cancel, .bucket = bucket_->id} {}
+  LifecyclePass(ObjectStore& store, BucketPtr bucket, RangeKeys part, const WallClock& wall, CancelToken cancel)
+      : store_(store),
+        bucket_(std::move(bucket)),
+        part_(std::move(part)),
+        wall_(wall),
+        context_{.cancel = cancel, .bucket = bucket_->id} {}
 
   Task<Result<uint64_t>> run() {
     if (has_rule([](const LifecycleRule& rule) { return rule.abort_upload_days.has_value(); }))
@@ -32,7 +36,7 @@ class LifecyclePass {
     const auto expires = [](const LifecycleRule& rule) {
       return rule.expire_days || rule.expire_unix_s || rule.noncurrent_days || rule.remove_sole_markers == true;
     };
-    for (ListQuery query; has_rule(expires);) {
+    for (ListQuery query{.within = part_}; has_rule(expires);) {
       CO_TRY(const ListResult page, co_await store_.list_versions(bucket_->info.name, query, context_));
       for (const ObjectInfo& version : page.objects) {
         // A pass can take hours, and a rule that has been deleted must remove nothing more.
@@ -100,7 +104,7 @@ class LifecyclePass {
   }
 
   Task<Result<void>> abort_uploads() {
-    for (ObjectStore::UploadQuery query;;) {
+    for (ObjectStore::UploadQuery query{.within = part_};;) {
       CO_TRY(const auto page, co_await store_.list_uploads(bucket_->info.name, query, context_));
       for (const UploadInfo& upload : page.uploads) {
         CO_TRY(bucket_, co_await store_.find_bucket(bucket_->info.name, context_));
@@ -122,6 +126,7 @@ class LifecyclePass {
 
   ObjectStore& store_;
   BucketPtr bucket_;
+  const RangeKeys part_;
   const WallClock& wall_;
   const CallContext context_;
   // Of the version that was listed before this one: a version becomes noncurrent when its successor is written.
@@ -144,9 +149,9 @@ std::optional<Expiration> expiration_of(const BucketConfig& config, const Object
   return earliest;
 }
 
-Task<Result<uint64_t>> apply_lifecycle(ObjectStore& store, BucketPtr bucket, const WallClock& wall,
+Task<Result<uint64_t>> apply_lifecycle(ObjectStore& store, BucketPtr bucket, RangeKeys part, const WallClock& wall,
                                        CancelToken cancel) {
-  LifecyclePass pass(store, std::move(bucket), wall, cancel);
+  LifecyclePass pass(store, std::move(bucket), std::move(part), wall, cancel);
   co_return co_await pass.run();
 }
 

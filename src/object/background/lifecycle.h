@@ -1,4 +1,4 @@
-// Lifecycle rules: when they make something due, and one pass over a bucket that removes it.
+// Lifecycle rules: when they make something due, and one pass over a range of a bucket that removes it.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +17,7 @@ std::optional<Expiration> expiration_of(const BucketConfig& config, const Object
 
 // Each removal checks again, in its own commit, that the version is still what the rule was held against. What object
 // lock protects is passed over. Returns how many versions, delete markers and uploads it has removed or hidden.
-Task<Result<uint64_t>> apply_lifecycle(ObjectStore& store, BucketPtr bucket, const WallClock& wall, CancelToken cancel);
+Task<Result<uint64_t>> apply_lifecycle(ObjectStore& store, BucketPtr bucket, RangeKeys part, const WallClock& wall,
+                                       CancelToken cancel);
 
 }  // namespace cairn::object

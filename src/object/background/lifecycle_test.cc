@@ -13,8 +13,8 @@ class LifecycleTest : public ConfiguredTest {
   }
   uint64_t pass_on_day(int64_t day) {
     world.wall.offset = kTestDay * day;
-    return run(&apply_lifecycle, std::ref(*store), wait(&Store::find_bucket).value(), std::cref(world.wall),
-               CancelToken{})
+    return run(&apply_lifecycle, std::ref(*store), wait(&Store::find_bucket).value(), RangeKeys(),
+               std::cref(world.wall), CancelToken{})
         .value();
   }
 };

@@ -124,7 +124,8 @@ Task<Result<BucketPtr>> Buckets::update(std::string name, ObjectStore::BucketEdi
     ConfigRecord stored{.revision = ++record.revision, .config = ref.config()};
     CO_TRY(edit(record.info, stored.config));
     CO_TRY(check_config_change(ref.config(), stored.config));
-    if (stored.config.versioning != Versioning::off && !record.counted) co_return Error(Errc::unavailable, "uncounted");
+    if (stored.config.versioning != Versioning::off && !record.counted && !ref.is_split())
+      co_return Error(Errc::unavailable, "uncounted");
     if (record.info.user != ref.state->record.info.user) {
       Commit unused;
       if (name.contains(':') ||

@@ -33,6 +33,13 @@ struct IndexSize {
   bool operator==(const IndexSize&) const = default;
 };
 
+struct KeySpan {
+  std::string begin{};
+  std::string end{};  // exclusive; empty: behind all keys
+
+  bool operator==(const KeySpan&) const = default;
+};
+
 struct IndexRange {
   Id128 bucket{};  // zero in the first range
   std::string begin{};
@@ -49,7 +56,15 @@ struct IndexRange {
   // The keys of the current step, which take no writes. An empty beginning: there are none.
   std::string moving_begin{};
   std::string moving_end{};
-  IndexSize moving{};  // known once they are copied
+  IndexSize moving{};      // known once they are copied
+  bool cancelled = false;  // a step was given up, and the target may still have its copies
+
+  // Of a split's target.
+  std::string copied_from{};  // it has all records from this key on, and is about to begin there
+  bool closed = false;        // it takes no more copies
+
+  // Keys that may have gone missing in a loss (lost_keys.h). An empty beginning: none.
+  KeySpan lost{};
 
   bool operator==(const IndexRange&) const = default;
   bool begins_after(const IndexPosition& at) const {
@@ -60,6 +75,12 @@ struct IndexRange {
   }
   bool covers(const IndexPosition& at) const { return !begins_after(at) && !ends_before(at); }
   bool is_moving(std::string_view key) const { return !moving_begin.empty() && key >= moving_begin; }
+};
+
+// The keys that a range covered at some time.
+struct RangeKeys {
+  Id128 range{};  // zero: any
+  KeySpan span{};
 };
 
 // A range splits when it exceeds either.

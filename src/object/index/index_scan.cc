@@ -40,14 +40,23 @@ Task<Result<bool>> IndexScan::is_current(Buckets::Ref ref) {
   co_return now.range().end == ref.range().end;
 }
 
+Task<Result<void>> IndexScan::restrict_to(RangeKeys part) {
+  span_ = std::move(part.span);
+  // The router remembers it, and need not find it through its predecessor.
+  if (!part.range.is_zero() && part.range != first_.id) CO_TRY(co_await router_.load(first_, part.range, context_));
+  co_return Result<void>{};
+}
+
 Task<Result<kv::ScanResult>> IndexScan::scan(kv::ScanOptions options) {
+  const std::string tag = options.begin.substr(0, keys::kObjects.size());
+  if (!span_.begin.empty()) options.begin = std::max(options.begin, keys::bound(tag, first_.id, span_.begin));
+  if (!span_.end.empty()) options.end = std::min(options.end, keys::bound(tag, first_.id, span_.end));
   if (options.begin >= options.end) co_return kv::ScanResult{};
   if (!first_.is_split()) {
     options.begin = keys::fit(std::move(options.begin));
     options.end = keys::fit(std::move(options.end));
     co_return co_await core_.client.kv_scan(first_.group, std::move(options), core_.call(context_));
   }
-  const std::string tag = options.begin.substr(0, keys::kObjects.size());
   IndexPosition at{keys::key_at(options.reverse ? options.end : options.begin)};
   if (options.reverse && !options.end.starts_with(keys::space_prefix(tag, first_.id))) at = {.before = true};
   for (uint32_t repeats = 0; repeats < kMaxAttempts;) {

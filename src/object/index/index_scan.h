@@ -20,6 +20,8 @@ class IndexScan {
       : core_(core), router_(router), first_(std::move(first)), context_(context) {}
 
   const Buckets::Ref& bucket() const { return first_; }
+  // Scans then work while other ranges are unavailable.
+  Task<Result<void>> restrict_to(RangeKeys part);
   // Within o/, r/ or u/ of the bucket. `more` may be set although nothing follows, but never on an empty page.
   Task<Result<kv::ScanResult>> scan(kv::ScanOptions options);
   Task<Result<KeyState>> read_key(std::string key, std::optional<VersionId> named);
@@ -32,6 +34,7 @@ class IndexScan {
   IndexRouter& router_;
   Buckets::Ref first_;
   const CallContext context_;
+  KeySpan span_;
 };
 
 }  // namespace cairn::object

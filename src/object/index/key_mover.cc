@@ -15,12 +15,6 @@ constexpr size_t kMoveBatchBytes = kv::kMaxBatchBytes / 2;
 // Small objects and part tables are read one by one.
 constexpr size_t kReadsInFlight = 16;
 
-kv::ScanOptions keys_between(std::string_view tag, Id128 range, const std::string& begin, const std::string& end) {
-  return {
-      .begin = keys::fit(keys::bound(tag, range, begin)),
-      .end = end.empty() ? kv::prefix_end(keys::space_prefix(tag, range)) : keys::fit(keys::bound(tag, range, end))};
-}
-
 }  // namespace
 
 KeyMover::KeyMover(Core& core, const StoredRange& source)
@@ -31,6 +25,11 @@ Task<Result<IndexSize>> KeyMover::copy() {
   ASSERT(!source_.range.moving_begin.empty());
   CO_TRY(co_await read_target());
   CO_TRY(co_await visit_all());
+  while (target_->record.range.copied_from != source_.range.moving_begin) {
+    target_->record.range.copied_from = source_.range.moving_begin;
+    CO_TRY(const bool stored, co_await target_->store(core_, {}, core_.background_call().deadline));
+    if (!stored) CO_TRY(co_await read_target());
+  }
   co_return size_;
 }
 
@@ -51,6 +50,7 @@ Task<Result<void>> KeyMover::erase_between(Core& core, StoredRange range, std::s
 Task<Result<void>> KeyMover::read_target() {
   const Id128 bucket = source_.range.bucket.is_zero() ? id_ : source_.range.bucket;
   CO_TRY(target_, co_await read_linked_range(core_, bucket, source_.range.target, core_.background_call()));
+  if (target_->record.range.closed) co_return Error(Errc::condition_failed, "another node has cancelled the step");
   if (target_->record.range.begins_after({source_.range.moving_begin})) co_return Result<void>{};
   co_return Error(Errc::condition_failed, "another node has moved the keys");
 }

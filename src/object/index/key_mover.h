@@ -19,7 +19,7 @@ class KeyMover {
   KeyMover(Core& core, const StoredRange& source);
 
   // Into the split's target. The copy is complete if the source's record is still unchanged afterwards. Errors also:
-  // condition_failed, if somebody else has completed the step.
+  // condition_failed, if somebody else has completed or cancelled the step.
   Task<Result<IndexSize>> copy();
   // In the source, once it has given the keys up.
   Task<Result<void>> erase();

@@ -39,6 +39,12 @@ Task<Result<bool>> freeze_range(const Core& core, const StoredRange& range, Call
 
 }  // namespace
 
+kv::ScanOptions keys_between(std::string_view tag, Id128 range, const std::string& begin, const std::string& end) {
+  return {
+      .begin = keys::fit(keys::bound(tag, range, begin)),
+      .end = end.empty() ? kv::prefix_end(keys::space_prefix(tag, range)) : keys::fit(keys::bound(tag, range, end))};
+}
+
 void StoredRange::require_unchanged(Commit& commit) const {
   commit.require_unchanged(Guard::bucket, keys::bucket_state(record.id), bytes);
 }
@@ -130,6 +136,14 @@ Task<Result<void>> thaw_range(Core& core, Id128 bucket, Id128 id, CallContext co
   if (id == bucket) co_return co_await wait_until_thawed(core, group, id, context);
   CO_TRY(auto nonce, co_await core.client.kv_get(group, keys::frozen(id), core.call(context)));
   if (!nonce) co_return Result<void>{};
+  CO_TRY(const auto range, co_await read_range(core, id, core.call(context)));
+  // A count freezes only this range, and could never finish a page if writers thawed it at once.
+  for (const Time until = core.loop.now() + kFreezePatience;
+       range && !range->record.counted && core.loop.now() < until;) {
+    CO_TRY(co_await core.loop.sleep(milliseconds(1), context.cancel));
+    CO_TRY(const auto now, co_await core.client.kv_get(group, keys::frozen(id), core.call(context)));
+    if (now != nonce) co_return Result<void>{};
+  }
   CO_TRY(co_await wait_until_thawed(core, core.client.group_of_key(bucket), bucket, context));
   // The removal that wrote the nonce has been decided by now, or never will be.
   CO_TRY(const auto first, co_await read_range(core, bucket, core.call(context)));

@@ -22,6 +22,9 @@ struct StoredRange {
   Task<Result<bool>> store(const Base& base, Commit commit, Time deadline) const;
 };
 
+// The range's records of one kind for these keys. An empty `end` is behind all keys.
+kv::ScanOptions keys_between(std::string_view tag, Id128 range, const std::string& begin, const std::string& end);
+
 // None: the range doesn't exist, or not any more.
 Task<Result<std::optional<StoredRange>>> read_range(const Base& base, Id128 id, client::CallContext context);
 // For a range that another one names. Errors also: not_found "bucket"; corrupt, if the bucket exists without it.

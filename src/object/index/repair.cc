@@ -9,6 +9,7 @@
 #include "control/sealed_message.h"
 #include "object/config/config_record.h"
 #include "object/index/key_mover.h"
+#include "object/index/lost_keys.h"
 #include "object/keys.h"
 
 namespace cairn::object {
@@ -23,6 +24,7 @@ std::vector<StoredRange*> link_ranges(Id128 bucket, std::map<Id128, StoredRange>
     const IndexRange& range = stored.record.range;
     if (range.next.is_zero()) continue;
     IndexRange& next = ranges.at(range.next).record.range;
+    note_missing_keys(range, next);
     if (next.begins_after({range.end})) next.begin = range.end;
     next.source = {};
   }
@@ -36,12 +38,25 @@ std::vector<StoredRange*> link_ranges(Id128 bucket, std::map<Id128, StoredRange>
   for (size_t i = 0; i < chain.size(); ++i) {
     BucketRecord& record = chain[i]->record;
     record.revision = std::min(record.revision, revision);
-    record.range = {.bucket = record.range.bucket, .begin = record.range.begin, .received = record.range.received};
+    record.range = {.bucket = record.range.bucket,
+                    .begin = record.range.begin,
+                    .received = record.range.received,
+                    .closed = record.range.closed,
+                    .lost = record.range.lost};
     if (i + 1 == chain.size()) break;
     record.range.end = chain[i + 1]->record.range.begin;
     record.range.next = chain[i + 1]->record.id;
+    KeySpan& lost = record.range.lost;
+    if (!lost.begin.empty() && lost.end.empty() && chain[i]->bytes.empty()) lost.end = record.range.end;
   }
   return chain;
+}
+
+// A key that has moved was counted in one range and is subtracted in another, and only one of them may remember that.
+void restart_count(BucketRecord& record) {
+  record.counted = false;
+  record.counted_below.clear();
+  record.range.received = {};
 }
 
 // A key with versions takes no writes in a bucket that has forgotten their beginning. True: the first range has
@@ -113,7 +128,8 @@ Task<Result<bool>> IndexRepair::repair(Id128 bucket, uint64_t loss, CallContext 
     return client::last_loss(core_.client, item.second.group) > repaired;
   };
   // Only such a range can have forgotten a link. Without one, other groups need not be available.
-  if (std::ranges::any_of(ranges, went_back)) {
+  const bool is_affected = std::ranges::any_of(ranges, went_back);
+  if (is_affected) {
     CO_TRY(const std::vector<Id128> others, co_await search_pool(bucket, context));
     for (const Id128& id : others) CO_TRY(co_await follow_links(id, ranges, context));
   }
@@ -125,6 +141,9 @@ Task<Result<bool>> IndexRepair::repair(Id128 bucket, uint64_t loss, CallContext 
     if (changed) co_return false;
   }
   const std::vector<StoredRange*> chain = link_ranges(bucket, ranges);
+  if (is_affected && chain.size() > 1 && core_.client.map().format >= control::kRecoveryFormat) {
+    for (StoredRange* range : chain) restart_count(range->record);
+  }
   // From the end, so that no link leads to a range that isn't ready.
   for (const StoredRange* range : std::views::reverse(chain)) {
     CO_TRY(const bool stored, co_await store(*range, context));
@@ -181,12 +200,13 @@ Task<Result<bool>> IndexRepair::store(const StoredRange& range, CallContext cont
   const bool is_missing = range.bytes.empty();
   if (!is_missing) {
     CO_TRY(const BucketRecord before, BucketRecord::decode(range.bytes));
-    if (before.range == range.record.range && before.revision == range.record.revision) co_return true;
+    if (before.encode() == range.record.encode()) co_return true;
   }
   const std::string key = keys::bucket_state(range.record.id);
   Commit commit;
   commit.require_unchanged(Guard::bucket, key, is_missing ? std::nullopt : std::optional(range.bytes));
   commit.put(key, range.record.encode());
+  if (!range.record.counted) commit.put(keys::split_request(range.record.id), "");
   CO_TRY(const auto blocked, co_await commit.run(core_.client, range.group, mem::Purpose::internal, context.deadline));
   if (blocked) co_return false;
   LOG(warn, "bucket {}: repaired the part of its index in group {}{}", range.record.info.name, range.group.value,

@@ -6,6 +6,7 @@
 //   a range overlaps one that begins later            the later one has the newer keys, and is linked
 //   a split is in progress                            it ends, and records outside a range's bounds are erased
 //   a range has a revision that the bucket has lost   it gets the bucket's
+//   any range has gone back                           the splitter counts the usage of all ranges again
 //
 // Invariant: after a loss in its pool, nobody uses or splits a bucket's index until its l/ record has that loss. Any
 // number of nodes may repair it at once.

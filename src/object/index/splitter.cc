@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "client/outages.h"
 #include "control/pools.h"
 #include "control/sealed_message.h"
 #include "kv/prefix_store.h"
@@ -150,6 +151,7 @@ Task<Result<bool>> IndexSplitter::advance(Id128 id) {
     co_return false;
   }
   if (range.target.is_zero()) co_return co_await begin_split(*std::move(source));
+  if (std::exchange(range.cancelled, false)) CO_TRY(co_await close_target(*source));
   if (!range.moving_begin.empty()) {
     if (range.end != range.moving_begin) co_return co_await hand_over(*std::move(source));
     KeyMover mover(core_, *source);
@@ -167,11 +169,7 @@ Task<Result<bool>> IndexSplitter::advance(Id128 id) {
 Task<Result<bool>> IndexSplitter::begin_split(StoredRange source) {
   const Id128 id = source.record.id;
   if (!source.record.counted) {
-    CallContext call = context();
-    call.bucket = id;
-    Buckets::Ref ref;
-    CO_TRY(co_await buckets_.refresh(source.record.info.name, ref, call));
-    CO_TRY(co_await usage_.read(ref, call));
+    CO_TRY(co_await usage_.count_page(std::move(source), context()));
     co_return true;
   }
   CO_TRY(const int64_t to_move, co_await excess(source.record));
@@ -184,6 +182,8 @@ Task<Result<bool>> IndexSplitter::begin_split(StoredRange source) {
     co_return false;
   }
   source.record.range.target = new_range_id(core_, source.group);
+  // The request stays, and the next poll tries another group.
+  if (!co_await has_all_copies(source.record.range.target)) co_return false;
   source.record.range.versions_to_move = to_move;
   CO_TRY(co_await register_index_group(core_, core_.client.group_of_key(source.record.range.target), context()));
   Commit commit;
@@ -235,11 +235,42 @@ Task<Result<void>> IndexSplitter::prepare_target(const StoredRange& source) {
   co_return Result<void>{};
 }
 
+Task<bool> IndexSplitter::has_all_copies(Id128 range) {
+  return core_.client.await_copies(core_.client.group_of_key(range), core_.loop.now(), context().cancel);
+}
+
+Task<Result<bool>> IndexSplitter::cancel_step(StoredRange source) {
+  IndexRange& range = source.record.range;
+  range.moving_begin.clear();
+  range.moving_end.clear();
+  range.versions_to_move = 0;
+  range.cancelled = true;
+  CO_TRY(co_await source.store(core_, {}, deadline()));
+  co_return true;
+}
+
+Task<Result<void>> IndexSplitter::close_target(const StoredRange& source) {
+  for (;;) {
+    CO_TRY(auto target, co_await read_range(core_, source.record.range.target, core_.background_call()));
+    if (!target) co_return Result<void>{};
+    IndexRange& range = target->record.range;
+    if (range.closed) co_return co_await KeyMover::erase_between(core_, *target, "", range.begin);
+    range.closed = true;
+    range.copied_from.clear();
+    CO_TRY(co_await target->store(core_, {}, deadline()));
+  }
+}
+
 Task<Result<bool>> IndexSplitter::hand_over(StoredRange source) {
+  const uint64_t loss = buckets_.repair().loss_of(source.record.id);
   KeyMover mover(core_, source);
-  CO_TRY(const IndexSize moved, co_await mover.copy());
-  co_await core_.client.await_copies(core_.client.group_of_key(source.record.range.target), core_.loop.now(),
-                                     context().cancel);
+  const Result<IndexSize> copied = co_await mover.copy();
+  if (!copied && !client::is_unreachable(copied.code())) co_return copied.error();
+  // Earlier releases would go on copying into a closed target.
+  if (!co_await has_all_copies(source.record.range.target) && core_.client.map().format >= control::kRecoveryFormat)
+    co_return co_await cancel_step(std::move(source));
+  if (loss != buckets_.repair().loss_of(source.record.id)) co_return true;
+  CO_TRY(const IndexSize moved, copied);
   IndexRange& range = source.record.range;
   range.end = range.moving_begin;
   range.next = range.target;
@@ -259,6 +290,7 @@ Task<Result<void>> IndexSplitter::extend_target(const StoredRange& source) {
     IndexRange& range = target.record.range;
     if (!range.begins_after({from.moving_begin})) co_return Result<void>{};
     range.source = {};
+    range.copied_from.clear();
     range.begin = from.moving_begin;
     range.received = {range.received.versions + from.moving.versions, range.received.bytes + from.moving.bytes};
     // A change of the configuration may have passed the source before the target was linked.

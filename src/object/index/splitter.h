@@ -11,8 +11,11 @@
 //   8 go on at 3, or forget the target
 //
 // Each change of a b/ record requires it to be unchanged, and what is to be done next follows from the source's record
-// alone. So any node can resume a split at any time, and two that work at once do no harm. A step is never undone. A
-// split may end between two steps, and a target that has got no keys by then deletes itself.
+// alone. So any node can resume a split at any time, and two that work at once do no harm. A split may end between
+// two steps, and a target that has got no keys by then deletes itself.
+//
+// A group can be recovered from any one replica, so 5 needs the copies on all replicas of the target. Otherwise the
+// step is cancelled: the source keeps its keys, the target is closed, the copies are erased, and the split ends.
 //
 // Ranges to look at are named by s/ records, so that idle buckets cost nothing. Some of the commits that add a version
 // write one, and it stays while a split is in progress.
@@ -49,6 +52,9 @@ class IndexSplitter {
   Task<Result<bool>> begin_split(StoredRange source);
   Task<Result<bool>> begin_step(StoredRange source);
   Task<Result<bool>> hand_over(StoredRange source);
+  Task<Result<bool>> cancel_step(StoredRange source);
+  Task<bool> has_all_copies(Id128 range);
+  Task<Result<void>> close_target(const StoredRange& source);
   Task<Result<void>> prepare_target(const StoredRange& source);
   Task<Result<void>> extend_target(const StoredRange& source);
   Task<Result<void>> end_split(StoredRange source);

@@ -1,0 +1,57 @@
+#include "file/chunk_references.h"
+
+#include "file/leader/keys.h"
+#include "file/leader/records.h"
+#include "kv/prefix_store.h"
+
+namespace cairn::file {
+namespace {
+
+Task<Result<void>> find_references_of(client::Client& client, engine::GroupId group, std::string prefix,
+                                      const std::function<void(engine::ChunkId)>& see) {
+  // In the order in which a reference moves.
+  for (const char kind : {keys::kCopy, keys::kMapping, keys::kRetained, keys::kGarbage}) {
+    for (kv::ScanOptions next{.begin = prefix + kind, .end = kv::prefix_end(prefix + kind)};;) {
+      CO_TRY(const auto page, co_await client.kv_scan(group, next, {}));
+      if (page.items.empty()) break;
+      for (const kv::KeyValue& item : page.items) {
+        if (kind == keys::kMapping) {
+          CO_TRY(const Mapping mapping, unseal_record<Mapping>(item.value));
+          see(mapping.chunk);
+        } else {
+          see(keys::trailing_id(item.key));
+        }
+      }
+      next.begin = page.items.back().key + '\0';
+    }
+  }
+  co_return Result<void>{};
+}
+
+}  // namespace
+
+Task<Result<std::vector<Id128>>> file_systems_in(client::Client& client, engine::GroupId group) {
+  std::vector<Id128> ids;
+  kv::ScanOptions next{.begin = std::string(keys::kFileSystems),
+                       .end = kv::prefix_end(keys::kFileSystems),
+                       .max_items = 1,
+                       .keys_only = true};
+  for (;;) {
+    CO_TRY(const auto page, co_await client.kv_scan(group, next, {}));
+    if (page.items.empty()) co_return ids;
+    const std::string prefix = page.items.front().key.substr(0, keys::prefix({}).size());
+    // A bucket's table of index ranges has the same prefix, and its values are bare ids.
+    CO_TRY(const auto header, co_await client.kv_get(group, prefix + std::string(keys::kHeader), {}));
+    if (header && header->size() != sizeof(Id128)) ids.push_back(keys::trailing_id(prefix));
+    next.begin = kv::prefix_end(prefix);
+  }
+}
+
+Task<Result<void>> find_chunk_references(client::Client& client, engine::GroupId group,
+                                         std::function<void(engine::ChunkId)> see) {
+  CO_TRY(const auto ids, co_await file_systems_in(client, group));
+  for (const Id128& id : ids) CO_TRY(co_await find_references_of(client, group, keys::prefix(id), see));
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::file

@@ -1,0 +1,50 @@
+#include "object/index/lost_keys.h"
+
+#include <utility>
+
+#include "client/losses.h"
+
+namespace cairn::object {
+
+void note_missing_keys(const IndexRange& previous, IndexRange& next) {
+  const std::string& covered_from = next.source.is_zero() ? next.begin : next.end;
+  const std::string& first = next.copied_from.empty() ? covered_from : next.copied_from;
+  if (!first.empty() && first <= previous.end) return;
+  if (next.lost.begin.empty()) next.lost.end = first;
+  next.lost.begin = previous.end;
+}
+
+Task<Result<std::vector<LostKeys>>> find_lost_keys(const Base& base, engine::GroupId group,
+                                                   client::CallContext context) {
+  std::vector<LostKeys> found;
+  CO_TRY(const auto records, co_await split_ranges_in(base, group, context));
+  for (const BucketRecord& record : records) {
+    const IndexRange& range = record.range;
+    if (!range.lost.begin.empty()) found.push_back({record.info.name, range.lost});
+    if (range.next.is_zero() || !range.source.is_zero()) continue;
+    const engine::GroupId next_group = base.client.group_of_key(range.next);
+    if (client::last_loss(base.client, next_group) == 0 || base.skips(next_group)) continue;
+    CO_TRY(const auto stored, co_await read_range(base, range.next, context));
+    IndexRange next = stored ? stored->record.range : IndexRange();
+    next.lost = {};
+    note_missing_keys(range, next);
+    if (!next.lost.begin.empty()) found.push_back({record.info.name, next.lost});
+  }
+  co_return found;
+}
+
+Task<Result<uint64_t>> accept_lost_keys(const Base& base, Id128 bucket, client::CallContext context) {
+  uint64_t accepted = 0;
+  for (Id128 id = bucket; !id.is_zero();) {
+    CO_TRY(StoredRange range, co_await read_linked_range(base, bucket, id, context));
+    if (!std::exchange(range.record.range.lost, {}).begin.empty()) {
+      CO_TRY(const bool stored, co_await range.store(base, {}, context.deadline));
+      if (!stored) continue;
+      ++accepted;
+    }
+    id = range.record.range.next;
+  }
+  co_return accepted;
+}
+
+}  // namespace cairn::object
