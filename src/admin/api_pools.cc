@@ -6,8 +6,10 @@
 #include <utility>
 
 #include <fmt/ranges.h>
+#include "admin/pool_contents.h"
 #include "admin/pool_routes.h"
 #include "base/printable.h"
+#include "control/pools.h"
 #include "file/catalog.h"
 
 namespace cairn::admin {
@@ -110,6 +112,25 @@ Task<Result<std::vector<std::string>>> users_of_pool(const ObjectCall& call) {
   co_return users;
 }
 
+Result<void> check_nothing_returns(const PoolContents& contents, control::ClusterMap map,
+                                   const cluster::MapChange& removal) {
+  if (!contents.users.empty()) {
+    return Error(Errc::condition_failed, fmt::format("the pool still holds {}, which was removed while it was "
+                                                     "unavailable; remove it again when its name has returned",
+                                                     contents.users.front()));
+  }
+  ++map.epoch;
+  TRY(removal(map));
+  for (const engine::GroupId group : contents.unavailable) {
+    const control::GroupEntry* entry = map.find_group(group);
+    if (entry != nullptr && entry->lost_chunks == map.epoch) continue;  // it begins empty
+    return Error(
+        Errc::busy,
+        fmt::format("group {} does not respond, and may hold buckets or file systems; see cairn health", group.value));
+  }
+  return {};
+}
+
 }  // namespace
 
 json pools_json(const cluster::Health& health) {
@@ -146,9 +167,15 @@ JsonTask update_pool(const ObjectCall& call) {
 JsonTask remove_pool(const ObjectCall& call) {
   constexpr size_t kMostNamed = 10;
   CO_TRY(const std::vector<std::string> users, co_await users_of_pool(call));
+  PoolContents contents;
+  const auto pool = control::find_pool(call.context.files->client().map(), call.name);
+  if (users.empty() && pool && *pool != control::kDefaultPool) {
+    CO_TRY(contents, co_await PoolContents::find(*call.context.files, *pool));
+  }
   CO_TRY(co_await call.context.node.cluster().reconfigure(
       [&](const cluster::Survey& survey) -> Result<cluster::MapChange> {
         auto change = cluster::remove_pool(survey, call.name);
+        if (change) TRY(check_nothing_returns(contents, survey.map, *change));
         if (!change || users.empty()) return change;
         return Error(
             Errc::condition_failed,

@@ -202,6 +202,12 @@ Result<MapChange> remove_pool(const Survey& survey, const std::string& name) {
     TRY(plan, plan_recovery(survey, {.discard_diverged = true, .groups = std::set(groups.begin(), groups.end())}));
     plan.lost_nodes.clear();  // they may come back for the other pools
   }
+  for (const control::NodeEntry& node : survey.map.nodes) {
+    if (plan.groups.empty() || survey.nodes.at(node.id).state != NodeState::suspect) continue;
+    return Error(Errc::busy, fmt::format("node {} does not respond here, but may still be running; stop it or repair "
+                                         "its network, and run this again",
+                                         node.name));
+  }
   return MapChange([pool, name, plan = std::move(plan)](control::ClusterMap& map) -> Result<void> {
     control::PoolEntry& entry = map.pools[pool.value];
     if (entry.name != name) return {};

@@ -247,5 +247,16 @@ TEST(Pools, AnySequenceOfAcceptedChangesIsMet) {
   }
 }
 
+TEST(PoolRemoval, NoGroupOfASuspectNodeIsGivenUp) {
+  ModelCluster model = pooled_cluster(3);
+  ASSERT_EQ(model.apply(create_pool(model.survey(), "scratch", {.replicas = 1})), Errc::ok);
+  model.settle();
+  Survey survey = model.survey();
+  survey.nodes.at(ModelCluster::node_id(2)) = {.state = NodeState::suspect};
+  EXPECT_EQ(remove_pool(survey, "scratch").code(), Errc::busy);
+  survey.nodes.at(ModelCluster::node_id(2)).state = NodeState::down;
+  EXPECT_TRUE(remove_pool(survey, "scratch"));
+}
+
 }  // namespace
 }  // namespace cairn::cluster
