@@ -2,7 +2,11 @@
 #include <algorithm>
 
 #include "admin/check_routes.h"
+#include "admin/versioned_orphans.h"
+#include "control/pool_names.h"
+#include "control/pools.h"
 #include "file/lost_files.h"
+#include "object/index/lost_keys.h"
 
 namespace cairn::admin {
 namespace {
@@ -29,18 +33,48 @@ Task<Result<std::set<engine::GroupId>>> groups_without_chunks(NodeView& node, st
   co_return unavailable;
 }
 
-}  // namespace
+Error no_storage_client() { return {Errc::unsupported, "this process can't do that; ask a storage node"}; }
 
-JsonTask check_orphans(const ObjectCall& call) {
+object::Base object_base(const ObjectCall& call, Scope& scope) {
+  file::FileClient& files = *call.context.files;
+  return {.loop = files.loop(), .client = files.client(), .wall = call.context.wall_clock, .background = scope};
+}
+
+JsonTask handle_orphans(const ObjectCall& call, VersionedOrphans::Action action) {
+  const bool deletes = action == VersionedOrphans::Action::remove;
+  if (deletes && call.context.files == nullptr) co_return no_storage_client();
   CO_TRY(const object::OrphanReport report, co_await call.context.node.check_orphans());
-  co_return json{{"chunks", report.chunks},
+  json answer = {{"chunks", report.chunks},
                  {"referenced", report.referenced},
                  {"queued", report.queued},
                  {"in_flight", report.in_flight},
                  {"orphans", report.orphans},
                  {"examples", report.examples},
-                 {"skipped_pools", report.skipped_pools}};
+                 {"skipped_pools", report.skipped_pools},
+                 {"deleted", deletes}};
+  if (call.context.files == nullptr) co_return answer;
+  Scope scope(call.context.files->loop());
+  const object::Base base = object_base(call, scope);
+  if (deletes) {
+    Registry registry;
+    object::JanitorMetrics metrics(registry);
+    object::Sweep sweep(base, metrics);
+    CO_TRY(co_await sweep.delete_orphans(report, {}));
+  }
+  CO_TRY(const auto others, co_await VersionedOrphans::find(base, report.unavailable_groups, action));
+  answer["volumes_and_files"] = {{"chunks", others.chunks}, {"orphans", others.orphans}};
+  // These include the pools whose objects were left out.
+  json& pools = answer["skipped_pools"] = json::array();
+  for (const control::PoolId pool : others.skipped_pools)
+    pools.emplace_back(std::string(control::name_of(base.client.map(), pool)));
+  co_return answer;
 }
+
+}  // namespace
+
+JsonTask check_orphans(const ObjectCall& call) { return handle_orphans(call, VersionedOrphans::Action::count); }
+
+JsonTask delete_orphans(const ObjectCall& call) { return handle_orphans(call, VersionedOrphans::Action::remove); }
 
 JsonTask check_lost(const ObjectCall& call) {
   NodeView& node = call.context.node;
@@ -53,6 +87,9 @@ JsonTask check_lost(const ObjectCall& call) {
                  {"lost", report.lost},
                  {"hidden_groups", report.hidden_groups},
                  {"names", std::move(names)}};
+  json& spans = answer["key_ranges"] = json::array();
+  for (const auto& [bucket, span] : report.keys)
+    spans.push_back({{"bucket", bucket}, {"begin", span.begin}, {"end", span.end}});
   CO_TRY(const auto unavailable, co_await groups_without_chunks(node, report.unavailable_groups));
   // As long as the volumes aren't known, an empty list would say that none has lost anything.
   if (const auto volumes = co_await node.volumes().find_lost(unavailable, {.deadline = call.within().deadline})) {
@@ -63,6 +100,16 @@ JsonTask check_lost(const ObjectCall& call) {
   CO_TRY(const file::LostFileReport files, co_await finder.find());
   answer["files"] = lost_files_json(files);
   co_return answer;
+}
+
+JsonTask accept_bucket_loss(const ObjectCall& call) {
+  if (call.context.files == nullptr) co_return no_storage_client();
+  const auto bucket = co_await call.store().find_bucket(call.name, call.within());
+  if (!bucket) co_return naming("bucket", call.name, bucket.error());
+  Scope scope(call.context.files->loop());
+  const object::Base base = object_base(call, scope);
+  CO_TRY(const uint64_t spans, co_await object::accept_lost_keys(base, (*bucket)->id, base.call(call.within())));
+  co_return json{{"name", call.name}, {"key_ranges", spans}};
 }
 
 JsonTask accept_clock(const ObjectCall& call) {

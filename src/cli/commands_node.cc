@@ -86,6 +86,22 @@ std::string render_config(const json& answer, const Style& style) {
   return table.render(style);
 }
 
+uint64_t all_orphans(const json& answer) {
+  return number_of(answer, "orphans") + number_of(part_of(answer, "volumes_and_files"), "orphans");
+}
+
+// A range usually begins directly behind a key, which is stored as that key and a zero byte.
+std::string render_lost_keys(const json& range) {
+  const auto bound = [&range](const char* name, std::string_view behind, std::string_view at) {
+    std::string key = range.contains(name) && range[name].is_string() ? range[name].get<std::string>() : "";
+    const bool is_behind = key.ends_with('\0');
+    if (is_behind) key.pop_back();
+    return key.empty() ? std::string() : fmt::format(" {} '{}'", is_behind ? behind : at, printable(key));
+  };
+  return fmt::format("bucket {}: keys{}{} may be missing\n", text_of(range, "bucket"), bound("begin", "after", "from"),
+                     bound("end", "up to", "and before"));
+}
+
 std::string render_orphans(const json& answer, const Style& style) {
   const uint64_t orphans = number_of(answer, "orphans");
   std::string out = fmt::format("chunks      {}\nreferenced  {}\nto delete   {}\nin flight   {}\norphans     {}\n",
@@ -95,11 +111,20 @@ std::string render_orphans(const json& answer, const Style& style) {
   for (const auto& pool : list_of(answer, "skipped_pools")) {
     if (!pool.is_string()) continue;
     out += style(Tone::warning,
-                 fmt::format("pool {} has unavailable groups, and was not checked", pool.get<std::string>())) +
+                 fmt::format("pool {} has unavailable groups, and was not fully checked", pool.get<std::string>())) +
            "\n";
   }
   for (const auto& example : list_of(answer, "examples")) {
     if (example.is_string()) out += "  " + example.get<std::string>() + "\n";
+  }
+  if (const json& others = part_of(answer, "volumes_and_files"); number_of(others, "chunks") > 0) {
+    out += fmt::format("volumes and files: {} chunks, {} of them orphans\n", number_of(others, "chunks"),
+                       number_of(others, "orphans"));
+  }
+  if (all_orphans(answer) > 0) {
+    out += answer.contains("deleted") && answer["deleted"] == true
+               ? "deleted the orphans\n"
+               : "to free their space: cairn check orphans --delete\n";
   }
   return out;
 }
@@ -154,6 +179,7 @@ std::string render_lost(const json& answer, const Style& style) {
                        version.empty() ? "" : " (version " + version + ")");
   }
   if (names.size() < lost) out += fmt::format("  ... and {} more\n", lost - names.size());
+  for (const auto& range : list_of(answer, "key_ranges")) out += render_lost_keys(range);
   out += render_lost_files(part_of(answer, "files"), style);
   if (!answer.contains("volumes")) {
     out += style(Tone::warning, "the volume catalog is not loaded yet: run this again to check the volumes") + "\n";
@@ -180,13 +206,16 @@ void add_node_commands(CLI::App& app, Action& chosen) {
 
   auto* check = app.add_subcommand("check", "check the stored data for corruption, loss and leaks");
   check->require_subcommand(1);
-  auto* orphans = check->add_subcommand("orphans", "find stored chunks that no object references");
-  orphans->footer("Reads all indexes; nothing is changed. The exit code is 1 when orphans were found.");
-  orphans->callback([&chosen] {
-    chosen = [](Session& s) -> std::expected<std::string, Failure> {
-      const auto answer = s.client.post("/v1/check/orphans", json::object());
+  auto* orphans = check->add_subcommand("orphans", "find stored chunks that no object, volume or file references");
+  auto deletes = std::make_shared<bool>(false);
+  orphans->add_flag("--delete", *deletes, "delete them for good");
+  orphans->footer(
+      "Reads all indexes. Without --delete nothing is changed, and the exit code is 1 if there are orphans.");
+  orphans->callback([&chosen, deletes] {
+    chosen = [deletes](Session& s) -> std::expected<std::string, Failure> {
+      const auto answer = s.client.post(*deletes ? "/v1/check/orphans/delete" : "/v1/check/orphans", json::object());
       auto text = show(s, answer, &render_orphans);
-      if (text && number_of(*answer, "orphans") > 0)
+      if (text && !*deletes && all_orphans(*answer) > 0)
         return std::unexpected(Failure{Exit::error, "orphans", *text, true});
       return text;
     };

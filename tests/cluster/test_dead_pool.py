@@ -74,6 +74,52 @@ class DeadPool(unittest.TestCase):
         node.answer("volume", "remove", "scratch", "--snapshots")
         eventually(lambda: node.cli("pool", "remove", "scratch").returncode == 0, "the pool is removed")
 
+    def scratch_cluster(self, settings=None):
+        cluster = self.enterContext(Cluster(3, "512MiB", settings))
+        cluster.nodes[0].answer("pool", "create", "scratch", "--replicas", "1")
+        cluster.wait_healthy()
+        return cluster
+
+    def test_a_pool_is_not_removed_under_a_bucket_that_returns(self):
+        cluster = self.scratch_cluster()
+        node, away, s3 = cluster.nodes[0], cluster.nodes[2], cluster.nodes[0].s3()
+        names = [f"tmp{number}" for number in range(20)]
+        for name in names:
+            node.answer("bucket", "create", name, "--pool", "scratch")
+            s3.put(name, "key")
+        away.stop()
+        unnamed = next(name for name in names if node.cli("bucket", "remove", name, "--lost").returncode == 0)
+        away.start()
+        cluster.wait_healthy()
+        for name in set(names) - {unnamed}:
+            s3.delete(name, "key")
+            node.answer("bucket", "remove", name)
+        self.assertIn(f"bucket {unnamed}", node.cli("pool", "remove", "scratch").stderr)
+
+    def test_the_keys_of_lost_index_ranges_are_reported(self):
+        cluster = self.scratch_cluster({"s3.index_range_objects": 64})
+        node, dead = cluster.nodes[0], cluster.nodes[2]
+        s3, keys = node.s3(), [f"key{number:03}" for number in range(170)]
+        names = [f"tmp{number}" for number in range(12)]
+        for name in names:
+            node.answer("bucket", "create", name, "--pool", "scratch")
+            for key in keys:
+                s3.put(name, key)
+        eventually(lambda: all(node.answer("bucket", "show", name)["index_ranges"] > 3 for name in names), "all split")
+        dead.kill()
+        eventually(lambda: node.cli("node", "remove", dead.id, "--dead").returncode == 0, "the node is removed")
+        eventually(lambda: node.answer("check", "lost")["hidden_groups"] == 0, "all groups serve")
+        reported = {span["bucket"] for span in node.answer("check", "lost")["key_ranges"]}
+        self.assertRegex(node.cli("check", "lost").stdout, r"bucket tmp\d+: keys after 'key\d+'.* may be missing")
+        for name in names:
+            if node.cli("bucket", "show", name).returncode != 0:
+                continue  # Its first range is lost.
+            left = list(node.s3().list_keys(name))
+            self.assertEqual(name in reported, left != keys)
+            eventually(lambda: node.answer("bucket", "show", name)["usage"]["objects"] == len(left), "it is counted")
+            node.answer("bucket", "accept-loss", name)
+        self.assertEqual(node.answer("check", "lost")["key_ranges"], [])
+
 
 if __name__ == "__main__":
     suite.main()

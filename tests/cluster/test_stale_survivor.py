@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A cluster is recovered from a node that missed the latest changes. Clients still know their identifiers."""
 
+import json
 import pathlib
 import sys
 import unittest
@@ -40,6 +41,50 @@ class StaleSurvivor(unittest.TestCase):
         self.assertEqual(list(survivor.s3().list_keys("bucket")), keys)
         data.check(survivor)
         self.assertNotIn("clock_jumped", [problem["code"] for problem in survivor.health()["problems"]])
+
+    def recover_with_one_stale_pool(self, stale):
+        """The pool `stale` is on the first three nodes, and the other one on the fourth, which stays up."""
+        cluster = self.enterContext(Cluster(4, "512MiB"))
+        first, second, survivor, node = cluster.nodes
+        for one in cluster.nodes:
+            one.answer("device", "set", str(one.data / "device0"), "--class", "current" if one is node else "stale")
+        for verb, pool in (("set", "default"), ("create", "data")):
+            rule = ("3", "--class", "stale") if pool == stale else ("1", "--class", "current")
+            node.answer("pool", verb, pool, "--replicas", *rule)
+        cluster.wait_healthy()
+        data = pools.Data(node, "data")
+        # All data of the clone is in this snapshot's layer.
+        node.answer("snapshot", "create", "data-clone@old")
+        chunks = self.orphans(node)["chunks"]
+        survivor.stop()
+        eventually(lambda: node.cli("snapshot", "remove", "data-clone@old").returncode == 0, "it is removed")
+        node.answer("volume", "remove", "data", "--snapshots")
+        eventually(lambda: self.orphans(node)["chunks"] == chunks - pools.PIECES, "the space is freed")
+        with pools.disk_of(node, node.answer("volume", "create", "late", "1GiB", "--pool", "data")) as disk:
+            disk.write(0, b"x" * 4096)
+        first.kill()
+        second.kill()
+        survivor.start()
+        eventually(lambda: node.cli("cluster", "recover", "--yes", timeout=180).returncode == 0, "it is recovered")
+        eventually(lambda: node.cli("target", "create", "new").returncode == 0, "volumes can be changed")
+        return node, data
+
+    def orphans(self, node, *flags):
+        done = node.cli("--json", "check", "orphans", *flags)
+        self.assertTrue(done.stdout, done.stderr)
+        return json.loads(done.stdout)["volumes_and_files"]
+
+    def test_a_stale_catalog_follows_the_cleaner_and_forgotten_volumes_are_freed(self):
+        node, data = self.recover_with_one_stale_pool("default")
+        self.assertEqual([volume["name"] for volume in node.answer("volume", "list")["volumes"]], ["data-clone"])
+        self.assertEqual(node.cli("check", "orphans").returncode, 1)
+        self.assertEqual(self.orphans(node, "--delete")["orphans"], 1)
+        self.assertEqual(node.cli("check", "orphans").returncode, 0)
+        data.check(node)
+
+    def test_stale_chunks_are_found_in_a_layer_that_was_removed(self):
+        node, data = self.recover_with_one_stale_pool("data")
+        data.check(node)
 
 
 if __name__ == "__main__":

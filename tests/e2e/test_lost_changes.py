@@ -105,6 +105,14 @@ class LostChanges(unittest.TestCase):
             self.assertNotEqual(new, old[name])
             client.write(new, 90_000, b"n")
             self.assertEqual(client.read(new).lstrip(b"\0"), b"n")
+            self.node.answer("fs", "snapshot", "create", f"{name}@s")
+            client.write(new, 90_000, b"m")
+        self.node.answer("check", "orphans", "--delete")
+        self.assertEqual(self.node.answer("check", "orphans")["volumes_and_files"]["orphans"], 0)
+        for name in names:
+            root = client.mount(f"/{name}")
+            self.assertEqual(client.read(client.lookup(root, "new"))[-1:], b"m")
+            self.assertEqual(client.read(client.lookup(root, ".snapshots", "s", "new"))[-1:], b"n")
         eventually(lambda: "late-" in self.node.cli("fs", "list").stdout, "those on the other device are named again")
 
     def test_check_lost_names_the_unreadable_files(self):
