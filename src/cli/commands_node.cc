@@ -93,10 +93,11 @@ uint64_t all_orphans(const json& answer) {
 // A range usually begins directly behind a key, which is stored as that key and a zero byte.
 std::string render_lost_keys(const json& range) {
   const auto bound = [&range](const char* name, std::string_view behind, std::string_view at) {
-    std::string key = range.contains(name) && range[name].is_string() ? range[name].get<std::string>() : "";
-    const bool is_behind = key.ends_with('\0');
-    if (is_behind) key.pop_back();
-    return key.empty() ? std::string() : fmt::format(" {} '{}'", is_behind ? behind : at, printable(key));
+    const std::string zero = printable(std::string(1, '\0'));
+    std::string key = text_of(range, name);
+    const bool is_behind = key.ends_with(zero);
+    if (is_behind) key.resize(key.size() - zero.size());
+    return key.empty() ? std::string() : fmt::format(" {} '{}'", is_behind ? behind : at, key);
   };
   return fmt::format("bucket {}: keys{}{} may be missing\n", text_of(range, "bucket"), bound("begin", "after", "from"),
                      bound("end", "up to", "and before"));

@@ -153,6 +153,16 @@ TEST_F(LostState, TheChunksOfForgottenObjectsAreDeletedOnRequest) {
   EXPECT_TRUE(get_in("tmp", "kept"));
 }
 
+TEST_F(LostState, NoKeysAreReportedOfABucketThatIsGone) {
+  fill(60);
+  split_all({.versions = 16});
+  const std::vector<Id128> ids = range_ids("b");
+  for (const Id128& id : {ids.front(), ids.back()}) world.client.recover(world.client.group_of_key(id), {});
+  ASSERT_GT(records(keys::kBucketStates), 0U);
+  LostObjects finder(base, {});
+  EXPECT_TRUE(run(&LostObjects::find, &finder).value().keys.empty());
+}
+
 TEST_F(LostState, ASplitWaitsForAllReplicasOfItsTarget) {
   fill(24);
   const auto all = world.client.all_groups();

@@ -20,6 +20,12 @@ Task<Result<std::vector<LostKeys>>> find_lost_keys(const Base& base, engine::Gro
   CO_TRY(const auto records, co_await split_ranges_in(base, group, context));
   for (const BucketRecord& record : records) {
     const IndexRange& range = record.range;
+    if (const engine::GroupId first_group = base.client.group_of_key(range.bucket);
+        !range.bucket.is_zero() && client::last_loss(base.client, first_group) != 0 && !base.skips(first_group)) {
+      // Without its first range the whole bucket is gone, and no command could accept the loss of a part.
+      CO_TRY(const auto first, co_await read_range(base, range.bucket, context));
+      if (!first) continue;
+    }
     if (!range.lost.begin.empty()) found.push_back({record.info.name, range.lost});
     if (range.next.is_zero() || !range.source.is_zero()) continue;
     const engine::GroupId next_group = base.client.group_of_key(range.next);
