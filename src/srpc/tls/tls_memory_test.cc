@@ -31,7 +31,15 @@ struct Silent final : stream::StreamEvents {
 };
 
 // Of the heap, in bytes. Under a sanitizer, whose heap isn't glibc's, always the same: there leaks are its own to find.
-size_t in_use() { return ::mallinfo2().uordblks; }
+size_t in_use() {
+  // glibc counts the free blocks in a thread's cache as used. A full cache always has the same size.
+  for (size_t size = 24; size <= 1032; size += 16) {
+    void* volatile blocks[64];
+    for (auto& block : blocks) block = ::malloc(size);
+    for (auto& block : blocks) ::free(block);
+  }
+  return ::mallinfo2().uordblks;
+}
 
 TEST(TlsMemory, AThousandHandshakesLeaveNothing) {
   const KeyRing right{keys_of({1})};
