@@ -46,7 +46,10 @@ Task<Result<void>> DiskFiller::write_chunks(ClusterMachine* machine) {
 
 Task<Result<void>> DiskFiller::delete_chunks(ClusterMachine* machine) const {
   for (uint32_t number = 0; number < chunks_; ++number) {
-    CO_TRY(co_await machine->client().chunk_delete(scratch_chunk(number), {}));
+    Result<void> deleted = co_await machine->client().chunk_delete(scratch_chunk(number), {});
+    // The pool's only replica may just have restarted, and the connection is from before that.
+    if (deleted.code() == Errc::closed) deleted = co_await machine->client().chunk_delete(scratch_chunk(number), {});
+    CO_TRY(std::move(deleted));
   }
   co_return Result<void>();
 }
