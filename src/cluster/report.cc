@@ -29,7 +29,8 @@ std::optional<LogReport> log_report_of(const replica::RaftLog& log) {
       .abstains = raft.abstains(),
       .diverged = log.has_diverged(),
       .has_all_keys = state.begin != raft::Index() || state.progress.scan == replica::CopyProgress::Scan::none,
-      .lacks_keys = state.copying ? log.is_copy_blocked() : !state.suspect_keys.empty()};
+      .lacks_keys = state.copying ? log.is_copy_blocked() : !state.suspect_keys.empty(),
+      .leaders_lacking_keys = static_cast<uint32_t>(log.leaders_lacking_keys())};
 }
 
 void encode_log(const LogReport& log, proto::Log& out) {
@@ -45,6 +46,7 @@ void encode_log(const LogReport& log, proto::Log& out) {
   out.set_diverged(log.diverged);
   out.set_has_all_keys(log.has_all_keys);
   out.set_lacks_keys(log.lacks_keys);
+  out.set_leaders_lacking_keys(log.leaders_lacking_keys);
 }
 
 Result<LogReport> decode_log(const proto::Log& log) {
@@ -58,7 +60,8 @@ Result<LogReport> decode_log(const proto::Log& log) {
                    .abstains = log.abstains(),
                    .diverged = log.diverged(),
                    .has_all_keys = log.has_all_keys(),
-                   .lacks_keys = log.lacks_keys()};
+                   .lacks_keys = log.lacks_keys(),
+                   .leaders_lacking_keys = log.leaders_lacking_keys()};
 }
 
 }  // namespace

@@ -51,6 +51,7 @@ struct LogReport {
   bool diverged = false;
   bool has_all_keys = false;  // of a copy: some may be old, but no range is missing
   bool lacks_keys = false;    // a copy is blocked by the leader's corrupt keys; a whole replica has suspect ones
+  uint32_t leaders_lacking_keys = 0;
 
   bool operator==(const LogReport&) const = default;
 };

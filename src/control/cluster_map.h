@@ -89,7 +89,7 @@ struct GroupEntry {
   uint64_t split_epoch = 0;
   engine::GroupId parent = {};
   // From format 3 on: the epoch of the last map that restarted the group without a quorum; 0: never. Acknowledged
-  // writes from before it may be missing. If `lost_chunks` is the same epoch, the group began empty, without keys too.
+  // writes from before it may be missing. If `lost_chunks` is the same epoch, it began empty or from a partial copy.
   uint64_t recovered = 0;
   // The member that is to restart the group as its only voter; 0 once it has.
   uint32_t survivor = 0;

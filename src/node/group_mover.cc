@@ -184,7 +184,9 @@ Task<Result<void>> GroupMover::move(control::Move move, Progress* progress, Canc
           control::GroupEntry& group = map.groups[move.group.value];
           group.epoch = map.epoch;
           group.replicas = {move.to};
-          if (has_lost_keys) group.recovered = map.epoch;
+          if (!has_lost_keys) return;
+          group.recovered = map.epoch;
+          ++group.losses;
         },
         cancel);
     // Whose the group is will be known at the next start; until then nobody may write to it.

@@ -70,7 +70,10 @@ Task<Result<RaftLog::CopiedState>> CatchUp::copy() {
     if (!followed && followed.code() != Errc::not_found) co_return followed.error();
     if (!followed) progress_.scan = Scan::chunks;
   }
-  if (progress_.scan == Scan::chunks) CO_TRY(co_await scan_chunks());
+  if (progress_.scan == Scan::chunks) {
+    CO_TRY(co_await scan_chunks());
+    if (has_current_keys_) CO_TRY(co_await follow_changes({}, &progress_.since, {}));
+  }
   if (progress_.scan == Scan::keys) CO_TRY(co_await scan_keys());
   co_return co_await finish();
 }
@@ -108,6 +111,7 @@ Task<Result<ChunkList>> CatchUp::list(engine::ChunkId after, raft::Index since, 
     list.chunks.push_back({frame.chunk, frame.size, engine::Index(frame.changed), frame.parent});
   }
   *applied = raft::Index(reply.meta.applied);
+  if (reply.meta.same_keys == 0) has_current_keys_ = false;
   note_seen(reply.meta.applied);
   co_return list;
 }
@@ -131,7 +135,7 @@ Task<Result<void>> CatchUp::scan_chunks() {
     const Result<void> followed = co_await follow_changes({progress_.done, ""}, &progress_.round, {});
     if (!followed && followed.code() != Errc::not_found) co_return followed;
   }
-  progress_ = {.scan = Scan::keys,
+  progress_ = {.scan = has_current_keys_ ? Scan::none : Scan::keys,
                .since = progress_.round,
                .round = {},
                .seen = progress_.seen,

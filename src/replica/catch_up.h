@@ -101,7 +101,7 @@ class CatchUp final : private ChunkReader {
   Task<Result<std::string>> copy_key_page(std::string begin);
   Task<Result<void>> make_same(KeyRange range, const std::vector<kv::KeyValue>* wanted, bool has_gaps);
   Task<Result<void>> copy_changed_keys(const std::vector<std::string>* keys);
-  Result<void> may_salvage(const Error& why);
+  Result<void> may_salvage(const Error& why, std::string from_key);
 
   // In catch_up_partial.cc. The first two enclose a step that can leave chunks half copied.
   Task<Result<void>> begin_chunks();
@@ -116,6 +116,10 @@ class CatchUp final : private ChunkReader {
   CopyProgress progress_;  // saved from time to time
   // The key scan continues here in the next attempt: no single leader may be able to read all keys.
   std::string next_key_;
+  std::string refused_key_;  // where a leader last failed to read
+  raft::MemberId asked_{};   // the leader that got the last request
+  // It had all keys, and no list of chunks has said that one changed. They need no comparison then.
+  bool has_current_keys_ = progress_.scan == CopyProgress::Scan::none;
   raft::Index live_from_;  // what the leader had applied when this attempt began: later changes are not paced
   bool step_open_ = true;  // a restart may have interrupted one
   std::set<engine::ChunkId> unfinished_;  // left by interrupted steps
@@ -137,6 +141,7 @@ Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask(srpc::Message<typena
   // A call would wait for the connection, and wouldn't notice a new leader meanwhile.
   if (!channel->connected())
     co_return Error(Errc::unavailable, "no connection to the leader: " + channel->last_error());
+  asked_ = leader;
   request.meta.group = group_.value;
   if constexpr (requires { request.meta.term; }) request.meta.term = context_.log.term().value;
   if constexpr (requires { request.meta.seen; }) request.meta.seen = progress_.seen.value;

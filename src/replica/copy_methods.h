@@ -37,7 +37,8 @@ struct CopyListReply {
   Le64 bytes;    // about, of all that is to be copied, if that was asked for
   Le32 count;
   uint8_t more = 0;
-  uint8_t reserved[3] = {};
+  uint8_t same_keys = 0;  // no key has changed after `since`
+  uint8_t reserved[2] = {};
 };
 struct ListedFrame {
   Id128 chunk;

@@ -90,6 +90,7 @@ CopyService::Reply<methods::CopyList> CopyService::list(srpc::CallContext& conte
     frame.parent = chunk.parent;
     frames.append(reinterpret_cast<const char*>(&frame), sizeof frame);
   }
+  reply.meta.same_keys = since != engine::Index() && group->last_key_change() <= since ? 1 : 0;
   reply.meta.until = list.until;
   reply.meta.count = static_cast<uint32_t>(list.chunks.size());
   reply.meta.more = list.more ? 1 : 0;

@@ -162,6 +162,7 @@ class Group final : private StateMachine {
   Task<void> recheck_suspect_keys();
   // About: all keys, and the chunks behind `after` that changed after `since`.
   Task<uint64_t> bytes_to_copy(engine::ChunkId after, engine::Index since);
+  engine::Index last_key_change() const { return engine::Index(kv_->applied()); }
   // Notes which keys change from now on; writes pause for a moment. take_changed_keys() gives those since the last
   // call; none: they took more than `most_bytes` to remember.
   Task<void> watch_keys(size_t most_bytes);

@@ -179,9 +179,11 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   void compare_keys_again();
   void note_corrupt_keys() { has_corrupt_keys_ = true; }
   bool has_corrupt_keys() const { return has_corrupt_keys_; }
-  void note_leader_lacks_keys(bool lacks);
-  // The copy needs keys that the leader can't read, and no other replica has taken over.
+  void note_leader_lacks_keys(raft::MemberId leader);
+  void note_keys_copied();
+  // The copy needs keys that the leader can't read, and no replica that can has taken over.
   bool is_copy_blocked() const;
+  size_t leaders_lacking_keys() const { return leaders_lacking_keys_.size(); }
   // An operator has decided that the blocked copy goes on without them.
   bool accepts_key_loss() const { return accepts_key_loss_; }
 
@@ -391,6 +393,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   uint64_t followed_recovery_ = 0;  // GroupEntry::recovered
   std::optional<raft::Members> members_after_recovery_;
   std::optional<std::pair<raft::Term, Time>> leader_lacks_keys_;  // since when
+  std::vector<raft::MemberId> leaders_lacking_keys_;
   bool accepts_key_loss_ = false;
   bool has_corrupt_keys_ = false;
   bool must_compare_keys_ = false;

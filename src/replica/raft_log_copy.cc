@@ -134,7 +134,7 @@ Task<Result<void>> RaftLog::end_copy(CopiedState copied) {
   applied_.reset(copied.index.value);
   restoring_ = false;
   members_after_recovery_.reset();
-  leader_lacks_keys_.reset();
+  note_keys_copied();
   accepts_key_loss_ = false;
   copied_at_ = now();
   LOG(info, "group {}: member {} has copied the state up to entry {}", group_.value, options_.self.value,

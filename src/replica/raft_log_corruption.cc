@@ -1,4 +1,5 @@
 // What a replica remembers about keys that a state copy could not read, on its own side or on the leader's.
+#include <algorithm>
 #include <utility>
 
 #include "replica/raft_log.h"
@@ -30,15 +31,24 @@ void RaftLog::compare_keys_again() {
   end_sessions();
 }
 
-void RaftLog::note_leader_lacks_keys(bool lacks) {
-  if (!lacks) return leader_lacks_keys_.reset();
+void RaftLog::note_leader_lacks_keys(raft::MemberId leader) {
+  if (std::ranges::count(leaders_lacking_keys_, leader) == 0) leaders_lacking_keys_.push_back(leader);
   if (!leader_lacks_keys_ || leader_lacks_keys_->first != raft_->term())
     leader_lacks_keys_.emplace(raft_->term(), now());
 }
 
+void RaftLog::note_keys_copied() {
+  leaders_lacking_keys_.clear();
+  leader_lacks_keys_.reset();
+}
+
 bool RaftLog::is_copy_blocked() const {
-  return leader_lacks_keys_ && !accepts_key_loss_ && leader_lacks_keys_->first == raft_->term() &&
-         leader_lacks_keys_->second + kBlockedAfter < now() && raft_->has_leader(now());
+  if (!leader_lacks_keys_ || accepts_key_loss_) return false;
+  // They pass the leadership around, so no term lasts.
+  const size_t lacking = leaders_lacking_keys_.size();
+  if (lacking > 1 && lacking + 1 >= raft_->log().members().voters.size()) return true;
+  return leader_lacks_keys_->first == raft_->term() && leader_lacks_keys_->second + kBlockedAfter < now() &&
+         raft_->has_leader(now());
 }
 
 }  // namespace cairn::replica

@@ -108,6 +108,16 @@ class WithAStaleReplica(unittest.TestCase):
         self.cluster.wait_healthy(300)
         self.assert_serves_all()
 
+    def test_two_damaged_leaders_need_the_printed_recovery(self):
+        damage_object(self.dead, "20", with_redundancy=True)
+        self.dead.start()
+        self.start_with_damage_on(self.current)
+        [command] = commands_in(problem(self.current, "catch_up_blocked")["cure"])
+        eventually(lambda: "give up the corrupt keys" in self.stale.cli(*command).stdout, "the plan names the loss")
+        self.stale.answer(*command, "--yes")
+        self.cluster.wait_healthy(300)
+        self.assert_serves_all()
+
 
 class BadSectors(unittest.TestCase):
     def test_the_leader_reads_around_its_own(self):

@@ -163,7 +163,16 @@ class RecoveryPlanner {
   // Only one copy may fill the gaps with its own keys, and no replica with other values for them may return.
   bool unblock_copy(engine::GroupId group, const Remnants& remnants) {
     const std::optional<Remnant> copy = most_complete_copy(remnants);
-    if (!copy || !copy->log.lacks_keys || std::ranges::count_if(remnants, &Remnant::is_whole) != 1) return false;
+    if (!copy || !copy->log.lacks_keys) return false;
+    Remnants whole = remnants;
+    std::erase_if(whole, [](const Remnant& one) { return !one.is_whole(); });
+    if (whole.size() == 2 && copy->log.leaders_lacking_keys == 2) {
+      // Both have led, and the quorum needs both, so each has all committed entries.
+      restart(group, {whole.front(), *copy}, Loss::unreadable_keys);
+      survivors_.erase(group);  // it has missed no split
+      return true;
+    }
+    if (whole.size() != 1) return false;
     control::GroupEntry entry = survey_.map.groups[group.value];
     entry.survivor = 0;
     std::erase(entry.leaving, copy->member);
@@ -275,6 +284,7 @@ Result<void> apply_recovery(control::ClusterMap& map, const RecoveryPlan& plan) 
     entry = planned;
     entry.range = range;
     entry.epoch = entry.recovered = map.epoch;
+    ++entry.losses;
     if (loses_chunks(loss)) entry.lost_chunks = map.epoch;
   }
   for (control::NodeEntry& node : map.nodes) {

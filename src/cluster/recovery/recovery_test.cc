@@ -46,6 +46,7 @@ TEST(Recovery, TakesTheFormatStepAndStartsANewEtcd) {
   for (const control::GroupEntry& group : map.groups) {
     EXPECT_EQ(group.members, std::vector{group.survivor});
     EXPECT_EQ(group.recovered, map.epoch);
+    EXPECT_EQ(group.losses, 1U);
   }
 }
 

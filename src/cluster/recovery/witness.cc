@@ -39,12 +39,11 @@ void report_divergence(Alarms& alarms, const Id128& node, ptrdiff_t groups) {
 void report_blocked_copies(Alarms& alarms, ptrdiff_t groups) {
   constexpr const char* kCode = "catch_up_blocked";
   if (groups == 0) return alarms.clear(kCode);
-  alarms.raise(
-      kCode, {.code = kCode,
-              .what = fmt::format("it can't catch up in {} groups, because their only current replica has corrupt keys",
-                                  groups),
-              .danger = "those keys are unreadable, and the groups may have no quorum",
-              .cure = "bring back the missing nodes and devices; if they are lost: cairn cluster recover"});
+  alarms.raise(kCode, {.code = kCode,
+                       .what = fmt::format(
+                           "it can't catch up in {} groups, because no current replica can read some keys", groups),
+                       .danger = "those keys are unreadable, and the groups may have no quorum",
+                       .cure = "bring back any missing nodes and devices; otherwise: cairn cluster recover"});
 }
 
 }  // namespace
