@@ -42,7 +42,7 @@ Task<Result<void>> FileClient::ask_by_message(engine::GroupId group, const Reque
   std::string bytes = encode_message(request);
   if (bytes.size() > FileCall::kMaxBytes) co_return Error(Errc::too_large, "the file request is too large");
   // A writer holds client memory already, and must not wait for more of it.
-  const bool writes = std::holds_alternative<op::BeginWrite>(request.operation);
+  const bool writes = is_write(request.operation);
   srpc::Message<FileCall::Request> message;
   CO_TRY(co_await replica::put_small_or_data(&message, &context_.pool, std::move(bytes),
                                              writes ? mem::Purpose::internal : mem::Purpose::client, context.cancel));

@@ -31,13 +31,15 @@ class FileClient {
   // Gives the request an id if it needs one and has none.
   Task<Reply> call(Request request, CallContext context);
 
-  // The next five ignore the request's operation. A change that is sent again should have the same id.
+  // The next six ignore the request's operation. A change that is sent again should have the same id.
   //
   // `data` gets fewer bytes only at the end of the file.
   Task<Reply> read(Request request, uint64_t offset, uint32_t length, mem::BufChain& data, CallContext context);
   // Durable when it succeeds, and atomic within each 4 MiB of the file. `data` is not empty, and its slices are as the
   // pool gives them. Whole pages are not copied.
   Task<Reply> write(Request request, uint64_t offset, mem::BufChain data, CallContext context);
+  // The same at the end of the file, and atomic. `data` has at most 4 MiB. Needs cluster format 3.
+  Task<Reply> append(Request request, mem::BufChain data, CallContext context);
   // The range reads as zeroes, and gives its space back. The file's size stays.
   Task<Reply> punch_hole(Request request, uint64_t offset, uint64_t length, CallContext context);
   // Reply::offset is where the next data or hole begins, or the file's size. Holes are found in units of 64 KiB.
@@ -66,6 +68,11 @@ class FileClient {
     Id128 id{};  // Without it, a late copy of the request would undo newer writes.
   };
 
+  struct Admitted {
+    Piece piece;
+    ChunkPlan plan;
+  };
+
   CallContext with_deadline(CallContext context) const;
   // One round trip.
   Task<void> ask(const Request& request, Reply& reply, CallContext context);
@@ -75,9 +82,21 @@ class FileClient {
   Result<void> fill_with_zeroes(mem::BufChain& data, size_t size);
 
   Task<void> write_piece(Request& request, Piece piece, Reply& reply, CallContext context);
+  uint64_t new_ticket();
+  std::string inline_bytes(const mem::BufChain& data) const;
+  // Makes and installs the copy that `reply` plans. `missing`: the last source that was not found.
+  Task<void> replace_chunk(Request& request, uint64_t offset, Reply& reply, Id128& missing, CallContext context);
   Task<void> write_chunk(Request& request, const Piece& piece, Reply& reply, CallContext context);
   Task<Result<void>> change_chunk(const ChunkPlan& plan, const Piece& piece, CallContext context);
   Task<Result<void>> make_copy(const Reply& planned, CallContext context);
+
+  // All pieces are admitted if `reply` ends with Step::access.
+  Task<std::vector<Admitted>> begin_append(Request& request, mem::BufChain data, Reply& reply, CallContext context);
+  Task<void> append_across_chunks(Request& request, const std::vector<Admitted>& pieces, Reply& reply,
+                                  CallContext context);
+  Task<void> abandon(Request request, const std::vector<Admitted>& pieces, op::EndWrite::Outcome outcome,
+                     CancelToken cancel);
+
   // False: the bytes have to be copied.
   Task<FsResult<bool>> share_chunk(Request request, CloneRange piece, CallContext context);
   Task<Status> copy_bytes(const Request& request, CloneRange piece, CallContext context);

@@ -5,6 +5,7 @@
 
 #include "client/losses.h"
 #include "engine/geometry.h"
+#include "file/chunk_edits.h"
 #include "file/file_client.h"
 #include "mem/copy.h"
 
@@ -14,10 +15,6 @@ namespace {
 using engine::kChunkBytes;
 using engine::kPageBytes;
 
-uint32_t bytes_in_chunk(uint64_t offset, uint64_t length) {
-  return static_cast<uint32_t>(std::min<uint64_t>(length, kChunkBytes - offset % kChunkBytes));
-}
-
 // Each piece of a request has an id of its own.
 Id128 id_of_piece(Id128 request, uint64_t offset) {
   auto halves = std::bit_cast<std::array<uint64_t, 2>>(request);
@@ -25,28 +22,19 @@ Id128 id_of_piece(Id128 request, uint64_t offset) {
   return std::bit_cast<Id128>(halves);
 }
 
-std::string inline_bytes(mem::Pool& pool, const mem::BufChain& data) {
+}  // namespace
+
+std::string FileClient::inline_bytes(const mem::BufChain& data) const {
   std::string bytes(data.size(), '\0');
   std::span<std::byte> rest = std::as_writable_bytes(std::span(bytes));
   data.for_each([&](std::span<const std::byte> slice) {
-    mem::copy_payload(pool.copied(), rest.first(slice.size()), slice);
+    mem::copy_payload(context_.pool.copied(), rest.first(slice.size()), slice);
     rest = rest.subspan(slice.size());
   });
   return bytes;
 }
 
-// Zeroes the parts of pages at the two ends, and gives the whole pages back.
-Task<Result<void>> clear_range(client::Client& client, Id128 chunk, uint32_t begin, uint32_t end,
-                               client::CallContext context) {
-  const uint32_t first = std::min(end, static_cast<uint32_t>(engine::round_up(begin, kPageBytes)));
-  const uint32_t last = std::max(first, end / kPageBytes * kPageBytes);
-  if (begin < first) CO_TRY(co_await client.chunk_zero(chunk, {begin, first - begin}, context));
-  if (first < last) CO_TRY(co_await client.chunk_discard(chunk, {first, last - first}, context));
-  if (last < end) CO_TRY(co_await client.chunk_zero(chunk, {last, end - last}, context));
-  co_return Result<void>{};
-}
-
-}  // namespace
+uint64_t FileClient::new_ticket() { return std::bit_cast<std::array<uint64_t, 2>>(new_id())[0]; }
 
 Task<Reply> FileClient::write(Request request, uint64_t offset, mem::BufChain data, CallContext context) {
   context = with_deadline(context);
@@ -84,14 +72,13 @@ Task<Reply> FileClient::punch_hole(Request request, uint64_t offset, uint64_t le
 }
 
 Task<void> FileClient::write_piece(Request& request, Piece piece, Reply& reply, CallContext context) {
-  const ChunkName name{request.file_system, request.node.inode, piece.write.offset / kChunkBytes};
   const bool may_be_inline = piece.write.offset + piece.write.length <= kInlineBytes;
   Id128 missing;
   for (Backoff backoff(context_.loop, context);;) {
     request.id = piece.id;
-    piece.write.ticket = std::bit_cast<std::array<uint64_t, 2>>(new_id())[0];
-    request.operation = op::BeginWrite{piece.write, context_.client.epoch(),
-                                       may_be_inline ? inline_bytes(context_.pool, piece.data) : std::string()};
+    piece.write.ticket = new_ticket();
+    request.operation =
+        op::BeginWrite{piece.write, context_.client.epoch(), may_be_inline ? inline_bytes(piece.data) : std::string()};
     const Time asked = context_.loop.now();
     co_await ask(request, reply, context);
     // The leader counts the time from its own moment, which is later.
@@ -100,26 +87,32 @@ Task<void> FileClient::write_piece(Request& request, Piece piece, Reply& reply, 
     if (reply.ok() && reply.chunk.step == ChunkPlan::Step::access) {
       co_await write_chunk(request, piece, reply, limited);
     } else if (reply.ok() && reply.chunk.step == ChunkPlan::Step::copy) {
-      const auto [entry, is_first] = copies_.try_emplace(name, std::make_shared<Event>(context_.loop));
-      const std::shared_ptr<Event> copied = entry->second;
-      const Result<void> made = is_first ? co_await make_copy(reply, limited) : co_await copied->wait(context.cancel);
-      // The source has been replaced and deleted since, unless the leader names it again.
-      const bool replaced =
-          made.code() == Errc::not_found && std::exchange(missing, reply.chunk.source) != reply.chunk.source;
-      reply.status = made || replaced ? Status::try_again : status_of(made.error());
-      if (is_first) {
-        request.id = {};
-        request.operation = op::InstallChunk{piece.write.offset, reply.chunk};
-        Reply ignored;  // The next BeginWrite tells.
-        if (made) co_await ask(request, ignored, context);
-        copies_.erase(name);
-        copied->set();
-      }
+      co_await replace_chunk(request, piece.write.offset, reply, missing, limited);
     }
     const bool again = reply.status == Status::try_again || reply.status == Status::unavailable;
     if (again && co_await backoff.wait()) continue;
     if (!reply.ok()) reply = {.status = again ? Status::unavailable : reply.status};
     co_return;
+  }
+}
+
+Task<void> FileClient::replace_chunk(Request& request, uint64_t offset, Reply& reply, Id128& missing,
+                                     CallContext context) {
+  const ChunkName name{request.file_system, request.node.inode, offset / kChunkBytes};
+  const auto [entry, is_first] = copies_.try_emplace(name, std::make_shared<Event>(context_.loop));
+  const std::shared_ptr<Event> copied = entry->second;
+  const Result<void> made = is_first ? co_await make_copy(reply, context) : co_await copied->wait(context.cancel);
+  // The source has been replaced and deleted since, unless the leader names it again.
+  const bool replaced =
+      made.code() == Errc::not_found && std::exchange(missing, reply.chunk.source) != reply.chunk.source;
+  reply.status = made || replaced ? Status::try_again : status_of(made.error());
+  if (is_first) {
+    request.id = {};
+    request.operation = op::InstallChunk{offset, reply.chunk};
+    Reply ignored;  // The next BeginWrite tells.
+    if (made) co_await ask(request, ignored, context);
+    copies_.erase(name);
+    copied->set();
   }
 }
 
@@ -161,9 +154,7 @@ Task<Result<void>> FileClient::make_copy(const Reply& planned, CallContext conte
     mem::copy_payload(context_.pool.copied(), data, std::as_bytes(std::span(planned.data)));
     co_return co_await client.chunk_write(plan.id, 0, std::move(data), context);
   }
-  const Result<void> cloned = co_await client.chunk_clone(plan.source, plan.id, context);
-  if (!cloned && cloned.code() != Errc::already_exists) co_return cloned;
-  co_return co_await clear_range(client, plan.id, plan.length, kChunkBytes, context);
+  co_return co_await clone_chunk(client, plan, context);
 }
 
 }  // namespace cairn::file

@@ -1,5 +1,8 @@
 #include "file/protocol.h"
 
+#include <algorithm>
+
+#include "engine/geometry.h"
 #include "file/codec.h"
 
 namespace cairn::file {
@@ -16,6 +19,14 @@ bool needs_id(const Operation& operation) {
   if (const auto* lock = std::get_if<op::SetLock>(&operation)) return !lock->only_test;
   return is_any_of<op::SetAttributes, op::Create, op::Link, op::Remove, op::Rename, op::SetXattr, op::SetExport,
                    op::CreateSnapshot, op::RemoveSnapshot, op::InstallClone>(operation);
+}
+
+bool is_write(const Operation& operation) {
+  return is_any_of<op::BeginWrite, op::EndWrite, op::BeginAppend, op::EndAppend>(operation);
+}
+
+uint32_t bytes_in_chunk(uint64_t offset, uint64_t length) {
+  return static_cast<uint32_t>(std::min<uint64_t>(length, engine::kChunkBytes - offset % engine::kChunkBytes));
 }
 
 std::string encode_message(const Request& request) { return encode(request); }

@@ -50,6 +50,9 @@ struct ChunkWrite {
   auto fields(this auto& self) { return std::tie(self.ticket, self.offset, self.length, self.punches_hole); }
 };
 
+// How much of the range is in its first chunk.
+uint32_t bytes_in_chunk(uint64_t offset, uint64_t length);
+
 // Where a chunk of a file is, and what a gateway has to do there.
 struct ChunkPlan {
   enum class Step : uint8_t {
@@ -150,6 +153,22 @@ struct EndWrite {
   auto fields(this auto& self) { return std::tie(self.write, self.chunk, self.outcome); }
 };
 constexpr EndWrite::Outcome last_value(EndWrite::Outcome /*unused*/) { return EndWrite::Outcome::unknown; }
+
+// A BeginWrite at the file's size, up to the end of that chunk. Reply::offset is where the admitted piece begins.
+struct BeginAppend {
+  uint64_t ticket = 0;
+  uint32_t length = 0;  // of the whole append
+  uint64_t map_epoch = 0;
+  std::string data{};                   // if it has at most kInlineBytes
+  std::optional<uint64_t> continues{};  // asks for the second piece of the append that began at this offset
+  auto fields(this auto& self) { return std::tie(self.ticket, self.length, self.map_epoch, self.data, self.continues); }
+};
+// For an append that spans two chunks. Both pieces count, or neither.
+struct EndAppend {
+  EndWrite first{};
+  EndWrite second{};
+  auto fields(this auto& self) { return std::tie(self.first, self.second); }
+};
 
 struct GetXattr {
   std::string name{};
@@ -273,10 +292,12 @@ using Operation =
                  op::GetXattr, op::SetXattr, op::ListXattrs, op::BeginSession, op::RenewSession, op::EndSession,
                  op::Open, op::Close, op::SetLock, op::Format, op::Describe, op::SetQuota, op::SetExport,
                  op::CreateSnapshot, op::AwaitSnapshot, op::RemoveSnapshot, op::Destroy, op::Seek, op::BeginClone,
-                 op::InstallClone>;
+                 op::InstallClone, op::BeginAppend, op::EndAppend>;
 
 // Whether a second execution could have another result. Such a request has an id.
 bool needs_id(const Operation& operation);
+// Whether it is a step of a write or an append.
+bool is_write(const Operation& operation);
 
 struct Request {
   Id128 file_system{};

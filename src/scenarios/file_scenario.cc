@@ -132,7 +132,7 @@ Task<Result<void>> FileScenario::only_the_common_file_is_left(ClusterMachine* ma
   if (found.usage.files != 2 || found.usage.bytes != 0)
     co_return Error(Errc::condition_failed,
                     fmt::format("{} files with {} bytes", found.usage.files, found.usage.bytes));
-  for (const char kind : std::string_view("mxjhzpq")) CO_TRY(co_await has_no_keys(machine, std::string(1, kind)));
+  for (const char kind : std::string_view("mxjthzpq")) CO_TRY(co_await has_no_keys(machine, std::string(1, kind)));
   co_return co_await has_no_chunks(machine);
 }
 
@@ -176,7 +176,7 @@ void FileScenario::calm() {
 RunOutcome FileScenario::run() {
   for (const char* const name :
        {"files.sent_again", "files.read snapshot", "files.remove snapshot", "files.rename", "files.truncate",
-        "files.punch", "files.clone", "files.unlock", "files.open_and_unlinked"}) {
+        "files.append", "files.punch", "files.clone", "files.unlock", "files.open_and_unlinked"}) {
     world_.coverage.expect(name);
   }
   if (world_.rng.chance(1, 3)) world_.net.set_faults({.delay_max = milliseconds(2)});

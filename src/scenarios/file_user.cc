@@ -19,6 +19,10 @@ constexpr std::array<uint64_t, 5> kFileWindows = {0, 0, 12 << 10, engine::kChunk
 constexpr uint64_t kFileWindowBytes = 24 << 10;
 // Neighbours share pages, and the third stripe crosses the end of inline data.
 constexpr uint64_t kStripeBytes = 5600;
+// The log crosses into the next chunk early. A record is a run of one byte, which names its user and its place.
+constexpr uint64_t kLogBegin = uint64_t{2} * engine::kChunkBytes - 5000;
+constexpr uint64_t kLogRecordBytes = 2000;
+constexpr uint64_t kLogRecordsOfUser = 30;
 constexpr uint32_t kEndlessLease = 100'000;
 
 }  // namespace
@@ -63,6 +67,7 @@ Task<file::Reply> FileUser::send(ClusterMachine& machine, const Step& step) {
   const std::string bytes(length, step.range.byte);
   auto data = co_await replica::metadata_chain(&machine.pool(), bytes, mem::Purpose::client, context.cancel);
   if (!data) co_return file::Reply{.status = file::Status::unavailable};
+  if (step.kind == Kind::append) co_return co_await files.append(step.request, *std::move(data), context);
   co_return co_await files.write(step.request, step.range.begin, *std::move(data), context);
 }
 
@@ -112,7 +117,9 @@ FileModel::Fill FileUser::draw_range() {
 
 void FileUser::plan_something() {
   const uint64_t regular = draw_file(model_, false);
-  const uint64_t dice = rng_.below(52);
+  const uint64_t dice = rng_.below(60);
+  if (dice >= 52 && log_records_.size() < kLogRecordsOfUser) return plan_log_append();
+  if (dice >= 52) return plan_stripe_write();
   if (dice >= 48 && regular != 0) return dice < 51 ? plan_clone(regular) : plan_seek(regular);
   if (dice >= 40) return plan_stripe_write();
   if (regular == 0 || dice < 10) return plan_name_change(regular);
@@ -163,7 +170,7 @@ void FileUser::plan_data_change(uint64_t inode) {
   FileModel::Fill range = draw_range();
   if (!file.fills.empty() && file.fills.back().end != UINT64_MAX && rng_.chance(1, 3))
     range = {file.fills.back().begin, file.fills.back().end, range.byte};
-  const uint64_t dice = rng_.below(12);
+  const uint64_t dice = rng_.below(14);
   // Nothing else of this user runs meanwhile, so the model may change first.
   if (dice < 8) {
     Step& step = add("write", {inode}, {}, [this, inode](const file::Reply& reply) {
@@ -184,6 +191,11 @@ void FileUser::plan_data_change(uint64_t inode) {
   } else if (dice < 11) {
     file.truncate(rng_.chance(1, 4) ? 0 : range.begin);
     add("truncate", {inode}, op::SetAttributes{{.size = file.size}});
+  } else if (dice < 13) {
+    range = {file.size, file.size + (range.end - range.begin), range.byte};
+    plan_append(inode, range);
+    file.fills.push_back(range);
+    file.size = range.end;
   } else {
     file.xattr.assign(1 + range.begin % 5000, range.byte);
     add("set xattr", {inode}, op::SetXattr{"user.a", file.xattr});
@@ -335,7 +347,48 @@ void FileUser::plan_stripe_read() {
   step.range = {stripe_begin_, stripe_begin_ + kStripeBytes};
 }
 
+void FileUser::plan_append(uint64_t inode, FileModel::Fill range) {
+  Step& step = add("append", {inode}, {});
+  step.request.id = next_change_id();
+  step.kind = Kind::append;
+  step.range = range;
+}
+
+void FileUser::plan_log_append() {
+  if (log_records_.empty()) {
+    Step& step = add("write", {shared_.common_file}, {});
+    step.request.id = next_change_id();
+    step.kind = Kind::write;
+    step.range = {kLogBegin - 1, kLogBegin, 1};
+  }
+  const uint64_t mark = 1 + stripe_begin_ / kStripeBytes * kLogRecordsOfUser + log_records_.size();
+  ASSERT(mark <= UINT8_MAX);
+  const std::string& record = log_records_.emplace_back(1 + rng_.below(kLogRecordBytes), static_cast<char>(mark));
+  plan_append(shared_.common_file, {0, record.size(), record.front()});
+  if (rng_.chance(1, 4)) plan_log_read();
+}
+
+void FileUser::plan_log_read() {
+  Step& step = add("read log", {shared_.common_file}, {}, [this](const file::Reply& reply) {
+    Check& check = shared_.world.check;
+    check.that(!reply.data.contains('\0'), "the log has bytes that nobody has written");
+    size_t end = 0;
+    for (const std::string& record : log_records_) {
+      const size_t at = reply.data.find(record.front());
+      if (!check.that(at != std::string::npos && at >= end, "{}: a record of the log is lost or out of order", name_))
+        return;
+      end = at + record.size();
+      check.that(reply.data.compare(at, record.size(), record) == 0 &&
+                     reply.data.find(record.front(), end) == std::string::npos,
+                 "{}: the record at {} of the log is torn or repeated", name_, at);
+    }
+  });
+  step.kind = Kind::read;
+  step.range = {kLogBegin, kLogBegin + UINT8_MAX * kLogRecordBytes};
+}
+
 void FileUser::plan_verification() {
+  plan_log_read();
   plan_stripe_read();
   for (const auto& [inode, file] : model_.files) plan_check(model_, {inode});
   for (const auto& [name, snapshot] : snapshots_) {

@@ -18,7 +18,7 @@ class FileUser {
   struct Shared {
     ClusterWorld& world;
     Id128 file_system;
-    uint64_t common_file = 0;  // which all users lock, and write stripes of
+    uint64_t common_file = 0;  // which all users lock, write stripes of, and append to
     const FileUser* lock_holder = nullptr;
   };
 
@@ -34,7 +34,7 @@ class FileUser {
   void proceed(ClusterMachine& machine);
 
  private:
-  enum class Kind : uint8_t { call, read, write, punch, clone };
+  enum class Kind : uint8_t { call, read, write, append, punch, clone };
   using Done = std::function<void(const file::Reply& reply)>;
   struct Step {
     std::string what;
@@ -72,6 +72,9 @@ class FileUser {
   void plan_lock();
   void plan_stripe_write();
   void plan_stripe_read();
+  void plan_append(uint64_t inode, FileModel::Fill range);
+  void plan_log_append();
+  void plan_log_read();
   Id128 next_change_id();
 
   Shared& shared_;
@@ -83,6 +86,7 @@ class FileUser {
   FileModel model_;
   const uint64_t stripe_begin_;
   FileModel::File stripe_{.size = UINT32_MAX};
+  std::vector<std::string> log_records_;  // that it has appended to the common file
   std::map<std::string, Snapshot> snapshots_;
   std::map<uint64_t, int64_t> ctimes_;  // the last that was seen of each file
   std::deque<Step> steps_;

@@ -47,6 +47,7 @@ class Activity {
   };
   void begin_write(uint64_t inode, const ChunkWrite& range, Id128 chunk, uint32_t epoch);
   void end_write(uint64_t inode, const ChunkWrite& range) { writes_.erase(name_of(inode, range)); }
+  bool is_in_flight(uint64_t inode, const ChunkWrite& range) const { return writes_.contains(name_of(inode, range)); }
   // For how long the oldest other write to some of these bytes has been in flight.
   std::optional<Duration> age_of_overlap(uint64_t inode, const ChunkWrite& range, Id128 chunk) const;
   // Their chunks must be frozen before they are forgotten.

@@ -3,6 +3,7 @@
 //   H                            Header; every batch rewrites it, on condition that it hasn't changed
 //   G                            Settings
 //   L                            the loss after which the header's numbers were advanced (client/losses.h)
+//   S                            SnapshotsChange
 //   i inode                      Inode                      *
 //   n directory name             Name                       *
 //   c directory cookie           Listed                     *
@@ -10,6 +11,7 @@
 //   x inode                      Xattrs                     *
 //   l inode                      Locks
 //   j inode                      Job: it has no links, or chunks beyond its end
+//   t inode index chunk id (16)  Job: a truncation has left unused bytes in that chunk
 //   h key 00 epoch (4)           the value of a key marked * that was replaced in that epoch, for snapshots
 //   z chunk id (16)              Retained: a chunk that only snapshots have
 //   p due chunk id (16)          Job: a copy that a gateway is making
@@ -34,10 +36,12 @@ inline constexpr std::string_view kFileSystems = "i/";
 inline constexpr std::string_view kHeader = "H";
 inline constexpr std::string_view kSettings = "G";
 inline constexpr std::string_view kLoss = "L";
+inline constexpr std::string_view kSnapshotsChange = "S";
 inline constexpr char kMapping = 'm';
 // Never stored: the leader derives it for an inode that has lost mappings (lost_mappings.h).
 inline constexpr char kLostMappings = '!';
 inline constexpr char kJob = 'j';
+inline constexpr char kTrim = 't';
 inline constexpr char kHistory = 'h';
 inline constexpr char kRetained = 'z';
 inline constexpr char kCopy = 'p';
@@ -65,6 +69,9 @@ inline std::string mapping(uint64_t number, uint64_t index) {
 inline std::string xattrs(uint64_t number) { return numbered('x', number); }
 inline std::string locks(uint64_t number) { return numbered('l', number); }
 inline std::string job(uint64_t number) { return numbered(kJob, number); }
+inline std::string trim(uint64_t number, uint64_t index, Id128 chunk) {
+  return with_number<8>(numbered(kTrim, number), index) + control::id_bytes(chunk);
+}
 // No name has a zero byte, so one key's versions are not mixed with another's.
 inline std::string history(std::string_view key, uint32_t replaced_in) {
   return with_number<4>(std::string(1, kHistory).append(key).append(1, '\0'), replaced_in);

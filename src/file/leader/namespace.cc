@@ -176,8 +176,7 @@ Task<Result<Status>> Namespace::transact(Body body, CancelToken cancel) {
 
 FsResult<void> Namespace::run(Transaction& transaction, const Request& request, Reply& reply) {
   if (request.id.is_zero()) return run_operation({transaction, request, reply});
-  transaction.completes_write_ = std::holds_alternative<op::BeginWrite>(request.operation) ||
-                                 std::holds_alternative<op::EndWrite>(request.operation);
+  transaction.completes_write_ = is_write(request.operation);
   const CompletionLog& log = transaction.completes_write_ ? completed_writes_ : completions_;
   if (const CompletionLog::Known* known = log.find(request.id)) {
     transaction.await(known->batch);

@@ -27,6 +27,7 @@ Namespace::Batch& Namespace::open_batch() {
 }
 
 uint64_t Namespace::finish(Transaction& transaction, bool succeeded) {
+  for (const auto& [inode, range] : transaction.ended_writes_) state_.activity.end_write(inode, range);
   const bool changes = succeeded && (!transaction.writes_.empty() || transaction.new_settings_ ||
                                      transaction.completion_ || transaction.header != state_.header);
   if (changes) {

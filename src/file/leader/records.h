@@ -180,6 +180,15 @@ struct Completions {
   auto fields(this auto& self) { return std::tie(self.list); }
 };
 
+// When a snapshot was last made or removed.
+struct SnapshotsChange {
+  static constexpr uint8_t kType = 76;
+
+  int64_t ctime = 0;
+
+  auto fields(this auto& self) { return std::tie(self.ctime); }
+};
+
 template <typename Record>
 std::string seal_record(const Record& record, uint32_t epoch) {
   return control::seal(Record::kType, kFileRecordVersion, encode(epoch, record));

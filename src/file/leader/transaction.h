@@ -75,6 +75,11 @@ class Transaction {
   FsResult<void> grow(Growth growth);
   // The changes may be lost in a crash. They are committed with the next batch, and nobody waits for them.
   void defer() { deferred_ = true; }
+  void commit_now() { deferred_ = false; }
+  // Takes effect when the operation has run for the last time, also if it fails. While records are loaded for it, the
+  // write still keeps others from its bytes.
+  void end_write(uint64_t inode, const ChunkWrite& range) { ended_writes_.emplace_back(inode, range); }
+  void keep_writes_in_flight() { ended_writes_.clear(); }
   void wake_worker() { wakes_worker_ = true; }
   // The result depends on this batch.
   void await(uint64_t batch) { awaited_batch_ = std::max(awaited_batch_, batch); }
@@ -98,6 +103,7 @@ class Transaction {
   std::unique_ptr<Settings> new_settings_;
   std::optional<Completion> completion_;
   bool completes_write_ = false;
+  std::vector<std::pair<uint64_t, ChunkWrite>> ended_writes_;
   std::vector<Miss> misses_;
   uint64_t awaited_batch_ = 0;
   Growth growth_ = Growth::none;

@@ -16,6 +16,7 @@ namespace {
 
 constexpr Duration kWorkInterval = seconds(1);
 constexpr Duration kMinPause = milliseconds(5);
+constexpr Duration kTrimRetry = seconds(10);
 constexpr size_t kRecordsOfStep = 128;
 constexpr size_t kDeletesAtOnce = 16;
 constexpr size_t kDeletesOfStep = 512;
@@ -119,8 +120,15 @@ Task<Result<void>> Worker::pass() {
     Result<void> finished = co_await finish_jobs();
     if (!finished && finished.code() != Errc::no_space) co_return finished;
     CO_TRY(co_await sweep_history());
-    CO_TRY(co_await delete_chunks());
-    co_return finished;
+    Result<void> deleted = co_await delete_chunks();
+    // Each try wakes the worker, so a failure must not be repeated at once.
+    if (finished && space_.context_.loop.now() >= next_trim_) {
+      finished = co_await trim_chunks();
+      if (!finished) next_trim_ = space_.context_.loop.now() + kTrimRetry;
+    } else {
+      has_jobs_ = true;
+    }
+    co_return deleted ? finished : deleted;
   }
   co_return Result<void>{};
 }

@@ -30,6 +30,10 @@ class Worker {
   Task<Result<void>> expire_activity();
   Task<Result<void>> finish_jobs();
   Task<Result<void>> finish_inode(uint64_t inode);
+  // In worker_trims.cc.
+  Task<Result<void>> trim_chunks();
+  Task<Result<void>> trim_chunk(std::string key);
+
   Task<Result<void>> sweep_history();
   Task<Result<void>> delete_chunks();
   // It goes on after a chunk that can't be deleted, and returns that error.
@@ -50,6 +54,7 @@ class Worker {
   client::Outages outages_{space_.context_.loop, space_.context_.client};
   bool has_jobs_ = false;  // or chunks to delete
   bool has_activity_ = false;
+  Time next_trim_{};
 };
 
 }  // namespace cairn::file

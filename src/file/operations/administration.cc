@@ -72,6 +72,7 @@ FsResult<void> perform(const Call& call, const op::SetExport& operation) {
 
 FsResult<void> perform(const Call& call, const op::CreateSnapshot& operation) {
   Transaction& transaction = call.transaction;
+  TRY(touch_snapshots_directory(transaction));
   std::vector<Snapshot>& snapshots = transaction.edit_settings().config.snapshots;
   if (std::ranges::find(snapshots, operation.name, &Snapshot::name) != snapshots.end()) return Status::exists;
   if (snapshots.size() >= kMaxSnapshots) return Status::too_many_links;
@@ -87,6 +88,7 @@ FsResult<void> perform(const Call& call, const op::AwaitSnapshot& /*operation*/)
 
 FsResult<void> perform(const Call& call, const op::RemoveSnapshot& operation) {
   Transaction& transaction = call.transaction;
+  TRY(touch_snapshots_directory(transaction));
   const auto is_named = [&](const Snapshot& snapshot) { return snapshot.name == operation.name; };
   if (std::erase_if(transaction.edit_settings().config.snapshots, is_named) == 0) return Status::not_found;
   ++transaction.header.sweeps_wanted;

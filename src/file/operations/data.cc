@@ -215,6 +215,17 @@ FsResult<void> perform(const Call& call, const op::BeginWrite& operation) {
   return {};
 }
 
+FsResult<void> plan_trim(const Call& call, uint64_t offset, Id128 chunk, uint64_t map_epoch) {
+  if (call.transaction.header.destroyed) return Status::stale;
+  const FsResult<File> file = load_file(call.transaction, call.request.node, call.request.caller);
+  if (file.status() == Status::stale) return {};
+  if (!file) return file.error();
+  const uint64_t index = offset / kChunkBytes;
+  TRY(auto mapping, call.transaction.find<Mapping>(keys::mapping(file->node.inode, index)));
+  if (!mapping || mapping->chunk != chunk || index >= file->inode.cut) return {};
+  return plan_copy(call, *file, *mapping, {{.offset = offset}, map_epoch});
+}
+
 // Whether it is installed or not, the gateway begins its write again.
 FsResult<void> perform(const Call& call, const op::InstallChunk& operation) {
   Transaction& transaction = call.transaction;
@@ -251,12 +262,14 @@ FsResult<void> perform(const Call& call, const op::EndWrite& operation) {
   Activity& activity = transaction.activity();
   if (operation.outcome == Outcome::unknown)
     return freeze_chunk(transaction, call.request.node.inode, write.offset, operation.chunk);
-  activity.end_write(call.request.node.inode, write);
+  transaction.end_write(call.request.node.inode, write);
   if (operation.outcome == Outcome::refused) return {};
   TRY(File file, load_to_change(transaction, call.request.node, call.request.caller));
   TRY(const Span span, span_of(write));
   TRY(auto mapping, find_mapping(transaction, file, span.index));
   if (!mapping || mapping->chunk != operation.chunk || needs_copy(transaction, *mapping)) return Status::try_again;
+  // A late copy of a request that has failed: others may have written these bytes since.
+  if (!activity.is_in_flight(file.node.inode, write)) return Status::try_again;
 
   const uint64_t allocated = mapping->allocated();
   const Attributes before = file.attributes();

@@ -13,12 +13,14 @@ namespace {
 constexpr uint64_t kMappingsDroppedAtOnce = 4;
 constexpr uint32_t kGroupExecute = 010;
 
-File snapshots_directory(const Transaction& transaction) {
+FsResult<File> snapshots_directory(Transaction& transaction) {
+  TRY(const auto stored, transaction.find<SnapshotsChange>(std::string(keys::kSnapshotsChange)));
   const Config& config = transaction.settings().config;
-  // Clients keep a listing until these times change, as they do with each new or removed snapshot.
-  const int64_t changed =
+  // Clients keep a listing until these times change. Earlier releases don't store them.
+  const int64_t derived =
       (config.snapshots.empty() ? config.created_unix_ns : config.snapshots.back().created_unix_ns) +
       static_cast<int64_t>(transaction.header.sweeps_wanted);
+  const int64_t changed = std::max(derived, stored ? stored->ctime : 0);
   const Attributes attributes{.type = FileType::directory,
                               .mode = 0555,
                               .links = static_cast<uint32_t>(2 + config.snapshots.size()),
@@ -26,7 +28,7 @@ File snapshots_directory(const Transaction& transaction) {
                               .atime = changed,
                               .mtime = changed,
                               .ctime = changed};
-  return {{kSnapshotsInode}, {.attributes = attributes, .parent = kRootInode}};
+  return File{{kSnapshotsInode}, {.attributes = attributes, .parent = kRootInode}};
 }
 
 void clear_set_id_bits(Attributes& attributes) {
@@ -63,6 +65,10 @@ FsResult<void> shrink(Transaction& transaction, File& file, uint64_t size) {
   mapping->writable_in = 0;
   if (mapping->is_inline()) mapping->data.resize(length);
   save_mapping(transaction, file, index, *mapping, before);
+  if (!mapping->is_inline() && mapping->allocated() < before) {
+    transaction.put(keys::trim(file.node.inode, index, mapping->chunk), Job());
+    transaction.wake_worker();
+  }
   return {};
 }
 
@@ -123,6 +129,13 @@ void touch_ctime(const Transaction& transaction, File& file) {
 void touch_mtime(const Transaction& transaction, File& file) {
   touch_ctime(transaction, file);
   file.attributes().mtime = file.attributes().ctime;
+}
+
+FsResult<void> touch_snapshots_directory(Transaction& transaction) {
+  TRY(File directory, snapshots_directory(transaction));
+  touch_ctime(transaction, directory);
+  transaction.put(std::string(keys::kSnapshotsChange), SnapshotsChange{directory.attributes().ctime});
+  return {};
 }
 
 void note_modification(const Transaction& transaction, File& file, const Caller& caller) {

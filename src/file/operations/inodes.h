@@ -26,6 +26,8 @@ void save(Transaction& transaction, const File& file);
 
 void touch_ctime(const Transaction& transaction, File& file);
 void touch_mtime(const Transaction& transaction, File& file);
+// Before a snapshot is made or removed.
+FsResult<void> touch_snapshots_directory(Transaction& transaction);
 // For a change of a file's content: the times, and the set-id bits.
 void note_modification(const Transaction& transaction, File& file, const Caller& caller);
 // Errors: is_directory, invalid.

@@ -91,6 +91,7 @@ FsResult<void> perform(const Call& call, const op::SetLock& operation) {
   if (!operation.only_test && settings.find_session(wanted.session) == nullptr) return Status::session_expired;
   TRY(File file, load_file(transaction, call.request.node, call.request.caller));
   TRY(require_regular(file));
+  call.reply.file.after = file.attributes();
   // Nobody can write to a snapshot, so a lock there has nothing to keep out.
   if (file.node.snapshot != 0) return {};
   std::string key = keys::locks(file.node.inode);

@@ -45,6 +45,11 @@ FsResult<void> perform(const Call& call, const op::EndWrite& operation);
 FsResult<void> perform(const Call& call, const op::Seek& operation);
 FsResult<void> perform(const Call& call, const op::BeginClone& operation);
 FsResult<void> perform(const Call& call, const op::InstallClone& operation);
+// Plans a copy without the bytes beyond the mapping's length. Step::none: the file no longer has the chunk there.
+FsResult<void> plan_trim(const Call& call, uint64_t offset, Id128 chunk, uint64_t map_epoch);
+// appends.cc
+FsResult<void> perform(const Call& call, const op::BeginAppend& operation);
+FsResult<void> perform(const Call& call, const op::EndAppend& operation);
 // sessions.cc
 FsResult<void> perform(const Call& call, const op::BeginSession& operation);
 FsResult<void> perform(const Call& call, const op::RenewSession& operation);
