@@ -62,13 +62,14 @@ struct statvfs statvfs_of(const file::Reply& reply) {
 
 }  // namespace
 
-Handlers::Handlers(mem::Pool& pool, file::FileClient& files, Id128 file_system, bool smb)
+Handlers::Handlers(mem::Pool& pool, file::FileClient& files, Notifier& notifier, Id128 file_system, bool smb)
     : pool_(pool),
       files_(files),
       file_system_(file_system),
       smb_(smb),
       session_(files, file_system, smb ? kSmbLeaseSeconds : kLeaseSeconds, [this] { on_expiry(); }),
       smb_session_(smb ? session_.id() : Id128()),
+      cache_(files.loop(), notifier),
       requests_(files.loop()) {}
 
 void Handlers::on_expiry() {
@@ -128,11 +129,26 @@ void Handlers::forget(fuse_ino_t id, uint64_t lookups) {
   if (found != snapshot_files_.end() && (found->second.lookups -= lookups) == 0) snapshot_files_.erase(found);
 }
 
-void Handlers::fail(fuse_req_t request, file::Status status) { ::fuse_reply_err(request, file::errno_of(status)); }
+void Handlers::fail(fuse_req_t request, file::Status status) {
+  if (status == file::Status::stale) of(request).expect_retry(request);
+  ::fuse_reply_err(request, file::errno_of(status));
+}
+
+Task<void> Handlers::refresh(file::Reply& reply, PageCache::Tick asked, PageCache::Use use) {
+  if (reply.ok() && reply.file.after)
+    reply.file.after = co_await cache_.refresh(reply.node.file_id(), {*reply.file.after, asked}, use);
+}
 
 Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation operation, Answer kind) {
   RequestWait wait(requests_, request);
-  answer(request, co_await files_.call(request_for(request, id, std::move(operation)), wait.context()), kind);
+  const PageCache::Tick asked = cache_.tick();
+  file::Reply reply = co_await files_.call(request_for(request, id, std::move(operation)), wait.context());
+  if (kind == Answer::attributes_for_read) {
+    co_await refresh(reply, asked, PageCache::Use::read);
+  } else if (kind == Answer::attributes || kind == Answer::entry) {
+    co_await refresh(reply, asked, PageCache::Use::attributes);
+  }
+  answer(request, reply, kind);
 }
 
 void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind) {
@@ -144,7 +160,7 @@ void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind)
     ::fuse_reply_statfs(request, &usage);
   } else if (!reply.file.after) {
     fail(request, file::Status::stale);  // The request was repeated, and the file is gone already.
-  } else if (kind == Answer::attributes) {
+  } else if (kind != Answer::entry) {
     const struct stat attributes = stat_of(reply);
     ::fuse_reply_attr(request, &attributes, 0);
   } else {

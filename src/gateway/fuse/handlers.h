@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -12,6 +13,7 @@
 
 #include "file/session.h"
 #include "gateway/fuse/libfuse.h"
+#include "gateway/fuse/page_cache.h"
 #include "gateway/fuse/request_wait.h"
 #include "reactor/scope.h"
 
@@ -19,7 +21,7 @@ namespace cairn::fuse {
 
 class Handlers {
  public:
-  Handlers(mem::Pool& pool, file::FileClient& files, Id128 file_system, bool smb);
+  Handlers(mem::Pool& pool, file::FileClient& files, Notifier& notifier, Id128 file_system, bool smb);
 
   // Their user data is a Handlers.
   static fuse_lowlevel_ops operations();
@@ -27,17 +29,31 @@ class Handlers {
   Task<Result<void>> begin();
   // Cancelled if the mount must end.
   CancelToken ended() { return requests_.token(); }
+  // Requests fail from now on.
+  void cancel() { requests_.cancel(); }
   // Fails the requests in flight, and ends the session.
   Task<void> end();
 
  private:
   // What the kernel expects when an operation has succeeded.
-  enum class Answer : uint8_t { nothing, attributes, entry, link_target, usage };
+  enum class Answer : uint8_t { nothing, attributes, attributes_for_read, entry, link_target, usage };
   // A file of a snapshot, whose id is not its inode number.
   struct Known {
     file::Node node;
     uint64_t lookups = 0;
   };
+  // A thread that got ESTALE.
+  struct Retry {
+    Time until;
+    uint32_t files_left = 0;
+  };
+  // What a lock does about a conflict.
+  struct LockMode {
+    bool waits = false;
+    bool drops_old = false;  // as flock() does, or two upgrades would wait for each other
+  };
+  // Set in a handle that bypasses the page cache.
+  static constexpr uint64_t kDirectHandle = uint64_t{1} << 63;
   using LockOwner = std::pair<fuse_ino_t, uint64_t>;
 
   // operations.cc
@@ -56,6 +72,8 @@ class Handlers {
   file::Request request_for(fuse_req_t request, fuse_ino_t id, file::Operation operation) const;
   // For what no process waits for.
   client::CallContext context();
+  // Before the kernel gets the reply. May replace its attributes with newer ones.
+  Task<void> refresh(file::Reply& reply, PageCache::Tick asked, PageCache::Use use);
   void answer(fuse_req_t request, const file::Reply& reply, Answer kind);
   fuse_entry_param entry_of(const file::Reply& reply);
   void forget(fuse_ino_t id, uint64_t lookups);
@@ -64,17 +82,28 @@ class Handlers {
   Task<void> get_xattr(fuse_req_t request, fuse_ino_t id, file::Operation operation, size_t room);
   Task<void> list(fuse_req_t request, fuse_ino_t id, size_t room, uint64_t cookie);
 
+  // lookups.cc
+  void expect_retry(fuse_req_t request);
+  Retry* find_retry(fuse_req_t request);
+  Task<void> close_later(file::Node node);
+  Task<file::Reply> find(fuse_req_t request, fuse_ino_t parent, std::string name, client::CallContext call);
+  Task<void> lookup(fuse_req_t request, fuse_ino_t parent, std::string name);
+  Task<file::Reply> open_existing(fuse_req_t request, fuse_ino_t parent, std::string name, int flags,
+                                  client::CallContext call);
+
   // open_files.cc
   Task<void> open(fuse_req_t request, fuse_ino_t id, file::Operation operation, fuse_file_info info);
   // Makes the request depend on the locks that this mount holds on the file. False: the handle has lost its locks.
   bool rely_on_locks(file::Request& request, fuse_ino_t id, uint64_t handle) const;
   Task<void> truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::AttributeChanges changes);
   Task<void> read(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint32_t size);
-  Task<void> write(fuse_req_t request, fuse_ino_t id, uint64_t handle, std::optional<uint64_t> offset,
-                   std::string_view borrowed);
+  Task<void> write(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, std::string_view borrowed,
+                   bool appends);
+  Task<void> append(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, std::string_view borrowed);
+  Task<file::Reply> write_at_end(file::Request wanted, mem::BufChain data, client::CallContext call);
   Task<void> punch_hole(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint64_t length);
   Task<void> test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock);
-  Task<void> set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, bool waits);
+  Task<void> set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, LockMode mode);
   Task<void> unlock_all(LockOwner owner);
   Task<void> flush(fuse_req_t request, LockOwner owner);
   Task<void> release(fuse_req_t request, fuse_ino_t id, uint64_t handle);
@@ -86,7 +115,10 @@ class Handlers {
   file::Session session_;
   // All of Samba's requests depend on its first session, since its share modes and leases may have ended with that.
   const Id128 smb_session_;
+  PageCache cache_;
   Scope requests_;
+  std::unordered_map<pid_t, Retry> retries_;
+  std::unordered_map<fuse_ino_t, std::shared_ptr<Semaphore>> append_turns_;
   std::unordered_map<fuse_ino_t, Known> snapshot_files_;
   uint64_t last_handle_ = 0;
   std::map<LockOwner, uint64_t> lock_owners_;  // who may hold locks, and through which handle

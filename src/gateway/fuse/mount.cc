@@ -51,7 +51,8 @@ Mount::~Mount() {
 
 Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   CO_TRY(check_mount_point(options.directory));
-  handlers_ = std::make_unique<Handlers>(pool_, files_, file_system.id, options.smb);
+  notifier_ = std::make_unique<Notifier>(reactor_);
+  handlers_ = std::make_unique<Handlers>(pool_, files_, *notifier_, file_system.id, options.smb);
   // Only root may let other users in. A file system's name has no character that means something here.
   // Samba tells file systems apart by a weak hash of fsname, under which similar names collide.
   std::string flags = fmt::format("-odefault_permissions,noatime,subtype=cairn,fsname={}{}{}",
@@ -73,6 +74,7 @@ Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   }
   const int device = ::fuse_session_fd(session_);
   ::fcntl(device, F_SETFL, ::fcntl(device, F_GETFL) | O_NONBLOCK);
+  notifier_->start(device);
   co_return Result<void>{};
 }
 
@@ -97,6 +99,12 @@ Task<void> Mount::serve(CancelToken cancel) {
         break;
       }
     }
+  }
+  notifier_->stop();
+  handlers_->cancel();
+  while (notifier_->is_busy()) {
+    if (::fuse_session_receive_buf(session_, &buffer) > 0) ::fuse_session_process_buf(session_, &buffer);
+    (void)co_await reactor_.sleep(microseconds(100));
   }
   std::free(buffer.mem);
   co_await handlers_->end();

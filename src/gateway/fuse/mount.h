@@ -1,6 +1,6 @@
 // Mount: a FUSE mount of one file system, served on a reactor.
 //
-// The kernel caches no names and no attributes, and checks a file's times before it uses cached data. So every mount
+// The kernel caches no names and no attributes, and PageCache drops outdated pages before they are read. So every mount
 // and every NFS client sees each change at once. Writes are durable when they return.
 #pragma once
 
@@ -15,6 +15,7 @@ struct fuse_session;
 namespace cairn::fuse {
 
 class Handlers;
+class Notifier;
 
 class Mount {
  public:
@@ -39,6 +40,7 @@ class Mount {
   Reactor& reactor_;
   mem::Pool& pool_;
   file::FileClient& files_;
+  std::unique_ptr<Notifier> notifier_;
   std::unique_ptr<Handlers> handlers_;
   fuse_session* session_ = nullptr;
 };

@@ -8,6 +8,7 @@
 
 #include "gateway/fuse/handlers.h"
 #include "mem/copy.h"
+#include "reactor/turn.h"
 
 namespace cairn::fuse {
 
@@ -18,12 +19,20 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   if (!creates && node_of(id).snapshot != 0 && (info.flags & O_ACCMODE) != O_RDONLY)
     co_return fail(request, Status::read_only);
   RequestWait wait(requests_, request);
-  const file::Reply reply = co_await session_.open(request_for(request, id, std::move(operation)), wait.context());
+  const bool is_last_try = creates && (info.flags & O_EXCL) == 0 && find_retry(request) != nullptr;
+  file::Reply reply;
+  do {
+    reply = co_await session_.open(request_for(request, id, operation), wait.context());
+    if (reply.status != Status::exists || !is_last_try) break;
+    reply = co_await open_existing(request, id, std::get<file::op::Create>(operation).name, info.flags, wait.context());
+  } while (reply.status == Status::not_found);
   // Another mount has made the file since the kernel looked. ESTALE makes the kernel look again, and check permissions.
   if (reply.status == Status::exists && (info.flags & O_EXCL) == 0) co_return fail(request, Status::stale);
   if (!reply.ok()) co_return fail(request, reply.status);
-  info.fh = ++last_handle_;
-  if ((info.flags & O_APPEND) != 0) info.direct_io = 1;  // The cache would have the data at the wrong offset.
+  // The cache would have an append at the wrong offset. Samba maps no files, and its clients have caches of their own.
+  const bool direct = (info.flags & O_APPEND) != 0 || smb_;
+  info.fh = ++last_handle_ | (direct ? kDirectHandle : 0);
+  info.direct_io = direct ? 1 : 0;
   bool delivered = false;
   if (!reply.file.after) {
     fail(request, Status::stale);
@@ -33,6 +42,7 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   } else {
     delivered = ::fuse_reply_open(request, &info) == 0;
   }
+  if (delivered && !direct) cache_.open(reply.node.file_id(), *reply.file.after);
   if (!delivered) co_await session_.close(reply.node, context());
 }
 
@@ -46,7 +56,10 @@ Task<void> Handlers::truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle
   file::Request wanted = request_for(request, id, file::op::SetAttributes{changes});
   if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
-  answer(request, co_await files_.call(std::move(wanted), wait.context()), Answer::attributes);
+  const PageCache::Tick asked = cache_.tick();
+  const file::Reply reply = co_await files_.call(std::move(wanted), wait.context());
+  if (reply.file.after) cache_.note_truncation(id, {*reply.file.after, asked});
+  answer(request, reply, Answer::attributes);
 }
 
 Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint32_t size) {
@@ -60,10 +73,9 @@ Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, uint64_t handle, ui
   ::fuse_reply_iov(request, vectors.data(), static_cast<int>(data.to_iovecs(vectors)));
 }
 
-// `borrowed` is in libfuse's buffer, which the next request overwrites. No offset: at the end of the file, of
-// which the kernel may have an old idea.
-Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, uint64_t handle, std::optional<uint64_t> offset,
-                           std::string_view borrowed) {
+// `borrowed` is in libfuse's buffer, which the next request overwrites. An append's offset is only the kernel's guess.
+Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset,
+                           std::string_view borrowed, bool appends) {
   Result<mem::BufChain> data = pool_.try_alloc_blocks(borrowed.size(), mem::kMaxBlock, mem::Purpose::client);
   std::string kept;
   if (data->empty()) {
@@ -76,13 +88,40 @@ Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, uint64_t handle, s
   file::Request wanted = request_for(request, id, file::op::GetAttributes());
   if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
-  if (!offset) {
-    const file::Reply found = co_await files_.call(wanted, wait.context());
-    if (!found.ok()) co_return fail(request, found.status);
-    offset = found.file.after->size;
+  const PageCache::Tick asked = cache_.tick();
+  file::Reply reply = co_await (appends ? write_at_end(std::move(wanted), *std::move(data), wait.context())
+                                        : files_.write(std::move(wanted), offset, *std::move(data), wait.context()));
+  if (!reply.ok()) co_return fail(request, reply.status);
+  // The kernel raises the size over what others have appended. A cached write may hold a page lock, and can't wait.
+  if (appends && (handle & kDirectHandle) != 0) co_await refresh(reply, asked, PageCache::Use::pages);
+  if (reply.file.after) cache_.note_write(id, {*reply.file.after, asked}, offset + borrowed.size());
+  ::fuse_reply_write(request, borrowed.size());
+}
+
+// The kernel sends the parts of a large direct write in order, but doesn't wait between them.
+Task<void> Handlers::append(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset,
+                            std::string_view borrowed) {
+  std::shared_ptr<Semaphore>& known = append_turns_[id];
+  if (!known) known = std::make_shared<Semaphore>(files_.loop(), 1);
+  const std::shared_ptr<Semaphore> turns = known;
+  std::string kept;
+  if (!turns->try_take()) {
+    kept = borrowed;
+    borrowed = kept;
+    (void)co_await turns->take();
   }
-  const file::Reply reply = co_await files_.write(std::move(wanted), *offset, *std::move(data), wait.context());
-  reply.ok() ? void(::fuse_reply_write(request, borrowed.size())) : fail(request, reply.status);
+  const Turn turn(*turns);
+  co_await write(request, id, handle, offset, borrowed, true);
+  if (!turns->has_waiters()) append_turns_.erase(id);
+}
+
+Task<file::Reply> Handlers::write_at_end(file::Request wanted, mem::BufChain data, client::CallContext call) {
+  if (files_.client().map().format >= control::kRecoveryFormat)
+    co_return co_await files_.append(std::move(wanted), std::move(data), call);
+  // The leader may run a release that has no appends.
+  file::Reply found = co_await files_.call(wanted, call);
+  if (!found.ok()) co_return found;
+  co_return co_await files_.write(std::move(wanted), found.file.after->size, std::move(data), call);
 }
 
 Task<void> Handlers::punch_hole(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint64_t length) {
@@ -109,16 +148,26 @@ Task<void> Handlers::test_lock(fuse_req_t request, fuse_ino_t id, file::Lock loc
   ::fuse_reply_lock(request, &found);
 }
 
-Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, bool waits) {
+Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, LockMode mode) {
   if (broken_handles_.contains(handle)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
+  if (lock.kind == file::Lock::Kind::exclusive || lock_owners_.contains({id, lock.owner}))
+    co_await cache_.prepare_lock_change(id, lock);
   // The leader keeps no queue, so a waiter asks again and again.
   for (Duration pause = milliseconds(1);; pause = std::min(pause * 2, milliseconds(100))) {
-    const file::Reply reply = co_await session_.set_lock(node_of(id), {lock}, wait.context());
+    const PageCache::Tick asked = cache_.tick();
+    file::Reply reply = co_await session_.set_lock(node_of(id), {lock}, wait.context());
     const bool may_hold = reply.ok() || reply.status == Status::unavailable;
     if (may_hold && lock.kind != file::Lock::Kind::none) lock_owners_[{id, lock.owner}] = handle;
     if (reply.status == Status::session_expired && !broken_handles_.contains(handle)) continue;
-    if (reply.status != Status::locked || !waits) co_return fail(request, reply.status);
+    if (reply.ok() && lock.kind != file::Lock::Kind::none) {
+      // Earlier releases grant a lock without the attributes.
+      if (!reply.file.after)
+        reply = co_await files_.call(request_for(request, id, file::op::GetAttributes()), wait.context());
+      co_await refresh(reply, asked, PageCache::Use::pages);
+    }
+    if (reply.status == Status::locked && mode.drops_old) co_await unlock_all({id, lock.owner});
+    if (reply.status != Status::locked || !mode.waits) co_return fail(request, reply.status);
     if (!co_await files_.loop().sleep(pause, requests_.token()) || ::fuse_req_interrupted(request) != 0) {
       ::fuse_reply_err(request, EINTR);
       co_return;
@@ -140,6 +189,7 @@ Task<void> Handlers::flush(fuse_req_t request, LockOwner owner) {
 // Locks that belong to the open file, as those of flock() do, get no flush.
 Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle) {
   const file::Node node = node_of(id);
+  if ((handle & kDirectHandle) == 0) cache_.close(id);
   std::vector<LockOwner> owners;
   for (auto at = lock_owners_.lower_bound({id, 0}); at != lock_owners_.end() && at->first.first == id; ++at) {
     if (at->second == handle) owners.push_back(at->first);

@@ -74,6 +74,8 @@ void negotiate(void* /*handlers*/, fuse_conn_info* connection) {
   // The kernel does these itself. Splicing would need a pipe, and the data is copied into the pool anyway.
   connection->want &= ~static_cast<unsigned>(FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_SPLICE_READ);
   connection->want |= connection->capable & FUSE_CAP_AUTO_INVAL_DATA;
+  connection->max_write =
+      std::min(connection->max_write, 1U << 20);  // more with large pages; an append must fit a chunk
   connection->max_background = 64;
   connection->time_gran = 1;
 }
@@ -82,7 +84,7 @@ void negotiate(void* /*handlers*/, fuse_conn_info* connection) {
 
 void Handlers::add_name_operations(fuse_lowlevel_ops& table) {
   table.lookup = [](fuse_req_t request, fuse_ino_t parent, const char* name) {
-    start(request, &Handlers::call, parent, op::Lookup{name}, Answer::entry);
+    start(request, &Handlers::lookup, parent, std::string(name));
   };
   table.forget = [](fuse_req_t request, fuse_ino_t id, uint64_t lookups) {
     of(request).forget(id, lookups);
@@ -124,11 +126,14 @@ void Handlers::add_name_operations(fuse_lowlevel_ops& table) {
 }
 
 void Handlers::add_attribute_operations(fuse_lowlevel_ops& table) {
-  table.getattr = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* /*info*/) {
-    start(request, &Handlers::call, id, op::GetAttributes(), Answer::attributes);
+  table.getattr = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
+    // The kernel names the open file before a read or a seek, and not for fstat().
+    start(request, &Handlers::call, id, op::GetAttributes(),
+          info != nullptr ? Answer::attributes_for_read : Answer::attributes);
   };
   table.setattr = [](fuse_req_t request, fuse_ino_t id, struct stat* wanted, int which, fuse_file_info* info) {
-    if (info != nullptr) return start(request, &Handlers::truncate, id, info->fh, changes_of(*wanted, which));
+    if (info != nullptr || (which & FUSE_SET_ATTR_SIZE) != 0)
+      return start(request, &Handlers::truncate, id, info != nullptr ? info->fh : 0, changes_of(*wanted, which));
     start(request, &Handlers::call, id, op::SetAttributes{changes_of(*wanted, which)}, Answer::attributes);
   };
   table.readlink = [](fuse_req_t request, fuse_ino_t id) {
@@ -166,9 +171,10 @@ void Handlers::add_data_operations(fuse_lowlevel_ops& table) {
   };
   table.write = [](fuse_req_t request, fuse_ino_t id, const char* data, size_t size, off_t offset,
                    fuse_file_info* info) {
-    const bool appends = (info->flags & O_APPEND) != 0 && info->writepage == 0;
-    start(request, &Handlers::write, id, info->fh,
-          appends ? std::nullopt : std::optional(static_cast<uint64_t>(offset)), std::string_view(data, size));
+    const std::string_view bytes(data, size);
+    if ((info->flags & O_APPEND) != 0 && info->writepage == 0)
+      return start(request, &Handlers::append, id, info->fh, static_cast<uint64_t>(offset), bytes);
+    start(request, &Handlers::write, id, info->fh, static_cast<uint64_t>(offset), bytes, false);
   };
   // Space can't be reserved. posix_fallocate() then writes instead.
   table.fallocate = [](fuse_req_t request, fuse_ino_t id, int mode, off_t offset, off_t length, fuse_file_info* info) {
@@ -185,13 +191,14 @@ void Handlers::add_data_operations(fuse_lowlevel_ops& table) {
     start(request, &Handlers::test_lock, id, lock_of(*info, *range));
   };
   table.setlk = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info, struct flock* range, int waits) {
-    start(request, &Handlers::set_lock, id, info->fh, lock_of(*info, *range), waits != 0);
+    start(request, &Handlers::set_lock, id, info->fh, lock_of(*info, *range), LockMode{.waits = waits != 0});
   };
   // A lock on the whole file, as with NFS.
   table.flock = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info, int how) {
     struct flock range{};
     range.l_type = (how & LOCK_UN) != 0 ? F_UNLCK : (how & LOCK_SH) != 0 ? F_RDLCK : F_WRLCK;
-    start(request, &Handlers::set_lock, id, info->fh, lock_of(*info, range), (how & LOCK_NB) == 0);
+    start(request, &Handlers::set_lock, id, info->fh, lock_of(*info, range),
+          LockMode{.waits = (how & LOCK_NB) == 0, .drops_old = true});
   };
 }
 

@@ -1,0 +1,80 @@
+// The part of Handlers that resolves names.
+//
+// Another client can remove a file between its lookup and its use. After ESTALE the kernel resolves the path once more,
+// and a second ESTALE reaches the program. So that thread's next lookups hold their files open for a while.
+#include <fcntl.h>
+
+#include <utility>
+
+#include "gateway/fuse/handlers.h"
+
+namespace cairn::fuse {
+namespace {
+
+constexpr Duration kRetryTime = seconds(5);
+// A retry looks its file up a few times. The thread's later calls need no holds.
+constexpr uint32_t kFilesOfRetry = 32;
+
+}  // namespace
+
+void Handlers::expect_retry(fuse_req_t request) {
+  const Time now = files_.loop().now();
+  std::erase_if(retries_, [now](const auto& entry) { return entry.second.until < now; });
+  retries_[::fuse_req_ctx(request)->pid] = {now + kRetryTime, kFilesOfRetry};
+}
+
+Handlers::Retry* Handlers::find_retry(fuse_req_t request) {
+  const auto found = retries_.find(::fuse_req_ctx(request)->pid);
+  const bool lasts =
+      found != retries_.end() && found->second.files_left > 0 && files_.loop().now() < found->second.until;
+  return lasts ? &found->second : nullptr;
+}
+
+Task<void> Handlers::close_later(file::Node node) {
+  (void)co_await files_.loop().sleep(kRetryTime, requests_.token());
+  co_await session_.close(node, context());
+}
+
+Task<file::Reply> Handlers::find(fuse_req_t request, fuse_ino_t parent, std::string name, client::CallContext call) {
+  const bool holds = find_retry(request) != nullptr;
+  for (;;) {
+    file::Request wanted = request_for(request, parent, file::op::Lookup{name});
+    file::Reply found = co_await files_.call(wanted, call);
+    if (!holds || !found.ok() || found.file.after->is_directory()) co_return found;
+    wanted.node = found.node;
+    const file::Reply held = co_await session_.open(std::move(wanted), call);
+    if (held.status == file::Status::stale) continue;
+    if (held.ok()) requests_.spawn(&Handlers::close_later, this, found.node);
+    if (Retry* retry = find_retry(request)) --retry->files_left;
+    co_return found;
+  }
+}
+
+Task<void> Handlers::lookup(fuse_req_t request, fuse_ino_t parent, std::string name) {
+  RequestWait wait(requests_, request);
+  const PageCache::Tick asked = cache_.tick();
+  file::Reply reply = co_await find(request, parent, std::move(name), wait.context());
+  co_await refresh(reply, asked, PageCache::Use::attributes);
+  answer(request, reply, Answer::entry);
+}
+
+// The kernel checks no permissions of a file that it takes for new, and doesn't truncate it. The owner's are
+// simple enough to check here.
+Task<file::Reply> Handlers::open_existing(fuse_req_t request, fuse_ino_t parent, std::string name, int flags,
+                                          client::CallContext call) {
+  file::Reply found = co_await find(request, parent, std::move(name), call);
+  if (!found.ok()) co_return found;
+  const file::Caller caller{.uid = ::fuse_req_ctx(request)->uid};
+  const file::Attributes& attributes = *found.file.after;
+  const bool writes = (flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY;
+  const uint32_t rights = (writes ? file::kMayWrite : 0) | ((flags & O_ACCMODE) != O_WRONLY ? file::kMayRead : 0);
+  if (attributes.type != file::FileType::regular || attributes.uid != caller.uid || !caller.may(rights, attributes))
+    co_return file::Reply{.status = file::Status::exists};
+  const file::op::SetAttributes truncation{{.size = 0, .mtime = file::AttributeChanges::kNow}};
+  file::Request wanted = request_for(request, found.node.inode, truncation);
+  if ((flags & O_TRUNC) != 0) found = co_await files_.call(wanted, call);
+  if (!found.ok()) co_return found;
+  co_return co_await session_.open(std::move(wanted), call);
+}
+
+}  // namespace cairn::fuse

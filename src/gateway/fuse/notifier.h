@@ -1,0 +1,42 @@
+// Notifier: changes the kernel's view of a file, outside any request.
+//
+// The kernel waits for locked pages and writes dirty ones back, and both need this mount's replies. So notifications
+// run on helper threads, and the mount serves requests until the last one has ended.
+#pragma once
+
+#include <cstdint>
+
+#include "reactor/offload.h"
+#include "reactor/task.h"
+
+namespace cairn::fuse {
+
+class Notifier {
+ public:
+  explicit Notifier(Reactor& reactor) : reactor_(reactor), threads_("cairn-notify", kThreads) {}
+
+  void start(int device) { device_ = device; }
+  // Later notifications do nothing.
+  void stop() { device_ = -1; }
+  bool is_busy() const { return in_flight_ > 0; }
+
+  // Both make the kernel ignore the attributes in replies to requests that it has sent before.
+  //
+  // Writes back and drops the pages of these bytes, mapped ones too. `last` is inclusive.
+  Task<void> invalidate(uint64_t inode, uint64_t first = 0, uint64_t last = UINT64_MAX);
+  // Raises the size, and changes no page.
+  Task<void> extend(uint64_t inode, uint64_t size);
+
+ private:
+  static constexpr size_t kThreads = 4;
+
+  template <typename Body>
+  Task<void> send(int code, Body body, uint32_t unreadable_bytes);
+
+  Reactor& reactor_;
+  OffloadPool threads_;
+  int device_ = -1;
+  size_t in_flight_ = 0;
+};
+
+}  // namespace cairn::fuse

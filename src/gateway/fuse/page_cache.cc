@@ -1,0 +1,105 @@
+#include "gateway/fuse/page_cache.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "base/assert.h"
+#include "reactor/turn.h"
+
+namespace cairn::fuse {
+namespace {
+
+// For the process that got a reply to apply it, before a notification would void it.
+constexpr Duration kTimeToApply = milliseconds(5);
+
+auto permissions_of(auto& attributes) { return std::tie(attributes.mode, attributes.uid, attributes.gid); }
+
+}  // namespace
+
+std::shared_ptr<PageCache::File> PageCache::find(uint64_t inode) const {
+  const auto found = files_.find(inode);
+  return found == files_.end() ? nullptr : found->second;
+}
+
+void PageCache::open(uint64_t inode, const file::Attributes& attributes) {
+  std::shared_ptr<File>& file = files_[inode];
+  if (!file) file = std::make_shared<File>(loop_, attributes, tick());
+  ++file->handles;
+}
+
+void PageCache::close(uint64_t inode) {
+  const auto found = files_.find(inode);
+  ASSERT(found != files_.end());
+  if (--found->second->handles == 0) files_.erase(found);
+}
+
+// Replies overtake each other. The ctime alone can't order them, because a recovery may take it back.
+void PageCache::observe(File& file, const Observation& seen) {
+  if (seen.asked > file.newest.asked || seen.attributes.ctime > file.newest.attributes.ctime)
+    file.newest = {seen.attributes, tick()};
+}
+
+// Only a reply can lower the size or change the permissions.
+bool PageCache::needs_reply(const File& file, Use use) {
+  const file::Attributes& now = file.newest.attributes;
+  if (use == Use::pages) return false;
+  return now.size < file.shown.size || (use == Use::attributes && permissions_of(now) != permissions_of(file.shown));
+}
+
+Task<file::Attributes> PageCache::refresh(uint64_t inode, Observation seen, Use use) {
+  const std::shared_ptr<File> file = find(inode);
+  if (!file) co_return seen.attributes;
+  observe(*file, seen);
+  (void)co_await file->turn.take();
+  const Turn turn(file->turn);
+  const file::Attributes now = file->newest.attributes;
+  if (needs_reply(*file, use)) {
+    if (seen.asked > file->disturbed) file->shown = now;
+    file->quiet_until = loop_.now() + kTimeToApply;
+    co_return now;
+  }
+  if (now.size > file->shown.size || (use != Use::attributes && now.ctime != file->pages_ctime))
+    co_await invalidate(inode, *file);
+  file->disturbed = tick();
+  co_return now;
+}
+
+Task<void> PageCache::invalidate(uint64_t inode, File& file) {
+  const file::Attributes now = file.newest.attributes;
+  if (loop_.now() < file.quiet_until) (void)co_await loop_.sleep_until(file.quiet_until);
+  co_await notifier_.invalidate(inode);
+  file.pages_ctime = now.ctime;
+  // This mount may have truncated the file meanwhile.
+  const uint64_t size = std::min(now.size, file.newest.attributes.size);
+  if (size > 0) co_await notifier_.extend(inode, size);
+  file.shown.size = std::max(file.shown.size, size);
+}
+
+void PageCache::note_write(uint64_t inode, const Observation& seen, uint64_t end) {
+  const std::shared_ptr<File> file = find(inode);
+  if (!file) return;
+  observe(*file, seen);
+  file->shown.size = std::max(file->shown.size, end);
+  file->disturbed = tick();
+}
+
+void PageCache::note_truncation(uint64_t inode, const Observation& seen) {
+  const std::shared_ptr<File> file = find(inode);
+  if (!file) return;
+  observe(*file, seen);
+  file->shown = seen.attributes;
+  file->disturbed = tick();
+}
+
+Task<void> PageCache::prepare_lock_change(uint64_t inode, file::Lock lock) {
+  const std::shared_ptr<File> file = find(inode);
+  if (!file) co_return;
+  file->was_write_locked |= lock.kind == file::Lock::Kind::exclusive;
+  if (!file->was_write_locked || lock.kind == file::Lock::Kind::exclusive) co_return;
+  (void)co_await file->turn.take();
+  const Turn turn(file->turn);
+  co_await notifier_.invalidate(inode, lock.first, lock.last);
+  file->disturbed = tick();
+}
+
+}  // namespace cairn::fuse
