@@ -34,7 +34,8 @@ Need Admission::need_of(const Entry& entry) {
 }
 
 Admission::Lane Admission::lane_of(const Entry& entry, mem::Purpose purpose) const {
-  if (entry.kind == EntryKind::group_state) return Lane::state;
+  // A new leader commits nothing before its own entry, and a full journal may wait for just that.
+  if (entry.kind == EntryKind::group_state || entry.kind == EntryKind::noop) return Lane::state;
   if (purpose == mem::Purpose::internal || entry.kind == EntryKind::chunk_delete ||
       entry.kind == EntryKind::chunk_discard || entry.kind == EntryKind::chunk_zero) {
     return Lane::reserved;

@@ -9,7 +9,7 @@
 //   overwrite | whole units that have a home                   | half the reserve |   checkpoint holds back
 //   in_place  | smaller writes to what has a home; kv; clones  | nothing          |   (checkpoint_pace.h)
 //   reserved  | deletes, discards, zeroes, Purpose::internal   | nothing          | room for states
-//   state     | the state of groups: a vote waits for nobody     | -                | nothing
+//   state     | votes and no-ops: an election waits for nobody | -                | nothing
 //
 // So a full device can be overwritten. Whole units are written to fresh ones, and the old ones are free with the next
 // checkpoint, unless a clone has them by then. Small writes take a unit only in case their chunk is deleted before they

@@ -101,6 +101,13 @@ void Journal::submit(Op& op, uint64_t promised) {
   changed_.set();
 }
 
+void Journal::submit_together(std::deque<Op>& ops, uint64_t promised) {
+  for (Op& op : ops) {
+    op.place_ = &op == &ops.front() ? Op::Place::new_batch : Op::Place::with_previous;
+    submit(op, std::exchange(promised, 0));
+  }
+}
+
 void Journal::fence(Error why) {
   if (fenced_) return;
   LOG(error, "shard {}: {}: the shard is fenced and refuses writes until it is reopened", config_.identity.shard,
@@ -154,7 +161,8 @@ std::unique_ptr<Journal::Batch> Journal::take_batch() {
     const uint64_t more_payload = op.entry_.inline_payload.size();
     const size_t more_slices = op.entry_.inline_payload.slices().size();
     const uint64_t size = meta_bytes_for(record_bytes + more_record) + payload_bytes + more_payload;
-    if (!batch->ops.empty() && (size > kBatchGoalBytes || slices + more_slices > kMaxBatchSlices)) break;
+    const bool is_full = size > kBatchGoalBytes || slices + more_slices > kMaxBatchSlices;
+    if (!batch->ops.empty() && (op.place_ == Op::Place::any ? is_full : op.place_ == Op::Place::new_batch)) break;
     record_bytes += more_record;
     payload_bytes += more_payload;
     slices += more_slices;
@@ -198,10 +206,7 @@ void Journal::write(Batch& batch) {
   BatchEncoder::Pieces pieces;
   for (mem::Buf piece : batch.meta.slices()) pieces.push_back(piece.writable_bytes());
   BatchEncoder encoder(std::move(pieces));
-  for (Op* op : batch.ops) {
-    encoder.add(op->entry_.record);
-    if (!op->entry_.record.body.empty()) op->entry_.record.body = {};
-  }
+  for (const Op* op : batch.ops) encoder.add(op->entry_.record);
   encoder.seal(batch.header, config_.identity);
   // A mark itself needs none.
   marked_ = batch.ops.empty() ? batch.header.end() : batch.header.durable;

@@ -73,6 +73,8 @@ class Journal {
   // In order. The op, its entry and its payload stay in place until `co_await op` has returned. `promised`: journal
   // bytes promised for it before, at least what it needs when it is alone in its batch.
   void submit(Op& op, uint64_t promised);
+  // The same for ops that begin a new batch and all go into it. They are within the limits of one.
+  void submit_together(std::deque<Op>& ops, uint64_t promised);
 
   // Room is promised before an entry gets its index, so that a submitted one always has it. True when `bytes` more can
   // be promised and `keep` are left.
@@ -193,6 +195,8 @@ class Journal::Op {
   uint32_t writes_ = 0;
   Batch* batch_ = nullptr;
   uint64_t promised_ = 0;
+  enum class Place : uint8_t { any, new_batch, with_previous };
+  Place place_ = Place::any;
   bool done_ = false;
   Errc result_ = Errc::ok;
   std::coroutine_handle<> handle_;

@@ -11,7 +11,7 @@
 namespace cairn::engine {
 
 struct PendingEntry {
-  Record record;     // its body is given up once it is encoded
+  Record record;
   Lsn batch{};       // where its batch lies, once there is one
   Lsn inline_lsn{};  // where its first inline page lies in the journal
   bool durable = false;

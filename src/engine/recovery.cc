@@ -277,7 +277,7 @@ bool Recovery::add_entry(ReplayedEntry replayed) {
       return false;
     }
     shard_.recovered_.push_back(entry_of(record));
-    shard_.recovered_.back().body = std::move(record.body);
+    shard_.recovered_.back().body = record.body;
   }
   PendingEntry& pending = log.push();
   pending.batch = replayed.batch;

@@ -177,6 +177,11 @@ class Shard {
   // newer leader has others in their place. The next append gives the first one of those, with a later term. Only
   // for a group that has a durable state: of any other, a replay takes the gap that this can leave for damage.
   virtual void truncate(GroupId group, Index from) = 0;
+  // Entries that wait for a quorum keep the journal from being reused. True: it is time to move the group's.
+  virtual bool pins_journal(GroupId /*group*/) const { return false; }
+  // Writes all entries that are not applied to the head of the journal again. None may be applied or truncated
+  // meanwhile. Errors: busy, too_large, those of read_payload() and append().
+  virtual Task<Result<void>> rewrite_pending(GroupId /*group*/) { co_return health(); }
   // The payload of an entry that isn't applied yet, in whole pages, checked: after a restart another replica may lack
   // it. Errors: not_found (it is applied by now, or was taken back), corrupt, io_error, the pool's.
   virtual Task<Result<mem::BufChain>> read_payload(GroupId group, Index index, CancelToken token) = 0;

@@ -53,6 +53,8 @@ class ShardImpl final : public Shard,
   std::vector<Entry> waiting(GroupId group) const override;
   const std::string& group_state(GroupId group) const override;
   void truncate(GroupId group, Index from) override;
+  bool pins_journal(GroupId group) const override;
+  Task<Result<void>> rewrite_pending(GroupId group) override;
   Task<Result<mem::BufChain>> read_payload(GroupId group, Index index, CancelToken token) override;
 
   Task<Result<mem::BufChain>> read(ChunkId chunk, uint32_t offset, uint32_t length, CancelToken token,
@@ -106,6 +108,7 @@ class ShardImpl final : public Shard,
   Task<Result<void>> start();
   void prepare_write(PendingEntry& pending, const mem::BufChain& payload, Need need, std::vector<UnitRun>& runs);
   Task<Result<void>> append_state(Entry entry, Permit permit);
+  Task<Result<void>> rewrite(GroupLog& log);
   uint32_t furthest_end(const GroupLog& log, ChunkId chunk) const;
   Result<void> record_split(const Split& split);
   Task<void> relabel_chunks(const Split& split);

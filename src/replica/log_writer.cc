@@ -124,6 +124,13 @@ Task<void> LogWriter::write(Item item) {
   count(-1);
 }
 
+Task<Result<void>> LogWriter::rewrite_pending() {
+  count(1);
+  Result<void> done = co_await shard_.rewrite_pending(group_);
+  count(-1);
+  co_return done;
+}
+
 uint64_t LogWriter::save(std::string state) {
   const uint64_t number = ++state_number_;
   if (failed_) return number;

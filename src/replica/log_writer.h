@@ -42,6 +42,9 @@ class LogWriter {
   // The group's state from now on. Returns its number, from 1.
   uint64_t save(std::string state);
 
+  // Shard::rewrite_pending(), while no cut is made.
+  Task<Result<void>> rewrite_pending();
+
   // Since when the first entry has been waiting for admission; never: it doesn't.
   Time waiting_since() const { return admission_ == nullptr ? Time::never() : admitting_since_; }
 

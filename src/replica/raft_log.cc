@@ -188,6 +188,7 @@ Result<void> RaftLog::taking_part() const {
 // --- What this replica decides by itself ---
 
 void RaftLog::tick() {
+  if (has_state() && !applying_ && shard_.pins_journal(group_)) scope_.spawn(&RaftLog::unpin_journal, this);
   // One whose state is being copied votes, and waits.
   if (!raft_ || failed_ || stopping_ || restoring_ || diverged_) return;
   const Time now = clock_.now();

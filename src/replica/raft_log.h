@@ -291,6 +291,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   Task<void> compare_history(raft::MemberId leader, raft::Term term);
   bool note_term(raft::Index index);
   void diverge();
+  Task<void> unpin_journal();
   // The last entry that no leader may replace.
   raft::Index guarded_index() const;
   bool replaces_guarded_tail(const raft::Append& request) const;
@@ -381,6 +382,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   std::optional<engine::GroupId> splitting_;
   bool acting_ = false;  // act() is due
   bool applying_ = false;
+  Time next_rewrite_{};
   bool restoring_ = false;  // the state has been copied, and Raft doesn't know yet
   bool stopping_ = false;
   Time behind_since_ = Time::never();  // the group has agreed on more than this disk has

@@ -1,6 +1,7 @@
 // What a replica keeps in memory for others that are behind: entries, and then the record of what they changed.
 #include <algorithm>
 
+#include "base/log.h"
 #include "replica/raft_log.h"
 
 namespace cairn::replica {
@@ -63,6 +64,20 @@ bool RaftLog::reclaim(size_t bytes) noexcept {
     window_.leave_on_device(at);
   }
   return before > window_.memory();
+}
+
+// Without a quorum, this group's entries would keep the shard's other groups from writing.
+Task<void> RaftLog::unpin_journal() {
+  if (loop_.now() < next_rewrite_) co_return;
+  applying_ = true;
+  const Result<void> done = co_await writer_.rewrite_pending();
+  applying_ = false;
+  if (!done && done.code() != Errc::busy) {
+    LOG(warn, "group {} waits for a quorum, and may fill the shard's journal: {}", group_.value,
+        done.error().message());
+    next_rewrite_ = loop_.now() + seconds(10);
+  }
+  apply_chunks();
 }
 
 }  // namespace cairn::replica

@@ -21,8 +21,11 @@ Task<void> EngineWorld::overrule(Group& group, SeededRng& chance) {
   if (has_leaders && shard->health() && group.durable == last && last > applied) {
     const uint64_t from = applied + 1 + chance.below(last - applied);
     co_await check_payload(group, from);
+    // As when a group waits for a quorum.
+    const bool rewrites = powered_ && chance.chance(1, 2);
+    if (rewrites && co_await shard->rewrite_pending(group.id)) coverage.hit("overrule.rewritten");
     // Others have appended meanwhile.
-    if (powered_ && shard->health() && group.durable == model.last(group.id)) {
+    if ((!rewrites || chance.chance(1, 2)) && powered_ && shard->health() && group.durable == model.last(group.id)) {
       shard->truncate(group.id, Index(from));
       std::vector<LogOp> ops = model.cut(group.id, from - 1);
       coverage.hit("overrule.entries", ops.size());
