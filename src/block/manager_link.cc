@@ -65,9 +65,14 @@ Task<void> ClusterGateway::follow_managers() {
     }
     const auto link = std::make_shared<Link>(manager_->epoch, connect(*node));
     link_ = link;
+    // A manager that has a new address can begin its term before the map says so.
+    const auto has_moved = [this, id = node->id, address = node->address] {
+      const control::NodeEntry* now = context_.map().find_node(id);
+      return now != nullptr && now->address != address;
+    };
     // The next manager takes this node's joining as proof that the last one's cleaner has stopped.
     if (context_.manager != nullptr) co_await context_.manager->yield_to(link->epoch);
-    while (!link->over.cancelled()) {
+    while (!link->over.cancelled() && !has_moved()) {
       const Result<void> joined = co_await join(link.get());
       if (joined) co_await serve(link);
       if (link->over.cancelled()) break;
