@@ -22,6 +22,7 @@ constexpr uint64_t kStepRecords = 512;
 constexpr uint64_t kCommitsPerRequest = 64;
 // On one reactor. Splits that have begun are resumed regardless, because writers may be waiting for them.
 constexpr size_t kSplitsAtATime = 2;
+constexpr size_t kMaxWaitingRanges = 1024;
 // Every step makes the commits in flight in its range retry.
 constexpr Duration kStepPause = milliseconds(2);
 constexpr Duration kSplitRetryPause = milliseconds(200);
@@ -94,7 +95,10 @@ Task<Result<void>> IndexSplitter::look_at(Id128 id) {
   if (range->record.range.target.is_zero() && range->record.range.source.is_zero()) {
     CO_TRY(const int64_t to_move, co_await excess(range->record));
     if (to_move == 0 && range->record.counted) co_return co_await drop_request(id, range);
-    if (running_.size() - failing_ >= kSplitsAtATime) co_return Result<void>{};
+    if (running_.size() - failing_ >= kSplitsAtATime) {
+      if (waiting_.size() < kMaxWaitingRanges && std::ranges::count(waiting_, id) == 0) waiting_.push_back(id);
+      co_return Result<void>{};
+    }
   }
   running_.insert(id);
   core_.background.spawn(&IndexSplitter::run, this, id);
@@ -136,6 +140,12 @@ Task<void> IndexSplitter::run(Id128 id) {
     if (!more) (void)co_await core_.loop.sleep(kSplitRetryPause, context().cancel);
   }
   running_.erase(id);
+  while (!waiting_.empty() && running_.size() - failing_ < kSplitsAtATime && !context().cancel.cancelled()) {
+    const Id128 next = waiting_.front();
+    waiting_.pop_front();
+    if (core_.client.is_near(core_.client.group_of_key(next)) && running_.insert(next).second)
+      core_.background.spawn(&IndexSplitter::run, this, next);
+  }
 }
 
 Task<Result<bool>> IndexSplitter::advance(Id128 id) {

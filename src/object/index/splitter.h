@@ -21,6 +21,7 @@
 // write one, and it stays while a split is in progress.
 #pragma once
 
+#include <deque>
 #include <set>
 
 #include "object/accounts/usage.h"
@@ -65,6 +66,8 @@ class IndexSplitter {
   Core& core_;
   Buckets& buckets_;
   UsageCounters& usage_;
+  // For their turn. Otherwise ranges that can't be split would take it in each poll.
+  std::deque<Id128> waiting_;
   std::set<Id128> running_;
   size_t failing_ = 0;  // of those, the ones that retry: they may wait for a group that never returns
 };
