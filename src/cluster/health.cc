@@ -300,7 +300,7 @@ void explain_nodes(const Survey& survey, bool outage, Health& health) {
     explain_devices(survey, node.entry, health);
     if (survey.nodes.at(node.entry.id).report->etcd_failing) {
       health.problems.emplace_back(
-          "etcd_member_failing", fmt::format("the etcd member of node {} has exited", name), Duration{},
+          "etcd_member_failing", fmt::format("the etcd member of node {} has exited or hangs", name), Duration{},
           "etcd tolerates one failure fewer",
           "if this persists, see etcd/etcd.log in its data directory, and check that the nodes reach each other's etcd "
           "ports; if its data is corrupt, stop the node, delete that etcd directory, and start the node");

@@ -10,11 +10,13 @@
 import concurrent.futures
 import dataclasses
 import http.client
+import json
 import os
 import pathlib
 import random
 import re
 import shutil
+import ssl
 import sys
 import threading
 import time
@@ -227,6 +229,21 @@ class OneNode(Sweep):
         node.kill()
 
 
+def etcd_serves(node):
+    """Health reports a member only once it has exited, and the next case must not begin before that."""
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    tls.check_hostname = False
+    try:
+        tls.load_verify_locations(node.data / "etcd/authority.crt")
+        tls.load_cert_chain(node.data / "etcd/node.crt", node.data / "etcd/node.key")
+        address = json.loads((node.data / "cluster.json").read_text())["etcd_client"]
+        link = http.client.HTTPSConnection(address, context=tls, timeout=2)
+        link.request("GET", "/health")
+        return link.getresponse().status == 200
+    except (OSError, http.client.HTTPException):
+        return False
+
+
 class ThreeNodes(Sweep):
     def test_no_client_sees_an_error_and_the_copy_is_repaired(self):
         self.cluster = cluster = self.enterContext(Cluster(3, "256MiB", SETTINGS))
@@ -284,12 +301,13 @@ class ThreeNodes(Sweep):
 
     def wait_until_healthy(self, node):
         def is_healthy():
-            problems = {problem["code"] for problem in node.health()["problems"]}
-            if "etcd_member_failing" in problems:  # its printed cure
-                node.stop()
-                shutil.rmtree(node.data / "etcd")
-                node.start()
-            return not problems and node.cli("health").returncode == 0
+            problems = node.health()["problems"]
+            failing = str([problem for problem in problems if problem["code"] == "etcd_member_failing"])
+            for named in (one for one in self.cluster.nodes if one.id[:8] in failing):  # its printed cure
+                named.stop()
+                shutil.rmtree(named.data / "etcd")
+                named.start()
+            return not problems and node.cli("health").returncode == 0 and etcd_serves(node)
         eventually(is_healthy, "the cluster is healthy")
 
     def expect_repair(self, node, other):

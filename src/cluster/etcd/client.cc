@@ -156,6 +156,10 @@ Result<std::vector<EtcdClient::Item>> EtcdClient::get(const std::string& key, bo
   return items_in(reply);
 }
 
+bool EtcdClient::is_serving(const std::string& endpoint) {
+  return post(fmt::format("{}{}/v3/kv/range", kHttps, endpoint), json{{"key", encoded("/")}}.dump()).has_value();
+}
+
 Result<std::vector<EtcdClient::Item>> EtcdClient::get_range(const std::string& begin, const std::string& end) {
   TRY(const json reply, call("kv/range", {{"key", encoded(begin)}, {"range_end", encoded(end)}}));
   return items_in(reply);

@@ -59,6 +59,8 @@ class EtcdClient {
   // False: it has expired.
   Result<bool> renew_lease(uint64_t lease);
 
+  // Whether that member itself serves a linearizable read.
+  bool is_serving(const std::string& endpoint);
   // As the answering member knows them.
   Result<std::vector<EtcdMember>> members();
   // All members, with the new one.

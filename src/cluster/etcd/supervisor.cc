@@ -15,6 +15,8 @@ namespace fs = std::filesystem;
 
 constexpr Duration kEtcdRestartPause = seconds(2);
 constexpr Duration kEtcdJoinPause = seconds(60);  // the planner leaves the node alone for so long
+constexpr Duration kEtcdProbeInterval = seconds(10);
+constexpr uint32_t kFailedEtcdProbes = 3;
 constexpr uintmax_t kMaxEtcdLogBytes = uintmax_t{8} << 20;
 constexpr std::string_view kGenerationPrefix = "generation-";
 constexpr const char* kDistrustedMark = "/distrusted";
@@ -105,7 +107,7 @@ Result<void> EtcdSupervisor::step(const control::ClusterMap& map) {
   const bool runs = process_.running();
   std::error_code failed;
   if (runs && fs::file_size(log_path(), failed) > kMaxEtcdLogBytes && !failed) fs::resize_file(log_path(), 0, failed);
-  if (runs && votes_ && self->runs_etcd) return {};
+  if (runs && votes_ && self->runs_etcd) return probe(self->etcd_client);
   if (!runs && !has_data()) return self->runs_etcd ? join(map) : Result<void>();
   // A member without a quorum answers from what it last knew; a linearizable read first rules that out.
   TRY(client_.get("/", false));
@@ -119,6 +121,19 @@ Result<void> EtcdSupervisor::step(const control::ClusterMap& map) {
   votes_ = !own->learner;
   // Refused until it has caught up.
   if (own->learner && self->runs_etcd) (void)client_.promote(own->id);
+  return {};
+}
+
+// A member can hang instead of exiting, and calls then go to the others without an error.
+Result<void> EtcdSupervisor::probe(const std::string& endpoint) {
+  if (clock_.now() < next_probe_) return {};
+  const bool serves = client_.is_serving(endpoint);
+  next_probe_ = clock_.now() + kEtcdProbeInterval;
+  // Without a quorum no member serves.
+  failed_probes_ = serves || !client_.get("/", false) ? 0 : failed_probes_ + 1;
+  if (failed_probes_ < kFailedEtcdProbes) return {};
+  if (!failing()) LOG(warn, "etcd runs, but serves no requests; see {}", log_path());
+  failing_until_ = clock_.now() + kEtcdProbeInterval * 2;
   return {};
 }
 
@@ -146,6 +161,8 @@ Result<void> EtcdSupervisor::join(const control::ClusterMap& map) {
 
 Result<void> EtcdSupervisor::start(const control::ClusterMap& map, const std::vector<EtcdMember>& others, bool founds) {
   next_start_ = clock_.now() + kEtcdRestartPause;
+  next_probe_ = clock_.now() + kEtcdProbeInterval;
+  failed_probes_ = 0;
   votes_ = founds;
   TRY(const std::string program, find_etcd(options_.program));
   const std::string& folder = options_.directory;

@@ -42,7 +42,7 @@ class EtcdSupervisor {
   // The part of a step that needs no other member: starts the process if it has data and does not run.
   Result<void> restart(const control::ClusterMap& map);
   bool running() { return process_.running(); }
-  // It has had to be started again a moment ago, or has failed to join.
+  // It has had to be started again a moment ago, has failed to join, or hangs.
   bool failing() const { return clock_.now() < failing_until_; }
   void stop() { process_.stop(); }
   void switch_generation(uint32_t generation);
@@ -53,6 +53,7 @@ class EtcdSupervisor {
   std::string log_path() const { return options_.directory + "/etcd.log"; }
 
  private:
+  Result<void> probe(const std::string& endpoint);
   std::string data_path() const;
   bool has_data() const;
   Result<void> join(const control::ClusterMap& map);
@@ -67,6 +68,8 @@ class EtcdSupervisor {
   bool votes_ = false;  // known of the running process
   Time next_start_{};
   Time failing_until_{};
+  Time next_probe_{};
+  uint32_t failed_probes_ = 0;  // in a row
 };
 
 }  // namespace cairn::cluster
