@@ -294,6 +294,12 @@ std::string ClusterWorld::describe() const {
           log->health() ? "" : ", " + log->health().error().to_string());
     }
   }
+  for (const auto& machine : machines) {
+    if (!machine->running()) continue;
+    const engine::SpaceUsage usage = machine->shard().usage();
+    text += fmt::format("\n  machine {}: {} bytes free, {} being freed, reserve {}", machine->number(),
+                        usage.free_bytes, usage.freeing_bytes, usage.reserve_bytes);
+  }
   return text;
 }
 

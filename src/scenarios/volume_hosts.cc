@@ -203,15 +203,22 @@ void VolumeHostsWorkload::expect_between(const std::string& volume, const Snapsh
 void VolumeHostsWorkload::finish() {
   ending_ = true;
   const bool ended = world_.cluster.wait_until([this] { return hosts_.running() == 0; }, seconds(90));
-  check_.that(ended, "nothing is broken any more, and a host waits for ever");
+  if (!ended) check_.fail("nothing is broken any more, and a host waits for ever:{}", world_.cluster.describe());
   check_.that(world_.wait_until_served(seconds(60)), "nothing is broken any more, and a node doesn't serve");
   // What waits somewhere would come now.
   if (check_.ok()) world_.cluster.sim.run_for(seconds(5));
   expect_between(kDataVolume, {slots_, slots_});
   for (const auto& [name, bounds] : snapshots_) {
     if (!check_.ok()) break;
-    const auto cloned = world_.call(0, VolumeWorld::admin(fmt::format("clone {} {}", kDataVolume, name)));
-    check_.that(cloned.has_value(), "snapshot {} can't be cloned: {}", name, text_of(cloned));
+    const auto clone = [&] {
+      return world_.call(0, VolumeWorld::admin(fmt::format("clone {} {}", kDataVolume, name)));
+    };
+    auto cloned = clone();
+    // The manager's role may still be moving after a demotion.
+    const bool in_doubt = cloned.code() == Errc::closed;
+    if (in_doubt) cloned = clone();
+    check_.that(cloned || (in_doubt && cloned.code() == Errc::already_exists), "snapshot {} can't be cloned: {}", name,
+                text_of(cloned));
     expect_between(name, bounds);
   }
   if (check_.ok()) {
@@ -219,13 +226,17 @@ void VolumeHostsWorkload::finish() {
     check_.that(counter && *counter >= increments_ && *counter <= increments_ + doubtful_increments_,
                 "the counter is {} after {} increments and {} in doubt", text_of(counter), increments_,
                 doubtful_increments_);
-    const auto cleaned = [this] {
-      const auto manager = world_.manager();
-      return manager && world_.node(*manager)->manager().layers_to_clean() == 0;
-    };
-    check_.that(world_.cluster.wait_until(cleaned, seconds(60)), "the layers of removed snapshots aren't cleaned");
   }
   world_.cluster.sim.run(world_.hosts_loop(), &Scope::join, &hosts_);
+}
+
+void VolumeHostsWorkload::expect_layers_cleaned() {
+  if (!check_.ok()) return;
+  const auto cleaned = [this] {
+    const auto manager = world_.manager();
+    return manager && world_.node(*manager)->manager().layers_to_clean() == 0;
+  };
+  check_.that(world_.cluster.wait_until(cleaned, seconds(60)), "the layers of removed snapshots aren't cleaned");
 }
 
 }  // namespace cairn::scenarios

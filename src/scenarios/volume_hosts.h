@@ -26,6 +26,8 @@ class VolumeHostsWorkload {
   void set_pause_factor(int64_t factor) { pause_factor_ = factor; }
   // The faults are over. Lets the hosts end, and checks all data.
   void finish();
+  // Once the cluster map lists no absent replica, for which the cleaner would keep empty layers.
+  void expect_layers_cleaned();
   // Failed paths and error responses that hosts have met at this node so far; the administrator's don't count.
   uint32_t failures_at(uint32_t node) const { return failures_.at(node); }
 

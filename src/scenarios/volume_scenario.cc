@@ -147,6 +147,7 @@ RunOutcome VolumeScenario::run() {
     if (plan_.overlapping) overlapping_faults();
     for (int i = 0; i < 2 && !plan_.overlapping && check_.ok(); ++i) one_fault(hosts);
     hosts.finish();
+    hosts.expect_layers_cleaned();
   }
   return outcome_of(check_, plan_, sim_, coverage);
 }

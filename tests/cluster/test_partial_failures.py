@@ -151,9 +151,10 @@ class PartialFailures(unittest.TestCase):
         with fault:
             self.faulty.cut_off = True
             self.assert_requests_succeed(self.second, self.third)
-            self.second.answer("pool", "create", "later", "--replicas", "2")
+            self.second.answer("cluster", "rebuild-rate", "1GB/s")  # a data directory is written when the map changes
             self.second.answer("snapshot", "create", "probe@later")
             health.wait_for(self.second, "node_down", self.faulty.id[:8])
+            self.second.answer("pool", "create", "later", "--replicas", "2")
             self.second.answer("bucket", "create", "later", "--pool", "later")
             for number in range(32):
                 self.third.s3().put("later", str(number), bytes(100_000))

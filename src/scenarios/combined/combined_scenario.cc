@@ -256,6 +256,7 @@ RunOutcome CombinedScenario::run() {
     (void)world_.control();
     hosts.finish();
     settle();
+    hosts.expect_layers_cleaned();
     verify();
   }
   world_.volumes.stop_all(ClusterMachine::End::kill);  // What runs on them refers to the workloads.
