@@ -99,7 +99,10 @@ void ClusterMachine::start(Disk disk) {
   options.bug = world_.input.bug;
   options.shard.cache_bytes = options.shard.dirty_bytes = pool_.total_bytes() / 8;
   options.shard.checkpoint_interval = world_.shape.checkpoint_interval;
+  // A node keeps it in its data directory.
+  const auto last_time = calendar_ ? std::optional(calendar_->state()) : std::nullopt;
   calendar_ = std::make_unique<cluster::QuorumClock>(system_calendar_, clock_);
+  if (last_time) calendar_->restore(*last_time, cluster::QuorumClock::Boot::other);
   const WallClock& wall_clock = world_.shape.quorum_clocks ? *calendar_ : world_.wall_clock();
   node_ = std::make_unique<node::StorageNode>(
       node::StorageNode::Context{loop_, *registry_, pool_, wall_clock, *connectors_, &clock_}, std::move(options));
