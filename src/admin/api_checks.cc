@@ -87,6 +87,7 @@ JsonTask check_lost(const ObjectCall& call) {
                  {"lost", report.lost},
                  {"hidden_groups", report.hidden_groups},
                  {"names", std::move(names)}};
+  answer["buckets"] = report.buckets;
   json& spans = answer["key_ranges"] = json::array();
   for (const auto& [bucket, span] : report.keys)
     spans.push_back({{"bucket", bucket}, {"begin", span.begin}, {"end", span.end}});
@@ -105,9 +106,11 @@ JsonTask check_lost(const ObjectCall& call) {
 JsonTask accept_bucket_loss(const ObjectCall& call) {
   if (call.context.files == nullptr) co_return no_storage_client();
   const auto bucket = co_await call.store().find_bucket(call.name, call.within());
-  if (!bucket) co_return naming("bucket", call.name, bucket.error());
   Scope scope(call.context.files->loop());
   const object::Base base = object_base(call, scope);
+  CO_TRY(const bool whole, co_await object::accept_lost_bucket(base, call.name, base.call(call.within())));
+  if (whole && !bucket) co_return json{{"name", call.name}, {"key_ranges", 1}};
+  if (!bucket) co_return naming("bucket", call.name, bucket.error());
   CO_TRY(const uint64_t spans, co_await object::accept_lost_keys(base, (*bucket)->id, base.call(call.within())));
   co_return json{{"name", call.name}, {"key_ranges", spans}};
 }

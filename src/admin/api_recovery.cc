@@ -23,8 +23,11 @@ json losses_json(const cluster::Recovery& recovery) {
   constexpr std::array kLossNames = {"none",       "recent_writes",   "other_history",
                                      "everything", "unreadable_keys", "partial_copy"};
   std::map<std::pair<control::PoolId, cluster::GroupRecovery::Loss>, std::vector<uint32_t>> groups;
-  for (const cluster::GroupRecovery& one : recovery.plan.groups)
-    groups[{one.entry.pool, one.loss}].push_back(one.group.value);
+  for (const cluster::GroupRecovery& one : recovery.plan.groups) {
+    const bool is_empty =
+        one.entry.pool.value < recovery.map.pools.size() && recovery.map.pools[one.entry.pool.value].removed;
+    groups[{one.entry.pool, is_empty ? cluster::GroupRecovery::Loss::none : one.loss}].push_back(one.group.value);
+  }
   json losses = json::array();
   for (const auto& [kind, numbers] : groups) {
     losses.push_back({{"pool", control::name_of(recovery.map, kind.first)},

@@ -16,7 +16,8 @@ namespace {
 // More are asked for together.
 constexpr uint32_t kFewChunks = 16;
 
-Error lost() {
+Error lost(client::Client& client) {
+  client.note_lost_data();
   return {
       Errc::corrupt,
       "this range of the volume may have been lost with a device: run `cairn volume accept-loss` to read it as zeroes"};
@@ -52,7 +53,7 @@ Task<Result<LayeredData::Found>> LayeredData::find(uint32_t chunk, Extent range,
       break;
     }
     if (data.code() != Errc::not_found) co_return std::move(data).error();
-    if (may_be_lost(found.place, chunk)) co_return lost();
+    if (may_be_lost(found.place, chunk)) co_return lost(client_);
   }
   note(chunk, found.place);
   co_return found;
@@ -66,7 +67,7 @@ Task<Result<mem::BufChain>> LayeredData::read(uint32_t chunk, Extent range, Call
 
 Result<mem::BufChain> LayeredData::complete(uint32_t chunk, Result<mem::BufChain> read, size_t length) {
   if (read.code() == Errc::not_found) {
-    if (may_be_lost(0, chunk)) return lost();
+    if (may_be_lost(0, chunk)) return lost(client_);
     read = mem::BufChain();
   }
   if (read) TRY(fill_with_zeroes(*read, length));
@@ -105,7 +106,7 @@ Task<Result<std::optional<ChunkId>>> LayeredData::visible_chunk(uint32_t chunk, 
 
 Task<Result<void>> LayeredData::check_own(uint32_t chunk, CallContext context) {
   auto found = co_await client_.chunk_read(layers_.front().id.chunk(chunk), 0, 0, context);
-  if (found.code() == Errc::not_found) co_return lost();
+  if (found.code() == Errc::not_found) co_return lost(client_);
   if (!found) co_return std::move(found).error();
   co_return Result<void>{};
 }
@@ -128,7 +129,7 @@ Task<Result<ChunkId>> LayeredData::own_chunk(uint32_t chunk, CallContext context
       co_return own;
     }
     if (cloned.code() != Errc::not_found) co_return std::move(cloned).error();
-    if (may_be_lost(below, chunk)) co_return lost();
+    if (may_be_lost(below, chunk)) co_return lost(client_);
   }
   // No other reactor can clone it either.
   note(chunk, static_cast<Place>(layers_.size()));

@@ -55,6 +55,7 @@ class LeasedClient final : public client::Client {
   std::vector<engine::GroupId> all_groups() const override { return direct_.all_groups(); }
   bool is_near(engine::GroupId group) const override { return direct_.is_near(group); }
   uint64_t epoch() const override { return direct_.epoch(); }
+  void note_lost_data() override { direct_.note_lost_data(); }
   uint64_t lost_chunks(engine::GroupId group) const override { return direct_.lost_chunks(group); }
 
   Task<Result<void>> chunk_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,

@@ -181,13 +181,20 @@ std::string render_lost(const json& answer, const Style& style) {
   }
   if (names.size() < lost) out += fmt::format("  ... and {} more\n", lost - names.size());
   for (const auto& range : list_of(answer, "key_ranges")) out += render_lost_keys(range);
+  for (const auto& bucket : list_of(answer, "buckets")) {
+    if (!bucket.is_string()) continue;
+    out += fmt::format("bucket {0} is unavailable or lost; if it is lost: cairn bucket accept-loss {0}\n",
+                       printable(bucket.get<std::string>()));
+  }
   out += render_lost_files(part_of(answer, "files"), style);
   if (!answer.contains("volumes")) {
     out += style(Tone::warning, "the volume catalog is not loaded yet: run this again to check the volumes") + "\n";
   }
   for (const auto& volume : list_of(answer, "volumes")) {
     if (volume.is_string())
-      out += fmt::format("volume {}: any part may have been on a lost or missing device\n", volume.get<std::string>());
+      out +=
+          fmt::format("volume {}: any part may have been on a lost or missing device; see cairn volume accept-loss\n",
+                      volume.get<std::string>());
   }
   return out;
 }

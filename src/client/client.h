@@ -109,6 +109,9 @@ class Client {
   // the epoch of the map with which its group began anew (0: never).
   virtual uint64_t epoch() const = 0;
   virtual uint64_t lost_chunks(engine::GroupId group) const = 0;
+  // For health: a user's request has failed because its chunk is gone, and when that last happened.
+  virtual void note_lost_data() {}
+  virtual std::optional<Time> lost_data_met_at() const { return std::nullopt; }
 
   // Chunks. Payload alignment as in object::Writer::write; offset a multiple of 4 KiB.
   virtual Task<Result<void>> chunk_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,

@@ -76,6 +76,8 @@ class SrpcClient final : public Client {
   std::vector<engine::GroupId> all_groups() const override;
   bool is_near(engine::GroupId group) const override { return own_group(group, {}) != nullptr; }
   uint64_t epoch() const override { return map_.epoch; }
+  void note_lost_data() override { lost_data_met_at_ = context_.loop.now(); }
+  std::optional<Time> lost_data_met_at() const override { return lost_data_met_at_; }
   uint64_t lost_chunks(engine::GroupId group) const override {
     return group.value < map_.group_count() ? map_.groups[group.value].lost_chunks : 0;
   }
@@ -215,6 +217,7 @@ class SrpcClient final : public Client {
   std::optional<Scope> fetching_;  // of one fetch_map()
   kv::OrderedStore* key_copy_ = nullptr;
   Semaphore flushing_key_copy_{context_.loop, 1};
+  std::optional<Time> lost_data_met_at_;
   Time key_copy_flushed_{};  // when the last flush began
   bool closing_ = false;
   uint64_t life_ = 0;  // grows each time that it is opened again

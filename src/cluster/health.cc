@@ -22,6 +22,7 @@ namespace {
 // Far below the 15 minutes at which S3 signatures fail, far above a ping's error.
 constexpr Duration kClockTolerance = seconds(5);
 constexpr Duration kSignatureTolerance = seconds(900);
+constexpr Duration kUsualElectionTime = seconds(3);
 
 std::string count_of(size_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
@@ -131,8 +132,21 @@ bool single_node_has_work(const Survey& survey, const std::vector<GroupCondition
 
 // A node can't be removed the usual way.
 bool needs_recovery(const Survey& survey, const Health& health) {
+  // Groups and etcd may only be electing their leaders.
+  const auto is_silent = [](const NodeSummary& node) { return node.state != NodeState::up; };
+  if (health.nodes.size() > 2 && std::ranges::count_if(health.nodes, is_silent) == 1 &&
+      std::ranges::find_if(health.nodes, is_silent)->silent_for < kUsualElectionTime) {
+    return false;
+  }
   const auto lacks_quorum = [](const PoolSummary& pool) { return pool.replicas > 1 && pool.unavailable_groups > 0; };
   return !survey.etcd.problem.empty() || std::ranges::any_of(health.pools, lacks_quorum);
+}
+
+// It has just lost its leader, and enough replicas are left.
+bool is_electing(const GroupCondition& group) {
+  const auto absent = static_cast<size_t>(std::ranges::count(group.replicas, true, &ReplicaCondition::absent));
+  return 2 * absent < group.replicas.size() &&
+         std::ranges::all_of(group.replicas, [&](auto& replica) { return replica.absent_for < kUsualElectionTime; });
 }
 
 void explain_groups(const Survey& survey, const std::vector<GroupCondition>& groups, Health& health) {
@@ -153,7 +167,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
       absences = true;
       Duration& longest = group.leader ? degraded_for : unavailable_for;
       longest = std::max(longest, replica.absent_for);
-      if (!group.leader) needed.insert(survey.map.nodes[topology.node_of(replica.slot)].name);
+      if (!group.leader && !is_electing(group)) needed.insert(survey.map.nodes[topology.node_of(replica.slot)].name);
     }
   }
   if (health.unavailable_groups > 0 && !health.is_cluster) {
@@ -277,18 +291,29 @@ std::string cure_of_silent(const Survey& survey, const NodeSummary& node, const 
   return fmt::format("{} or repair its network; if it is lost: cairn {}", first, if_lost);
 }
 
+std::string danger_of_silent(const Survey& survey, const NodeSummary& node, bool outage) {
+  if (node.replicas == 0) return "none: it holds no replicas";
+  std::string danger = "one replica is missing in " + count_of(node.replicas, "group");
+  if (!outage)
+    danger +=
+        fmt::format("; after {} it is rebuilt on another node, if one has room", format_duration(survey.rebuild_after));
+  std::set<std::string> pools;
+  for (const control::GroupEntry& group : survey.map.groups) {
+    if (group.replicas.size() == 1 && std::ranges::count(node.devices, group.replicas.front().device) > 0)
+      pools.emplace(control::name_of(survey.map, group.pool));
+  }
+  if (pools.empty()) return danger;
+  return fmt::format("it has the only copy of some data in '{}', which its removal discards; {}",
+                     fmt::join(pools, "', '"), danger);
+}
+
 void explain_nodes(const Survey& survey, bool outage, Health& health) {
   for (const NodeSummary& node : health.nodes) {
     const std::string& name = node.entry.name;
     if (node.state != NodeState::up) {
-      health.problems.emplace_back(
-          "node_down", fmt::format("node {} at {} does not respond", name, node.entry.address), node.silent_for,
-          node.replicas == 0 ? "none: it holds no replicas"
-          : outage
-              ? fmt::format("one replica is missing in {}", count_of(node.replicas, "group"))
-              : fmt::format("one replica is missing in {}; after {} it is rebuilt on another node, if one has room",
-                            count_of(node.replicas, "group"), format_duration(survey.rebuild_after)),
-          cure_of_silent(survey, node, health));
+      health.problems.emplace_back("node_down", fmt::format("node {} at {} does not respond", name, node.entry.address),
+                                   node.silent_for, danger_of_silent(survey, node, outage),
+                                   cure_of_silent(survey, node, health));
       continue;
     }
     if (const std::string& why = survey.nodes.at(node.entry.id).report->not_serving; !why.empty()) {

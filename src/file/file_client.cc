@@ -113,6 +113,7 @@ Task<Status> FileClient::read_piece(Request& request, Reply& reply, mem::BufChai
       found = co_await context_.client.chunk_read(plan.id, begin, std::min(length, plan.length - begin), context);
       // The chunk has been replaced and deleted since, unless the leader names it again.
       if (found.code() == Errc::not_found && std::exchange(missing, plan.id) != plan.id) continue;
+      if (found.code() == Errc::not_found) context_.client.note_lost_data();
     } else if (!reply.data.empty()) {
       found = co_await context_.pool.alloc_chain(reply.data.size(), mem::Purpose::client, context.cancel);
       if (found) mem::copy_payload(context_.pool.copied(), *found, std::as_bytes(std::span(reply.data)));

@@ -87,6 +87,27 @@ Task<Result<void>> VolumeKeeper::start_alone() {
   co_return started;
 }
 
+std::optional<Alarm> VolumeKeeper::loss_alarm() const {
+  if (!running_) return std::nullopt;
+  const uint64_t last_loss = std::ranges::max_element(map().groups, {}, &control::GroupEntry::lost_chunks)->lost_chunks;
+  if (last_loss == 0) return std::nullopt;
+  const block::Catalog& catalog = manager_->catalog();
+  // The exact test looks at every group, so it is made once for each pool and age.
+  std::set<std::pair<control::PoolId, uint64_t>> tested;
+  for (const auto& [name, volume] : catalog.volumes) {
+    const uint64_t since = std::ranges::min(catalog.chain(volume.layer), {}, &block::LayerRecord::since).since;
+    if (since >= last_loss || !tested.emplace(volume.layer.pool(), since).second || !manager_->may_have_lost(volume))
+      continue;
+    return Alarm{.code = "volume_data_lost",
+                 .what = fmt::format("volume {} may have lost data; cairn check lost lists all such volumes", name),
+                 .danger = "I/O to the lost ranges fails",
+                 .cure = fmt::format(
+                     "save what is readable, and let the rest read as zeroes: cairn volume accept-loss {}", name),
+                 .unhealthy = false};
+  }
+  return std::nullopt;
+}
+
 void VolumeKeeper::on_map() {
   if (!running_ || in_cluster_ || !map().is_cluster()) return;
   converting_->spawn(&VolumeKeeper::enter_cluster, this, block::ClusterGateway::Hosts::connected);

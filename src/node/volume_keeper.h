@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "admin/volume_forwarder.h"
+#include "base/alarms.h"
 #include "base/time.h"
 #include "block/cluster_gateway.h"
 #include "block/cluster_manager.h"
@@ -57,6 +58,8 @@ class VolumeKeeper final : public admin::VolumeForwarder, private block::VolumeH
   Task<Result<void>> cancel();
   Task<Result<void>> stop();
   block::VolumeManager& manager() { return *manager_; }
+  // Only the node that manages the volumes has it.
+  std::optional<Alarm> loss_alarm() const;
   // Why hosts can't use this node of a cluster now. no_space: there are too many gateways.
   Result<void> health() const { return map().is_cluster() ? gateway_->health() : Result<void>(); }
 

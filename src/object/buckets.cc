@@ -5,6 +5,7 @@
 #include "object/config/config_record.h"
 #include "object/freeze.h"
 #include "object/groups.h"
+#include "object/index/lost_keys.h"
 #include "object/index/ranges.h"
 #include "object/keys.h"
 #include "object/retry_budget.h"
@@ -34,12 +35,11 @@ Task<Result<std::optional<Buckets::Found>>> Buckets::find_whole(std::string name
   CO_TRY(const auto state, co_await core_.client.kv_get(ref.group, keys::bucket_state(ref.id), core_.call(context)));
   if (state) co_return found;
   forget(name);
-  CO_TRY(co_await drop_entry(std::move(name), std::move(found->bytes), context));
+  CO_TRY(co_await drop_stale_entry(std::move(name), *std::move(found), context));
   co_return std::optional<Found>();
 }
 
-Task<Result<void>> Buckets::drop_entry(std::string name, std::string bytes, CallContext context) {
-  Commit commit;
+Task<Result<void>> Buckets::drop_entry(std::string name, std::string bytes, CallContext context, Commit commit) {
   commit.require_unchanged(Guard::record, keys::bucket_entry(name), std::move(bytes));
   commit.erase(keys::bucket_entry(name));
   // Blocked: somebody else has done it, which is as good.
@@ -68,7 +68,7 @@ Task<Result<bool>> Buckets::refresh(std::string name, Ref& ref, CallContext cont
     CO_TRY(now, co_await load(name, found->record.id, core_.loop.now() + kBucketCacheTime, context));
   }
   if (!now) forget(name);
-  if (found && !now) CO_TRY(co_await drop_entry(std::move(name), std::move(found->bytes), context));
+  if (found && !now) CO_TRY(co_await drop_stale_entry(std::move(name), *std::move(found), context));
   if (!now || (!context.bucket.is_zero() && now->id != context.bucket)) co_return no_bucket();
   const bool changed = now->id != ref.id;
   ref = *std::move(now);
@@ -139,8 +139,9 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
     if (!found) {
       forget(name);
       // Only its name had outlived the loss of its group.
-      if (listed && repair_.loss_of(listed->record.id) != 0) co_return Result<void>{};
-      co_return no_bucket();
+      if (!listed || repair_.loss_of(listed->record.id) == 0) co_return no_bucket();
+      CO_TRY(co_await accept_lost_bucket(core_, name, core_.call(context)));
+      co_return Result<void>{};
     }
     const Ref ref = ref_of(found->record);
     if (!context.bucket.is_zero() && ref.id != context.bucket) co_return no_bucket();
@@ -178,7 +179,9 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
       continue;
     }
     forget(name);
-    CO_TRY(co_await drop_entry(std::move(name), std::move(found->bytes), context));
+    CO_TRY(co_await drop_entry(name, std::move(found->bytes), context));
+    // Somebody who looked it up in between took it for lost.
+    if (repair_.loss_of(ref.id) != 0) (void)co_await accept_lost_bucket(core_, name, core_.call(context));
     co_await core_.settle();
     co_return Result<void>{};
   }

@@ -100,7 +100,9 @@ class Buckets {
   Task<Result<std::optional<Found>>> find(std::string name, CallContext context);
   // Also sees that the bucket's own state is there, and removes the entry if it isn't.
   Task<Result<std::optional<Found>>> find_whole(std::string name, CallContext context);
-  Task<Result<void>> drop_entry(std::string name, std::string bytes, CallContext context);
+  Task<Result<void>> drop_entry(std::string name, std::string bytes, CallContext context, Commit commit = {});
+  // Of a bucket without an index. After a loss, `check lost` goes on naming it.
+  Task<Result<void>> drop_stale_entry(std::string name, Found found, CallContext context);
   Ref ref_of(const BucketRecord& record) const { return {record.id, core_.client.group_of_key(record.id)}; }
 
   Core& core_;

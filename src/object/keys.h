@@ -4,6 +4,7 @@
 //     B/ name                               BucketRecord: the directory of buckets
 //     G/                                    more than the number of any group with an index, in decimal (groups.h)
 //     K/ access key                         access key
+//     L/lost/ name                          the bucket's index was missing after a loss
 //     L/sessions                            the loss after which session numbers were skipped (client/losses.h)
 //     L/unnamed/ bucket                     BucketRecord: it was removed as lost, and may return
 //     M/ name                               named encryption key; the managed key's name is empty
@@ -58,6 +59,7 @@ inline constexpr std::string_view kGroupBound = "G/";
 inline constexpr std::string_view kAccessKeys = "K/";
 inline constexpr std::string_view kSessionCounter = "N/";
 inline constexpr std::string_view kSessionLoss = "L/sessions";
+inline constexpr std::string_view kLostBuckets = "L/lost/";
 inline constexpr std::string_view kUnnamedBuckets = "L/unnamed/";
 inline constexpr std::string_view kRepairMarks = "l/";
 inline constexpr std::string_view kSessions = "S/";

@@ -1,10 +1,18 @@
 // The part of Buckets for a name whose index is out of reach, and for an index that has lost its name.
 #include "base/log.h"
+#include "client/losses.h"
 #include "client/outages.h"
 #include "object/buckets.h"
 #include "object/keys.h"
 
 namespace cairn::object {
+
+Task<Result<void>> Buckets::drop_stale_entry(std::string name, Found found, CallContext context) {
+  Commit note;
+  if (client::last_loss(core_.client, ref_of(found.record).group) != 0)
+    note.put(std::string(keys::kLostBuckets) + name, "");
+  return drop_entry(std::move(name), std::move(found.bytes), context, std::move(note));
+}
 
 Task<Result<void>> Buckets::remove_lost(std::string name, CallContext context) {
   CO_TRY(auto found, co_await find(name, context));

@@ -24,6 +24,9 @@ Task<Result<LostReport>> LostObjects::find() {
     CO_TRY(co_await look_at_all());
     after_ = range_.last;
   } while (!range_.end);
+  if (!base_.skips(base_.client.system_group())) {
+    CO_TRY(report_.buckets, co_await find_lost_buckets(base_, context_));
+  }
   co_return std::move(report_);
 }
 

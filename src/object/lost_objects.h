@@ -32,6 +32,7 @@ struct LostReport {
   std::vector<Name> names;     // of lost ones, at most kMaxNames
   std::set<engine::GroupId> unavailable_groups{};
   std::vector<LostKeys> keys{};
+  std::set<std::string> buckets{};  // unavailable, or lost whole
 
   static constexpr size_t kMaxNames = 10'000;
 };

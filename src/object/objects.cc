@@ -121,7 +121,10 @@ Task<Result<Objects::FoundPtr>> Objects::find_to_read(std::string bucket, Object
     // Both come and go in one batch, so the object was replaced in between, unless the record still says the same.
     CO_TRY(const bool moved, co_await router_.relocate(name.key, found.bucket, context));
     if (moved) continue;
-    if (missed == data) co_return Error(Errc::corrupt, "lost");
+    if (missed == data) {
+      core_.client.note_lost_data();
+      co_return Error(Errc::corrupt, "lost");
+    }
     missed = data;
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }

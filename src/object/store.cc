@@ -132,6 +132,7 @@ Task<Result<std::unique_ptr<Reader>>> Store::read_stored(std::string bucket, Obj
   CO_TRY(const auto now, co_await objects_.find(std::move(bucket), std::move(name), context));
   if (now->record.data.id != data)
     co_return Error(Errc::unavailable, "the object was replaced while it was being read");
+  core_.client.note_lost_data();
   co_return Error(Errc::corrupt, "lost");
 }
 

@@ -6,7 +6,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import pools, suite, swift  # noqa: E402
+from cairntest import health, pools, suite, swift  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 
 
@@ -96,6 +96,28 @@ class DeadPool(unittest.TestCase):
             node.answer("bucket", "remove", name)
         self.assertIn(f"bucket {unnamed}", node.cli("pool", "remove", "scratch").stderr)
 
+    def test_health_reports_lost_data_until_it_is_replaced(self):
+        cluster = self.scratch_cluster()
+        node, dead = cluster.nodes[0], cluster.nodes[2]
+        volume = node.answer("volume", "create", "tmp", "256MiB", "--pool", "scratch")
+        dead.kill()
+        self.assertIn("only copy of some data in 'scratch'", health.wait_for(node, "node_down")["danger"])
+        eventually(lambda: node.cli("node", "remove", dead.id, "--dead").returncode == 0, "the node is removed")
+        cluster.token = node.answer("cluster", "token")["join_token"]
+        cluster.add()
+        cluster.wait_healthy()
+
+        def read_all():
+            with pools.disk_of(node, volume) as disk:
+                return {disk.read(chunk << 22, 512) for chunk in range(64)}
+
+        self.assertRaises(OSError, read_all)
+        self.assertEqual(health.run_cure(node, health.wait_for(node, "data_lost"))["volumes"], ["tmp"])
+        self.assertFalse(node.health()["healthy"])
+        health.run_cure(node, health.wait_for(node, "volume_data_lost", "tmp"))
+        self.assertEqual(read_all(), {bytes(512)})
+        health.wait_until_clean(node)
+
     def test_the_keys_of_lost_index_ranges_are_reported(self):
         cluster = self.scratch_cluster({"s3.index_range_objects": 64})
         node, dead = cluster.nodes[0], cluster.nodes[2]
@@ -111,9 +133,13 @@ class DeadPool(unittest.TestCase):
         eventually(lambda: node.answer("check", "lost")["hidden_groups"] == 0, "all groups serve")
         reported = {span["bucket"] for span in node.answer("check", "lost")["key_ranges"]}
         self.assertRegex(node.cli("check", "lost").stdout, r"bucket tmp\d+: keys after 'key\d+'.* may be missing")
-        for name in names:
-            if node.cli("bucket", "show", name).returncode != 0:
-                continue  # Its first range is lost.
+        gone = node.answer("check", "lost")["buckets"]
+        self.assertCountEqual(gone, [name for name in names if node.cli("bucket", "show", name).returncode != 0])
+        self.assertEqual(node.answer("check", "lost")["buckets"], gone)
+        for name in gone:
+            node.answer("bucket", "accept-loss", name)
+        self.assertEqual(node.answer("check", "lost")["buckets"], [])
+        for name in set(names) - set(gone):
             left = list(node.s3().list_keys(name))
             self.assertEqual(name in reported, left != keys)
             eventually(lambda: node.answer("bucket", "show", name)["usage"]["objects"] == len(left), "it is counted")

@@ -126,6 +126,7 @@ Task<cluster::NodeReport> ClusterAgent::report() {
     report.volume_problem = volumes.error().message();
     report.volumes_pending = volumes.code() != Errc::no_space;
   }
+  if (auto alarm = context_.volumes.loss_alarm()) report.alarms.push_back(*std::move(alarm));
   if (const std::string problem = context_.smb_problem(); !problem.empty()) {
     report.alarms.push_back({.code = "smb_failed",
                              .what = "SMB has failed: " + problem,

@@ -29,6 +29,15 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
       replica.membership_committed &= group->raft()->raft().log().members().map_epoch >= epoch;
   }
   for (Alarm& alarm : node->alarms().list()) report->alarms.push_back(std::move(alarm));
+  constexpr Duration kLostDataAlarmTime = seconds(20);
+  if (const auto met = node->client().lost_data_met_at();
+      met && node->loop().now() < *met + kLostDataAlarmTime &&
+      std::ranges::count(report->alarms, "data_lost", &Alarm::code) == 0) {
+    report->alarms.push_back({.code = "data_lost",
+                              .what = "requests fail because their data was lost",
+                              .danger = "they fail until that data is replaced or deleted",
+                              .cure = "replace or delete what this lists: cairn check lost"});
+  }
   for (std::string& client : node->old_clients().addresses()) report->old_clients.push_back(std::move(client));
   if (const replica::CopyStatus copies = node->groups().copies(); copies.groups > 0 && copies.began != Time{}) {
     report->copied_bytes += copies.done_bytes;

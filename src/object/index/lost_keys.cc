@@ -3,8 +3,21 @@
 #include <utility>
 
 #include "client/losses.h"
+#include "kv/prefix_store.h"
+#include "object/keys.h"
 
 namespace cairn::object {
+namespace {
+
+Task<Result<bool>> lacks_first_range(const Base& base, Id128 bucket, client::CallContext context) {
+  const engine::GroupId group = base.client.group_of_key(bucket);
+  if (base.skips(group)) co_return true;
+  if (client::last_loss(base.client, group) == 0) co_return false;
+  CO_TRY(const auto range, co_await read_range(base, bucket, context));
+  co_return !range;
+}
+
+}  // namespace
 
 void note_missing_keys(const IndexRange& previous, IndexRange& next) {
   const std::string& covered_from = next.source.is_zero() ? next.begin : next.end;
@@ -51,6 +64,38 @@ Task<Result<uint64_t>> accept_lost_keys(const Base& base, Id128 bucket, client::
     id = range.record.range.next;
   }
   co_return accepted;
+}
+
+Task<Result<std::set<std::string>>> find_lost_buckets(const Base& base, client::CallContext context) {
+  std::set<std::string> names;
+  // In this order, because a lookup turns the first kind of key into the second.
+  for (const std::string_view prefix : {keys::kBuckets, keys::kLostBuckets}) {
+    kv::ScanOptions options{.begin = std::string(prefix), .end = kv::prefix_end(prefix)};
+    for (bool more = true; more;) {
+      CO_TRY(const auto page, co_await base.client.kv_scan(base.client.system_group(), options, context));
+      for (const kv::KeyValue& item : page.items) {
+        bool lost = true;
+        if (prefix == keys::kBuckets) {
+          CO_TRY(const BucketRecord bucket, BucketRecord::decode(item.value));
+          CO_TRY(lost, co_await lacks_first_range(base, bucket.id, context));
+        }
+        if (lost) names.insert(item.key.substr(prefix.size()));
+      }
+      more = page.more;
+      if (more) options.begin = page.items.back().key + '\0';
+    }
+  }
+  co_return names;
+}
+
+Task<Result<bool>> accept_lost_bucket(const Base& base, std::string name, client::CallContext context) {
+  const std::string key = std::string(keys::kLostBuckets) + name;
+  CO_TRY(const auto noted, co_await base.client.kv_get(base.client.system_group(), key, context));
+  if (!noted) co_return false;
+  Commit commit;
+  commit.erase(key);
+  CO_TRY(co_await commit.run(base.client, base.client.system_group(), mem::Purpose::internal, context.deadline));
+  co_return true;
 }
 
 }  // namespace cairn::object

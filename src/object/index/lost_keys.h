@@ -2,6 +2,7 @@
 // there. Only their bounds are known. The repair stores those in the range's record, until the loss is accepted.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -21,5 +22,10 @@ Task<Result<std::vector<LostKeys>>> find_lost_keys(const Base& base, engine::Gro
                                                    client::CallContext context);
 // Returns how many spans it has forgotten.
 Task<Result<uint64_t>> accept_lost_keys(const Base& base, Id128 bucket, client::CallContext context);
+
+// The buckets whose first range is lost, or in a group that `base` skips.
+Task<Result<std::set<std::string>>> find_lost_buckets(const Base& base, client::CallContext context);
+// False: it was not noted as lost.
+Task<Result<bool>> accept_lost_bucket(const Base& base, std::string name, client::CallContext context);
 
 }  // namespace cairn::object
