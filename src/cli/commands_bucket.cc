@@ -100,15 +100,6 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
                   });
     };
   });
-  add_named("accept-loss", "stop reporting the keys that the bucket's index has lost")->callback([&chosen, name] {
-    chosen = [name](Session& s) {
-      return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/accept-loss", json::object()),
-                  [](const json& answer, const Style&) {
-                    return fmt::format("bucket {}: accepted the loss of {} key ranges\n", text_of(answer, "name"),
-                                       number_of(answer, "key_ranges"));
-                  });
-    };
-  });
   auto* info = add_named("show", "show a bucket's owner, usage and settings");
   info->add_flag(
       "--count", *count,
@@ -117,6 +108,15 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
     chosen = [name, count](Session& s) {
       return show(s, s.client.get("/v1/buckets/" + percent_encode(*name) + (*count ? "?count=true" : "")),
                   &render_bucket);
+    };
+  });
+  add_named("accept-loss", "stop reporting the keys that the bucket's index has lost")->callback([&chosen, name] {
+    chosen = [name](Session& s) {
+      return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/accept-loss", json::object()),
+                  [](const json& answer, const Style&) {
+                    return fmt::format("bucket {}: accepted the loss of {} key ranges\n", text_of(answer, "name"),
+                                       number_of(answer, "key_ranges"));
+                  });
     };
   });
 

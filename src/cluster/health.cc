@@ -15,6 +15,7 @@
 #include "cluster/planner/planner.h"
 #include "cluster/planner/split_planner.h"
 #include "control/balance.h"
+#include "control/pools.h"
 
 namespace cairn::cluster {
 namespace {

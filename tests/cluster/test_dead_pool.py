@@ -6,7 +6,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import health, pools, suite, swift  # noqa: E402
+from cairntest import health, iscsi, pools, suite, swift  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 
 
@@ -111,7 +111,7 @@ class DeadPool(unittest.TestCase):
             with pools.disk_of(node, volume) as disk:
                 return {disk.read(chunk << 22, 512) for chunk in range(64)}
 
-        self.assertRaises(OSError, read_all)
+        self.assertRaises(iscsi.ScsiError, read_all)
         self.assertEqual(health.run_cure(node, health.wait_for(node, "data_lost"))["volumes"], ["tmp"])
         self.assertFalse(node.health()["healthy"])
         health.run_cure(node, health.wait_for(node, "volume_data_lost", "tmp"))

@@ -129,6 +129,7 @@ class SmallPools(RecoveryTest):
         dead.kill()
         problem(first, "groups_unavailable")
 
+        eventually(lambda: "down" in [node["state"] for node in first.health()["nodes"]], "it is no longer suspect")
         first.answer("pool", "remove", "unused")
         self.assertGreater(first.answer("node", "remove", dead.id, "--dead")["lost_groups"], 0)
         cluster.add()
