@@ -37,17 +37,21 @@ client::CallContext FileClient::with_deadline(CallContext context) const {
   return context;
 }
 
+template <typename Method>
 Task<Result<void>> FileClient::ask_by_message(engine::GroupId group, const Request& request, Reply& reply,
                                               CallContext context) {
+  constexpr bool kLeased = std::is_same_v<Method, LeasedFileCall>;
   std::string bytes = encode_message(request);
+  if (kLeased) bytes += encode(request.claim);
   if (bytes.size() > FileCall::kMaxBytes) co_return Error(Errc::too_large, "the file request is too large");
   // A writer holds client memory already, and must not wait for more of it.
   const bool writes = is_write(request.operation);
-  srpc::Message<FileCall::Request> message;
+  srpc::Message<typename Method::Request> message;
   CO_TRY(co_await replica::put_small_or_data(&message, &context_.pool, std::move(bytes),
                                              writes ? mem::Purpose::internal : mem::Purpose::client, context.cancel));
-  CO_TRY(auto response, co_await context_.client.call_leader<FileCall>(group, &message, context));
-  if (!decode_message(replica::take_small_or_data(response), reply))
+  CO_TRY(auto response, co_await context_.client.call_leader<Method>(group, &message, context));
+  const auto received = replica::take_small_or_data(response);
+  if (!(kLeased ? decode_with_leases(received, reply) : decode_message(received, reply)))
     co_return Error(Errc::protocol_error, "the file reply is malformed, or from a newer release");
   co_return Result<void>{};
 }
@@ -62,11 +66,28 @@ Task<void> FileClient::ask(const Request& request, Reply& reply, CallContext con
   // Every request may be repeated.
   for (Backoff backoff(context_.loop, context); !done && status_of(done.error()) == Status::unavailable;) {
     if (!co_await backoff.wait()) break;
-    done = co_await ask_by_message(group, request, reply, context);
+    done = co_await (request.claim.holder.is_zero() ? ask_by_message<FileCall>(group, request, reply, context)
+                                                    : ask_by_message<LeasedFileCall>(group, request, reply, context));
   }
   if (done) co_return;
   LOG(debug, "file system {}: {}", request.file_system.to_string(), done.error().to_string());
   reply = {.status = status_of(done.error())};
+}
+
+Task<Result<LeaseRecalls>> FileClient::renew_leases(LeaseRenewal renewal, CallContext context) {
+  const engine::GroupId group = context_.client.group_of_key(renewal.file_system);
+  if (context_.own != nullptr && context_.own->leads(group)) {
+    Deadline deadline(context_.loop, context.deadline, context.cancel);
+    co_return co_await context_.own->renew_leases(group, renewal, deadline.token());
+  }
+  srpc::Message<RenewLeases::Request> message;
+  CO_TRY(co_await replica::put_small_or_data(&message, &context_.pool, encode(renewal), mem::Purpose::internal,
+                                             context.cancel));
+  CO_TRY(auto response, co_await context_.client.call_leader<RenewLeases>(group, &message, context));
+  LeaseRecalls reply;
+  if (!decode(replica::take_small_or_data(response), reply))
+    co_return Error(Errc::protocol_error, "the reply to a renewal is malformed");
+  co_return reply;
 }
 
 Task<Reply> FileClient::call(Request request, CallContext context) {

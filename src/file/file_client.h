@@ -54,6 +54,9 @@ class FileClient {
   };
   Task<Reply> clone(Request request, CloneRange range, CallContext context);
 
+  // For LeaseHolder.
+  Task<Result<LeaseRecalls>> renew_leases(LeaseRenewal renewal, CallContext context);
+
   Loop& loop() { return context_.loop; }
   client::Client& client() { return context_.client; }
   // Unique among all clients.
@@ -76,6 +79,7 @@ class FileClient {
   CallContext with_deadline(CallContext context) const;
   // One round trip.
   Task<void> ask(const Request& request, Reply& reply, CallContext context);
+  template <typename Method>
   Task<Result<void>> ask_by_message(engine::GroupId group, const Request& request, Reply& reply, CallContext context);
 
   Task<Status> read_piece(Request& request, Reply& reply, mem::BufChain& data, CallContext context);

@@ -33,5 +33,7 @@ std::string encode_message(const Request& request) { return encode(request); }
 std::string encode_message(const Reply& reply) { return encode(reply); }
 bool decode_message(std::string_view bytes, Request& request) { return decode(bytes, request); }
 bool decode_message(std::string_view bytes, Reply& reply) { return decode(bytes, reply); }
+bool decode_with_leases(std::string_view bytes, Request& request) { return decode(bytes, request, request.claim); }
+bool decode_with_leases(std::string_view bytes, Reply& reply) { return decode(bytes, reply, reply.leases); }
 
 }  // namespace cairn::file

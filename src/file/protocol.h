@@ -12,6 +12,7 @@
 
 #include "base/endian.h"
 #include "base/time.h"
+#include "file/leases/messages.h"
 #include "file/status.h"
 #include "file/types.h"
 #include "srpc/message.h"
@@ -307,7 +308,8 @@ struct Request {
   // A request whose id has succeeded within the last minutes succeeds again, without an effect.
   Id128 id{};
   Operation operation{};
-  Id128 session{};  // if not zero, the request relies on locks of this session, and fails once it has expired
+  Id128 session{};     // if not zero, the request relies on locks of this session, and fails once it has expired
+  LeaseClaim claim{};  // travels only in a LeasedFileCall
 
   auto fields(this auto& self) {
     return std::tie(self.file_system, self.node, self.caller, self.exports_revision, self.id, self.operation,
@@ -339,6 +341,7 @@ struct Reply {
   uint64_t offset = 0;
   bool holds_locks = false;  // the lock's owner, on this file, afterwards
   bool created = false;      // by this Create, or by one with its verifier
+  LeaseGrants leases{};      // travel only in a LeasedFileCall
 
   auto fields(this auto& self) {
     return std::tie(self.status, self.node, self.file, self.directory, self.to_directory, self.data, self.entries,
@@ -352,6 +355,10 @@ std::string encode_message(const Request& request);
 std::string encode_message(const Reply& reply);
 [[nodiscard]] bool decode_message(std::string_view bytes, Request& request);
 [[nodiscard]] bool decode_message(std::string_view bytes, Reply& reply);
+
+// For a LeasedFileCall.
+[[nodiscard]] bool decode_with_leases(std::string_view bytes, Request& request);
+[[nodiscard]] bool decode_with_leases(std::string_view bytes, Reply& reply);
 
 // The encoded message is in the tail or in the data (replica/small_or_data.h).
 struct FileCall {

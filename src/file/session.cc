@@ -47,7 +47,10 @@ Task<Status> Session::renew(client::CallContext context) {
   op::RenewSession renewal{next_hold()};
   for (const auto& [inode, count] : open_counts_) renewal.open_files.push_back({inode});
   const Id128 id = id_;
+  const uint64_t sequence = sequence_;
+  only_local_.clear();
   const Reply reply = co_await call({}, std::move(renewal), context);
+  if (reply.ok()) std::erase_if(unreported_, [sequence](const auto& open) { return open.second < sequence; });
   if (reply.status == Status::session_expired) co_return co_await replace_expired(id, context);
   co_return reply.status;
 }
@@ -70,6 +73,7 @@ Task<Reply> Session::open(Request request, client::CallContext context) {
     if (counted) ++open_counts_[request.node.inode];
     Reply reply = co_await files_.call(request, context);
     if (reply.ok() && create != nullptr) ++open_counts_[reply.node.inode];
+    if (reply.ok()) only_local_.erase(reply.node.inode);
     if (!reply.ok() && counted && --open_counts_[request.node.inode] == 0) open_counts_.erase(request.node.inode);
     if (reply.status != Status::session_expired || !request.session.is_zero()) co_return reply;
     if (const Status begun = co_await replace_expired(hold.session, context); begun != Status::ok)
@@ -80,7 +84,40 @@ Task<Reply> Session::open(Request request, client::CallContext context) {
 Task<void> Session::close(Node node, client::CallContext context) {
   if (node.snapshot != 0 || --open_counts_[node.inode] > 0) co_return;
   open_counts_.erase(node.inode);
+  unreported_.erase(node.inode);
+  if (only_local_.erase(node.inode) > 0) co_return;
   (void)co_await call(node, op::Close{next_hold()}, context);  // Otherwise it expires.
+}
+
+bool Session::open_locally(uint64_t inode) {
+  if (open_counts_.size() >= kMaxOpenFilesOfSession / 2) return false;
+  if (open_counts_[inode]++ == 0) only_local_.insert(inode);
+  unreported_.try_emplace(inode, ++sequence_);
+  return true;
+}
+
+Task<Status> Session::report_open(uint64_t inode, LeaseClaim claim, client::CallContext context) {
+  if (!unreported_.contains(inode)) co_return Status::ok;
+  only_local_.erase(inode);
+  const Hold hold = next_hold();
+  claim.flushes = true;
+  const Reply reply = co_await files_.call({.file_system = file_system_,
+                                            .node = {inode},
+                                            .caller = {.trusted = true},
+                                            .operation = op::Open{hold},
+                                            .claim = claim},
+                                           context);
+  if (reply.status == Status::unavailable) co_return reply.status;
+  const auto open = unreported_.find(inode);
+  if (open != unreported_.end() && open->second < hold.sequence) unreported_.erase(open);
+  co_return Status::ok;
+}
+
+Task<Status> Session::report_opens(LeaseClaim claim, client::CallContext context) {
+  Status status = Status::ok;
+  while (!unreported_.empty() && status == Status::ok)
+    status = co_await report_open(unreported_.begin()->first, claim, context);
+  co_return status;
 }
 
 Task<Reply> Session::set_lock(Node node, op::SetLock operation, client::CallContext context) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 
 #include "file/file_client.h"
 #include "reactor/scope.h"
@@ -24,6 +25,11 @@ class Session {
   // For op::Open and op::Create. Opens are counted, and each is followed by one close().
   Task<Reply> open(Request request, client::CallContext context);
   Task<void> close(Node node, client::CallContext context);
+  // Under a name lease. The open has to be reported before the file can lose a name. False: too many files are open.
+  bool open_locally(uint64_t inode);
+  Task<Status> report_open(uint64_t inode, LeaseClaim claim, client::CallContext context);
+  Task<Status> report_opens(LeaseClaim claim, client::CallContext context);
+  uint32_t open_count(uint64_t inode) const { return open_counts_.contains(inode) ? open_counts_.at(inode) : 0; }
   // Fills in the lock's session.
   Task<Reply> set_lock(Node node, op::SetLock operation, client::CallContext context);
   // For Request::session.
@@ -43,6 +49,9 @@ class Session {
   Id128 id_;
   uint64_t sequence_ = 0;
   std::map<uint64_t, uint32_t> open_counts_;  // by inode
+  // Local opens that the leader has not confirmed, with their sequences, and files of which it has never been told.
+  std::map<uint64_t, uint64_t> unreported_;
+  std::set<uint64_t> only_local_;
   Scope renewals_;
 };
 

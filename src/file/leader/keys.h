@@ -2,6 +2,7 @@
 //
 //   H                            Header; every batch rewrites it, on condition that it hasn't changed
 //   G                            Settings
+//   K                            LeaseHolders
 //   L                            the loss after which the header's numbers were advanced (client/losses.h)
 //   S                            SnapshotsChange
 //   i inode                      Inode                      *
@@ -35,8 +36,11 @@ namespace cairn::file::keys {
 inline constexpr std::string_view kFileSystems = "i/";
 inline constexpr std::string_view kHeader = "H";
 inline constexpr std::string_view kSettings = "G";
+inline constexpr std::string_view kLeaseHolders = "K";
 inline constexpr std::string_view kLoss = "L";
 inline constexpr std::string_view kSnapshotsChange = "S";
+inline constexpr char kInode = 'i';
+inline constexpr char kName = 'n';
 inline constexpr char kMapping = 'm';
 // Never stored: the leader derives it for an inode that has lost mappings (lost_mappings.h).
 inline constexpr char kLostMappings = '!';
@@ -58,8 +62,8 @@ std::string with_number(std::string key, typename Be<Bytes>::Int number) {
 inline std::string numbered(char kind, uint64_t number) { return with_number<8>(std::string(1, kind), number); }
 
 inline std::string prefix(Id128 file_system) { return std::string(kFileSystems) + control::id_bytes(file_system); }
-inline std::string inode(uint64_t number) { return numbered('i', number); }
-inline std::string name(uint64_t directory, std::string_view text) { return numbered('n', directory).append(text); }
+inline std::string inode(uint64_t number) { return numbered(kInode, number); }
+inline std::string name(uint64_t directory, std::string_view text) { return numbered(kName, directory).append(text); }
 inline std::string listed(uint64_t directory, uint64_t cookie) {
   return with_number<8>(numbered('c', directory), cookie);
 }

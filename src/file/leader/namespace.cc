@@ -61,6 +61,7 @@ Namespace::Namespace(const Context& context, engine::GroupId group, Id128 id, co
              .settings = {},
              .cache = RecordCache(context.cache_budget),
              .activity = Activity(context.loop),
+             .leases = LeaseTable(context.loop, context.leases),
              .incarnation = context.loop.rng().next() | 1,
              .follows_loss = loss_ != 0},
       opening_(context.loop, 1),
@@ -69,6 +70,7 @@ Namespace::Namespace(const Context& context, engine::GroupId group, Id128 id, co
   full_until_ = failed->full_until_;
   inherited_header_ = failed->stored_header_;
   state_.activity = failed->state_.activity;
+  inherited_expiries_ = failed->state_.leases.expiries();
 }
 
 Task<Result<void>> Namespace::open(CancelToken cancel) {
@@ -97,7 +99,8 @@ Task<Result<void>> Namespace::load_state(CancelToken cancel) {
   CO_TRY(state_.settings, unseal_record<Settings>(settings.value_or("")));
   if (loss_ != 0) CO_TRY(co_await skip_lost_numbers(cancel));
   CO_TRY(co_await load_completions(completions_, cancel));
-  co_return co_await load_completions(completed_writes_, cancel);
+  CO_TRY(co_await load_completions(completed_writes_, cancel));
+  co_return co_await load_lease_holders(cancel);
 }
 
 // Clients may hold handles of files and snapshots that the group has forgotten, and other groups have their chunks.
@@ -148,18 +151,28 @@ Task<Result<void>> Namespace::load(std::vector<Transaction::Miss> misses, Cancel
   co_return Result<void>{};
 }
 
-Task<Result<Status>> Namespace::transact(Body body, CancelToken cancel) {
+Task<Result<Status>> Namespace::transact(Body body, CancelToken cancel, LeaseGrants* grants) {
+  bool has_waited = false;
   state_.cache.trim(committed_);
   for (uint32_t runs = 0; runs < kMaxRuns; ++runs) {
     while (batches_.size() > kMaxBatchesInMemory && !failure_) CO_TRY(co_await confirm(committed_ + 1, cancel));
     if (failure_) co_return *failure_;
+    state_.leases.expire();
     Transaction transaction(state_, context_.wall_clock.unix_ns(), context_.loop.now() < full_until_, store_.pool());
     Status status = body(transaction).status();
     if (status == Status::ok) status = transaction.preserve_for_snapshots().status();
+    if (status == Status::ok) status = transaction.recall_for_changes().status();
+    if (transaction.awaits_recall_) {
+      if (!std::exchange(has_waited, true)) context_.recall_waits.add();
+      CO_TRY(co_await await_returned_lease(cancel));
+      runs = 0;
+      continue;
+    }
     if (status == Status::not_cached) {
       CO_TRY(co_await load(std::move(transaction.misses_), cancel));
       continue;
     }
+    if (grants != nullptr) *grants = transaction.grant_leases(status == Status::ok);
     const bool records_refusal = transaction.completion_ && transaction.completion_->inode >= kRefused;
     if (records_refusal) {
       transaction.header = state_.header;
@@ -175,12 +188,14 @@ Task<Result<Status>> Namespace::transact(Body body, CancelToken cancel) {
 }
 
 FsResult<void> Namespace::run(Transaction& transaction, const Request& request, Reply& reply) {
+  TRY(transaction.serve(request));
   if (request.id.is_zero()) return run_operation({transaction, request, reply});
   transaction.completes_write_ = is_write(request.operation);
   const CompletionLog& log = transaction.completes_write_ ? completed_writes_ : completions_;
   if (const CompletionLog::Known* known = log.find(request.id)) {
     transaction.await(known->batch);
     if (known->inode >= kRefused) return repeat_refusal(request, reply, known->inode);
+    transaction.is_repeated_ = true;
     return repeat_operation({transaction, request, reply}, known->inode);
   }
   if (const FsResult<void> done = run_operation({transaction, request, reply}); !done) {
@@ -202,10 +217,10 @@ Task<Result<void>> Namespace::execute(const Request& request, Reply& reply, Canc
     its_reply = {.node = its_request.node};
     return run(transaction, its_request, its_reply);
   };
-  CO_TRY(reply.status, co_await transact(body, cancel));
+  CO_TRY(reply.status, co_await transact(body, cancel, &reply.leases));
   if (!reply.ok()) {
     // What a failed operation had changed doesn't count.
-    reply = {.status = reply.status, .conflict = reply.conflict};
+    reply = {.status = reply.status, .conflict = reply.conflict, .leases = std::move(reply.leases)};
   } else if (reply.config) {
     const uint64_t quota = reply.config->quota_bytes == 0 ? UINT64_MAX : reply.config->quota_bytes;
     reply.usage.available_bytes = std::min(store_.available_bytes(), quota - std::min(quota, reply.usage.bytes));
@@ -226,8 +241,11 @@ Task<Result<void>> Namespace::list(const Request& request, Reply& reply, CancelT
     if (!more) co_return refusal(more.error(), cancel);
     reply.more_entries = *more;
   }
-  CO_TRY(reply.status,
-         co_await transact([&](Transaction& on) { return finish_listing({on, request, reply}); }, cancel));
+  const auto finish = [&](Transaction& on) -> FsResult<void> {
+    TRY(on.serve(request));
+    return finish_listing({on, request, reply});
+  };
+  CO_TRY(reply.status, co_await transact(finish, cancel, &reply.leases));
   co_return Result<void>{};
 }
 

@@ -46,6 +46,8 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
     client::Client& client;
     Scope& background;
     Counter& batches;
+    Counter& recall_waits;
+    size_t& leases;
     CacheBudget* cache_budget = nullptr;
   };
   using Body = std::function<FsResult<void>(Transaction&)>;
@@ -58,7 +60,8 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   bool is_open() const { return open_; }
   // An error leaves the outcome unknown; unavailable: try again, with the same id.
   Task<Result<void>> execute(const Request& request, Reply& reply, CancelToken cancel);
-  Task<Result<Status>> transact(Body body, CancelToken cancel);
+  Task<Result<Status>> transact(Body body, CancelToken cancel, LeaseGrants* grants = nullptr);
+  Task<Result<LeaseRecalls>> renew_leases(const LeaseRenewal& renewal, CancelToken cancel);
 
   void fail(const Error& why);
   bool has_failed() const { return failure_.has_value(); }
@@ -95,6 +98,10 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   Task<Result<void>> list(const Request& request, Reply& reply, CancelToken cancel);
   Task<Result<bool>> list_live(uint64_t cookie, size_t max_entries, Reply& reply, CancelToken cancel);
 
+  Task<Result<void>> load_lease_holders(CancelToken cancel);
+  Task<Result<Status>> store_lease_holders(CancelToken cancel);
+  Task<Result<void>> await_returned_lease(CancelToken cancel);
+
   // Returns the batch that the result depends on.
   uint64_t finish(Transaction& transaction, bool succeeded);
   Batch& open_batch();
@@ -124,6 +131,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   // The header with which a namespace has failed for want of space. If it is still stored, no other leader has been
   // told anything, so that one's Activity goes on. Else no lease would expire while the store is full.
   std::optional<std::string> inherited_header_;
+  LeaseTable::Expiries inherited_expiries_;
 
   std::optional<std::string> stored_header_;
   uint64_t committed_ = 0;

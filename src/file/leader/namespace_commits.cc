@@ -138,6 +138,7 @@ void Namespace::fail(const Error& why) {
   failure_ = permanent ? why : Error(Errc::unavailable, "the file system is being reloaded: " + why.to_string());
   for (const auto& batch : batches_) batch->done.set();
   for (WorkerState& worker : workers_) worker.work.set();
+  state_.leases.wake_all();
 }
 
 }  // namespace cairn::file

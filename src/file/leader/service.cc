@@ -26,12 +26,17 @@ Service::Service(const Context& context)
               context.client,
               background_,
               context.registry.counter("file_batches_total", "Batches of metadata changes of file systems"),
+              context.registry.counter("file_recall_waits_total", "Operations that have waited for a recalled lease"),
+              leases_,
               context.cache_budget},
       requests_(context.registry.counter("file_requests_total", "Requests to file systems that this reactor leads")) {}
 
 void Service::register_with(srpc::Server& server) {
-  server.register_method<FileCall>(*this, &Service::serve,
-                                   {.max_data = FileCall::kMaxBytes, .max_tail = replica::methods::kSmallBytes});
+  srpc::MethodOptions options{.max_data = FileCall::kMaxBytes, .max_tail = replica::methods::kSmallBytes};
+  server.register_method<FileCall>(*this, &Service::serve<FileCall>, options);
+  server.register_method<LeasedFileCall>(*this, &Service::serve<LeasedFileCall>, options);
+  options.max_concurrent = 4 * LeaseTable::kMaxHolders;
+  server.register_method<RenewLeases>(*this, &Service::serve_renewal, options);
   server.register_method<FetchMap>(*this, &Service::fetch_map, {.max_concurrent = 16, .max_data = 0});
 }
 
@@ -54,32 +59,71 @@ std::shared_ptr<Namespace> Service::namespace_of(engine::GroupId group, Id128 id
   return space;
 }
 
+Result<std::shared_ptr<Namespace>> Service::namespace_to_serve(engine::GroupId group, Id128 id) {
+  if (background_.token().cancelled()) return Error(Errc::unavailable, "the node is stopping");
+  if (!leads(group)) return Error(Errc::unavailable, "this replica is not the group's leader");
+  return namespace_of(group, id);
+}
+
+// Clients choose the id, so those that name nothing must not pile up.
+void Service::forget_if_missing(const std::shared_ptr<Namespace>& space, Id128 id) {
+  if (!space->exists() && space.use_count() == 2 && !space->has_failed()) namespaces_.erase(id);
+}
+
 Task<Result<void>> Service::execute(engine::GroupId group, const Request& request, Reply& reply, CancelToken cancel) {
-  if (background_.token().cancelled()) co_return Error(Errc::unavailable, "the node is stopping");
-  if (!leads(group)) co_return Error(Errc::unavailable, "this replica is not the group's leader");
+  CO_TRY(const std::shared_ptr<Namespace> space, namespace_to_serve(group, request.file_system));
   requests_.add();
-  const std::shared_ptr<Namespace> space = namespace_of(group, request.file_system);
   if (!space->is_open()) CO_TRY(co_await space->open(cancel));
   Result<void> done = co_await space->execute(request, reply, cancel);
-  // Clients choose the id, so those that name nothing must not pile up.
-  if (!space->exists() && space.use_count() == 2 && !space->has_failed()) namespaces_.erase(request.file_system);
+  forget_if_missing(space, request.file_system);
   co_return done;
 }
 
-Task<Result<srpc::Message<FileCall::Reply>>> Service::serve(srpc::CallContext& context,
-                                                            srpc::Message<FileCall::Request> message) {
+Task<Result<LeaseRecalls>> Service::renew_leases(engine::GroupId group, const LeaseRenewal& renewal,
+                                                 CancelToken cancel) {
+  CO_TRY(const std::shared_ptr<Namespace> space, namespace_to_serve(group, renewal.file_system));
+  // A renewal has little time, and must not cancel what other requests wait for.
+  if (!space->is_open()) CO_TRY(co_await space->open(background_.token()));
+  Result<LeaseRecalls> reply = co_await space->renew_leases(renewal, cancel);
+  forget_if_missing(space, renewal.file_system);
+  co_return reply;
+}
+
+template <typename Method>
+Task<Result<srpc::Message<srpc::None>>> Service::serve(srpc::CallContext& context,
+                                                       srpc::Message<typename Method::Request> message) {
+  constexpr bool kLeased = std::is_same_v<Method, LeasedFileCall>;
   const Le32 number = message.meta.group;
   CO_TRY(groups_.find(context, number));
   Request request;
-  if (!decode_message(replica::take_small_or_data(message), request))
+  if (const auto bytes = replica::take_small_or_data(message);
+      !(kLeased ? decode_with_leases(bytes, request) : decode_message(bytes, request)))
     co_return Error(Errc::invalid_argument, "the file request is malformed, or from a newer release");
   const engine::GroupId group(number);
   if (shared_.client.group_of_key(request.file_system) != group)
     co_return Error(Errc::invalid_argument, "the file system belongs to another group");
   Reply reply;
   CO_TRY(groups_.hinted(number, co_await execute(group, request, reply, context.cancel)));
-  srpc::Message<FileCall::Reply> response;
-  CO_TRY(co_await replica::put_small_or_data(&response, &context.pool, encode_message(reply), mem::Purpose::request,
+  std::string bytes = encode_message(reply);
+  if (kLeased) bytes += encode(reply.leases);
+  srpc::Message<srpc::None> response;
+  CO_TRY(co_await replica::put_small_or_data(&response, &context.pool, std::move(bytes), mem::Purpose::request,
+                                             context.cancel));
+  co_return response;
+}
+
+Task<Result<srpc::Message<srpc::None>>> Service::serve_renewal(srpc::CallContext& context,
+                                                               srpc::Message<RenewLeases::Request> message) {
+  const Le32 number = message.meta.group;
+  CO_TRY(groups_.find(context, number));
+  const engine::GroupId group(number);
+  LeaseRenewal renewal;
+  if (!decode(replica::take_small_or_data(message), renewal) ||
+      shared_.client.group_of_key(renewal.file_system) != group)
+    co_return Error(Errc::invalid_argument, "the renewal is malformed, or for another group");
+  CO_TRY(const LeaseRecalls reply, groups_.hinted(number, co_await renew_leases(group, renewal, context.cancel)));
+  srpc::Message<srpc::None> response;
+  CO_TRY(co_await replica::put_small_or_data(&response, &context.pool, encode(reply), mem::Purpose::internal,
                                              context.cancel));
   co_return response;
 }

@@ -33,10 +33,16 @@ class Service {
   bool leads(engine::GroupId group) const;
   // Errors: as Namespace::execute.
   Task<Result<void>> execute(engine::GroupId group, const Request& request, Reply& reply, CancelToken cancel);
+  Task<Result<LeaseRecalls>> renew_leases(engine::GroupId group, const LeaseRenewal& renewal, CancelToken cancel);
 
  private:
-  Task<Result<srpc::Message<FileCall::Reply>>> serve(srpc::CallContext& context,
-                                                     srpc::Message<FileCall::Request> message);
+  template <typename Method>
+  Task<Result<srpc::Message<srpc::None>>> serve(srpc::CallContext& context,
+                                                srpc::Message<typename Method::Request> message);
+  Task<Result<srpc::Message<srpc::None>>> serve_renewal(srpc::CallContext& context,
+                                                        srpc::Message<RenewLeases::Request> message);
+  Result<std::shared_ptr<Namespace>> namespace_to_serve(engine::GroupId group, Id128 id);
+  void forget_if_missing(const std::shared_ptr<Namespace>& space, Id128 id);
   Task<Result<srpc::Message<srpc::None>>> fetch_map(srpc::CallContext& context, srpc::Message<srpc::None> message);
   std::shared_ptr<Namespace> namespace_of(engine::GroupId group, Id128 id);
   Task<void> watch_groups();
@@ -44,6 +50,7 @@ class Service {
   Task<Result<void>> open_all(engine::GroupId group);
 
   replica::Service& groups_;
+  size_t leases_ = 0;
   Scope background_;
   Namespace::Context shared_;
   Counter& requests_;

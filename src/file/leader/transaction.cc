@@ -11,6 +11,7 @@ FsResult<RecordCache::Value> Transaction::find_bytes(const std::string& key, uin
   if (snapshot == 0) {
     const auto own = std::ranges::find(writes_, key, &kv::Mutation::key);
     if (own != writes_.end()) return RecordCache::Value(own->value);
+    if (request_ != nullptr && key.front() == keys::kInode) TRY(note_inode_read(keys::number_at<8>(key, 1)));
   }
   const std::optional<RecordCache::Entry> entry =
       snapshot == 0 ? state_.cache.find(key) : state_.cache.find(RecordCache::key_in(snapshot, key));

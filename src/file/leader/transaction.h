@@ -2,7 +2,8 @@
 //
 // An operation is a plain function, so nothing else runs meanwhile. It reads from the cache only. If a record is not
 // there, it ends with Status::not_cached, and the Namespace loads the record and runs it again. Its changes count only
-// if it succeeds; what it does to Activity must be harmless to repeat.
+// if it succeeds; what it does to Activity must be harmless to repeat. It also runs again after it has waited for a
+// recalled lease.
 #pragma once
 
 #include <cstdint>
@@ -16,6 +17,7 @@
 #include "file/leader/activity.h"
 #include "file/leader/record_cache.h"
 #include "file/leader/records.h"
+#include "file/leases/lease_table.h"
 #include "file/status.h"
 #include "kv/ordered_store.h"
 
@@ -27,6 +29,7 @@ struct LeaderState {
   Settings settings;
   RecordCache cache;
   Activity activity;
+  LeaseTable leases;
   uint64_t incarnation = 0;   // random
   bool follows_loss = false;  // the group may have lost keys
 };
@@ -67,6 +70,7 @@ class Transaction {
   }
   // For a check that may miss what an earlier leader knew.
   const Activity& known_activity() const { return state_.activity; }
+  bool may_be_open(uint64_t inode) { return activity().is_open(inode, settings()) || state_.leases.may_hide_opens(); }
   uint64_t incarnation() const { return state_.incarnation; }
   bool follows_loss() const { return state_.follows_loss; }
   uint64_t take_number() { return header.next_number++; }
@@ -97,6 +101,14 @@ class Transaction {
   // Adds the values that are being replaced to the history, if a snapshot has them.
   FsResult<void> preserve_for_snapshots();
 
+  // transaction_leases.cc
+  FsResult<void> serve(const Request& request);
+  FsResult<void> note_inode_read(uint64_t inode);
+  FsResult<void> recall_for_changes();
+  FsResult<void> wait_unless(bool is_free);
+  LeaseGrants grant_leases(bool succeeded);
+  LeaseKinds possible_leases(uint64_t number, const Inode& inode, bool changed) const;
+
   LeaderState& state_;
   const bool store_is_full_;
   std::vector<kv::Mutation> writes_;
@@ -110,6 +122,11 @@ class Transaction {
   bool uses_activity_ = false;
   bool deferred_ = false;
   bool wakes_worker_ = false;
+  const Request* request_ = nullptr;  // null for background work, and if nobody holds leases
+  std::vector<uint64_t> read_inodes_;
+  std::vector<std::pair<uint64_t, int64_t>> changed_inodes_;  // with their earlier ctimes
+  bool is_repeated_ = false;
+  bool awaits_recall_ = false;
 };
 
 }  // namespace cairn::file

@@ -114,7 +114,7 @@ Task<Result<void>> Worker::pass() {
   } else if (role_ == Role::urgent) {
     CO_TRY(co_await expire_activity());
     if (has_jobs) CO_TRY(co_await finish_jobs());
-    has_activity_ = space_.state_.activity.expire(space_.state_.settings);
+    has_activity_ = space_.state_.activity.expire(space_.state_.settings) || space_.state_.leases.needs_upkeep();
   } else if (has_jobs) {
     // Under a snapshot a job needs space, which the other two free.
     Result<void> finished = co_await finish_jobs();
@@ -147,6 +147,7 @@ Task<Result<void>> Worker::transact(Namespace::Body body) {
 }
 
 Task<Result<void>> Worker::expire_activity() {
+  if (space_.state_.leases.needs_upkeep()) CO_TRY(co_await space_.store_lease_holders(cancel_));
   if (!space_.state_.settings.sessions.empty()) {
     CO_TRY(co_await transact([](Transaction& transaction) {
       const auto has_expired = [&](const SessionRecord& session) {
@@ -234,7 +235,7 @@ Task<Result<void>> Worker::finish_inode(uint64_t number) {
       save(transaction, file);
     }
     const bool unlinked = file.attributes().links == 0;
-    if (unlinked && (file.inode.dead || !transaction.activity().is_open(number, transaction.settings()))) {
+    if (unlinked && (file.inode.dead || !transaction.may_be_open(number))) {
       TRY(destroy(transaction, file));
       if (file.inode.cut == Inode::kNoCut) transaction.erase(keys::job(number));
     } else if (unlinked) {

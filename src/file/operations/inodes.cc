@@ -225,7 +225,7 @@ FsResult<void> remove_link(Transaction& transaction, File& file) {
   attributes.links = attributes.is_directory() ? 0 : attributes.links - 1;
   touch_ctime(transaction, file);
   if (attributes.links == 0) {
-    if (!transaction.activity().is_open(file.node.inode, transaction.settings())) return destroy(transaction, file);
+    if (!transaction.may_be_open(file.node.inode)) return destroy(transaction, file);
     transaction.put(keys::job(file.node.inode), Job());
     transaction.wake_worker();
   }

@@ -1,0 +1,132 @@
+// The part of Transaction that recalls and grants leases. It goes by the records that an operation reads and writes, so
+// no operation can forget a recall.
+#include <algorithm>
+
+#include "file/leader/keys.h"
+#include "file/leader/transaction.h"
+
+namespace cairn::file {
+namespace {
+
+// As it is before the transaction. A record that is not cached is new.
+template <typename Record>
+std::optional<Record> record_before(RecordCache& cache, const std::string& key) {
+  const std::optional<RecordCache::Entry> entry = cache.find(key);
+  if (!entry || !entry->value) return std::nullopt;
+  Result<Record> record = unseal_record<Record>(*entry->value);
+  return record ? std::optional(*std::move(record)) : std::nullopt;
+}
+
+// The leases on its file that a request is in conflict with, even if it changes no attribute.
+LeaseKinds conflicts_of(const Operation& operation) {
+  if (std::holds_alternative<op::BeginWrite>(operation) || std::holds_alternative<op::BeginAppend>(operation))
+    return kContentLeases;
+  const auto* open = std::get_if<op::Open>(&operation);
+  if (open != nullptr && open->added.conflicts_with({kMayRead, kMayWrite})) return kOpenLease;
+  const auto* lock = std::get_if<op::SetLock>(&operation);
+  return lock != nullptr && lock->lock.kind == Lock::Kind::exclusive ? kOpenLease : 0;
+}
+
+}  // namespace
+
+FsResult<void> Transaction::wait_unless(bool is_free) {
+  awaits_recall_ |= !is_free;
+  if (awaits_recall_) return Status::not_cached;
+  return {};
+}
+
+FsResult<void> Transaction::serve(const Request& request) {
+  LeaseTable& leases = state_.leases;
+  if (!leases.has_holders()) return {};
+  request_ = &request;
+  const Operation& operation = request.operation;
+  // A snapshot must have the buffered writes, and a new quota or export must not fail them.
+  if (std::holds_alternative<op::CreateSnapshot>(operation) || std::holds_alternative<op::SetQuota>(operation) ||
+      std::holds_alternative<op::SetExport>(operation)) {
+    return wait_unless(leases.recall_everywhere(kWriteLease));
+  }
+  const bool overwrites = std::holds_alternative<op::BeginWrite>(operation);
+  if (request.claim.flushes && (overwrites || std::holds_alternative<op::SetAttributes>(operation)) &&
+      leases.is_overwritten(request.node.inode, request.claim)) {
+    return Status::io_error;
+  }
+  const LeaseKinds kinds = conflicts_of(operation);
+  return wait_unless(kinds == 0 || request.node.snapshot != 0 ||
+                     leases.recall(request.node.inode, kinds, request.claim));
+}
+
+FsResult<void> Transaction::note_inode_read(uint64_t inode) {
+  if (!request_->claim.holder.is_zero()) read_inodes_.push_back(inode);
+  return wait_unless(state_.leases.recall(inode, kWriteLease, request_->claim));
+}
+
+FsResult<void> Transaction::recall_for_changes() {
+  LeaseTable& leases = state_.leases;
+  if (!leases.has_holders() || state_.header.destroyed) return {};
+  const LeaseClaim claim = request_ != nullptr ? request_->claim : LeaseClaim();
+  bool is_free = !header.destroyed || leases.recall_everywhere(kAllLeases);
+  std::vector<uint64_t> written;
+  for (const kv::Mutation& write : writes_) {
+    if (write.key.front() == keys::kName) {
+      if (const auto name = record_before<Name>(state_.cache, write.key))
+        is_free &= leases.recall(name->inode, kNameLease, claim);
+    }
+    if (write.key.front() != keys::kInode) continue;
+    const uint64_t inode = keys::number_at<8>(write.key, 1);
+    const Attributes before = record_before<Inode>(state_.cache, write.key).value_or(Inode()).attributes;
+    const Inode after = write.value ? unseal_record<Inode>(*write.value).value_or(Inode()) : Inode();
+    const bool is_gone = !write.value || after.dead;
+    if (!is_gone && before.fields() == after.attributes.fields()) continue;
+    is_free &= leases.recall(inode, is_gone ? kAllLeases : kContentLeases, claim);
+    changed_inodes_.emplace_back(inode, before.ctime != 0 ? before.ctime : after.attributes.ctime);
+    // A read changes the times too, after a failover. It has no completion.
+    if (completion_ && before.links == after.attributes.links &&
+        !std::holds_alternative<op::Rename>(request_->operation))
+      written.push_back(inode);
+  }
+  TRY(wait_unless(is_free));
+  for (const auto& [inode, ctime] : changed_inodes_) leases.note_change(inode, claim);
+  for (const uint64_t inode : written) leases.note_write(inode, claim);
+  return {};
+}
+
+LeaseKinds Transaction::possible_leases(uint64_t number, const Inode& inode, bool changed) const {
+  LeaseKinds kinds = kNameLease | kReadLease;
+  if (inode.attributes.type != FileType::regular) return kinds;
+  const Operation& operation = request_->operation;
+  if (changed && (is_write(operation) || std::holds_alternative<op::Create>(operation))) kinds |= kWriteLease;
+  const Activity& activity = state_.activity;
+  if (!inode.has_locks && !activity.may_be_written(number) && activity.conflicts(number, {kMayRead, kMayWrite}).empty())
+    kinds |= kOpenLease;
+  return kinds;
+}
+
+LeaseGrants Transaction::grant_leases(bool succeeded) {
+  LeaseTable& leases = state_.leases;
+  if (request_ == nullptr || is_repeated_ || !leases.is_active(request_->claim)) return {};
+  LeaseGrants grants{leases.next_sequence()};
+  const bool reports_open = request_->claim.flushes && std::holds_alternative<op::Open>(request_->operation);
+  if (reports_open || (!succeeded && !writes_.empty())) return grants;
+  std::vector<uint64_t> inodes = std::exchange(read_inodes_, {});
+  for (const auto& [inode, ctime] : changed_inodes_) inodes.push_back(inode);
+  std::ranges::sort(inodes);
+  inodes.erase(std::unique(inodes.begin(), inodes.end()), inodes.end());
+  for (const uint64_t number : inodes) {
+    const auto change = std::ranges::find(changed_inodes_, number, &std::pair<uint64_t, int64_t>::first);
+    const bool changed = change != changed_inodes_.end();
+    LeasedFile file{.inode = number, .ctime_before = changed ? change->second : 0};
+    const std::optional<Inode> inode = find<Inode>(keys::inode(number)).value_or(std::nullopt);
+    if (inode && !inode->dead) {
+      file.kinds = leases.grant(number, possible_leases(number, *inode, changed), request_->claim);
+      file.attributes = inode->attributes;
+      file.has_xattrs = inode->has_xattrs;
+      file.has_entries = inode->entries > 0;
+    } else if (changed) {
+      leases.note_removal(number, request_->claim);
+    }
+    if (changed || file.kinds != 0) grants.files.push_back(file);
+  }
+  return grants;
+}
+
+}  // namespace cairn::file

@@ -1,0 +1,244 @@
+#include "file/leases/lease_table.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+
+namespace cairn::file {
+namespace {
+
+// By then the holder's session has reported its open files, or has expired too.
+constexpr Duration kExpiredHolderTime = seconds(21);
+
+void wake_waiters(Event& event) {
+  event.set();
+  event.reset();
+}
+
+}  // namespace
+
+LeaseTable::LeaseTable(Loop& loop, size_t& leases_of_reactor)
+    : loop_(loop),
+      leases_of_reactor_(leases_of_reactor),
+      id_(loop.rng().next() | 1),
+      contention_(loop),
+      returned_(loop) {}
+
+LeaseTable::Holder& LeaseTable::add_holder(Id128 id, LeaseKinds wanted) {
+  return holders_[id] = {.wanted = wanted, .recalled = std::make_shared<Event>(loop_)};
+}
+
+void LeaseTable::inherit(const LeaseHolders& stored, const Expiries& known) {
+  ASSERT(holders_.empty());
+  for (const auto& [id, wanted] : stored.list) {
+    add_holder(id, wanted).expires = known.contains(id) ? known.at(id) : loop_.now() + kLeaseTerm;
+    inactive_.insert(id);
+  }
+}
+
+LeaseTable::Expiries LeaseTable::expiries() const {
+  Expiries all;
+  for (const auto& [id, holder] : holders_) all[id] = holder.expires;
+  return all;
+}
+
+std::optional<LeaseHolders> LeaseTable::take_changed_holders() {
+  if (!std::exchange(holders_changed_, false)) return std::nullopt;
+  LeaseHolders record;
+  for (const auto& [id, holder] : holders_) record.list.push_back({id, holder.wanted});
+  return record;
+}
+
+void LeaseTable::drop_leases(Id128 id, Holder& holder) {
+  if (holder.leases > 0) {
+    const size_t dropped = std::erase_if(grants_, [id](const auto& grant) { return grant.first.second == id; });
+    ASSERT(dropped == holder.leases);
+    leases_of_reactor_ -= std::exchange(holder.leases, 0);
+  }
+  holder.recalls.clear();
+  holder.overwritten.clear();
+  wake_waiters(*holder.recalled);
+  wake_waiters(returned_);
+}
+
+void LeaseTable::remove_holder(Id128 id) {
+  drop_leases(id, holders_.at(id));
+  holders_.erase(id);
+  inactive_.erase(id);
+  holders_changed_ = true;
+}
+
+void LeaseTable::expire() {
+  const Time now = loop_.now();
+  if (now < next_expiry_) return;
+  next_expiry_ = now + kRetryInterval;
+  contention_.expire();
+  if (withheld_until_ < now) withheld_ = 0;
+  for (auto at = holders_.begin(); at != holders_.end();) {
+    auto& [id, holder] = *at++;
+    if (holder.state != State::expired && holder.expires < now) {
+      drop_leases(id, holder);
+      holder.state = State::expired;
+      inactive_.insert(id);
+    } else if (holder.expires + kExpiredHolderTime < now) {
+      remove_holder(id);
+    }
+  }
+}
+
+void LeaseTable::wake_all() {
+  for (const auto& [id, holder] : holders_) wake_waiters(*holder.recalled);
+  wake_waiters(returned_);
+}
+
+bool LeaseTable::is_active(const LeaseClaim& claim) const {
+  const auto found = holders_.find(claim.holder);
+  return found != holders_.end() && found->second.state == State::active && found->second.epoch == claim.epoch;
+}
+
+bool LeaseTable::renew(const LeaseRenewal& renewal) {
+  const Id128 id = renewal.holder;
+  const bool is_known = holders_.contains(id);
+  if (renewal.mode == LeaseRenewal::Mode::leave) {
+    if (is_known) remove_holder(id);
+    return false;
+  }
+  if (renewal.leader != id_ || renewal.epoch == 0 || id.is_zero()) return false;
+  if (!is_known && holders_.size() >= kMaxHolders) return false;
+  holders_changed_ |= !is_known;
+  Holder& holder = is_known ? holders_.at(id) : add_holder(id, renewal.wanted);
+  if (renewal.epoch > holder.epoch) {
+    drop_leases(id, holder);
+    holder.epoch = renewal.epoch;
+    holder.state = State::active;
+    inactive_.erase(id);
+  }
+  if (!is_active({id, renewal.epoch})) return false;
+  for (const Lease& lease : renewal.returned) {
+    const auto grant = grants_.find({lease.inode, id});
+    if (grant != grants_.end() && grant->second.sequence <= lease.sequence) take_back(grant, lease.kinds);
+  }
+  if (!holder.recalls.empty() && holder.recalls.begin()->second.since + kRecallTime < loop_.now()) return false;
+  holder.expires = loop_.now() + kLeaseTerm;
+  return true;
+}
+
+void LeaseTable::take_back(Grants::iterator grant, LeaseKinds kinds) {
+  Holder& holder = holders_.at(grant->first.second);
+  Grant& held = grant->second;
+  if ((held.recalled & kinds) != 0) wake_waiters(returned_);
+  held.kinds &= static_cast<LeaseKinds>(~kinds);
+  if (held.recalled != 0 && (held.recalled &= held.kinds) == 0) holder.recalls.erase(held.sequence);
+  if (held.kinds != 0) return;
+  ASSERT(holder.leases > 0);
+  --holder.leases;
+  --leases_of_reactor_;
+  grants_.erase(grant);
+}
+
+LeaseRecalls LeaseTable::recalls_for(const LeaseRenewal& renewal, bool renewed) const {
+  LeaseRecalls reply{.leader = id_, .renewed = renewed && is_active({renewal.holder, renewal.epoch})};
+  if (!reply.renewed || renewal.mode != LeaseRenewal::Mode::await_recall) return reply;
+  const auto& recalls = holders_.at(renewal.holder).recalls;
+  for (auto at = recalls.upper_bound(renewal.last_recall);
+       at != recalls.end() && reply.leases.size() < kMaxLeasesOfMessage; ++at) {
+    const Grant& grant = grants_.at({at->second.inode, renewal.holder});
+    ASSERT(grant.recalled != 0 && grant.sequence == at->first);
+    reply.leases.push_back({at->second.inode, grant.recalled, grant.sequence});
+  }
+  return reply;
+}
+
+// A wider recall replaces the earlier one.
+void LeaseTable::send_recall(Grants::value_type& grant, LeaseKinds kinds) {
+  Grant& held = grant.second;
+  if ((held.kinds & kinds & ~held.recalled) == 0) return;
+  Holder& holder = holders_.at(grant.first.second);
+  ASSERT(holder.state == State::active);
+  if (held.recalled != 0) holder.recalls.erase(held.sequence);
+  held.recalled |= held.kinds & kinds;
+  held.sequence = next_sequence();
+  holder.recalls[held.sequence] = {grant.first.first, loop_.now()};
+  wake_waiters(*holder.recalled);
+}
+
+bool LeaseTable::may_be_inherited(LeaseKinds kinds, const LeaseClaim& claim) const {
+  const auto is_inherited = [this](Id128 id) { return holders_.at(id).state == State::inherited; };
+  // Its own lease has kept the others out. Two holders that flush must not wait for each other.
+  if (claim.flushes && inactive_.contains(claim.holder) && is_inherited(claim.holder)) return false;
+  return std::ranges::any_of(inactive_, [&](Id128 id) {
+    return id != claim.holder && is_inherited(id) && (holders_.at(id).wanted & kinds) != 0;
+  });
+}
+
+bool LeaseTable::recall(uint64_t inode, LeaseKinds kinds, const LeaseClaim& claim) {
+  bool is_free = true;
+  for (auto at = grants_.lower_bound({inode, Id128()}); at != grants_.end() && at->first.first == inode; ++at) {
+    if ((at->second.kinds & kinds) == 0 || (at->first.second == claim.holder && is_active(claim))) continue;
+    send_recall(*at, kinds);
+    is_free = false;
+  }
+  if (!is_free) contention_.note_recall(inode);
+  if ((kinds & (kNameLease | kReadLease)) != 0) contention_.note_waiter(inode);
+  return is_free && !may_be_inherited(kinds, claim);
+}
+
+bool LeaseTable::recall_everywhere(LeaseKinds kinds) {
+  if (std::ranges::none_of(holders_, [kinds](const auto& entry) { return (entry.second.wanted & kinds) != 0; }))
+    return true;
+  bool is_free = !may_be_inherited(kinds, {});
+  for (auto& grant : grants_) {
+    send_recall(grant, kinds);
+    is_free = is_free && (grant.second.kinds & kinds) == 0;
+  }
+  if (is_free) return true;
+  withheld_ |= kinds;
+  withheld_until_ = loop_.now() + kRetryInterval * 3;
+  return false;
+}
+
+LeaseKinds LeaseTable::grant(uint64_t inode, LeaseKinds possible, const LeaseClaim& claim) {
+  ASSERT(is_active(claim));
+  Holder& holder = holders_.at(claim.holder);
+  auto kinds = static_cast<LeaseKinds>(possible & holder.wanted & contention_.admit(inode, claim.holder) & ~withheld_);
+  auto own = grants_.end();
+  for (auto at = grants_.lower_bound({inode, Id128()}); at != grants_.end() && at->first.first == inode; ++at) {
+    if (at->first.second == claim.holder) {
+      own = at;
+    } else if ((at->second.kinds & kContentLeases) != 0) {
+      ASSERT((at->second.kinds & kWriteLease) == 0);
+      kinds &= static_cast<LeaseKinds>(~kWriteLease);
+    }
+  }
+  if (own == grants_.end()) {
+    if (kinds == 0 || holder.leases >= kMaxLeasesOfHolder || leases_of_reactor_ >= kMaxLeasesOfReactor) return 0;
+    own = grants_.try_emplace({inode, claim.holder}).first;
+    ++holder.leases;
+    ++leases_of_reactor_;
+  }
+  if (own->second.recalled != 0) return 0;
+  own->second.sequence = sequence_;
+  return own->second.kinds |= kinds;
+}
+
+void LeaseTable::note_removal(uint64_t inode, const LeaseClaim& claim) {
+  if (const auto own = grants_.find({inode, claim.holder}); own != grants_.end()) take_back(own, kAllLeases);
+}
+
+void LeaseTable::note_write(uint64_t inode, const LeaseClaim& claim) {
+  for (const Id128 id : inactive_) {
+    Holder& holder = holders_.at(id);
+    if (id != claim.holder && holder.state == State::expired && (holder.wanted & kWriteLease) != 0)
+      holder.overwritten.insert(inode);
+  }
+}
+
+bool LeaseTable::is_overwritten(uint64_t inode, const LeaseClaim& claim) const {
+  return inactive_.contains(claim.holder) && holders_.at(claim.holder).overwritten.contains(inode);
+}
+
+bool LeaseTable::may_hide_opens() const {
+  return std::ranges::any_of(inactive_, [this](Id128 id) { return (holders_.at(id).wanted & kNameLease) != 0; });
+}
+
+}  // namespace cairn::file
