@@ -57,6 +57,7 @@ class ClusterMachine final : private cluster::Witness::Node {
   }
   // Of the clock that leases go by.
   void set_drift(int64_t ppm) { clock_.ppm = ppm; }
+  const Clock& lease_clock() const { return clock_; }
 
   void set_calendar_error(Duration error) { system_calendar_.error = error; }
   cluster::QuorumClock& calendar() { return *calendar_; }

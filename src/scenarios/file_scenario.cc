@@ -6,6 +6,7 @@
 #include "file/catalog.h"
 #include "file/leader/keys.h"
 #include "kv/prefix_store.h"
+#include "scenarios/caching_user.h"
 #include "scenarios/cluster_troubles.h"
 #include "scenarios/file_user.h"
 #include "scenarios/run_outcome.h"
@@ -21,7 +22,8 @@ ClusterWorld::Shape draw_file_shape(uint64_t seed) {
           .groups = static_cast<uint32_t>(1 + rng.below(3)),
           .replicas = 3,
           .data_bytes = uint64_t{48} << 20,
-          .checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30)};
+          .checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30),
+          .format = seed % 4 == 0 ? control::kFirstFormat : control::kLatestFormat};
 }
 
 class FileScenario {
@@ -53,12 +55,17 @@ class FileScenario {
   ClusterTroubles troubles_;
   FileUser::Shared shared_{world_, {}};
   std::deque<FileUser> users_;
+  std::deque<CachingUser> mounts_;
+  CachingUser::Shared mounts_shared_{.world = world_, .users = &mounts_};
 };
 
 void FileScenario::proceed(bool with_new_work) {
   for (FileUser& user : users_) {
     if (with_new_work && !user.has_steps()) user.plan_something();
     if (ClusterMachine& machine = any_machine(); machine.running()) user.proceed(machine);
+  }
+  for (CachingUser& mount : mounts_) {
+    if (ClusterMachine& machine = any_machine(); machine.running()) mount.proceed(machine);
   }
 }
 
@@ -80,6 +87,14 @@ void FileScenario::storm() {
     if (rng.chance(1, 3)) continue;
     troubles_.repair();
     work_for(milliseconds(static_cast<int64_t>(rng.below(2000))));
+  }
+  if (mounts_.empty() || !world_.check.ok()) return;
+  // Long enough for leases to expire.
+  troubles_.strike();
+  for (const Time end = world_.sim.now() + file::kLeaseTerm * 2; world_.sim.now() < end && world_.check.ok();) {
+    proceed(false);
+    world_.sim.run_for(milliseconds(100));
+    troubles_.control(false);
   }
 }
 
@@ -157,6 +172,9 @@ void FileScenario::calm() {
   if (!world_.check.ok()) return;
   for (FileUser& user : users_) user.plan_verification();
   finish_steps();
+  mounts_shared_.unmounts = true;
+  if (!world_.wait_until([this] { return std::ranges::none_of(mounts_, &CachingUser::is_mounted); }, seconds(60)))
+    return world_.check.fail("nothing is broken, and a mount doesn't end");
   // Waiting for delayed deletes takes as long as all the rest.
   if (world_.input.seed % 4 == 0) {
     for (FileUser& user : users_) {
@@ -176,7 +194,8 @@ void FileScenario::calm() {
 RunOutcome FileScenario::run() {
   for (const char* const name :
        {"files.sent_again", "files.read snapshot", "files.remove snapshot", "files.rename", "files.truncate",
-        "files.append", "files.punch", "files.clone", "files.unlock", "files.open_and_unlinked"}) {
+        "files.append", "files.punch", "files.clone", "files.unlock", "files.open_and_unlinked", "leases.recalled",
+        "leases.flushed_for_recall", "leases.lost", "leases.cached_read", "leases.open_and_unlinked"}) {
     world_.coverage.expect(name);
   }
   if (world_.rng.chance(1, 3)) world_.net.set_faults({.delay_max = milliseconds(2)});
@@ -186,6 +205,10 @@ RunOutcome FileScenario::run() {
   if (world_.check.that(world_.wait_for_leaders(seconds(10)), "a new group has no leader"))
     reach(&FileScenario::make_file_system, "the file system can't be made");
   for (uint32_t number = 0; number < 3; ++number) users_.emplace_back(shared_, number);
+  mounts_shared_.file_system = shared_.file_system;
+  // They leave their files, which the check for leaks would find.
+  for (uint32_t number = 0; number < 3 && world_.input.seed % 4 != 0; ++number)
+    mounts_.emplace_back(mounts_shared_, number);
   work_for(milliseconds(800));
   storm();
   if (world_.check.ok()) calm();

@@ -1,0 +1,238 @@
+#include "file/cache/caching_client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "mem/copy.h"
+#include "reactor/deadline.h"
+
+namespace cairn::file {
+namespace {
+
+constexpr uint32_t kEntriesReadAhead = 512;
+// As long as a program waits for a write that is not buffered.
+constexpr Duration kWriteBackTime = seconds(600);
+
+bool may_remove_file(const Operation& operation) {
+  return std::holds_alternative<op::Remove>(operation) || std::holds_alternative<op::Rename>(operation);
+}
+
+}  // namespace
+
+CachingClient::CachingClient(const Context& context)
+    : context_(context),
+      leases_(context.files, context.lease_clock, context.file_system,
+              kNameLease | kReadLease | (context.write_back ? kWriteLease : 0), *this),
+      cache_(context.files.loop()),
+      buffer_(context.files.loop(), context.wall_clock, std::bind_front(&CachingClient::send_buffered, this)),
+      ticks_(context.files.loop()) {}
+
+void CachingClient::start() {
+  leases_.start();
+  ticks_.spawn(&CachingClient::tick_regularly, this);
+}
+
+Task<void> CachingClient::close(CallContext context) {
+  co_await ticks_.close();
+  Deadline deadline(context_.files.loop(), context.deadline, context.cancel);
+  co_await buffer_.flush_all(deadline.token());
+  co_await buffer_.close();
+  co_await leases_.close(context);
+}
+
+Task<void> CachingClient::tick_regularly() {
+  while (co_await context_.files.loop().sleep(seconds(1), ticks_.token())) {
+    buffer_.tick();
+    evict();
+  }
+}
+
+void CachingClient::evict() {
+  while (const std::optional<uint64_t> inode = cache_.evict()) leases_.give_up(*inode, kAllLeases);
+}
+
+Task<void> CachingClient::release(Lease lease, bool is_recall, CancelToken cancel) {
+  if ((lease.kinds & kReadLease) != 0) cache_.invalidate(lease.inode);
+  co_await context_.upper_cache.release(lease, is_recall, cancel);
+  if ((lease.kinds & kWriteLease) != 0) co_await buffer_.flush(lease.inode, cancel);
+  while ((lease.kinds & kNameLease) != 0 && !cancel.cancelled()) {
+    if (co_await context_.session.report_open(lease.inode, leases_.claim(), {.cancel = cancel}) == Status::ok) break;
+  }
+}
+
+Task<void> CachingClient::release_all(CancelToken cancel) {
+  cache_.clear();
+  buffer_.start_flushing_all();
+  co_await context_.upper_cache.release_all(cancel);
+  co_await buffer_.flush_all(cancel);
+  while (!cancel.cancelled()) {
+    if (co_await context_.session.report_opens(leases_.claim(), {.cancel = cancel}) == Status::ok) break;
+  }
+}
+
+const LeasedFile* CachingClient::find(Node node, LeaseKinds kinds) const {
+  if (node.snapshot != 0 || !leases_.holds(node.inode, kinds | kReadLease)) return nullptr;
+  const LeasedFile* file = cache_.find(node.inode);
+  ASSERT(file != nullptr);
+  return file;
+}
+
+bool CachingClient::is_leased(Node node, const Attributes& attributes, Duration time) const {
+  const LeasedFile* file = find(node, kReadLease);
+  return file != nullptr && file->attributes.fields() == attributes.fields() && !buffer_.is_dirty(node.inode) &&
+         leases_.time_left() > time;
+}
+
+bool CachingClient::is_name_leased(Node directory, const std::string& name, Node node, Duration time) const {
+  return directory.snapshot == 0 && cache_.has_name(directory.inode, name, node.inode) &&
+         leases_.holds(node.inode, kNameLease) && leases_.time_left() > time;
+}
+
+Task<void> CachingClient::learn(const Request& request, Reply& reply) {
+  leases_.accept(request.claim, reply, needs_id(request.operation) || is_write(request.operation));
+  std::vector<uint64_t> changed;
+  for (const LeasedFile& file : reply.leases.files) {
+    if (cache_.update(file, leases_.holds(file.inode, kReadLease), request, reply)) changed.push_back(file.inode);
+  }
+  evict();
+  for (const uint64_t inode : changed)
+    co_await context_.upper_cache.release({inode, kReadLease}, false, ticks_.token());
+}
+
+void CachingClient::add_buffered(Reply& reply) const {
+  if (!context_.write_back || reply.node.snapshot != 0) return;
+  if (reply.file.after) buffer_.apply_to(reply.node.inode, *reply.file.after);
+  for (DirectoryEntry& entry : reply.entries) {
+    if (entry.attributes && entry.node.snapshot == 0) buffer_.apply_to(entry.node.inode, *entry.attributes);
+  }
+}
+
+std::optional<Reply> CachingClient::answer(const Request& request) {
+  const auto* change = std::get_if<op::SetAttributes>(&request.operation);
+  if (change == nullptr) return leases_.is_valid() ? cache_.answer(request) : std::nullopt;
+  // A new mode would change an ACL too.
+  const LeasedFile* file = find(request.node, kWriteLease);
+  if (file == nullptr || file->has_xattrs || change->if_ctime || !buffer_.add_changes(file->inode, change->changes))
+    return std::nullopt;
+  return Reply{.node = request.node, .file = {.after = file->attributes}};
+}
+
+Task<Reply> CachingClient::call(Request request, CallContext context) {
+  std::optional<Reply> reply = answer(request);
+  if (!reply) {
+    if (needs_id(request.operation) && !co_await buffer_.flush(request.node.inode, context.cancel))
+      co_return Reply{.status = Status::unavailable};
+    auto* listing = std::get_if<op::ReadDirectory>(&request.operation);
+    if (listing != nullptr && find(request.node, kReadLease) != nullptr)
+      listing->max_entries = std::max(listing->max_entries, kEntriesReadAhead);
+    reply = co_await send(std::move(request), context);
+  }
+  add_buffered(*reply);
+  co_return *std::move(reply);
+}
+
+Task<Reply> CachingClient::send(Request request, CallContext context) {
+  // The leader recalls none of this client's leases, so it must know of the files that are open under them.
+  const uint32_t removals = may_remove_file(request.operation) ? 1 : 0;
+  removals_in_flight_ += removals;
+  Reply reply;
+  if (removals > 0) reply.status = co_await context_.session.report_opens(leases_.claim(), context);
+  if (reply.ok()) {
+    if (!request.claim.flushes) request.claim = leases_.claim();
+    reply = co_await context_.files.call(request, context);
+    co_await learn(request, reply);
+  }
+  removals_in_flight_ -= removals;
+  co_return reply;
+}
+
+Task<Reply> CachingClient::open(Request request, CallContext context) {
+  const bool is_plain = std::holds_alternative<op::Open>(request.operation);
+  const LeasedFile* file = is_plain && removals_in_flight_ == 0 ? find(request.node, kNameLease) : nullptr;
+  Reply reply;
+  if (file != nullptr && file->attributes.links > 0 && context_.session.open_locally(file->inode)) {
+    reply = {.node = request.node, .file = {.after = file->attributes}};
+  } else {
+    request.claim = leases_.claim();
+    reply = co_await context_.session.open(request, context);
+    co_await learn(request, reply);
+  }
+  add_buffered(reply);
+  co_return reply;
+}
+
+Task<void> CachingClient::close_file(Node node, CallContext context) {
+  if (context_.write_back && node.snapshot == 0 && context_.session.open_count(node.inode) == 1) {
+    leases_.give_up(node.inode, kWriteLease);
+    co_await buffer_.flush(node.inode, context.cancel);
+    if (context_.session.open_count(node.inode) == 1) buffer_.clear_error(node.inode);
+  }
+  co_await context_.session.close(node, context);
+}
+
+Task<Status> CachingClient::flush(Node node, CancelToken cancel) {
+  if (node.snapshot != 0) co_return Status::ok;
+  co_return co_await buffer_.flush(node.inode, cancel) ? buffer_.error_of(node.inode) : Status::unavailable;
+}
+
+Task<Reply> CachingClient::read(Request request, uint64_t offset, uint32_t length, mem::BufChain& data,
+                                CallContext context) {
+  if (!co_await buffer_.flush(request.node.inode, context.cancel)) co_return Reply{.status = Status::unavailable};
+  request.claim = leases_.claim();
+  request.operation = op::BeginRead();
+  Reply reply = co_await context_.files.read(request, offset, length, data, context);
+  co_await learn(request, reply);
+  co_return reply;
+}
+
+Task<Reply> CachingClient::write(Request request, std::optional<uint64_t> offset, mem::BufChain data,
+                                 CallContext context) {
+  if (const Status status = co_await flush(request.node, context.cancel); status != Status::ok)
+    co_return Reply{.status = status};
+  request.claim = leases_.claim();
+  co_return co_await send_write(std::move(request), offset, std::move(data), context);
+}
+
+Task<Reply> CachingClient::send_write(Request request, std::optional<uint64_t> offset, mem::BufChain data,
+                                      CallContext context) {
+  FileClient& files = context_.files;
+  // The leader may run a release that has no appends.
+  if (!offset && files.client().map().format < control::kRecoveryFormat) {
+    request.operation = op::GetAttributes();
+    Reply found = co_await files.call(request, context);
+    if (!found.ok()) co_return found;
+    offset = found.file.after->size;
+  }
+  request.operation = op::BeginWrite();
+  Reply reply = co_await (offset ? files.write(request, *offset, std::move(data), context)
+                                 : files.append(request, std::move(data), context));
+  co_await learn(request, reply);
+  co_return reply;
+}
+
+std::optional<Attributes> CachingClient::buffer(Request request, std::optional<uint64_t> offset,
+                                                std::string_view data) {
+  const LeasedFile* file = find(request.node, kWriteLease);
+  if (file == nullptr) return std::nullopt;
+  // The leader forgets a silent holder only after its session has expired.
+  if (request.session.is_zero()) request.session = context_.session.id();
+  if (!buffer_.add_write(request, file->attributes, offset, data)) return std::nullopt;
+  Attributes attributes = file->attributes;
+  buffer_.apply_to(file->inode, attributes);
+  return attributes;
+}
+
+Task<Reply> CachingClient::send_buffered(Request request, const WriteBuffer::Extent* extent, CancelToken cancel) {
+  const CallContext context{.deadline = context_.files.loop().now() + kWriteBackTime, .cancel = cancel};
+  request.claim = leases_.claim();
+  request.claim.flushes = true;
+  if (extent == nullptr) co_return co_await send(std::move(request), context);
+  Result<mem::BufChain> data = co_await context_.pool.alloc_chain(extent->data.size(), mem::Purpose::client, cancel);
+  if (!data) co_return Reply{.status = Status::io_error};
+  mem::copy_payload(context_.pool.copied(), *data, std::as_bytes(std::span(extent->data)));
+  const std::optional<uint64_t> offset = extent->appends ? std::nullopt : std::optional(extent->offset);
+  co_return co_await send_write(std::move(request), offset, *std::move(data), context);
+}
+
+}  // namespace cairn::file

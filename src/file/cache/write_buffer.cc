@@ -1,0 +1,169 @@
+#include "file/cache/write_buffer.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "engine/geometry.h"
+
+namespace cairn::file {
+namespace {
+
+constexpr size_t kExtentsInFlight = 16;
+constexpr Duration kFlushedTime = seconds(10);
+
+}  // namespace
+
+WriteBuffer::WriteBuffer(Loop& loop, const WallClock& wall_clock, Send send)
+    : loop_(loop), wall_clock_(wall_clock), send_(std::move(send)), progress_(loop), senders_(loop) {}
+
+bool WriteBuffer::add_write(const Request& request, Attributes stored, std::optional<uint64_t> offset,
+                            std::string_view data) {
+  ASSERT(!data.empty() && data.size() <= engine::kChunkBytes);
+  const uint64_t inode = request.node.inode;
+  apply_to(inode, stored);
+  const uint64_t begin = offset.value_or(stored.size);
+  if (errors_.contains(inode) || begin > kMaxFileBytes - data.size()) return false;
+  std::shared_ptr<File>& file = dirty_[inode];
+  if (!file) file = std::make_shared<File>(loop_, request);
+  if (file->is_closed || file->changes) return false;
+  std::deque<Extent>& extents = file->extents;
+  const bool continues = !extents.empty() && extents.back().end() == begin && extents.back().appends == !offset;
+  const bool is_full = continues && extents.back().data.size() + data.size() > engine::kChunkBytes;
+  if (!continues || is_full) extents.push_back({.offset = begin, .data = {}, .appends = !offset});
+  if (is_full) extents.back().data.reserve(engine::kChunkBytes);
+  extents.back().data.append(data);
+  extents.back().grows_file |= begin + data.size() > stored.size;
+  bytes_ += data.size();
+  file->size = std::max(stored.size, begin + data.size());
+  file->mtime = file->ctime = std::max(wall_clock_.unix_ns(), stored.ctime + 1);
+  if (is_full || extents.size() > kExtentsInFlight) start_sending(file);
+  return true;
+}
+
+bool WriteBuffer::add_changes(uint64_t inode, const AttributeChanges& changes) {
+  const auto found = dirty_.find(inode);
+  if (found == dirty_.end() || found->second->is_closed || changes.size) return false;
+  if (changes.atime == AttributeChanges::kNow || changes.mtime == AttributeChanges::kNow) return false;
+  File& file = *found->second;
+  AttributeChanges& all = file.changes ? *file.changes : file.changes.emplace();
+  if (changes.mode) all.mode = *changes.mode & 07777;
+  if (changes.uid) all.uid = changes.uid;
+  if (changes.gid) all.gid = changes.gid;
+  if (changes.atime) all.atime = changes.atime;
+  if (changes.mtime) all.mtime = changes.mtime;
+  file.ctime = std::max(wall_clock_.unix_ns(), file.ctime + 1);
+  return true;
+}
+
+void WriteBuffer::apply_to(uint64_t inode, Attributes& attributes) const {
+  const auto flushed = flushed_.find(inode);
+  if (flushed != flushed_.end() && flushed->second.attributes.ctime > attributes.ctime)
+    attributes = flushed->second.attributes;
+  const auto found = dirty_.find(inode);
+  if (found == dirty_.end()) return;
+  const File& file = *found->second;
+  const AttributeChanges changes = file.changes.value_or(AttributeChanges());
+  // Programs take a file without blocks for one hole.
+  attributes.allocated = std::max<uint64_t>(attributes.allocated, engine::kPageBytes);
+  attributes.size = std::max(attributes.size, file.size);
+  attributes.mode = changes.mode.value_or(attributes.mode);
+  attributes.uid = changes.uid.value_or(attributes.uid);
+  attributes.gid = changes.gid.value_or(attributes.gid);
+  attributes.atime = changes.atime.value_or(attributes.atime);
+  attributes.mtime = changes.mtime.value_or(file.mtime);
+  attributes.ctime = std::max(attributes.ctime, file.ctime);
+}
+
+Task<void> WriteBuffer::await_room(uint64_t inode, CancelToken cancel) {
+  while (bytes_ > kMaxBytes || (is_dirty(inode) && dirty_.at(inode)->extents.size() > kMaxExtentsOfFile)) {
+    for (const auto& [number, file] : dirty_) start_sending(file);
+    progress_.reset();
+    if (!co_await progress_.wait(cancel)) break;
+  }
+}
+
+void WriteBuffer::start_sending(const std::shared_ptr<File>& file) {
+  if (!std::exchange(file->is_sending, true)) senders_.spawn(&WriteBuffer::send_file, this, file);
+}
+
+// The first extents, as far as their order doesn't matter.
+std::vector<WriteBuffer::Extent> WriteBuffer::take_independent(File& file) {
+  std::vector<Extent> taken;
+  for (; !file.extents.empty() && taken.size() < kExtentsInFlight; file.extents.pop_front()) {
+    Extent& next = file.extents.front();
+    const auto must_precede = [&next](const Extent& earlier) {
+      return earlier.grows_file || (earlier.offset < next.end() && next.offset < earlier.end());
+    };
+    if (std::ranges::any_of(taken, must_precede)) break;
+    taken.push_back(std::move(next));
+  }
+  return taken;
+}
+
+Task<void> WriteBuffer::send_file(std::shared_ptr<File> file) {
+  co_await loop_.yield();  // The caller may be iterating over the dirty files.
+  Scope in_flight(loop_);
+  while (!file->extents.empty()) {
+    for (Extent& extent : take_independent(*file))
+      in_flight.spawn(&WriteBuffer::send_one, this, file->request, std::move(extent));
+    co_await in_flight.join();
+  }
+  file->is_closed = true;
+  if (file->changes) {
+    file->request.operation = op::SetAttributes{*file->changes};
+    co_await send_one(file->request, std::nullopt);
+  }
+  ASSERT(file->extents.empty());
+  dirty_.erase(file->request.node.inode);
+  ASSERT(!dirty_.empty() || bytes_ == 0);
+  file->clean.set();
+}
+
+Task<void> WriteBuffer::send_one(Request request, std::optional<Extent> extent) {
+  const uint64_t inode = request.node.inode;
+  if (!errors_.contains(inode)) {
+    const Reply reply = co_await send_(std::move(request), extent ? &*extent : nullptr, senders_.token());
+    if (!reply.ok() && errors_.emplace(inode, reply.status).second)
+      LOG(warn, "buffered changes of inode {} are lost: {}", inode, std::strerror(errno_of(reply.status)));
+    if (reply.file.after && reply.file.after->ctime > flushed_[inode].attributes.ctime)
+      flushed_[inode] = {*reply.file.after, loop_.now() + kFlushedTime};
+  }
+  if (extent) bytes_ -= extent->data.size();
+  progress_.set();
+}
+
+Task<bool> WriteBuffer::flush(uint64_t inode, CancelToken cancel) {
+  if (!is_dirty(inode)) co_return true;
+  const std::shared_ptr<File> file = dirty_.at(inode);
+  file->is_closed = true;
+  start_sending(file);
+  co_return (co_await file->clean.wait(cancel)).has_value();
+}
+
+void WriteBuffer::start_flushing_all() {
+  for (const auto& [inode, file] : dirty_) {
+    file->is_closed = true;
+    start_sending(file);
+  }
+}
+
+Task<bool> WriteBuffer::flush_all(CancelToken cancel) {
+  start_flushing_all();
+  while (!dirty_.empty()) {
+    if (!co_await flush(dirty_.begin()->first, cancel)) co_return false;
+  }
+  co_return true;
+}
+
+void WriteBuffer::tick() {
+  const Time now = loop_.now();
+  std::erase_if(flushed_, [now](const auto& entry) { return entry.second.until < now; });
+  for (const auto& [inode, file] : dirty_) {
+    if (file->since + kMaxAge < now) start_sending(file);
+  }
+}
+
+}  // namespace cairn::file
