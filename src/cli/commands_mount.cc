@@ -100,6 +100,7 @@ void add_mount_command(CLI::App& fs, Action& chosen, Locate locate) {
     mount->add_flag_callback(flag, [options, flag] { options->flags.emplace_back(flag); }, help);
   };
   pass_on("--read-only", "refuse all changes");
+  pass_on("--write-back", "buffer writes until fsync or close; a crash of this machine loses them");
   pass_on("--tls", "encrypt the connections, also if the nodes don't insist");
   mount->add_flag("--foreground", options->foreground, "stay, and log to standard error");
   mount->footer(

@@ -31,10 +31,9 @@ timespec timespec_of(int64_t unix_ns) {
   return {unix_ns / kSecond - (within < 0 ? 1 : 0), within < 0 ? within + kSecond : within};
 }
 
-struct stat stat_of(const file::Reply& reply) {
-  const file::Attributes& attributes = *reply.file.after;
+struct stat stat_of(file::Node node, const file::Attributes& attributes) {
   struct stat out{};
-  out.st_ino = reply.node.file_id();
+  out.st_ino = node.file_id();
   out.st_mode = mode_of(attributes.type) | attributes.mode;
   out.st_nlink = attributes.links;
   out.st_uid = attributes.uid;
@@ -62,14 +61,18 @@ struct statvfs statvfs_of(const file::Reply& reply) {
 
 }  // namespace
 
-Handlers::Handlers(mem::Pool& pool, file::FileClient& files, Notifier& notifier, Id128 file_system, bool smb)
+Handlers::Handlers(mem::Pool& pool, file::FileClient& files, Notifier& notifier, Id128 file_system, bool smb,
+                   bool write_back)
     : pool_(pool),
       files_(files),
       file_system_(file_system),
       smb_(smb),
+      write_back_(write_back),
       session_(files, file_system, smb ? kSmbLeaseSeconds : kLeaseSeconds, [this] { on_expiry(); }),
       smb_session_(smb ? session_.id() : Id128()),
       cache_(files.loop(), notifier),
+      kernel_(files.loop(), notifier, cache_),
+      client_({files, pool, session_, lease_clock_, wall_clock_, kernel_, file_system, write_back}),
       requests_(files.loop()) {}
 
 void Handlers::on_expiry() {
@@ -86,14 +89,20 @@ void Handlers::on_expiry() {
 
 Task<Result<void>> Handlers::begin() {
   const file::Status status = co_await session_.begin({.deadline = files_.loop().now() + kSessionTime});
-  if (status == file::Status::ok) co_return Result<void>{};
+  if (status == file::Status::ok) {
+    client_.start();
+    co_return Result<void>{};
+  }
   if (status == file::Status::no_space) co_return Error(Errc::too_large, "the file system has too many mounts");
   co_return Error(Errc::unavailable, "the file system does not respond; see 'cairn health'");
 }
 
 Task<void> Handlers::end() {
   co_await requests_.close();
-  co_await session_.end({.deadline = files_.loop().now() + kSessionTime});
+  const client::CallContext call{.deadline = files_.loop().now() + kSessionTime};
+  co_await client_.close(call);
+  co_await kernel_.close();
+  co_await session_.end(call);
 }
 
 file::Node Handlers::node_of(fuse_ino_t id) const {
@@ -116,15 +125,27 @@ client::CallContext Handlers::context() {
   return {.deadline = files_.loop().now() + RequestWait::kLimit, .cancel = requests_.token()};
 }
 
-fuse_entry_param Handlers::entry_of(const file::Reply& reply) {
+bool Handlers::may_keep(file::Node node, const file::Attributes& attributes) const {
+  return client_.is_leased(node, attributes, KernelCache::kLifetime) && cache_.is_current(node.inode, attributes);
+}
+
+fuse_entry_param Handlers::entry_of(file::Node node, const file::Attributes& attributes, bool is_change,
+                                    KernelCache::Name name) {
   fuse_entry_param entry{};
-  entry.ino = reply.node.file_id();
-  entry.attr = stat_of(reply);
-  if (reply.node.snapshot != 0) ++snapshot_files_.try_emplace(entry.ino, reply.node).first->second.lookups;
+  entry.ino = node.file_id();
+  entry.attr = stat_of(node, attributes);
+  if (node.snapshot != 0) ++snapshot_files_.try_emplace(entry.ino, node).first->second.lookups;
+  if (!is_change && may_keep(node, attributes)) entry.attr_timeout = kernel_.keep_attributes(entry.ino);
+  if (attributes.is_directory()) kernel_.directories().set(name, entry.ino);
+  const bool is_stored_name = !smb_ || escape_name(name.second) == name.second;
+  if (is_stored_name && client_.is_name_leased(node_of(name.first), name.second, node, KernelCache::kLifetime))
+    entry.entry_timeout = kernel_.keep_name(std::move(name), entry.ino);
   return entry;
 }
 
 void Handlers::forget(fuse_ino_t id, uint64_t lookups) {
+  cache_.forget(id);
+  kernel_.directories().forget(id);
   const auto found = snapshot_files_.find(id);
   if (found != snapshot_files_.end() && (found->second.lookups -= lookups) == 0) snapshot_files_.erase(found);
 }
@@ -142,16 +163,20 @@ Task<void> Handlers::refresh(file::Reply& reply, PageCache::Tick asked, PageCach
 Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation operation, Answer kind) {
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
-  file::Reply reply = co_await files_.call(request_for(request, id, std::move(operation)), wait.context());
+  file::Reply reply = co_await client_.call(request_for(request, id, operation), wait.context());
+  if (const auto* rename = std::get_if<file::op::Rename>(&operation); rename != nullptr && reply.ok())
+    kernel_.note_rename({id, rename->name}, {rename->to_directory.inode, rename->to_name});
   if (kind == Answer::attributes_for_read) {
     co_await refresh(reply, asked, PageCache::Use::read);
   } else if (kind == Answer::attributes || kind == Answer::entry) {
     co_await refresh(reply, asked, PageCache::Use::attributes);
   }
-  answer(request, reply, kind);
+  const auto* create = std::get_if<file::op::Create>(&operation);
+  answer(request, reply, kind, file::needs_id(operation), {id, create != nullptr ? create->name : ""});
 }
 
-void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind) {
+void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind, bool is_change,
+                      KernelCache::Name name) {
   if (!reply.ok() || kind == Answer::nothing) return fail(request, reply.status);
   if (kind == Answer::link_target) {
     ::fuse_reply_readlink(request, reply.data.c_str());
@@ -161,17 +186,19 @@ void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind)
   } else if (!reply.file.after) {
     fail(request, file::Status::stale);  // The request was repeated, and the file is gone already.
   } else if (kind != Answer::entry) {
-    const struct stat attributes = stat_of(reply);
-    ::fuse_reply_attr(request, &attributes, 0);
+    const struct stat attributes = stat_of(reply.node, *reply.file.after);
+    const bool keeps = !is_change && may_keep(reply.node, *reply.file.after);
+    ::fuse_reply_attr(request, &attributes, keeps ? kernel_.keep_attributes(reply.node.inode) : 0);
   } else {
-    const fuse_entry_param entry = entry_of(reply);
+    const fuse_entry_param entry = entry_of(reply.node, *reply.file.after, is_change, std::move(name));
     if (::fuse_reply_entry(request, &entry) != 0) forget(entry.ino, 1);
   }
+  kernel_.note_sent();
 }
 
 Task<void> Handlers::get_xattr(fuse_req_t request, fuse_ino_t id, file::Operation operation, size_t room) {
   RequestWait wait(requests_, request);
-  const file::Reply reply = co_await files_.call(request_for(request, id, std::move(operation)), wait.context());
+  const file::Reply reply = co_await client_.call(request_for(request, id, std::move(operation)), wait.context());
   if (!reply.ok()) co_return fail(request, reply.status);
   if (room == 0) {
     ::fuse_reply_xattr(request, reply.data.size());
@@ -182,25 +209,34 @@ Task<void> Handlers::get_xattr(fuse_req_t request, fuse_ino_t id, file::Operatio
   }
 }
 
-Task<void> Handlers::list(fuse_req_t request, fuse_ino_t id, size_t room, uint64_t cookie) {
-  constexpr size_t kSmallestEntryBytes = 32;
-  const file::op::ReadDirectory wanted{cookie, static_cast<uint32_t>(room / kSmallestEntryBytes)};
+Task<void> Handlers::list(fuse_req_t request, fuse_ino_t id, size_t room, uint64_t cookie, bool plus) {
+  const auto bytes_of = [&](const char* name) {
+    return plus ? ::fuse_add_direntry_plus(request, nullptr, 0, name, nullptr, 0)
+                : ::fuse_add_direntry(request, nullptr, 0, name, nullptr, 0);
+  };
+  const bool wants_attributes = plus && client_.has_leases() && node_of(id).snapshot == 0;
+  const file::op::ReadDirectory wanted{cookie, static_cast<uint32_t>(room / bytes_of(".")), wants_attributes};
   RequestWait wait(requests_, request);
-  const file::Reply reply = co_await files_.call(request_for(request, id, wanted), wait.context());
+  const file::Reply reply = co_await client_.call(request_for(request, id, wanted), wait.context());
   if (!reply.ok()) co_return fail(request, reply.status);
   std::string bytes(room, '\0');
   size_t used = 0;
   for (const file::DirectoryEntry& entry : reply.entries) {
-    struct stat kind{};
-    kind.st_ino = entry.node.file_id();
-    kind.st_mode = mode_of(entry.type);
     const std::string name = smb_ ? escape_name(entry.name) : entry.name;
-    const size_t size = ::fuse_add_direntry(request, bytes.data() + used, room - used, name.c_str(), &kind,
-                                            static_cast<off_t>(entry.cookie));
-    if (size > room - used) break;
-    used += size;
+    if (bytes_of(name.c_str()) > room - used) break;
+    fuse_entry_param file{};  // Without a node id, the kernel takes only the name and the type.
+    file.attr.st_ino = entry.node.file_id();
+    file.attr.st_mode = mode_of(entry.type);
+    if (entry.attributes && may_keep(entry.node, *entry.attributes) &&
+        client_.is_name_leased(reply.node, entry.name, entry.node, KernelCache::kLifetime)) {
+      file = entry_of(entry.node, *entry.attributes, false, {id, name});
+    }
+    const auto next = static_cast<off_t>(entry.cookie);
+    used += plus ? ::fuse_add_direntry_plus(request, &bytes[used], room - used, name.c_str(), &file, next)
+                 : ::fuse_add_direntry(request, &bytes[used], room - used, name.c_str(), &file.attr, next);
   }
   ::fuse_reply_buf(request, bytes.data(), used);
+  kernel_.note_sent();
 }
 
 }  // namespace cairn::fuse

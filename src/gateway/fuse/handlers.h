@@ -1,6 +1,7 @@
 // Handlers: turns the kernel's requests into operations of the file system, and replies to each when it has ended.
 #pragma once
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <cstdint>
@@ -11,7 +12,9 @@
 #include <unordered_map>
 #include <utility>
 
-#include "file/session.h"
+#include "base/boot_clock.h"
+#include "file/cache/caching_client.h"
+#include "gateway/fuse/kernel_cache.h"
 #include "gateway/fuse/libfuse.h"
 #include "gateway/fuse/page_cache.h"
 #include "gateway/fuse/request_wait.h"
@@ -21,7 +24,7 @@ namespace cairn::fuse {
 
 class Handlers {
  public:
-  Handlers(mem::Pool& pool, file::FileClient& files, Notifier& notifier, Id128 file_system, bool smb);
+  Handlers(mem::Pool& pool, file::FileClient& files, Notifier& notifier, Id128 file_system, bool smb, bool write_back);
 
   // Their user data is a Handlers.
   static fuse_lowlevel_ops operations();
@@ -74,13 +77,16 @@ class Handlers {
   client::CallContext context();
   // Before the kernel gets the reply. May replace its attributes with newer ones.
   Task<void> refresh(file::Reply& reply, PageCache::Tick asked, PageCache::Use use);
-  void answer(fuse_req_t request, const file::Reply& reply, Answer kind);
-  fuse_entry_param entry_of(const file::Reply& reply);
+  // The kernel takes the attributes in the reply to a change even after a notification, so it must not keep those.
+  void answer(fuse_req_t request, const file::Reply& reply, Answer kind, bool is_change, KernelCache::Name name = {});
+  fuse_entry_param entry_of(file::Node node, const file::Attributes& attributes, bool is_change,
+                            KernelCache::Name name);
+  bool may_keep(file::Node node, const file::Attributes& attributes) const;
   void forget(fuse_ino_t id, uint64_t lookups);
   static void fail(fuse_req_t request, file::Status status);
   Task<void> call(fuse_req_t request, fuse_ino_t id, file::Operation operation, Answer kind);
   Task<void> get_xattr(fuse_req_t request, fuse_ino_t id, file::Operation operation, size_t room);
-  Task<void> list(fuse_req_t request, fuse_ino_t id, size_t room, uint64_t cookie);
+  Task<void> list(fuse_req_t request, fuse_ino_t id, size_t room, uint64_t cookie, bool plus);
 
   // lookups.cc
   void expect_retry(fuse_req_t request);
@@ -97,10 +103,12 @@ class Handlers {
   bool rely_on_locks(file::Request& request, fuse_ino_t id, uint64_t handle) const;
   Task<void> truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::AttributeChanges changes);
   Task<void> read(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint32_t size);
-  Task<void> write(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, std::string_view borrowed,
-                   bool appends);
-  Task<void> append(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, std::string_view borrowed);
-  Task<file::Reply> write_at_end(file::Request wanted, mem::BufChain data, client::CallContext call);
+  Task<void> write(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, std::string_view borrowed);
+  Task<void> append(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, std::string_view borrowed);
+  Task<file::Reply> write_through(file::Request wanted, std::optional<uint64_t> offset, std::string_view borrowed,
+                                  client::CallContext call);
+  static bool appends(const fuse_file_info& info) { return (info.flags & O_APPEND) != 0 && info.writepage == 0; }
+  Task<void> sync(fuse_req_t request, fuse_ino_t id);
   Task<void> punch_hole(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint64_t length);
   Task<void> test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock);
   Task<void> set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, LockMode mode);
@@ -112,10 +120,15 @@ class Handlers {
   file::FileClient& files_;
   const Id128 file_system_;
   const bool smb_;
+  const bool write_back_;
   file::Session session_;
   // All of Samba's requests depend on its first session, since its share modes and leases may have ended with that.
   const Id128 smb_session_;
   PageCache cache_;
+  KernelCache kernel_;
+  BootClock lease_clock_;
+  SystemWallClock wall_clock_;
+  file::CachingClient client_;
   Scope requests_;
   std::unordered_map<pid_t, Retry> retries_;
   std::unordered_map<fuse_ino_t, std::shared_ptr<Semaphore>> append_turns_;

@@ -32,17 +32,18 @@ Handlers::Retry* Handlers::find_retry(fuse_req_t request) {
 
 Task<void> Handlers::close_later(file::Node node) {
   (void)co_await files_.loop().sleep(kRetryTime, requests_.token());
-  co_await session_.close(node, context());
+  co_await client_.close_file(node, context());
 }
 
 Task<file::Reply> Handlers::find(fuse_req_t request, fuse_ino_t parent, std::string name, client::CallContext call) {
   const bool holds = find_retry(request) != nullptr;
   for (;;) {
     file::Request wanted = request_for(request, parent, file::op::Lookup{name});
-    file::Reply found = co_await files_.call(wanted, call);
+    file::Reply found = co_await client_.call(wanted, call);
     if (!holds || !found.ok() || found.file.after->is_directory()) co_return found;
     wanted.node = found.node;
-    const file::Reply held = co_await session_.open(std::move(wanted), call);
+    wanted.operation = file::op::Open();
+    const file::Reply held = co_await client_.open(std::move(wanted), call);
     if (held.status == file::Status::stale) continue;
     if (held.ok()) requests_.spawn(&Handlers::close_later, this, found.node);
     if (Retry* retry = find_retry(request)) --retry->files_left;
@@ -53,9 +54,10 @@ Task<file::Reply> Handlers::find(fuse_req_t request, fuse_ino_t parent, std::str
 Task<void> Handlers::lookup(fuse_req_t request, fuse_ino_t parent, std::string name) {
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
-  file::Reply reply = co_await find(request, parent, std::move(name), wait.context());
+  file::Reply reply = co_await find(request, parent, name, wait.context());
+  if (reply.ok() && reply.file.after->is_directory()) co_await kernel_.drop_old_name(reply.node.file_id(), parent);
   co_await refresh(reply, asked, PageCache::Use::attributes);
-  answer(request, reply, Answer::entry);
+  answer(request, reply, Answer::entry, false, {parent, std::move(name)});
 }
 
 // The kernel checks no permissions of a file that it takes for new, and doesn't truncate it. The owner's are
@@ -72,9 +74,10 @@ Task<file::Reply> Handlers::open_existing(fuse_req_t request, fuse_ino_t parent,
     co_return file::Reply{.status = file::Status::exists};
   const file::op::SetAttributes truncation{{.size = 0, .mtime = file::AttributeChanges::kNow}};
   file::Request wanted = request_for(request, found.node.inode, truncation);
-  if ((flags & O_TRUNC) != 0) found = co_await files_.call(wanted, call);
+  if ((flags & O_TRUNC) != 0) found = co_await client_.call(wanted, call);
   if (!found.ok()) co_return found;
-  co_return co_await session_.open(std::move(wanted), call);
+  wanted.operation = file::op::Open();
+  co_return co_await client_.open(std::move(wanted), call);
 }
 
 }  // namespace cairn::fuse

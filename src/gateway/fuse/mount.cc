@@ -52,7 +52,7 @@ Mount::~Mount() {
 Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   CO_TRY(check_mount_point(options.directory));
   notifier_ = std::make_unique<Notifier>(reactor_);
-  handlers_ = std::make_unique<Handlers>(pool_, files_, *notifier_, file_system.id, options.smb);
+  handlers_ = std::make_unique<Handlers>(pool_, files_, *notifier_, file_system.id, options.smb, options.write_back);
   // Only root may let other users in. A file system's name has no character that means something here.
   // Samba tells file systems apart by a weak hash of fsname, under which similar names collide.
   std::string flags = fmt::format("-odefault_permissions,noatime,subtype=cairn,fsname={}{}{}",

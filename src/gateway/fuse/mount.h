@@ -1,7 +1,6 @@
 // Mount: a FUSE mount of one file system, served on a reactor.
 //
-// The kernel caches no names and no attributes, and PageCache drops outdated pages before they are read. So every mount
-// and every NFS client sees each change at once. Writes are durable when they return.
+// It caches only under leases, so it sees each change of another client at once.
 #pragma once
 
 #include <memory>
@@ -23,6 +22,7 @@ class Mount {
     std::string directory;
     bool read_only = false;
     bool smb = false;  // for the node's own Samba; such a mount ends with its lease
+    bool write_back = false;
   };
 
   // All outlive the mount.

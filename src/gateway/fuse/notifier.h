@@ -4,7 +4,10 @@
 // run on helper threads, and the mount serves requests until the last one has ended.
 #pragma once
 
+#include <sys/uio.h>
+
 #include <cstdint>
+#include <string>
 
 #include "reactor/offload.h"
 #include "reactor/task.h"
@@ -13,28 +16,35 @@ namespace cairn::fuse {
 
 class Notifier {
  public:
-  explicit Notifier(Reactor& reactor) : reactor_(reactor), threads_("cairn-notify", kThreads) {}
+  explicit Notifier(Reactor& reactor)
+      : reactor_(reactor), threads_("cairn-notify", kThreads), name_threads_("cairn-names", kThreads) {}
 
   void start(int device) { device_ = device; }
   // Later notifications do nothing.
   void stop() { device_ = -1; }
   bool is_busy() const { return in_flight_ > 0; }
 
-  // Both make the kernel ignore the attributes in replies to requests that it has sent before.
+  // These three make the kernel ignore the attributes in replies to requests that it has sent before.
   //
   // Writes back and drops the pages of these bytes, mapped ones too. `last` is inclusive.
   Task<void> invalidate(uint64_t inode, uint64_t first = 0, uint64_t last = UINT64_MAX);
   // Raises the size, and changes no page.
   Task<void> extend(uint64_t inode, uint64_t size);
+  // With the ACLs. It doesn't block. False: the kernel has no such inode.
+  bool expire_attributes(uint64_t inode) const;
+
+  // Waits for the directory's lock.
+  Task<void> drop_name(uint64_t directory, std::string name);
 
  private:
   static constexpr size_t kThreads = 4;
 
   template <typename Body>
-  Task<void> send(int code, Body body, uint32_t unreadable_bytes);
+  Task<void> send(OffloadPool& threads, int code, Body body, iovec tail);
 
   Reactor& reactor_;
   OffloadPool threads_;
+  OffloadPool name_threads_;  // Apart, because a lookup holds the directory's lock while its file's pages are dropped.
   int device_ = -1;
   size_t in_flight_ = 0;
 };

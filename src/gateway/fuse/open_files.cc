@@ -22,7 +22,7 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   const bool is_last_try = creates && (info.flags & O_EXCL) == 0 && find_retry(request) != nullptr;
   file::Reply reply;
   do {
-    reply = co_await session_.open(request_for(request, id, operation), wait.context());
+    reply = co_await client_.open(request_for(request, id, operation), wait.context());
     if (reply.status != Status::exists || !is_last_try) break;
     reply = co_await open_existing(request, id, std::get<file::op::Create>(operation).name, info.flags, wait.context());
   } while (reply.status == Status::not_found);
@@ -33,17 +33,25 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   const bool direct = (info.flags & O_APPEND) != 0 || smb_;
   info.fh = ++last_handle_ | (direct ? kDirectHandle : 0);
   info.direct_io = direct ? 1 : 0;
+  const bool is_cached = !direct && reply.file.after;
+  if (is_cached) {
+    const bool are_leased = client_.is_leased(reply.node, *reply.file.after, {});
+    info.keep_cache = cache_.open(reply.node.file_id(), *reply.file.after, are_leased) ? 1 : 0;
+  }
   bool delivered = false;
   if (!reply.file.after) {
     fail(request, Status::stale);
   } else if (creates) {
-    const fuse_entry_param entry = entry_of(reply);
+    const fuse_entry_param entry =
+        entry_of(reply.node, *reply.file.after, true, {id, std::get<file::op::Create>(operation).name});
     delivered = ::fuse_reply_create(request, &entry, &info) == 0;
+    kernel_.note_sent();
   } else {
     delivered = ::fuse_reply_open(request, &info) == 0;
   }
-  if (delivered && !direct) cache_.open(reply.node.file_id(), *reply.file.after);
-  if (!delivered) co_await session_.close(reply.node, context());
+  if (delivered) co_return;
+  if (is_cached) cache_.close(reply.node.file_id(), false);
+  co_await client_.close_file(reply.node, context());
 }
 
 bool Handlers::rely_on_locks(file::Request& request, fuse_ino_t id, uint64_t handle) const {
@@ -57,9 +65,9 @@ Task<void> Handlers::truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle
   if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
-  const file::Reply reply = co_await files_.call(std::move(wanted), wait.context());
+  const file::Reply reply = co_await client_.call(std::move(wanted), wait.context());
   if (reply.file.after) cache_.note_truncation(id, {*reply.file.after, asked});
-  answer(request, reply, Answer::attributes);
+  answer(request, reply, Answer::attributes, true);
 }
 
 Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint32_t size) {
@@ -67,39 +75,56 @@ Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, uint64_t handle, ui
   if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
   mem::BufChain data;
-  const file::Reply reply = co_await files_.read(std::move(wanted), offset, size, data, wait.context());
+  const file::Reply reply = co_await client_.read(std::move(wanted), offset, size, data, wait.context());
   if (!reply.ok()) co_return fail(request, reply.status);
   std::vector<iovec> vectors(data.slices().size());
   ::fuse_reply_iov(request, vectors.data(), static_cast<int>(data.to_iovecs(vectors)));
 }
 
-// `borrowed` is in libfuse's buffer, which the next request overwrites. An append's offset is only the kernel's guess.
-Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset,
-                           std::string_view borrowed, bool appends) {
-  Result<mem::BufChain> data = pool_.try_alloc_blocks(borrowed.size(), mem::kMaxBlock, mem::Purpose::client);
+Task<file::Reply> Handlers::write_through(file::Request wanted, std::optional<uint64_t> offset,
+                                          std::string_view borrowed, client::CallContext call) {
+  // Buffered writes need the pool too, so this one takes none of it while it waits for them.
+  Result<mem::BufChain> data;
+  if (!client_.is_dirty(wanted.node))
+    data = pool_.try_alloc_blocks(borrowed.size(), mem::kMaxBlock, mem::Purpose::client);
   std::string kept;
   if (data->empty()) {
     kept = borrowed;
     borrowed = kept;
+    (void)co_await client_.flush(wanted.node, call.cancel);
     data = co_await pool_.alloc_chain(kept.size(), mem::Purpose::client, requests_.token());
-    if (!data) co_return fail(request, Status::io_error);
+    if (!data) co_return file::Reply{.status = Status::io_error};
   }
   mem::copy_payload(pool_.copied(), *data, std::as_bytes(std::span(borrowed)));
+  co_return co_await client_.write(std::move(wanted), offset, *std::move(data), call);
+}
+
+// `borrowed` is in libfuse's buffer, which the next request overwrites. An append's offset is only the kernel's guess.
+Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset,
+                           std::string_view borrowed) {
   file::Request wanted = request_for(request, id, file::op::GetAttributes());
-  if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
+  if (!rely_on_locks(wanted, id, info.fh) || requests_.token().cancelled()) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
-  file::Reply reply = co_await (appends ? write_at_end(std::move(wanted), *std::move(data), wait.context())
-                                        : files_.write(std::move(wanted), offset, *std::move(data), wait.context()));
+  const std::optional<uint64_t> place = appends(info) ? std::nullopt : std::optional(offset);
+  file::Reply reply{.node = wanted.node};
+  // A mapping's pages may come after the last close, when nobody could be told of an error.
+  if (write_back_ && info.writepage == 0 && (info.flags & (O_DIRECT | O_DSYNC)) == 0)
+    reply.file.after = client_.buffer(wanted, place, borrowed);
+  if (reply.file.after) {
+    co_await client_.await_room(reply.node, wait.context().cancel);
+  } else {
+    reply = co_await write_through(std::move(wanted), place, borrowed, wait.context());
+  }
   if (!reply.ok()) co_return fail(request, reply.status);
   // The kernel raises the size over what others have appended. A cached write may hold a page lock, and can't wait.
-  if (appends && (handle & kDirectHandle) != 0) co_await refresh(reply, asked, PageCache::Use::pages);
+  if (!place && (info.fh & kDirectHandle) != 0) co_await refresh(reply, asked, PageCache::Use::pages);
   if (reply.file.after) cache_.note_write(id, {*reply.file.after, asked}, offset + borrowed.size());
   ::fuse_reply_write(request, borrowed.size());
 }
 
 // The kernel sends the parts of a large direct write in order, but doesn't wait between them.
-Task<void> Handlers::append(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset,
+Task<void> Handlers::append(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset,
                             std::string_view borrowed) {
   std::shared_ptr<Semaphore>& known = append_turns_[id];
   if (!known) known = std::make_shared<Semaphore>(files_.loop(), 1);
@@ -111,17 +136,13 @@ Task<void> Handlers::append(fuse_req_t request, fuse_ino_t id, uint64_t handle, 
     (void)co_await turns->take();
   }
   const Turn turn(*turns);
-  co_await write(request, id, handle, offset, borrowed, true);
+  co_await write(request, id, info, offset, borrowed);
   if (!turns->has_waiters()) append_turns_.erase(id);
 }
 
-Task<file::Reply> Handlers::write_at_end(file::Request wanted, mem::BufChain data, client::CallContext call) {
-  if (files_.client().map().format >= control::kRecoveryFormat)
-    co_return co_await files_.append(std::move(wanted), std::move(data), call);
-  // The leader may run a release that has no appends.
-  file::Reply found = co_await files_.call(wanted, call);
-  if (!found.ok()) co_return found;
-  co_return co_await files_.write(std::move(wanted), found.file.after->size, std::move(data), call);
+Task<void> Handlers::sync(fuse_req_t request, fuse_ino_t id) {
+  RequestWait wait(requests_, request);
+  fail(request, co_await client_.flush(node_of(id), wait.context().cancel));
 }
 
 Task<void> Handlers::punch_hole(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint64_t length) {
@@ -153,6 +174,7 @@ Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle
   RequestWait wait(requests_, request);
   if (lock.kind == file::Lock::Kind::exclusive || lock_owners_.contains({id, lock.owner}))
     co_await cache_.prepare_lock_change(id, lock);
+  (void)co_await client_.flush(node_of(id), wait.context().cancel);
   // The leader keeps no queue, so a waiter asks again and again.
   for (Duration pause = milliseconds(1);; pause = std::min(pause * 2, milliseconds(100))) {
     const PageCache::Tick asked = cache_.tick();
@@ -163,7 +185,8 @@ Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle
     if (reply.ok() && lock.kind != file::Lock::Kind::none) {
       // Earlier releases grant a lock without the attributes.
       if (!reply.file.after)
-        reply = co_await files_.call(request_for(request, id, file::op::GetAttributes()), wait.context());
+        reply = co_await client_.call(request_for(request, id, file::op::GetAttributes()), wait.context());
+      client_.add_buffered(reply);
       co_await refresh(reply, asked, PageCache::Use::pages);
     }
     if (reply.status == Status::locked && mode.drops_old) co_await unlock_all({id, lock.owner});
@@ -182,14 +205,16 @@ Task<void> Handlers::unlock_all(LockOwner owner) {
 
 // Closing any descriptor of a file releases the process's locks on it.
 Task<void> Handlers::flush(fuse_req_t request, LockOwner owner) {
+  RequestWait wait(requests_, request);
+  const Status flushed = co_await client_.flush(node_of(owner.first), wait.context().cancel);
   co_await unlock_all(owner);
-  fail(request, Status::ok);
+  fail(request, flushed);
 }
 
 // Locks that belong to the open file, as those of flock() do, get no flush.
 Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle) {
   const file::Node node = node_of(id);
-  if ((handle & kDirectHandle) == 0) cache_.close(id);
+  if ((handle & kDirectHandle) == 0) cache_.close(id, true);
   std::vector<LockOwner> owners;
   for (auto at = lock_owners_.lower_bound({id, 0}); at != lock_owners_.end() && at->first.first == id; ++at) {
     if (at->second == handle) owners.push_back(at->first);
@@ -197,7 +222,7 @@ Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle)
   for (const LockOwner& owner : owners) co_await unlock_all(owner);
   broken_handles_.erase(handle);
   fail(request, Status::ok);
-  co_await session_.close(node, context());
+  co_await client_.close_file(node, context());
 }
 
 }  // namespace cairn::fuse

@@ -121,7 +121,10 @@ void Handlers::add_name_operations(fuse_lowlevel_ops& table) {
           Answer::nothing);
   };
   table.readdir = [](fuse_req_t request, fuse_ino_t id, size_t room, off_t cookie, fuse_file_info* /*info*/) {
-    start(request, &Handlers::list, id, room, static_cast<uint64_t>(cookie));
+    start(request, &Handlers::list, id, room, static_cast<uint64_t>(cookie), false);
+  };
+  table.readdirplus = [](fuse_req_t request, fuse_ino_t id, size_t room, off_t cookie, fuse_file_info* /*info*/) {
+    start(request, &Handlers::list, id, room, static_cast<uint64_t>(cookie), true);
   };
 }
 
@@ -171,10 +174,13 @@ void Handlers::add_data_operations(fuse_lowlevel_ops& table) {
   };
   table.write = [](fuse_req_t request, fuse_ino_t id, const char* data, size_t size, off_t offset,
                    fuse_file_info* info) {
-    const std::string_view bytes(data, size);
-    if ((info->flags & O_APPEND) != 0 && info->writepage == 0)
-      return start(request, &Handlers::append, id, info->fh, static_cast<uint64_t>(offset), bytes);
-    start(request, &Handlers::write, id, info->fh, static_cast<uint64_t>(offset), bytes, false);
+    start(request, appends(*info) ? &Handlers::append : &Handlers::write, id, *info, static_cast<uint64_t>(offset),
+          std::string_view(data, size));
+  };
+  // Without write-back everything is durable when it is answered. The kernel takes ENOSYS for success, and stops
+  // asking.
+  table.fsync = [](fuse_req_t request, fuse_ino_t id, int /*only_data*/, fuse_file_info* /*info*/) {
+    of(request).write_back_ ? start(request, &Handlers::sync, id) : void(::fuse_reply_err(request, ENOSYS));
   };
   // Space can't be reserved. posix_fallocate() then writes instead.
   table.fallocate = [](fuse_req_t request, fuse_ino_t id, int mode, off_t offset, off_t length, fuse_file_info* info) {
@@ -202,7 +208,6 @@ void Handlers::add_data_operations(fuse_lowlevel_ops& table) {
   };
 }
 
-// There is no fsync, which the kernel takes for success: everything is durable when it is answered.
 fuse_lowlevel_ops Handlers::operations() {
   fuse_lowlevel_ops table{};
   table.init = &negotiate;

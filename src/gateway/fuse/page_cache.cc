@@ -9,9 +9,6 @@
 namespace cairn::fuse {
 namespace {
 
-// For the process that got a reply to apply it, before a notification would void it.
-constexpr Duration kTimeToApply = milliseconds(5);
-
 auto permissions_of(auto& attributes) { return std::tie(attributes.mode, attributes.uid, attributes.gid); }
 
 }  // namespace
@@ -21,16 +18,34 @@ std::shared_ptr<PageCache::File> PageCache::find(uint64_t inode) const {
   return found == files_.end() ? nullptr : found->second;
 }
 
-void PageCache::open(uint64_t inode, const file::Attributes& attributes) {
+bool PageCache::open(uint64_t inode, const file::Attributes& attributes, bool are_leased) {
   std::shared_ptr<File>& file = files_[inode];
-  if (!file) file = std::make_shared<File>(loop_, attributes, tick());
+  if (!file) {
+    file = std::make_shared<File>(loop_, attributes, tick());
+    const auto closed = closed_.extract(inode);
+    file->awaits_drop = closed.empty() || closed.mapped() != attributes.ctime;
+  }
   ++file->handles;
+  return are_leased && !file->awaits_drop && file->pages_ctime == attributes.ctime;
 }
 
-void PageCache::close(uint64_t inode) {
+void PageCache::close(uint64_t inode, bool was_opened) {
   const auto found = files_.find(inode);
   ASSERT(found != files_.end());
-  if (--found->second->handles == 0) files_.erase(found);
+  File& file = *found->second;
+  if (was_opened) file.awaits_drop = false;
+  if (--file.handles > 0) return;
+  if (!file.awaits_drop && file.pages_ctime != 0) closed_[inode] = file.pages_ctime;
+  files_.erase(found);
+}
+
+bool PageCache::is_current(uint64_t inode, const file::Attributes& attributes) const {
+  const std::shared_ptr<File> file = find(inode);
+  return !file || (file->pages_ctime == attributes.ctime && file->shown.size == attributes.size);
+}
+
+void PageCache::note_notification(uint64_t inode) {
+  if (const std::shared_ptr<File> file = find(inode)) file->disturbed = tick();
 }
 
 // Replies overtake each other. The ctime alone can't order them, because a recovery may take it back.
@@ -79,6 +94,7 @@ void PageCache::note_write(uint64_t inode, const Observation& seen, uint64_t end
   const std::shared_ptr<File> file = find(inode);
   if (!file) return;
   observe(*file, seen);
+  file->pages_ctime = 0;  // A buffered write may yet fail, and leave the ctime as it is.
   file->shown.size = std::max(file->shown.size, end);
   file->disturbed = tick();
 }

@@ -31,12 +31,20 @@ class PageCache {
     pages,       // the reply carries none, and any page may be used next
   };
 
+  // For the process that got a reply to apply it, before a notification would void it.
+  static constexpr Duration kTimeToApply = milliseconds(5);
+
   PageCache(Loop& loop, Notifier& notifier) : loop_(loop), notifier_(notifier) {}
 
   Tick tick() { return ++clock_; }
-  // For each handle that uses the cache. The kernel drops a file's pages when it is opened.
-  void open(uint64_t inode, const file::Attributes& attributes);
-  void close(uint64_t inode);
+  // For each handle that uses the cache. False: the kernel has to drop the pages when it opens the file.
+  bool open(uint64_t inode, const file::Attributes& attributes, bool are_leased);
+  // `was_opened`: the kernel has got the handle.
+  void close(uint64_t inode, bool was_opened);
+  void forget(uint64_t inode) { closed_.erase(inode); }
+  // Whether the kernel may take these attributes without refresh(), and read pages under them without asking.
+  bool is_current(uint64_t inode, const file::Attributes& attributes) const;
+  void note_notification(uint64_t inode);
 
   // Returns the attributes for the reply, which must follow at once.
   Task<file::Attributes> refresh(uint64_t inode, Observation seen, Use use);
@@ -56,7 +64,8 @@ class PageCache {
     Observation newest;      // `asked`: when they arrived
     file::Attributes shown;  // the size and permissions that the kernel has
     int64_t pages_ctime;
-    Tick disturbed = 0;  // the kernel may ignore replies to earlier requests
+    bool awaits_drop = false;  // older pages may be left until the kernel has finished an open
+    Tick disturbed = 0;        // the kernel may ignore replies to earlier requests
     Time quiet_until{};
     bool was_write_locked = false;
   };
@@ -70,6 +79,7 @@ class PageCache {
   Notifier& notifier_;
   Tick clock_ = 0;
   std::unordered_map<uint64_t, std::shared_ptr<File>> files_;
+  std::unordered_map<uint64_t, int64_t> closed_;  // the ctimes of their pages
 };
 
 }  // namespace cairn::fuse

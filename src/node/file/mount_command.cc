@@ -153,6 +153,7 @@ int run_mount_command(int argc, const char* const* argv) {
   app.add_option("--key-file", options.key_file, "holds the cluster key")->required()->type_name("FILE");
   app.add_flag("--tls", options.tls, "encrypt the connections, also if the nodes don't insist");
   app.add_flag("--read-only", options.mount.read_only, "refuse all changes");
+  app.add_flag("--write-back", options.mount.write_back, "buffer writes until fsync or close");
   app.add_flag("--smb", options.mount.smb, "the mount is that of a node's Samba")->group("");
   app.add_flag("--foreground", options.foreground, "stay, and log to standard error");
   try {

@@ -1,0 +1,71 @@
+// KernelCache: the attributes and names that the kernel has been told to keep, and their recall.
+//
+// Invariant: the kernel's timeouts end before the lease does. So it stops using them even if this process can't run.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "file/leases/lease_holder.h"
+#include "gateway/fuse/directory_names.h"
+#include "gateway/fuse/page_cache.h"
+
+namespace cairn::fuse {
+
+class KernelCache final : public file::LeaseHolder::Listener {
+ public:
+  using Name = DirectoryNames::Name;
+  static constexpr Duration kTimeout = seconds(1);
+  // The kernel counts a timeout from when the process that has asked runs again.
+  static constexpr Duration kWakeTime = milliseconds(500);
+  static constexpr Duration kLifetime = kTimeout + kWakeTime;
+
+  KernelCache(Loop& loop, Notifier& notifier, PageCache& pages)
+      : loop_(loop), notifier_(notifier), pages_(pages), tasks_(loop) {}
+
+  // For a reply that is sent at once, and followed by note_sent(). They return the timeout in seconds.
+  double keep_attributes(uint64_t inode);
+  double keep_name(Name name, uint64_t inode);
+  void note_sent();
+  // The kernel moves a name with its timeout.
+  void note_rename(const Name& from, const Name& to);
+  DirectoryNames& directories() { return directories_; }
+  // Before a lookup's reply shows a directory.
+  Task<void> drop_old_name(uint64_t inode, uint64_t parent);
+
+  Task<void> release(file::Lease lease, bool is_recall, CancelToken cancel) override;
+  Task<void> release_all(CancelToken cancel) override;
+  Task<void> close() { return tasks_.close(); }
+
+ private:
+  struct File {
+    Time attributes_since{};
+    std::map<Name, Time> names;  // since when
+  };
+
+  File& touch(uint64_t inode);
+  void forget_expired();
+  bool expire_attributes(uint64_t inode);
+  Task<void> release_attributes(uint64_t inode, bool is_recall, CancelToken cancel);
+  Task<void> release_names(uint64_t inode, bool is_recall, CancelToken cancel);
+  Task<void> drop_name(Name name, std::shared_ptr<Event> dropped);
+
+  Loop& loop_;
+  Notifier& notifier_;
+  PageCache& pages_;
+  std::unordered_map<uint64_t, File> files_;
+  std::map<Name, uint64_t> inodes_;
+  DirectoryNames directories_;
+  std::shared_ptr<Event> old_name_dropped_;
+  std::vector<uint64_t> unsent_;
+  Time last_kept_{};
+  Time next_sweep_{};
+  Scope tasks_;
+};
+
+}  // namespace cairn::fuse

@@ -1,0 +1,186 @@
+#!/usr/bin/env python3
+"""What FUSE mounts cache and buffer under leases, and what happens to it when others come, or a mount stops."""
+
+import contextlib
+import errno
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import files, suite  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
+from cairntest.node import bin_folder  # noqa: E402
+
+MIB = 1 << 20
+
+
+@contextlib.contextmanager
+def frozen(process):
+    process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        process.send_signal(signal.SIGCONT)
+
+
+def overwrite(path):
+    with open(path, "r+b") as opened:
+        opened.write(b"DA")
+
+
+def look_at(top):
+    """All that programs can learn of a tree."""
+    seen = {}
+    for path in (top, *top.rglob("*")):
+        found = path.lstat()
+        content = os.readlink(path) if path.is_symlink() else path.read_bytes() if path.is_file() else None
+        xattrs = {name: os.getxattr(path, name) for name in os.listxattr(path, follow_symlinks=False)}
+        seen[str(path.relative_to(top))] = (found.st_ino, found.st_mode, found.st_nlink, found.st_size,
+                                            found.st_ctime_ns, content, xattrs, (path / "new").exists())
+    return seen
+
+
+@unittest.skipUnless(os.geteuid() == 0 and os.path.exists("/dev/fuse"), "mounting needs root and /dev/fuse")
+class Leases(files.FileTest):
+    settings = {"reactors": 1, "mode": "economy"}
+
+    def setUp(self):
+        super().setUp()
+        self.here, self.process = self.enterContext(files.mounted(self.node, self.name, "--write-back"))
+        self.there, _ = self.enterContext(files.mounted(self.node, self.name))
+        self.await_cached(self.here)
+
+    def is_local(self, work, *arguments):
+        before = self.node.metric("file_requests_total")
+        work(*arguments)
+        return self.node.metric("file_requests_total") == before
+
+    def await_cached(self, top):
+        look_at(top)
+        eventually(lambda: self.is_local(look_at, top), "it needs no request", 30)
+
+    def open(self, path, flags=os.O_RDWR | os.O_CREAT):
+        return self.enterContext(os.fdopen(os.open(path, flags), "r+b", buffering=0))
+
+    def test_an_unchanged_tree_costs_no_request_and_each_change_shows_at_once(self):
+        changes = {
+            "create": lambda top: (top / "d/new").touch(),
+            "overwrite": lambda top: overwrite(top / "d/f"),
+            "truncate": lambda top: os.truncate(top / "d/f", 1),
+            "chmod": lambda top: (top / "d/f").chmod(0o600),
+            "xattr": lambda top: os.setxattr(top / "d/f", "user.a", b"2"),
+            "link": lambda top: os.link(top / "d/f", top / "new"),
+            "remove": lambda top: (top / "d/f").unlink(),
+            "replace": lambda top: (top / "link").rename(top / "d/f"),
+            "move": lambda top: (top / "d").rename(top / "new"),
+        }
+        for name, change in changes.items():
+            for changer in self.here, self.there:
+                with self.subTest(name=name, own=changer == self.here):
+                    top = self.here / f"{name}-{changer.name}"
+                    (top / "d").mkdir(parents=True)
+                    (top / "d/f").write_bytes(b"data" * 10_000)
+                    (top / "link").symlink_to("nowhere")
+                    os.setxattr(top / "d/f", "user.a", b"1")
+                    self.await_cached(top)
+                    before = look_at(top)
+                    change(changer / top.name)
+                    after = look_at(top)
+                    self.assertNotEqual(after, before)
+                    self.assertEqual(after, look_at(self.there / top.name))
+                    for path in before:
+                        self.assertEqual(os.path.lexists(top / path), path in after)
+
+    def test_a_long_listing_has_each_entry_once(self):
+        names = [f"{number:0{1 + number % 100}}" for number in range(1200)]
+        for name in names:
+            os.mknod(self.there / name)
+        for _ in range(2):
+            self.assertEqual(os.listdir(self.here), names)
+        for entry in os.scandir(self.here):
+            os.unlink(entry)
+        self.assertEqual(os.listdir(self.there), [])
+
+    def test_a_directory_that_another_mount_has_moved_can_be_moved_again(self):
+        for name in "parent", "moved":
+            (self.here / name).mkdir()
+        for _ in range(10):
+            (self.there / "moved").rename(self.there / "parent/moved")
+            (self.here / "parent/moved").rename(self.here / "moved")
+        self.assertEqual(sorted(look_at(self.there)), [".", "moved", "parent"])
+
+    def test_a_file_that_was_opened_under_a_lease_outlives_its_name(self):
+        for remover in self.here, self.there:
+            (self.here / "f").write_bytes(b"kept")
+            self.await_cached(self.here)
+            held = self.open(self.here / "f", os.O_RDWR | os.O_APPEND)
+            (remover / "f").unlink()
+            self.assertEqual(os.pread(held.fileno(), 9, 0), b"kept")
+
+    def test_buffered_changes_reach_other_mounts_and_snapshots(self):
+        # Started first, because a child process closes the files, and so flushes them.
+        snapshot = subprocess.Popen(["sh", "-c", 'read go && "$@"', "sh", bin_folder() / "cairn", "--data",
+                                     self.node.data, "fs", "snapshot", "create", f"{self.name}@now"],
+                                    stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
+        seen, saved = self.open(self.here / "seen"), self.open(self.here / "saved")
+        eventually(lambda: self.is_local(seen.write, b"x"), "writes are buffered", 30)
+        os.fchmod(seen.fileno(), 0o640)
+        os.utime(seen.fileno(), (5, 6))
+        for top in self.here, self.there:
+            found = (top / "seen").stat()
+            self.assertEqual((found.st_size, found.st_mode & 0o777, found.st_mtime), (seen.tell(), 0o640, 6))
+        saved.write(b"in the snapshot")
+        snapshot.communicate(b"\n")
+        self.assertEqual((self.there / ".snapshots/now/saved").read_bytes(), b"in the snapshot")
+
+    def test_what_was_synced_or_closed_outlives_the_mount(self):
+        content = os.urandom(40 * MIB + 1)
+        (self.here / "closed").write_bytes(content)
+        synced = self.open(self.here / "synced")
+        always = self.open(self.here / "always", os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_DSYNC)
+        for opened in synced, always:
+            opened.write(b"durable")
+        os.fsync(synced.fileno())
+        self.process.kill()
+        self.process.wait()
+        for opened in synced, always:
+            self.assertRaises(OSError, opened.close)
+        self.assertTrue((self.there / "closed").read_bytes() == content)
+        self.assertEqual({(self.there / name).read_bytes() for name in ("synced", "always")}, {b"durable"})
+
+    def test_a_refused_flush_is_reported(self):
+        self.fs("quota", self.name, "--size", "1MiB")
+        with self.assertRaises(OSError) as caught:
+            (self.here / "f").write_bytes(bytes(2 * MIB))
+        self.assertEqual(caught.exception.errno, errno.EDQUOT)
+        self.assertEqual((self.here / "f").read_bytes(), (self.there / "f").read_bytes())
+        (self.here / "f").write_bytes(b"fits")
+        self.assertEqual((self.there / "f").read_bytes(), b"fits")
+
+    def test_a_frozen_mount_serves_nothing_old_and_replaces_nothing_new(self):
+        for name in "read", "removed":
+            (self.here / name).write_bytes(b"old")
+        self.await_cached(self.here)
+        removed = self.open(self.here / "removed", os.O_RDWR | os.O_APPEND)
+        untouched, replaced = self.open(self.here / "untouched"), self.open(self.here / "replaced")
+        for opened in untouched, replaced:
+            eventually(lambda: self.is_local(os.pwrite, opened.fileno(), b"old", 0), "writes are buffered", 30)
+        with frozen(self.process):
+            for name in "read", "replaced":
+                (self.there / name).write_bytes(b"new")
+            (self.there / "removed").unlink()
+        self.assertEqual((self.here / "read").read_bytes(), b"new")
+        self.assertFalse((self.here / "removed").exists())
+        self.assertEqual(os.pread(removed.fileno(), 9, 0), b"old")
+        untouched.close()
+        self.assertRaisesRegex(OSError, "Input/output", replaced.close)
+        for top in self.here, self.there:
+            self.assertEqual([(top / name).read_bytes() for name in ("untouched", "replaced")], [b"old", b"new"])
+
+
+if __name__ == "__main__":
+    suite.main()
