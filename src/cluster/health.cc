@@ -14,6 +14,7 @@
 #include "cluster/planner/feasibility.h"
 #include "cluster/planner/planner.h"
 #include "cluster/planner/split_planner.h"
+#include "cluster/recovery/recovery_plan.h"
 #include "control/balance.h"
 #include "control/pools.h"
 
@@ -131,26 +132,48 @@ bool single_node_has_work(const Survey& survey, const std::vector<GroupCondition
   return control::next_move(survey.map, load).value_or(std::nullopt).has_value();
 }
 
-// A node can't be removed the usual way.
-bool needs_recovery(const Survey& survey, const Health& health) {
-  // Groups and etcd may only be electing their leaders.
-  const auto is_silent = [](const NodeSummary& node) { return node.state != NodeState::up; };
-  if (health.nodes.size() > 2 && std::ranges::count_if(health.nodes, is_silent) == 1 &&
-      std::ranges::find_if(health.nodes, is_silent)->silent_for < kUsualElectionTime) {
-    return false;
-  }
-  const auto lacks_quorum = [](const PoolSummary& pool) { return pool.replicas > 1 && pool.unavailable_groups > 0; };
-  return !survey.etcd.problem.empty() || std::ranges::any_of(health.pools, lacks_quorum);
-}
-
-// It has just lost its leader, and enough replicas are left.
-bool is_electing(const GroupCondition& group) {
+// It may have just lost its leader, and enough replicas are left.
+bool may_be_electing(const GroupCondition& group) {
   const auto absent = static_cast<size_t>(std::ranges::count(group.replicas, true, &ReplicaCondition::absent));
   return 2 * absent < group.replicas.size() &&
          std::ranges::all_of(group.replicas, [&](auto& replica) { return replica.absent_for < kUsualElectionTime; });
 }
 
-void explain_groups(const Survey& survey, const std::vector<GroupCondition>& groups, Health& health) {
+bool may_etcd_be_electing(const Survey& survey) {
+  const auto works = [&](const control::NodeEntry& node) { return node.runs_etcd && survey.is_up(node.id); };
+  const auto members = std::ranges::count(survey.map.nodes, true, &control::NodeEntry::runs_etcd);
+  return survey.etcd.failed_for < kUsualElectionTime && 2 * std::ranges::count_if(survey.map.nodes, works) > members;
+}
+
+// What will not get better by waiting.
+struct Outlook {
+  std::set<engine::GroupId> stuck{};  // they have no leader, and are not electing one
+  bool needs_recovery = false;        // a node can't be removed the usual way
+  bool outage = false;
+};
+
+Outlook outlook_of(const Survey& survey, const std::vector<GroupCondition>& groups) {
+  Outlook outlook{.outage = is_outage(survey, groups)};
+  std::set<engine::GroupId> electing;
+  for (engine::GroupId id; id.value < groups.size(); ++id) {
+    if (!groups[id.value].leader) (may_be_electing(groups[id.value]) ? electing : outlook.stuck).insert(id);
+  }
+  // The absence of a node that responds to pings and sends no report has no duration, so the others' logs must tell.
+  if (!electing.empty() && survey.map.is_cluster()) {
+    if (const Result<RecoveryPlan> recovery = plan_recovery(survey, {.groups = electing})) {
+      for (const GroupRecovery& restart : recovery->groups) outlook.stuck.insert(restart.group);
+    } else {
+      outlook.stuck.merge(electing);
+    }
+  }
+  outlook.needs_recovery =
+      (!survey.etcd.problem.empty() && !may_etcd_be_electing(survey)) ||
+      std::ranges::any_of(outlook.stuck, [&](engine::GroupId id) { return groups[id.value].wanted > 1; });
+  return outlook;
+}
+
+void explain_groups(const Survey& survey, const std::vector<GroupCondition>& groups, const Outlook& outlook,
+                    Health& health) {
   const control::Topology topology(survey.map);
   uint32_t wanted = 0;  // by the degraded groups, at most
   std::set<std::string> needed;
@@ -158,7 +181,8 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
   Duration degraded_for{};
   size_t fewest = SIZE_MAX;
   bool absences = false;
-  for (const GroupCondition& group : groups) {
+  for (engine::GroupId id; id.value < groups.size(); ++id) {
+    const GroupCondition& group = groups[id.value];
     if (group.is_degraded()) {
       fewest = std::min(fewest, group.whole_replicas());
       wanted = std::max(wanted, group.wanted);
@@ -168,7 +192,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
       absences = true;
       Duration& longest = group.leader ? degraded_for : unavailable_for;
       longest = std::max(longest, replica.absent_for);
-      if (!group.leader && !is_electing(group)) needed.insert(survey.map.nodes[topology.node_of(replica.slot)].name);
+      if (outlook.stuck.contains(id)) needed.insert(survey.map.nodes[topology.node_of(replica.slot)].name);
     }
   }
   if (health.unavailable_groups > 0 && !health.is_cluster) {
@@ -184,12 +208,12 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
             : fmt::format("bring back these nodes or their devices: {}; if they are lost: cairn cluster recover",
                           fmt::join(needed, ", ")));
   }
-  if (is_outage(survey, groups)) {
+  if (outlook.outage) {
     health.problems.emplace_back(
         "rebuild_paused", "rebuilding is paused because too many nodes are down", Duration{},
         "missing replicas are not replaced",
         fmt::format("bring the nodes back; if they are lost: {}",
-                    needs_recovery(survey, health) ? "cairn cluster recover" : "cairn node remove NODE --dead"));
+                    outlook.needs_recovery ? "cairn cluster recover" : "cairn node remove NODE --dead"));
   }
   const auto staying = static_cast<size_t>(std::ranges::count(survey.map.nodes, false, &control::NodeEntry::removing));
   if (health.degraded_groups > 0) {
@@ -282,39 +306,46 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
   }
 }
 
-std::string cure_of_silent(const Survey& survey, const NodeSummary& node, const Health& health) {
+std::string cure_of_silent(const Survey& survey, const NodeSummary& node, const Outlook& outlook) {
   if (node.silent_for > seconds(2) && is_known_to_run(survey, node.entry.id))
     return "it runs: repair the network to it, or restart it if it hangs";
   // Without silence it responds to pings, and sends no report.
   const char* first = node.silent_for == Duration{} ? "restart it if it hangs," : "start it";
   const std::string if_lost =
-      needs_recovery(survey, health) ? "cluster recover" : fmt::format("node remove {} --dead", node.entry.name);
+      outlook.needs_recovery ? "cluster recover" : fmt::format("node remove {} --dead", node.entry.name);
   return fmt::format("{} or repair its network; if it is lost: cairn {}", first, if_lost);
 }
 
-std::string danger_of_silent(const Survey& survey, const NodeSummary& node, bool outage) {
+std::string danger_of_silent(const Survey& survey, const NodeSummary& node, const Outlook& outlook) {
   if (node.replicas == 0) return "none: it holds no replicas";
-  std::string danger = "one replica is missing in " + count_of(node.replicas, "group");
-  if (!outage)
-    danger +=
-        fmt::format("; after {} it is rebuilt on another node, if one has room", format_duration(survey.rebuild_after));
+  size_t replicated = node.replicas;
   std::set<std::string> pools;
   for (const control::GroupEntry& group : survey.map.groups) {
-    if (group.replicas.size() == 1 && std::ranges::count(node.devices, group.replicas.front().device) > 0)
-      pools.emplace(control::name_of(survey.map, group.pool));
+    if (group.replicas.size() > 1 || std::ranges::count(node.devices, group.replicas.front().device) == 0) continue;
+    pools.emplace(control::name_of(survey.map, group.pool));
+    --replicated;
   }
-  if (pools.empty()) return danger;
-  return fmt::format("it has the only copy of some data in '{}', which its removal discards; {}",
-                     fmt::join(pools, "', '"), danger);
+  std::vector<std::string> dangers;
+  if (replicated > 0) dangers.push_back("one replica is missing in " + count_of(replicated, "group"));
+  if (replicated > 0 && !outlook.outage && !outlook.needs_recovery) {
+    dangers.push_back(
+        fmt::format("after {} it is rebuilt on another node, if one has room", format_duration(survey.rebuild_after)));
+  }
+  if (!pools.empty()) {
+    dangers.push_back(fmt::format(
+        "the node has the only copy of some data in '{}', which can't be rebuilt, and which its removal discards",
+        fmt::join(pools, "', '")));
+  }
+  return fmt::to_string(fmt::join(dangers, "; "));
 }
 
-void explain_nodes(const Survey& survey, bool outage, Health& health) {
+void explain_nodes(const Survey& survey, const Outlook& outlook, Health& health) {
   for (const NodeSummary& node : health.nodes) {
     const std::string& name = node.entry.name;
     if (node.state != NodeState::up) {
       health.problems.emplace_back("node_down", fmt::format("node {} at {} does not respond", name, node.entry.address),
-                                   node.silent_for, danger_of_silent(survey, node, outage),
-                                   cure_of_silent(survey, node, health));
+                                   node.silent_for, danger_of_silent(survey, node, outlook),
+                                   cure_of_silent(survey, node, outlook));
       continue;
     }
     if (const std::string& why = survey.nodes.at(node.entry.id).report->not_serving; !why.empty()) {
@@ -382,8 +413,9 @@ Health health_of(const Survey& survey) {
            std::ranges::all_of(group.replicas, [](auto& replica) { return replica.leaving || replica.is_whole(); });
   });
   count_groups(survey, groups, health);
-  explain_groups(survey, groups, health);
-  explain_nodes(survey, is_outage(survey, groups), health);
+  const Outlook outlook = outlook_of(survey, groups);
+  explain_groups(survey, groups, outlook, health);
+  explain_nodes(survey, outlook, health);
   const bool etcd_down = !survey.etcd.problem.empty();
   if (etcd_down) {
     health.problems.emplace_back("etcd_unavailable", "etcd is unavailable: " + survey.etcd.problem,

@@ -18,6 +18,25 @@ std::vector<std::string> codes_of(const Health& health) {
   return codes;
 }
 
+Problem problem_in(const Survey& survey, std::string_view code) {
+  const Health health = health_of(survey);
+  const auto found = std::ranges::find(health.problems, code, &Problem::code);
+  EXPECT_NE(found, health.problems.end()) << code;
+  return found == health.problems.end() ? Problem() : *found;
+}
+
+// Of three nodes, n2 led the only group and sends no report. The others have not elected a leader yet.
+Survey survey_of_election(Duration silent_for) {
+  Survey survey = cluster_of(3, 1).survey();
+  const GroupCondition group = assess(survey).front();
+  LogReport log{.last = {2, 9}};
+  log.members.voters = {raft::MemberId(1), raft::MemberId(2), raft::MemberId(3)};
+  for (const ReplicaCondition& replica : group.replicas)
+    survey.nodes[replica.node].report->replicas = {{.member = replica.member, .log = log}};
+  survey.nodes[ModelCluster::node_id(2)] = {.silent_for = silent_for};
+  return survey;
+}
+
 TEST(Health, AvailableSpaceIsWhatFitsAfterReplication) {
   ModelCluster model = cluster_of(3);
   model.group_bytes = 0;
@@ -95,6 +114,50 @@ TEST(Health, NamesTheNodesThatAQuorumNeeds) {
   ASSERT_THAT(codes_of(health), ElementsAre("groups_unavailable", "rebuild_paused", "node_down", "node_down"));
   EXPECT_THAT(health.problems[0].cure, HasSubstr("n0, n2"));
   EXPECT_EQ(health.pools[0].capacity.available_bytes, 0U);
+}
+
+TEST(Health, AdvisesNoRecoveryDuringAnElection) {
+  for (const Duration silent_for : {Duration{}, seconds(1)}) {
+    Survey survey = survey_of_election(silent_for);
+    survey.etcd = {.problem = "no leader", .failed_for = seconds(1)};
+    EXPECT_THAT(problem_in(survey, "node_down").cure, testing::EndsWith("cairn node remove n2 --dead"));
+    EXPECT_THAT(problem_in(survey, "groups_unavailable").cure, HasSubstr("wait for the election"));
+  }
+  EXPECT_THAT(problem_in(survey_of_election(seconds(60)), "node_down").cure, HasSubstr("cairn cluster recover"));
+}
+
+TEST(Health, AdvisesRecoveryIfAQuorumNeedsANodeThatOnlyRespondsToPings) {
+  using Change = void (*)(Survey&, NodeReport&);
+  for (const Change change : std::initializer_list<Change>{
+           [](Survey&, NodeReport& other) { other.shards[0].problem = other.shards[1].problem = "io_error"; },
+           [](Survey&, NodeReport& other) { other.replicas[0].log->abstains = true; },
+           [](Survey& survey, NodeReport&) { survey.etcd = {.problem = "no leader", .failed_for = seconds(60)}; }}) {
+    Survey survey = survey_of_election({});
+    change(survey, *survey.nodes[ModelCluster::node_id(1)].report);
+    const Problem problem = problem_in(survey, "node_down");
+    EXPECT_THAT(problem.cure, testing::EndsWith("if it is lost: cairn cluster recover"));
+    EXPECT_EQ(problem.danger, "one replica is missing in 1 group");
+  }
+}
+
+TEST(Health, PromisesNoRebuildOfAnOnlyCopy) {
+  ModelCluster unreplicated = cluster_of(3, 16, 1);
+  unreplicated.down[ModelCluster::node_id(2)] = seconds(90);
+  EXPECT_EQ(
+      problem_in(unreplicated.survey(), "node_down").danger,
+      "the node has the only copy of some data in 'default', which can't be rebuilt, and which its removal discards");
+
+  ModelCluster mixed = cluster_of(3, 16);
+  control::upgrade_format(mixed.map);
+  ASSERT_EQ(mixed.apply(create_pool(mixed.survey(), "scratch", {.replicas = 1})), Errc::ok);
+  mixed.settle();
+  mixed.down = unreplicated.down;
+  const Problem problem = problem_in(mixed.survey(), "node_down");
+  const auto replicated = std::ranges::count(mixed.map.groups, control::kDefaultPool, &control::GroupEntry::pool);
+  EXPECT_THAT(problem.danger,
+              HasSubstr("missing in " + std::to_string(replicated) + " groups; after 10m it is rebuilt"));
+  EXPECT_THAT(problem.danger, HasSubstr("'scratch', which can't be rebuilt"));
+  EXPECT_THAT(problem.cure, HasSubstr("cairn node remove n2 --dead"));
 }
 
 TEST(Health, AClusterOfOneAsksForNodes) {
