@@ -7,7 +7,7 @@
 #include "base/typed_text.h"
 #include "block/mapped_chunks.h"
 #include "block/member_numbers.h"
-#include "block/pool_groups.h"
+#include "block/pool_losses.h"
 #include "block/target_names.h"
 #include "block/volume_manager.h"
 #include "control/pool_names.h"
@@ -85,15 +85,6 @@ Result<LayerId> add_layer(CatalogEdit& edit, uint64_t family, uint32_t parent) {
   const LayerId id{family, std::max(edit.next().next_layer(family), edit.used_layers[family] + 1)};
   edit.put(LayerRecord{.id = id, .parent = parent, .since = edit.epoch});
   return id;
-}
-
-bool may_lack_chunks(const client::Client& client, const std::vector<LayerRecord>& layers,
-                     const std::set<engine::GroupId>& unavailable) {
-  const uint64_t since = std::ranges::min(layers, {}, &LayerRecord::since).since;
-  return std::ranges::any_of(client.all_groups(), [&](engine::GroupId group) {
-    return (client.lost_chunks(group) > since || unavailable.contains(group)) &&
-           may_hold(client, group, layers.front().id);
-  });
 }
 
 Result<void> add_member(CatalogEdit& edit, const std::string& name, Id128 volume, uint32_t number,
@@ -236,15 +227,16 @@ Task<Result<uint64_t>> VolumeManager::mapped_bytes(std::string name, CallContext
 }
 
 bool VolumeManager::may_have_lost(const VolumeRecord& volume) const {
-  return may_lack_chunks(context_.client, catalog_.chain(volume.layer), {});
+  return PoolLosses(context_.client).affect(catalog_.chain(volume.layer));
 }
 
 Task<Result<std::vector<std::string>>> VolumeManager::find_lost(std::set<engine::GroupId> unavailable,
                                                                 CallContext context) {
   CO_TRY(const Catalog stored, co_await Catalog::load(context_.client, context));
+  const PoolLosses losses(context_.client, unavailable);
   std::vector<std::string> names;
   for (const auto& [name, volume] : stored.volumes) {
-    if (may_lack_chunks(context_.client, stored.chain(volume.layer), unavailable)) names.push_back(name);
+    if (losses.affect(stored.chain(volume.layer))) names.push_back(name);
   }
   co_return names;
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "block/pool_losses.h"
 #include "node/faults/fault_detector.h"
 #include "node/part.h"
 
@@ -89,15 +90,11 @@ Task<Result<void>> VolumeKeeper::start_alone() {
 
 std::optional<Alarm> VolumeKeeper::loss_alarm() const {
   if (!running_) return std::nullopt;
-  const uint64_t last_loss = std::ranges::max_element(map().groups, {}, &control::GroupEntry::lost_chunks)->lost_chunks;
-  if (last_loss == 0) return std::nullopt;
+  const block::PoolLosses losses(storage_->client());
+  if (losses.empty()) return std::nullopt;
   const block::Catalog& catalog = manager_->catalog();
-  // The exact test looks at every group, so it is made once for each pool and age.
-  std::set<std::pair<control::PoolId, uint64_t>> tested;
   for (const auto& [name, volume] : catalog.volumes) {
-    const uint64_t since = std::ranges::min(catalog.chain(volume.layer), {}, &block::LayerRecord::since).since;
-    if (since >= last_loss || !tested.emplace(volume.layer.pool(), since).second || !manager_->may_have_lost(volume))
-      continue;
+    if (!losses.affect(catalog.chain(volume.layer))) continue;
     return Alarm{.code = "volume_data_lost",
                  .what = fmt::format("volume {} may have lost data; cairn check lost lists all such volumes", name),
                  .danger = "I/O to the lost ranges fails",
