@@ -9,7 +9,7 @@ from cairntest.crc32c import crc32c, without_field
 
 PAGE, UNIT, MIB = 4 << 10, 64 << 10, 1 << 20
 HEADER_COPIES = (0, 512 << 10)
-KINDS = {1: "noop", 2: "write", 3: "delete", 4: "discard", 5: "keys", 6: "zero", 7: "clone", 8: "scatter"}
+KINDS = {1: "noop", 2: "write", 3: "delete", 4: "discard", 5: "keys", 6: "zero", 7: "clone", 8: "scatter", 9: "state"}
 
 
 def pages_of(size):
@@ -164,7 +164,7 @@ class Shard:
         meta = self.read(at, meta_bytes)
         if crc != without_field(meta, 8):
             return None
-        assert version in (1, 2), "a newer release wrote this"
+        assert version in (1, 2, 3), "a newer release wrote this"
         records, record_at, inline_at = [], 64, at + meta_bytes
         for _ in range(count):
             record = self._record(meta, record_at)
