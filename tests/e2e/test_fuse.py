@@ -142,10 +142,10 @@ class Fuse(files.FileTest):
         top = self.mount()
         self.node.kill()
         try:
-            reader = self.enterContext(subprocess.Popen(["cat", top / "f"]))
-            eventually(lambda: "request_wait" in pathlib.Path(f"/proc/{reader.pid}/wchan").read_text(), "it waits")
-            reader.terminate()
-            self.assertEqual(reader.wait(60), -signal.SIGTERM)
+            waiter = self.enterContext(subprocess.Popen(["mkdir", top / "d"]))
+            eventually(lambda: "request_wait" in pathlib.Path(f"/proc/{waiter.pid}/wchan").read_text(), "it waits")
+            waiter.terminate()
+            self.assertEqual(waiter.wait(60), -signal.SIGTERM)
         finally:
             self.node.start()
 

@@ -181,6 +181,29 @@ class Leases(files.FileTest):
         for top in self.here, self.there:
             self.assertEqual([(top / name).read_bytes() for name in ("untouched", "replaced")], [b"old", b"new"])
 
+    def test_a_mount_that_is_killed_while_it_drops_a_name_ends(self):
+        third, slow = self.enterContext(files.mounted(self.node, self.name))
+        (self.here / "f").touch()
+        self.await_cached(third)
+        self.await_cached(self.here)
+
+        def waits_in(pid, function):
+            return any(function in path.read_text() for path in pathlib.Path(f"/proc/{pid}/task").glob("*/wchan"))
+
+        with frozen(slow):
+            # It holds the directory's lock, which the recall of the name needs.
+            maker = subprocess.Popen(["mkdir", self.here / "d"], stderr=subprocess.DEVNULL)
+            eventually(lambda: waits_in(maker.pid, "request_wait") or maker.poll() is not None, "it waits")
+            remover = subprocess.Popen(["unlink", self.there / "f"])
+            eventually(lambda: waits_in(self.process.pid, "inval_entry") or remover.poll() is not None, "it recalls")
+            self.process.kill()
+        try:
+            self.assertEqual(self.process.wait(30), -signal.SIGKILL)
+        finally:
+            subprocess.run(["umount", "--force", self.here], capture_output=True, check=False)
+            maker.wait()
+        self.assertEqual(remover.wait(), 0)
+
 
 if __name__ == "__main__":
     suite.main()

@@ -11,11 +11,17 @@ from cairntest import guest, node, suite  # noqa: E402
 
 
 class FuseTest(unittest.TestCase):
-    def test_two_mounts(self):
-        command = ["env", f"CAIRN_BIN={node.bin_folder()}", sys.executable, TESTS / "e2e/test_fuse_coherence.py"]
-        status, output = guest.Guest(modules=["fuse"]).run(command, 1500)
+    def run_in_guest(self, test):
+        command = ["env", f"CAIRN_BIN={node.bin_folder()}", sys.executable, TESTS / "e2e" / test]
+        status, output = guest.Guest(modules=["fuse"], memory_mib=3072).run(command, 1500)
         self.assertEqual(status, 0, output)
         self.assertNotIn("skipped", output)
+
+    def test_two_mounts(self):
+        self.run_in_guest("test_fuse_coherence.py")
+
+    def test_leases(self):
+        self.run_in_guest("test_fuse_leases.py")
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@
 #include "base/fd.h"
 #include "base/printable.h"
 #include "gateway/fuse/mount.h"
+#include "gateway/fuse/watchdog.h"
 #include "node/command_line.h"
 #include "node/file/remote_files.h"
 #include "node/reactor_settings.h"
@@ -99,11 +100,15 @@ Result<void> serve_mount(MountOptions options, const std::function<void()>& moun
   // It is unmounted by this name, after the working directory has been left.
   std::error_code ignored;
   options.mount.directory = std::filesystem::absolute(options.mount.directory, ignored);
+  const fuse::Watchdog watchdog(options.mount.directory);
   SystemRng rng;
   Registry registry;
   TRY(const mem::Arena arena, mem::Arena::create(kMountMemoryBytes));
   TRY(auto reactor, Reactor::create({.index = 0, .mode = Mode::automatic, .rng = rng, .registry = registry}));
-  return MountProcess(std::move(reactor), registry, arena, remote).run(options, signals, mounted);
+  return MountProcess(std::move(reactor), registry, arena, remote).run(options, signals, [&] {
+    watchdog.arm();
+    mounted();
+  });
 }
 
 int serve_and_report(const MountOptions& options, const std::function<void()>& mounted) {
