@@ -6,7 +6,8 @@ the server, and for ganesha also of ext4's journal thread. The kernel's shared w
 write pages back, count for neither side. A node in its default mode polls between requests, so at depth 1 one in
 economy mode is measured too.
 
-Large transfers by SMB are measured with smbclient, beside the same Samba on that ext4."""
+Large transfers by SMB are measured with smbclient, beside the same Samba on that ext4. file_tree.py has the cases
+of FUSE."""
 
 import concurrent.futures
 import contextlib
@@ -20,6 +21,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import file_smb
+import file_tree
 import lib
 import storage
 from file_sides import SPAN, Cairn, Ext4, Figures, Ganesha, NfsServer, cpu_seconds_at_rest
@@ -227,6 +229,7 @@ def run(ctx: lib.Context) -> list[Case]:
         cases += directory_sizes(ctx, scale, Cairn(ctx, devices[:1], stack), Cairn(ctx, devices[1:], stack))
     with fast_devices(3, DEVICE_MIB) as devices, contextlib.ExitStack() as stack:
         cases += failover(ctx, scale, Cairn(ctx, devices, stack))
+    cases += file_tree.run(ctx)
     for made in cases:
         if made["note"].endswith("MISSED") and not ctx.quick:
             print(f"  gate missed: {made['case']}")

@@ -18,7 +18,9 @@ from cairntest import cluster as clusters  # noqa: E402
 Figures = dict[str, float]
 FILE_SYSTEM = "bench"
 SPAN = 64 * MIB  # Both sides' caches hold it.
-NODE_DEFAULTS = {"reactors": 1, "memory.arena": "auto", "store.cache": "auto", "mode": "automatic"}
+# No peer discards. A discard would free the device's memory, and the next write would pay for allocating it again.
+NODE_DEFAULTS = {"reactors": 1, "memory.arena": "auto", "store.cache": "auto", "mode": "automatic",
+                 "engine.discard": "off"}
 
 
 def cpu_seconds(pids: Sequence[int]) -> float:
@@ -110,6 +112,11 @@ def listens(pid: int, port: int) -> bool:
     return any(fields[1].endswith(f":{port:04X}") and fields[3] == "0A" for fields in sockets)
 
 
+def make_ext4(device: pathlib.Path) -> None:
+    subprocess.run(["mkfs.ext4", "-q", "-F", "-b", "4096", "-E", "nodiscard,lazy_itable_init=0,lazy_journal_init=0",
+                    device], check=True)
+
+
 class Ext4:
     """A new ext4 in network and mount namespaces with their own rpcbind, so that the machine's servers stay untouched.
 
@@ -129,8 +136,7 @@ class Ext4:
     def __init__(self, ctx: lib.Context, device: pathlib.Path, stack: contextlib.ExitStack) -> None:
         self.path = ctx.scratch / "ext4"
         self.path.mkdir()
-        subprocess.run(["mkfs.ext4", "-q", "-F", "-b", "4096", "-E", "nodiscard,lazy_itable_init=0,lazy_journal_init=0",
-                        device], check=True)
+        make_ext4(device)
 
         def ready(pid: int) -> bool:
             return pathlib.Path(f"/proc/{pid}/comm").read_text() == "rpcbind\n" and listens(pid, 111)

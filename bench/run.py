@@ -58,7 +58,7 @@ def main():
     parser.add_argument("only", nargs="*", help=f"of: {', '.join(names())}")
     args = parser.parse_args()
 
-    wanted = args.only or list(names())
+    wanted = args.only or [name for name in names() if name != "file_tree"]  # That is a part of "file".
     unknown = sorted(set(wanted) - set(names()))
     if unknown:
         parser.error(f"no benchmark named {', '.join(unknown)}; there are: {', '.join(names())}")

@@ -27,7 +27,7 @@ NODE_PACKAGES="nodejs npm"
 FULL_PACKAGES="$FULL_PACKAGES python3-keystone"
 # nginx starts a server on port 80, and all of them are large: only for those who ask for them.
 BENCH_PACKAGES="nginx-light ucx-utils libgrpc++-dev libcapnp-dev capnproto ceph-mon ceph-osd ceph-common radosgw tgt
-  nfs-ganesha nfs-ganesha-vfs"
+  ceph-mds ceph-fuse nfs-ganesha nfs-ganesha-vfs"
 
 # A node and an npm from elsewhere do as well, and Debian's npm would want to replace them.
 if command -v node >/dev/null && command -v npm >/dev/null; then
