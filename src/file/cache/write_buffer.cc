@@ -106,28 +106,38 @@ std::vector<WriteBuffer::Extent> WriteBuffer::take_independent(File& file) {
 Task<void> WriteBuffer::send_file(std::shared_ptr<File> file) {
   co_await loop_.yield();  // The caller may be iterating over the dirty files.
   Scope in_flight(loop_);
+  int64_t written = 0;
+  int64_t changed = 0;
+  const auto send_changes = [&] {
+    file->is_closed = true;
+    file->request.operation = op::SetAttributes{*file->changes};
+    in_flight.spawn(&WriteBuffer::send_one, this, file->request, std::nullopt, &changed);
+  };
   while (!file->extents.empty()) {
+    const bool is_small_file =
+        file->extents.size() == 1 && file->extents.front().grows_file && file->size <= kInlineBytes;
     for (Extent& extent : take_independent(*file))
-      in_flight.spawn(&WriteBuffer::send_one, this, file->request, std::move(extent));
+      in_flight.spawn(&WriteBuffer::send_one, this, file->request, std::move(extent), &written);
+    // The two then share a commit. If the changes overtake the write, they are sent again.
+    if (is_small_file && file->changes) send_changes();
     co_await in_flight.join();
   }
-  file->is_closed = true;
-  if (file->changes) {
-    file->request.operation = op::SetAttributes{*file->changes};
-    co_await send_one(file->request, std::nullopt);
-  }
+  if (file->changes && changed <= written) send_changes();
+  co_await in_flight.join();
   ASSERT(file->extents.empty());
   dirty_.erase(file->request.node.inode);
   ASSERT(!dirty_.empty() || bytes_ == 0);
   file->clean.set();
 }
 
-Task<void> WriteBuffer::send_one(Request request, std::optional<Extent> extent) {
+Task<void> WriteBuffer::send_one(Request request, std::optional<Extent> extent, int64_t* ctime) {
   const uint64_t inode = request.node.inode;
   if (!errors_.contains(inode)) {
     const Reply reply = co_await send_(std::move(request), extent ? &*extent : nullptr, senders_.token());
     if (!reply.ok() && errors_.emplace(inode, reply.status).second)
       LOG(warn, "buffered changes of inode {} are lost: {}", inode, std::strerror(errno_of(reply.status)));
+    // A repeated request has no `before`, and may have taken effect earlier than its ctime says.
+    if (reply.file.after && (extent || reply.file.before)) *ctime = std::max(*ctime, reply.file.after->ctime);
     if (reply.file.after && reply.file.after->ctime > flushed_[inode].attributes.ctime)
       flushed_[inode] = {*reply.file.after, loop_.now() + kFlushedTime};
   }

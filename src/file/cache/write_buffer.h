@@ -83,7 +83,8 @@ class WriteBuffer {
 
   void start_sending(const std::shared_ptr<File>& file);
   Task<void> send_file(std::shared_ptr<File> file);
-  Task<void> send_one(Request request, std::optional<Extent> extent);
+  // Raises `ctime` to that of the change.
+  Task<void> send_one(Request request, std::optional<Extent> extent, int64_t* ctime);
   static std::vector<Extent> take_independent(File& file);
 
   Loop& loop_;
