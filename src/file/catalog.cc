@@ -186,10 +186,18 @@ Task<Result<FileSystem>> Catalog::set_quota(std::string name, op::SetQuota quota
   co_return co_await find(name, context);
 }
 
-Task<Result<FileSystem>> Catalog::set_export(std::string name, op::SetExport wanted, CallContext context) {
+Task<Result<FileSystem>> Catalog::set_export(std::string name, op::SetExport wanted, CallContext context,
+                                             std::optional<bool> server_groups) {
   CO_TRY(wanted.network, canonical_network(wanted.network));
   CO_TRY(const FileSystem found, co_await find(name, context));
-  const Status status = co_await change(found.id, wanted, context);
+  Operation operation = wanted;
+  if (server_groups && files_.has_recovery_format()) {
+    operation = op::SetExportWithGroups{wanted, *server_groups};
+  } else if (server_groups.value_or(false)) {
+    co_return Error(Errc::condition_failed,
+                    "looking up groups on the server needs cluster format 3; run 'cairn cluster upgrade'");
+  }
+  const Status status = co_await change(found.id, std::move(operation), context);
   if (status == Status::not_found) {
     co_return Error(Errc::not_found, fmt::format("file system '{0}' is not exported to {1}; 'cairn fs show {0}' lists "
                                                  "its networks",

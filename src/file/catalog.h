@@ -38,7 +38,8 @@ class Catalog {
 
   // These return the file system as it is afterwards.
   Task<Result<FileSystem>> set_quota(std::string name, op::SetQuota quota, CallContext context);
-  Task<Result<FileSystem>> set_export(std::string name, op::SetExport change, CallContext context);
+  Task<Result<FileSystem>> set_export(std::string name, op::SetExport change, CallContext context,
+                                      std::optional<bool> server_groups = {});
   Task<Result<FileSystem>> create_snapshot(std::string name, std::string snapshot, CallContext context);
   Task<Result<FileSystem>> remove_snapshot(std::string name, std::string snapshot, CallContext context);
 

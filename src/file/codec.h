@@ -4,6 +4,7 @@
 //   Id128                        16 bytes
 //   string, vector               a count (4), then the elements
 //   optional, variant            a flag or the index (1), then the value
+//   Packed                       one integer in the size of its first member
 //   struct                       what its fields() lists
 //
 // An enumeration needs a function last_value(), which bounds what is decoded.
@@ -21,7 +22,9 @@
 #include <variant>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/id.h"
+#include "file/packed.h"
 
 namespace cairn::file {
 
@@ -29,6 +32,9 @@ static_assert(std::endian::native == std::endian::little);
 
 template <typename T>
 concept PlainBytes = std::is_integral_v<T> || std::is_enum_v<T> || std::is_same_v<T, Id128>;
+
+template <typename Low>
+using PackedWord = std::conditional_t<sizeof(Low) == 1, uint8_t, std::remove_const_t<Low>>;
 
 class Encoder {
  public:
@@ -61,6 +67,11 @@ class Encoder {
     (*this)(static_cast<uint8_t>(value.index()));
     std::visit(*this, value);
   }
+  template <unsigned LowBits, typename Low, typename High>
+  void operator()(const Packed<LowBits, Low, High>& value) {
+    ASSERT(uint64_t{value.low} >> LowBits == 0);
+    (*this)(static_cast<PackedWord<Low>>(uint64_t{value.low} | uint64_t{value.high} << LowBits));
+  }
 
   std::string take() { return std::move(bytes_); }
 
@@ -85,7 +96,7 @@ class Decoder {
       const std::string_view bytes = take(sizeof value);
       if (ok_) std::memcpy(&value, bytes.data(), sizeof value);  // cairn-allow(memcpy): one field
     } else if constexpr (!std::is_empty_v<T>) {
-      std::apply([this](auto&... field) { ((*this)(field), ...); }, value.fields());
+      std::apply([this](auto&&... field) { ((*this)(field), ...); }, value.fields());
     }
   }
   void operator()(std::string& text) { text = take(read<uint32_t>()); }
@@ -104,6 +115,13 @@ class Decoder {
     const uint8_t index = at_most(sizeof...(T) - 1);
     uint8_t candidate = 0;
     ((candidate++ == index ? (*this)(value.template emplace<T>()) : void()), ...);
+  }
+  template <unsigned LowBits, typename Low, typename High>
+  void operator()(Packed<LowBits, Low, High>& value) {
+    const uint64_t word = read<PackedWord<Low>>();
+    value.low = static_cast<Low>(word % (uint64_t{1} << LowBits));
+    value.high = static_cast<High>(word >> LowBits);
+    ok_ = ok_ && uint64_t{value.high} == word >> LowBits;
   }
 
   template <typename T>

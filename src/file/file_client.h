@@ -31,7 +31,7 @@ class FileClient {
   // Gives the request an id if it needs one and has none.
   Task<Reply> call(Request request, CallContext context);
 
-  // The next six ignore the request's operation. A change that is sent again should have the same id.
+  // The next seven ignore the request's operation. A change that is sent again should have the same id.
   //
   // `data` gets fewer bytes only at the end of the file.
   Task<Reply> read(Request request, uint64_t offset, uint32_t length, mem::BufChain& data, CallContext context);
@@ -42,15 +42,25 @@ class FileClient {
   Task<Reply> append(Request request, mem::BufChain data, CallContext context);
   // The range reads as zeroes, and gives its space back. The file's size stays.
   Task<Reply> punch_hole(Request request, uint64_t offset, uint64_t length, CallContext context);
+  // fallocate(): fails unless the quota and the pool have room for the range now. It reserves nothing.
+  struct Allocation {
+    uint64_t offset = 0;
+    uint64_t length = 0;
+    bool keeps_size = false;
+    bool zeroes = false;
+  };
+  Task<Reply> allocate(Request request, Allocation range, CallContext context);
   // Reply::offset is where the next data or hole begins, or the file's size. Holes are found in units of 64 KiB.
   Task<Reply> seek(Request request, uint64_t offset, bool hole, CallContext context);
   // Copies a range of another file, or another range of this one; not atomically. Where both offsets are multiples of
   // 4 MiB, no data moves. Length 0: up to the source's end. Without a deadline, each step gets one.
+  // Reply::offset is the number of bytes copied.
   struct CloneRange {
     Node source;
     uint64_t source_offset = 0;
     uint64_t offset = 0;
     uint64_t length = 0;
+    bool may_be_short = false;  // a range beyond the source's end is no error
   };
   Task<Reply> clone(Request request, CloneRange range, CallContext context);
 
@@ -59,6 +69,8 @@ class FileClient {
 
   Loop& loop() { return context_.loop; }
   client::Client& client() { return context_.client; }
+  // Whether every leader knows the operations that need cluster format 3.
+  bool has_recovery_format() const { return context_.client.map().format >= control::kRecoveryFormat; }
   // Unique among all clients.
   Id128 new_id();
 
@@ -68,7 +80,8 @@ class FileClient {
     ChunkWrite write;
     mem::BufChain data;
     bool aligned = false;
-    Id128 id{};  // Without it, a late copy of the request would undo newer writes.
+    Id128 id{};            // Without it, a late copy of the request would undo newer writes.
+    Id128 last_of_hole{};  // see op::BeginWrite
   };
 
   struct Admitted {
@@ -103,7 +116,12 @@ class FileClient {
 
   // False: the bytes have to be copied.
   Task<FsResult<bool>> share_chunk(Request request, CloneRange piece, CallContext context);
-  Task<Status> copy_bytes(const Request& request, CloneRange piece, CallContext context);
+  // Returns how many bytes are done: up to `rest_bytes` if the piece ends in a hole, and fewer than the piece's if the
+  // source has shrunk.
+  Task<FsResult<uint64_t>> copy_bytes(const Request& request, CloneRange piece, uint64_t rest_bytes,
+                                      CallContext context);
+  // Raises the size to at least this.
+  Task<Reply> extend(Request request, uint64_t size, CallContext context);
 
   Context context_;
   Id128 next_id_{};

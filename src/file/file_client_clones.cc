@@ -1,9 +1,10 @@
-// The part of FileClient that finds holes and clones ranges.
+// The part of FileClient that finds holes, and clones and allocates ranges.
 #include <algorithm>
 #include <array>
 #include <bit>
 #include <utility>
 
+#include "base/assert.h"
 #include "engine/geometry.h"
 #include "file/file_client.h"
 #include "mem/copy.h"
@@ -13,7 +14,7 @@ namespace {
 
 using engine::kChunkBytes;
 
-// Each searches 1 GiB. Beyond that a search says "data", which is always allowed.
+// Each passes over a hole, or 1 GiB of data. Beyond that a search says "data", which is always allowed.
 constexpr uint32_t kMaxSeekCalls = 1024;
 // Small, because the gateway has reserved no memory for it.
 constexpr uint32_t kCopyStepBytes = 256 << 10;
@@ -55,6 +56,10 @@ Task<Reply> FileClient::clone(Request request, CloneRange range, CallContext con
   Reply source = co_await call(about(request, range.source, op::Seek{UINT64_MAX}), context);
   if (!source.ok()) co_return source;
   const uint64_t source_size = source.file.after->size;
+  if (range.may_be_short) {
+    if (range.source_offset >= source_size) co_return Reply();
+    range.length = std::min(range.length, source_size - range.source_offset);
+  }
   if (range.source_offset > source_size || range.length > source_size - range.source_offset)
     co_return Reply{.status = Status::invalid};
   if (range.length == 0) range.length = source_size - range.source_offset;
@@ -72,18 +77,57 @@ Task<Reply> FileClient::clone(Request request, CloneRange range, CallContext con
     FsResult<bool> shared = false;
     if ((piece.offset | piece.source_offset) % kChunkBytes == 0 && (piece.length == kChunkBytes || ends_both))
       shared = co_await share_chunk(request, piece, with_deadline(context));
-    const Status status = shared && !*shared ? co_await copy_bytes(request, piece, context) : shared.status();
-    if (status != Status::ok) co_return Reply{.status = status};
-    rest = {rest.source, rest.source_offset + piece.length, rest.offset + piece.length, rest.length - piece.length};
+    if (!shared) co_return Reply{.status = shared.status()};
+    FsResult<uint64_t> done = piece.length;
+    if (!*shared) done = co_await copy_bytes(request, piece, rest.length, context);
+    if (!done) co_return Reply{.status = done.status()};
+    ASSERT(*done <= rest.length);
+    rest = {rest.source, rest.source_offset + *done, rest.offset + *done, rest.length - *done};
+    if (*done >= piece.length) continue;
+    if (range.may_be_short) range.length -= rest.length;
+    break;
   }
+  file = co_await call(query, context);
   // The range may end with a hole.
-  for (const uint64_t end = range.offset + range.length;;) {
-    file = co_await call(query, context);
-    if (!file.ok() || file.file.after->size >= end || range.length == 0) co_return file;
-    const op::SetAttributes extension{.changes = {.size = end}, .if_ctime = file.file.after->ctime};
+  if (const uint64_t end = range.offset + range.length; file.ok() && range.length > 0 && file.file.after->size < end)
+    file = co_await extend(std::move(request), end, context);
+  file.offset = range.length;
+  co_return file;
+}
+
+Task<Reply> FileClient::extend(Request request, uint64_t size, CallContext context) {
+  request.operation = op::Extend{size};
+  if (has_recovery_format()) co_return co_await call(std::move(request), context);
+  for (;;) {
+    Reply file = co_await call(about(request, request.node, op::GetAttributes()), context);
+    if (!file.ok() || file.file.after->size >= size) co_return file;
+    const op::SetAttributes extension{.changes = {.size = size}, .if_ctime = file.file.after->ctime};
     file = co_await call(about(request, request.node, extension), context);
     if (file.status != Status::changed) co_return file;
   }
+}
+
+Task<Reply> FileClient::allocate(Request request, Allocation range, CallContext context) {
+  if (range.length > kMaxFileBytes || range.offset > kMaxFileBytes - range.length)
+    co_return Reply{.status = Status::file_too_large};
+  if (request.id.is_zero()) request.id = new_id();
+  Reply file = co_await call(about(request, request.node, op::GetAttributes()), context);
+  if (!file.ok()) co_return file;
+  // Counting the range's data would take a scan, so all of the file's data is taken to be there.
+  const uint64_t size = file.file.after->size;
+  const uint64_t present = std::min({range.length, file.file.after->allocated, size - std::min(size, range.offset)});
+  if (const uint64_t needed = range.length - present; needed > 0) {
+    Reply whole = co_await call(about(request, {}, op::Describe()), context);
+    if (!whole.ok()) co_return whole;
+    const uint64_t quota = whole.config->quota_bytes;
+    if (quota != 0 && whole.usage.bytes + needed > quota) co_return Reply{.status = Status::quota_exceeded};
+    if (needed > whole.usage.available_bytes) co_return Reply{.status = Status::no_space};
+  }
+  if (range.zeroes) {
+    file = co_await punch_hole(for_step(request, CloneStep::punch, range.offset), range.offset, range.length, context);
+    if (!file.ok()) co_return file;
+  }
+  co_return co_await extend(std::move(request), range.keeps_size ? 0 : range.offset + range.length, context);
 }
 
 Task<FsResult<bool>> FileClient::share_chunk(Request request, CloneRange piece, CallContext context) {
@@ -91,6 +135,8 @@ Task<FsResult<bool>> FileClient::share_chunk(Request request, CloneRange piece, 
   const Reply planned = co_await call(about(request, request.node, begin), context);
   if (!planned.ok()) co_return planned.status;
   if (planned.chunk.step != ChunkPlan::Step::copy) co_return false;
+  // The source has been truncated since. An earlier release doesn't tell.
+  if (planned.offset != 0 && planned.offset < piece.source_offset + piece.length) co_return false;
   const Result<void> made = co_await make_copy(planned, context);
   if (made.code() == Errc::not_found) co_return false;  // The source has been replaced since.
   if (!made) co_return status_of(made.error());
@@ -101,13 +147,17 @@ Task<FsResult<bool>> FileClient::share_chunk(Request request, CloneRange piece, 
   co_return installed.ok();
 }
 
-Task<Status> FileClient::copy_bytes(const Request& request, CloneRange piece, CallContext context) {
+Task<FsResult<uint64_t>> FileClient::copy_bytes(const Request& request, CloneRange piece, uint64_t rest_bytes,
+                                                CallContext context) {
   const Request of_source = about(request, piece.source, op::GetAttributes());
-  for (uint64_t done = 0; done < piece.length;) {
+  uint64_t done = 0;
+  while (done < piece.length) {
     const uint64_t from = piece.source_offset + done;
-    const Reply found = co_await call(about(request, piece.source, op::Seek{from}), context);
+    const Reply found = co_await seek(of_source, from, false, context);
     if (!found.ok()) co_return found.status;
-    uint64_t bytes = std::min(piece.length - done, found.offset - std::min(found.offset, from));
+    uint64_t bytes = std::min(rest_bytes - done, found.offset - std::min(found.offset, from));
+    // The chunk in which the hole ends may be shared as a whole.
+    if (done + bytes > piece.length && done + bytes < rest_bytes) bytes -= (piece.offset + done + bytes) % kChunkBytes;
     Reply reply;
     if (bytes > 0) {
       reply = co_await punch_hole(for_step(request, CloneStep::punch, piece.offset + done), piece.offset + done, bytes,
@@ -117,7 +167,8 @@ Task<Status> FileClient::copy_bytes(const Request& request, CloneRange piece, Ca
       const auto wanted = static_cast<uint32_t>(std::min<uint64_t>(piece.length - done, kCopyStepBytes));
       reply = co_await read(of_source, from, wanted, data, context);
       bytes = data.size();
-      if (bytes == 0) co_return reply.status;  // The source has been truncated since.
+      if (!reply.ok()) co_return reply.status;
+      if (bytes == 0) co_return done;  // The source has been truncated since.
       // What has been read is not laid out as a write needs it.
       Result<mem::BufChain> copy = co_await context_.pool.alloc_chain(bytes, mem::Purpose::internal, context.cancel);
       if (!copy) co_return status_of(copy.error());
@@ -132,7 +183,7 @@ Task<Status> FileClient::copy_bytes(const Request& request, CloneRange piece, Ca
     if (!reply.ok()) co_return reply.status;
     done += bytes;
   }
-  co_return Status::ok;
+  co_return done;
 }
 
 }  // namespace cairn::file

@@ -6,6 +6,7 @@
 #include "client/losses.h"
 #include "engine/geometry.h"
 #include "file/chunk_edits.h"
+#include "file/codec.h"
 #include "file/file_client.h"
 #include "mem/copy.h"
 
@@ -60,12 +61,15 @@ Task<Reply> FileClient::punch_hole(Request request, uint64_t offset, uint64_t le
   Reply reply = co_await call(request, context);
   if (!reply.ok()) co_return reply;
   const uint64_t size = reply.file.after->size;
-  for (length = std::min(length, size - std::min(size, offset)); length > 0 && reply.ok();) {
-    const uint32_t bytes = bytes_in_chunk(offset, length);
-    Piece piece{{.offset = offset, .length = bytes, .punches_hole = true}, {}, false, id_of_piece(id, offset)};
+  const uint64_t end = offset + std::min(length, size - std::min(size, offset));
+  // The last piece is never skipped. Its id doesn't depend on the size, which a repetition may find changed.
+  const Id128 last = id_of_piece(id, offset + std::min(length - 1, UINT64_MAX - offset));
+  while (offset < end && reply.ok()) {
+    const uint32_t bytes = bytes_in_chunk(offset, end - offset);
+    const Id128 own = offset + bytes == end ? last : id_of_piece(id, offset);
+    Piece piece{{.offset = offset, .length = bytes, .punches_hole = true}, {}, false, own, last};
     co_await write_piece(request, std::move(piece), reply, with_deadline(context));
-    offset += bytes;
-    length -= bytes;
+    offset = std::max(offset + bytes, std::min(reply.offset, end - 1) / kChunkBytes * kChunkBytes);
   }
   reply.file.before.reset();
   co_return reply;
@@ -77,8 +81,10 @@ Task<void> FileClient::write_piece(Request& request, Piece piece, Reply& reply, 
   for (Backoff backoff(context_.loop, context);;) {
     request.id = piece.id;
     piece.write.ticket = new_ticket();
-    request.operation =
-        op::BeginWrite{piece.write, context_.client.epoch(), may_be_inline ? inline_bytes(piece.data) : std::string()};
+    std::string data = piece.write.punches_hole ? encode(piece.last_of_hole)
+                       : may_be_inline          ? inline_bytes(piece.data)
+                                                : std::string();
+    request.operation = op::BeginWrite{piece.write, context_.client.epoch(), std::move(data)};
     const Time asked = context_.loop.now();
     co_await ask(request, reply, context);
     // The leader counts the time from its own moment, which is later.

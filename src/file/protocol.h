@@ -121,6 +121,18 @@ struct Rename {
   bool no_replace = false;
   auto fields(this auto& self) { return std::tie(self.name, self.to_directory, self.to_name, self.no_replace); }
 };
+// Swaps the files of two names. Needs cluster format 3.
+struct Exchange {
+  std::string name{};
+  Node to_directory{};
+  std::string to_name{};
+  auto fields(this auto& self) { return std::tie(self.name, self.to_directory, self.to_name); }
+};
+// Raises the size to at least this, and sets the times. Needs cluster format 3.
+struct Extend {
+  uint64_t size = 0;
+  auto fields(this auto& self) { return std::tie(self.size); }
+};
 struct ReadLink {};
 struct ReadDirectory {
   uint64_t cookie = 0;  // 0: from the start, with "." and ".."
@@ -135,6 +147,8 @@ struct BeginRead {
   uint32_t length = 0;
   auto fields(this auto& self) { return std::tie(self.offset, self.length); }
 };
+// For a piece of a hole, `data` may be the id of the hole's last piece: once that has completed, this one does nothing.
+// The pieces before Reply::offset have nothing to clear.
 struct BeginWrite {
   ChunkWrite write{};
   uint64_t map_epoch = 0;
@@ -234,6 +248,7 @@ struct Seek {
   auto fields(this auto& self) { return std::tie(self.offset, self.hole); }
 };
 // Plans a copy of the source's chunk at that offset. Step::none: it has none there.
+// With a plan, Reply::offset is the source's size.
 struct BeginClone {
   Node source{};
   uint64_t source_offset = 0;
@@ -270,6 +285,12 @@ struct SetExport {
     return std::tie(self.network, self.remove, self.read_only, self.root_squash, self.privileged_ports);
   }
 };
+// A SetExport that also sets Export::server_groups. Needs cluster format 3.
+struct SetExportWithGroups {
+  SetExport change{};
+  bool server_groups = false;
+  auto fields(this auto& self) { return std::tie(self.change, self.server_groups); }
+};
 struct CreateSnapshot {
   std::string name{};
   auto fields(this auto& self) { return std::tie(self.name); }
@@ -293,7 +314,7 @@ using Operation =
                  op::GetXattr, op::SetXattr, op::ListXattrs, op::BeginSession, op::RenewSession, op::EndSession,
                  op::Open, op::Close, op::SetLock, op::Format, op::Describe, op::SetQuota, op::SetExport,
                  op::CreateSnapshot, op::AwaitSnapshot, op::RemoveSnapshot, op::Destroy, op::Seek, op::BeginClone,
-                 op::InstallClone, op::BeginAppend, op::EndAppend>;
+                 op::InstallClone, op::BeginAppend, op::EndAppend, op::Exchange, op::Extend, op::SetExportWithGroups>;
 
 // Whether a second execution could have another result. Such a request has an id.
 bool needs_id(const Operation& operation);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/id.h"
+#include "file/packed.h"
 
 namespace cairn::file {
 
@@ -64,10 +65,14 @@ struct Attributes {
   int64_t atime = 0;
   int64_t mtime = 0;
   int64_t ctime = 0;  // Invariant: grows with every change, so it serves as a change counter
+  // What the file's ACL grants the caller who asked for these attributes: bit N is set if it may do all of N, which is
+  // made of kMayRead, kMayWrite and kMayExecute. 0: the mode decides. Never stored, and not in a listing's entries.
+  uint8_t acl_rights = 0;
 
   auto fields(this auto& self) {
-    return std::tie(self.type, self.mode, self.links, self.uid, self.gid, self.device_major, self.device_minor,
-                    self.size, self.allocated, self.atime, self.mtime, self.ctime);
+    return std::tuple_cat(std::tie(self.type), tie_packed<24>(self.mode, self.acl_rights),
+                          std::tie(self.links, self.uid, self.gid, self.device_major, self.device_minor, self.size,
+                                   self.allocated, self.atime, self.mtime, self.ctime));
   }
   bool is_directory() const { return type == FileType::directory; }
 };
@@ -84,6 +89,14 @@ struct AttributeChanges {
 
   auto fields(this auto& self) { return std::tie(self.mode, self.uid, self.gid, self.size, self.atime, self.mtime); }
 };
+
+// The mode for op::Create. A default ACL overrides the umask, so the bits that the umask removes travel in the upper
+// half, which earlier releases ignore.
+constexpr uint32_t mode_with_umask(uint32_t mode, uint32_t umask) {
+  const uint32_t removed = mode & umask & 0777;
+  return (mode & 07777 & ~removed) | removed << 16;
+}
+constexpr uint32_t bits_removed_by_umask(uint32_t mode) { return mode >> 16 & 0777; }
 
 inline constexpr uint32_t kMayRead = 4;
 inline constexpr uint32_t kMayWrite = 2;
@@ -105,7 +118,7 @@ struct Caller {
   bool is_privileged() const { return trusted || uid == 0; }
   bool owns(const Attributes& file) const { return is_privileged() || uid == file.uid; }
   bool is_in(uint32_t group) const;
-  // `wanted`: kMayRead, kMayWrite and kMayExecute, or-ed.
+  // `wanted`: kMayRead, kMayWrite and kMayExecute, or-ed. The attributes must have been loaded for this caller.
   bool may(uint32_t wanted, const Attributes& file) const;
 };
 
@@ -159,9 +172,11 @@ struct Export {
   bool read_only = false;
   bool root_squash = true;
   bool privileged_ports = false;  // only from ports below 1024
+  bool server_groups = false;     // the gateway looks up a user's groups; needs cluster format 3
 
   auto fields(this auto& self) {
-    return std::tie(self.network, self.read_only, self.root_squash, self.privileged_ports);
+    return std::tuple_cat(std::tie(self.network, self.read_only, self.root_squash),
+                          tie_packed<1>(self.privileged_ports, self.server_groups));
   }
 };
 

@@ -50,8 +50,16 @@ file::Status FileModel::check_rename(const Name& from, const Name& to) const {
   return find(to) == 0 ? file::Status::ok : check_remove(to, files.at(moved).is_directory);
 }
 
+file::Status FileModel::check_exchange(const Name& first, const Name& second) const {
+  if (find(first) == 0 || find(second) == 0) return file::Status::not_found;
+  const bool loops =
+      check_rename(first, second) == file::Status::invalid || check_rename(second, first) == file::Status::invalid;
+  return loops ? file::Status::invalid : file::Status::ok;
+}
+
 void FileModel::add(const Name& name, uint64_t inode, bool is_directory) {
-  files[inode] = {.is_directory = is_directory, .parent = name.directory};
+  files[inode] = {
+      .is_directory = is_directory, .parent = name.directory, .acl_user = files.at(name.directory).acl_user};
   files.at(name.directory).entries[name.text] = inode;
 }
 
@@ -73,6 +81,12 @@ void FileModel::rename(const Name& from, const Name& to) {
   link(to, moved);
   remove(from);
   files.at(moved).parent = to.directory;
+}
+
+void FileModel::exchange(const Name& first, const Name& second) {
+  std::swap(files.at(first.directory).entries.at(first.text), files.at(second.directory).entries.at(second.text));
+  files.at(find(first)).parent = first.directory;
+  files.at(find(second)).parent = second.directory;
 }
 
 void FileModel::close(uint64_t inode) {

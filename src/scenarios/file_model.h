@@ -26,6 +26,7 @@ class FileModel {
     std::vector<Fill> fills{};  // later ones cover earlier ones
     std::string xattr{};
     bool open = false;
+    uint32_t acl_user = 0;  // named by a file's access ACL, or a directory's default ACL; 0: it has none
 
     void truncate(uint64_t new_size);
     std::string read(uint64_t offset, uint64_t length) const;
@@ -41,10 +42,12 @@ class FileModel {
 
   file::Status check_remove(const Name& name, bool directory) const;
   file::Status check_rename(const Name& from, const Name& to) const;
+  file::Status check_exchange(const Name& first, const Name& second) const;
   void add(const Name& name, uint64_t inode, bool is_directory);
   void link(const Name& name, uint64_t inode);
   void remove(const Name& name);
   void rename(const Name& from, const Name& to);
+  void exchange(const Name& first, const Name& second);
   void close(uint64_t inode);
 
   std::map<uint64_t, File> files;  // by inode number

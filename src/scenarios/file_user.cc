@@ -6,6 +6,8 @@
 #include <iterator>
 #include <utility>
 
+#include "file/acl.h"
+#include "file/codec.h"
 #include "replica/small_or_data.h"
 
 namespace cairn::scenarios {
@@ -24,6 +26,18 @@ constexpr uint64_t kLogBegin = uint64_t{2} * engine::kChunkBytes - 5000;
 constexpr uint64_t kLogRecordBytes = 2000;
 constexpr uint64_t kLogRecordsOfUser = 30;
 constexpr uint32_t kEndlessLease = 100'000;
+
+std::string acl_name_of(const FileModel::File& file) {
+  return std::string(file.is_directory ? file::kDefaultAcl : file::kAccessAcl);
+}
+
+// With the mode 600 of a new file, so that it is inherited unchanged.
+std::string acl_naming(uint32_t user) {
+  const auto entry = [](uint16_t tag, uint16_t permissions, uint32_t id = UINT32_MAX) {
+    return file::encode(tag, permissions, id);
+  };
+  return file::encode(uint32_t{2}) + entry(1, 6) + entry(2, 4, user) + entry(4, 0) + entry(16, 0) + entry(32, 0);
+}
 
 }  // namespace
 
@@ -117,7 +131,10 @@ FileModel::Fill FileUser::draw_range() {
 
 void FileUser::plan_something() {
   const uint64_t regular = draw_file(model_, false);
-  const uint64_t dice = rng_.below(60);
+  const uint64_t dice = rng_.below(67);
+  if (dice >= 64) return plan_exchange();
+  if (dice >= 63) return plan_acl(regular != 0 && rng_.chance(1, 2) ? regular : draw_file(model_, true));
+  if (dice >= 60 && regular != 0) return dice == 60 ? plan_extension(regular) : plan_long_punch(regular);
   if (dice >= 52 && log_records_.size() < kLogRecordsOfUser) return plan_log_append();
   if (dice >= 52) return plan_stripe_write();
   if (dice >= 48 && regular != 0) return dice < 51 ? plan_clone(regular) : plan_seek(regular);
@@ -203,6 +220,46 @@ void FileUser::plan_data_change(uint64_t inode) {
   if (rng_.chance(1, 2)) plan_read(model_, {inode}, {range.begin / 8192 * 8192, range.end + 5000});
 }
 
+void FileUser::plan_exchange() {
+  const FileModel::Name first = draw_name();
+  const FileModel::Name second = draw_name();
+  add(
+      "exchange", {first.directory}, op::Exchange{first.text, {second.directory}, second.text},
+      [this, first, second](const file::Reply&) { model_.exchange(first, second); },
+      model_.check_exchange(first, second));
+}
+
+void FileUser::plan_acl(uint64_t inode) {
+  FileModel::File& file = model_.files.at(inode);
+  file.acl_user = static_cast<uint32_t>(rng_.below(4));
+  op::SetXattr change{acl_name_of(file)};
+  if (file.acl_user != 0) change.value = acl_naming(file.acl_user);
+  add("set acl", {inode}, change);
+}
+
+void FileUser::plan_extension(uint64_t inode) {
+  FileModel::File& file = model_.files.at(inode);
+  const uint64_t size = draw_range().end;
+  file.size = std::max(file.size, size);
+  add("extend", {inode}, op::Extend{size});
+}
+
+// It skips the chunks that are holes. A late copy of it must spare what has been written to them since.
+void FileUser::plan_long_punch(uint64_t inode) {
+  FileModel::File& file = model_.files.at(inode);
+  const uint64_t begin = rng_.chance(1, 2) ? 0 : draw_range().begin;
+  if (begin >= file.size) return;
+  Step& punch = add("long punch", {inode}, {});
+  punch.request.id = next_change_id();
+  punch.kind = Kind::punch;
+  punch.range = {begin, uint64_t{1} << 40};
+  file.fills.push_back({begin, UINT64_MAX, 0});
+  Step late = punch;
+  plan_data_change(inode);
+  steps_.push_back(std::move(late));
+  plan_check(model_, {inode});
+}
+
 // Of a whole file, which may be in a snapshot, over the beginning of this one.
 void FileUser::plan_clone(uint64_t inode) {
   const Snapshot* snapshot = snapshots_.empty() || rng_.chance(2, 3) ? nullptr : &snapshots_.begin()->second;
@@ -227,9 +284,12 @@ void FileUser::plan_clone(uint64_t inode) {
 void FileUser::plan_seek(uint64_t inode) {
   const uint64_t offset = draw_range().begin;
   add("seek", {inode}, op::Seek{offset}, [this, inode, offset](const file::Reply& reply) {
-    const uint64_t skipped = std::min(reply.offset - std::min(reply.offset, offset), kFileWindowBytes);
-    shared_.world.check.that(model_.files.at(inode).read(offset, skipped).find_first_not_of('\0') == std::string::npos,
-                             "a seek from {} in inode {} skips data", offset, inode);
+    for (const uint64_t window : kFileWindows) {
+      const uint64_t begin = std::max(window, offset);
+      const uint64_t skipped = std::min(reply.offset - std::min(reply.offset, begin), kFileWindowBytes);
+      shared_.world.check.that(model_.files.at(inode).read(begin, skipped).find_first_not_of('\0') == std::string::npos,
+                               "a seek from {} in inode {} skips data", offset, inode);
+    }
   });
 }
 
@@ -256,6 +316,12 @@ void FileUser::plan_check(const FileModel& model, file::Node node) {
                file.size);
     check.that(node.snapshot != 0 || found.ctime >= ctimes_[node.inode], "the ctime of inode {} went back", node.inode);
   });
+  add(
+      "get acl", node, op::GetXattr{acl_name_of(file)},
+      [&, node](const file::Reply& reply) {
+        check.that(reply.data == acl_naming(file.acl_user), "the ACL of inode {} differs", node.inode);
+      },
+      file.acl_user == 0 ? file::Status::no_xattr : file::Status::ok);
   if (file.is_directory) {
     add("list", node, op::ReadDirectory{.cookie = 2, .with_attributes = true}, [&, node](const file::Reply& reply) {
       std::map<std::string, uint64_t> listed;

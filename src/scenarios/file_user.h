@@ -62,6 +62,10 @@ class FileUser {
   void plan_name_change(uint64_t regular);
   void plan_remove(const FileModel::Name& name, bool directory);
   void plan_data_change(uint64_t inode);
+  void plan_exchange();
+  void plan_acl(uint64_t inode);
+  void plan_extension(uint64_t inode);
+  void plan_long_punch(uint64_t inode);
   void plan_clone(uint64_t inode);
   void plan_seek(uint64_t inode);
   void plan_read(const FileModel& model, file::Node node, FileModel::Fill range);

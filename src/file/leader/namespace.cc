@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/losses.h"
+#include "file/leader/holes.h"
 #include "file/leader/keys.h"
 #include "file/leader/lost_mappings.h"
 #include "file/leader/worker.h"
@@ -192,7 +193,9 @@ FsResult<void> Namespace::run(Transaction& transaction, const Request& request, 
   if (request.id.is_zero()) return run_operation({transaction, request, reply});
   transaction.completes_write_ = is_write(request.operation);
   const CompletionLog& log = transaction.completes_write_ ? completed_writes_ : completions_;
-  if (const CompletionLog::Known* known = log.find(request.id)) {
+  const CompletionLog::Known* punched = find_completed_punch(log, request);
+  if (punched != nullptr) reply.offset = kMaxFileBytes;
+  if (const CompletionLog::Known* known = punched != nullptr ? punched : log.find(request.id)) {
     transaction.await(known->batch);
     if (known->inode >= kRefused) return repeat_refusal(request, reply, known->inode);
     transaction.is_repeated_ = true;
@@ -226,6 +229,9 @@ Task<Result<void>> Namespace::execute(const Request& request, Reply& reply, Canc
     reply.usage.available_bytes = std::min(store_.available_bytes(), quota - std::min(quota, reply.usage.bytes));
   } else if (std::holds_alternative<op::ReadDirectory>(request.operation)) {
     co_return co_await list(request, reply, cancel);
+  } else if (stopped_in_hole(request, reply)) {
+    if (const Result<void> skipped = co_await skip_hole(store_, reply, cancel); !skipped)
+      co_return refusal(skipped.error(), cancel);
   }
   co_return Result<void>{};
 }

@@ -42,7 +42,7 @@ FsResult<void> Transaction::serve(const Request& request) {
   const Operation& operation = request.operation;
   // A snapshot must have the buffered writes, and a new quota or export must not fail them.
   if (std::holds_alternative<op::CreateSnapshot>(operation) || std::holds_alternative<op::SetQuota>(operation) ||
-      std::holds_alternative<op::SetExport>(operation)) {
+      std::holds_alternative<op::SetExport>(operation) || std::holds_alternative<op::SetExportWithGroups>(operation)) {
     return wait_unless(leases.recall_everywhere(kWriteLease));
   }
   const bool overwrites = std::holds_alternative<op::BeginWrite>(operation);
@@ -81,7 +81,8 @@ FsResult<void> Transaction::recall_for_changes() {
     changed_inodes_.emplace_back(inode, before.ctime != 0 ? before.ctime : after.attributes.ctime);
     // A read changes the times too, after a failover. It has no completion.
     if (completion_ && before.links == after.attributes.links &&
-        !std::holds_alternative<op::Rename>(request_->operation))
+        !std::holds_alternative<op::Rename>(request_->operation) &&
+        !std::holds_alternative<op::Exchange>(request_->operation))
       written.push_back(inode);
   }
   TRY(wait_unless(is_free));

@@ -70,6 +70,15 @@ FsResult<void> perform(const Call& call, const op::SetExport& operation) {
   return {};
 }
 
+FsResult<void> perform(const Call& call, const op::SetExportWithGroups& operation) {
+  TRY(perform(call, operation.change));
+  std::vector<Export>& exports = call.transaction.edit_settings().config.exports;
+  const auto found = std::ranges::find(exports, operation.change.network, &Export::network);
+  if (found == exports.end()) return Status::invalid;
+  found->server_groups = operation.server_groups;
+  return {};
+}
+
 FsResult<void> perform(const Call& call, const op::CreateSnapshot& operation) {
   Transaction& transaction = call.transaction;
   TRY(touch_snapshots_directory(transaction));

@@ -2,18 +2,25 @@
 #include <algorithm>
 #include <utility>
 
-#include "file/leader/keys.h"
+#include "file/operations/acls.h"
 #include "file/operations/inodes.h"
 #include "file/operations/operations.h"
 
 namespace cairn::file {
 namespace {
 
-FsResult<Xattrs> load_xattrs(const Call& call, const File& file, uint32_t wanted) {
-  if (!call.request.caller.may(wanted, file.attributes())) return Status::access_denied;
-  if (!file.inode.has_xattrs) return Xattrs();
-  TRY(auto xattrs, call.transaction.find<Xattrs>(keys::xattrs(file.node.inode), file.node.snapshot));
-  return std::move(xattrs).value_or(Xattrs());
+FsResult<Xattrs> load_xattrs(const Call& call, const File& file) {
+  if (!call.request.caller.may(kMayRead, file.attributes())) return Status::access_denied;
+  return find_xattrs(call.transaction, file);
+}
+
+FsResult<void> change_xattr(const File& file, Xattrs& xattrs, const Caller& caller, const op::SetXattr& change) {
+  if (!caller.may(kMayWrite, file.attributes())) return Status::access_denied;
+  const bool existed = std::erase_if(xattrs.list, [&](const Xattr& one) { return one.name == change.name; }) > 0;
+  if (!existed && (change.must_exist || !change.value)) return Status::no_xattr;
+  if (existed && change.must_be_new) return Status::exists;
+  if (change.value) xattrs.list.push_back({change.name, *change.value});
+  return {};
 }
 
 FsResult<void> check_xattr_room(const Xattrs& xattrs) {
@@ -43,6 +50,12 @@ FsResult<void> perform(const Call& call, const op::SetAttributes& operation) {
   return {};
 }
 
+FsResult<void> perform(const Call& call, const op::Extend& operation) {
+  TRY(const File file, load_to_change(call.transaction, call.request.node, call.request.caller));
+  const uint64_t size = std::max(file.attributes().size, operation.size);
+  return perform(call, op::SetAttributes{{.size = size, .mtime = AttributeChanges::kNow}});
+}
+
 FsResult<void> perform(const Call& call, const op::ReadLink& /*operation*/) {
   TRY(File file, load_file(call.transaction, call.request.node, call.request.caller));
   if (file.attributes().type != FileType::symlink) return Status::invalid;
@@ -53,7 +66,13 @@ FsResult<void> perform(const Call& call, const op::ReadLink& /*operation*/) {
 
 FsResult<void> perform(const Call& call, const op::GetXattr& operation) {
   TRY(const File file, load_file(call.transaction, call.request.node, call.request.caller));
-  TRY(Xattrs xattrs, load_xattrs(call, file, kMayRead));
+  if (is_acl_name(operation.name)) {
+    TRY(const std::optional<Acl> acl, load_acl(call.transaction, file, operation.name));
+    if (!acl) return Status::no_xattr;
+    call.reply.data = acl->bytes();
+    return {};
+  }
+  TRY(Xattrs xattrs, load_xattrs(call, file));
   const auto found = std::ranges::find(xattrs.list, operation.name, &Xattr::name);
   if (found == xattrs.list.end()) return Status::no_xattr;
   call.reply.data = std::move(found->value);
@@ -62,7 +81,7 @@ FsResult<void> perform(const Call& call, const op::GetXattr& operation) {
 
 FsResult<void> perform(const Call& call, const op::ListXattrs& /*operation*/) {
   TRY(const File file, load_file(call.transaction, call.request.node, call.request.caller));
-  TRY(const Xattrs xattrs, load_xattrs(call, file, kMayRead));
+  TRY(const Xattrs xattrs, load_xattrs(call, file));
   for (const Xattr& xattr : xattrs.list) call.reply.data.append(xattr.name).push_back('\0');
   return {};
 }
@@ -73,19 +92,15 @@ FsResult<void> perform(const Call& call, const op::SetXattr& operation) {
   if (operation.name.size() > kMaxNameBytes) return Status::name_too_long;
   if (operation.value && operation.value->size() > kMaxXattrBytes) return Status::xattr_too_large;
   TRY(File file, load_to_change(transaction, call.request.node, call.request.caller));
-  TRY(Xattrs xattrs, load_xattrs(call, file, kMayWrite));
-  const bool existed = std::erase_if(xattrs.list, [&](const Xattr& one) { return one.name == operation.name; }) > 0;
-  if (!existed && (operation.must_exist || !operation.value)) return Status::no_xattr;
-  if (existed && operation.must_be_new) return Status::exists;
-  if (operation.value) {
-    xattrs.list.push_back({operation.name, *operation.value});
+  TRY(Xattrs xattrs, find_xattrs(transaction, file));
+  call.reply.file.before = file.attributes();
+  TRY(is_acl_name(operation.name) ? change_acl(file, xattrs, call.request.caller, operation)
+                                  : change_xattr(file, xattrs, call.request.caller, operation));
+  if (operation.value && !xattrs.list.empty()) {
     TRY(check_xattr_room(xattrs));
     TRY(transaction.grow(Transaction::Growth::metadata));
   }
-  call.reply.file.before = file.attributes();
-  file.inode.has_xattrs = !xattrs.list.empty();
-  std::string key = keys::xattrs(file.node.inode);
-  file.inode.has_xattrs ? transaction.put(std::move(key), xattrs) : transaction.erase(std::move(key));
+  store_xattrs(transaction, file, xattrs);
   touch_ctime(transaction, file);
   save(transaction, file);
   call.reply.file.after = file.attributes();

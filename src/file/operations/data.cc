@@ -21,7 +21,9 @@ static_assert(kChunkBytes / kUnitBytes == 64, "Mapping::units has a bit for each
 constexpr Duration kCopyTime = seconds(30);
 // A write waits this long for an earlier one to the same bytes. Then that one's gateway is taken for dead.
 constexpr Duration kOverlapWait = seconds(1);
-constexpr uint64_t kMappingsOfSeek = 256;
+constexpr uint64_t kMappingsOfHoleSeek = 256;
+// Few, because a scan of the store goes on from there (leader/holes.h).
+constexpr uint64_t kMappingsOfDataSeek = 4;
 
 // A range within one chunk.
 struct Span {
@@ -43,12 +45,18 @@ FsResult<Span> span_of(const ChunkWrite& write) {
   return Span{write.offset / kChunkBytes, begin, begin + write.length};
 }
 
+// Before an absent mapping is taken for a hole.
+FsResult<void> require_no_lost_mappings(Transaction& transaction, const File& file) {
+  if (!transaction.follows_loss()) return {};
+  TRY(const auto lost, transaction.find<Job>(keys::numbered(keys::kLostMappings, file.node.inode), file.node.snapshot));
+  if (lost) return Status::io_error;
+  return {};
+}
+
 FsResult<std::optional<Mapping>> find_mapping(Transaction& transaction, const File& file, uint64_t index) {
   if (index >= std::min(file.inode.chunks, file.inode.cut)) return std::optional<Mapping>();
   auto mapping = transaction.find<Mapping>(keys::mapping(file.node.inode, index), file.node.snapshot);
-  if (!transaction.follows_loss() || !mapping || *mapping) return mapping;
-  TRY(const auto lost, transaction.find<Job>(keys::numbered(keys::kLostMappings, file.node.inode), file.node.snapshot));
-  if (lost) return Status::io_error;
+  if (mapping && !*mapping) TRY(require_no_lost_mappings(transaction, file));
   return mapping;
 }
 
@@ -183,6 +191,10 @@ FsResult<void> perform(const Call& call, const op::BeginWrite& operation) {
   call.reply.file.before = file.attributes();
   TRY(const bool done, write_in_metadata(transaction, file, mapping, operation, span));
   if (done) {
+    if (operation.write.punches_hole && !mapping) {
+      call.reply.more_entries = span.index + 1 < std::min(file.inode.chunks, file.inode.cut);
+      call.reply.offset = call.reply.more_entries ? (span.index + 1) * kChunkBytes : kMaxFileBytes;
+    }
     finish_write(call, file, operation.write);
     return {};
   }
@@ -299,7 +311,8 @@ FsResult<void> perform(const Call& call, const op::Seek& operation) {
   const uint64_t mapped_bytes = std::min(size, std::min(file.inode.chunks, file.inode.cut) * kChunkBytes);
   uint64_t offset = operation.offset;
   FsResult<void> loaded;
-  for (uint64_t count = 0; offset < mapped_bytes && count < kMappingsOfSeek; ++count) {
+  const uint64_t most = operation.hole ? kMappingsOfHoleSeek : kMappingsOfDataSeek;
+  for (uint64_t count = 0; offset < mapped_bytes && count < most; ++count) {
     const uint64_t index = offset / kChunkBytes;
     const auto mapping = find_mapping(call.transaction, file, index);
     // It goes on after a miss, so that all mappings are loaded at once.
@@ -313,6 +326,7 @@ FsResult<void> perform(const Call& call, const op::Seek& operation) {
   }
   call.reply.more_entries = offset < mapped_bytes;
   call.reply.offset = call.reply.more_entries || operation.hole ? std::min(offset, size) : size;
+  if (loaded && call.reply.more_entries && !operation.hole) return require_no_lost_mappings(call.transaction, file);
   return loaded;
 }
 
@@ -327,6 +341,7 @@ FsResult<void> perform(const Call& call, const op::BeginClone& operation) {
   TRY(require_not_denied(call, source.node, kMayRead));
   TRY(const auto mapping, find_mapping(transaction, source, operation.source_offset / kChunkBytes));
   if (!mapping || mapping->is_inline() || mapping->length == 0) return {};
+  call.reply.offset = source.attributes().size;
   TRY(transaction.grow(Transaction::Growth::metadata));
   ChunkPlan& plan = call.reply.chunk;
   plan = {.step = ChunkPlan::Step::copy,

@@ -3,8 +3,10 @@
 #include <string_view>
 #include <utility>
 
+#include "base/assert.h"
 #include "engine/geometry.h"
 #include "file/leader/keys.h"
+#include "file/operations/acls.h"
 #include "file/operations/inodes.h"
 #include "file/operations/operations.h"
 
@@ -161,6 +163,7 @@ FsResult<File> make_file(const Call& call, const File& directory, const op::Crea
   if (!caller.is_privileged() && initial.gid && !caller.is_in(*initial.gid)) initial.gid.reset();
   TRY(change_attributes(transaction, file, caller, initial));
   if (is_directory && inherits_group) file.attributes().mode |= kSetGid;
+  TRY(inherit_acls(transaction, directory, file, bits_removed_by_umask(initial.mode.value_or(0))));
   return file;
 }
 
@@ -187,7 +190,7 @@ FsResult<void> check_no_loop(const Call& call, const File& moved, const File& de
   return {};
 }
 
-FsResult<void> check_rename(const Call& call, const Place& from, const Place& to) {
+FsResult<void> check_move(const Call& call, const Place& from, const Place& to) {
   const Caller& caller = call.request.caller;
   const bool moves_directory = from.file->attributes().is_directory();
   const bool changes_parent = moves_directory && from.directory.node != to.directory.node;
@@ -196,11 +199,29 @@ FsResult<void> check_rename(const Call& call, const Place& from, const Place& to
   TRY(require_change(to, caller));
   // Its ".." changes.
   if (changes_parent && !caller.may(kMayWrite, from.file->attributes())) return Status::access_denied;
+  return {};
+}
+
+FsResult<void> check_rename(const Call& call, const Place& from, const Place& to) {
+  TRY(check_move(call, from, to));
   if (!to.file) return {};
+  const bool moves_directory = from.file->attributes().is_directory();
   if (moves_directory != to.file->attributes().is_directory())
     return moves_directory ? Status::not_directory : Status::is_directory;
   if (to.file->inode.entries != 0) return Status::not_empty;
   return {};
+}
+
+// One half of an exchange: `file` takes the name of the file that is in the place.
+void replace_entry(Transaction& transaction, File& directory, const Place& place, File& file) {
+  ASSERT(place.file.has_value());
+  ASSERT(directory.node == place.directory.node);
+  set_entry(transaction, directory, place, file);
+  if (file.attributes().is_directory()) ++directory.attributes().links;
+  if (place.file->attributes().is_directory()) --directory.attributes().links;
+  file.inode.parent = directory.node.inode;
+  touch_ctime(transaction, file);
+  save(transaction, file);
 }
 
 }  // namespace
@@ -315,6 +336,30 @@ FsResult<void> perform(const Call& call, const op::Rename& operation) {
   if (!within_one) save_directory(transaction, destination, reply.to_directory);
   reply.to_directory.after = destination.attributes();
   report(call, *from.file);
+  return {};
+}
+
+FsResult<void> perform(const Call& call, const op::Exchange& operation) {
+  Transaction& transaction = call.transaction;
+  TRY(Place first, load_place(call, call.request.node, operation.name, Status::invalid));
+  TRY(Place second, load_place(call, operation.to_directory, operation.to_name, Status::invalid));
+  if (!first.file || !second.file) return Status::not_found;
+  Reply& reply = call.reply;
+  reply.directory = {first.directory.attributes(), first.directory.attributes()};
+  reply.to_directory = {second.directory.attributes(), second.directory.attributes()};
+  report(call, *first.file);
+  if (first.file->node == second.file->node) return {};
+  TRY(check_move(call, first, second));
+  TRY(check_move(call, second, first));
+
+  const bool within_one = first.directory.node == second.directory.node;
+  File& destination = within_one ? first.directory : second.directory;
+  replace_entry(transaction, destination, second, *first.file);
+  replace_entry(transaction, first.directory, first, *second.file);
+  save_directory(transaction, first.directory, reply.directory);
+  if (!within_one) save_directory(transaction, destination, reply.to_directory);
+  reply.to_directory.after = destination.attributes();
+  report(call, *first.file);
   return {};
 }
 

@@ -5,6 +5,7 @@
 
 #include "engine/geometry.h"
 #include "file/leader/keys.h"
+#include "file/operations/acls.h"
 
 namespace cairn::file {
 namespace {
@@ -110,6 +111,7 @@ FsResult<File> load_file(Transaction& transaction, Node node, const Caller& call
     touch_mtime(transaction, file);
     save(transaction, file);
   }
+  TRY(load_acl_rights(transaction, file, caller));
   return file;
 }
 
@@ -120,7 +122,26 @@ FsResult<File> load_to_change(Transaction& transaction, Node node, const Caller&
   return file;
 }
 
-void save(Transaction& transaction, const File& file) { transaction.put(keys::inode(file.node.inode), file.inode); }
+void save(Transaction& transaction, const File& file) {
+  Inode stored = file.inode;
+  stored.attributes.acl_rights = 0;
+  transaction.put(keys::inode(file.node.inode), stored);
+}
+
+FsResult<Xattrs> find_xattrs(Transaction& transaction, const File& file) {
+  if (!file.inode.has_xattrs) return Xattrs();
+  TRY(auto xattrs, transaction.find<Xattrs>(keys::xattrs(file.node.inode), file.node.snapshot));
+  return std::move(xattrs).value_or(Xattrs());
+}
+
+void store_xattrs(Transaction& transaction, File& file, const Xattrs& xattrs) {
+  const bool had_some = std::exchange(file.inode.has_xattrs, !xattrs.list.empty());
+  if (file.inode.has_xattrs) {
+    transaction.put(keys::xattrs(file.node.inode), xattrs);
+  } else if (had_some) {
+    transaction.erase(keys::xattrs(file.node.inode));
+  }
+}
 
 void touch_ctime(const Transaction& transaction, File& file) {
   file.attributes().ctime = std::max(transaction.now, file.attributes().ctime + 1);

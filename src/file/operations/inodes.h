@@ -24,6 +24,10 @@ FsResult<File> load_file(Transaction& transaction, Node node, const Caller& call
 FsResult<File> load_to_change(Transaction& transaction, Node node, const Caller& caller);
 void save(Transaction& transaction, const File& file);
 
+FsResult<Xattrs> find_xattrs(Transaction& transaction, const File& file);
+// Doesn't save the inode.
+void store_xattrs(Transaction& transaction, File& file, const Xattrs& xattrs);
+
 void touch_ctime(const Transaction& transaction, File& file);
 void touch_mtime(const Transaction& transaction, File& file);
 // Before a snapshot is made or removed.

@@ -55,9 +55,13 @@ FsResult<void> finish_listing(const Call& call) {
   TRY(load_file(call.transaction, call.request.node, call.request.caller));
   const bool wanted = std::get<op::ReadDirectory>(call.request.operation).with_attributes;
   if (!wanted || !call.request.caller.may(kMayExecute, *call.reply.file.after)) return {};
+  // As root, so that no entry's ACL has to be loaded.
+  const Caller& caller = call.request.caller;
+  const Request as_root{.caller = {.trusted = caller.trusted, .sees_unlinked = caller.sees_unlinked}};
+  const Call of_entries{call.transaction, as_root, call.reply};
   FsResult<void> all;
   for (DirectoryEntry& entry : call.reply.entries) {
-    if (const FsResult<void> added = add_attributes(call, entry.node, entry.attributes); !added) all = added;
+    if (const FsResult<void> added = add_attributes(of_entries, entry.node, entry.attributes); !added) all = added;
   }
   return all;
 }

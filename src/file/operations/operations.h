@@ -26,6 +26,7 @@ FsResult<void> finish_listing(const Call& call);
 // attributes.cc
 FsResult<void> perform(const Call& call, const op::GetAttributes& operation);
 FsResult<void> perform(const Call& call, const op::SetAttributes& operation);
+FsResult<void> perform(const Call& call, const op::Extend& operation);
 FsResult<void> perform(const Call& call, const op::ReadLink& operation);
 FsResult<void> perform(const Call& call, const op::GetXattr& operation);
 FsResult<void> perform(const Call& call, const op::SetXattr& operation);
@@ -37,6 +38,7 @@ FsResult<void> perform(const Call& call, const op::Create& operation);
 FsResult<void> perform(const Call& call, const op::Link& operation);
 FsResult<void> perform(const Call& call, const op::Remove& operation);
 FsResult<void> perform(const Call& call, const op::Rename& operation);
+FsResult<void> perform(const Call& call, const op::Exchange& operation);
 // data.cc
 FsResult<void> perform(const Call& call, const op::BeginRead& operation);
 FsResult<void> perform(const Call& call, const op::BeginWrite& operation);
@@ -66,6 +68,7 @@ FsResult<void> perform(const Call& call, const op::Format& operation);
 FsResult<void> perform(const Call& call, const op::Describe& operation);
 FsResult<void> perform(const Call& call, const op::SetQuota& operation);
 FsResult<void> perform(const Call& call, const op::SetExport& operation);
+FsResult<void> perform(const Call& call, const op::SetExportWithGroups& operation);
 FsResult<void> perform(const Call& call, const op::CreateSnapshot& operation);
 FsResult<void> perform(const Call& call, const op::AwaitSnapshot& operation);
 FsResult<void> perform(const Call& call, const op::RemoveSnapshot& operation);
