@@ -57,6 +57,7 @@ int run(const CommandLine& line) {
 }
 
 int main(int argc, char** argv) {
+  if (argc > 0 && std::string_view(argv[0]).ends_with("mount.cairn")) return run_mount_helper(argc, argv);
   if (argc > 1 && std::string_view(argv[1]) == "mount") return run_mount_command(argc - 1, argv + 1);
   // A node runs these two for SMB.
   if (argc == 3 && std::string_view(argv[1]) == "smb") return smb::run_supervisor(argv[2]);

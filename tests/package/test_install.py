@@ -109,6 +109,7 @@ class Package(unittest.TestCase):
             system.run(program, "--help")
             self.assertNotIn(".symtab", suite.run(["readelf", "-S", system.path(f"/usr/bin/{program}")]).stdout)
             self.assertEqual(len(list(system.path("/usr/share/man").glob(f"man?/{program}.?.gz"))), 1, program)
+        self.assertIn("key-file=FILE", system.output("mount", "-t", "cairn", "localhost:/a", "/mnt", check=False))
         completed = system.output("bash", "-c", ". /usr/share/bash-completion/completions/cairn; "
                                   "COMP_WORDS=(cairn heal) COMP_CWORD=1; _cairn; echo $COMPREPLY")
         self.assertEqual(completed, "health")

@@ -40,6 +40,15 @@ Result<void> check_mount_point(const std::string& directory) {
                                               std::strerror(errno)));
 }
 
+// It overrides an earlier one.
+void append_option(std::string& flags, std::string_view option) {
+  flags += ',';
+  for (const char letter : option) {
+    if (letter == ',' || letter == '\\') flags += '\\';
+    flags += letter;
+  }
+}
+
 }  // namespace
 
 Mount::Mount(Reactor& reactor, mem::Pool& pool, file::FileClient& files)
@@ -58,6 +67,8 @@ Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   std::string flags = fmt::format("-odefault_permissions,noatime,subtype=cairn,fsname={}{}{}",
                                   options.smb ? file_system.id.to_string() : file_system.config.name,
                                   ::geteuid() == 0 ? ",allow_other" : "", options.read_only ? ",ro" : "");
+  if (!options.source.empty()) append_option(flags, "fsname=" + options.source);
+  for (const std::string& option : options.kernel_options) append_option(flags, option);
   std::string program = "cairn";
   std::array<char*, 3> words{program.data(), flags.data(), nullptr};
   fuse_args arguments{2, words.data(), 0};

@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "file/catalog.h"
 #include "reactor/reactor.h"
@@ -20,6 +21,8 @@ class Mount {
  public:
   struct Options {
     std::string directory;
+    std::string source;  // what /proc/mounts shows, by which `mount -a` knows it; default: the file system's name
+    std::vector<std::string> kernel_options;  // such as noexec
     bool read_only = false;
     bool smb = false;  // for the node's own Samba; such a mount ends with its lease
     bool write_back = false;

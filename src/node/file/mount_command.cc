@@ -9,9 +9,11 @@
 #include <array>
 #include <filesystem>
 #include <future>
+#include <vector>
 
 #include "base/fd.h"
 #include "base/printable.h"
+#include "gateway/fuse/fstab.h"
 #include "gateway/fuse/mount.h"
 #include "gateway/fuse/watchdog.h"
 #include "node/command_line.h"
@@ -30,7 +32,7 @@ constexpr size_t kMountMemoryBytes = size_t{128} << 20;
 struct MountOptions {
   std::string file_system;
   fuse::Mount::Options mount;
-  std::string node;
+  std::vector<std::string> nodes;
   std::string key_file;
   bool tls = false;
   bool foreground = false;
@@ -64,11 +66,13 @@ class MountProcess {
     worker_.stop();
     return opened;
   }
+  bool has_connected() const { return has_connected_; }
 
  private:
   Task<Result<void>> open(const MountOptions* options) {
     pool_.bind_to_this_thread();
     CO_TRY(co_await remote_.connect());
+    has_connected_ = true;
     CO_TRY(file::FileSystem found, co_await file::Catalog(remote_.files()).find(options->file_system, {}));
     mount_.emplace(worker_.reactor(), pool_, remote_.files());
     co_return co_await mount_->open(std::move(found), options->mount);
@@ -88,27 +92,38 @@ class MountProcess {
   RemoteFiles remote_;
   std::optional<fuse::Mount> mount_;
   CancelSource stop_;
+  bool has_connected_ = false;
 };
 
 Result<void> serve_mount(MountOptions options, const std::function<void()>& mounted) {
   StopSignals signals;
   RemoteFiles::Options remote{.node = {}, .keys = {}, .tls = options.tls};
-  const Result<Address> node = resolve_endpoint(options.node);
-  if (!node) return Error(Errc::invalid_argument, "--node: " + node.error().message());
-  remote.node = *node;
   TRY(remote.keys, srpc::read_key_file(options.key_file));
   // It is unmounted by this name, after the working directory has been left.
   std::error_code ignored;
   options.mount.directory = std::filesystem::absolute(options.mount.directory, ignored);
   const fuse::Watchdog watchdog(options.mount.directory);
   SystemRng rng;
-  Registry registry;
-  TRY(const mem::Arena arena, mem::Arena::create(kMountMemoryBytes));
-  TRY(auto reactor, Reactor::create({.index = 0, .mode = Mode::automatic, .rng = rng, .registry = registry}));
-  return MountProcess(std::move(reactor), registry, arena, remote).run(options, signals, [&] {
-    watchdog.arm();
-    mounted();
-  });
+  Result<void> served;
+  for (const std::string& name : options.nodes) {
+    if (!served) fmt::print(stderr, "cairn: {}; trying {}\n", printable(served.error().message()), printable(name));
+    const Result<Address> node = resolve_endpoint(name, fuse::kDefaultNodePort);
+    if (!node) {
+      served = Error(Errc::invalid_argument, "--node: " + node.error().message());
+      continue;
+    }
+    remote.node = *node;
+    Registry registry;
+    TRY(const mem::Arena arena, mem::Arena::create(kMountMemoryBytes));
+    TRY(auto reactor, Reactor::create({.index = 0, .mode = Mode::automatic, .rng = rng, .registry = registry}));
+    MountProcess process(std::move(reactor), registry, arena, remote);
+    served = process.run(options, signals, [&] {
+      watchdog.arm();
+      mounted();
+    });
+    if (process.has_connected()) break;
+  }
+  return served;
 }
 
 int serve_and_report(const MountOptions& options, const std::function<void()>& mounted) {
@@ -154,8 +169,13 @@ int run_mount_command(int argc, const char* const* argv) {
   CLI::App app("Serves a FUSE mount. 'cairn fs mount' finds the node and the key, and runs this.", "cairnd mount");
   app.add_option("name", options.file_system, "the file system")->required();
   app.add_option("directory", options.mount.directory, "where to mount it")->required();
-  app.add_option("--node", options.node, "the SRPC address of any node")->required()->type_name("ADDRESS:PORT");
-  app.add_option("--key-file", options.key_file, "holds the cluster key")->required()->type_name("FILE");
+  app.add_option("--node", options.nodes, "the SRPC address of any node; of several, the first that responds")
+      ->required()
+      ->allow_extra_args(false)
+      ->type_name("HOST[:PORT]");
+  app.add_option("--key-file", options.key_file, "holds the cluster key")->required()->take_last()->type_name("FILE");
+  app.add_option("--source", options.mount.source, "the first field of the fstab entry")->group("");
+  app.add_option("--kernel-option", options.mount.kernel_options, "such as noexec")->allow_extra_args(false)->group("");
   app.add_flag("--tls", options.tls, "encrypt the connections, also if the nodes don't insist");
   app.add_flag("--read-only", options.mount.read_only, "refuse all changes");
   app.add_flag("--write-back", options.mount.write_back, "buffer writes until fsync or close");
@@ -167,6 +187,33 @@ int run_mount_command(int argc, const char* const* argv) {
     return app.exit(error) == 0 ? 0 : kExitUsage;
   }
   return options.foreground ? serve_and_report(options, [] {}) : serve_in_background(options);
+}
+
+int run_mount_helper(int argc, const char* const* argv) {
+  constexpr int kWrongInvocation = 1;
+  constexpr int kMountFailure = 32;
+  fuse::FstabEntry entry;
+  bool fake = false;
+  CLI::App app("Mounts a Cairn file system with FUSE. 'mount -t cairn' runs this.", "mount.cairn");
+  app.add_option("source", entry.source, "HOST[:PORT][,HOST[:PORT]...]:/NAME")->required();
+  app.add_option("directory", entry.directory, "where to mount it")->required();
+  app.add_option("-o", entry.options, "key-file=FILE and others; see 'man cairnd'")->join(',');
+  app.add_flag("-s", entry.sloppy, "ignore unknown options");
+  app.add_flag("-f", fake, "only check the arguments");
+  app.add_flag("-n,-v")->description("ignored");
+  try {
+    app.parse(argc, argv);
+  } catch (const CLI::ParseError& error) {
+    return app.exit(error) == 0 ? 0 : kWrongInvocation;
+  }
+  const Result<std::vector<std::string>> arguments = fuse::mount_arguments(entry);
+  if (!arguments) {
+    fmt::print(stderr, "cairn: {}\n", printable(arguments.error().message()));
+    return kWrongInvocation;
+  }
+  std::vector<const char*> words{"mount"};
+  for (const std::string& argument : *arguments) words.push_back(argument.c_str());
+  return fake || run_mount_command(static_cast<int>(words.size()), words.data()) == 0 ? 0 : kMountFailure;
 }
 
 }  // namespace cairn::node

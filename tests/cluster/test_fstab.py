@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+"""Mounts by mount(8) and its helper, in a mount namespace whose /sbin has that helper."""
+
+import ctypes
+import os
+import pathlib
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import node as nodes  # noqa: E402
+from cairntest import cluster, suite, syscalls  # noqa: E402
+
+CLONE_NEWNS = 0x20000
+
+
+class Fstab(syscalls.MountTest):
+    def setUp(self):
+        super().setUp()
+        self.assertEqual(ctypes.CDLL(None).unshare(CLONE_NEWNS), 0)
+        suite.run(["mount", "--make-rprivate", "/"])
+        (self.tmp / "sbin").mkdir()
+        (self.tmp / "sbin/mount.cairn").symlink_to(nodes.bin_folder() / "cairnd")
+        suite.run(["mount", "--bind", self.tmp / "sbin", "/sbin"])
+        self.addCleanup(suite.run, ["umount", "/sbin"])
+        self.top = self.tmp / "mount point"
+        self.top.mkdir()
+        self.addCleanup(subprocess.run, ["umount", "--quiet", self.top], check=False)
+        self.host = "localhost:" + self.node.endpoint("srpc").rpartition(":")[2]
+        self.source, self.key = f"{self.host}:/{self.name}", f"key-file={self.node.data}/cluster_key"
+
+    def run_mount(self, source, options, *arguments, check=True):
+        directory = str(self.top).replace(" ", r"\040")
+        (self.tmp / "fstab").write_text(f"{source} {directory} cairn {options} 0 0\n")
+        return suite.run(["mount", "--fstab", self.tmp / "fstab", *arguments], check=check)
+
+    def flags(self):
+        return os.statvfs(self.top).f_flag & (os.ST_RDONLY | os.ST_NOEXEC | os.ST_NOSUID | os.ST_NODEV)
+
+    def test_mount_all_mounts_once_and_passes_over_a_dead_node(self):
+        source = f"127.0.0.1:{cluster.free_ports()},{self.source}"
+        for _ in range(2):
+            self.run_mount(source, f"defaults,{self.key},_netdev,nofail,noatime,x-systemd.mount-timeout=30", "-a")
+        self.assertEqual(suite.run(["findmnt", "-no", "SOURCE", self.top]).stdout, source + "\n")
+        self.assertEqual(self.flags(), os.ST_NOSUID | os.ST_NODEV)
+        (self.top / "f").write_text("one")
+        self.assertEqual(self.nfs.names(self.root), ["f"])
+        suite.run(["umount", self.top])
+
+    def test_options_reach_the_kernel(self):
+        self.run_mount(self.source, f"{self.key},noauto,ro,noexec,tls,sync", self.top)
+        self.assertEqual(self.flags(), os.ST_RDONLY | os.ST_NOEXEC | os.ST_NOSUID | os.ST_NODEV)
+        self.assertEqual(syscalls.outcome((self.top / "f").touch), "EROFS")
+
+    def test_mistakes_are_named(self):
+        for source, options, code, said in (
+                (self.source, self.key + ",colour", 1, "unknown mount option 'colour'"),
+                (self.source, "defaults", 1, "key-file=FILE"),
+                (self.name, self.key, 1, "HOST[:PORT]"),
+                (self.source + "/below", self.key, 1, "HOST[:PORT]"),
+                ("localhost:port:/a", self.key, 1, "localhost:port"),
+                (self.source, self.key + "-missing", 32, "cluster_key-missing"),
+                (self.host + ":/missing", self.key, 32, "missing")):
+            done = self.run_mount(source, options, self.top, check=False)
+            self.assertIn(said, done.stdout)
+            self.assertEqual(done.returncode, code, done.stdout)
+        self.run_mount(self.source, self.key + ",colour", "-sfv", self.top)
+        self.assertFalse(os.path.ismount(self.top))
+
+
+if __name__ == "__main__":
+    suite.main()
