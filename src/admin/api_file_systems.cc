@@ -22,7 +22,8 @@ json file_system_json(const file::FileSystem& file_system) {
     exports.push_back({{"network", rule.network},
                        {"read_only", rule.read_only},
                        {"root_squash", rule.root_squash},
-                       {"privileged_ports", rule.privileged_ports}});
+                       {"privileged_ports", rule.privileged_ports},
+                       {"server_groups", rule.server_groups}});
   }
   json snapshots = json::array();
   for (const file::Snapshot& snapshot : config.snapshots)
@@ -104,14 +105,16 @@ JsonTask set_file_system_quota(const ObjectCall& call) {
 }
 
 JsonTask allow_network(const ObjectCall& call) {
-  CO_TRY(const json body, parse_body(call.request, {"network", "read_only", "root_squash", "privileged_ports"}));
+  CO_TRY(const json body,
+         parse_body(call.request, {"network", "read_only", "root_squash", "privileged_ports", "server_groups"}));
   file::op::SetExport change;
   CO_TRY(change.network, text_member(body, "network", kMaxNameBytes));
   CO_TRY(change.read_only, optional_flag_member(body, "read_only"));
   CO_TRY(change.root_squash, optional_flag_member(body, "root_squash"));
   CO_TRY(change.privileged_ports, optional_flag_member(body, "privileged_ports"));
-  co_return co_await with_nfs_address(call,
-                                      co_await catalog_of(call).set_export(call.name, change, catalog_context(call)));
+  CO_TRY(const std::optional<bool> server_groups, optional_flag_member(body, "server_groups"));
+  co_return co_await with_nfs_address(
+      call, co_await catalog_of(call).set_export(call.name, change, catalog_context(call), server_groups));
 }
 
 JsonTask revoke_network(const ObjectCall& call) {

@@ -36,11 +36,12 @@ std::string file_quota_text(const json& file_system) {
 
 std::string render_exports(const json& file_system, const Style& style) {
   if (list_of(file_system, "exports").empty()) return "NFS clients have no access\n";
-  Table table({{"NFS CLIENTS"}, {"ACCESS"}, {"ROOT"}, {"PORTS"}});
+  Table table({{"NFS CLIENTS"}, {"ACCESS"}, {"ROOT"}, {"PORTS"}, {"GROUPS"}});
   for (const json& rule : list_of(file_system, "exports")) {
     table.add({text_of(rule, "network"), std::string(is_set(rule, "read_only") ? "read-only" : "read-write"),
                std::string(is_set(rule, "root_squash") ? "squashed" : "trusted"),
-               std::string(is_set(rule, "privileged_ports") ? "below 1024" : "any")});
+               std::string(is_set(rule, "privileged_ports") ? "below 1024" : "any"),
+               std::string(is_set(rule, "server_groups") ? "server" : "client")});
   }
   return table.render(style);
 }
@@ -219,6 +220,8 @@ void add_export_commands(CLI::App& fs, Action& chosen, const FileSystemOptionsPt
            "trust a client's root");
   add_pair("privileged_ports", "--privileged-ports", "accept only ports below 1024, which only a client's root can use",
            "--any-port", "accept any port (default)");
+  add_pair("server_groups", "--server-groups", "look up a user's groups on the node, for users in more than 16",
+           "--client-groups", "use the groups that a client sends (default)");
   allow->footer(
       "What is not given stays as it is. The smallest network that has a client decides. NFS trusts the user ids that\n"
       "clients send, so allow only networks whose machines you trust.\n\n"

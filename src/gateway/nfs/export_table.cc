@@ -19,6 +19,22 @@ void squash_root(file::Caller& caller) {
   std::ranges::replace(caller.groups, 0U, kNobody);
 }
 
+bool admits(const file::Export* rule, const Address& peer) {
+  return rule != nullptr && (!rule->privileged_ports || peer.port() < kFirstUnprivilegedPort);
+}
+
+// With the groups that the client has sent.
+Grant make_grant(Id128 file_system, const file::Config& config, const file::Export& rule, const RpcCall& call) {
+  Grant grant{file_system, config.handle_key, config.exports_revision, rule.read_only, call.head.caller};
+  if (rule.root_squash) squash_root(grant.caller);
+  return grant;
+}
+
+void replace_groups(file::Caller& caller, GroupCache::Groups groups, bool root_squash) {
+  caller.groups = std::move(groups);
+  if (root_squash) squash_root(caller);
+}
+
 }  // namespace
 
 const file::Export* ExportTable::export_for(Entry& entry, const Address& peer) {
@@ -32,10 +48,12 @@ std::optional<Grant> ExportTable::admit_from_cache(Id128 file_system, const RpcC
   const auto found = entries_.find(file_system);
   if (found == entries_.end()) return std::nullopt;
   const file::Export* rule = export_for(found->second, call.peer);
-  if (rule == nullptr || (rule->privileged_ports && call.peer.port() >= kFirstUnprivilegedPort)) return std::nullopt;
-  const file::Config& config = found->second.config;
-  Grant grant{file_system, config.handle_key, config.exports_revision, rule->read_only, call.head.caller};
-  if (rule->root_squash) squash_root(grant.caller);
+  if (!admits(rule, call.peer)) return std::nullopt;
+  Grant grant = make_grant(file_system, found->second.config, *rule, call);
+  if (!rule->server_groups) return grant;
+  const GroupCache::Groups* groups = groups_.find(grant.caller.uid);
+  if (groups == nullptr) return std::nullopt;
+  replace_groups(grant.caller, *groups, rule->root_squash);
   return grant;
 }
 
@@ -45,8 +63,18 @@ Task<file::FsResult<Grant>> ExportTable::admit(Id128 file_system, const RpcCall&
   if (!reply.ok()) co_return reply.status;
   if (entries_.size() >= kMaxCachedFileSystems) entries_.clear();
   reply.config->snapshots.clear();
+  const auto known = entries_.find(file_system);
+  if (known == entries_.end() || known->second.config.exports_revision != reply.config->exports_revision)
+    groups_.expire();
   Entry& entry = entries_.insert_or_assign(file_system, Entry{*std::move(reply.config)}).first->second;
-  if (std::optional<Grant> grant = admit_from_cache(file_system, call)) co_return *std::move(grant);
+  if (const file::Export* rule = export_for(entry, call.peer); admits(rule, call.peer)) {
+    Grant grant = make_grant(file_system, entry.config, *rule, call);
+    if (!rule->server_groups) co_return grant;
+    const bool root_squash = rule->root_squash;  // The entry may be replaced during the lookup.
+    CO_TRY(GroupCache::Groups groups, co_await groups_.load(grant.caller.uid, context));
+    replace_groups(grant.caller, std::move(groups), root_squash);
+    co_return grant;
+  }
   if (const auto left_out = refusals_.open(files_.loop().now())) {
     LOG(warn, "nfs: refused {0} access to file system {1}: {2}; see 'cairn fs allow {1} --help'{3}",
         call.peer.to_string(), entry.config.name,

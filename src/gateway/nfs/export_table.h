@@ -11,6 +11,7 @@
 
 #include "base/log_gate.h"
 #include "file/file_client.h"
+#include "gateway/nfs/group_cache.h"
 #include "gateway/nfs/handle.h"
 #include "gateway/nfs/rpc.h"
 
@@ -36,7 +37,7 @@ struct Grant {
 
 class ExportTable {
  public:
-  explicit ExportTable(file::FileClient& files) : files_(files) {}
+  explicit ExportTable(file::FileClient& files) : files_(files), groups_(files.loop()) {}
 
   // None: ask admit().
   std::optional<Grant> admit_from_cache(Id128 file_system, const RpcCall& call);
@@ -54,6 +55,7 @@ class ExportTable {
   static const file::Export* export_for(Entry& entry, const Address& peer);
 
   file::FileClient& files_;
+  GroupCache groups_;
   std::unordered_map<Id128, Entry> entries_;
   std::array<Handle, 64> authentic_{};
   LogGate refusals_;

@@ -61,6 +61,7 @@ enum Attribute : uint8_t {
   kMountedOnFileId = 55,
   kSuppAttrExclCreat = 75,
   kChangeAttrType = 79,
+  kModeUmask = 81,  // RFC 8275
   kXattrSupport = 82,
 };
 
@@ -72,10 +73,10 @@ Bitmap bits_of(std::initializer_list<Attribute> attributes) {
   return bits;
 }
 
-const Bitmap kWriteOnly = bits_of({kTimeAccessSet, kTimeModifySet});
-const Bitmap kSettable = bits_of({kSize, kMode, kOwner, kOwnerGroup, kTimeAccessSet, kTimeModifySet});
+const Bitmap kWriteOnly = bits_of({kTimeAccessSet, kTimeModifySet, kModeUmask});
+const Bitmap kSettable = bits_of({kSize, kMode, kOwner, kOwnerGroup, kTimeAccessSet, kTimeModifySet, kModeUmask});
 const Bitmap kOfUsage = bits_of({kFilesAvail, kFilesFree, kFilesTotal, kSpaceAvail, kSpaceFree, kSpaceTotal});
-const Bitmap kOfVersion42 = bits_of({kChangeAttrType, kXattrSupport});
+const Bitmap kOfVersion42 = bits_of({kChangeAttrType, kModeUmask, kXattrSupport});
 const Bitmap kOfFile = bits_of({kType, kChange, kFsid, kFileHandle, kFileId, kNumLinks, kRawDev, kSpaceUsed,
                                 kTimeAccess, kTimeMetadata, kTimeModify, kMountedOnFileId});
 const Bitmap kTrue = bits_of({kLinkSupport, kSymlinkSupport, kUniqueHandles, kCanSetTime, kCasePreserving,
@@ -96,7 +97,8 @@ XdrWriter& write_of_file_system(XdrWriter& out, size_t attribute, const Attribut
   switch (attribute) {
     case kSupportedAttrs:
     case kSuppAttrExclCreat:
-      write_bitmap(out, attribute == kSupportedAttrs ? supported_attributes(source.minor_version) : kSettable);
+      write_bitmap(out,
+                   supported_attributes(source.minor_version) & (attribute == kSupportedAttrs ? ~Bitmap() : kSettable));
       return out;
     case kLeaseTime:
       return out.u32(source.lease_seconds);
@@ -205,6 +207,7 @@ Done check_readable(const Bitmap& wanted) {
 }
 
 bool needs_usage(const Bitmap& wanted) { return (wanted & kOfUsage).any(); }
+bool has_umask(const Bitmap& mask) { return mask[kModeUmask]; }
 Bitmap only_size(const Bitmap& mask) { return mask & bits_of({kSize}); }
 
 void write_attributes(XdrWriter& out, const Bitmap& wanted, const AttributeSource& source) {
@@ -248,8 +251,11 @@ Outcome<file::AttributeChanges> read_changes(const PackedAttributes& packed, uin
     if (!mask[attribute]) continue;
     TRY(*time, read_time_to_set(reader));
   }
+  if (mask[kModeUmask]) changes.mode = reader.u32();
+  const uint32_t umask = mask[kModeUmask] ? reader.u32() : 0;
   if (!reader.ok() || !reader.rest().empty()) return Code::badxdr;
-  if (changes.mode.value_or(0) > 07777) return Code::inval;
+  if (changes.mode.value_or(0) > 07777 || umask > 0777 || (mask[kMode] && mask[kModeUmask])) return Code::inval;
+  if (mask[kModeUmask]) changes.mode = file::mode_with_umask(*changes.mode, umask);
   return changes;
 }
 

@@ -1,4 +1,4 @@
-// File attributes (RFC 8881 section 5). Owners are numbers, and there are no ACLs.
+// File attributes (RFC 8881 section 5). Owners are numbers, and ACLs are not shown.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +33,8 @@ Outcome<bool> has_attributes(const AttributeSource& source, const PackedAttribut
 
 // Errors: attrnotsupp, inval, badowner, badxdr.
 Outcome<file::AttributeChanges> read_changes(const PackedAttributes& packed, uint32_t minor_version);
+// Only a create may have one.
+bool has_umask(const Bitmap& mask);
 // Of the attributes in `mask`, the size alone.
 Bitmap only_size(const Bitmap& mask);
 

@@ -60,6 +60,7 @@ Task<Done> perform(Compound& compound, const args::Verify& operation) {
 Task<Done> perform(Compound& compound, const args::SetAttributes& operation) {
   CO_TRY(Target * target, co_await compound.target_to_change());
   CO_TRY(file::AttributeChanges changes, read_changes(operation.attributes, compound.arguments.minor_version));
+  if (has_umask(operation.attributes.mask)) co_return Code::inval;
   Id128 session;
   if (changes.size) {
     CO_TRY(session, compound.session_for(*target, operation.state, file::kMayWrite));

@@ -1,0 +1,94 @@
+#include "gateway/nfs/group_cache.h"
+
+#include <fmt/format.h>
+#include <grp.h>
+#include <pwd.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "base/assert.h"
+#include "base/log.h"
+
+namespace cairn::nfs {
+namespace {
+
+constexpr Duration kGroupsLifetime = seconds(60);
+constexpr Duration kFailedLookupLifetime = seconds(1);
+constexpr size_t kLookupThreads = 4;
+
+Result<GroupCache::Groups> ask_name_service(uint32_t uid) {
+  std::vector<char> strings(size_t{64} << 10);
+  passwd user{};
+  passwd* found = nullptr;
+  const int error = ::getpwuid_r(uid, &user, strings.data(), strings.size(), &found);
+  if (error != 0 && error != ENOENT && error != ESRCH)
+    return Error(Errc::unavailable, error_from_errno(error, "the name service").message());
+  if (found == nullptr) return GroupCache::Groups();
+  int count = GroupCache::kMaxGroups;
+  GroupCache::Groups groups(GroupCache::kMaxGroups);
+  // A part of the list could grant what one of the other groups is denied.
+  if (::getgrouplist(user.pw_name, user.pw_gid, groups.data(), &count) < 0)
+    return Error(Errc::too_large, fmt::format("the user is in more than {} groups", GroupCache::kMaxGroups));
+  return GroupCache::Groups(groups.begin(), groups.begin() + count);
+}
+
+}  // namespace
+
+void GroupCache::Entry::look_up(Job& job) {
+  auto& entry = static_cast<Entry&>(job);
+  ASSERT(!entry.done);
+  if (!entry.cache.stopping_) entry.groups = ask_name_service(entry.uid);
+  entry.done = true;
+}
+
+const GroupCache::Groups* GroupCache::find(uint32_t uid) const {
+  const auto found = entries_.find(uid);
+  if (found == entries_.end()) return nullptr;
+  const Entry& entry = found->second;
+  return entry.done && entry.groups && loop_.now() < entry.expires ? &*entry.groups : nullptr;
+}
+
+void GroupCache::expire() {
+  for (auto& [uid, entry] : entries_) entry.expires = {};
+}
+
+GroupCache::Entry* GroupCache::refresh(uint32_t uid) {
+  if (entries_.size() == kMaxUsers && !entries_.contains(uid)) {
+    std::erase_if(entries_, [](const auto& item) { return item.second.done.load(); });
+    if (entries_.size() == kMaxUsers) return nullptr;
+  }
+  Entry& entry = entries_.try_emplace(uid, *this, uid).first->second;
+  ASSERT(entries_.size() <= kMaxUsers);
+  if (entry.done && entry.expires <= loop_.now()) {
+    entry.expires = loop_.now() + kGroupsLifetime;
+    entry.done = false;
+    if (!threads_) threads_.emplace("cairn-groups", kLookupThreads);
+    threads_->submit(entry);
+  }
+  return &entry;
+}
+
+Task<file::FsResult<GroupCache::Groups>> GroupCache::load(uint32_t uid, client::CallContext context) {
+  for (Duration pause = microseconds(250);; pause = std::min(pause * 2, milliseconds(50))) {
+    Entry* entry = refresh(uid);
+    if (entry != nullptr && entry->done) {
+      if (entry->groups) co_return *entry->groups;
+      entry->expires = std::min(entry->expires, loop_.now() + kFailedLookupLifetime);
+      co_return refuse(uid, entry->groups.error());
+    }
+    if (entry == nullptr || loop_.now() + pause >= context.deadline)
+      co_return refuse(uid, Error(Errc::timed_out, "the name service does not respond"));
+    if (!co_await loop_.sleep(pause, context.cancel)) co_return file::Status::unavailable;
+  }
+}
+
+file::Status GroupCache::refuse(uint32_t uid, const Error& why) {
+  if (const auto left_out = failures_.open(loop_.now())) {
+    LOG(warn, "nfs: can't look up the groups of user {0}: {1}; check 'id {0}' on this node{2}", uid, why.message(),
+        *left_out);
+  }
+  return why.code() == Errc::too_large ? file::Status::access_denied : file::Status::unavailable;
+}
+
+}  // namespace cairn::nfs
