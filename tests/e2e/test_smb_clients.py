@@ -12,7 +12,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import files, payload, smb, suite, tenants  # noqa: E402
+from cairntest import files, payload, smb, suite, syscalls, tenants  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 
 BASIC_INFO, ALLOCATION_INFO, END_OF_FILE_INFO = 4, 19, 20
@@ -175,6 +175,18 @@ class Clients(files.FileTest, smb.Assertions):
             self.assert_status("ACCESS_DENIED", self.session(user).open, "private")
         self.change("allow", self.name, "bob", "--admin")
         self.session("bob").open("private")
+
+    def test_posix_acls_bind_and_are_inherited(self):
+        self.share("--user", "bob")
+        top, alice, bob = self.mount(), self.session(), self.session("bob")
+        bob.close(bob.open("first"))
+        denied = {(top / "first").stat().st_uid: 0}
+        os.setxattr(top, syscalls.DEFAULT_ACL, syscalls.acl(0o770, denied))
+        alice.write(alice.open("second"), 0, b"data")
+        self.assertEqual(os.getxattr(top / "second", syscalls.ACCESS_ACL), syscalls.acl(0o670, denied, mask=6))
+        self.assert_status("ACCESS_DENIED", bob.open, "second")
+        os.removexattr(top / "second", syscalls.ACCESS_ACL)
+        self.assertEqual(bob.read(bob.open("second"), 0, 4), b"data")
 
     def test_connections_end_with_a_role_or_a_password(self):
         self.share()

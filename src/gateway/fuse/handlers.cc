@@ -10,6 +10,7 @@
 #include <cstring>
 
 #include "base/log.h"
+#include "file/acl.h"
 #include "gateway/fuse/smb_names.h"
 
 namespace cairn::fuse {
@@ -135,7 +136,8 @@ fuse_entry_param Handlers::entry_of(file::Node node, const file::Attributes& att
   entry.ino = node.file_id();
   entry.attr = stat_of(node, attributes);
   if (node.snapshot != 0) ++snapshot_files_.try_emplace(entry.ino, node).first->second.lookups;
-  if (!is_change && may_keep(node, attributes)) entry.attr_timeout = kernel_.keep_attributes(entry.ino);
+  if (!is_change && may_keep(node, attributes) && !kernel_.may_have_acl(entry.ino))
+    entry.attr_timeout = kernel_.keep_attributes(entry.ino);
   if (attributes.is_directory()) kernel_.directories().set(name, entry.ino);
   const bool is_stored_name = !smb_ || escape_name(name.second) == name.second;
   if (is_stored_name && client_.is_name_leased(node_of(name.first), name.second, node, KernelCache::kLifetime))
@@ -145,6 +147,7 @@ fuse_entry_param Handlers::entry_of(file::Node node, const file::Attributes& att
 
 void Handlers::forget(fuse_ino_t id, uint64_t lookups) {
   cache_.forget(id);
+  kernel_.forget_acl(id);
   kernel_.directories().forget(id);
   const auto found = snapshot_files_.find(id);
   if (found != snapshot_files_.end() && (found->second.lookups -= lookups) == 0) snapshot_files_.erase(found);
@@ -166,6 +169,8 @@ Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation ope
   file::Reply reply = co_await client_.call(request_for(request, id, operation), wait.context());
   if (const auto* rename = std::get_if<file::op::Rename>(&operation); rename != nullptr && reply.ok())
     kernel_.note_rename({id, rename->name}, {rename->to_directory.inode, rename->to_name});
+  if (const auto* swap = std::get_if<file::op::Exchange>(&operation); swap != nullptr && reply.ok())
+    kernel_.note_rename({id, swap->name}, {swap->to_directory.inode, swap->to_name});
   if (kind == Answer::attributes_for_read) {
     co_await refresh(reply, asked, PageCache::Use::read);
   } else if (kind == Answer::attributes || kind == Answer::entry) {
@@ -197,6 +202,8 @@ void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind,
 }
 
 Task<void> Handlers::get_xattr(fuse_req_t request, fuse_ino_t id, file::Operation operation, size_t room) {
+  if (const auto* one = std::get_if<file::op::GetXattr>(&operation); one != nullptr && file::is_acl_name(one->name))
+    kernel_.note_acl(id);
   RequestWait wait(requests_, request);
   const file::Reply reply = co_await client_.call(request_for(request, id, std::move(operation)), wait.context());
   if (!reply.ok()) co_return fail(request, reply.status);

@@ -88,6 +88,24 @@ class Handlers {
   Task<void> get_xattr(fuse_req_t request, fuse_ino_t id, file::Operation operation, size_t room);
   Task<void> list(fuse_req_t request, fuse_ino_t id, size_t room, uint64_t cookie, bool plus);
 
+  // ranges.cc
+  struct Position {
+    fuse_ino_t id = 0;
+    uint64_t handle = 0;
+    uint64_t offset = 0;
+  };
+  static void add_range_operations(fuse_lowlevel_ops& table);
+  Task<file::Reply> find_data_or_hole(file::Request wanted, uint64_t offset, bool hole, client::CallContext call);
+  Task<void> seek(fuse_req_t request, Position from, bool hole);
+  Task<void> allocate(fuse_req_t request, Position from, uint64_t length, int mode);
+  Task<file::Reply> copy_by_reading(file::Request wanted, file::FileClient::CloneRange range, client::CallContext call);
+  Task<void> copy_range(fuse_req_t request, Position from, Position to, uint64_t length);
+  // Before a reply that makes the kernel raise the file's size to `end`.
+  Task<void> note_growth(file::Reply& reply, PageCache::Tick asked, uint64_t end);
+
+  // acls.cc
+  Task<void> set_acl(fuse_req_t request, fuse_ino_t id, file::op::SetXattr change);
+
   // lookups.cc
   void expect_retry(fuse_req_t request);
   Retry* find_retry(fuse_req_t request);
@@ -109,7 +127,6 @@ class Handlers {
                                   client::CallContext call);
   static bool appends(const fuse_file_info& info) { return (info.flags & O_APPEND) != 0 && info.writepage == 0; }
   Task<void> sync(fuse_req_t request, fuse_ino_t id);
-  Task<void> punch_hole(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint64_t length);
   Task<void> test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock);
   Task<void> set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, LockMode mode);
   Task<void> unlock_all(LockOwner owner);

@@ -78,6 +78,13 @@ void KernelCache::note_rename(const Name& from, const Name& to) {
   if (other) directories_.set(from, *other);
 }
 
+// The kernel may have forgotten only one of the inode's lookups.
+void KernelCache::forget_acl(uint64_t inode) {
+  if (with_acl_.erase(inode) == 0) return;
+  pages_.note_notification(inode);
+  (void)notifier_.expire_attributes(inode);
+}
+
 Task<void> KernelCache::drop_old_name(uint64_t inode, uint64_t parent) {
   const Name* old = directories_.find(inode);
   if (old != nullptr && old->first != parent) {

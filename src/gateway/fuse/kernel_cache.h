@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -34,6 +35,11 @@ class KernelCache final : public file::LeaseHolder::Listener {
   void note_sent();
   // The kernel moves a name with its timeout.
   void note_rename(const Name& from, const Name& to);
+  // The kernel keeps an ACL, or its absence, until it asks for the attributes. A lookup of a new name renews those
+  // and not the ACL, so its reply must have no timeout for them.
+  void note_acl(uint64_t inode) { with_acl_.insert(inode); }
+  bool may_have_acl(uint64_t inode) const { return with_acl_.contains(inode); }
+  void forget_acl(uint64_t inode);
   DirectoryNames& directories() { return directories_; }
   // Before a lookup's reply shows a directory.
   Task<void> drop_old_name(uint64_t inode, uint64_t parent);
@@ -61,6 +67,7 @@ class KernelCache final : public file::LeaseHolder::Listener {
   std::unordered_map<uint64_t, File> files_;
   std::map<Name, uint64_t> inodes_;
   DirectoryNames directories_;
+  std::unordered_set<uint64_t> with_acl_;
   std::shared_ptr<Event> old_name_dropped_;
   std::vector<uint64_t> unsent_;
   Time last_kept_{};

@@ -145,15 +145,6 @@ Task<void> Handlers::sync(fuse_req_t request, fuse_ino_t id) {
   fail(request, co_await client_.flush(node_of(id), wait.context().cancel));
 }
 
-Task<void> Handlers::punch_hole(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint64_t length) {
-  file::Request wanted = request_for(request, id, file::op::GetAttributes());
-  if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
-  RequestWait wait(requests_, request);
-  const file::Reply reply =
-      co_await files_.punch_hole(std::move(wanted), offset, length, {.cancel = wait.context().cancel});
-  fail(request, reply.status);
-}
-
 Task<void> Handlers::test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock) {
   RequestWait wait(requests_, request);
   const file::Reply reply = co_await session_.set_lock(node_of(id), {lock, true}, wait.context());

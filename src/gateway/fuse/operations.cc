@@ -1,6 +1,5 @@
 // libfuse's callbacks. Each copies what it has been lent, and starts a handler.
 #include <fcntl.h>
-#include <linux/falloc.h>
 #include <sys/file.h>
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
@@ -9,6 +8,7 @@
 #include <cerrno>
 #include <cstdio>
 
+#include "file/acl.h"
 #include "gateway/fuse/handlers.h"
 
 namespace cairn::fuse {
@@ -55,8 +55,12 @@ file::AttributeChanges changes_of(const struct stat& wanted, int which) {
   return changes;
 }
 
-// POSIX ACLs are among these. Storing one without enforcing it would mislead.
-bool is_system_xattr(std::string_view name) { return name.starts_with("system."); }
+// Other kinds of ACL are among these. Storing one without enforcing it would mislead.
+bool is_system_xattr(std::string_view name) { return name.starts_with("system.") && !file::is_acl_name(name); }
+
+file::AttributeChanges initial_mode(fuse_req_t request, mode_t mode) {
+  return {.mode = file::mode_with_umask(mode, ::fuse_req_ctx(request)->umask)};
+}
 
 file::Lock lock_of(const fuse_file_info& info, const struct flock& range) {
   using Kind = file::Lock::Kind;
@@ -78,6 +82,7 @@ void negotiate(void* /*handlers*/, fuse_conn_info* connection) {
       std::min(connection->max_write, 1U << 20);  // more with large pages; an append must fit a chunk
   connection->max_background = 64;
   connection->time_gran = 1;
+  connection->want |= connection->capable & (FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK);
 }
 
 }  // namespace
@@ -93,13 +98,14 @@ void Handlers::add_name_operations(fuse_lowlevel_ops& table) {
   table.mknod = [](fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, dev_t device) {
     op::Create create{.name = name,
                       .type = type_of(mode),
-                      .initial = {.mode = mode},
+                      .initial = initial_mode(request, mode),
                       .device_major = major(device),
                       .device_minor = minor(device)};
     start(request, &Handlers::call, parent, std::move(create), Answer::entry);
   };
   table.mkdir = [](fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode) {
-    start(request, &Handlers::call, parent, op::Create{name, FileType::directory, {.mode = mode}}, Answer::entry);
+    start(request, &Handlers::call, parent, op::Create{name, FileType::directory, initial_mode(request, mode)},
+          Answer::entry);
   };
   table.symlink = [](fuse_req_t request, const char* target, fuse_ino_t parent, const char* name) {
     start(request, &Handlers::call, parent, op::Create{.name = name, .type = FileType::symlink, .target = target},
@@ -116,6 +122,10 @@ void Handlers::add_name_operations(fuse_lowlevel_ops& table) {
   };
   table.rename = [](fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t to_parent, const char* to_name,
                     unsigned flags) {
+    if (flags == RENAME_EXCHANGE && of(request).files_.has_recovery_format()) {
+      return start(request, &Handlers::call, parent, op::Exchange{name, of(request).node_of(to_parent), to_name},
+                   Answer::nothing);
+    }
     if ((flags & ~unsigned{RENAME_NOREPLACE}) != 0) return fail(request, file::Status::invalid);
     start(request, &Handlers::call, parent, op::Rename{name, of(request).node_of(to_parent), to_name, flags != 0},
           Answer::nothing);
@@ -155,6 +165,7 @@ void Handlers::add_attribute_operations(fuse_lowlevel_ops& table) {
   table.setxattr = [](fuse_req_t request, fuse_ino_t id, const char* name, const char* value, size_t size, int flags) {
     if (is_system_xattr(name)) return fail(request, file::Status::unsupported);
     op::SetXattr change{name, std::string(value, size), (flags & XATTR_REPLACE) != 0, (flags & XATTR_CREATE) != 0};
+    if (file::is_acl_name(name)) return start(request, &Handlers::set_acl, id, std::move(change));
     start(request, &Handlers::call, id, std::move(change), Answer::nothing);
   };
   table.removexattr = [](fuse_req_t request, fuse_ino_t id, const char* name) {
@@ -164,7 +175,7 @@ void Handlers::add_attribute_operations(fuse_lowlevel_ops& table) {
 
 void Handlers::add_data_operations(fuse_lowlevel_ops& table) {
   table.create = [](fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
-    start(request, &Handlers::open, parent, op::Create{name, FileType::regular, {.mode = mode}}, *info);
+    start(request, &Handlers::open, parent, op::Create{name, FileType::regular, initial_mode(request, mode)}, *info);
   };
   table.open = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
     start(request, &Handlers::open, id, op::Open(), *info);
@@ -181,11 +192,6 @@ void Handlers::add_data_operations(fuse_lowlevel_ops& table) {
   // asking.
   table.fsync = [](fuse_req_t request, fuse_ino_t id, int /*only_data*/, fuse_file_info* /*info*/) {
     of(request).write_back_ ? start(request, &Handlers::sync, id) : void(::fuse_reply_err(request, ENOSYS));
-  };
-  // Space can't be reserved. posix_fallocate() then writes instead.
-  table.fallocate = [](fuse_req_t request, fuse_ino_t id, int mode, off_t offset, off_t length, fuse_file_info* info) {
-    if (mode != (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE)) return fail(request, file::Status::unsupported);
-    start(request, &Handlers::punch_hole, id, info->fh, static_cast<uint64_t>(offset), static_cast<uint64_t>(length));
   };
   table.flush = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
     start(request, &Handlers::flush, LockOwner(id, info->lock_owner));
@@ -214,6 +220,7 @@ fuse_lowlevel_ops Handlers::operations() {
   add_name_operations(table);
   add_attribute_operations(table);
   add_data_operations(table);
+  add_range_operations(table);
   return table;
 }
 

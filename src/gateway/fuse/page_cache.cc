@@ -118,4 +118,14 @@ Task<void> PageCache::prepare_lock_change(uint64_t inode, file::Lock lock) {
   file->disturbed = tick();
 }
 
+Task<bool> PageCache::write_back(uint64_t inode, uint64_t first, uint64_t last) {
+  const std::shared_ptr<File> file = find(inode);
+  if (!file) co_return false;
+  (void)co_await file->turn.take();
+  const Turn turn(file->turn);
+  co_await notifier_.invalidate(inode, first, last);
+  file->disturbed = tick();
+  co_return true;
+}
+
 }  // namespace cairn::fuse

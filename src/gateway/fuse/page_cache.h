@@ -53,6 +53,8 @@ class PageCache {
   void note_truncation(uint64_t inode, const Observation& seen);
   // Before a lock is set or released. The next holder must find what was written through a mapping.
   Task<void> prepare_lock_change(uint64_t inode, file::Lock lock);
+  // Sends what was written through a mapping to these bytes. `last` is inclusive. False: the file has no pages.
+  Task<bool> write_back(uint64_t inode, uint64_t first, uint64_t last);
 
  private:
   struct File {

@@ -25,7 +25,7 @@ void unescape(std::string& name) {
 template <typename Operation>
 void unescape_in(Operation& operation) {
   namespace op = file::op;
-  if constexpr (std::is_same_v<Operation, op::Rename>) {
+  if constexpr (std::is_same_v<Operation, op::Rename> || std::is_same_v<Operation, op::Exchange>) {
     unescape(operation.name);
     unescape(operation.to_name);
   } else if constexpr (std::is_same_v<Operation, op::Lookup> || std::is_same_v<Operation, op::Create> ||

@@ -49,7 +49,7 @@ max log size = 4096
 vfs objects = fileid catia fruit streams_xattr acl_xattr shadow_copy2
 # Device numbers differ between nodes.
 fileid:algorithm = fsname
-# The file system has no POSIX ACLs.
+# Windows ACLs are not translated into POSIX ACLs, which can express only some of them.
 acl_xattr:ignore system acls = yes
 # Otherwise each new file would be executable.
 create mask = 0666

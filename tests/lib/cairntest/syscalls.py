@@ -64,8 +64,8 @@ def as_user(uid, gid, groups=(), umask=0o022):
 class MountTest(files.FileTest):
     settings = {"reactors": 1, "mode": "economy"}
 
-    def mount(self):
-        return self.enterContext(files.mounted(self.node, self.name))[0]
+    def mount(self, *options):
+        return self.enterContext(files.mounted(self.node, self.name, *options))[0]
 
     def open(self, path, flags=os.O_RDWR | os.O_CREAT):
         descriptor = os.open(path, flags)

@@ -1,0 +1,66 @@
+#!/usr/bin/env python3
+"""ACLs through Linux's NFS client, and sparse files through FUSE, under Debian's own kernel."""
+
+import os
+import pathlib
+import sys
+import tempfile
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import guest, node, suite, syscalls  # noqa: E402
+from cairntest.syscalls import ACCESS_ACL, DEFAULT_ACL, acl, as_user, outcome  # noqa: E402
+
+HERE = pathlib.Path(__file__).resolve()
+
+
+class InGuest(syscalls.MountTest):
+    device_size = "256MiB"
+
+    def mount_nfs(self, version):
+        folder, port = self.enterContext(tempfile.TemporaryDirectory()), self.node.endpoint("nfs").rpartition(":")[2]
+        options = f"vers={version},port={port}" + (f",mountproto=tcp,mountport={port},nolock" if version == "3" else "")
+        suite.run(["mount", "-t", "nfs", "-o", options, f"127.0.0.1:/{self.name}", folder])
+        self.addCleanup(suite.run, ["umount", folder])
+        return pathlib.Path(folder)
+
+    def test_acls(self):
+        top, users = self.mount(), {1000: 7, 1001: 6, 1002: 0}
+        (top / "d").mkdir()
+        os.setxattr(top / "d", ACCESS_ACL, acl(0o755, {1000: 7}))
+        os.setxattr(top / "d", DEFAULT_ACL, acl(0o755, users))
+        for version, mask in (("fuse", 6), ("3", 4), ("4.1", 4), ("4.2", 6)):
+            mount = top if version == "fuse" else self.mount_nfs(version)
+            for exclusive in (False, True):
+                name = f"{version}-{exclusive}"
+                with as_user(1000, 1000):
+                    (mount / name).touch(exist_ok=not exclusive)
+                    (mount / "d" / name).touch(exist_ok=not exclusive)
+                self.assertEqual((top / name).stat().st_mode & 0o777, 0o644, name)
+                self.assertEqual(os.getxattr(top / "d" / name, ACCESS_ACL), acl(0o654, users, mask=mask), name)
+                with as_user(1001, 1001):
+                    self.assertEqual(outcome((mount / "d" / name).write_text, "a"), 1 if mask == 6 else "EACCES", name)
+                with as_user(1002, 1002):
+                    self.assertEqual(outcome((mount / "d" / name).read_text), "EACCES", name)
+
+
+class Host(unittest.TestCase):
+    def check(self, *arguments):
+        command = ["env", f"CAIRN_BIN={node.bin_folder()}", sys.executable, *arguments]
+        status, output = guest.Guest(modules=["fuse", "nfsv3", "nfsv4"]).run(command, 1500)
+        self.assertEqual(status, 0, output)
+        self.assertNotIn("skipped", output)
+
+    def test_acls(self):
+        self.check(HERE, "InGuest")
+
+    def test_seeks_and_copies(self):
+        self.check(HERE.parent.parent / "cluster/test_file_calls.py", "-k", "seek", "-k", "exchange")
+
+
+def load_tests(loader, *_):
+    return loader.loadTestsFromTestCase(Host)
+
+
+if __name__ == "__main__":
+    suite.main()
