@@ -9,6 +9,7 @@ namespace cairn::node {
 namespace {
 
 constexpr Duration kMapFetchTime = seconds(10);
+constexpr Duration kFormatCheckInterval = seconds(2);
 
 NodeSettings settings_of_remote_client(bool tls) {
   NodeSettings settings = Settings().values();
@@ -89,10 +90,26 @@ Task<Result<void>> RemoteFiles::connect() {
                                           [this](control::ClusterMap next) { client_->set_map(std::move(next)); }};
   links_.emplace(watch, &suspects_).start();
   files_.emplace(file::FileClient::Context{context_.reactor, context_.pool, *client_});
+  background_.emplace(context_.reactor).spawn(&RemoteFiles::await_format_step, this);
   co_return Result<void>{};
 }
 
+// A node sends a newer map only if a request's group has changed, and the format step changes none.
+Task<void> RemoteFiles::await_format_step() {
+  Reactor& reactor = context_.reactor;
+  const CancelToken cancel = background_->token();
+  const control::ClusterMap& map = client_->map();
+  while (map.format < control::kLatestFormat && co_await reactor.sleep(kFormatCheckInterval, cancel)) {
+    srpc::Channel channel(reactor, metrics_, make(map.nodes[reactor.rng().below(map.nodes.size())], 0),
+                          {.client_id = Id128::random(reactor.rng()), .keys = &keys_});
+    auto newer = (co_await replica::fetch_map(&channel, &map, cancel)).value_or(std::nullopt);
+    if (newer && newer->cluster == map.cluster) client_->set_map(*std::move(newer));
+    co_await channel.close();
+  }
+}
+
 Task<void> RemoteFiles::close() {
+  if (background_) co_await background_->close();
   files_.reset();
   if (links_) co_await links_->close();
   if (client_) co_await client_->close();

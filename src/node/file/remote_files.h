@@ -8,6 +8,7 @@
 #include "cluster/links/client_watch.h"
 #include "file/file_client.h"
 #include "node/srpc_transports.h"
+#include "reactor/scope.h"
 
 namespace cairn::node {
 
@@ -38,6 +39,7 @@ class RemoteFiles final : private client::SrpcClient::Connectors {
  private:
   std::unique_ptr<srpc::Connector> make(const control::NodeEntry& node, uint16_t poll_group) override;
   Task<Result<control::ClusterMap>> fetch_map();
+  Task<void> await_format_step();
 
   Context context_;
   const Address node_;
@@ -49,6 +51,7 @@ class RemoteFiles final : private client::SrpcClient::Connectors {
   std::optional<client::SrpcClient> client_;
   std::optional<cluster::ClientWatch> links_;
   std::optional<file::FileClient> files_;
+  std::optional<Scope> background_;
 };
 
 }  // namespace cairn::node
