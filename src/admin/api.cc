@@ -95,6 +95,8 @@ const Api::Route Api::kRoutes[] = {
     {"POST", "/v1/file-systems/{}/revoke", Access::token, &Api::with_json<revoke_network>, Input::body},
     {"POST", "/v1/file-systems/{}/snapshots", Access::token, &Api::with_json<create_file_snapshot, 201>, Input::body},
     {"DELETE", "/v1/file-systems/{}/snapshots", Access::token, &Api::with_json<delete_file_snapshot>, Input::query},
+    {"GET", "/v1/file-systems/{}/nlm-clients", Access::token, &Api::with_json<list_nlm_clients>},
+    {"DELETE", "/v1/file-systems/{}/nlm-clients", Access::token, &Api::with_json<release_nlm_client>, Input::query},
     {"GET", "/v1/shares", Access::token, &Api::with_json<list_shares>},
     {"POST", "/v1/shares", Access::token, &Api::with_json<create_share, 201>, Input::body},
     {"GET", "/v1/shares/{}", Access::token, &Api::with_json<show_share>},

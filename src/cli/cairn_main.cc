@@ -101,6 +101,7 @@ int run(int argc, char** argv) {
   add_gateway_commands(app, chosen);
   add_file_system_commands(app, chosen, locate);
   add_share_commands(app, chosen);
+  add_nlm_commands(*app.get_subcommand("fs"), chosen);
   add_address_commands(app, chosen);
   add_show_commands(app, chosen);
   add_verb_aliases(app);

@@ -366,6 +366,11 @@ Task<Result<void>> Part::stop_serving(Duration grace) {
   co_return Result<void>();
 }
 
+Task<Result<void>> Part::start_nfs_locks(Address at, bool maps_ports) {
+  nfs_front_.server().start_node_services(at, maps_ports);
+  co_return Result<void>();
+}
+
 Task<Result<void>> Part::check_floating_address(Address address) {
   if (!floating_) co_return Error(Errc::invalid_argument, "this node serves no NFS, and so holds no floating address");
   co_return co_await floating_->check(address);

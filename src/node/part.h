@@ -105,6 +105,8 @@ class Part final : private block::CatalogKeeper {
   Task<Result<void>> open(srpc::inproc::Hub* hub, srpc::ReactorPlacement* placement, Address srpc);
   // Serves `service` there: admin on part 0, all others on every part.
   Task<Result<void>> listen(Service service, Address at);
+  // On the first part, when it has listen()ed to NFS.
+  Task<Result<void>> start_nfs_locks(Address at, bool maps_ports);
   // NVMe over RDMA for all parts, when each has listen()ed to NVMe.
   Task<Result<void>> listen_nvmf_rdma(Address at);
   // When all parts are open.

@@ -375,6 +375,8 @@ Result<void> Process::open_gateways() {
   TRY(nfs_port_.announce(line_.settings.values(), static_cast<uint32_t>(parts_.size())));
   TRY(listen(*parts_.front(), Service::admin, admin_port_.address()));
   Part& first = *parts_.front();
+  if (const Address& nfs = nfs_port_.address(); nfs.valid())
+    TRY(wait_for(first.worker().call(&Part::start_nfs_locks, &first, nfs, nfs_port_.needs_port_mapper())));
   TRY(wait_for(first.worker().call(&Part::listen_nvmf_rdma, &first, nvmf_port_.address())));
   for (const auto& [service, address] : endpoints_) LOG(info, "{} at {}", service, address);
   return {};

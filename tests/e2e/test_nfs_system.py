@@ -41,10 +41,22 @@ class FullDevice(files.FileTest):
 
 @unittest.skipUnless(os.geteuid() == 0, "namespaces need root")
 class Rpcbind(unittest.TestCase):
+    def check_that_statd_comes_and_goes(self, inside, node):
+        def is_ours():
+            return " 2049  status" in suite.run([*inside, "rpcinfo", "-p", "127.0.0.1"]).stdout
+        self.assertTrue(is_ours())
+        statd = self.enterContext(subprocess.Popen([*inside, suite.need("rpc.statd"), "--foreground", "--no-notify"]))
+        self.addCleanup(statd.terminate)
+        eventually(lambda: "beside this machine's statd" in node.log(), "statd has taken over")
+        self.assertFalse(is_ours())
+        statd.terminate()
+        eventually(is_ours, "the node has registered again")
+
     def test_clients_find_the_node_while_it_runs(self):
         rpcbind = self.enterContext(subprocess.Popen(
             ["unshare", "--net", "--mount", "sh", "-ec",
-             f"ip link set lo up; mount -t tmpfs none /run; mkdir /run/rpcbind; exec {suite.need('rpcbind')} -f"]))
+             "ip link set lo up; mount -t tmpfs none /run; mkdir /run/rpcbind; "
+             f"mount -t tmpfs none /var/lib/nfs; mkdir /var/lib/nfs/sm; exec {suite.need('rpcbind')} -f"]))
         self.addCleanup(rpcbind.terminate)
         inside = ["nsenter", "--target", str(rpcbind.pid), "--net", "--mount"]
         eventually(lambda: os.path.exists(f"/proc/{rpcbind.pid}/root/run/rpcbind.sock")
@@ -60,8 +72,11 @@ class Rpcbind(unittest.TestCase):
         node.start()
         self.assertIn("/projects 127.0.0.0/8", suite.run([*inside, "showmount", "-e", "127.0.0.1"]).stdout)
         suite.run([*inside, "nfs-ls", "nfs://127.0.0.1/projects"])
+        for protocol in ("-t", "-u"):
+            suite.run([*inside, "rpcinfo", protocol, "127.0.0.1", "nlockmgr", "4"])
+        self.check_that_statd_comes_and_goes(inside, node)
         self.assertEqual(node.stop(), 0)
-        self.assertNotIn("nfs", suite.run([*inside, "rpcinfo", "-p", "127.0.0.1"]).stdout)
+        self.assertNotIn(" 2049 ", suite.run([*inside, "rpcinfo", "-p", "127.0.0.1"]).stdout)
 
 
 if __name__ == "__main__":

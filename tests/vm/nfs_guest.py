@@ -13,15 +13,17 @@ from initiator import TREE, ask_host, cairn, end_of, run, sh, until
 VERSION, ADDRESSES, CHECKS = sys.argv[1], sys.argv[2:4], sys.argv[4:]
 NETWORK = ADDRESSES[0].rpartition(".")[0] + ".0/24"
 FIRST, SECOND = pathlib.Path("/tmp/first"), pathlib.Path("/tmp/second")
+TRACING = pathlib.Path("/sys/kernel/tracing")
 
 
 def mount():
     """With the command that `cairn fs create` prints. Each address is another server to the client."""
-    sh(f"ip route replace {NETWORK} via 10.0.2.2")
+    sh(f"ip address add {NETWORK.replace('.0/', '.200/')} dev eth1 && ip link set eth1 up")
+    if VERSION == "3":
+        sh("mkdir -p /run/rpcbind && rpcbind && rpc.statd --no-notify")
     printed = re.search(r"mount -t nfs .*", cairn("fs create projects"))[0]
     cairn(f"fs allow projects {NETWORK} --no-root-squash")
-    port = re.search(r"port=(\d+)", printed)[1]
-    options = f"3,proto=tcp,mountproto=tcp,mountport={port},nolock" if VERSION == "3" else f"{VERSION},nconnect=2"
+    options = "3" if VERSION == "3" else f"{VERSION},nconnect=2"
     for directory, address in zip((FIRST, SECOND), ADDRESSES):
         directory.mkdir()
         sh(printed.replace("4.2", options).replace("127.0.0.1", address).replace("DIR", str(directory)))
@@ -67,11 +69,42 @@ def locks():
         assert is_locked(SECOND / "locked")
         fcntl.lockf(file, fcntl.LOCK_UN, 2, 4)
         assert not is_locked(SECOND / "locked")
-        os.unlink(SECOND / "locked")
+        os.unlink((FIRST if VERSION == "3" else SECOND) / "locked")
         os.pwrite(file.fileno(), b"still there", 0)
         os.fsync(file.fileno())
     for name in ("lockf", "flock", "locka"):
         sh(f"stress-ng --temp-path {FIRST} --verify --timeout 2 --{name} 1")
+
+
+def lock_calls(name):
+    """How many of that NLM procedure the kernel has sent."""
+    return len(re.findall(rf"rpc_request: .* lockdv4 {name} ", (TRACING / "trace").read_text()))
+
+
+def blocked_locks():
+    """One is interrupted. The other is granted by a callback, and not by the client's asking again."""
+    sh(f"mount -t tracefs none {TRACING} && echo 1 > {TRACING}/events/sunrpc/rpc_request/enable")
+    with open(FIRST / "wanted", "w+b") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        assert sh(f"flock --timeout 2 {SECOND}/wanted true; echo $?") == "1\n"
+        assert lock_calls("CANCEL") == 1
+        before = lock_calls("LOCK")
+        waiter = subprocess.Popen(["flock", SECOND / "wanted", "true"])
+        until(lambda: "nlmclnt_block" in pathlib.Path(f"/proc/{waiter.pid}/stack").read_text(), "it is blocked")
+    assert waiter.wait() == 0
+    assert lock_calls("LOCK") == before + 1
+    assert not is_locked(FIRST / "wanted")
+    sh(f"echo 0 > {TRACING}/tracing_on")
+
+
+def client_restarts():
+    """sm-notify does what it does at boot."""
+    with open(FIRST / "left", "w+b") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        until(lambda: " confirmed" in cairn("fs nlm list projects"), "a node has asked statd")
+        assert is_locked(SECOND / "left")
+        sh("sm-notify -f -d")
+        assert not is_locked(SECOND / "left")
 
 
 def version_42():
@@ -93,7 +126,8 @@ def each_node_dies():
             change_during(turn, f"power_off {which}")
             held.write(b"x")
             os.fsync(held.fileno())
-            assert VERSION == "3" or is_locked(SECOND / "held")
+            assert is_locked(SECOND / "held")
+    assert not is_locked(SECOND / "held")
 
 
 def change_during(turn, fault):
@@ -114,5 +148,5 @@ def change_during(turn, fault):
 
 
 mount()
-BY_VERSION = {"3": (), "4.1": (locks,), "4.2": (locks, version_42)}
+BY_VERSION = {"3": (locks, blocked_locks, client_restarts), "4.1": (locks,), "4.2": (locks, version_42)}
 run((source_tree, snapshot, stressors, *BY_VERSION[VERSION], each_node_dies), CHECKS)

@@ -12,6 +12,10 @@ from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 
 ADDRESSES = [f"{network.SUBNET}.{host}" for host in (101, 102)]
+# Without an rpcbind, each node serves port 111 itself.
+SETTINGS = {"listen.nfs": "0.0.0.0", "nfs.rpcbind_socket": "/nonexistent"}
+# The nodes call the guest back, so it is on their bridge.
+CARD = ["-netdev", "tap,id=lan,ifname=guest,script=no,downscript=no", "-device", "virtio-net-pci,netdev=lan,romfile="]
 
 
 class NfsTest(suite.unittest.TestCase):
@@ -31,13 +35,13 @@ class NfsTest(suite.unittest.TestCase):
         node.start()
 
     def run_guest(self, version):
-        for program in ("mount.nfs", "fio", "dbench", "stress-ng", "git"):
+        for program in ("mount.nfs", "rpcbind", "fio", "dbench", "stress-ng", "git"):
             suite.need(program)
-        self.cluster = self.enterContext(network.NetworkCluster(3, settings={"listen.nfs": "0.0.0.0"}))
+        self.cluster = self.enterContext(network.NetworkCluster(3, settings=SETTINGS))
         first = self.cluster.nodes[0]
         for address in ADDRESSES:
             first.answer("address", "add", address)
-        machine = guest.Guest(modules=["nfsv3", "nfsv4"])
+        machine = guest.Guest(modules=["nfsv3", "nfsv4"], qemu=CARD)
         self.addCleanup(machine.close)
         machine.start(["env", f"CAIRN_ENDPOINT=http://{first.endpoint('admin')}", f"CAIRN_BIN={nodes.bin_folder()}",
                        f"CAIRN_TOKEN={first.ready['admin_token']}", sys.executable, HERE / "nfs_guest.py", version,
@@ -64,4 +68,6 @@ class NfsTest(suite.unittest.TestCase):
 
 if __name__ == "__main__":
     network.enter_own_network()
+    suite.run(["ip", "tuntap", "add", "guest", "mode", "tap"])
+    suite.run(["ip", "link", "set", "guest", "master", "switch", "up"])
     suite.main()

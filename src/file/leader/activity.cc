@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "engine/types.h"
+#include "file/monitored/sessions.h"
 
 namespace cairn::file {
 
@@ -35,8 +36,9 @@ void Activity::close(uint64_t inode, const Hold& hold) {
 bool Activity::is_open(uint64_t inode, const Settings& settings) const {
   const auto next = open_.lower_bound({inode, Id128()});
   if (next != open_.end() && next->first.first == inode) return true;
-  return std::ranges::any_of(settings.sessions,
-                             [this](const SessionRecord& one) { return !renewed_.contains(one.id); });
+  return std::ranges::any_of(settings.sessions, [this](const SessionRecord& one) {
+    return !is_monitored(one.claimant) && !renewed_.contains(one.id);
+  });
 }
 
 Activity::WriteName Activity::name_of(uint64_t inode, const ChunkWrite& range) {

@@ -7,6 +7,7 @@
 #include "base/log_gate.h"
 #include "client/client.h"
 #include "file/leader/keys.h"
+#include "file/monitored/sessions.h"
 #include "file/operations/inodes.h"
 #include "kv/prefix_store.h"
 #include "reactor/deadline.h"
@@ -114,6 +115,7 @@ Task<Result<void>> Worker::pass() {
   } else if (role_ == Role::urgent) {
     CO_TRY(co_await expire_activity());
     if (has_jobs) CO_TRY(co_await finish_jobs());
+    CO_TRY(co_await expire_monitored_sessions());
     has_activity_ = space_.state_.activity.expire(space_.state_.settings) || space_.state_.leases.needs_upkeep();
   } else if (has_jobs) {
     // Under a snapshot a job needs space, which the other two free.
@@ -151,7 +153,7 @@ Task<Result<void>> Worker::expire_activity() {
   if (!space_.state_.settings.sessions.empty()) {
     CO_TRY(co_await transact([](Transaction& transaction) {
       const auto has_expired = [&](const SessionRecord& session) {
-        return transaction.activity().has_expired(session);
+        return !is_monitored(session.claimant) && transaction.activity().has_expired(session);
       };
       if (std::ranges::any_of(transaction.settings().sessions, has_expired))
         std::erase_if(transaction.edit_settings().sessions, has_expired);

@@ -30,6 +30,8 @@ class Worker {
   Task<Result<void>> expire_activity();
   Task<Result<void>> finish_jobs();
   Task<Result<void>> finish_inode(uint64_t inode);
+  // In worker_locks.cc.
+  Task<Result<void>> expire_monitored_sessions();
   // In worker_trims.cc.
   Task<Result<void>> trim_chunks();
   Task<Result<void>> trim_chunk(std::string key);

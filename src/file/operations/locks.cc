@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "file/leader/keys.h"
+#include "file/monitored/sessions.h"
 #include "file/operations/inodes.h"
 #include "file/operations/operations.h"
 
@@ -81,6 +82,18 @@ std::vector<Lock> with_reclaimed(const std::vector<Lock>& own, const Lock& wante
   return result;
 }
 
+// Its client opens no files, so this checks the rights that an open would.
+FsResult<void> use_monitored_session(const Call& call, const File& file, const op::SetLock& operation) {
+  const SessionRecord* session = call.transaction.settings().find_session(operation.lock.session);
+  if (session == nullptr || !is_monitored(session->claimant)) return {};
+  call.transaction.activity().renew(session->id);
+  const Caller& caller = call.request.caller;
+  const Lock::Kind kind = operation.lock.kind;
+  if (operation.only_test || kind == Lock::Kind::none || caller.owns(file.attributes())) return {};
+  if (!caller.may(kind == Lock::Kind::shared ? kMayRead : kMayWrite, file.attributes())) return Status::access_denied;
+  return {};
+}
+
 }  // namespace
 
 FsResult<void> perform(const Call& call, const op::SetLock& operation) {
@@ -91,6 +104,7 @@ FsResult<void> perform(const Call& call, const op::SetLock& operation) {
   if (!operation.only_test && settings.find_session(wanted.session) == nullptr) return Status::session_expired;
   TRY(File file, load_file(transaction, call.request.node, call.request.caller));
   TRY(require_regular(file));
+  TRY(use_monitored_session(call, file, operation));
   call.reply.file.after = file.attributes();
   // Nobody can write to a snapshot, so a lock there has nothing to keep out.
   if (file.node.snapshot != 0) return {};
@@ -107,6 +121,7 @@ FsResult<void> perform(const Call& call, const op::SetLock& operation) {
     call.reply.conflict = *in_the_way;
     return Status::locked;
   }
+  call.reply.holds_locks = !sorted.own.empty();
   if (operation.only_test || (wanted.kind == Lock::Kind::none && !file.inode.has_locks)) return {};
   Locks locks{operation.reclaim ? with_reclaimed(sorted.own, wanted) : with_lock(sorted.own, wanted)};
   call.reply.holds_locks = !locks.list.empty();

@@ -1,6 +1,7 @@
 // Operations on the sessions of gateways, and on the files that those hold open.
 #include <algorithm>
 
+#include "file/monitored/sessions.h"
 #include "file/operations/inodes.h"
 #include "file/operations/operations.h"
 
@@ -81,6 +82,8 @@ FsResult<void> perform(const Call& call, const op::BeginSession& operation) {
   const auto is_predecessor = [&](const SessionRecord& other) { return other.claimant.is_same_boot(session.claimant); };
   const std::vector<SessionRecord>& all = transaction.settings().sessions;
   if (all.size() >= kMaxSessions * (std::ranges::any_of(all, is_predecessor) ? 2 : 1)) return Status::no_space;
+  const auto monitored = static_cast<size_t>(std::ranges::count_if(all, &is_monitored, &SessionRecord::claimant));
+  if (is_monitored(session.claimant) && monitored >= kMaxMonitoredSessions) return Status::no_space;
   transaction.edit_settings().sessions.push_back(session);
   transaction.activity().renew(operation.session);
   return {};

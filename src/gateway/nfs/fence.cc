@@ -14,14 +14,14 @@ namespace {
 
 constexpr Duration kWatchInterval = milliseconds(500);
 
+}  // namespace
+
 bool has_left(Address address) {
   if (address.is_loopback()) return false;
   address.set_port(0);
   const Fd socket(::socket(address.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
   return socket && ::bind(socket.get(), address.raw(), address.raw_size()) != 0 && errno == EADDRNOTAVAIL;
 }
-
-}  // namespace
 
 Fence::Guarded::Guarded(Fence& fence, const Address& local, std::function<void()> close)
     : fence_(fence), local_(local), close_(std::move(close)) {

@@ -13,6 +13,9 @@
 
 namespace cairn::nfs {
 
+// Whether the address is none of this machine's any more.
+bool has_left(Address address);
+
 class Fence {
  public:
   // Below the time after which another node takes a floating address.

@@ -9,6 +9,7 @@ namespace {
 constexpr uint32_t kRpcVersion = 2;
 constexpr uint32_t kCallMessage = 0;
 constexpr uint32_t kReplyMessage = 1;
+constexpr uint32_t kAccepted = 0;
 constexpr uint32_t kAuthNone = 0;
 constexpr uint32_t kAuthSys = 1;
 constexpr uint32_t kMaxAuthBytes = 400;
@@ -62,7 +63,6 @@ std::optional<CallHead> read_call_head(XdrReader& reader) {
 }
 
 void RpcCall::accept(Accept status) {
-  constexpr uint32_t kAccepted = 0;
   reply.truncate(0);
   reply.u32(0)
       .u32(head.xid)
@@ -71,7 +71,11 @@ void RpcCall::accept(Accept status) {
       .u32(kAuthNone)
       .opaque({})
       .u32(std::to_underlying(status));
-  if (status == Accept::wrong_version) reply.u32(kVersion3).u32(head.program == kNfsProgram ? kVersion4 : kVersion3);
+}
+
+void RpcCall::refuse_version(uint32_t lowest, uint32_t highest) {
+  accept(Accept::wrong_version);
+  reply.u32(lowest).u32(highest);
 }
 
 void RpcCall::deny() {
@@ -86,6 +90,30 @@ void RpcCall::deny() {
   } else {
     reply.u32(kAuthError).u32(kBadCredentials);
   }
+}
+
+XdrWriter begin_call(uint32_t xid, RemoteProcedure procedure, std::string_view auth_sys) {
+  XdrWriter out;
+  out.u32(0).u32(xid).u32(kCallMessage).u32(kRpcVersion);
+  out.u32(procedure.program).u32(procedure.version).u32(procedure.procedure);
+  out.u32(auth_sys.empty() ? kAuthNone : kAuthSys).opaque(auth_sys).u32(kAuthNone).opaque({});
+  return out;
+}
+
+std::string finish_record(XdrWriter& message) {
+  message.set_u32(0, kLastFragment | static_cast<uint32_t>(message.size() - kRecordMarkBytes));
+  return message.take();
+}
+
+std::optional<RpcReply> read_reply(std::string_view bytes) {
+  XdrReader reader(bytes);
+  RpcReply reply{.xid = reader.u32()};
+  if (reader.u32() != kReplyMessage) return std::nullopt;
+  const bool accepted = reader.u32() == kAccepted;
+  (void)reader.u32();  // the verifier
+  (void)reader.opaque(kMaxAuthBytes);
+  if (accepted && reader.u32() == std::to_underlying(Accept::success) && reader.ok()) reply.results = reader.rest();
+  return reply;
 }
 
 }  // namespace cairn::nfs

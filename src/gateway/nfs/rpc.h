@@ -18,9 +18,12 @@ namespace cairn::nfs {
 
 inline constexpr uint32_t kNfsProgram = 100'003;
 inline constexpr uint32_t kMountProgram = 100'005;
+inline constexpr uint32_t kLockProgram = 100'021;
+inline constexpr uint32_t kStatusProgram = 100'024;
 inline constexpr uint32_t kVersion3 = 3;
 inline constexpr uint32_t kVersion4 = 4;
 
+inline constexpr size_t kRecordMarkBytes = 4;
 inline constexpr uint32_t kLastFragment = uint32_t{1} << 31;  // in a record mark
 inline constexpr uint32_t kMaxTransferBytes = 1 << 20;        // of one READ or WRITE
 inline constexpr uint32_t kMaxHeadBytes = 8 << 10;            // of a call, without a WRITE's data
@@ -75,7 +78,26 @@ struct RpcCall {
 
   // Each begins the reply anew.
   void accept(Accept status);
+  void refuse_version(uint32_t lowest, uint32_t highest);
   void deny();
 };
+
+// The rest is for the calls that this server makes.
+struct RemoteProcedure {
+  uint32_t program = 0;
+  uint32_t version = 0;
+  uint32_t procedure = 0;
+};
+// With room for the record mark. `auth_sys`: the body of such credentials; if empty, it has none.
+XdrWriter begin_call(uint32_t xid, RemoteProcedure procedure, std::string_view auth_sys = {});
+// Sets the record mark, and takes the bytes.
+std::string finish_record(XdrWriter& message);
+
+struct RpcReply {
+  uint32_t xid = 0;
+  std::optional<std::string_view> results{};  // none: the call was refused
+};
+// None: the bytes are no reply.
+std::optional<RpcReply> read_reply(std::string_view bytes);
 
 }  // namespace cairn::nfs

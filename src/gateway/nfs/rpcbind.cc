@@ -1,29 +1,20 @@
 #include "gateway/nfs/rpcbind.h"
 
-#include <fmt/format.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include <array>
+#include <algorithm>
 #include <cerrno>
 
 #include "base/fd.h"
-#include "gateway/nfs/rpc.h"
+#include "gateway/nfs/nlm/wire.h"
+#include "gateway/nfs/port_mapper.h"
 
 namespace cairn::nfs {
 namespace {
 
-constexpr uint32_t kRpcbindProgram = 100'000;
 enum RpcbindProcedure : uint32_t { kSet = 1, kUnset = 2, kDumpAll = 4 };
 constexpr size_t kMaxRpcbindReplyBytes = 64 << 10;
-
-// "192.0.2.1.8.1" for port 2049.
-std::string universal_address(const Address& address) {
-  const std::string text = address.to_string();
-  const std::string host = text.substr(0, text.rfind(':'));
-  return fmt::format("{}.{}.{}", host.starts_with('[') ? host.substr(1, host.size() - 2) : host, address.port() >> 8,
-                     address.port() & 0xff);
-}
 
 Result<std::string> receive_exactly(const Fd& socket, size_t size) {
   std::string bytes(size, '\0');
@@ -45,13 +36,10 @@ Result<std::string> RpcbindRegistration::call(uint32_t procedure, const Entry& e
   if (::connect(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
     return errno == ENOENT || errno == ECONNREFUSED ? Error(Errc::not_found) : error_from_errno(errno, socket_path_);
 
-  XdrWriter out;
-  // The record mark; a call with the number 1, in RPC version 2; no credentials and no verifier.
-  out.u32(0).u32(1).u32(0).u32(2).u32(kRpcbindProgram).u32(kVersion3).u32(procedure).u64(0).u64(0);
+  XdrWriter out = begin_call(1, {kRpcbindProgram, kVersion3, procedure});
   if (procedure != kDumpAll)
     out.u32(entry.program).u32(entry.version).opaque(entry.network).opaque(entry.address).opaque("");
-  out.set_u32(0, kLastFragment | static_cast<uint32_t>(out.size() - 4));
-  const std::string request = out.take();
+  const std::string request = finish_record(out);
   if (::send(socket.get(), request.data(), request.size(), MSG_NOSIGNAL) < 0)
     return error_from_errno(errno, socket_path_);
 
@@ -65,51 +53,63 @@ Result<std::string> RpcbindRegistration::call(uint32_t procedure, const Entry& e
     TRY(const std::string fragment, receive_exactly(socket, size));
     reply += fragment;
   }
-  XdrReader reader(reply);
-  (void)reader.u64();
-  const bool accepted = reader.u32() == 0;
-  (void)reader.u32();
-  (void)reader.opaque(400);
-  if (!accepted || reader.u32() != 0 || !reader.ok()) return Error(Errc::io_error, "rpcbind refused the call");
-  return std::string(reader.rest());
+  const std::optional<RpcReply> read = read_reply(reply);
+  if (!read || !read->results) return Error(Errc::io_error, "rpcbind refused the call");
+  return std::string(*read->results);
 }
 
-Result<void> RpcbindRegistration::add(Entry entry) {
-  TRY(const std::string all, call(kDumpAll, entry));
-  bool ours = false;  // from a run that crashed
-  for (XdrReader reader(all); reader.flag();) {
-    const uint32_t program = reader.u32();
-    const uint32_t version = reader.u32();
-    const std::string_view network = reader.opaque(kMaxRpcbindReplyBytes);
-    const std::string_view address = reader.opaque(kMaxRpcbindReplyBytes);
+Result<std::vector<RpcbindRegistration::Entry>> RpcbindRegistration::list() const {
+  TRY(const std::string results, call(kDumpAll, {}));
+  std::vector<Entry> all;
+  for (XdrReader reader(results); reader.flag();) {
+    all.push_back({reader.u32(), reader.u32(), std::string(reader.opaque(kMaxRpcbindReplyBytes)),
+                   std::string(reader.opaque(kMaxRpcbindReplyBytes))});
     (void)reader.opaque(kMaxRpcbindReplyBytes);
-    if (program != entry.program || version != entry.version || network != entry.network) continue;
-    if (address != entry.address) return Error(Errc::already_exists, "another NFS server is registered");
-    ours = true;
   }
-  if (!ours) {
-    TRY(const std::string result, call(kSet, entry));
+  return all;
+}
+
+RpcbindRegistration::Entry RpcbindRegistration::entry(uint32_t program, uint32_t version, const char* protocol) const {
+  return {program, version, std::string(protocol) + (listener_.family() == AF_INET ? "" : "6"),
+          universal_address(listener_)};
+}
+
+Result<void> RpcbindRegistration::add(const std::vector<Entry>& wanted, const std::vector<Entry>& present) const {
+  for (const Entry& ours : wanted) {
+    const auto is_in_the_way = [&ours](const Entry& other) {
+      return other.program == ours.program && other.version == ours.version && other.network == ours.network &&
+             other.address != ours.address;
+    };
+    if (std::ranges::any_of(present, is_in_the_way))
+      return Error(Errc::already_exists, "another NFS server is registered");
+  }
+  for (const Entry& ours : wanted) {
+    if (std::ranges::find(present, ours) != present.end()) continue;
+    TRY(const std::string result, call(kSet, ours));
     if (!XdrReader(result).flag()) return Error(Errc::io_error, "rpcbind refused the registration");
   }
-  added_.push_back(std::move(entry));
   return {};
 }
 
-Result<void> RpcbindRegistration::add(std::string socket_path, const Address& listener) {
-  socket_path_ = std::move(socket_path);
-  for (const auto& [program, version] :
-       {std::pair(kNfsProgram, kVersion3), {kNfsProgram, kVersion4}, {kMountProgram, kVersion3}}) {
-    Result<void> added =
-        add({program, version, listener.family() == AF_INET ? "tcp" : "tcp6", universal_address(listener)});
-    if (added) continue;
-    remove();
-    return added;
+Result<RpcbindRegistration::Extent> RpcbindRegistration::renew() const {
+  TRY(const std::vector<Entry> present, list());
+  TRY(add({entry(kNfsProgram, kVersion3, "tcp"), entry(kNfsProgram, kVersion4, "tcp"),
+           entry(kMountProgram, kVersion3, "tcp")},
+          present));
+  const auto add_both = [&](uint32_t program, uint32_t version) {
+    return add({entry(program, version, "tcp"), entry(program, version, "udp")}, present);
+  };
+  if (!add_both(kLockProgram, kVersion4)) return Extent::without_locks;
+  return add_both(kStatusProgram, nlm::kStatusVersion) ? Extent::all : Extent::without_status;
+}
+
+void RpcbindRegistration::remove() const {
+  const std::string address = universal_address(listener_);
+  for (const Entry& one : list().value_or(std::vector<Entry>())) {
+    const bool is_our_program = one.program == kNfsProgram || one.program == kMountProgram ||
+                                one.program == kLockProgram || one.program == kStatusProgram;
+    if (is_our_program && one.address == address) (void)call(kUnset, one);
   }
-  return {};
-}
-
-void RpcbindRegistration::remove() {
-  for (const Entry& entry : std::exchange(added_, {})) (void)call(kUnset, entry);
 }
 
 }  // namespace cairn::nfs

@@ -30,6 +30,8 @@ Server::Server(const Context& context)
       procedures_(context.files, exports_, context.registry),
       compounds_({context.files, context.pool, exports_, context.registry, context.wall_clock, context.cluster,
                   context.lease_time}),
+      locks_(context.loop, context.files, exports_, context.registry, context.lease_time),
+      side_ports_(context.loop, locks_),
       fence_(context.loop, [this](const Host& address) { compounds_.abandon_clients_of(address); }),
       open_connections_(context.registry.gauge("nfs_connections", "Open NFS connections")),
       malformed_(context.registry.counter("nfs_malformed_total", "NFS connections closed because of a malformed call")),
@@ -49,6 +51,11 @@ Task<void> Server::accept_from(Listener* listener) {
     enable_keepalive(socket.fd());
     serve(std::make_unique<SocketStream>(std::move(socket)), peer, local);
   });
+}
+
+void Server::start_node_services(const Address& at, bool maps_ports) {
+  side_ports_.open(at, maps_ports);
+  locks_.start_polling();
 }
 
 void Server::serve(std::unique_ptr<Stream> stream, Address peer, Address local) {
@@ -73,13 +80,15 @@ Task<void> Server::answer(RpcCall& call) {
   const CallHead& head = call.head;
   if (head.problem != CallHead::Problem::none) {
     call.deny();
+  } else if (nlm::Service::serves(head.program)) {
+    co_await locks_.serve(call);
   } else if (head.program != kNfsProgram && head.program != kMountProgram) {
     call.accept(Accept::no_program);
   } else if (head.program == kNfsProgram && head.version == kVersion4) {
     co_await compounds_.serve(call);
     co_return;
   } else if (head.version != kVersion3) {
-    call.accept(Accept::wrong_version);
+    call.refuse_version(kVersion3, head.program == kNfsProgram ? kVersion4 : kVersion3);
   } else if (head.program == kMountProgram) {
     co_await v3::serve_mount(call, context_.files, exports_);
   } else {
@@ -95,6 +104,8 @@ Task<void> Server::stop(Duration grace) {
   context_.loop.arm_in(timer, grace);
   co_await scope_.join();
   context_.loop.disarm(timer);
+  co_await side_ports_.stop();
+  co_await locks_.stop();
   co_await fence_.stop();
   co_await compounds_.stop();
 }

@@ -1,4 +1,4 @@
-// Server: the NFS gateway of one reactor. NFS and MOUNT share a port.
+// Server: the NFS gateway of one reactor. NFS, MOUNT and the lock protocols share a port.
 #pragma once
 
 #include <cstddef>
@@ -8,6 +8,8 @@
 #include "file/file_client.h"
 #include "gateway/nfs/export_table.h"
 #include "gateway/nfs/fence.h"
+#include "gateway/nfs/nlm/service.h"
+#include "gateway/nfs/side_ports.h"
 #include "gateway/nfs/steering.h"
 #include "gateway/nfs/v3/procedures.h"
 #include "gateway/nfs/v4/service.h"
@@ -23,7 +25,7 @@ class Server {
 
   // All outlive the server.
   struct Context {
-    Loop& loop;
+    Reactor& loop;
     mem::Pool& pool;
     Registry& registry;
     file::FileClient& files;
@@ -37,6 +39,8 @@ class Server {
   explicit Server(const Context& context);
 
   Task<void> accept_from(Listener* listener);
+  // On one reactor of a node: opens the side ports, and watches the NFSv3 clients that hold locks.
+  void start_node_services(const Address& at, bool maps_ports);
   void serve(std::unique_ptr<Stream> stream, Address peer, Address local);
   // Reads no more calls, and answers those in flight within `grace`.
   Task<void> stop(Duration grace);
@@ -52,6 +56,8 @@ class Server {
   ExportTable exports_;
   v3::Procedures procedures_;
   v4::Service compounds_;
+  nlm::Service locks_;
+  SidePorts side_ports_;
   Fence fence_;
   Gauge& open_connections_;
   Counter& malformed_;

@@ -1,5 +1,12 @@
 #include "node/file/nfs_port.h"
 
+#include <fmt/format.h>
+
+#include <chrono>
+#include <condition_variable>
+#include <mutex>
+#include <utility>
+
 #include "base/log.h"
 #include "gateway/nfs/steering.h"
 #include "node/ports.h"
@@ -23,13 +30,48 @@ Result<void> NfsPort::announce(const NodeSettings& settings, uint32_t reactors) 
   if (!address().valid()) return {};
   TRY(nfs::steer_connections(address(), reactors));
   if (settings.nfs_rpcbind_socket.empty()) return {};
-  const Result<void> added = rpcbind_.add(settings.nfs_rpcbind_socket, address());
-  if (added) {
-    LOG(info, "nfs: registered with rpcbind");
-  } else if (added.code() != Errc::not_found) {
-    LOG(warn, "nfs: not registered with rpcbind: {}; clients must name the port", added.error().message());
-  }
+  rpcbind_.emplace(settings.nfs_rpcbind_socket, address());
+  // A client on this machine needs a real rpcbind, for its statd.
+  needs_port_mapper_ = !renew_registration() && !address().is_loopback();
+  renewals_ = std::jthread([this](const std::stop_token& stop) { keep_registered(stop); });
   return {};
+}
+
+bool NfsPort::renew_registration() {
+  using Extent = nfs::RpcbindRegistration::Extent;
+  const Result<Extent> extent = rpcbind_->renew();
+  if (extent.code() == Errc::not_found) return false;
+  std::string text = "registered with rpcbind";
+  if (!extent) {
+    text = fmt::format("not registered with rpcbind: {}; clients must name the port", extent.error().message());
+  } else if (*extent == Extent::without_locks) {
+    text =
+        "NFSv3 clients get no locks from this node while the kernel's lockd runs; mount this machine's own NFSv3 "
+        "file systems with nolock, or by NFSv4";
+  } else if (*extent == Extent::without_status) {
+    text += ", beside this machine's statd";
+  }
+  if (std::exchange(last_logged_, text) == text) return true;
+  if (extent && *extent != Extent::without_locks) {
+    LOG(info, "nfs: {}", text);
+  } else {
+    LOG(warn, "nfs: {}", text);
+  }
+  return true;
+}
+
+// The kernel's lockd and statd erase our entries when they start, and rpcbind forgets them when it restarts.
+void NfsPort::keep_registered(const std::stop_token& stop) {
+  constexpr std::chrono::seconds kInterval{3};
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any stopped;
+  while (!stopped.wait_for(lock, stop, kInterval, [&stop] { return stop.stop_requested(); })) renew_registration();
+}
+
+void NfsPort::withdraw() {
+  renewals_ = {};
+  if (rpcbind_) rpcbind_->remove();
 }
 
 }  // namespace cairn::node

@@ -1,6 +1,11 @@
 // NfsPort: the node's NFS port, and its registration with rpcbind.
 #pragma once
 
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <thread>
+
 #include "gateway/nfs/rpcbind.h"
 #include "node/settings.h"
 #include "reactor/held_port.h"
@@ -17,11 +22,20 @@ class NfsPort {
 
   // When the reactors listen.
   Result<void> announce(const NodeSettings& settings, uint32_t reactors);
-  void withdraw() { rpcbind_.remove(); }
+  void withdraw();
+  // After announce(): other machines can reach NFS, and no rpcbind tells them the lock manager's port.
+  bool needs_port_mapper() const { return needs_port_mapper_; }
 
  private:
+  // Logs what has changed. False: no rpcbind runs.
+  bool renew_registration();
+  void keep_registered(const std::stop_token& stop);
+
   HeldPort port_;
-  nfs::RpcbindRegistration rpcbind_;
+  std::optional<nfs::RpcbindRegistration> rpcbind_;
+  bool needs_port_mapper_ = false;
+  std::string last_logged_;
+  std::jthread renewals_;
 };
 
 }  // namespace cairn::node

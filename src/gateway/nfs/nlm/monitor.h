@@ -1,0 +1,56 @@
+// Monitor: finds a client's session, and ends it when the client has restarted.
+//
+// A restart shows as a new NSM state number: in SM_NOTIFY, in a LOCK, or when the client's statd is asked. Asking is
+// needed because SM_NOTIFY goes to this machine's own statd, if it runs one. Silence never frees a lock.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "base/metrics.h"
+#include "file/monitored/host_store.h"
+#include "gateway/nfs/nlm/callbacks.h"
+#include "gateway/nfs/nlm/shared_entries.h"
+#include "reactor/scope.h"
+
+namespace cairn::nfs::nlm {
+
+class Monitor {
+ public:
+  using CallContext = client::CallContext;
+
+  // A session without locks ends after `idle_time`.
+  Monitor(file::FileClient& files, Callbacks& callbacks, Registry& registry, Duration idle_time);
+
+  // `host`: as a request describes it. Zero: it has no session, and `begins` is not set.
+  Task<file::FsResult<Id128>> session_of(file::MonitoredHost host, Route route, bool begins, CallContext context);
+  // After the leader has said that the host's session has ended.
+  Task<file::FsResult<void>> forget(std::string key, CallContext context);
+  // For SM_NOTIFY, and without a state for FREE_ALL. A client speaks only for its own address.
+  Task<file::FsResult<void>> note_restart(Address peer, std::string name, std::optional<uint32_t> state,
+                                          CallContext context);
+
+  // On one reactor of a node: regularly asks the clients of this machine's addresses.
+  void start_polling() { scope_.spawn(&Monitor::poll_regularly, this); }
+  Task<void> stop() { return scope_.close(); }
+
+ private:
+  Task<file::FsResult<std::optional<file::MonitoredHost>>> find(std::string key, CallContext context);
+  Task<file::FsResult<void>> release(file::MonitoredHost host, CallContext context);
+  Task<void> poll_regularly();
+  Task<void> poll(file::MonitoredHost host, Semaphore* slots);
+
+  Loop& loop_;
+  file::HostStore store_;
+  Callbacks& callbacks_;
+  const Duration idle_time_;
+  Counter& restarts_;
+  // By key. Invariant: an entry is outdated only if its session has ended, which the leader reports.
+  std::map<std::string, file::MonitoredHost> cache_;
+  SharedEntries<Semaphore> turns_;  // by key, so that a client's first requests begin one session
+  Scope scope_;
+};
+
+}  // namespace cairn::nfs::nlm
