@@ -11,6 +11,7 @@
 #include "gateway/nfs/v3/arguments.h"
 #include "gateway/nfs/v3/wire.h"
 #include "gateway/nfs/v4/attributes.h"
+#include "gateway/nfs/v4/state/back_channel.h"
 #include "mem/arena.h"
 #include "reactor/testing/test_loop.h"
 
@@ -51,6 +52,8 @@ Task<Result<void>> read_calls(nfs::RecordReader& reader, std::string& seen) {
       chain.copy_metadata_to(std::as_writable_bytes(std::span(data)));
     }
     seen.append(next.head).append("|").append(data).append("|");
+    if (const auto reply = nfs::read_reply(next.head); reply && reply->results)
+      (void)nfs::v4::read_callback_result(*reply->results);
     nfs::XdrReader xdr(next.head);
     const auto head = nfs::read_call_head(xdr);
     if (!head) continue;

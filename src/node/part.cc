@@ -63,6 +63,12 @@ http::Options admin_http_options() {
   return options;
 }
 
+nfs::v4::DelegationPolicy delegation_policy_of(const NodeSettings& settings) {
+  using Policy = nfs::v4::DelegationPolicy;
+  if (settings.nfs_delegations == "requested") return Policy::requested;
+  return settings.nfs_delegations == "on" ? Policy::on : Policy::off;
+}
+
 }  // namespace
 
 Part::Admin::Admin(Part& part, const Shared& shared)
@@ -122,9 +128,10 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
                   .store = storage_.objects(),
                   .first = index == 0}),
       volume_front_(shared.volume_front, index, worker_.reactor(), pool_, registry_, volumes_, *rng_),
-      nfs_front_(worker_.reactor(), nfs::Server::Context{worker_.reactor(), pool_, registry_, storage_.files(),
-                                                         shared.wall_clock, shared.directory.identity().cluster_id,
-                                                         shared.settings.nfs_lease, index, shared.resources.reactors}) {
+      nfs_front_(worker_.reactor(),
+                 nfs::Server::Context{worker_.reactor(), pool_, registry_, storage_.files(), shared.wall_clock,
+                                      lease_clock_, shared.directory.identity().cluster_id, shared.settings.nfs_lease,
+                                      delegation_policy_of(shared.settings), index, shared.resources.reactors}) {
   key_copy_ = shared.store.view("flush/", shared.helpers, worker_.reactor(), key_copy_registry_, "");
   storage_.set_key_copy(*key_copy_);
   storage_.on_map([this](const control::ClusterMap& map) {
@@ -353,6 +360,11 @@ Task<Result<void>> Part::hand_over() {
 
 Task<Result<void>> Part::stop_moves() {
   storage_.stop_moves();
+  co_return Result<void>();
+}
+
+Task<Result<void>> Part::recall_delegations() {
+  co_await nfs_front_.server().recall_delegations();
   co_return Result<void>();
 }
 

@@ -107,6 +107,8 @@ class Part final : private block::CatalogKeeper {
   Task<Result<void>> listen(Service service, Address at);
   // On the first part, when it has listen()ed to NFS.
   Task<Result<void>> start_nfs_locks(Address at, bool maps_ports);
+  // On all parts, before the first gives up the floating addresses in stop_serving().
+  Task<Result<void>> recall_delegations();
   // NVMe over RDMA for all parts, when each has listen()ed to NVMe.
   Task<Result<void>> listen_nvmf_rdma(Address at);
   // When all parts are open.

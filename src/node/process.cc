@@ -415,6 +415,7 @@ void Process::stop() {
   // Its mounts need the node to release their locks.
   if (smb_) (void)parts_.front()->worker().call(&smb::Server::stop, &*smb_).get();
   finish_volumes(&VolumeKeeper::cancel);
+  finish(call_all(&Part::recall_delegations));
   finish(call_all(&Part::stop_serving, line_.settings.values().stop_timeout));
   if (agent_) (void)parts_.front()->worker().call(&ClusterAgent::stop, &*agent_).get();
   finish(call_all(&Part::stop_moves));

@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """What test_nfs.py runs inside a guest: nfs_guest.py VERSION ADDRESS OTHER_ADDRESS [CHECK...]"""
 
+import errno
 import fcntl
 import os
 import pathlib
 import re
 import subprocess
 import sys
+import time
+import unittest
 
 from initiator import TREE, ask_host, cairn, end_of, run, sh, until
 
@@ -107,6 +110,61 @@ def client_restarts():
         assert not is_locked(SECOND / "left")
 
 
+def calls(*names):
+    """How many of these the first mount has sent."""
+    counters = pathlib.Path("/proc/self/mountstats").read_text().partition(f" {FIRST} ")[2]
+    return sum(int(re.search(rf"\s{name}: (\d+)", counters)[1]) for name in names)
+
+
+def delegated(name):
+    """A new file, open and with a shared lock of which no node knows."""
+    def is_read_locally():
+        before = calls("OPEN", "OPEN_NOATTR", "GETATTR", "READ")
+        assert (FIRST / name).read_text() == "old"
+        return calls("OPEN", "OPEN_NOATTR", "GETATTR", "READ") == before
+    (SECOND / name).write_text("old")
+    until(is_read_locally, "a delegation")
+    file, locks_before = open(FIRST / name, "rb", buffering=0), calls("LOCK")
+    fcntl.lockf(file, fcntl.LOCK_SH)
+    assert calls("LOCK") == locks_before
+    return file
+
+
+def delegations():
+    with delegated("shared"):
+        assert is_locked(SECOND / "shared")
+    delegated("rewritten").close()
+    (SECOND / "rewritten").write_text("new")
+    assert (FIRST / "rewritten").read_text() == "new"
+    with delegated("removed") as file:
+        (SECOND / "removed").unlink()
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        assert file.read() == b"old"
+    delegated("own").close()
+    sh(f"cd {FIRST} && chmod 600 own && cat own && mv own mine && cat mine && echo more >> mine && cat mine && rm mine")
+    assert calls("TEST_STATEID") == 0, "a delegation was revoked"
+
+
+def delegations_in_a_failover():
+    """The first mount learns of it only after one of its files has been changed."""
+    with delegated("kept") as kept, delegated("changed") as changed:
+        time.sleep(95)  # A file that is newer than one and a half leases counts as changed.
+        sh(f"ip route add blackhole {ADDRESSES[0]}")
+        ask_host("power_off holder")
+        until(lambda: "failovers" in os.listdir(SECOND), "the address has moved")
+        (SECOND / "changed").write_text("new")
+        returns = calls("DELEGRETURN")
+        sh(f"ip route delete blackhole {ADDRESSES[0]}")
+        os.statvfs(FIRST)
+        until(lambda: calls("DELEGRETURN") > returns, "the reclaimed delegation is returned")
+        assert is_locked(SECOND / "kept") and kept.read() == b"old"
+        assert sh(f"cat {FIRST}/changed") == "new"
+        os.posix_fadvise(changed.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        with unittest.TestCase().assertRaises(OSError) as lost_lock:
+            changed.read()
+        assert lost_lock.exception.errno == errno.EIO
+
+
 def version_42():
     sh(f"head -c 9000000 /dev/urandom > {FIRST}/source && cp --reflink=always {FIRST}/source {FIRST}/copy")
     sh(f"cmp {FIRST}/source {SECOND}/copy && fallocate --punch-hole -o 1M -l 1M {FIRST}/copy")
@@ -148,5 +206,5 @@ def change_during(turn, fault):
 
 
 mount()
-BY_VERSION = {"3": (locks, blocked_locks, client_restarts), "4.1": (locks,), "4.2": (locks, version_42)}
+BY_VERSION = {"3": (locks, blocked_locks, client_restarts), "4.1": (locks, delegations, delegations_in_a_failover), "4.2": (locks, version_42)}
 run((source_tree, snapshot, stressors, *BY_VERSION[VERSION], each_node_dies), CHECKS)

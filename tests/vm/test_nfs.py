@@ -7,7 +7,7 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "lib"))
-from cairntest import guest, network, suite  # noqa: E402
+from cairntest import guest, network, nfs, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 
@@ -33,11 +33,14 @@ class NfsTest(suite.unittest.TestCase):
         eventually(lambda: self.holder() not in (None, node), "a live node has the address")
         node.machine.drop()
         node.start()
+        with nfs.Client(f"{node.machine.address}:9005", source=f"{network.SUBNET}.254") as client:
+            client.create(client.mount("/projects"), "failovers", verifier=1)  # The guest waits for the first.
 
-    def run_guest(self, version):
+    def run_guest(self, version, delegations="requested"):
         for program in ("mount.nfs", "rpcbind", "fio", "dbench", "stress-ng", "git"):
             suite.need(program)
-        self.cluster = self.enterContext(network.NetworkCluster(3, settings=SETTINGS))
+        settings = {**SETTINGS, "nfs.delegations": delegations}
+        self.cluster = self.enterContext(network.NetworkCluster(3, settings=settings))
         first = self.cluster.nodes[0]
         for address in ADDRESSES:
             first.answer("address", "add", address)
@@ -60,7 +63,7 @@ class NfsTest(suite.unittest.TestCase):
         self.run_guest("3")
 
     def test_version_41(self):
-        self.run_guest("4.1")
+        self.run_guest("4.1", delegations="on")
 
     def test_version_42(self):
         self.run_guest("4.2")

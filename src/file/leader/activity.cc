@@ -7,9 +7,13 @@
 
 namespace cairn::file {
 
+Duration Activity::silence_of(Id128 session) const {
+  const auto renewed = renewed_.find(session);
+  return clock_->now() - (renewed == renewed_.end() ? began_ : renewed->second);
+}
+
 bool Activity::has_expired(const SessionRecord& session) const {
-  const auto renewed = renewed_.find(session.id);
-  return (renewed == renewed_.end() ? began_ : renewed->second) + seconds(session.lease_seconds) < clock_->now();
+  return silence_of(session.id) > seconds(session.lease_seconds);
 }
 
 void Activity::open(const HeldFile& file, ShareChange change, const Hold& hold, const SessionRecord& session) {

@@ -27,6 +27,8 @@ class Activity {
 
   void renew(Id128 session) { renewed_[session] = clock_->now(); }
   bool has_expired(const SessionRecord& session) const;
+  // Since its last renewal, or since this leader began.
+  Duration silence_of(Id128 session) const;
   // False: this leader doesn't know the session's open files yet.
   bool has_renewed(Id128 session) const { return renewed_.contains(session); }
   // Adds to the session's share reservation, or replaces it if the hold is its newest.

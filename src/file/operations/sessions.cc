@@ -43,6 +43,16 @@ FsResult<void> check_share(Transaction& transaction, uint64_t inode, const Sessi
   return {};
 }
 
+// Whether the client can't have missed the recall of a delegation. It would have heard of one before its last call to
+// an earlier gateway, which may have gone on renewing the session for a lease after that call.
+bool is_unchanged_since_failover(Transaction& transaction, const File& file, const SessionRecord& session) {
+  return std::ranges::none_of(transaction.settings().sessions, [&](const SessionRecord& other) {
+    if (other.id == session.id || !other.claimant.is_same_boot(session.claimant)) return false;
+    const Duration uncertain = transaction.activity().silence_of(other.id) + seconds(other.lease_seconds);
+    return file.attributes().ctime >= transaction.now - uncertain.ns;
+  });
+}
+
 FsResult<void> check_open(const File& file, const Caller& caller, const op::Open& operation) {
   TRY(require_regular(file));
   if ((operation.added.access & kMayWrite) != 0 && file.node.snapshot != 0) return Status::read_only;
@@ -120,6 +130,9 @@ FsResult<void> perform(const Call& call, const op::Open& operation) {
   if (found == nullptr) return Status::session_expired;
   const SessionRecord session = *found;
   if (adds) TRY(check_share(transaction, file.node.inode, session, operation));
+  // For the reclaim of a delegation.
+  if (operation.reclaim && is_unchanged_since_failover(transaction, file, session))
+    call.reply.file.before = file.attributes();
   if (operation.added.deny != 0 && !session.denies)
     std::ranges::find(transaction.edit_settings().sessions, session.id, &SessionRecord::id)->denies = true;
   transaction.activity().open({file.node.inode, operation.share}, Activity::ShareChange::replace, operation.hold,

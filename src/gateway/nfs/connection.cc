@@ -35,12 +35,14 @@ Connection::Connection(Server& server, Stream& stream, Address peer, Address loc
       reader_(loop_, stream, server.context_.pool, server.fragmented_calls_),
       share_bytes_(std::min(server.memory_bytes_ / 2, kMaxShareBytes)),
       share_(loop_, share_bytes_),
+      reverse_(std::make_shared<ReverseCalls>(loop_, [this](std::string record) { enqueue({std::move(record), {}}); })),
       calls_(loop_),
       on_abort_(server.scope_.token(), &cancel_calls, &calls_) {}
 
 Task<Result<void>> Connection::run() {
   const Fence::Guarded guarded(server_.fence_, local_, [this] { hang_up(); });
   Result<void> ended = co_await read_calls();
+  reverse_->close();
   // A client sends its calls again on its next connection, and the old ones must not race with those.
   if (!CancelToken(server_.stopping_).cancelled()) calls_.cancel(Errc::closed);
   co_await calls_.join();
@@ -55,6 +57,7 @@ Task<Result<void>> Connection::read_calls() {
     if (next.head.empty() || calls_.token().cancelled()) co_return Result<void>{};
     XdrReader reader(next.head);
     std::optional<CallHead> head = read_call_head(reader);
+    if (!head && next.data_bytes == 0 && reverse_->deliver(next.head)) continue;
     if (!head) co_return Error(Errc::protocol_error, "it sent something that is not an RPC call");
     const uint64_t cost = std::max<uint64_t>({share_bytes_ / kMaxCalls, next.data_bytes,
                                               std::min<size_t>(next.head.size(), kMaxTransferBytes),
@@ -73,7 +76,8 @@ Task<Result<void>> Connection::read_calls() {
       co_return data.error();
     }
     calls_.spawn(&Connection::answer, this,
-                 RpcCall{*std::move(head), std::move(next.head), *std::move(data), peer_, local_, cost, calls_.token()},
+                 RpcCall{*std::move(head), std::move(next.head), *std::move(data), peer_, local_, cost, calls_.token(),
+                         reverse_.get()},
                  cost);
   }
 }
@@ -108,7 +112,11 @@ Task<void> Connection::answer(RpcCall call, uint64_t cost) {
   call.reply.set_u32(
       0, kLastFragment | static_cast<uint32_t>(call.reply.size() - kMarkBytes + xdr_padded(call.data.size())));
   const size_t data_at = std::min(call.data_at, call.reply.size());
-  replies_.push_back({call.reply.take(), std::move(call.data), data_at, cost});
+  enqueue({call.reply.take(), std::move(call.data), data_at, cost});
+}
+
+void Connection::enqueue(Outgoing record) {
+  replies_.push_back(std::move(record));
   if (!std::exchange(sending_, true)) calls_.spawn(&Connection::send_replies, this);
 }
 

@@ -2,10 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "gateway/nfs/record_reader.h"
+#include "gateway/nfs/reverse_calls.h"
 #include "gateway/nfs/server.h"
 
 namespace cairn::nfs {
@@ -34,6 +36,7 @@ class Connection {
   void release(uint64_t cost);
   void hang_up();
   Task<void> answer(RpcCall call, uint64_t cost);
+  void enqueue(Outgoing record);
   Task<void> send_replies();
   Task<Result<void>> send(const std::vector<Outgoing>& replies);
 
@@ -50,6 +53,7 @@ class Connection {
   std::vector<iovec> vectors_;
   bool sending_ = false;
   bool admitted_ = false;
+  std::shared_ptr<ReverseCalls> reverse_;
   Scope calls_;
   CancelCallback on_abort_;
 };

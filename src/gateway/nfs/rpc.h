@@ -61,6 +61,8 @@ file::Caller read_auth_sys(XdrReader& reader);
 // None: the bytes are too few, or are no call.
 std::optional<CallHead> read_call_head(XdrReader& reader);
 
+class ReverseCalls;
+
 // One call on its way through the gateway.
 struct RpcCall {
   CallHead head;
@@ -70,6 +72,7 @@ struct RpcCall {
   Address local;
   uint64_t reserved_bytes = 0;         // for `data`
   CancelToken cancel;                  // its connection has ended
+  ReverseCalls* reverse = nullptr;     // of its connection
   XdrWriter reply{};                   // begins with room for the record mark
   size_t data_at = std::string::npos;  // where in the reply the data belongs, if not at its end
   bool admitted = false;               // an export has let its client in

@@ -30,8 +30,10 @@ class Server {
     Registry& registry;
     file::FileClient& files;
     const WallClock& wall_clock;
+    const Clock& boot_clock;
     Id128 cluster;
-    Duration lease_time;   // of NFSv4 clients
+    Duration lease_time;  // of NFSv4 clients
+    v4::DelegationPolicy delegation_policy;
     uint32_t reactor = 0;  // see steering.h
     uint32_t reactors = 1;
   };
@@ -42,6 +44,8 @@ class Server {
   // On one reactor of a node: opens the side ports, and watches the NFSv3 clients that hold locks.
   void start_node_services(const Address& at, bool maps_ports);
   void serve(std::unique_ptr<Stream> stream, Address peer, Address local);
+  // Before stop(), while clients can still reach this node. It grants no more, and waits a short time for the returns.
+  Task<void> recall_delegations() { return compounds_.recall_delegations(); }
   // Reads no more calls, and answers those in flight within `grace`.
   Task<void> stop(Duration grace);
   size_t connections() const { return scope_.running(); }

@@ -11,7 +11,7 @@ STATUS = {**nfs.STATUS, 6: "NXIO", 10004: "NOTSUPP", 10008: "DELAY", 10010: "DEN
           10024: "OLD_STATEID", 10025: "BAD_STATEID", 10029: "SYMLINK", 10033: "NO_GRACE", 10034: "RECLAIM_BAD",
           10036: "BADXDR", 10037: "LOCKS_HELD", 10038: "OPENMODE", 10039: "BADOWNER", 10041: "BADNAME",
           10052: "BADSESSION", 10063: "SEQ_MISORDERED", 10068: "RETRY_UNCACHED_REP", 10076: "SEQ_FALSE_RETRY",
-          10095: "NOXATTR", 10096: "XATTR2BIG"}
+          10087: "DELEG_REVOKED", 10095: "NOXATTR", 10096: "XATTR2BIG"}
 READ, WRITE, BOTH = 1, 2, 3
 ANONYMOUS, TO_END = bytes(16), (1 << 64) - 1
 Op = collections.namedtuple("Op", "data read", defaults=[lambda reply: None])
@@ -142,7 +142,7 @@ class Client(nfs.Client):
         super().__init__(endpoint, **who)
         self.owner, self.boot, self.who = owner or f"client {next(_owners)}", boot, who
         self.id = self.session = self.server = None
-        self.sequence = self.creation = 0
+        self.sequence = self.creation = self.status_flags = 0
 
     def connect(self, endpoint):
         self.__exit__()
@@ -194,7 +194,8 @@ class Client(nfs.Client):
         """In the session. Step 0 sends the last call's sequence number again."""
         self.sequence += step
         head = Op(words(53) + self.session + words(self.sequence, 0, 0, cache), lambda reply: reply.take(">16s5I"))
-        return self.compound(head, *operations)[1:]
+        (*_, self.status_flags), *results = self.compound(head, *operations)
+        return results
 
     def on(self, handle, *operations, **how):
         """The last operation's result."""

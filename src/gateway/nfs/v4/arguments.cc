@@ -33,12 +33,13 @@ ChannelLimits read_channel(XdrReader& reader) {
   return limits;
 }
 
-// There are no callbacks, but the next operation begins behind this.
-void skip_callback_parameters(XdrReader& reader) {
+// The first flavor that we have counts.
+args::Callbacks read_callbacks(XdrReader& reader) {
   enum Flavor : uint32_t { kNoAuth = 0, kSysAuth = 1, kGssAuth = 6 };
-  (void)reader.u32();  // the program
+  args::Callbacks callbacks{.program = reader.u32()};
   for (uint32_t left = reader.at_most(kMaxCallbackFlavors); left > 0; --left) {
     const uint32_t flavor = reader.u32();
+    const std::string_view body = reader.rest();
     if (flavor == kSysAuth) {
       (void)read_auth_sys(reader);
     } else if (flavor == kGssAuth) {
@@ -48,7 +49,10 @@ void skip_callback_parameters(XdrReader& reader) {
     } else if (flavor != kNoAuth) {
       reader.fail();
     }
+    if (flavor != kGssAuth && !callbacks.credentials)
+      callbacks.credentials = body.substr(0, body.size() - reader.rest().size());
   }
+  return callbacks;
 }
 
 Arguments read_exchange_id(XdrReader& reader) {
@@ -84,6 +88,7 @@ Arguments read_open(XdrReader& reader) {
   using Open = args::Open;
   enum How : uint32_t { kUnchecked, kGuarded, kExclusive, kExclusiveWithAttributes };
   enum Claim : uint32_t { kName, kPrevious, kDelegated, kDelegatedBefore, kHandle, kDelegatedHandle, kLastClaim };
+  constexpr uint32_t kReadDelegation = 1;
   (void)reader.u32();  // Sessions have replaced the owners' sequence numbers.
   Open open{reader.u32(), reader.u32(), read_owner(reader)};
   if (reader.flag()) {
@@ -100,14 +105,19 @@ Arguments read_open(XdrReader& reader) {
       return open;
     case kPrevious:
       open.claim = Open::Claim::previous;
-      (void)reader.u32();  // the delegation that it had
+      open.reclaims_delegation = reader.u32() == kReadDelegation;
       return open;
     case kHandle:
       open.claim = Open::Claim::handle;
       return open;
     case kDelegated:
+      open.delegation = read_state_id(reader);
+      open.name = read_text(reader);
+      return open;
     case kDelegatedHandle:
-      return args::Refused{Code::bad_stateid};  // No delegation is ever granted.
+      open.claim = Open::Claim::handle;
+      open.delegation = read_state_id(reader);
+      return open;
     default:
       return args::Refused();
   }
@@ -156,12 +166,9 @@ std::optional<Arguments> read_session_operation(XdrReader& reader, Opcode opcode
     }
     case Opcode::exchange_id:
       return read_exchange_id(reader);
-    case Opcode::create_session: {
-      const args::CreateSession create{reader.u64(), reader.u32(), reader.u32(), read_channel(reader),
-                                       read_channel(reader)};
-      skip_callback_parameters(reader);
-      return create;
-    }
+    case Opcode::create_session:
+      return args::CreateSession{reader.u64(),         reader.u32(),         reader.u32(),
+                                 read_channel(reader), read_channel(reader), read_callbacks(reader)};
     case Opcode::destroy_session:
       return args::DestroySession{read_session_id(reader)};
     case Opcode::bind_conn_to_session: {
@@ -170,8 +177,7 @@ std::optional<Arguments> read_session_operation(XdrReader& reader, Opcode opcode
       return bind;
     }
     case Opcode::backchannel_ctl:
-      skip_callback_parameters(reader);
-      return args::Nothing();
+      return read_callbacks(reader);
     case Opcode::set_ssv:
       return args::Refused{Code::inval};
     case Opcode::destroy_clientid:
@@ -252,6 +258,8 @@ Arguments read_file_operation(XdrReader& reader, Opcode opcode, bool& data_apart
     case Opcode::lockt:
     case Opcode::locku:
       return read_lock(reader, opcode);
+    case Opcode::delegreturn:
+      return args::ReturnDelegation{read_state_id(reader)};
     case Opcode::free_stateid:
       return args::FreeState{read_state_id(reader)};
     case Opcode::test_stateid: {

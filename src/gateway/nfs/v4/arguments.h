@@ -47,12 +47,18 @@ struct ExchangeId {
   std::string_view owner{};
   uint32_t flags = 0;
 };
+// BACKCHANNEL_CTL, and a part of CREATE_SESSION
+struct Callbacks {
+  uint32_t program = 0;
+  std::optional<std::string_view> credentials{};  // AUTH_SYS's body; empty for AUTH_NONE; none if neither is offered
+};
 struct CreateSession {
   uint64_t client = 0;
   uint32_t sequence = 0;
   uint32_t flags = 0;
   ChannelLimits fore{};
   ChannelLimits back{};
+  Callbacks callbacks{};
 };
 struct DestroySession {
   Id128 session{};
@@ -142,6 +148,11 @@ struct Open {
   PackedAttributes attributes{};
   Claim claim = Claim::name;
   std::string_view name{};
+  std::optional<StateId> delegation{};  // under which the client has opened the file locally
+  bool reclaims_delegation = false;
+};
+struct ReturnDelegation {
+  StateId state{};
 };
 struct Downgrade {
   StateId state{};
@@ -201,13 +212,14 @@ struct Clone {
 
 }  // namespace args
 
-using Arguments = std::variant<args::Refused, args::Nothing, args::Sequence, args::ExchangeId, args::CreateSession,
-                               args::DestroySession, args::BindConnection, args::DestroyClient, args::ReclaimComplete,
-                               args::PutHandle, args::Lookup, args::SecurityInfo, args::ReadDirectory, args::Create,
-                               args::Link, args::Remove, args::Rename, args::Access, args::GetAttributes,
-                               args::SetAttributes, args::Verify, args::GetXattr, args::SetXattr, args::ListXattrs,
-                               args::Open, args::Downgrade, args::Close, args::Lock, args::FreeState, args::TestStates,
-                               args::Read, args::Write, args::Commit, args::Deallocate, args::Seek, args::Clone>;
+using Arguments =
+    std::variant<args::Refused, args::Nothing, args::Sequence, args::ExchangeId, args::CreateSession,
+                 args::DestroySession, args::BindConnection, args::DestroyClient, args::ReclaimComplete,
+                 args::PutHandle, args::Lookup, args::SecurityInfo, args::ReadDirectory, args::Create, args::Link,
+                 args::Remove, args::Rename, args::Access, args::GetAttributes, args::SetAttributes, args::Verify,
+                 args::GetXattr, args::SetXattr, args::ListXattrs, args::Open, args::Downgrade, args::Close, args::Lock,
+                 args::FreeState, args::TestStates, args::Read, args::Write, args::Commit, args::Deallocate, args::Seek,
+                 args::Clone, args::Callbacks, args::ReturnDelegation>;
 
 struct Operation {
   Opcode opcode = Opcode::illegal;

@@ -81,12 +81,13 @@ Task<bool> Compound::must_repeat(file::Reply& reply) {
   co_return reply.ok();
 }
 
-Task<file::Reply> Compound::ask(file::Operation operation, Id128 id, Id128 lease_session) {
+Task<file::Reply> Compound::ask(file::Operation operation, Id128 id, Id128 lease_session, file::LeaseClaim claim) {
   if (id.is_zero() && file::needs_id(operation)) id = request_id;
   for (;;) {
     file::Request made = request(operation);
     made.id = id;
     made.session = lease_session;
+    made.claim = claim;
     file::Reply reply = co_await shared.files.call(std::move(made), context());
     if (reply.status != Status::exports_changed || !co_await must_repeat(reply)) co_return reply;
   }

@@ -15,6 +15,9 @@
 
 namespace cairn::nfs::v4 {
 
+// Which OPENs may get a delegation: none, those with a flag that asks for one, or all without a flag against it.
+enum class DelegationPolicy : uint8_t { off, requested, on };
+
 // What all compounds of a reactor use.
 struct Shared {
   file::FileClient& files;
@@ -23,6 +26,7 @@ struct Shared {
   const WallClock& wall_clock;
   const Id128 cluster;
   const Duration lease_time;
+  DelegationPolicy delegation_policy;
   ClientTable clients;
   RetryTable retries;
 };
@@ -75,7 +79,8 @@ class Compound {
   // True: the exports have changed and still admit the client, so the request has to be made again.
   Task<bool> must_repeat(file::Reply& reply);
   // About the current file. `id`: if zero, the operation's own, where one is needed.
-  Task<file::Reply> ask(file::Operation operation, Id128 id = {}, Id128 lease_session = {});
+  Task<file::Reply> ask(file::Operation operation, Id128 id = {}, Id128 lease_session = {},
+                        file::LeaseClaim claim = {});
   // The same, with a failure as its code.
   Task<Outcome<file::Reply>> require(file::Operation operation, Id128 id = {}, Id128 lease_session = {});
   // NFSv4 tells more kinds of wrong file types apart than the file system does.

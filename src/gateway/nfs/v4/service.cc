@@ -13,7 +13,8 @@ namespace {
 
 // By opcode.
 constexpr std::string_view kOperationNames =
-    "- - - access close commit create - - getattr getfh link lock lockt locku lookup lookupp nverify open - - "
+    "- - - access close commit create - delegreturn getattr getfh link lock lockt locku lookup lookupp nverify open - "
+    "- "
     "open_downgrade putfh putpubfh putrootfh read readdir readlink remove rename - restorefh savefh secinfo setattr - "
     "- "
     "verify write - backchannel_ctl bind_conn_to_session exchange_id create_session destroy_session free_stateid - - - "
@@ -133,7 +134,8 @@ Outcome<Service::Exchange::Start> Service::Exchange::take_slot(const args::Seque
     return Start::cached;
   }
   const auto highest = static_cast<uint32_t>(session.slots.size() - 1);
-  out_.fixed(bytes_of(session.id.bytes)).u32(sequence.sequence).u32(sequence.slot).u32(highest).u32(highest).u32(0);
+  out_.fixed(bytes_of(session.id.bytes)).u32(sequence.sequence).u32(sequence.slot).u32(highest).u32(highest);
+  out_.u32(session.status_flags());
   TRY(check_reply_size());
   if (is_retry) return Start::uncached;
   slot.sequence = sequence.sequence;
@@ -207,7 +209,8 @@ Service::Service(const Context& context)
               context.wall_clock,
               context.cluster,
               context.lease_time,
-              ClientTable(context.files, context.wall_clock, context.registry, context.lease_time),
+              context.delegation_policy,
+              ClientTable(context.files, context.wall_clock, context.boot_clock, context.registry, context.lease_time),
               RetryTable(context.files.loop())},
       failures_(context.registry.counter("nfs4_failures_total",
                                          "NFSv4 operations that failed with an I/O error or were put off")) {
@@ -221,6 +224,11 @@ Service::Service(const Context& context)
     ++opcode;
   }
   ASSERT(opcode == operations_.size());
+}
+
+Task<void> Service::recall_delegations() {
+  shared_.delegation_policy = DelegationPolicy::off;
+  return shared_.clients.recall_delegations();
 }
 
 Task<void> Service::serve(RpcCall& call) {

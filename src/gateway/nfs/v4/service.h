@@ -18,14 +18,17 @@ class Service {
     ExportTable& exports;
     Registry& registry;
     const WallClock& wall_clock;
+    const Clock& boot_clock;
     Id128 cluster;
     Duration lease_time;
+    DelegationPolicy delegation_policy;
   };
 
   explicit Service(const Context& context);
 
   // Leaves the reply in the call.
   Task<void> serve(RpcCall& call);
+  Task<void> recall_delegations();
   // When no call is in flight any more.
   Task<void> stop() { return shared_.clients.stop(); }
   void abandon_clients_of(const Host& server) { shared_.clients.abandon_clients_of(server); }

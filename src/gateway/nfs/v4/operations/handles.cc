@@ -63,10 +63,9 @@ Task<Done> perform(Compound& compound, const args::Nothing& /*operation*/) {
       break;
     case Opcode::lookupp:
       co_return co_await look_up_parent(compound);
-    case Opcode::readlink:
-      co_return co_await read_link(compound);
     default:
-      ASSERT(compound.opcode() == Opcode::backchannel_ctl);  // There are no callbacks to configure.
+      ASSERT(compound.opcode() == Opcode::readlink);
+      co_return co_await read_link(compound);
   }
   co_return Done();
 }

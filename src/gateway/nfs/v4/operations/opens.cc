@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gateway/nfs/v4/operations/delegations.h"
 #include "gateway/nfs/v4/operations/operations.h"
 
 namespace cairn::nfs::v4 {
@@ -13,7 +14,6 @@ using Creation = args::Open::Creation;
 using file::Status;
 
 constexpr uint32_t kShareBits = 3;
-constexpr uint32_t kWantedDelegationBits = 0xff00;
 constexpr uint32_t kKnownAccessBits = 0x3'0000 | kWantedDelegationBits | kShareBits;
 
 Outcome<file::Share> share_of(uint32_t access, uint32_t deny) {
@@ -81,7 +81,8 @@ Task<Outcome<Arrival>> find_or_create(Compound& compound, const args::Open& oper
 Done check_own_opens(const Lease::OpenFile& file, uint64_t owner, file::Share share) {
   // An owner's own deny mode counts, too (RFC 8881 section 9.7), unless it repeats what it has.
   const auto conflicts = [&](const State* state) {
-    return state->share.conflicts_with(share) && (state->owner != owner || state->share != share);
+    return !state->is_delegation && state->share.conflicts_with(share) &&
+           (state->owner != owner || state->share != share);
   };
   if (std::ranges::any_of(file.states, conflicts)) return Code::share_denied;
   if (std::ranges::any_of(file.in_flight, [share](file::Share other) { return other.conflicts_with(share); }))
@@ -89,12 +90,11 @@ Done check_own_opens(const Lease::OpenFile& file, uint64_t owner, file::Share sh
   return {};
 }
 
-Task<Done> ask_to_open(Compound& compound, Lease& lease, op::Open open, const Arrival& arrival) {
+Task<Done> ask_to_open(Compound& compound, Lease& lease, op::Open open, const Arrival& arrival,
+                       DelegationOffer& offer) {
   const Status begun = co_await lease.begin(compound.client().reclaim_complete, compound.context());
   if (begun != Status::ok) co_return code_of(begun);
-  open.hold = lease.next_hold();
-  open.share = lease.open_files.at(compound.current->node).granted_or_in_flight();
-  file::Reply reply = co_await compound.ask(open);
+  file::Reply reply = co_await offer.ask(lease.shared_from_this(), open, arrival.size.has_value());
   if (reply.status == Status::share_denied) co_return open.reclaim ? Code::reclaim_conflict : Code::share_denied;
   if (reply.ok() && arrival.size) {
     const op::SetAttributes resize{{.size = arrival.size, .mtime = file::AttributeChanges::kNow}};
@@ -114,7 +114,8 @@ Task<Code> refusal_to_write(Compound& compound, Code refusal) {
   co_return type == file::FileType::regular ? refusal : type == file::FileType::directory ? Code::isdir : Code::symlink;
 }
 
-Task<Outcome<std::shared_ptr<State>>> open_current(Compound& compound, uint64_t owner, op::Open open, Arrival arrival) {
+Task<Outcome<std::shared_ptr<State>>> open_current(Compound& compound, uint64_t owner, op::Open open, Arrival arrival,
+                                                   DelegationOffer& offer) {
   if ((open.added.access & file::kMayWrite) != 0) {
     const Outcome<Target*> writable = co_await compound.target_to_change();
     if (!writable) co_return co_await refusal_to_write(compound, writable.error());
@@ -127,7 +128,7 @@ Task<Outcome<std::shared_ptr<State>>> open_current(Compound& compound, uint64_t 
   Lease::OpenFile& file = lease->open_files[node];
   CO_TRY(check_own_opens(file, owner, open.added));
   const auto in_flight = file.in_flight.insert(file.in_flight.end(), open.added);
-  const Done opened = co_await ask_to_open(compound, *lease, open, arrival);
+  const Done opened = co_await ask_to_open(compound, *lease, open, arrival, offer);
   file.in_flight.erase(in_flight);
   if (!opened) {
     co_await lease->announce(node, compound.context());
@@ -140,24 +141,19 @@ Task<Outcome<std::shared_ptr<State>>> open_current(Compound& compound, uint64_t 
 }
 
 Task<Outcome<std::shared_ptr<State>>> find_and_open(Compound& compound, const args::Open& operation, op::Open open,
-                                                    Id128 id, Arrival& arrival) {
+                                                    Id128 id, Arrival& arrival, DelegationOffer& offer) {
   if (operation.claim == Claim::name) {
     CO_TRY(arrival, co_await find_or_create(compound, operation, id));
   }
   CO_TRY(compound.file());
   // Its creator may use a file whatever its mode. Before a reclaim, the mode may have been changed.
   open.rights = arrival.created || open.reclaim ? 0 : open.added.access;
-  co_return co_await open_current(compound, hash_of(operation.owner), open, arrival);
-}
-
-void write_no_delegation(XdrWriter& out, uint32_t access) {
-  enum Delegation : uint32_t { kNone = 0, kNoneWithReason = 3 };
-  enum Reason : uint32_t { kNotWanted = 0, kNotForThisType = 3, kCancelled = 7 };
-  enum Wish : uint32_t { kNoPreference = 0, kWantNone = 0x400, kWantCancel = 0x500 };
-  const uint32_t wish = access & kWantedDelegationBits;
-  out.u32(wish == kNoPreference ? kNone : kNoneWithReason);
-  if (wish != kNoPreference)
-    out.u32(wish == kWantNone ? kNotWanted : wish == kWantCancel ? kCancelled : kNotForThisType);
+  if (operation.delegation) {
+    CO_TRY(const std::shared_ptr<State> delegated, compound.state_of(*compound.current, *operation.delegation));
+    if (!delegated->is_delegation) co_return Code::bad_stateid;
+    CO_TRY(co_await confirm_delegation(compound, *delegated->lease));
+  }
+  co_return co_await open_current(compound, hash_of(operation.owner), open, arrival, offer);
 }
 
 // Errors: inval.
@@ -183,7 +179,7 @@ Task<Done> report_lock(Compound& compound, const file::Reply& reply) {
 // The state that a LOCK or LOCKU changes.
 Outcome<std::shared_ptr<State>> lock_state_of(Compound& compound, const args::Lock& operation) {
   TRY(std::shared_ptr<State> state, compound.state_of(*compound.current, operation.state));
-  if (operation.owner.has_value() == (state->open != nullptr)) return Code::bad_stateid;
+  if (state->is_delegation || operation.owner.has_value() == (state->open != nullptr)) return Code::bad_stateid;
   if (operation.kind == file::Lock::Kind::none) return state;
   TRY(check_phase(compound.client(), operation.reclaim));
   const uint32_t needed = operation.kind == file::Lock::Kind::shared ? file::kMayRead : file::kMayWrite;
@@ -202,12 +198,13 @@ Task<Done> perform(Compound& compound, const args::Open& operation) {
   CO_TRY(check_phase(compound.client(), open.reclaim));
   if (operation.claim == Claim::handle && operation.creation != Creation::none) co_return Code::inval;
   Arrival arrival;
+  DelegationOffer offer(compound, operation);
   const Target start = *compound.current;
-  auto state = co_await find_and_open(compound, operation, open, compound.request_id, arrival);
+  auto state = co_await find_and_open(compound, operation, open, compound.request_id, arrival, offer);
   // Somebody has replaced the file between the two steps. The first two ids are taken.
   for (uint8_t step = 2; step < 16 && state.code() == Code::stale && operation.claim == Claim::name; ++step) {
     compound.current = start;
-    state = co_await find_and_open(compound, operation, open, compound.id_of_step(step), arrival);
+    state = co_await find_and_open(compound, operation, open, compound.id_of_step(step), arrival, offer);
   }
   if (!state) co_return state.error();
   compound.return_state(**state);
@@ -215,14 +212,14 @@ Task<Done> perform(Compound& compound, const args::Open& operation) {
   compound.out.u32(kPosixLocks | kPreservesUnlinked);
   const Bitmap& mask = operation.attributes.mask;
   write_bitmap(compound.out, arrival.created ? mask : arrival.size ? only_size(mask) : Bitmap());
-  write_no_delegation(compound.out, operation.access);
+  offer.write_result();
   co_return Done();
 }
 
 Task<Done> perform(Compound& compound, const args::Downgrade& operation) {
   CO_TRY(const Target* target, compound.target());
   CO_TRY(const std::shared_ptr<State> state, compound.state_of(*target, operation.state));
-  if (state->open) co_return Code::bad_stateid;
+  if (!state->is_open()) co_return Code::bad_stateid;
   CO_TRY(const file::Share share, share_of(operation.access, operation.deny));
   if ((state->share | share) != state->share) co_return Code::inval;
   state->share = share;
@@ -235,7 +232,7 @@ Task<Done> perform(Compound& compound, const args::Downgrade& operation) {
 Task<Done> perform(Compound& compound, const args::Close& operation) {
   CO_TRY(Target * target, compound.target());
   CO_TRY(const std::shared_ptr<State> state, compound.state_of(*target, operation.state));
-  if (state->open) co_return Code::bad_stateid;
+  if (!state->is_open()) co_return Code::bad_stateid;
   Client& client = compound.client();
   Lease& lease = *state->lease;
   const uint32_t sequence = state->sequence;
@@ -268,6 +265,10 @@ Task<Done> perform(Compound& compound, const args::Lock& operation) {
     const file::Reply reply = co_await compound.ask(op::SetLock{.lock = lock, .only_test = true});
     co_return co_await report_lock(compound, reply);
   }
+  if (const auto lease = client.leases.find(target->grant.file_system);
+      lease != client.leases.end() && lock.kind == file::Lock::Kind::shared) {
+    CO_TRY(co_await confirm_delegation(compound, *lease->second));
+  }
   CO_TRY(const std::shared_ptr<State> state, lock_state_of(compound, operation));
   lock.session = state->lease->session();
   lock.owner = state->owner;
@@ -286,8 +287,9 @@ Task<Done> perform(Compound& compound, const args::Lock& operation) {
 
 Task<Done> perform(Compound& compound, const args::FreeState& operation) {
   const bool is_current = operation.state == kCurrentState && compound.current && compound.current->state;
-  CO_TRY(const std::shared_ptr<State> state,
-         compound.client().find(is_current ? *compound.current->state : operation.state));
+  const StateId id = is_current ? *compound.current->state : operation.state;
+  if (compound.client().forget_revoked(id)) co_return Done();
+  CO_TRY(const std::shared_ptr<State> state, compound.client().find(id));
   if (!state->open || state->may_hold_locks) co_return Code::locks_held;
   compound.client().remove(*state);
   co_return Done();

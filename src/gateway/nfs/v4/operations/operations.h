@@ -12,6 +12,7 @@ Task<Done> perform(Compound& compound, const args::DestroySession& operation);
 Task<Done> perform(Compound& compound, const args::BindConnection& operation);
 Task<Done> perform(Compound& compound, const args::DestroyClient& operation);
 Task<Done> perform(Compound& compound, const args::ReclaimComplete& operation);
+Task<Done> perform(Compound& compound, const args::Callbacks& operation);
 // handles.cc
 Task<Done> perform(Compound& compound, const args::Nothing& operation);
 Task<Done> perform(Compound& compound, const args::PutHandle& operation);
@@ -38,6 +39,8 @@ Task<Done> perform(Compound& compound, const args::Close& operation);
 Task<Done> perform(Compound& compound, const args::Lock& operation);
 Task<Done> perform(Compound& compound, const args::FreeState& operation);
 Task<Done> perform(Compound& compound, const args::TestStates& operation);
+// delegations.cc
+Task<Done> perform(Compound& compound, const args::ReturnDelegation& operation);
 // data.cc
 Task<Done> perform(Compound& compound, const args::Read& operation);
 Task<Done> perform(Compound& compound, const args::Write& operation);

@@ -22,7 +22,7 @@ Task<Done> perform(Compound& compound, const args::ExchangeId& operation) {
 
 Task<Done> perform(Compound& compound, const args::CreateSession& operation) {
   CO_TRY(const std::string result,
-         compound.shared.clients.create_session(compound.peer, operation, compound.call.head.caller.uid));
+         compound.shared.clients.create_session(compound.call, operation, compound.arguments.minor_version));
   compound.out.fixed(result);
   co_return Done();
 }
@@ -35,13 +35,20 @@ Task<Done> perform(Compound& compound, const args::DestroySession& operation) {
   co_return Done();
 }
 
-// Without state protection, every connection is bound to the sessions that it uses.
+// Without state protection, every connection is bound to the fore channels that it uses.
 Task<Done> perform(Compound& compound, const args::BindConnection& operation) {
-  enum Direction : uint32_t { kFore = 1, kForeOrBoth = 3 };
+  enum Direction : uint32_t { kFore = 1, kBack = 2, kBoth = 3, kBackOrBoth = 7 };
   if (compound.index > 0) co_return Code::not_only_op;
-  CO_TRY(compound.shared.clients.find_session(compound.peer, operation.session));
-  if (operation.direction != kFore && operation.direction != kForeOrBoth) co_return Code::inval;
-  compound.out.fixed(bytes_of(operation.session.bytes)).u32(kFore).flag(false);
+  CO_TRY(const auto session, compound.shared.clients.find_session(compound.peer, operation.session));
+  const uint32_t direction = operation.direction == kBackOrBoth ? kBoth : operation.direction;
+  if (direction < kFore || direction > kBoth) co_return Code::inval;
+  if (direction != kFore) session->back_channel->bind(compound.call.reverse);
+  compound.out.fixed(bytes_of(operation.session.bytes)).u32(direction).flag(false);
+  co_return Done();
+}
+
+Task<Done> perform(Compound& compound, const args::Callbacks& operation) {
+  compound.session->back_channel->configure(operation);
   co_return Done();
 }
 

@@ -5,9 +5,12 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <unordered_map>
+#include <vector>
 
+#include "gateway/nfs/v4/state/back_channel.h"
 #include "gateway/nfs/v4/state/lease.h"
 #include "gateway/nfs/v4/wire.h"
 
@@ -53,16 +56,22 @@ class Client {
   // The slot of CREATE_SESSION.
   uint32_t creation_sequence = 0;
   std::string creation_result;
-  std::map<Id128, std::shared_ptr<Lease>> leases;  // by file system
+  std::map<Id128, std::shared_ptr<Lease>> leases;           // by file system
+  std::vector<std::shared_ptr<BackChannel>> back_channels;  // one for each session
+  bool needs_callbacks = false;                             // one of its OPENs could have got a delegation
 
   file::Claimant claimant() const;
   bool has_state() const { return !states_.empty(); }
   bool has_room_for_state() const { return states_.size() < kMaxStates; }
   bool has_lost_state() const;
+  // Half of the room stays for the opens and locks that it registers when it returns them.
+  bool has_room_for_delegation() const { return revoked_.empty() && states_.size() < kMaxStates / 2; }
+  // Null: none works.
+  std::shared_ptr<BackChannel> working_back_channel() const;
   // Forgets all states.
   void end(Lease::Phase how);
 
-  // Errors: bad_stateid, old_stateid.
+  // Errors: bad_stateid, old_stateid, deleg_revoked.
   Outcome<std::shared_ptr<State>> find(const StateId& state) const;
   StateId id_of(const State& state) const { return {state.sequence, static_cast<uint32_t>(id), state.number}; }
   // The owner's state for that file, or a new one with the sequence number 0. `open`: null for an open.
@@ -72,7 +81,17 @@ class Client {
   // It may have been removed already.
   void remove(const State& state);
 
+  std::shared_ptr<State> add_delegation(const std::shared_ptr<Lease>& lease, file::Node node);
+  // Its stateid stays known until the client frees it.
+  void revoke(const State& delegation) { revoked_.insert(delegation.number); }
+  bool has_revoked_state() const { return !revoked_.empty(); }
+  // False: it is not a revoked one.
+  bool forget_revoked(const StateId& state);
+
  private:
+  std::shared_ptr<State> add(State state);
+
+  std::set<uint64_t> revoked_;
   std::unordered_map<uint64_t, std::shared_ptr<State>> states_;
   uint64_t last_state_ = 0;
 };

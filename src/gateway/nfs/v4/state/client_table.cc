@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "reactor/deadline.h"
 
 namespace cairn::nfs::v4 {
 namespace {
@@ -36,13 +37,29 @@ Done check_session_request(const args::CreateSession& wanted) {
 
 }  // namespace
 
-ClientTable::ClientTable(file::FileClient& files, const WallClock& wall_clock, Registry& registry, Duration lease_time)
+uint32_t Session::status_flags() const {
+  constexpr uint32_t kPathDown = 0x1;
+  constexpr uint32_t kRecallableStateRevoked = 0x40;
+  constexpr uint32_t kSessionPathDown = 0x200;
+  constexpr uint32_t kBackChannelFault = 0x400;
+  uint32_t flags = client->has_revoked_state() ? kRecallableStateRevoked : 0;
+  if (back_channel->has_fault()) flags |= kBackChannelFault;
+  // Linux stops all its calls to bind a connection, so only a client that needs one is told.
+  if (client->needs_callbacks && back_channel->has_lost_connection())
+    flags |= kSessionPathDown | (client->working_back_channel() ? 0 : kPathDown);
+  return flags;
+}
+
+ClientTable::ClientTable(file::FileClient& files, const WallClock& wall_clock, const Clock& boot_clock,
+                         Registry& registry, Duration lease_time)
     : files_(files),
       loop_(files.loop()),
       wall_clock_(wall_clock),
+      boot_clock_(boot_clock),
       lease_time_(lease_time),
       client_count_(registry.gauge("nfs_clients", "NFSv4 clients that have a lease")),
       expired_(registry.counter("nfs_expired_clients_total", "NFSv4 clients that lost open files with their lease")),
+      delegation_metrics_(registry),
       background_(loop_) {}
 
 Task<void> ClientTable::stop() {
@@ -131,7 +148,11 @@ void ClientTable::forget_returning_client(const Peer& peer, uint64_t foreign_id)
   }
 }
 
-Outcome<std::string> ClientTable::create_session(const Peer& peer, const args::CreateSession& wanted, uint32_t uid) {
+Outcome<std::string> ClientTable::create_session(const RpcCall& call, const args::CreateSession& wanted,
+                                                 uint32_t minor_version) {
+  constexpr uint32_t kBindsBackChannel = 2;
+  const Peer peer = Peer::of(call.peer);
+  const uint32_t uid = call.head.caller.uid;
   if (!find_client(peer, wanted.client)) forget_returning_client(peer, wanted.client);
   TRY(const std::shared_ptr<Client> client, find_client(peer, wanted.client));
   if (!client->confirmed && client->principal != uid) return Code::clid_inuse;
@@ -150,14 +171,18 @@ Outcome<std::string> ClientTable::create_session(const Peer& peer, const args::C
                              std::min(fore.operations, kMaxOperations),
                              std::min(fore.slots, slots_ < kPlentyOfSlots ? kMaxSlots : kFewSlots)};
   const Id128 id = Id128::random(loop_.rng());
-  sessions_[id] = std::make_shared<Session>(id, client, limits, std::vector<Session::Slot>(limits.slots));
+  const auto back_channel = std::make_shared<BackChannel>(loop_, id, minor_version, wanted.back);
+  back_channel->configure(wanted.callbacks);
+  if ((wanted.flags & kBindsBackChannel) != 0) back_channel->bind(call.reverse);
+  client->back_channels.push_back(back_channel);
+  sessions_[id] = std::make_shared<Session>(id, client, limits, std::vector<Session::Slot>(limits.slots), back_channel);
   slots_ += limits.slots;
   ++client->sessions;
   client->renewed = loop_.now();
   client->creation_sequence = wanted.sequence;
 
   XdrWriter result;
-  result.fixed(bytes_of(id.bytes)).u32(wanted.sequence).u32(0);  // not persistent, and without a back channel
+  result.fixed(bytes_of(id.bytes)).u32(wanted.sequence).u32(wanted.flags & kBindsBackChannel);  // not persistent
   write_channel(result, limits);
   write_channel(result, wanted.back);
   return client->creation_result = result.take();
@@ -177,6 +202,8 @@ Outcome<std::shared_ptr<Session>> ClientTable::find_session(const Peer& peer, Id
 void ClientTable::destroy_session(const Session& session) {
   slots_ -= session.slots.size();
   --session.client->sessions;
+  session.back_channel->bind(nullptr);
+  std::erase(session.client->back_channels, session.back_channel);
   sessions_.erase(Id128(session.id));
 }
 
@@ -198,6 +225,29 @@ std::shared_ptr<Lease> ClientTable::lease_of(Client& client, Id128 file_system) 
     background_.spawn(&Lease::renew_regularly, lease, background_.token());
   }
   return lease;
+}
+
+std::shared_ptr<Delegations> ClientTable::delegations_of(const std::shared_ptr<Client>& client,
+                                                         const std::shared_ptr<Lease>& lease) {
+  ASSERT(lease->phase() == Lease::Phase::active);
+  std::shared_ptr<Delegations> delegations = lease->delegations.lock();
+  if (delegations) return delegations;
+  lease->delegations = delegations =
+      std::make_shared<Delegations>(files_, boot_clock_, delegation_metrics_, client, lease, lease_time_);
+  background_.spawn(&Delegations::run, delegations);
+  return delegations;
+}
+
+Task<void> ClientTable::recall_delegations() {
+  Deadline limit(loop_, loop_.now() + file::kRecallTime);
+  Scope recalls(loop_);
+  for (const auto& [id, client] : clients_) {
+    for (const auto& [file_system, lease] : client->leases) {
+      if (const auto delegations = lease->delegations.lock())
+        recalls.spawn(&Delegations::release_all, delegations, limit.token());
+    }
+  }
+  co_await recalls.join();
 }
 
 Task<void> ClientTable::expire_clients() {

@@ -12,6 +12,7 @@
 #include "base/metrics.h"
 #include "gateway/nfs/v4/arguments.h"
 #include "gateway/nfs/v4/state/client.h"
+#include "gateway/nfs/v4/state/delegations.h"
 #include "reactor/scope.h"
 
 namespace cairn::nfs::v4 {
@@ -29,6 +30,10 @@ struct Session {
   std::shared_ptr<Client> client{};
   ChannelLimits limits{};
   std::vector<Slot> slots{};
+  std::shared_ptr<BackChannel> back_channel{};
+
+  // For the reply to SEQUENCE.
+  uint32_t status_flags() const;
 };
 
 class ClientTable {
@@ -39,7 +44,8 @@ class ClientTable {
   static constexpr uint32_t kMaxSlots = 128;
   static constexpr uint32_t kMaxCachedReplyBytes = 2560;
 
-  ClientTable(file::FileClient& files, const WallClock& wall_clock, Registry& registry, Duration lease_time);
+  ClientTable(file::FileClient& files, const WallClock& wall_clock, const Clock& boot_clock, Registry& registry,
+              Duration lease_time);
   // Leaves the clients' state with the leaders, to be reclaimed.
   Task<void> stop();
   // The same for those of an address that has left this node.
@@ -47,13 +53,17 @@ class ClientTable {
 
   Outcome<std::shared_ptr<Client>> exchange_id(const ClientName& name, const args::ExchangeId& exchange, uint32_t uid);
   // Returns the operation's encoded result.
-  Outcome<std::string> create_session(const Peer& peer, const args::CreateSession& wanted, uint32_t uid);
+  Outcome<std::string> create_session(const RpcCall& call, const args::CreateSession& wanted, uint32_t minor_version);
   // Errors: badsession.
   Outcome<std::shared_ptr<Session>> find_session(const Peer& peer, Id128 id);
   void destroy_session(const Session& session);
   Done destroy_client(const Peer& peer, uint64_t id);
 
   std::shared_ptr<Lease> lease_of(Client& client, Id128 file_system);
+  // The lease is the client's, and is active.
+  std::shared_ptr<Delegations> delegations_of(const std::shared_ptr<Client>& client,
+                                              const std::shared_ptr<Lease>& lease);
+  Task<void> recall_delegations();
 
  private:
   struct Records {
@@ -71,6 +81,7 @@ class ClientTable {
   file::FileClient& files_;
   Loop& loop_;
   const WallClock& wall_clock_;
+  const Clock& boot_clock_;
   const Duration lease_time_;
   std::map<ClientName, Records> by_name_;
   std::unordered_map<uint64_t, std::shared_ptr<Client>> clients_;
@@ -79,6 +90,7 @@ class ClientTable {
   bool expiring_ = false;
   Gauge& client_count_;
   Counter& expired_;
+  DelegationMetrics delegation_metrics_;
   Scope background_;
 };
 

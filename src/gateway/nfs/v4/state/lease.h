@@ -14,19 +14,22 @@
 
 namespace cairn::nfs::v4 {
 
+class Delegations;
 class Lease;
 
-// What a stateid stands for: one owner's open of a file, or one owner's locks under such an open.
+// What a stateid stands for: one owner's open of a file, one owner's locks under such an open, or a delegation.
 struct State {
   uint64_t number = 0;
   uint32_t sequence = 0;
   uint64_t owner = 0;  // a hash
   std::shared_ptr<Lease> lease{};
   file::Node node{};
-  std::shared_ptr<State> open{};  // null: this is an open
+  std::shared_ptr<State> open{};  // null: this is an open or a delegation
   file::Share share{};            // of an open
   bool may_hold_locks = false;
+  bool is_delegation = false;
 
+  bool is_open() const { return !open && !is_delegation; }
   // After each change. Zero is left out, since it stands for the newest.
   void advance() { sequence = sequence == UINT32_MAX ? 1 : sequence + 1; }
 };
@@ -53,6 +56,7 @@ class Lease : public std::enable_shared_from_this<Lease> {
   Id128 session() const { return session_; }
   Phase phase() const { return phase_; }
   void end(Phase how);
+  Event::Awaiter await_end() { return ended_.wait(); }
   // Until it has ended. It releases itself when no file has been open for a lease's time.
   static Task<void> renew_regularly(std::shared_ptr<Lease> self, CancelToken cancel);
 
@@ -62,6 +66,7 @@ class Lease : public std::enable_shared_from_this<Lease> {
 
   // Invariant: each has a state or an OPEN in flight, but for the time between a change and its announce().
   std::map<file::Node, OpenFile> open_files;
+  std::weak_ptr<Delegations> delegations;  // from the first OPEN that asks for one
   // Tells the leader that the file is used less than before, or not at all.
   Task<void> announce(file::Node node, client::CallContext context);
   file::Hold next_hold() { return {session_, ++sequence_}; }
