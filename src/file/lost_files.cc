@@ -10,6 +10,8 @@
 #include "file/leader/keys.h"
 #include "file/leader/lost_mappings.h"
 #include "file/leader/records.h"
+#include "file/operations/operations.h"
+#include "kv/prefix_store.h"
 #include "reactor/scope.h"
 
 namespace cairn::file {
