@@ -2,8 +2,10 @@
 """Mounts by mount(8) and its helper, in a mount namespace whose /sbin has that helper."""
 
 import ctypes
+import fcntl
 import os
 import pathlib
+import struct
 import subprocess
 import sys
 
@@ -12,9 +14,12 @@ from cairntest import node as nodes  # noqa: E402
 from cairntest import cluster, suite, syscalls  # noqa: E402
 
 CLONE_NEWNS = 0x20000
+AUTOFS_IOC_READY = 0x9360
 
 
 class Fstab(syscalls.MountTest):
+    device_size = "256MiB"
+
     def setUp(self):
         super().setUp()
         self.assertEqual(ctypes.CDLL(None).unshare(CLONE_NEWNS), 0)
@@ -32,7 +37,7 @@ class Fstab(syscalls.MountTest):
     def run_mount(self, source, options, *arguments, check=True):
         directory = str(self.top).replace(" ", r"\040")
         (self.tmp / "fstab").write_text(f"{source} {directory} cairn {options} 0 0\n")
-        return suite.run(["mount", "--fstab", self.tmp / "fstab", *arguments], check=check)
+        return suite.run(["mount", "--fstab", self.tmp / "fstab", *arguments], check=check, timeout=60)
 
     def flags(self):
         return os.statvfs(self.top).f_flag & (os.ST_RDONLY | os.ST_NOEXEC | os.ST_NOSUID | os.ST_NODEV)
@@ -51,6 +56,23 @@ class Fstab(syscalls.MountTest):
         self.run_mount(self.source, f"{self.key},noauto,ro,noexec,tls,sync", self.top)
         self.assertEqual(self.flags(), os.ST_RDONLY | os.ST_NOEXEC | os.ST_NOSUID | os.ST_NODEV)
         self.assertEqual(syscalls.outcome((self.top / "f").touch), "EROFS")
+
+    def test_an_automounter_can_run_it(self):
+        """As systemd does. Until it has seen the helper exit, other process groups wait at the mount point."""
+        if "autofs" not in pathlib.Path("/proc/filesystems").read_text():
+            self.skipTest("the kernel has no autofs")
+        requests, kernels_end = os.pipe()
+        options = f"fd={kernels_end},minproto=5,maxproto=5,direct"
+        self.assertEqual(ctypes.CDLL(None).mount(b"auto", bytes(self.top), b"autofs", 0, options.encode()), 0)
+        control = self.open(self.top, os.O_RDONLY)
+        self.addCleanup(suite.run, ["umount", self.top], check=False)
+        with subprocess.Popen(["touch", self.top / "f"], start_new_session=True):
+            token = struct.unpack_from("3I", os.read(requests, 512))[2]
+            try:
+                self.run_mount(self.source, self.key + ",noauto,x-systemd.automount", self.top)
+            finally:
+                fcntl.ioctl(control, AUTOFS_IOC_READY, token)
+        self.assertEqual(self.nfs.names(self.root), ["f"])
 
     def test_mistakes_are_named(self):
         for source, options, code, said in (

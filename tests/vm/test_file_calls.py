@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""ACLs through Linux's NFS client, and sparse files through FUSE, under Debian's own kernel."""
+"""ACLs through Linux's NFS client, and sparse files and autofs with FUSE, under Debian's own kernel."""
 
 import os
 import pathlib
@@ -47,12 +47,15 @@ class InGuest(syscalls.MountTest):
 class Host(unittest.TestCase):
     def check(self, *arguments):
         command = ["env", f"CAIRN_BIN={node.bin_folder()}", sys.executable, *arguments]
-        status, output = guest.Guest(modules=["fuse", "nfsv3", "nfsv4"]).run(command, 1500)
+        status, output = guest.Guest(modules=["fuse", "nfsv3", "nfsv4", "autofs4"]).run(command, 1500)
         self.assertEqual(status, 0, output)
         self.assertNotIn("skipped", output)
 
     def test_acls(self):
         self.check(HERE, "InGuest")
+
+    def test_an_automounter(self):
+        self.check(HERE.parent.parent / "cluster/test_fstab.py", "-k", "automounter")
 
     def test_seeks_and_copies(self):
         self.check(HERE.parent.parent / "cluster/test_file_calls.py", "-k", "seek", "-k", "exchange")

@@ -34,12 +34,13 @@ void watch_parent(const std::string& directory, int socket, pid_t parent) {
   ::sigprocmask(SIG_BLOCK, &signals, nullptr);
   ::prctl(PR_SET_NAME, "cairn-watchdog");
   ::prctl(PR_SET_PDEATHSIG, SIGUSR1);
-  ::setsid();
   ::dup2(socket, STDIN_FILENO);
   ::closefrom(STDOUT_FILENO);
   char mounted = 0;
   if (::chdir("/") != 0 || ::read(STDIN_FILENO, &mounted, 1) != 1) return;
   const Fd abort_file = open_abort_file(directory);
+  // Not earlier: under autofs, other process groups wait at the mount point until the mount command has ended.
+  ::setsid();
   ::close(STDIN_FILENO);
   // The signal comes when the main thread ends, and names its process as the sender.
   siginfo_t signal{};
