@@ -265,7 +265,7 @@ class Malformed(files.FileTest):
     def test_wrong_calls_get_their_errors(self):
         root, call = opaque(self.root), self.nfs.call
         handle = self.nfs.create(self.root, b"\xff\x01 not UTF-8")
-        self.assert_fails("RPC 1", call, 0, program=100021)
+        self.assert_fails("RPC 1", call, 0, program=100099)
         self.assert_fails("RPC 2", call, 0, version=2)
         self.assert_fails("RPC 3", call, 22)
         self.assert_fails("RPC 4", call, nfs.LOOKUP, root + words(0xffffffff))

@@ -38,7 +38,8 @@ class Holder(nfs4.Client):
         self.back = connection
 
     def open_handle(self, handle, access=READ | WANT_READ, claim=BY_HANDLE):
-        return self.on(handle, Op(words(18, 0, access, 0) + hyper(0) + opaque("holder") + words(0) + claim, read_opened))
+        arguments = words(18, 0, access, 0) + hyper(0) + opaque("holder") + words(0) + claim
+        return self.on(handle, Op(arguments, read_opened))
 
     def await_recall(self, status=0, sequence_status=0):
         """Its stateid and its file handle."""

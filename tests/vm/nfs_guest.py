@@ -206,5 +206,7 @@ def change_during(turn, fault):
 
 
 mount()
-BY_VERSION = {"3": (locks, blocked_locks, client_restarts), "4.1": (locks, delegations, delegations_in_a_failover), "4.2": (locks, version_42)}
+BY_VERSION = {"3": (locks, blocked_locks, client_restarts),
+              "4.1": (locks, delegations, delegations_in_a_failover),
+              "4.2": (locks, version_42)}
 run((source_tree, snapshot, stressors, *BY_VERSION[VERSION], each_node_dies), CHECKS)

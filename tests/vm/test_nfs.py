@@ -62,6 +62,13 @@ class NfsTest(suite.unittest.TestCase):
     def test_version_3(self):
         self.run_guest("3")
 
+    def test_locks_of_a_machine_that_mounts_its_own_node(self):
+        suite.need("rpcbind")
+        command = ["env", f"CAIRN_BIN={nodes.bin_folder()}", sys.executable, HERE / "nfs_own_node_guest.py"]
+        status, output = guest.Guest(modules=["nfsv3"]).run(command, seconds=900)
+        print(output)
+        self.assertEqual(status, 0)
+
     def test_version_41(self):
         self.run_guest("4.1", delegations="on")
 

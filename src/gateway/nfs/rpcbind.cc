@@ -96,11 +96,14 @@ Result<RpcbindRegistration::Extent> RpcbindRegistration::renew() const {
   TRY(add({entry(kNfsProgram, kVersion3, "tcp"), entry(kNfsProgram, kVersion4, "tcp"),
            entry(kMountProgram, kVersion3, "tcp")},
           present));
-  const auto add_both = [&](uint32_t program, uint32_t version) {
-    return add({entry(program, version, "tcp"), entry(program, version, "udp")}, present);
-  };
-  if (!add_both(kLockProgram, kVersion4)) return Extent::without_locks;
-  return add_both(kStatusProgram, nlm::kStatusVersion) ? Extent::all : Extent::without_status;
+  // No other NFS server runs, so the kernel's lockd serves only this machine's mounts, and would let our clients hang.
+  // Only root can remove its entry. It keeps that for UDP, by which statd and our own callbacks reach it.
+  const Entry locks = entry(kLockProgram, kVersion4, "tcp");
+  if (!add({locks}, present) && !(call(kUnset, locks) && add({locks}, {}))) return Extent::without_locks;
+  (void)add({entry(kLockProgram, kVersion4, "udp")}, present);
+  const Result<void> monitors = add(
+      {entry(kStatusProgram, nlm::kStatusVersion, "tcp"), entry(kStatusProgram, nlm::kStatusVersion, "udp")}, present);
+  return monitors ? Extent::all : Extent::without_status;
 }
 
 void RpcbindRegistration::remove() const {

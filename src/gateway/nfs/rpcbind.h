@@ -13,7 +13,7 @@ namespace cairn::nfs {
 // Its calls block for up to a second each, so they are not for a reactor.
 class RpcbindRegistration {
  public:
-  // The machine's own lockd or statd may be registered, and stays so.
+  // The machine's own lockd or statd may have an entry that we need.
   enum class Extent : uint8_t { all, without_status, without_locks };
 
   // `socket_path`: rpcbind's Unix socket.
