@@ -84,6 +84,9 @@ Task<void> GatewayLink::run(Id128 gateway, Gateway own) {
       if (!leaves)
         LOG(warn, "lost the connection to the node at {}: {}", context_.node.address, ended.error().to_string());
       co_await context_.reactors.lose();
+      // Barring covers only suspended volumes. A write that waited for the next session could outlast its host's
+      // patience.
+      if (contact_ == Time::never()) co_await bar();
       // So that hosts are told at once.
       if (leaves)
         (void)co_await channel->call<methods::GatewayLeave>({}, {.deadline = context_.loop.now() + kLeaveTime});
