@@ -167,8 +167,25 @@ class Locks(files.FileTest):
         self.expect(WHOLE_FILE, self.b, TEST)
         daemons.state = 3
         eventually(lambda: self.clients()[A]["statd_confirmed"], "the state is confirmed")
+        self.a.notify("host", 1)
+        self.expect(WHOLE_FILE, self.b, TEST)
         daemons.state = 5
         eventually(lambda: self.b.ask(LOCK, self.file) == "GRANTED", "the lock is freed")
+
+    def test_a_confirmed_statd_that_is_silent_frees_nothing(self):
+        with nlm.Daemons(A):
+            eventually(lambda: self.clients()[A]["statd_confirmed"], "the state is confirmed")
+        self.a.state = 5
+        self.assertRaises(ConnectionError, self.a.ask, LOCK, self.file, pid=2)
+        self.expect(WHOLE_FILE, self.b, TEST)
+
+    def test_one_address_cannot_take_all_sessions(self):
+        self.expect("GRANTED", self.a, UNLOCK)
+        results = []
+        for number in range(65):
+            self.b.name = f"host{number}"
+            results.append(self.b.ask(LOCK, self.file, shared=True))
+        self.assertEqual(results, ["GRANTED"] * 64 + ["NOLOCKS"])
 
     def test_an_administrator_frees_the_locks_of_a_dead_client(self):
         self.assertRegex(self.node.cli("fs", "nlm", "list", self.name).stdout, f"{A} +host +{SERVER}")

@@ -18,6 +18,9 @@ using file::FsResult;
 using file::MonitoredHost;
 
 constexpr size_t kMaxCachedHosts = 4096;
+// A client chooses its name, and must not take all sessions with many.
+constexpr ptrdiff_t kMaxNamesOfAddress = 64;
+constexpr uint64_t kNoticesAtOnce = 32;
 constexpr uint64_t kPollsAtOnce = 32;
 constexpr int64_t kPollsPerIdleTime = 6;
 constexpr Duration kPollTime = seconds(10);
@@ -39,6 +42,7 @@ Monitor::Monitor(file::FileClient& files, Callbacks& callbacks, Registry& regist
       idle_time_(idle_time),
       restarts_(
           registry.counter("nlm_client_restarts_total", "Times that a restarted NFSv3 client's locks were freed")),
+      notices_(loop_, kNoticesAtOnce),
       scope_(loop_) {}
 
 Task<FsResult<std::optional<MonitoredHost>>> Monitor::find(std::string key, CallContext context) {
@@ -58,6 +62,9 @@ Task<FsResult<Id128>> Monitor::session_of(MonitoredHost host, Route route, bool 
     CO_TRY(const std::optional<MonitoredHost> known, co_await find(key, context));
     if (!known) {
       if (!begins) co_return Id128();
+      CO_TRY(const auto neighbours, co_await store_.list(host.address, context));
+      if (std::ranges::count(neighbours, host.file_system, &MonitoredHost::file_system) >= kMaxNamesOfAddress)
+        co_return file::Status::no_space;
       CO_TRY(co_await store_.add(host, idle_time_, context));
       continue;
     }
@@ -66,6 +73,10 @@ Task<FsResult<Id128>> Monitor::session_of(MonitoredHost host, Route route, bool 
     const Result<uint32_t> reported = co_await callbacks_.ask_state(route, context.cancel);
     if (reported && *reported == known->state) co_return known->session;
     if (context.cancel.cancelled()) co_return file::Status::unavailable;
+    // A lost datagram must not free the locks of a client whose statd is known to respond.
+    CO_TRY(const std::optional<MonitoredHost> stored, co_await store_.find(key, context));
+    if (!reported && stored && stored->session == known->session && stored->state_confirmed)
+      co_return file::Status::unavailable;
     CO_TRY(co_await release(*known, context));
   }
 }
@@ -87,11 +98,19 @@ Task<FsResult<void>> Monitor::release(MonitoredHost host, CallContext context) {
 
 Task<FsResult<void>> Monitor::note_restart(Address peer, std::string name, std::optional<uint32_t> state,
                                            CallContext context) {
+  if (!notices_.try_take()) co_return file::Status::unavailable;
+  const Turn turn(notices_);
   CO_TRY(const auto hosts, co_await store_.list(file::host_text(peer), context));
   for (const MonitoredHost& host : hosts) {
     // Otherwise any user of the client could free the locks of its kernel.
     if (host.privileged && peer.port() >= kFirstUnprivilegedPort) continue;
-    if (host.state != state && is_same_host_name(host.name, name)) CO_TRY(co_await release(host, context));
+    if (host.state == state || !is_same_host_name(host.name, name)) continue;
+    // The notice may be late, or forged.
+    if (const Result<Address> local = Address::parse(host.server, 0); local && host.state_confirmed) {
+      const Result<uint32_t> reported = co_await callbacks_.ask_state({*local, peer}, context.cancel);
+      if (reported && *reported == host.state) continue;
+    }
+    CO_TRY(co_await release(host, context));
   }
   co_return FsResult<void>();
 }

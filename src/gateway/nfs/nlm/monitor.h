@@ -50,6 +50,7 @@ class Monitor {
   // By key. Invariant: an entry is outdated only if its session has ended, which the leader reports.
   std::map<std::string, file::MonitoredHost> cache_;
   SharedEntries<Semaphore> turns_;  // by key, so that a client's first requests begin one session
+  Semaphore notices_;               // Any address may send one.
   Scope scope_;
 };
 
