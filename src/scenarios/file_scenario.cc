@@ -46,6 +46,7 @@ class FileScenario {
 
   Task<Result<void>> make_file_system(ClusterMachine* machine);
   Task<Result<void>> only_the_common_file_is_left(ClusterMachine* machine);
+  Task<Result<void>> abandon_a_write(ClusterMachine* machine);
   Task<Result<void>> remove_file_system(ClusterMachine* machine);
   Task<Result<void>> nothing_is_left(ClusterMachine* machine);
   Task<Result<void>> has_no_chunks(ClusterMachine* machine);
@@ -151,6 +152,20 @@ Task<Result<void>> FileScenario::only_the_common_file_is_left(ClusterMachine* ma
   co_return co_await has_no_chunks(machine);
 }
 
+// Its bytes may have landed, so cached pages must not stay valid.
+Task<Result<void>> FileScenario::abandon_a_write(ClusterMachine* machine) {
+  file::FileClient& files = machine->node().files();
+  file::Request request{.file_system = shared_.file_system, .node = {shared_.common_file}};
+  const file::Request query = request;
+  request.operation = file::op::BeginWrite{{world_.rng.next(), uint64_t{1} << 40, 1}, machine->client().epoch()};
+  const file::Reply admitted = co_await files.call(request, {});
+  (void)co_await machine->loop().sleep(file::kChunkWriteTime + seconds(3));
+  const file::Reply later = co_await files.call(query, {});
+  co_return admitted.ok() && later.ok() && later.file.after->ctime > admitted.file.before->ctime
+      ? Result<void>()
+      : Errc::condition_failed;
+}
+
 Task<Result<void>> FileScenario::remove_file_system(ClusterMachine* machine) {
   co_return co_await file::Catalog(machine->node().files()).remove(kSimulatedFileSystem, true, {});
 }
@@ -188,6 +203,8 @@ void FileScenario::calm() {
       leader->start();
     }
     reach(&FileScenario::nothing_is_left, "the removed file system leaves something");
+  } else if (world_.input.seed % 8 == 2) {
+    reach(&FileScenario::abandon_a_write, "an abandoned write leaves the ctime as it is");
   }
 }
 

@@ -74,9 +74,13 @@ std::vector<Activity::Write> Activity::overdue_writes() const {
   return overdue;
 }
 
-bool Activity::may_be_written(uint64_t inode) const {
+bool Activity::has_admitted_write(uint64_t inode) const {
   const auto next = writes_.lower_bound({inode, 0, 0});
-  return clock_->now() < unknown_until_ || (next != writes_.end() && next->second.inode == inode);
+  return next != writes_.end() && next->second.inode == inode;
+}
+
+bool Activity::may_be_written(uint64_t inode) const {
+  return clock_->now() < unknown_until_ || has_admitted_write(inode);
 }
 
 bool Activity::has_writes_up_to(uint32_t epoch) const {

@@ -54,6 +54,7 @@ class Activity {
   std::optional<Duration> age_of_overlap(uint64_t inode, const ChunkWrite& range, Id128 chunk) const;
   // Their chunks must be frozen before they are forgotten.
   std::vector<Write> overdue_writes() const;
+  bool has_admitted_write(uint64_t inode) const;
   bool may_be_written(uint64_t inode) const;
   bool has_writes_up_to(uint32_t epoch) const;
 

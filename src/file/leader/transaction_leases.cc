@@ -97,6 +97,8 @@ LeaseKinds Transaction::possible_leases(uint64_t number, const Inode& inode, boo
   const Operation& operation = request_->operation;
   if (changed && (is_write(operation) || std::holds_alternative<op::Create>(operation))) kinds |= kWriteLease;
   const Activity& activity = state_.activity;
+  // Its data may change before its ctime does.
+  if (!is_write(operation) && activity.has_admitted_write(number)) return kNameLease;
   if (!inode.has_locks && !activity.may_be_written(number) && activity.conflicts(number, {kMayRead, kMayWrite}).empty())
     kinds |= kOpenLease;
   return kinds;

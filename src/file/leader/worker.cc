@@ -161,7 +161,14 @@ Task<Result<void>> Worker::expire_activity() {
     }));
   }
   for (const Activity::Write& write : space_.state_.activity.overdue_writes()) {
-    CO_TRY(co_await transact([&write](Transaction& transaction) {
+    CO_TRY(co_await transact([&write](Transaction& transaction) -> FsResult<void> {
+      // The bytes may have landed, and clients keep their pages for as long as the ctime stays.
+      TRY(auto inode, transaction.find<Inode>(keys::inode(write.inode)));
+      if (inode && !inode->dead) {
+        File file{{write.inode}, *std::move(inode)};
+        touch_ctime(transaction, file);
+        save(transaction, file);
+      }
       return freeze_chunk(transaction, write.inode, write.range.offset, write.chunk);
     }));
     space_.state_.activity.end_write(write.inode, write.range);

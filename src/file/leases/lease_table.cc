@@ -104,7 +104,9 @@ bool LeaseTable::renew(const LeaseRenewal& renewal) {
     return false;
   }
   if (renewal.leader != id_ || renewal.epoch == 0 || id.is_zero()) return false;
-  if (!is_known && holders_.size() >= kMaxHolders) return false;
+  // A holder whose clock has stood still doesn't know that it has been forgotten.
+  const bool begins_epoch = renewal.mode == LeaseRenewal::Mode::reply_now && renewal.returned.empty();
+  if (!is_known && (!begins_epoch || holders_.size() >= kMaxHolders)) return false;
   holders_changed_ |= !is_known;
   Holder& holder = is_known ? holders_.at(id) : add_holder(id, renewal.wanted);
   if (renewal.epoch > holder.epoch) {

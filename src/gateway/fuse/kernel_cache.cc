@@ -145,6 +145,7 @@ Task<void> KernelCache::release(file::Lease lease, bool is_recall, CancelToken c
 }
 
 Task<void> KernelCache::release_all(CancelToken cancel) {
+  pages_.distrust_all();
   for (const auto& [inode, file] : files_) expire_attributes(inode);
   (void)co_await loop_.sleep_until(last_kept_ + kLifetime, cancel);
 }

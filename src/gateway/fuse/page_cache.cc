@@ -39,6 +39,11 @@ void PageCache::close(uint64_t inode, bool was_opened) {
   files_.erase(found);
 }
 
+void PageCache::distrust_all() {
+  closed_.clear();
+  for (const auto& [inode, file] : files_) file->pages_ctime = 0;
+}
+
 bool PageCache::is_current(uint64_t inode, const file::Attributes& attributes) const {
   const std::shared_ptr<File> file = find(inode);
   return !file || (file->pages_ctime == attributes.ctime && file->shown.size == attributes.size);

@@ -42,6 +42,8 @@ class PageCache {
   // `was_opened`: the kernel has got the handle.
   void close(uint64_t inode, bool was_opened);
   void forget(uint64_t inode) { closed_.erase(inode); }
+  // An earlier leader may have admitted writes that have landed, and never raised a ctime.
+  void distrust_all();
   // Whether the kernel may take these attributes without refresh(), and read pages under them without asking.
   bool is_current(uint64_t inode, const file::Attributes& attributes) const;
   void note_notification(uint64_t inode);
