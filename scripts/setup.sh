@@ -21,7 +21,7 @@ TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 my
 DEB_PACKAGES="debhelper"
 FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
   libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs chromium nfs-common rpcbind dbench stress-ng
-  ctdb cifs-utils $DEB_PACKAGES lintian debootstrap prometheus"
+  ctdb cifs-utils rsync $DEB_PACKAGES lintian debootstrap prometheus"
 NODE_PACKAGES="nodejs npm"
 # This has all of Keystone's programs. The package `keystone` would add a system service that runs them.
 FULL_PACKAGES="$FULL_PACKAGES python3-keystone"
