@@ -44,8 +44,9 @@ class Fstab(syscalls.MountTest):
 
     def test_mount_all_mounts_once_and_passes_over_a_dead_node(self):
         source = f"127.0.0.1:{cluster.free_ports()},{self.source}"
+        options = f"defaults,{self.key},_netdev,nofail,write-back,noatime,x-systemd.mount-timeout=30"
         for _ in range(2):
-            self.run_mount(source, f"defaults,{self.key},_netdev,nofail,write-back,noatime,x-systemd.mount-timeout=30", "-a")
+            self.run_mount(source, options, "-a")
         self.assertEqual(suite.run(["findmnt", "-no", "SOURCE", self.top]).stdout, source + "\n")
         self.assertEqual(self.flags(), os.ST_NOSUID | os.ST_NODEV)
         (self.top / "f").write_text("one")

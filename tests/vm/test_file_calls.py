@@ -19,7 +19,8 @@ class InGuest(syscalls.MountTest):
 
     def mount_nfs(self, version):
         folder, port = self.enterContext(tempfile.TemporaryDirectory()), self.node.endpoint("nfs").rpartition(":")[2]
-        options = f"vers={version},port={port}" + (f",mountproto=tcp,mountport={port},nolock" if version == "3" else "")
+        options = f"vers={version},proto=tcp,port={port}"
+        options += f",mountproto=tcp,mountport={port},nolock" if version == "3" else ""
         suite.run(["mount", "-t", "nfs", "-o", options, f"127.0.0.1:/{self.name}", folder])
         self.addCleanup(suite.run, ["umount", folder])
         return pathlib.Path(folder)
