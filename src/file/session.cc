@@ -6,7 +6,7 @@ namespace cairn::file {
 namespace {
 
 // Often, because a new leader keeps every unlinked file until each session has renewed.
-constexpr Duration kRenewalInterval = seconds(2);
+constexpr int64_t kRenewalsPerLease = 10;
 
 }  // namespace
 
@@ -57,7 +57,7 @@ Task<Status> Session::renew(client::CallContext context) {
 
 Task<void> Session::renew_regularly() {
   Loop& loop = files_.loop();
-  while (co_await loop.sleep(kRenewalInterval, renewals_.token()))
+  while (co_await loop.sleep(Duration{seconds(lease_seconds_).ns / kRenewalsPerLease}, renewals_.token()))
     (void)co_await renew({.deadline = loop.now() + seconds(lease_seconds_), .cancel = renewals_.token()});
 }
 

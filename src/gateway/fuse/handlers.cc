@@ -18,7 +18,7 @@ namespace {
 
 constexpr uint32_t kLeaseSeconds = 20;
 // With an election, it must still end before CTDB takes the node for dead and lets others open its files.
-constexpr uint32_t kSmbLeaseSeconds = 8;
+constexpr uint32_t kSmbLeaseSeconds = 6;
 constexpr Duration kSessionTime = seconds(10);
 constexpr int64_t kSecond = 1'000'000'000;
 

@@ -250,7 +250,7 @@ std::string lock_script(const Site& site) {
 // By default, CTDB takes 25 s to notice a dead node, and shuts out for 5 minutes one that has failed in a recovery.
 // The limit must exceed the lease of Samba's mounts (gateway/fuse/handlers.cc).
 std::string ctdb_tunables() {
-  return "KeepaliveInterval=1\nKeepaliveLimit=12\nRecoveryBanPeriod=10\nRerecoveryTimeout=2\n";
+  return "KeepaliveInterval=1\nKeepaliveLimit=10\nRecoveryBanPeriod=10\nRerecoveryTimeout=2\n";
 }
 
 }  // namespace cairn::smb
