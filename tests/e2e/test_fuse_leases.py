@@ -152,6 +152,25 @@ class Leases(files.FileTest):
         self.assertTrue((self.there / "closed").read_bytes() == content)
         self.assertEqual({(self.there / name).read_bytes() for name in ("synced", "always")}, {b"durable"})
 
+    def test_a_program_with_buffered_writes_can_be_killed_while_the_node_is_down(self):
+        program = "import os, sys; os.write(os.open(sys.argv[1], os.O_CREAT | os.O_RDWR), b'kept'); print(); input()"
+        with subprocess.Popen([sys.executable, "-c", program, self.here / "f"], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE) as writer:
+            writer.stdout.readline()
+            with frozen(self.node.process):
+                writer.terminate()
+                self.assertEqual(writer.wait(15), -signal.SIGTERM)
+        self.assertEqual((self.here / "f").read_bytes(), b"kept")
+
+    def test_an_append_drops_privileges(self):
+        for top in self.here, self.there:
+            path = top / top.name
+            path.touch()
+            path.chmod(0o6777)
+            os.setxattr(path, "security.capability", bytes([0, 0, 0, 2]) + bytes(16))
+            subprocess.run(["echo"], stdout=self.open(path, os.O_RDWR | os.O_APPEND), user=1234, check=True)
+            self.assertEqual((path.stat().st_mode & 0o7777, os.listxattr(path)), (0o777, []))
+
     def test_a_refused_flush_is_reported(self):
         self.fs("quota", self.name, "--size", "1MiB")
         with self.assertRaises(OSError) as caught:

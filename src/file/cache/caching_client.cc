@@ -84,6 +84,11 @@ bool CachingClient::is_leased(Node node, const Attributes& attributes, Duration 
          leases_.time_left() > time;
 }
 
+bool CachingClient::may_have_privileges(Node node) const {
+  const LeasedFile* file = find(node, kReadLease);
+  return file == nullptr || file->has_xattrs || (file->attributes.mode & (kSetUid | kSetGid)) != 0;
+}
+
 bool CachingClient::is_name_leased(Node directory, const std::string& name, Node node, Duration time) const {
   return directory.snapshot == 0 && cache_.has_name(directory.inode, name, node.inode) &&
          leases_.holds(node.inode, kNameLease) && leases_.time_left() > time;

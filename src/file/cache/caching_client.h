@@ -56,6 +56,8 @@ class CachingClient final : private LeaseHolder::Listener {
   // Whether the upper cache may keep this for `time`. It is told to release it if that ends earlier.
   bool is_leased(Node node, const Attributes& attributes, Duration time) const;
   bool is_name_leased(Node directory, const std::string& name, Node node, Duration time) const;
+  // False: it is known to have no set-id bit and no file capabilities.
+  bool may_have_privileges(Node node) const;
   bool has_leases() const { return leases_.is_valid(); }
 
  private:

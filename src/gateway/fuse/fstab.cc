@@ -60,8 +60,10 @@ Result<std::vector<std::string>> mount_arguments(const FstabEntry& entry) {
   std::string_view name = colon == std::string_view::npos ? "" : source.substr(colon + 2);
   if (name.ends_with('/')) name.remove_suffix(1);
   if (colon == 0 || name.empty() || name.contains('/')) {
-    return Error(Errc::invalid_argument,
-                 fmt::format("'{}' is not HOST[:PORT][,HOST[:PORT]...]:/NAME, such as node1:/projects", source));
+    const char* hint = name.contains('/') ? "; for a directory in it, add a bind mount" : "";
+    return Error(
+        Errc::invalid_argument,
+        fmt::format("'{}' is not HOST[:PORT][,HOST[:PORT]...]:/NAME, such as node1:/projects{}", source, hint));
   }
   std::vector<std::string> arguments{"--source=" + entry.source};
   for (const auto part : std::views::split(source.substr(0, colon), ',')) {

@@ -124,7 +124,8 @@ class Handlers {
   Task<void> write(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, std::string_view borrowed);
   Task<void> append(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, std::string_view borrowed);
   Task<file::Reply> write_through(file::Request wanted, std::optional<uint64_t> offset, std::string_view borrowed,
-                                  client::CallContext call);
+                                  bool is_direct, client::CallContext call);
+  Task<file::Status> drop_privileges(file::Request wanted, client::CallContext call);
   static bool appends(const fuse_file_info& info) { return (info.flags & O_APPEND) != 0 && info.writepage == 0; }
   Task<void> sync(fuse_req_t request, fuse_ino_t id);
   Task<void> test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock);

@@ -81,8 +81,29 @@ Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, uint64_t handle, ui
   ::fuse_reply_iov(request, vectors.data(), static_cast<int>(data.to_iovecs(vectors)));
 }
 
+// The kernel does this only before a write that goes through its cache.
+Task<Status> Handlers::drop_privileges(file::Request wanted, client::CallContext call) {
+  constexpr const char* kCapabilities = "security.capability";
+  wanted.operation = file::op::GetAttributes();
+  file::Reply reply = co_await client_.call(wanted, call);
+  if (!reply.ok()) co_return reply.status;
+  const uint32_t mode = reply.file.after->mode;
+  // They mean nothing on other files, which are worth no request.
+  if ((mode & 0111) != 0 || client_.is_leased(reply.node, *reply.file.after, {})) {
+    wanted.operation = file::op::GetXattr{kCapabilities};
+    reply = co_await client_.call(wanted, call);
+    wanted.operation = file::op::SetXattr{kCapabilities};
+    if (reply.ok()) reply = co_await client_.call(wanted, call);
+    if (!reply.ok() && reply.status != Status::no_xattr) co_return reply.status;
+  }
+  const uint32_t kept = mode & ~(file::kSetUid | ((mode & S_IXGRP) != 0 ? file::kSetGid : 0));
+  if (kept == mode || wanted.caller.uid == 0) co_return Status::ok;
+  wanted.operation = file::op::SetAttributes{{.mode = kept}};
+  co_return (co_await client_.call(std::move(wanted), call)).status;
+}
+
 Task<file::Reply> Handlers::write_through(file::Request wanted, std::optional<uint64_t> offset,
-                                          std::string_view borrowed, client::CallContext call) {
+                                          std::string_view borrowed, bool is_direct, client::CallContext call) {
   // Buffered writes need the pool too, so this one takes none of it while it waits for them.
   Result<mem::BufChain> data;
   if (!client_.is_dirty(wanted.node))
@@ -96,6 +117,10 @@ Task<file::Reply> Handlers::write_through(file::Request wanted, std::optional<ui
     if (!data) co_return file::Reply{.status = Status::io_error};
   }
   mem::copy_payload(pool_.copied(), *data, std::as_bytes(std::span(borrowed)));
+  if (is_direct && client_.may_have_privileges(wanted.node)) {
+    if (const Status status = co_await drop_privileges(wanted, call); status != Status::ok)
+      co_return file::Reply{.status = status};
+  }
   co_return co_await client_.write(std::move(wanted), offset, *std::move(data), call);
 }
 
@@ -108,17 +133,19 @@ Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info inf
   const PageCache::Tick asked = cache_.tick();
   const std::optional<uint64_t> place = appends(info) ? std::nullopt : std::optional(offset);
   file::Reply reply{.node = wanted.node};
+  const bool is_direct = (info.fh & kDirectHandle) != 0;
   // A mapping's pages may come after the last close, when nobody could be told of an error.
-  if (write_back_ && info.writepage == 0 && (info.flags & (O_DIRECT | O_DSYNC)) == 0)
+  if (write_back_ && info.writepage == 0 && (info.flags & (O_DIRECT | O_DSYNC)) == 0 &&
+      !(is_direct && client_.may_have_privileges(wanted.node)))
     reply.file.after = client_.buffer(wanted, place, borrowed);
   if (reply.file.after) {
     co_await client_.await_room(reply.node, wait.context().cancel);
   } else {
-    reply = co_await write_through(std::move(wanted), place, borrowed, wait.context());
+    reply = co_await write_through(std::move(wanted), place, borrowed, is_direct, wait.context());
   }
   if (!reply.ok()) co_return fail(request, reply.status);
   // The kernel raises the size over what others have appended. A cached write may hold a page lock, and can't wait.
-  if (!place && (info.fh & kDirectHandle) != 0) co_await refresh(reply, asked, PageCache::Use::pages);
+  if (!place && is_direct) co_await refresh(reply, asked, PageCache::Use::pages);
   if (reply.file.after) cache_.note_write(id, {*reply.file.after, asked}, offset + borrowed.size());
   ::fuse_reply_write(request, borrowed.size());
 }
@@ -166,6 +193,7 @@ Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle
   if (lock.kind == file::Lock::Kind::exclusive || lock_owners_.contains({id, lock.owner}))
     co_await cache_.prepare_lock_change(id, lock);
   (void)co_await client_.flush(node_of(id), wait.context().cancel);
+  if (wait.context().cancel.cancelled()) co_return fail(request, Status::unavailable);
   // The leader keeps no queue, so a waiter asks again and again.
   for (Duration pause = milliseconds(1);; pause = std::min(pause * 2, milliseconds(100))) {
     const PageCache::Tick asked = cache_.tick();
@@ -190,6 +218,7 @@ Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle
 }
 
 Task<void> Handlers::unlock_all(LockOwner owner) {
+  if (lock_owners_.contains(owner)) (void)co_await client_.flush(node_of(owner.first), requests_.token());
   if (lock_owners_.erase(owner) > 0)
     (void)co_await session_.set_lock(node_of(owner.first), {{.owner = owner.second}}, context());
 }
@@ -198,8 +227,11 @@ Task<void> Handlers::unlock_all(LockOwner owner) {
 Task<void> Handlers::flush(fuse_req_t request, LockOwner owner) {
   RequestWait wait(requests_, request);
   const Status flushed = co_await client_.flush(node_of(owner.first), wait.context().cancel);
+  // A killed process may end, but its locks stay until its writes are stored.
+  const bool is_killed = wait.context().cancel.cancelled();
+  if (is_killed) fail(request, flushed);
   co_await unlock_all(owner);
-  fail(request, flushed);
+  if (!is_killed) fail(request, flushed);
 }
 
 // Locks that belong to the open file, as those of flock() do, get no flush.

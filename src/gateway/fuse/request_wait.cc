@@ -5,12 +5,27 @@
 #include <csignal>
 #include <cstdlib>
 #include <fstream>
+#include <sstream>
 #include <string>
+#include <vector>
 
 namespace cairn::fuse {
 namespace {
 
 constexpr Duration kLookInterval = seconds(1);
+
+// It has taken a fatal signal, and is closing its files. proc(5) lists the fields.
+bool is_dying(pid_t thread) {
+  constexpr size_t kFlags = 6;
+  constexpr size_t kExitCode = 49;
+  constexpr uint64_t kExiting = 4;
+  std::string text;
+  std::getline(std::ifstream(fmt::format("/proc/{}/stat", thread)), text, '\0');
+  std::istringstream after_name(text.substr(text.rfind(')') + 1));
+  std::vector<uint64_t> fields;
+  for (std::string field; after_name >> field;) fields.push_back(std::strtoull(field.c_str(), nullptr, 10));
+  return fields.size() > kExitCode && (fields[kFlags] & kExiting) != 0 && (fields[kExitCode] & 0x7f) != 0;
+}
 
 // The kernel turns every fatal signal into a pending SIGKILL.
 bool is_being_killed(pid_t thread) {
@@ -36,7 +51,8 @@ RequestWait::RequestWait(Scope& requests, fuse_req_t request)
 
 void RequestWait::look(void* self) {
   auto& wait = *static_cast<RequestWait*>(self);
-  is_being_killed(wait.thread_) ? wait.source_.cancel() : wait.loop_.arm_in(wait.timer_, kLookInterval);
+  is_being_killed(wait.thread_) || is_dying(wait.thread_) ? wait.source_.cancel()
+                                                          : wait.loop_.arm_in(wait.timer_, kLookInterval);
 }
 
 }  // namespace cairn::fuse
