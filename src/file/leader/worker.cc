@@ -17,6 +17,8 @@ namespace {
 
 constexpr Duration kWorkInterval = seconds(1);
 constexpr Duration kMinPause = milliseconds(5);
+// A pass makes ten scans, so it should find the chunks of many removed files.
+constexpr Duration kMinReclaimPause = milliseconds(100);
 constexpr Duration kTrimRetry = seconds(10);
 constexpr size_t kRecordsOfStep = 128;
 constexpr size_t kDeletesAtOnce = 16;
@@ -86,7 +88,8 @@ Task<void> Worker::run(std::shared_ptr<Namespace> space, Role role) {
   Namespace::WorkerState& state = space->workers_[std::to_underlying(role)];
   Loop& loop = space->context_.loop;
   LogGate failures;
-  while (co_await loop.sleep(kMinPause, worker.cancel_) && !space->has_failed()) {
+  while (co_await loop.sleep(role == Role::urgent ? kMinPause : kMinReclaimPause, worker.cancel_) &&
+         !space->has_failed()) {
     worker.has_jobs_ |= state.work.is_set();
     state.work.reset();
     const Result<void> done = co_await worker.pass();
