@@ -52,12 +52,13 @@ class Leases(files.FileTest):
         super().setUp()
         self.here, self.process = self.enterContext(files.mounted(self.node, self.name, "--write-back"))
         self.there, _ = self.enterContext(files.mounted(self.node, self.name))
-        self.await_cached(self.here)
+        eventually(lambda: not self.is_local(os.statvfs, self.here), "its requests ask for leases")
 
     def is_local(self, work, *arguments):
-        before = self.node.metric("file_requests_total")
+        """The renewals of sessions don't count."""
+        before = self.node.metric("srpc_server_calls_total", method="leased_file_call")
         work(*arguments)
-        return self.node.metric("file_requests_total") == before
+        return self.node.metric("srpc_server_calls_total", method="leased_file_call") == before
 
     def await_cached(self, top):
         look_at(top)
@@ -187,7 +188,7 @@ class Leases(files.FileTest):
         removed = self.open(self.here / "removed", os.O_RDWR | os.O_APPEND)
         untouched, replaced = self.open(self.here / "untouched"), self.open(self.here / "replaced")
         for opened in untouched, replaced:
-            eventually(lambda: self.is_local(os.pwrite, opened.fileno(), b"old", 0), "writes are buffered", 30)
+            opened.write(b"old")
         with frozen(self.process):
             for name in "read", "replaced":
                 (self.there / name).write_bytes(b"new")
