@@ -103,6 +103,10 @@ class Leases(files.FileTest):
         for _ in range(2):
             self.assertEqual(os.listdir(self.here), names)
         for entry in os.scandir(self.here):
+            self.assertNotIn("~", entry.name)
+            if int(entry.name) < 10:
+                os.rename(entry, entry.path + "~")
+        for entry in os.scandir(self.here):
             os.unlink(entry)
         self.assertEqual(os.listdir(self.there), [])
 

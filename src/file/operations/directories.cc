@@ -77,8 +77,11 @@ FsResult<void> require_change(const Place& place, const Caller& caller) {
 }
 
 // A name that is replaced keeps its cookie, so that a listing in progress has it exactly once.
-void set_entry(Transaction& transaction, File& directory, const Place& place, const File& file) {
-  const uint64_t cookie = place.entry ? place.entry->cookie : transaction.take_number();
+void set_entry(Transaction& transaction, File& directory, const Place& place, const File& file,
+               uint64_t free_cookie = 0) {
+  const uint64_t cookie = place.entry        ? place.entry->cookie
+                          : free_cookie != 0 ? free_cookie
+                                             : transaction.take_number();
   const uint64_t number = directory.node.inode;
   transaction.put(keys::name(number, place.name), Name{.inode = file.node.inode, .cookie = cookie});
   transaction.put(keys::listed(number, cookie),
@@ -327,7 +330,8 @@ FsResult<void> perform(const Call& call, const op::Rename& operation) {
   const bool within_one = from.directory.node == to.directory.node;
   File& destination = within_one ? from.directory : to.directory;
   erase_entry(transaction, from);
-  set_entry(transaction, destination, to, *from.file);
+  // With a new cookie, a program that renames each entry as it lists them would never end.
+  set_entry(transaction, destination, to, *from.file, within_one ? from.entry->cookie : 0);
   if (to.file) TRY(remove_link(transaction, *to.file));
   from.file->inode.parent = destination.node.inode;
   touch_ctime(transaction, *from.file);
