@@ -74,6 +74,7 @@ class Client:
     def __init__(self, name, protocol, history, calls):
         self.name, self.protocol, self.history, self.calls = name, protocol, history, calls
         self.handles = {}  # by the model's file
+        self.files = {}  # the model's, by path
 
     def raw(self, *call):
         entry = self.history.begin(self.name, call)
@@ -85,8 +86,12 @@ class Client:
         is_path = isinstance(target, str)
         if self.protocol.close_to_open and is_path and name in ("size", "attributes", "xattr"):
             return self.raw("after_open", name, target, *arguments)
-        needs_lock = name.endswith("_mapped") or (self.protocol.close_to_open and not is_path)
-        with self.locked(target) if needs_lock else contextlib.nullcontext():
+        handle = None if is_path else target
+        # While a file is open for writing, Linux takes any change for its own, and another open keeps the old pages.
+        if is_path and name in ("read", "write", "append"):
+            handle = self.handles.get(self.files.get(target))
+        needs_lock = name.endswith("_mapped") or (self.protocol.close_to_open and handle is not None)
+        with self.locked(handle) if needs_lock else contextlib.nullcontext():
             return self.raw(name, target, *arguments)
 
     def expect(self, expected, *call):

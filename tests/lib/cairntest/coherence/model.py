@@ -53,5 +53,6 @@ class Tree:
 
     def move_directory(self):
         old, new = self.directories[-1], self.vacant
-        self.files = {path.replace(old, new): file for path, file in self.files.items()}
+        for path in list(self.files):
+            self.files[path.replace(old, new)] = self.files.pop(path)
         self.directories[-1], self.vacant = new, old

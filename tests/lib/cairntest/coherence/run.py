@@ -1,5 +1,6 @@
 """The mix of rounds, races and faults, and a cluster to run it on."""
 
+import collections
 import os
 import random as randoms
 import unittest
@@ -23,6 +24,8 @@ class Run:
         self.seed, self.clients, self.history = seed, clients, clients[0].history
         self.random = randoms.Random(seed)
         self.trees = [Tree(f"tree{number}") for number in range(TREES)]
+        for client in clients:
+            client.files = collections.ChainMap(*(tree.files for tree in self.trees))
 
     def play(self, operations, outages=()):
         """`outages`: methods of faults.Outage with their mounts, which are spread over the run."""
@@ -92,5 +95,9 @@ class CoherenceTest(unittest.TestCase):
         operations = int(os.environ.get("CAIRN_OPERATIONS", 100_000 if FULL else 3000))
         print(f"seed {seed}")
         outages = [(faults.Outage.freeze, victim), (faults.Outage.kill, victim), (faults.Outage.freeze, self.fuse)]
-        Run(seed, [self.fuse, third_client, self.smb]).play(operations, outages)
+        try:
+            Run(seed, [self.fuse, third_client, self.smb]).play(operations, outages)
+        except Violation as violation:
+            print(violation)  # unittest would wait for the cleanup, which takes minutes after a hang.
+            raise AssertionError(*str(violation).splitlines()[-2:]) from violation.__cause__
         print(f"{self.history.counts.total()} operations: {dict(self.history.counts.most_common())}")
