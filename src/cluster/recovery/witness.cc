@@ -181,6 +181,12 @@ Task<Result<Witness::Message>> Witness::on_marks(srpc::CallContext& /*context*/,
   CO_TRY(JournalMarks marks, JournalMarks::decode(replica::take_small_or_data(request)));
   follow_map();
   JournalMarks reply = marks_for(marks.node);
+  // The network may have delayed it. Only a reply to this node's own call proves that the sender is in that run again.
+  const auto has_ended = [this](const auto& item) { return ended_runs_.contains({item.first, item.second.run}); };
+  if (std::ranges::any_of(marks.own, has_ended) || std::ranges::any_of(marks.voted_from, has_ended)) {
+    peers_[marks.node].told = {};
+    co_return co_await pack(std::move(reply));
+  }
   const std::vector<Id128>& removed = context_.node.map().removed_nodes;
   if (std::ranges::find(removed, marks.node) == removed.end()) CO_TRY(co_await take(std::move(marks)));
   co_return co_await pack(std::move(reply));
@@ -216,7 +222,12 @@ Task<Result<void>> Witness::take(JournalMarks marks) {
   marks_.epoch = std::max(marks_.epoch, marks.epoch);
   if (unheard_.contains(marks.node)) needed_epoch_ = std::max(needed_epoch_, marks.recovery_epoch);
   for (const auto& [device, opened] : marks.voted_from) co_await guard_against_votes(device, opened);
-  for (const auto& [device, mark] : marks.own) marks_.witnessed[device] = mark;
+  for (const auto& [device, mark] : marks.own) {
+    ended_runs_.emplace(device, std::exchange(marks_.witnessed[device], mark).run);
+    ended_runs_.erase({device, mark.run});
+  }
+  // A node goes on naming the run in which it has voted.
+  for (const auto& [device, opened] : marks.voted_from) ended_runs_.erase({device, opened.run});
   bool has_evidence = false;
   for (const auto& [device, mark] : marks.witnessed) {
     const auto own = marks_.own.find(device);

@@ -113,6 +113,7 @@ class Witness {
   MarksByDevice opened_;      // own devices, with their positions at that time
   MarksByDevice voted_from_;  // those of them that have been trusted while another node could be reached
   std::set<std::pair<Id128, uint64_t>> guarded_runs_;  // of other nodes' devices
+  std::set<std::pair<Id128, uint64_t>> ended_runs_;    // of other nodes' devices
   std::map<Id128, Peer> peers_;
   std::set<Id128> untried_;
   std::set<Id128> unheard_;
