@@ -112,6 +112,7 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
       }
       Finding finding = check(id, *plan, memory);
       if (!finding.spoiled.empty() && !co_await refetch(state_, id, std::move(finding.spoiled), token)) {
+        if (token.cancelled()) co_return Error(token.reason());  // Another replica may well have the bytes.
         if (!done) co_return done.error();
         co_return Error(Errc::corrupt,
                         fmt::format("chunk {}: data on the device does not match its checksum; the log has the offset",
