@@ -203,7 +203,7 @@ Task<Reply> CachingClient::send_write(Request request, std::optional<uint64_t> o
                                       CallContext context) {
   FileClient& files = context_.files;
   // The leader may run a release that has no appends.
-  if (!offset && files.client().map().format < control::kRecoveryFormat) {
+  if (!offset && !files.has_recovery_format()) {
     request.operation = op::GetAttributes();
     Reply found = co_await files.call(request, context);
     if (!found.ok()) co_return found;

@@ -128,7 +128,7 @@ Task<void> LeaseHolder::run() {
 
 Task<bool> LeaseHolder::begin_epoch() {
   ASSERT(held_.empty() && returns_.empty());
-  if (files_.client().map().format >= control::kRecoveryFormat) {
+  if (files_.has_recovery_format()) {
     ++proposed_epoch_;
     last_recall_ = overtaken_ = 0;
     const Time sent = clock_.now();

@@ -77,7 +77,7 @@ Task<FsResult<void>> HostStore::replace(const MonitoredHost* old, const Monitore
 
 Task<FsResult<void>> HostStore::add(MonitoredHost host, Duration idle_time, CallContext context) {
   ASSERT(host.session.is_zero());
-  if (files_.client().map().format < control::kRecoveryFormat) co_return Status::unsupported;
+  if (!files_.has_recovery_format()) co_return Status::unsupported;
   host.session = files_.new_id();
   const op::BeginSession begin{host.session, static_cast<uint32_t>(idle_time.ns / seconds(1).ns), kMonitoredClaimant};
   const Reply reply = co_await files_.call(request_of_host(host, begin), context);
