@@ -22,6 +22,8 @@ class Copies final : public RepairSource {
   Task<Result<mem::BufChain>> fetch(ChunkId chunk, uint32_t first_page, std::vector<uint32_t> crcs,
                                     CancelToken) override {
     ++asked;
+    if (auto entry = std::exchange(applied_meanwhile, std::nullopt))
+      CO_TRY(co_await Rig::propose(&rig_, *std::move(entry), mem::Purpose::client));
     if (!chunks.contains(chunk)) co_return Error(Errc::not_found);
     co_await rig_.loop.yield();
     const auto bytes = std::span(chunks[chunk]).subspan(size_t{first_page} * kPageBytes, crcs.size() * kPageBytes);
@@ -29,6 +31,7 @@ class Copies final : public RepairSource {
   }
   std::map<ChunkId, std::vector<std::byte>> chunks;
   int asked = 0;
+  std::optional<Entry> applied_meanwhile;
 
  private:
   Rig& rig_;
@@ -162,6 +165,20 @@ TEST_F(ShardScrubTest, AReadOfDamageIsAnsweredByTheSource) {
   EXPECT_EQ(rig.shard->scrub_status().repaired_pages, 1u);
   EXPECT_EQ(rig.read(chunk_id(1)).value(), bytes);
   EXPECT_EQ(copies.asked, asked);
+}
+
+TEST_F(ShardScrubTest, AReadReturnsTheWriteThatOvertakesItsRepair) {
+  rig.options.shard.repair = &copies;
+  rig.start();
+  const auto old_bytes = pattern(kUnitBytes, 1);
+  const auto bytes = copies.chunks[chunk_id(1)] = pattern(kUnitBytes, 2);
+  ASSERT_TRUE(rig.write(chunk_id(1), 0, old_bytes));
+  ASSERT_TRUE(rig.checkpoint());
+  rig.device->rot(place_of(old_bytes) + 4096);
+  copies.applied_meanwhile = rig.write_entry(chunk_id(1), 0, bytes);
+  const auto read = rig.read(chunk_id(1));
+  ASSERT_TRUE(read) << read.error().to_string();
+  EXPECT_EQ(*read, bytes);
 }
 
 // A replica that is at another entry of the log has other bytes: none of them is taken.
