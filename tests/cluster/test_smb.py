@@ -8,7 +8,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import network, payload, smb, suite  # noqa: E402
+from cairntest import health, network, payload, smb, suite  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 
 RESUME_SECONDS = 30
@@ -109,6 +109,38 @@ class SmbCluster(unittest.TestCase, smb.Assertions):
             eventually(client.is_disconnected, "its clients must open their files again")
             eventually(lambda: "blocks of size" in smb.smbclient(victim, "projects", "ls", check=False), "it serves")
             self.assert_one_server(cluster.nodes, "back")
+
+    def partition(self, cluster, victim, name, **rules):
+        survivors = [node for node in cluster.nodes if node is not victim]
+        client, undisturbed = self.session(victim), [self.session(node) for node in survivors]
+        old = client.open(name, share=0)
+        kept = [one.open(f"{name}-kept-{number}", share=0) for number, one in enumerate(undisturbed)]
+        victim.machine.drop(**rules)
+        began = time.monotonic()
+        new = self.take_over(undisturbed[0], name)
+        undisturbed[0].write(new, 0, b"new")
+        print(f"{name}: writes resumed after {time.monotonic() - began:.1f} s")
+        self.assertRaises((smb.SmbError, ConnectionError), client.write, old, 0, b"old")
+        self.assertEqual(undisturbed[0].read(new, 0, 3), b"new")
+        health.wait_for(survivors[1], "smb_failed", f"link between {victim.machine.address} and")
+        self.assert_one_server(survivors, f"{name}-without")
+        victim.machine.drop()
+        self.settle(cluster)
+        cluster.wait_healthy()
+        self.assert_one_server(cluster.nodes, f"{name}-back")
+        for one, handle in zip(undisturbed, kept):
+            one.write(handle, 0, b"still open")
+
+    def test_one_end_of_a_broken_link_of_ctdb_stops_samba(self):
+        with network.NetworkCluster(3, settings={"reactors": 1, "ports.ctdb": 4379}) as cluster:
+            self.serve(cluster)
+            leader = eventually(lambda: leader_of(cluster), "CTDB has a leader")
+            self.partition(cluster, leader, "leader-inbound", incoming="tcp dport 4379")
+            leader = eventually(lambda: leader_of(cluster), "CTDB has a leader")
+            follower = next(node for node in cluster.nodes if node is not leader)
+            self.partition(cluster, follower, "follower-outbound", outgoing="tcp dport 4379")
+            first = cluster.nodes[0].machine.address
+            self.partition(cluster, cluster.nodes[2], "one-link", incoming=f"ip saddr {first} tcp dport 4379")
 
     def test_a_node_with_a_share_grows_into_a_cluster_on_loopback(self):
         cluster = Cluster(3)

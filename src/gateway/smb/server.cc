@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "file/codec.h"
+#include "gateway/smb/partition_watch.h"
 #include "gateway/smb/samba_config.h"
 #include "gateway/smb/sandbox.h"
 #include "gateway/smb/share_catalog.h"
@@ -57,7 +58,10 @@ Server::Server(Context context, Options options)
       status_{options_.enabled ? State::idle : State::off} {}
 
 Task<Result<void>> Server::start() {
-  if (options_.enabled) background_.spawn(&Server::run, this);
+  if (options_.enabled) {
+    background_.spawn(&Server::run, this);
+    background_.spawn(&Server::watch_partitions, this);
+  }
   co_return Result<void>{};
 }
 
@@ -108,13 +112,33 @@ Task<void> Server::run() {
     const bool is_current = may_have_changed && (co_await read_catalog()).has_value();
     if (has_shares || !plan_.shares.shares.empty()) {
       const Plan plan = with_site(plan_, context_.map(), options_);
-      Status status = co_await offload(thread(), reactor, [&] { return apply(plan); });
+      Status status{State::failed, partition_};
+      if (partition_.empty() || plan.shares.shares.empty())
+        status = co_await offload(thread(), reactor, [&] { return apply(plan); });
       if (status.problem != status_.problem && !status.problem.empty()) LOG(warn, "smb: {}", status.problem);
       status_ = std::move(status);
     }
     if (is_current) refreshes_done_ = wanted;
     Deadline pause(reactor, reactor.now() + (waiters_ > 0 ? kWaiterInterval : kCatalogInterval), background_.token());
     (void)co_await wake_.wait(pause.token());
+  }
+}
+
+Task<void> Server::watch_partitions() {
+  Reactor& reactor = context_.reactor;
+  PartitionWatch watch(reactor, context_.files.client());
+  while (co_await reactor.sleep(PartitionWatch::kInterval, background_.token())) {
+    if (plan_.shares.shares.empty() || !context_.map().is_cluster()) continue;
+    Site site;
+    site.set_cluster(context_.map(), options_.node, plan_.shares.ctdb_port);
+    CtdbLinks links = co_await offload(thread(), reactor, [&] { return read_ctdb_links(site); });
+    co_await watch.run_round(std::move(site), std::move(links), background_.token());
+    partition_ = watch.problem();
+    if (partition_.empty()) continue;
+    co_await offload(thread(), reactor, [&] {
+      last_failure_ = watch.problem();
+      stop_sandbox();
+    });
   }
 }
 

@@ -61,6 +61,7 @@ class Server {
 
  private:
   Task<void> run();
+  Task<void> watch_partitions();
   Task<Result<void>> read_catalog();
   Task<void> read_snapshots(Plan& plan);
   Task<void> update_snapshots(SharedFileSystem* file_system);
@@ -82,6 +83,7 @@ class Server {
   uint32_t waiters_ = 0;
   Status status_;
   Plan plan_;
+  std::string partition_;  // see PartitionWatch::problem
   std::map<std::string, Id128> enabled_users_;
   Time next_user_check_{};
 

@@ -29,6 +29,7 @@ namespace {
 constexpr Duration kRoundPause = milliseconds(100);
 constexpr Duration kMountRetryPause = seconds(2);
 constexpr Duration kCtdbCheckPause = milliseconds(500);
+constexpr Duration kSmbdStopTime = milliseconds(500);
 constexpr Duration kCtdbStopTime = seconds(4);
 constexpr Duration kToolTime = seconds(60);
 // A start that takes longer is reported as a problem.
@@ -301,10 +302,11 @@ Result<std::string> Supervisor::start_smbd() {
 }
 
 // Mounts that end by themselves release their locks at once, and CTDB hands over the cluster lock.
+// A client's process may outlive smbd. It must be unable to write before the other nodes drop its share modes.
 void Supervisor::stop() {
-  smbd_.stop();
-  ctdbd_.stop(kCtdbStopTime);
+  smbd_.stop(kSmbdStopTime);
   mounts_.clear();
+  ctdbd_.stop(kCtdbStopTime);
 }
 
 }  // namespace cairn::smb
