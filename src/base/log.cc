@@ -2,12 +2,14 @@
 
 #include <fmt/format.h>
 #include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/sinks/syslog_sink.h>
 #include <spdlog/spdlog.h>
 
 #include <memory>
 
 #include "base/json_text.h"
 #include "base/printable.h"
+#include "base/system_log.h"
 
 namespace cairn::log {
 namespace {
@@ -56,6 +58,11 @@ void setup(Level level, Format format) {
   if (format == Format::json) {
     state().logger->set_pattern(R"({"time":"%Y-%m-%dT%H:%M:%S.%eZ","level":"%l",%v})", spdlog::pattern_time_type::utc);
   }
+}
+
+void add_system_log(const char* identifier) {
+  state().logger->sinks().push_back(
+      std::make_shared<spdlog::sinks::syslog_sink_mt>(identifier, LOG_PID, LOG_DAEMON, false));
 }
 
 bool enabled(Level level) noexcept { return level >= state().level; }

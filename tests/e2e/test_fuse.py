@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The FUSE mount, through the kernel: POSIX semantics, and what two mounts and NFS see of each other."""
 
+import ctypes
 import errno
 import fcntl
 import mmap
@@ -8,6 +9,7 @@ import os
 import pathlib
 import random
 import signal
+import socket
 import stat
 import subprocess
 import sys
@@ -178,6 +180,39 @@ class Fuse(files.FileTest):
         self.assert_errno(errno.EROFS, open, top / ".snapshots/monday/f", "a")
         suite.run(["cp", top / ".snapshots/monday/f", top / "f"])
         self.assertEqual((top / "f").read_text(), "monday")
+
+    def test_a_handle_opens_a_file_that_the_kernel_does_not_have(self):
+        libc, top, other = ctypes.CDLL(None, use_errno=True), self.mount(), self.mount()
+        within = os.open(other, os.O_RDONLY)
+        self.addCleanup(os.close, within)
+
+        def handle_of(path):
+            handle = (ctypes.c_uint32 * 34)(128)
+            self.assertEqual(libc.name_to_handle_at(-1, bytes(path), handle, ctypes.byref(ctypes.c_int()), 0), 0)
+            return handle
+        (top / "a/b").mkdir(parents=True)
+        for name in ("kept", "removed"):
+            (top / "a/b" / name).write_text(name)
+        kept, removed, directory = (handle_of(top / path) for path in ("a/b/kept", "a/b/removed", "a/b"))
+        (top / "a/b/removed").unlink()
+        self.assertEqual(self.open(libc.open_by_handle_at(within, kept, os.O_RDWR)).read(), b"kept")
+        eventually(lambda: libc.open_by_handle_at(within, removed, os.O_DIRECTORY) == -1
+                   and ctypes.get_errno() == errno.ESTALE, "the removed file's handle is stale")
+        opened = libc.open_by_handle_at(within, directory, os.O_RDONLY)
+        self.addCleanup(os.close, opened)
+        self.assertEqual(os.readlink(f"/proc/self/fd/{opened}"), str(other / "a/b"))
+
+    def test_a_mount_in_the_background_logs_to_syslog(self):
+        self.fs("quota", self.name, "--size", "1MiB")
+        (self.tmp / "dev").mkdir()
+        log = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        log.bind(str(self.tmp / "dev/log"))
+        log.settimeout(60)
+        script = """for name in fuse null zero; do touch dev/$name; mount --bind /dev/$name dev/$name; done
+                    mount --rbind dev /dev; mkdir top; "$@"; head -c 2M /dev/zero >top/f || true; umount top"""
+        suite.run(["unshare", "--mount", "sh", "-ec", script, "sh", nodes.bin_folder() / "cairn",
+                   "--data", self.node.data, "fs", "mount", self.name, "top", "--write-back"], cwd=self.tmp)
+        self.assertRegex(log.recv(4096).decode(), "cairn-mount.*quota")
 
     def test_the_command_returns_when_it_is_mounted_or_says_why_not(self):
         def mount(name, directory, key=self.node.data / "cluster_key"):

@@ -98,6 +98,9 @@ class Recalls(DelegationTest):
                    "open": lambda _: self.b.open(self.root, "open", access=WRITE),
                    "deny": lambda _: self.b.open(self.root, "deny", access=READ, deny=READ),
                    "lock": lambda file: locker.ask(nlm.LOCK, file)}
+        for name, options in (("fuse", ()), ("buffered", ("--write-back",))):
+            top, _ = self.enterContext(files.mounted(self.node, self.name, *options))
+            changes[name] = lambda _, path=top / name: suite.run(["tee", "--append", path], input=b"new")
         for name, change in changes.items():
             with self.subTest(name):
                 file, delegation = self.delegated(name)

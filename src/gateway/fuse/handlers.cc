@@ -138,6 +138,7 @@ fuse_entry_param Handlers::entry_of(file::Node node, const file::Attributes& att
   if (node.snapshot != 0) ++snapshot_files_.try_emplace(entry.ino, node).first->second.lookups;
   if (!is_change && may_keep(node, attributes) && !kernel_.may_have_acl(entry.ino))
     entry.attr_timeout = kernel_.keep_attributes(entry.ino);
+  if (name.second.empty()) return entry;
   if (attributes.is_directory()) kernel_.directories().set(name, entry.ino);
   const bool is_stored_name = !smb_ || escape_name(name.second) == name.second;
   if (is_stored_name && client_.is_name_leased(node_of(name.first), name.second, node, KernelCache::kLifetime))

@@ -54,8 +54,16 @@ Task<file::Reply> Handlers::find(fuse_req_t request, fuse_ino_t parent, std::str
 Task<void> Handlers::lookup(fuse_req_t request, fuse_ino_t parent, std::string name) {
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
-  file::Reply reply = co_await find(request, parent, name, wait.context());
-  if (reply.ok() && reply.file.after->is_directory()) co_await kernel_.drop_old_name(reply.node.file_id(), parent);
+  // Only for a file handle does the kernel look up "." of any kind of file, and "..". It keeps neither name.
+  file::Reply reply;
+  if (name == ".") {
+    reply = co_await client_.call(request_for(request, parent, file::op::GetAttributes()), wait.context());
+  } else {
+    reply = co_await find(request, parent, name, wait.context());
+  }
+  if (name == "." || name == "..") name.clear();
+  if (reply.ok() && reply.file.after->is_directory() && !name.empty())
+    co_await kernel_.drop_old_name(reply.node.file_id(), parent);
   co_await refresh(reply, asked, PageCache::Use::attributes);
   answer(request, reply, Answer::entry, false, {parent, std::move(name)});
 }

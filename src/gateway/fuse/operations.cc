@@ -82,7 +82,7 @@ void negotiate(void* /*handlers*/, fuse_conn_info* connection) {
       std::min(connection->max_write, 1U << 20);  // more with large pages; an append must fit a chunk
   connection->max_background = 64;
   connection->time_gran = 1;
-  connection->want |= connection->capable & (FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK);
+  connection->want |= connection->capable & (FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_EXPORT_SUPPORT);
 }
 
 }  // namespace

@@ -13,6 +13,7 @@
 
 #include "base/fd.h"
 #include "base/printable.h"
+#include "base/system_log.h"
 #include "gateway/fuse/fstab.h"
 #include "gateway/fuse/mount.h"
 #include "gateway/fuse/watchdog.h"
@@ -151,6 +152,7 @@ int serve_in_background(const MountOptions& options) {
   const Fd own_end(ends[child == 0 ? 1 : 0]);
   ::close(ends[child == 0 ? 0 : 1]);
   if (child == 0) {
+    log::add_system_log("cairn-mount");
     return serve_and_report(options, [&own_end] {
       leave_terminal();
       (void)!::write(own_end.get(), "m", 1);
