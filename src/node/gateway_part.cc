@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "node/faults/lost_data.h"
 #include "node/listen_error.h"
 #include "node/reactor_settings.h"
 
@@ -63,6 +64,7 @@ std::unique_ptr<srpc::Connector> GatewayPart::ToNode::make(const control::NodeEn
 
 Task<Result<void>> GatewayPart::open() {
   pool_.bind_to_this_thread();
+  background_.spawn(&announce_lost_data, &worker_.reactor(), &client_, background_.token());
   co_return Result<void>();
 }
 
@@ -121,6 +123,7 @@ Task<Result<void>> GatewayPart::stop_serving(Duration grace) {
 
 Task<Result<void>> GatewayPart::close() {
   volumes_.close();
+  co_await background_.close();
   if (links_) co_await links_->close();
   co_await volume_client_.close();
   co_await client_.close();

@@ -116,6 +116,7 @@ class GatewayPart final : private block::CatalogKeeper {
   block::VolumeHost volumes_;
   VolumeFront volume_front_;
   std::optional<cluster::ClientWatch> links_;  // on the first reactor
+  Scope background_{worker_.reactor()};
 };
 
 }  // namespace cairn::node

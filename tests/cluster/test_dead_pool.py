@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """A pool with one replica loses a node. All else goes on, and the contents of the pool can be removed."""
 
+import os
 import pathlib
 import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import health, iscsi, pools, suite, swift  # noqa: E402
+from cairntest import files, health, iscsi, pools, suite, swift  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 
 
@@ -117,6 +118,25 @@ class DeadPool(unittest.TestCase):
         health.run_cure(node, health.wait_for(node, "volume_data_lost", "tmp"))
         self.assertEqual(read_all(), {bytes(512)})
         health.wait_until_clean(node)
+
+    def test_health_reports_the_lost_data_that_a_mount_meets(self):
+        cluster = self.scratch_cluster()
+        node, dead = cluster.nodes[0], cluster.nodes[2]
+        for name in (f"tmp{number}" for number in range(10)):
+            node.answer("fs", "create", name, "--pool", "scratch")
+            with files.mounted(node, name) as (top, _), open(top / "sparse", "wb", buffering=0) as file:
+                for chunk in range(32):
+                    os.pwrite(file.fileno(), b"data" * 1024, chunk << 22)
+        dead.kill()
+        health.wait_for(node, "node_down")
+        name = next(one["name"] for one in node.answer("fs", "list")["file_systems"] if one["available"])
+        eventually(lambda: node.cli("node", "remove", dead.id, "--dead").returncode == 0, "the node is removed")
+        eventually(lambda: "groups_unavailable" not in health.problems(node), "the lost groups begin anew")
+        self.assertNotIn("data_lost", health.problems(node))
+        with files.mounted(node, name) as (top, _):
+            self.assertRaises(OSError, (top / "sparse").read_bytes)
+            health.wait_for(node, "data_lost")
+        eventually(lambda: "data_lost" not in health.problems(node), "the problem ends")
 
     def test_the_keys_of_lost_index_ranges_are_reported(self):
         cluster = self.scratch_cluster({"s3.index_range_objects": 64})

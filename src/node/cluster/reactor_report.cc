@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/faults/lost_data.h"
 #include "node/storage_node.h"
 #include "replica/catch_ups.h"
 
@@ -29,9 +30,7 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
       replica.membership_committed &= group->raft()->raft().log().members().map_epoch >= epoch;
   }
   for (Alarm& alarm : node->alarms().list()) report->alarms.push_back(std::move(alarm));
-  constexpr Duration kLostDataAlarmTime = seconds(20);
-  if (const auto met = node->client().lost_data_met_at();
-      met && node->loop().now() < *met + kLostDataAlarmTime &&
+  if (has_met_lost_data(node->client(), node->groups()) &&
       std::ranges::count(report->alarms, "data_lost", &Alarm::code) == 0) {
     report->alarms.push_back({.code = "data_lost",
                               .what = "requests fail because their data was lost",

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "node/faults/lost_data.h"
 #include "reactor/deadline.h"
 #include "replica/map_transfer.h"
 
@@ -91,6 +92,7 @@ Task<Result<void>> RemoteFiles::connect() {
   links_.emplace(watch, &suspects_).start();
   files_.emplace(file::FileClient::Context{context_.reactor, context_.pool, *client_});
   background_.emplace(context_.reactor).spawn(&RemoteFiles::await_format_step, this);
+  background_->spawn(&announce_lost_data, &context_.reactor, &*client_, background_->token());
   co_return Result<void>{};
 }
 

@@ -1,0 +1,17 @@
+// How health learns that requests fail for lost data. Mounts and gateway processes send no report, so they hold a lease
+// at the system group's leader, whose node reports for them.
+#pragma once
+
+#include "client/client.h"
+#include "reactor/loop.h"
+#include "replica/group_host.h"
+
+namespace cairn::node {
+
+// In a process that is not a node, until it is cancelled.
+Task<void> announce_lost_data(Loop* loop, client::Client* client, CancelToken cancel);
+
+// On each reactor of a node.
+bool has_met_lost_data(const client::Client& client, replica::GroupHost& groups);
+
+}  // namespace cairn::node
