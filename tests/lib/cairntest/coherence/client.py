@@ -9,6 +9,7 @@ import subprocess
 import sys
 import threading
 import time
+import weakref
 import zlib
 
 from cairntest.coherence import system_calls
@@ -75,6 +76,7 @@ class Client:
         self.name, self.protocol, self.history, self.calls = name, protocol, history, calls
         self.handles = {}  # by the model's file
         self.files = {}  # the model's, by path
+        self.ever_held = weakref.WeakSet()
 
     def raw(self, *call):
         entry = self.history.begin(self.name, call)
@@ -84,6 +86,14 @@ class Client:
     def call(self, name, target, *arguments):
         """With the open or the lock that the protocol needs for this call to be coherent, and with no other."""
         is_path = isinstance(target, str)
+        # After a change that Linux has taken for its own (see below), it keeps extended attributes even past the close.
+        if self.protocol.close_to_open and is_path and name == "xattr" and self.files.get(target) in self.ever_held:
+            if (handle := self.handles.get(self.files[target])) is not None:
+                return self.call(name, handle)
+            handle = self.open(target)
+            found = self.call(name, handle)
+            self.expect_raw(None, "close", handle)
+            return found
         if self.protocol.close_to_open and is_path and name in ("size", "attributes", "xattr"):
             return self.raw("after_open", name, target, *arguments)
         handle = None if is_path else target

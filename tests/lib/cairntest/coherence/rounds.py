@@ -49,6 +49,7 @@ class Round:
             if len(client.handles) == HANDLES_MAX:
                 close(client, next(iter(client.handles)))
             client.handles[self.file] = client.open(self.path)
+            client.ever_held.add(self.file)
         return client.handles.get(self.file)
 
     # -- Observations: the right result, and the call.
