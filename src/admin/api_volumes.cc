@@ -159,6 +159,14 @@ Task<Response> Api::show_volume(const Call& call) {
     json& connected = (*volume)["connected"] = json::array();
     for (const auto& [target, number] : catalog.places_of(id))
       add_sessions(connected, activities.sessions, target, number);
+    for (const block::DirectClient& client : context_.node.volumes().direct_clients_of(id)) {
+      connected.push_back({{"host", client.host},
+                           {"address", client.socket},
+                           {"target", ""},
+                           {"gateway", 0},
+                           {"protocol", "vhost-user"},
+                           {"read_only", client.read_only}});
+    }
   }
   co_return respond(volume);
 }

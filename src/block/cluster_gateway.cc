@@ -147,14 +147,16 @@ Task<void> ClusterGateway::watch() {
     renewer_.prepare();
     // A reactor that stalls has old commands of hosts before it, so it must cost the whole gateway its lease.
     co_await check_reactors();
-    const auto roster =
-        co_await Roster::load(context_.client, {.deadline = loop.now() + kRosterTimeout, .cancel = scope_.token()});
+    const client::CallContext call{.deadline = loop.now() + kRosterTimeout, .cancel = scope_.token()};
+    const auto roster = co_await (own_.direct ? Roster::load_for(&*own_.direct, context_.client, call)
+                                              : Roster::load(context_.client, call));
     roster_readable_ = roster.has_value();
     if (roster) observe(*roster);
     if (ending_) {
       // close() has taken over.
     } else if (const std::string why = why_end(roster, was_listed); !why.empty()) {
-      LOG(warn, "gateway {} is disconnecting its hosts and rejoining: {}", own_.number, why);
+      LOG(warn, "{} is {} and rejoining: {}", own_.name(),
+          own_.direct ? "holding its requests" : "disconnecting its hosts", why);
       co_await end_session();
     } else {
       contact_ = std::max(contact_, roster ? read_at : std::min(read_at, renewer_.quorum_contact()));

@@ -52,6 +52,7 @@ class ClusterGateway final : private VolumeHosts {
     ClusterManager* manager = nullptr;                             // null: not a node
     std::function<Task<void>(control::ClusterMap)> take_map{};     // see LeaseRenewer
     std::function<Task<void>(uint16_t number)> on_first_served{};  // the volumes are known: hosts may connect
+    std::function<void(const Error&)> on_refused{};                // of a direct client: see is_direct_refusal()
   };
   explicit ClusterGateway(Context context);
   ClusterGateway(const ClusterGateway&) = delete;

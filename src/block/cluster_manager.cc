@@ -132,12 +132,12 @@ Task<bool> ClusterManager::hold_term(ManagerRecord record) {
   // In this order and without a wait: a pause that an ended member cuts short must find the manager resigned.
   term->scope.cancel();
   volumes_->resign();
-  for (const auto& [number, member] : term->members) {
+  for (const auto& [slot, member] : term->members) {
     if (member->remote) member->remote->end();
   }
   co_await term->scope.join();
   co_await volumes_->end_term();
-  for (const auto& [number, member] : std::exchange(term->members, {})) {
+  for (const auto& [slot, member] : std::exchange(term->members, {})) {
     if (member->remote) co_await member->remote->join();
   }
   term->changed.set();
@@ -150,10 +150,10 @@ Task<bool> ClusterManager::hold_term(ManagerRecord record) {
 }
 
 void ClusterManager::count_silence(Term& term) {
-  for (const auto& [number, member] : term.members) {
+  for (const auto& [slot, member] : term.members) {
     if (member->dropped.is_set()) continue;
     if (++member->silent_ticks < kMaxSilentTicks && !(member->remote && member->remote->failed())) continue;
-    LOG(warn, "gateway {} doesn't respond and is fenced", number);
+    LOG(warn, "{} doesn't respond and is fenced", member->record.owner().name());
     member->dropped.set();
   }
 }
@@ -163,6 +163,8 @@ Task<Result<void>> ClusterManager::load(Term* term) {
   CO_TRY(const Roster roster, co_await Roster::load(context_.client, call));
   if (roster.manager != term->record)
     co_return Error(Errc::unavailable, "another node has been elected volume manager");
+  CO_TRY(std::vector<SessionRecord> sessions, co_await load_direct_sessions(context_.client, call));
+  for (const auto& [number, record] : roster.sessions) sessions.push_back(record);
   // Hosts see no change of their paths for gateways that rejoin.
   Paths paths = view_->paths;
   for (const auto& [number, gateway] : view_->paths.gateways()) {
@@ -170,7 +172,7 @@ Task<Result<void>> ClusterManager::load(Term* term) {
   }
   CO_TRY(co_await volumes_->begin_term(term->record.condition(), std::move(paths), call));
   if (call.cancel.cancelled()) co_return Error(call.cancel.reason());
-  for (const auto& [number, record] : roster.sessions) {
+  for (const SessionRecord& record : sessions) {
     const auto member = add_member(*term, record);
     member->inherited = true;
     if (record.revoked) member->dropped.set();

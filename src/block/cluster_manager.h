@@ -85,7 +85,8 @@ class ClusterManager {
   struct Term {
     Term(Loop& loop, const ManagerRecord& its_record) : record(its_record), changed(loop), scope(loop) {}
     const ManagerRecord record;
-    std::map<uint16_t, std::shared_ptr<Member>> members;
+    std::map<SessionSlot, std::shared_ptr<Member>> members;
+    std::map<Id128, SessionSlot> direct_slots;  // by process, which is all that a direct client's calls name
     bool loaded = false;
     bool open = false;
     bool survivor = false;  // some node has been up since before this term

@@ -47,11 +47,11 @@ void ClusterManager::register_with(srpc::Server& server) {
   server.register_method<methods::VolumesJoin>(*this, &ClusterManager::join,
                                                {.max_concurrent = 64, .slow_call = kWaits});
   server.register_method<methods::VolumesNext>(*this, &ClusterManager::next,
-                                               {.max_concurrent = 64, .slow_call = kWaits});
+                                               {.max_concurrent = 4 * DirectClient::kMaxSessions, .slow_call = kWaits});
   server.register_method<methods::VolumesReserve>(*this, &ClusterManager::reserve, {.max_concurrent = 64});
   server.register_method<methods::VolumesFamily>(*this, &ClusterManager::join_family,
                                                  {.max_concurrent = 256, .max_data = 0});
-  server.register_method<methods::VolumesLeave>(*this, &ClusterManager::leave, {.max_concurrent = 16, .max_data = 0});
+  server.register_method<methods::VolumesLeave>(*this, &ClusterManager::leave, {.max_concurrent = 256, .max_data = 0});
   server.register_method<methods::VolumesAdmin>(*this, &ClusterManager::admin,
                                                 {.max_concurrent = 256, .max_data = 1 << 20});
 }
@@ -63,7 +63,9 @@ Result<std::shared_ptr<ClusterManager::Term>> ClusterManager::current_term() con
 
 Result<std::shared_ptr<ClusterManager::Member>> ClusterManager::find_member(const methods::WireSession& session) const {
   TRY(const auto term, current_term());
-  const auto found = term->members.find(session.gateway);
+  const auto direct = term->direct_slots.find(session.process);
+  const auto found =
+      term->members.find(direct == term->direct_slots.end() ? SessionSlot(session.gateway, {}) : direct->second);
   const SessionId id{.process = session.process, .sequence = session.sequence};
   if (found == term->members.end() || found->second->record.id != id || found->second->dropped.is_set()) {
     return session_revoked();
@@ -72,16 +74,18 @@ Result<std::shared_ptr<ClusterManager::Member>> ClusterManager::find_member(cons
 }
 
 std::shared_ptr<ClusterManager::Member> ClusterManager::add_member(Term& term, const SessionRecord& record) {
-  ASSERT(!term.members.contains(record.gateway) && !term.scope.token().cancelled());
+  const SessionSlot slot = record.owner().slot();
+  ASSERT(!term.members.contains(slot) && !term.scope.token().cancelled());
   auto member = std::make_shared<Member>(context_.loop, record);
-  term.members[record.gateway] = member;
+  term.members[slot] = member;
+  if (record.direct) term.direct_slots[record.id.process] = slot;
   term.scope.spawn(&ClusterManager::keep_member, this, &term, member);
   return member;
 }
 
 Task<void> ClusterManager::keep_member(Term* term, std::shared_ptr<Member> member) {
   const CancelToken token = term->scope.token();
-  const uint16_t number = member->record.gateway;
+  const Gateway owner = member->record.owner();
   (void)co_await member->dropped.wait(token);
   member->joining.cancel();
   const bool fenced = !token.cancelled() && co_await fence(term, member.get());
@@ -90,11 +94,13 @@ Task<void> ClusterManager::keep_member(Term* term, std::shared_ptr<Member> membe
   if (fenced && member->remote) member->remote->end();
   co_await member->joining.join();
   if (token.cancelled()) co_return;
-  co_await volumes_->remove_gateway(number, member->remote ? &*member->remote : nullptr);
+  co_await (owner.direct ? volumes_->remove_direct(owner.direct->slot())
+                         : volumes_->remove_gateway(owner.number, member->remote ? &*member->remote : nullptr));
   if (member->remote) co_await member->remote->join();
-  co_await volumes_->release_hosts_of(number);
+  if (!owner.direct) co_await volumes_->release_hosts_of(owner.number);
   if (token.cancelled()) co_return;
-  term->members.erase(number);
+  term->members.erase(owner.slot());
+  term->direct_slots.erase(member->record.id.process);
   pulse(term->changed);
 }
 
@@ -160,9 +166,10 @@ Task<Result<void>> ClusterManager::list_session(Term* term, SessionRecord record
                                   .value = control::id_bytes(identity)},
                                  {.key = record.key(), .kind = kv::Condition::Kind::absent}},
                   .mutations = {{record.key(), record.encode()}}};
+  if (record.direct) batch.conditions.erase(batch.conditions.begin() + 1);  // It has no number.
   const Result<void> stored =
       co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
-  if (failed_at(stored, 1)) {
+  if (!record.direct && failed_at(stored, 1)) {
     co_return Error(Errc::condition_failed,
                     fmt::format("gateway {} has been removed: restart it to get a new number", record.gateway));
   }
@@ -189,7 +196,7 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
                                                                  Request<methods::VolumesJoin> request) {
   const methods::VolumesJoinRequest& who = request.meta;
   CO_TRY(Gateway gateway, decode_gateway(replica::metadata_bytes(request.data)));
-  if (gateway.number == 0 || gateway.number != who.session.gateway) {
+  if ((gateway.number == 0 && !gateway.direct) || gateway.number != who.session.gateway) {
     co_return Error(Errc::invalid_argument, "the gateway's number is missing or inconsistent");
   }
   CO_TRY(const auto term, current_term());
@@ -202,9 +209,11 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
   if (who.survivor != 0 && !std::exchange(term->survivor, true)) pulse(term->changed);
   if (who.resumes == 0) {
     const SessionRecord record{.gateway = gateway.number,
-                               .id = {.process = who.session.process, .sequence = who.session.sequence}};
-    while (term->members.contains(record.gateway) && !term->scope.token().cancelled()) {
-      Member& earlier = *term->members.at(record.gateway);
+                               .id = {.process = who.session.process, .sequence = who.session.sequence},
+                               .direct = gateway.direct};
+    while (term->members.contains(gateway.slot()) && !term->scope.token().cancelled()) {
+      Member& earlier = *term->members.at(gateway.slot());
+      if (record.direct) CO_TRY(record.direct->check_succeeds(*earlier.record.direct));
       const bool same_process = earlier.record.id.process == record.id.process;
       if (same_process && earlier.record.id.sequence >= record.id.sequence) co_return session_revoked();
       earlier.dropped.set();
@@ -212,6 +221,7 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
       CO_TRY(co_await term->changed.wait(call.cancel));
     }
     if (term->scope.token().cancelled()) co_return not_managing();
+    if (record.direct) CO_TRY(check_direct_admission(context_.map().format, term->direct_slots.size()));
     const auto member = add_member(*term, record);
     const client::CallContext context{.deadline = call.deadline, .cancel = term->scope.token()};
     if (auto listed = co_await list_session(term.get(), record, who.identity, context); !listed) {
@@ -222,6 +232,7 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
   }
   CO_TRY(const auto member, find_member(who.session));
   if (term != term_) co_return not_managing();
+  if (member->record.direct != gateway.direct) co_return session_revoked();
   member->silent_ticks = 0;
   if (!member->remote) {
     member->remote.emplace(context_.loop, std::move(gateway), RemoteGateway::Commands::wait_for_fence);
@@ -274,12 +285,12 @@ ClusterManager::Reply<methods::VolumesLeave> ClusterManager::leave(srpc::CallCon
                                                                    Request<methods::VolumesLeave> request) {
   CO_TRY(const auto member, find_member(request.meta));
   const std::shared_ptr<Term> term = term_;
-  const uint16_t number = member->record.gateway;
-  LOG(info, "gateway {} is leaving", number);
+  const Gateway owner = member->record.owner();
+  LOG(info, "{} is leaving", owner.name());
   member->lease_over = true;
   member->dropped.set();
   // It may be the manager's own node, which stops next.
-  while (term->members.contains(number) && term->members.at(number) == member) {
+  while (term->members.contains(owner.slot()) && term->members.at(owner.slot()) == member) {
     CO_TRY(co_await term->changed.wait(call.cancel));
   }
   co_return srpc::Message<srpc::None>();

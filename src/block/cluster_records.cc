@@ -11,6 +11,7 @@ namespace {
 // They continue the types of records.cc.
 enum class RosterType : uint8_t { manager = 37, session = 38 };
 constexpr uint8_t kRosterVersion = 1;
+constexpr const char* kDirectPrefix = "gw/direct/";
 
 }  // namespace
 
@@ -31,7 +32,9 @@ Result<ManagerRecord> ManagerRecord::decode(std::string_view bytes) {
   return out;
 }
 
-std::string SessionRecord::key() const { return fmt::format("{}{:05}", ManagerRecord::key(), gateway); }
+std::string SessionRecord::key() const {
+  return direct ? kDirectPrefix + direct->slot().to_string() : fmt::format("{}{:05}", ManagerRecord::key(), gateway);
+}
 
 std::string SessionRecord::encode() const {
   proto::Session out;
@@ -39,18 +42,22 @@ std::string SessionRecord::encode() const {
   out.set_process(control::id_bytes(id.process));
   out.set_sequence(id.sequence);
   out.set_revoked(revoked);
+  if (direct) out.set_direct(direct->encode());
   return control::seal_message(RosterType::session, kRosterVersion, out);
 }
 
 Result<SessionRecord> SessionRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "a gateway's session record";
   TRY(const auto in, control::unseal_message<proto::Session>(RosterType::session, kRosterVersion, kWhat, bytes));
-  if (in.gateway() == 0 || in.gateway() > Paths::kMostGateways) {
+  if ((in.gateway() == 0) == in.direct().empty() || in.gateway() > Paths::kMostGateways) {
     return Error(Errc::corrupt, fmt::format("{}: gateway number {} is out of range", kWhat, in.gateway()));
   }
   SessionRecord out{
       .gateway = static_cast<uint16_t>(in.gateway()), .id = {.sequence = in.sequence()}, .revoked = in.revoked()};
   TRY(out.id.process, control::parse_id(in.process(), kWhat));
+  if (!in.direct().empty()) {
+    TRY(out.direct, DirectClient::decode(in.direct()));
+  }
   return out;
 }
 
@@ -80,6 +87,31 @@ Task<Result<Roster>> Roster::load(client::Client& client, client::CallContext co
     if (more) rest.begin = found.items.back().key + '\0';
   }
   co_return roster;
+}
+
+Task<Result<Roster>> Roster::load_for(const DirectClient* direct, client::Client& client, client::CallContext context) {
+  Roster roster;
+  CO_TRY(const auto manager, co_await client.kv_get(client.system_group(), ManagerRecord::key(), context));
+  if (!manager) co_return roster;
+  CO_TRY(roster.manager, ManagerRecord::decode(*manager));
+  const std::string key = SessionRecord{.direct = *direct}.key();
+  CO_TRY(const auto session, co_await client.kv_get(client.system_group(), key, context));
+  if (!session) co_return roster;
+  CO_TRY(roster.sessions[0], SessionRecord::decode(*session));
+  co_return roster;
+}
+
+Task<Result<std::vector<SessionRecord>>> load_direct_sessions(client::Client& client, client::CallContext context) {
+  kv::ScanOptions rest{.begin = kDirectPrefix, .end = std::string(kDirectPrefix) + '~'};
+  std::vector<SessionRecord> sessions;
+  for (;;) {
+    CO_TRY(const kv::ScanResult found, co_await client.kv_scan(client.system_group(), rest, context));
+    for (const auto& [key, value] : found.items) {
+      CO_TRY(sessions.emplace_back(), SessionRecord::decode(value));
+    }
+    if (!found.more) co_return sessions;
+    rest.begin = found.items.back().key + '\0';
+  }
 }
 
 }  // namespace cairn::block

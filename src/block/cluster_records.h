@@ -4,6 +4,7 @@
 //   system group
 //     gw/roster/              ManagerRecord
 //     gw/roster/ number       SessionRecord
+//     gw/direct/ slot         SessionRecord of a direct client; apart, since every gateway reads all of gw/roster/
 //     gw/receipt/ number      the id of the gateway's last reservation command that changed something
 #pragma once
 
@@ -12,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/id.h"
 #include "base/status.h"
@@ -52,9 +54,11 @@ struct SessionId {
 struct SessionRecord {
   uint16_t gateway = 0;
   SessionId id{};
-  bool revoked = false;  // it gets no new lease, but may still hold one
+  bool revoked = false;                  // it gets no new lease, but may still hold one
+  std::optional<DirectClient> direct{};  // then `gateway` is 0
 
   bool operator==(const SessionRecord&) const = default;
+  Gateway owner() const { return {.number = gateway, .direct = direct}; }
   std::string key() const;
   std::string encode() const;
   static Result<SessionRecord> decode(std::string_view bytes);
@@ -69,6 +73,10 @@ struct Roster {
   bool grants_lease(uint16_t gateway, const SessionId& id) const;
   // Errors: the client's, corrupt, unsupported.
   static Task<Result<Roster>> load(client::Client& client, client::CallContext context);
+  // The manager, and as number 0 the session in this client's slot. `direct` outlives the call.
+  static Task<Result<Roster>> load_for(const DirectClient* direct, client::Client& client, client::CallContext context);
 };
+
+Task<Result<std::vector<SessionRecord>>> load_direct_sessions(client::Client& client, client::CallContext context);
 
 }  // namespace cairn::block

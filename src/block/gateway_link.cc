@@ -72,7 +72,7 @@ Task<void> GatewayLink::run(Id128 gateway, Gateway own) {
     const auto channel = connect(Id128::random(context_.loop.rng()));
     const Id128 client = srpc::limited_client(context_.loop.rng());
     if (const auto joined = co_await join(channel.get(), {gateway, client, anew}, &own); joined) {
-      LOG(info, "joined the node at {} as gateway {}", context_.node.address, own.number);
+      LOG(info, "joined the node at {} as {}", context_.node.address, own.name());
       if (context_.loop.now() >= bar_at()) co_await bar();
       co_await context_.reactors.begin(client);
       channel_ = channel;
@@ -92,6 +92,8 @@ Task<void> GatewayLink::run(Id128 gateway, Gateway own) {
         (void)co_await channel->call<methods::GatewayLeave>({}, {.deadline = context_.loop.now() + kLeaveTime});
     } else if (joined.code() == Errc::unsupported && context_.on_cluster) {
       context_.on_cluster();
+    } else if (own.direct && is_direct_refusal(joined.code())) {
+      context_.on_refused(joined.error());
     } else if (std::exchange(said, joined.code()) != joined.code() && !scope_.token().cancelled()) {
       LOG(warn, "can't join the node at {}; retrying: {}", context_.node.address, joined.error().to_string());
     }

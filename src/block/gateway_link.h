@@ -54,6 +54,7 @@ class GatewayLink final {
     GatewayReactors& reactors;
     // The node has become part of a cluster, where a ClusterGateway must take over. Called until the link is closed.
     std::function<void()> on_cluster{};
+    std::function<void(const Error&)> on_refused{};  // of a direct client: see is_direct_refusal()
   };
   explicit GatewayLink(Context context)
       : context_(std::move(context)), served_(context_.loop), scope_(context_.loop), steps_(context_.loop) {}

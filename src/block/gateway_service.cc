@@ -28,8 +28,8 @@ void GatewayService::register_with(srpc::Server& server) {
   server.register_method<methods::GatewayNumber>(*this, &GatewayService::number, {.max_concurrent = 16, .max_data = 0});
   server.register_method<methods::GatewayJoin>(*this, &GatewayService::join,
                                                {.max_concurrent = 16, .slow_call = seconds(60)});
-  server.register_method<methods::GatewayNext>(*this, &GatewayService::next,
-                                               {.max_concurrent = 64, .slow_call = seconds(5)});
+  server.register_method<methods::GatewayNext>(
+      *this, &GatewayService::next, {.max_concurrent = 4 * DirectClient::kMaxSessions, .slow_call = seconds(5)});
   server.register_method<methods::GatewayLeave>(*this, &GatewayService::leave, {.max_concurrent = 16, .max_data = 0});
   server.register_method<methods::GatewayReserve>(*this, &GatewayService::reserve, {.max_concurrent = 256});
   server.register_method<methods::GatewayFamily>(*this, &GatewayService::join_family,
@@ -67,8 +67,11 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
   }
   if (context_.old_clients != nullptr) context_.old_clients->note(context);
   CO_TRY(Gateway gateway, decode_gateway(replica::metadata_bytes(request.data)));
-  CO_TRY(const uint16_t number, co_await number_of_gateway(context_.client, request.meta.id,
-                                                           {.deadline = context.deadline, .cancel = context.cancel}));
+  uint16_t number = 0;
+  if (!gateway.direct) {
+    CO_TRY(number, co_await number_of_gateway(context_.client, request.meta.id,
+                                              {.deadline = context.deadline, .cancel = context.cancel}));
+  }
   if (manager_ == nullptr) co_return not_open();
   // Its hosts know it by that.
   if (gateway.number != number) {
@@ -82,15 +85,22 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
   // What it was before must have ended: it has forgotten what it was told.
   const auto earlier = [&] {
     return std::ranges::find_if(sessions_,
-                                [&](const auto& one) { return one.second->remote.gateway().number == gateway.number; });
+                                [&](const auto& one) { return one.second->remote.gateway().slot() == gateway.slot(); });
   };
   for (auto found = earlier(); found != sessions_.end(); found = earlier()) {
+    if (gateway.direct) CO_TRY(gateway.direct->check_succeeds(*found->second->remote.gateway().direct));
     found->second->remote.fail();
     CO_TRY(co_await gone_.wait(context.cancel));
   }
   if (manager_ == nullptr) co_return not_open();
-  LOG(info, "gateway {} of {} joined: NVMe {}, iSCSI {}", gateway.number, context.peer,
-      gateway.nvmf.empty() ? "off" : gateway.nvmf, gateway.iscsi.empty() ? "off" : gateway.iscsi);
+  if (gateway.direct) {
+    const auto is_direct = [](const auto& one) { return one.second->remote.gateway().direct.has_value(); };
+    CO_TRY(check_direct_admission(context_.client.map().format, std::ranges::count_if(sessions_, is_direct)));
+    LOG(info, "{} joined", gateway.name());
+  } else {
+    LOG(info, "gateway {} of {} joined: NVMe {}, iSCSI {}", gateway.number, context.peer,
+        gateway.nvmf.empty() ? "off" : gateway.nvmf, gateway.iscsi.empty() ? "off" : gateway.iscsi);
+  }
   auto& session = sessions_[context.client_id];
   session = std::make_shared<Session>(context_.loop, std::move(gateway), request.meta.client);
   session->joining.spawn(&GatewayService::introduce, this, session.get(), request.meta.anew != 0);
@@ -103,11 +113,11 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
 Task<void> GatewayService::introduce(Session* session, bool anew) {
   RemoteGateway& remote = session->remote;
   VolumeManager& manager = *manager_;
-  if (anew) co_await manager.release_hosts_of(remote.gateway().number);
+  if (anew && !remote.gateway().direct) co_await manager.release_hosts_of(remote.gateway().number);
   const auto added = co_await manager.add_gateway(
       remote.gateway(), &remote, {.deadline = context_.loop.now() + kIntroduction, .cancel = scope_.token()});
   if (added) co_return;
-  LOG(warn, "can't send the volume catalog to gateway {}, so it must rejoin: {}", remote.gateway().number,
+  LOG(warn, "can't send the volume catalog to {}, so it must rejoin: {}", remote.gateway().name(),
       added.error().to_string());
   remote.fail();
 }
@@ -116,22 +126,23 @@ Task<void> GatewayService::watch(Id128 client, Session* session) {
   RemoteGateway& remote = session->remote;
   VolumeManager& manager = *manager_;
   const uint16_t number = remote.gateway().number;
+  const std::optional<DirectClient>& direct = remote.gateway().direct;
   for (Time due = remote.due(); !session->leaves && !remote.failed() && context_.loop.now() < remote.due();) {
     if (!co_await context_.loop.sleep(kLook, scope_.token())) break;
     if (std::exchange(due, remote.due()) != remote.due()) co_await context_.serve_until(session->client, remote.due());
   }
   if (session->leaves) {
-    LOG(info, "gateway {} is leaving", number);
+    LOG(info, "{} is leaving", remote.gateway().name());
   } else if (!scope_.token().cancelled()) {
-    LOG(warn, "gateway {} is disconnected{}", number, remote.failed() ? "" : ": its session timed out");
+    LOG(warn, "{} is disconnected{}", remote.gateway().name(), remote.failed() ? "" : ": its session timed out");
   }
   // Also when the node stops: a change that is under way relies on it.
   co_await context_.expel(session->client);
   remote.end();
   co_await session->joining.join();
-  co_await manager.remove_gateway(number, &remote);
+  co_await (direct ? manager.remove_direct(direct->slot()) : manager.remove_gateway(number, &remote));
   co_await remote.join();
-  if (!scope_.token().cancelled()) scope_.spawn(&GatewayService::release_later, this, number);
+  if (!scope_.token().cancelled() && !direct) scope_.spawn(&GatewayService::release_later, this, number);
   sessions_.erase(client);
   gone_.set();
   gone_.reset();

@@ -37,6 +37,7 @@ void put(const Gateway& gateway, proto::Gateway& out) {
   out.set_number(gateway.number);
   out.set_nvmf(gateway.nvmf);
   out.set_iscsi(gateway.iscsi);
+  if (gateway.direct) out.set_direct(gateway.direct->encode());
 }
 
 Result<Gateway> gateway_of(const proto::Gateway& in) {
@@ -98,7 +99,9 @@ std::string encode_gateway(const Gateway& gateway) {
 
 Result<Gateway> decode_gateway(std::string_view bytes) {
   TRY(const auto in, parse<proto::Gateway>("a gateway", bytes));
-  return gateway_of(in);
+  if (in.direct().empty()) return gateway_of(in);
+  TRY(DirectClient direct, DirectClient::decode(in.direct()));
+  return Gateway{.direct = std::move(direct)};
 }
 
 std::vector<std::string> encode_update(const HostUpdate& update) {

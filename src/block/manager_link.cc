@@ -48,6 +48,7 @@ methods::WireSession ClusterGateway::wire_session() const {
 void ClusterGateway::note_problem(const Error& error) {
   const bool is_new = !problem_ || problem_->code() != error.code();
   problem_ = error;
+  if (own_.direct && is_direct_refusal(error.code())) return context_.on_refused(error);
   if (is_new && !worth_repeating(error.code())) LOG(warn, "this node is not serving volumes: {}", error.message());
 }
 
@@ -58,7 +59,7 @@ Task<void> ClusterGateway::follow_managers() {
     const control::NodeEntry* node = manager_ ? context_.map().find_node(manager_->node) : nullptr;
     if (node == nullptr || ending_) {
       // The manager's node has been removed, and only a gateway can succeed it.
-      if (manager_ && own_.number == 0 && !ending_) (void)co_await find_number(scope_.token());
+      if (manager_ && own_.number == 0 && !own_.direct && !ending_) (void)co_await find_number(scope_.token());
       Deadline soon(loop, loop.now() + kHeartbeat, scope_.token());
       (void)co_await wake_link_.wait(soon.token());
       continue;
@@ -77,7 +78,8 @@ Task<void> ClusterGateway::follow_managers() {
       if (joined) co_await serve(link);
       if (link->over.cancelled()) break;
       note_problem(joined.error());
-      (void)co_await loop.sleep(worth_repeating(joined.code()) ? kManagerRetryPause : kNumberRetryPause, link->over);
+      const Duration refused_pause = own_.direct ? kHeartbeat : kNumberRetryPause;
+      (void)co_await loop.sleep(worth_repeating(joined.code()) ? kManagerRetryPause : refused_pause, link->over);
     }
     link->joined = false;
     link_.reset();
@@ -101,7 +103,7 @@ Task<Result<void>> ClusterGateway::find_number(CancelToken token) {
 }
 
 Task<Result<void>> ClusterGateway::join(Link* link) {
-  if (own_.number == 0) CO_TRY(co_await find_number(link->over));
+  if (own_.number == 0 && !own_.direct) CO_TRY(co_await find_number(link->over));
   if (ending_) co_return Error(Errc::unavailable, "the session is ending");
   // Hosts would be sent to a path that gets no lease.
   if (!listed_ && !roster_readable_) co_return Error(Errc::unavailable, "the system group can't be reached");
@@ -120,7 +122,7 @@ Task<Result<void>> ClusterGateway::join(Link* link) {
   if (link->over.cancelled() || ending_) co_return Error(Errc::cancelled);
   managed_at_ = context_.loop.now();
   if (!has_hosts_ && !listed_) contact_ = granted_at_ = managed_at_;
-  LOG(info, "gateway {} {} the volume manager of epoch {}", own_.number, listed_ ? "rejoins" : "joins", link->epoch);
+  LOG(info, "{} {} the volume manager of epoch {}", own_.name(), listed_ ? "rejoins" : "joins", link->epoch);
   listed_ = link->joined = true;
   problem_.reset();
   wake_watch_.set();

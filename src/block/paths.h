@@ -9,11 +9,17 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
+#include <utility>
 
 #include "base/id.h"
+#include "block/direct/direct_client.h"
 
 namespace cairn::block {
+
+// What at most one session has at a time: a gateway's number, or 0 and a direct client's slot.
+using SessionSlot = std::pair<uint16_t, Id128>;
 
 // A process that serves volumes.
 struct Gateway {
@@ -23,8 +29,12 @@ struct Gateway {
   // Where hosts reach it, "192.0.2.1:4420"; empty: not by this protocol.
   std::string nvmf{};
   std::string iscsi{};
+  std::optional<DirectClient> direct{};  // then it has no number, and is no path
 
   bool operator==(const Gateway&) const = default;
+  SessionSlot slot() const { return {number, direct ? direct->slot() : Id128{}}; }
+  // For logs.
+  std::string name() const { return direct ? direct->name() : "gateway " + std::to_string(number); }
 };
 
 enum class PathState : uint8_t { optimized, non_optimized, inaccessible };

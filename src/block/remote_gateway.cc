@@ -85,7 +85,7 @@ Task<void> RemoteGateway::command(StepKind kind, std::string about) {
   const bool waits = commands_ == Commands::wait_for_fence;
   const auto done = co_await ask(kind, std::move(about), waits ? Time::never() : loop_.now() + kCommandTime);
   if (done || done.code() == Errc::closed) co_return;
-  LOG(warn, "gateway {} failed to apply an update and must rejoin: {}", gateway_.number, done.error().to_string());
+  LOG(warn, "{} failed to apply an update and must rejoin: {}", gateway_.name(), done.error().to_string());
   failed_ = true;
   while (waits && !ended_) (void)co_await asked_.wait();
 }
@@ -94,7 +94,7 @@ Task<Result<void>> RemoteGateway::pause(std::set<Id128> volumes, Time until) {
   auto paused = co_await ask(StepKind::pause, encode_volumes(volumes), until);
   // Whoever has gone does nothing any more.
   if (!paused && paused.code() != Errc::closed) {
-    co_return std::move(paused).error().with_context("gateway " + std::to_string(gateway_.number));
+    co_return std::move(paused).error().with_context(gateway_.name());
   }
   co_return Result<void>{};
 }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "block/direct/last_writer.h"
 #include "block/gateway_numbers.h"
 #include "block/mapped_chunks.h"
 #include "block/volume_metrics.h"
@@ -179,6 +180,7 @@ Task<Result<void>> VolumeManager::commit(Plan plan, CallContext context) {
   if (changes) {
     kv::Batch batch = batch_of(plan.change);
     batch.conditions.push_back({.key = kTurnstile, .kind = kv::Condition::Kind::absent});
+    forget_writers(plan.change, batch);
     if (plan.receipt) batch.mutations.push_back(*std::move(plan.receipt));
     for (kv::Mutation& record : plan.used_layers) batch.mutations.push_back(std::move(record));
     auto stored = co_await store(std::move(batch), context);
@@ -223,6 +225,7 @@ Task<Result<void>> VolumeManager::on_all(VolumeHosts::Step step) {
   if (!clustered_) result = co_await context_.hosts.on_all(step);
   Scope others(context_.loop);
   for (const auto& [number, host] : gateways_) others.spawn(&VolumeManager::run_step, &step, host, &result);
+  for (auto& [slot, filter] : direct_) others.spawn(&VolumeManager::run_step, &step, &filter, &result);
   co_await others.join();
   co_return result;
 }
@@ -302,6 +305,7 @@ Task<Result<void>> VolumeManager::add_gateway(Gateway gateway, HostControl* host
   if (!known_) co_return known_;
   Result<void> settled = settled_ ? Result<void>() : co_await settle();
   if (!settled) co_return std::move(settled).error().with_context("the outcome of an earlier change is unknown");
+  if (gateway.direct) co_return co_await add_direct(*std::move(gateway.direct), host, context);
   HostUpdate all = update_of(difference({}, catalog_));
   all.complete = true;
   gateways_[gateway.number] = host;
@@ -310,6 +314,40 @@ Task<Result<void>> VolumeManager::add_gateway(Gateway gateway, HostControl* host
   (void)co_await host->apply(&all);
   co_await tell_paths();
   co_return Result<void>{};
+}
+
+Task<Result<void>> VolumeManager::add_direct(DirectClient client, HostControl* host, CallContext context) {
+  const Id128 slot = client.slot();
+  if (catalog_.find(client.volume) != nullptr && !client.read_only) {
+    context.deadline = std::min(context.deadline, context_.loop.now() + kMostStore);
+    const StoreBatch in_term = [this, context](kv::Batch batch) { return store(std::move(batch), context); };
+    CO_TRY(const bool is_last, co_await record_writer(context_.client, client, in_term, context));
+    // To a writer that has been replaced, the volume is gone, also in later updates.
+    if (!is_last) client.volume = {};
+  }
+  CatalogChange change;
+  if (const VolumeRecord* volume = catalog_.find(client.volume)) change[volume->key()].after = *volume;
+  HostUpdate update = update_of(change);
+  update.complete = true;
+  const auto [added, is_new] = direct_.try_emplace(slot, std::move(client), *host);
+  ASSERT(is_new);
+  co_return co_await added->second.apply(&update);
+}
+
+Task<void> VolumeManager::remove_direct(Id128 slot) {
+  (void)co_await changing_.take();
+  const Turn turn(changing_);
+  if (!direct_.contains(slot)) co_return;
+  (void)co_await direct_.at(slot).add_activity(&past_activities_);
+  direct_.erase(slot);
+}
+
+std::vector<DirectClient> VolumeManager::direct_clients_of(Id128 volume) const {
+  std::vector<DirectClient> clients;
+  for (const auto& [slot, filter] : direct_) {
+    if (filter.client().volume == volume) clients.push_back(filter.client());
+  }
+  return clients;
 }
 
 Task<Result<std::map<uint16_t, Id128>>> VolumeManager::known_gateways(CallContext context) {

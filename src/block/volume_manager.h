@@ -34,6 +34,7 @@
 #include "base/time.h"
 #include "block/catalog.h"
 #include "block/catalog_change.h"
+#include "block/direct/volume_filter.h"
 #include "block/host_control.h"
 #include "block/layer_cleaner.h"
 #include "block/stored_volume.h"
@@ -157,6 +158,9 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   // change. In place of the one of that number, if there is one. `host` stays until remove_gateway() has returned.
   Task<Result<void>> add_gateway(Gateway gateway, HostControl* host, CallContext context);
   Task<void> remove_gateway(uint16_t number, const HostControl* host);
+  // In place of that for a direct client, which takes part only in the changes of its volume.
+  Task<void> remove_direct(Id128 slot);
+  std::vector<DirectClient> direct_clients_of(Id128 volume) const;
   // All hosts that had come by it have gone: SPC-2 reservations end with them.
   Task<void> release_hosts_of(uint16_t gateway);
   const Paths& paths() const { return paths_; }
@@ -216,6 +220,7 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   // Tells everybody what has changed, and lets what is paused go on.
   Task<void> tell_all(const CatalogChange& change, ReservationNews news);
   Task<void> tell_paths();
+  Task<Result<void>> add_direct(DirectClient client, HostControl* host, CallContext context);
   HostUpdate update_of(const CatalogChange& change);
   std::shared_ptr<Budgets> budgets_of(const VolumeRecord& volume);
   Task<Result<void>> clear(VolumeRecord volume, std::vector<LayerRecord> layers, Range range, CallContext context);
@@ -225,6 +230,7 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   std::map<Id128, std::shared_ptr<Budgets>> budgets_;  // of volumes with limits
   Paths paths_;
   std::map<uint16_t, HostControl*> gateways_;  // other processes
+  std::map<Id128, VolumeFilter> direct_;       // by slot
   Activities past_activities_;                 // of those that have gone
   Result<void> known_ = Error(Errc::unavailable, "the volume catalog is being loaded");
   bool settled_ = true;            // whether it is known what became of the last change

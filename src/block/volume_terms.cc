@@ -55,6 +55,7 @@ Task<void> VolumeManager::end_term() {
   paths_ = {};
   budgets_.clear();
   gateways_.clear();
+  direct_.clear();
   past_activities_ = {};
   news_in_doubt_ = {};
 }

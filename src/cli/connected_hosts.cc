@@ -11,6 +11,11 @@ namespace cairn::cli {
 std::string render_connected(const nlohmann::json& answer, std::string_view label) {
   std::string out;
   for (const auto& session : list_of(answer, "connected")) {
+    if (text_of(session, "protocol") == "vhost-user") {
+      out += fmt::format("{}{} by vhost-user at {}{}\n", label, text_of(session, "host"), text_of(session, "address"),
+                         is_set(session, "read_only") ? ", read-only" : "");
+      continue;
+    }
     out += fmt::format("{}{} from {}, target {}, gateway {}{}\n", label, text_of(session, "host"),
                        text_of(session, "address"), text_of(session, "target"), number_of(session, "gateway"),
                        is_set(session, "must_reconnect")

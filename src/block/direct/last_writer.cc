@@ -1,0 +1,48 @@
+#include "block/direct/last_writer.h"
+
+#include <set>
+#include <utility>
+
+namespace cairn::block {
+namespace {
+
+std::string writer_key(Id128 volume) { return "gw/writer/" + volume.to_string(); }
+
+}  // namespace
+
+Task<Result<uint64_t>> next_writer_generation(client::Client& client, Id128 volume, client::CallContext context) {
+  CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), writer_key(volume), context));
+  if (!stored) co_return uint64_t{1};
+  CO_TRY(const DirectClient last, DirectClient::decode(*stored));
+  co_return last.generation + 1;
+}
+
+Task<Result<bool>> record_writer(client::Client& client, DirectClient writer, StoreBatch store,
+                                 client::CallContext context) {
+  const std::string key = writer_key(writer.volume);
+  kv::Batch batch{.conditions = {{.key = key, .kind = kv::Condition::Kind::absent}},
+                  .mutations = {{key, writer.encode()}}};
+  CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), key, context));
+  if (stored) {
+    CO_TRY(const DirectClient last, DirectClient::decode(*stored));
+    if (last.generation > writer.generation) co_return false;
+    if (last.generation == writer.generation) co_return last.identity == writer.identity;
+    batch.conditions.front() = {.key = key, .kind = kv::Condition::Kind::equals, .value = *stored};
+  }
+  CO_TRY(co_await store(std::move(batch)));
+  co_return true;
+}
+
+void forget_writers(const CatalogChange& change, kv::Batch& batch) {
+  // A renamed volume's record goes, and comes back under another key.
+  std::set<Id128> staying;
+  for (const auto& [key, record] : change) {
+    if (const auto* volume = get_if<VolumeRecord>(record.after)) staying.insert(volume->id);
+  }
+  for (const auto& [key, record] : change) {
+    const auto* volume = get_if<VolumeRecord>(record.before);
+    if (volume != nullptr && !staying.contains(volume->id)) batch.mutations.push_back({writer_key(volume->id), {}});
+  }
+}
+
+}  // namespace cairn::block
