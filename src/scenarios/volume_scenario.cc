@@ -2,8 +2,10 @@
 
 #include <fmt/format.h>
 
+#include <optional>
 #include <vector>
 
+#include "scenarios/guests/guest_workload.h"
 #include "scenarios/run_outcome.h"
 #include "scenarios/volume_hosts.h"
 
@@ -13,19 +15,24 @@ namespace {
 struct VolumePlan {
   uint32_t machines = 3;
   bool overlapping = false;  // faults don't wait until the cluster has recovered from the last one
+  bool guest = false;        // it needs the latest cluster format
 
   static VolumePlan draw(uint64_t seed) {
     SeededRng rng(seed);
-    return {.machines = rng.chance(1, 4) ? 5U : 3U, .overlapping = rng.chance(1, 2)};
+    return {.machines = rng.chance(1, 4) ? 5U : 3U, .overlapping = rng.chance(1, 2), .guest = rng.chance(1, 2)};
   }
-  std::string to_string() const { return fmt::format("{} machines, overlapping faults {}", machines, overlapping); }
+  std::string to_string() const {
+    return fmt::format("{} machines, overlapping faults {}, guest {}", machines, overlapping, guest);
+  }
 };
 
 class VolumeScenario {
  public:
   explicit VolumeScenario(const RunInput& input)
       : plan_(VolumePlan::draw(input.seed)),
-        world_(input, {.machines = plan_.machines, .groups = 3}),
+        world_(input, {.machines = plan_.machines,
+                       .groups = 3,
+                       .format = plan_.guest ? control::kLatestFormat : control::kFirstFormat}),
         sim_(world_.cluster.sim),
         rng_(world_.cluster.rng),
         check_(world_.cluster.check) {}
@@ -46,6 +53,7 @@ class VolumeScenario {
   Simulator& sim_;
   Rng& rng_;
   Check& check_;
+  std::optional<GuestWorkload> guest_;
 };
 
 uint32_t VolumeScenario::pick_victim() {
@@ -137,16 +145,19 @@ void VolumeScenario::overlapping_faults() {
 RunOutcome VolumeScenario::run() {
   Coverage& coverage = world_.cluster.coverage;
   for (const auto* name : {"volumes.written", "volumes.path_failed", "volumes.preempted", "volumes.snapshot",
-                           "volumes.snapshot_removed", "volumes.admin_failed", "volumes.manager_struck"}) {
+                           "volumes.snapshot_removed", "volumes.admin_failed", "volumes.manager_struck",
+                           "volumes.guest_written", "volumes.guest_moved", "volumes.daemon_killed"}) {
     coverage.expect(name);
   }
   if (check_.that(world_.wait_until_served(seconds(30)), "a new cluster doesn't serve volumes")) {
     VolumeHostsWorkload hosts(world_);
+    if (plan_.guest) guest_.emplace(world_).start();
     hosts.start();
     sim_.run_for(up_to(2000));
     if (plan_.overlapping) overlapping_faults();
     for (int i = 0; i < 2 && !plan_.overlapping && check_.ok(); ++i) one_fault(hosts);
     hosts.finish();
+    if (guest_) guest_->finish();
     hosts.expect_layers_cleaned();
   }
   return outcome_of(check_, plan_, sim_, coverage);

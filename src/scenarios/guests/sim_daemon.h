@@ -1,0 +1,40 @@
+// SimDaemon: one incarnation of `cairn volume serve`, without its socket. It has a network address of its own, and runs
+// on the hosts' loop.
+//
+// Faults: it is unplugged, or cut off from one node; it is killed, and its last writes may arrive seconds later.
+#pragma once
+
+#include "block/direct/direct_session.h"
+#include "scenarios/cluster_world.h"
+
+namespace cairn::scenarios {
+
+class SimDaemon {
+ public:
+  SimDaemon(ClusterWorld& world, const block::DirectClient& own);
+
+  Task<Result<void>> open() { return session_.open(requests_.token()); }
+  block::HeldVolume& volume() { return session_.volume(); }
+  // Cancelled when the process ends.
+  Scope& requests() { return requests_; }
+
+  void set_unplugged(bool unplugged) { world_.net.set_unplugged(address_, unplugged); }
+  void cut_off_from(const ClusterMachine& machine) { world_.net.cut(address_, machine.address()); }
+  void hold_up(Duration time);
+  // Its code runs on until close(), and nothing of that reaches the cluster.
+  void kill();
+  Task<void> close();
+
+ private:
+  ClusterWorld& world_;
+  Registry registry_;
+  srpc::ChannelMetrics metrics_{registry_};
+  Scope network_;
+  const Net::Node address_;
+  SimConnectors connectors_;
+  client::SrpcClient client_;
+  block::DirectSession session_;
+  Scope requests_;
+};
+
+}  // namespace cairn::scenarios
