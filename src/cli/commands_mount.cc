@@ -2,14 +2,12 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <cerrno>
-#include <cstring>
-#include <filesystem>
 #include <memory>
 #include <vector>
 
 #include "base/printable.h"
 #include "cli/file_systems.h"
+#include "cli/node_program.h"
 #include "cli/program.h"
 
 namespace cairn::cli {
@@ -24,42 +22,13 @@ struct MountOptions {
   bool foreground = false;
 };
 
-// The one beside this program, or else the one in the PATH.
-std::string node_program() {
-  std::error_code error;
-  const std::filesystem::path beside = std::filesystem::read_symlink("/proc/self/exe", error).parent_path() / "cairnd";
-  return !error && ::access(beside.c_str(), X_OK) == 0 ? beside.string() : "cairnd";
-}
-
-// Fills in the node and the key that were not given.
-std::expected<void, Failure> ask_own_node(const Session& session, const Locate& locate, MountOptions& options) {
-  if (const auto found = session.client.get(file_system_path(options.name)); !found)
-    return std::unexpected(found.error());
-  const auto status = session.client.get("/v1/status");
-  if (!status) return std::unexpected(status.error());
-  for (const nlohmann::json& gateway : list_of(*status, "gateways")) {
-    if (text_of(gateway, "service") == "srpc") options.node = text_of(gateway, "address");
-  }
-  const std::string directory = locate().value_or(Target()).data_directory;
-  if (options.key_file.empty() && !directory.empty()) options.key_file = directory + "/cluster_key";
-  if (!options.key_file.empty()) return {};
-  return std::unexpected(Failure{Exit::usage, "invalid_argument",
-                                 "give --key-file with a copy of the file cluster_key from a node's data directory"});
-}
-
-Failure become(const std::vector<std::string>& words) {
-  std::vector<char*> arguments;
-  arguments.reserve(words.size() + 1);
-  for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
-  arguments.push_back(nullptr);
-  ::execvp(arguments.front(), arguments.data());
-  return {Exit::error, "io_error", fmt::format("{} can't be started: {}", words.front(), std::strerror(errno))};
-}
-
 std::expected<std::string, Failure> mount_file_system(const Session& session, const Locate& locate,
                                                       MountOptions options) {
   if (options.node.empty()) {
-    if (const auto asked = ask_own_node(session, locate, options); !asked) return std::unexpected(asked.error());
+    if (const auto found = session.client.get(file_system_path(options.name)); !found)
+      return std::unexpected(found.error());
+    if (const auto asked = ask_own_node(session, locate, options.node, options.key_file); !asked)
+      return std::unexpected(asked.error());
   }
   std::vector<std::string> words{node_program(), "mount", "--node", options.node, "--key-file", options.key_file};
   words.insert(words.end(), options.flags.begin(), options.flags.end());
