@@ -14,6 +14,7 @@
 #include "cli/command_words.h"
 #include "cli/commands.h"
 #include "cli/file_systems.h"
+#include "cli/node_program.h"
 #include "cli/pools.h"
 #include "cli/shares.h"
 
@@ -96,6 +97,7 @@ int run(int argc, char** argv) {
   add_device_commands(app, chosen);
   add_pool_commands(app, chosen);
   add_volume_commands(app, chosen);
+  add_serve_command(*app.get_subcommand("volume"), chosen, locate);
   add_snapshot_commands(app, chosen);
   add_target_commands(app, chosen);
   add_gateway_commands(app, chosen);

@@ -11,6 +11,7 @@
 #include "node/file/smb_lock_command.h"
 #include "node/gateway_process.h"
 #include "node/process.h"
+#include "node/vhost/serve_command.h"
 #include "reactor/stop_signals.h"
 
 // jemalloc looks for this when the process starts; MALLOC_CONF in the environment goes before it. Memory goes back to
@@ -59,6 +60,7 @@ int run(const CommandLine& line) {
 int main(int argc, char** argv) {
   if (argc > 0 && std::string_view(argv[0]).ends_with("mount.cairn")) return run_mount_helper(argc, argv);
   if (argc > 1 && std::string_view(argv[1]) == "mount") return run_mount_command(argc - 1, argv + 1);
+  if (argc > 1 && std::string_view(argv[1]) == "serve") return run_serve_command(argc - 1, argv + 1);
   // A node runs these two for SMB.
   if (argc == 3 && std::string_view(argv[1]) == "smb") return smb::run_supervisor(argv[2]);
   if (argc == 4 && std::string_view(argv[1]) == "smb-lock") return run_smb_lock_command(argv[2], argv[3]);

@@ -1,0 +1,63 @@
+// volume serve, which runs `cairnd serve`.
+#include <memory>
+#include <utility>
+
+#include "cli/node_program.h"
+
+namespace cairn::cli {
+namespace {
+
+struct ServeOptions {
+  std::string name;
+  std::string socket;
+  std::string group;
+  std::vector<std::string> nodes;
+  std::string key_file;
+  bool read_only = false;
+  bool tls = false;
+};
+
+Failure serve_volume(const Session& session, const Locate& locate, ServeOptions options) {
+  if (options.nodes.empty()) {
+    const auto asked = ask_own_node(session, locate, options.nodes.emplace_back(), options.key_file);
+    if (!asked) return asked.error();
+  }
+  std::vector<std::string> words{node_program(), "serve", "--socket", options.socket, "--key-file", options.key_file};
+  for (const std::string& node : options.nodes) words.insert(words.end(), {"--node", node});
+  if (!options.group.empty()) words.insert(words.end(), {"--group", options.group});
+  if (options.read_only) words.emplace_back("--read-only");
+  if (options.tls) words.emplace_back("--tls");
+  if (session.json) words.emplace_back("--json");
+  words.insert(words.end(), {"--", options.name});
+  return become(words);
+}
+
+}  // namespace
+
+void add_serve_command(CLI::App& volume, Action& chosen, Locate locate) {
+  const auto options = std::make_shared<ServeOptions>();
+  auto* serve = volume.add_subcommand("serve", "serve a volume to a virtual machine on this host, by vhost-user-blk");
+  serve->add_option("name", options->name, "the volume's name")->required()->type_name("NAME");
+  serve->add_option("--socket", options->socket, "the Unix socket to create for QEMU")->required()->type_name("PATH");
+  serve->add_option("--group", options->group, "also let this group use the socket; default: only this user")
+      ->type_name("GROUP");
+  auto* key_file =
+      serve->add_option("--key-file", options->key_file, "holds the cluster key; default: the data directory's")
+          ->type_name("FILE");
+  serve->add_option("--node", options->nodes, "the SRPC address of a node, instead of an admin token; may be repeated")
+      ->type_name("HOST[:PORT]")
+      ->allow_extra_args(false)
+      ->needs(key_file);
+  serve->add_flag("--read-only", options->read_only, "refuse all changes; several such daemons can share a volume");
+  serve->add_flag("--tls", options->tls, "encrypt the connections, also if the nodes don't insist");
+  serve->footer(
+      "It prints the options for QEMU and libvirt, and stays in the foreground. The guest waits while it restarts.\n"
+      "The cluster key gives access to all data, so host access lists don't apply.\n\n"
+      "Examples:\n  cairn volume serve vm1 --socket /run/vm1.sock\n"
+      "  cairn volume serve vm1 --socket /run/vm1.sock --group kvm --node node1 --node node2 --key-file cluster_key");
+  serve->callback([&chosen, options, locate = std::move(locate)] {
+    chosen = [options, locate](Session& s) { return std::unexpected(serve_volume(s, locate, *options)); };
+  });
+}
+
+}  // namespace cairn::cli

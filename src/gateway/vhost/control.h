@@ -1,0 +1,40 @@
+// Control: validates the messages of one front end, and applies them to its device.
+#pragma once
+
+#include <optional>
+
+#include "gateway/vhost/device.h"
+#include "gateway/vhost/message.h"
+
+namespace cairn::vhost {
+
+class Control {
+ public:
+  // `device` outlives it.
+  explicit Control(Device& device) : device_(device) {}
+
+  // One at a time. Returns the reply, if there is one. After an error the connection must end.
+  Task<Result<std::optional<Message>>> handle(Message request);
+  // Tells the front end to read the configuration again, unless it knows the volume's size.
+  void announce_size();
+
+ private:
+  // All but get_vring_base, which waits.
+  Result<void> apply(Message& request, Message& reply);
+  Result<void> set_features(const Message& request);
+  Result<void> set_memory(const Message& request);
+  Result<void> set_queue_value(const Message& request);
+  Result<void> set_queue_fd(Message& request);
+  Result<void> get_config(const Message& request, Message& reply);
+  Result<void> create_inflight_log(const Message& request, Message& reply);
+  Result<void> set_inflight_log(Message& request);
+
+  Device& device_;
+  uint64_t protocol_features_ = 0;
+  Fd backend_channel_;
+  // 0 at first: QEMU doesn't read the configuration when it reconnects, and the size may have changed meanwhile.
+  uint64_t known_sectors_ = 0;
+  uint64_t announced_sectors_ = 0;
+};
+
+}  // namespace cairn::vhost

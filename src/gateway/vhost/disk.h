@@ -1,0 +1,47 @@
+// Disk: executes virtio-blk requests on a volume (Virtio 1.2, section 5.2).
+//
+// Payload is copied exactly once, between the guest and the pool. The guest could change it after its checksum is
+// made, a held write is sent again, and servers that use RDMA or shared memory can reach all of the pool.
+#pragma once
+
+#include "base/log_gate.h"
+#include "block/direct/held_volume.h"
+#include "gateway/vhost/queue/descriptor_chain.h"
+#include "mem/pool.h"
+#include "reactor/sync.h"
+
+namespace cairn::vhost {
+
+class Disk {
+ public:
+  // Of payload in flight. The pool's blocks can be four times as large as what they hold.
+  static constexpr size_t kBufferBytes = size_t{16} << 20;
+
+  // All outlive the disk.
+  Disk(mem::Pool& pool, block::HeldVolume& volume, const BusFault& fault)
+      : pool_(pool), volume_(volume), fault_(fault), buffer_(pool.loop(), kBufferBytes) {}
+
+  Id128 id() const { return volume_.info().id; }
+  uint64_t features() const;
+  BlockConfig config() const;
+
+  // Sets the request's status, and returns how many bytes it wrote to the guest. After an error the request must not
+  // complete: it has no header or no room for a status (protocol_error), or was cancelled.
+  Task<Result<uint32_t>> execute(DescriptorChain* chain, CancelToken cancel);
+
+ private:
+  Result<block::Range> range_of(uint64_t sector, uint64_t bytes) const;
+  Result<void> check_memory() const;
+  Task<Result<void>> transfer(BlockHeader header, DescriptorChain* chain, CancelToken cancel);
+  Task<Result<void>> clear(BlockType type, GuestBuffer* ranges, CancelToken cancel);
+  void copy_from_guest(GuestBuffer& from, std::span<std::byte> to);
+  void copy_to_guest(std::span<const std::byte> from, GuestBuffer& to);
+
+  mem::Pool& pool_;
+  block::HeldVolume& volume_;
+  const BusFault& fault_;
+  Semaphore buffer_;
+  LogGate failures_;
+};
+
+}  // namespace cairn::vhost

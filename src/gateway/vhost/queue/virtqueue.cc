@@ -1,0 +1,89 @@
+#include "gateway/vhost/queue/virtqueue.h"
+
+#include <fmt/core.h>
+
+#include <bit>
+#include <utility>
+
+namespace cairn::vhost {
+
+Result<Virtqueue> Virtqueue::open(const Layout& layout, std::shared_ptr<const GuestMemory> memory,
+                                  InflightQueue* inflight, bool event_index) {
+  const size_t size = layout.size;
+  if (!std::has_single_bit(size) || size > kMaxQueueSize) {
+    return Error(Errc::protocol_error,
+                 fmt::format("the queue size is {}, and must be a power of two up to {}", size, kMaxQueueSize));
+  }
+  const size_t frame = sizeof(RingHeader) + (event_index ? sizeof(uint16_t) : 0);
+  TRY(const std::byte* table, memory->find_ring(layout.addresses.descriptors, size * sizeof(Descriptor), 16));
+  TRY(const std::byte* available, memory->find_ring(layout.addresses.available, frame + size * sizeof(uint16_t), 2));
+  TRY(std::byte* const used, memory->find_ring(layout.addresses.used, frame + size * sizeof(UsedEntry), 4));
+  Virtqueue queue;
+  queue.memory_ = std::move(memory);
+  queue.table_ = {reinterpret_cast<const Descriptor*>(table), size};
+  queue.available_ = reinterpret_cast<const RingHeader*>(available);
+  queue.used_ = reinterpret_cast<RingHeader*>(used);
+  queue.inflight_ = inflight;
+  queue.event_index_ = event_index;
+  queue.next_available_ = layout.next_available;
+  queue.next_used_ = queue.announced_used_ = load_shared(queue.used_->index);
+  if (inflight != nullptr) {
+    queue.recovered_ = inflight->recover(queue.next_used_, static_cast<uint16_t>(size));
+    queue.next_available_ = static_cast<uint16_t>(queue.next_used_ + queue.recovered_.size());
+  }
+  return queue;
+}
+
+Result<DescriptorChain> Virtqueue::fetch(std::shared_ptr<const GuestMemory> memory) {
+  if (static_cast<uint16_t>(load_shared(available_->index) - next_available_) > table_.size()) {
+    return Error(Errc::protocol_error, "the available ring has more requests than entries");
+  }
+  const bool is_new = recovered_.empty();
+  const uint16_t head =
+      is_new ? load_shared(available_entries()[next_available_ & (table_.size() - 1)]) : recovered_.back();
+  Result<DescriptorChain> chain = DescriptorChain::walk(table_, head, std::move(memory));
+  if (!chain) return chain;
+  if (in_flight_.test(head)) return Error(Errc::protocol_error, "a descriptor is offered while it is in flight");
+  in_flight_.set(head);
+  if (is_new) {
+    ++next_available_;
+    if (inflight_ != nullptr) inflight_->fetched(head);
+  } else {
+    recovered_.pop_back();
+  }
+  return chain;
+}
+
+void Virtqueue::complete(uint16_t head, uint32_t written_bytes) {
+  ASSERT(in_flight_.test(head));
+  in_flight_.reset(head);
+  used_entries()[next_used_ & (table_.size() - 1)] = {head, written_bytes};
+  if (inflight_ != nullptr) inflight_->completing(head);
+  store_shared(used_->index, ++next_used_);
+  if (inflight_ != nullptr) inflight_->completed(head, next_used_);
+}
+
+bool Virtqueue::take_interrupt() {
+  const uint16_t before = std::exchange(announced_used_, next_used_);
+  if (before == next_used_) return false;
+  full_barrier();
+  if (!event_index_) return (load_shared(available_->flags) & RingHeader::kNoNotifications) == 0;
+  const uint16_t wanted = load_shared(available_entries()[table_.size()]);
+  return static_cast<uint16_t>(wanted - before) < static_cast<uint16_t>(next_used_ - before);
+}
+
+void Virtqueue::enable_kicks() {
+  if (event_index_) {
+    store_shared(*reinterpret_cast<uint16_t*>(used_entries() + table_.size()), next_available_);
+  } else {
+    store_shared<uint16_t>(used_->flags, 0);
+  }
+  full_barrier();
+}
+
+// An event index asks for one kick only.
+void Virtqueue::disable_kicks() {
+  if (!event_index_) store_shared(used_->flags, RingHeader::kNoNotifications);
+}
+
+}  // namespace cairn::vhost

@@ -1,0 +1,164 @@
+#include "node/vhost/serve_command.h"
+
+#include <fmt/format.h>
+#include <sys/utsname.h>
+
+#include <CLI/CLI.hpp>
+#include <csignal>
+#include <cstdio>
+#include <nlohmann/json.hpp>
+
+#include "base/log.h"
+#include "base/printable.h"
+#include "gateway/vhost/server.h"
+#include "node/command_line.h"
+#include "node/host_checks.h"
+#include "node/reactor_settings.h"
+#include "node/vhost/instructions.h"
+#include "node/vhost/remote_volume.h"
+#include "node/vhost/socket_file.h"
+#include "reactor/signals.h"
+#include "srpc/key_file.h"
+
+namespace cairn::node {
+namespace {
+
+constexpr size_t kServeMemoryBytes = 5 * vhost::Disk::kBufferBytes;
+// A session without writes in flight can leave, which spares the next daemon the wait for its lease.
+constexpr Duration kServeDrainTime = seconds(2);
+
+struct ServeOptions {
+  std::string volume;
+  std::string socket;
+  std::string group;
+  std::vector<std::string> nodes;
+  std::string key_file;
+  bool tls = false;
+  bool read_only = false;
+  bool json = false;
+};
+
+class VolumeDaemon {
+ public:
+  VolumeDaemon(const ServeOptions& options, const RemoteVolume::Context& context,
+               const std::vector<srpc::SharedKey>& keys)
+      : options_(options), reactor_(context.reactor), pool_(context.pool), remote_(context, keys, options.tls) {}
+
+  Task<Result<void>> run(Signals* signals) {
+    until_signal_.spawn(&VolumeDaemon::await_signal, this, signals);
+    const CancelToken stop = until_signal_.token();
+    Result<void> served = co_await open(stop);
+    if (served) served = co_await serve();
+    if (stop.cancelled()) served = {};
+    co_await until_signal_.close();
+    co_await remote_.close();
+    co_return served;
+  }
+
+ private:
+  Task<void> await_signal(Signals* signals) {
+    (void)co_await signals->next(reactor_, until_signal_.token());
+    until_signal_.cancel();
+  }
+
+  Task<Result<void>> open(CancelToken stop) {
+    CO_TRY(socket_.claim(options_.socket, options_.group));
+    CO_TRY(co_await remote_.connect(options_.nodes, stop));
+    utsname machine{};
+    ::uname(&machine);
+    block::DirectClient own{.read_only = options_.read_only, .host = machine.nodename, .socket = socket_.path()};
+    CO_TRY(own.volume, co_await remote_.find(options_.volume, stop));
+    CO_TRY(own.identity, socket_.identity(own.volume));
+    co_return co_await remote_.open(std::move(own), stop);
+  }
+
+  Task<Result<void>> serve() {
+    block::HeldVolume& volume = remote_.session().volume();
+    CO_TRY(const int listener, socket_.listen());
+    const ServedVolume served{volume.info(), socket_.path(), options_.read_only};
+    std::fputs((options_.json ? instructions_as_json(served) : instructions_as_text(served)).c_str(), stdout);
+    std::fflush(stdout);
+
+    vhost::Server server({reactor_, pool_, volume}, listener);
+    co_await until_signal_.join();
+    server.cancel();
+    const Time until = reactor_.now() + kServeDrainTime;
+    while (!server.is_idle() && reactor_.now() < until) (void)co_await reactor_.sleep(milliseconds(5));
+    co_await remote_.session().leave();
+    co_await server.close();
+    co_return Result<void>{};
+  }
+
+  const ServeOptions& options_;
+  Reactor& reactor_;
+  mem::Pool& pool_;
+  SocketFile socket_;
+  RemoteVolume remote_;
+  Scope until_signal_{reactor_};
+};
+
+Result<void> serve_volume(const ServeOptions& options) {
+  // A lost terminal or log pipe is no reason to take a guest's disk away.
+  for (const int number : {SIGHUP, SIGPIPE}) std::signal(number, SIG_IGN);
+  TRY(Signals signals, Signals::block({SIGTERM, SIGINT}));
+  TRY(const auto keys, srpc::read_key_file(options.key_file));
+  raise_file_limit();
+  SystemRng rng;
+  Registry registry;
+  TRY(const mem::Arena arena, mem::Arena::create(kServeMemoryBytes));
+  TRY(const auto reactor, Reactor::create({.rng = rng, .registry = registry}));
+  mem::Pool pool(*reactor, registry, arena.memory(), reserve_of(kServeMemoryBytes));
+  VolumeDaemon daemon(options, {*reactor, registry, pool, arena}, keys);
+  return reactor->run_task(&VolumeDaemon::run, &daemon, &signals);
+}
+
+// As cairn(1) documents them, since this process has taken its place.
+int serve_exit_code(Errc code) {
+  switch (code) {
+    case Errc::invalid_argument:
+      return kExitUsage;
+    case Errc::unavailable:
+      return 3;
+    case Errc::not_found:
+      return 4;
+    case Errc::already_exists:
+      return 5;
+    default:
+      return kExitError;
+  }
+}
+
+}  // namespace
+
+int run_serve_command(int argc, const char* const* argv) {
+  ServeOptions options;
+  CLI::App app("Serves a volume by vhost-user-blk. 'cairn volume serve' finds the nodes and the key, and runs this.",
+               "cairnd serve");
+  app.add_option("name", options.volume, "the volume")->required();
+  app.add_option("--socket", options.socket, "the Unix socket to create")->required()->type_name("PATH");
+  app.add_option("--group", options.group, "also let this group use the socket")->type_name("GROUP");
+  app.add_option("--node", options.nodes, "the SRPC address of any node; of several, the first that responds")
+      ->required()
+      ->allow_extra_args(false)
+      ->type_name("HOST[:PORT]");
+  app.add_option("--key-file", options.key_file, "holds the cluster key")->required()->type_name("FILE");
+  app.add_flag("--tls", options.tls, "encrypt the connections, also if the nodes don't insist");
+  app.add_flag("--read-only", options.read_only, "refuse all changes");
+  app.add_flag("--json", options.json, "print and log JSON");
+  try {
+    app.parse(argc, argv);
+  } catch (const CLI::ParseError& error) {
+    return app.exit(error) == 0 ? 0 : kExitUsage;
+  }
+  log::setup(log::Level::info, options.json ? log::Format::json : log::Format::text);
+  const Result<void> served = serve_volume(options);
+  if (served) return 0;
+  const std::string& message = served.error().message();
+  const nlohmann::json failure = {{"error", {{"code", errc_name(served.code())}, {"message", message}}}};
+  fmt::print(stderr, "{}\n",
+             options.json ? failure.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)
+                          : "cairn: " + printable(message));
+  return serve_exit_code(served.code());
+}
+
+}  // namespace cairn::node
