@@ -17,6 +17,7 @@
 #include "tools/bench/nvme_load.h"
 #include "tools/bench/nvme_report.h"
 #include "tools/bench/replication_command.h"
+#include "tools/bench/vhost/vhost_command.h"
 
 namespace cairn::bench {
 namespace {
@@ -28,6 +29,7 @@ Examples:
   cairn-bench nvme --op read,write --overwrite --size 128KiB --depth 8 --json
   cairn-bench nvme --queues 8 --near                     one queue per reactor, with no cross-thread hops
   cairn-bench nvme 10.0.0.7 --against-local /dev/nvme0n1   the latency that the target adds to a local disk
+  cairn-bench vhost /run/vm1.sock --queues 4             the socket of 'cairn volume serve', in place of a guest
   cairn-bench replication                                one replica against three, on locally started nodes
   cairn-bench replication --address 10.0.0.7             the same over TCP and this address's RDMA device
   cairn-bench replication --overwrite --target tcp=10.0.0.7 --target rdma=10.0.1.7   existing clusters
@@ -156,6 +158,39 @@ int run_nvme(const Words& words) {
   return static_cast<int>(Exit::ok);
 }
 
+void add_load_options(CLI::App& command, Words& words) {
+  command.add_option("--op", words.operations, "read, write, or both (read)")
+      ->type_name("NAME,...")
+      ->delimiter(',')
+      ->check(CLI::IsMember({"read", "write"}));
+  command.add_option("--size", words.size, "size of each command (4KiB)")->type_name("SIZE");
+  command.add_option("--depth", words.depths, "commands in flight; may be a list (1,32)")
+      ->type_name("N,...")
+      ->delimiter(',')
+      ->check(CLI::Range(1, 1024));
+  command.add_option("--queues", words.queues, "number of I/O queues to spread the commands over (1)")
+      ->type_name("N")
+      ->check(CLI::Range(1, 64));
+  command.add_flag("--sequential", words.sequential, "use sequential instead of random offsets");
+  command.add_flag(
+      "--sleep", words.sleeps,
+      "sleep instead of polling while waiting for completions, for a target that shares this machine's cores");
+  command.add_option("--seconds", words.seconds, "how long to measure each combination (3)")
+      ->type_name("N")
+      ->check(CLI::Range(0.05, 3600.0));
+  command.add_option("--span", words.span, "use only this many bytes at the start of the volume (all of it)")
+      ->type_name("SIZE");
+  command.add_flag("--overwrite", words.overwrite, "allow writes, which destroy existing data");
+  command.add_flag("--json", words.json, "print JSON instead of a table");
+}
+
+const CLI::App* add_vhost(CLI::App& app, Words& words) {
+  auto* command = app.add_subcommand("vhost", "measure a vhost-user-blk socket, without a guest");
+  command->add_option("socket", words.target, "where 'cairn volume serve' listens")->required()->type_name("PATH");
+  add_load_options(*command, words);
+  return command;
+}
+
 void add_nvme(CLI::App& app, Words& words) {
   auto* nvme = app.add_subcommand("nvme", "measure an NVMe/TCP target");
   nvme->add_option("target", words.target, "the target's address (127.0.0.1:4420)")->type_name("HOST[:PORT]");
@@ -163,34 +198,12 @@ void add_nvme(CLI::App& app, Words& words) {
   nvme->add_option("--namespace", words.namespace_id, "the namespace ID (1)")->type_name("N");
   nvme->add_option("--host-nqn", words.host_nqn, "this host's NQN, for targets with a host access list")
       ->type_name("NQN");
-  nvme->add_option("--op", words.operations, "read, write, or both (read)")
-      ->type_name("NAME,...")
-      ->delimiter(',')
-      ->check(CLI::IsMember({"read", "write"}));
-  nvme->add_option("--size", words.size, "size of each command (4KiB)")->type_name("SIZE");
-  nvme->add_option("--depth", words.depths, "commands in flight; may be a list (1,32)")
-      ->type_name("N,...")
-      ->delimiter(',')
-      ->check(CLI::Range(1, 1024));
-  nvme->add_option("--queues", words.queues, "number of I/O queues to spread the commands over (1)")
-      ->type_name("N")
-      ->check(CLI::Range(1, 64));
-  nvme->add_flag("--sequential", words.sequential, "use sequential instead of random offsets");
-  nvme->add_flag(
-      "--sleep", words.sleeps,
-      "sleep instead of polling while waiting for completions, for a target that shares this machine's cores");
+  add_load_options(*nvme, words);
   nvme->add_flag("--near", words.near, "send each command on the queue whose reactor owns its data (Cairn only)");
-  nvme->add_option("--seconds", words.seconds, "how long to measure each combination (3)")
-      ->type_name("N")
-      ->check(CLI::Range(0.05, 3600.0));
-  nvme->add_option("--span", words.span, "use only this many bytes at the start of the volume (all of it)")
-      ->type_name("SIZE");
   nvme->add_option(
           "--against-local", words.local,
           "run the same workload on this local device or file, alternating with the target, and report the difference")
       ->type_name("DEVICE");
-  nvme->add_flag("--overwrite", words.overwrite, "allow writes, which destroy existing data");
-  nvme->add_flag("--json", words.json, "print JSON instead of a table");
 }
 
 const CLI::App* add_replication(CLI::App& app, ReplicationOptions& options) {
@@ -285,6 +298,7 @@ int run(int argc, char** argv) {
   app.require_subcommand(1);
   Words words;
   add_nvme(app, words);
+  const CLI::App* vhost = add_vhost(app, words);
   ReplicationOptions options;
   const CLI::App* replication = add_replication(app, options);
   NfsOptions nfs_options;
@@ -293,6 +307,10 @@ int run(int argc, char** argv) {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : static_cast<int>(Exit::usage);
+  }
+  if (vhost->parsed()) {
+    const auto plan = plan_of(words);
+    return plan ? run_vhost(words.target, *plan, words.json) : fail(Exit::usage, plan.error());
   }
   if (nfs->parsed()) return run_nfs(nfs_options);
   return replication->parsed() ? run_replication(options) : run_nvme(words);
