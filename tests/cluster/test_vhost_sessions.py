@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+"""The session of `cairn volume serve` through outages, a takeover, and the upgrade from an earlier format."""
+
+import pathlib
+import signal
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import release, suite, vhost  # noqa: E402
+from cairntest.cluster import Cluster, Member  # noqa: E402
+
+A, B, C = (letter * 4096 for letter in (b"a", b"b", b"c"))
+# Longer than every timeout after which a gateway fails a request.
+OUTAGE_SECONDS = 33
+
+
+class VhostSessionTest(vhost.VhostMixin, suite.unittest.TestCase):
+    def start_node(self, **more):
+        first = Member(**more)
+        self.cluster = Cluster(3, first=first)
+        self.addCleanup(self.cluster.__exit__, None)
+        self.members = self.cluster.nodes
+        first.start().answer("volume", "create", "v", "64MiB")
+        return first
+
+    def assert_outlasts(self, disk, victims, data):
+        for victim in victims:
+            victim.kill()
+        heads = [disk.hold_write(0, data), disk.submit(vhost.READ, 8 << 20, length=512)]
+        time.sleep(OUTAGE_SECONDS)
+        for victim in victims:
+            victim.start()
+        self.assertEqual([disk.wait(head)[0] for head in heads], [vhost.OK] * 2)
+        self.assertEqual(disk.read(0, 4096), data)
+
+    def assert_replaced_for_good(self, old, disk):
+        old.process.send_signal(signal.SIGSTOP)
+        try:
+            new, other = self.serve("v")
+            stale = disk.submit(vhost.WRITE, 0, A)
+            other.write(0, C)
+            new.stop()
+        finally:
+            old.process.send_signal(signal.SIGCONT)
+        self.assertEqual(disk.wait(stale)[0], vhost.IO_ERROR)
+        old.wait_for_log("all requests fail from now on")
+        new.start()
+        self.assertEqual(other.connect().read(0, 4096), C)
+        return new, other
+
+    def test_a_single_node_that_becomes_a_cluster(self):
+        first = self.start_node()
+        daemon, disk = self.assert_replaced_for_good(*self.serve("v"))
+        self.assert_outlasts(disk, [first], A)
+        self.cluster.start()
+        self.assertEqual(disk.read(0, 4096), A)
+        self.assert_refused(self.launch("v"), 5, "stop that one, or pass --read-only")
+        self.assert_outlasts(disk, self.members[:2], B)
+        self.cluster.wait_healthy()
+        daemon, disk = self.assert_replaced_for_good(daemon, disk)
+        self.assert_stops_in_an_outage(daemon, disk)
+
+    def assert_stops_in_an_outage(self, daemon, disk):
+        for member in self.members:
+            member.pause()
+        head = disk.hold_write(0, B)
+        daemon.stop()
+        for member in self.members:
+            member.resume()
+        daemon.start()
+        self.assertEqual(disk.connect().wait(head)[0], vhost.OK)
+        self.assertEqual(disk.read(0, 4096), B)
+
+    def test_a_node_that_requires_tls(self):
+        self.start_node(settings={"srpc.tls": "required", "srpc.keys": "required"})
+        self.assert_stops_in_an_outage(*self.serve("v"))
+
+    def test_an_earlier_format_is_refused(self):
+        first = self.start_node(command=[release.cairnd(release.FORMAT_2_COMMIT)])
+        self.assert_refused(self.launch("v"), 1, "cairn cluster upgrade")
+        release.replace(first)
+        self.assert_refused(self.launch("v"), 1, "cairn cluster upgrade")
+        first.answer("cluster", "upgrade")
+        self.serve("v")[1].write(0, A)
+
+
+if __name__ == "__main__":
+    suite.main()
