@@ -3,7 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstring>
+#include <array>
+#include <bit>
 
 #include "base/assert.h"
 #include "base/sha256.h"
@@ -19,9 +20,7 @@ constexpr Duration kCtdbConnectTime = seconds(5);
 constexpr Duration kShortestAbsence = seconds(15);
 
 Id128 fact_id(std::string_view node, std::string_view claim, std::string_view peer = "") {
-  Id128 id;
-  std::memcpy(id.bytes.data(), sha256(fmt::format("ctdb {} {} {}", node, claim, peer)).data(), id.bytes.size());
-  return id;
+  return std::bit_cast<std::array<Id128, 2>>(sha256(fmt::format("ctdb {} {} {}", node, claim, peer))).front();
 }
 
 }  // namespace
