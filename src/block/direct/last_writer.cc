@@ -3,8 +3,18 @@
 #include <set>
 #include <utility>
 
+#include "control/sealed.h"
+
 namespace cairn::block {
 namespace {
+
+constexpr uint8_t kWriterType = 39;
+constexpr uint8_t kWriterVersion = 1;
+
+Result<DirectClient> decode_writer(std::string_view stored) {
+  TRY(const std::string_view bytes, control::unseal(kWriterType, kWriterVersion, "a volume's last writer", stored));
+  return DirectClient::decode(bytes);
+}
 
 std::string writer_key(Id128 volume) { return "gw/writer/" + volume.to_string(); }
 
@@ -13,7 +23,7 @@ std::string writer_key(Id128 volume) { return "gw/writer/" + volume.to_string();
 Task<Result<uint64_t>> next_writer_generation(client::Client& client, Id128 volume, client::CallContext context) {
   CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), writer_key(volume), context));
   if (!stored) co_return uint64_t{1};
-  CO_TRY(const DirectClient last, DirectClient::decode(*stored));
+  CO_TRY(const DirectClient last, decode_writer(*stored));
   co_return last.generation + 1;
 }
 
@@ -21,10 +31,10 @@ Task<Result<bool>> record_writer(client::Client& client, DirectClient writer, St
                                  client::CallContext context) {
   const std::string key = writer_key(writer.volume);
   kv::Batch batch{.conditions = {{.key = key, .kind = kv::Condition::Kind::absent}},
-                  .mutations = {{key, writer.encode()}}};
+                  .mutations = {{key, control::seal(kWriterType, kWriterVersion, writer.encode())}}};
   CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), key, context));
   if (stored) {
-    CO_TRY(const DirectClient last, DirectClient::decode(*stored));
+    CO_TRY(const DirectClient last, decode_writer(*stored));
     if (last.generation > writer.generation) co_return false;
     if (last.generation == writer.generation) co_return last.identity == writer.identity;
     batch.conditions.front() = {.key = key, .kind = kv::Condition::Kind::equals, .value = *stored};
