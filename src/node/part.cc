@@ -131,7 +131,8 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
       nfs_front_(worker_.reactor(),
                  nfs::Server::Context{worker_.reactor(), pool_, registry_, storage_.files(), shared.wall_clock,
                                       lease_clock_, shared.directory.identity().cluster_id, shared.settings.nfs_lease,
-                                      delegation_policy_of(shared.settings), index, shared.resources.reactors}) {
+                                      delegation_policy_of(shared.settings), index, shared.resources.reactors,
+                                      [this, &shared] { return shared.on_local_nfs_mount(worker_.reactor()); }}) {
   key_copy_ = shared.store.view("flush/", shared.helpers, worker_.reactor(), key_copy_registry_, "");
   storage_.set_key_copy(*key_copy_);
   storage_.on_map([this](const control::ClusterMap& map) {

@@ -74,6 +74,7 @@ class Part final : private block::CatalogKeeper {
     Id128 life;  // of this process
     // Called on a part's thread when a shard has taken its device for failed: the others of that device must follow.
     std::function<void(Id128 device, const Error& why)> on_device_failed;
+    std::function<Task<void>(Reactor& home)> on_local_nfs_mount;  // see nfs::Server::Context
   };
 
   // On the main thread.

@@ -237,7 +237,8 @@ Result<void> Process::make_parts() {
                    .web = *web_,
                    .file_cache = file_cache_.emplace(resources_.file_cache_bytes),
                    .life = Id128::random(rng_),
-                   .on_device_failed = [this](Id128 device, const Error& why) { fence_device(device, why); }});
+                   .on_device_failed = [this](Id128 device, const Error& why) { fence_device(device, why); },
+                   .on_local_nfs_mount = [this](Reactor& home) { return nfs_port_.renew_now(*helpers_, home); }});
   for (uint32_t i = 0; i < count; ++i) {
     TRY(auto part, Part::create(*shared_, i, arena_->part(i, count)));
     parts_.push_back(std::move(part));

@@ -7,6 +7,7 @@
 
 #include "gateway/nfs/connection.h"
 #include "gateway/nfs/v3/mount.h"
+#include "gateway/nfs/v3/wire.h"
 #include "reactor/accept.h"
 
 namespace cairn::nfs {
@@ -92,6 +93,10 @@ Task<void> Server::answer(RpcCall& call) {
   } else if (head.program == kMountProgram) {
     co_await v3::serve_mount(call, context_.files, exports_);
   } else {
+    if (head.procedure == v3::kFsInfo && context_.on_local_mount &&
+        (call.peer.is_loopback() || host_of(call.peer) == host_of(call.local))) {
+      co_await context_.on_local_mount();
+    }
     co_await procedures_.serve(call);
     co_return;
   }

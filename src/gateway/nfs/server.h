@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 
 #include "base/metrics.h"
@@ -36,6 +37,9 @@ class Server {
     v4::DelegationPolicy delegation_policy;
     uint32_t reactor = 0;  // see steering.h
     uint32_t reactors = 1;
+    // An NFSv3 mount on this machine has started the kernel's lockd, which replaces the node in rpcbind. The mount
+    // waits for this, since a lock that reaches lockd hangs for good.
+    std::function<Task<void>()> on_local_mount{};
   };
 
   explicit Server(const Context& context);

@@ -30,14 +30,23 @@ Result<void> NfsPort::announce(const NodeSettings& settings, uint32_t reactors) 
   if (!address().valid()) return {};
   TRY(nfs::steer_connections(address(), reactors));
   if (settings.nfs_rpcbind_socket.empty()) return {};
-  rpcbind_.emplace(settings.nfs_rpcbind_socket, address());
+  {
+    const std::scoped_lock lock(registering_);
+    rpcbind_.emplace(settings.nfs_rpcbind_socket, address());
+  }
   // A client on this machine needs a real rpcbind, for its statd.
   needs_port_mapper_ = !renew_registration() && !address().is_loopback();
   renewals_ = std::jthread([this](const std::stop_token& stop) { keep_registered(stop); });
   return {};
 }
 
+Task<void> NfsPort::renew_now(OffloadPool& helpers, Reactor& home) {
+  co_await offload(helpers, home, [this] { renew_registration(); });
+}
+
 bool NfsPort::renew_registration() {
+  const std::scoped_lock lock(registering_);
+  if (!rpcbind_) return false;
   using Extent = nfs::RpcbindRegistration::Extent;
   const Result<Extent> extent = rpcbind_->renew();
   if (extent.code() == Errc::not_found) return false;
@@ -71,7 +80,9 @@ void NfsPort::keep_registered(const std::stop_token& stop) {
 
 void NfsPort::withdraw() {
   renewals_ = {};
+  const std::scoped_lock lock(registering_);
   if (rpcbind_) rpcbind_->remove();
+  rpcbind_.reset();
 }
 
 }  // namespace cairn::node

@@ -1,6 +1,7 @@
 // NfsPort: the node's NFS port, and its registration with rpcbind.
 #pragma once
 
+#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -9,6 +10,8 @@
 #include "gateway/nfs/rpcbind.h"
 #include "node/settings.h"
 #include "reactor/held_port.h"
+#include "reactor/offload.h"
+#include "reactor/task.h"
 
 namespace cairn::node {
 
@@ -23,6 +26,8 @@ class NfsPort {
   // When the reactors listen.
   Result<void> announce(const NodeSettings& settings, uint32_t reactors);
   void withdraw();
+  // On any reactor.
+  Task<void> renew_now(OffloadPool& helpers, Reactor& home);
   // After announce(): other machines can reach NFS, and no rpcbind tells them the lock manager's port.
   bool needs_port_mapper() const { return needs_port_mapper_; }
 
@@ -32,6 +37,7 @@ class NfsPort {
   void keep_registered(const std::stop_token& stop);
 
   HeldPort port_;
+  std::mutex registering_;  // guards rpcbind_ and last_logged_
   std::optional<nfs::RpcbindRegistration> rpcbind_;
   bool needs_port_mapper_ = false;
   std::string last_logged_;
