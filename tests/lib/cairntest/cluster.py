@@ -84,8 +84,11 @@ class Member(nodes.Node):
         return json.loads(self.cli("--json", "health").stdout)
 
     def etcd_pids(self):
-        tasks = pathlib.Path(f"/proc/{self.process.pid}/task")
-        return [int(pid) for task in tasks.iterdir() for pid in (task / "children").read_text().split()]
+        pids = []
+        for task in pathlib.Path(f"/proc/{self.process.pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # The thread has ended.
+                pids += map(int, (task / "children").read_text().split())
+        return pids
 
     def _signal_all(self, number):
         for pid in [self.process.pid, *self.etcd_pids()]:
