@@ -36,13 +36,14 @@ Task<void> reread_by_pages(ShardState* state, const ReadPlan* plan, mem::BufChai
   }
 }
 
-bool is_outdated(const ShardState& state, ChunkId id, const ReadPlan& plan) {
+bool any_replaced(const ShardState& state, ChunkId id, const ReadPlan& plan, std::span<const SpoiledPage> pages) {
   const auto found = state.chunks.find(id);
   if (found == state.chunks.end()) return true;
   for (const ReadPiece& piece : plan.pieces) {
     if (piece.source != ReadPiece::Source::device && piece.source != ReadPiece::Source::journal) continue;
-    for (uint32_t i = 0; i < piece.pages; ++i) {
-      if (!is_current(state, found->second, plan, piece, i)) return true;
+    for (const SpoiledPage& spoiled : pages) {
+      const uint32_t index = spoiled.page - piece.first_page;
+      if (index < piece.pages && !is_current(state, found->second, plan, piece, index)) return true;
     }
   }
   return false;
@@ -124,9 +125,9 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
       }
       Finding finding = check(id, *plan, memory);
       if (!finding.spoiled.empty()) pin = state_.slots.pin(id);
-      if (!finding.spoiled.empty() && !co_await refetch(state_, id, std::move(finding.spoiled), token)) {
-        if (token.cancelled()) co_return Error(token.reason());  // Another replica may well have the bytes.
-        if (is_outdated(state_, id, *plan)) continue;            // No replica keeps what a write has replaced.
+      if (!finding.spoiled.empty() && !co_await refetch(state_, id, finding.spoiled, token)) {
+        if (token.cancelled()) co_return Error(token.reason());          // Another replica may well have the bytes.
+        if (any_replaced(state_, id, *plan, finding.spoiled)) continue;  // No replica keeps what a write has replaced.
         if (!done) co_return done.error();
         co_return Error(Errc::corrupt,
                         fmt::format("chunk {}: data on the device does not match its checksum; the log has the offset",
