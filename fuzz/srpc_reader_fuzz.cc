@@ -20,7 +20,7 @@ namespace {
 using namespace cairn;
 using namespace cairn::srpc;
 
-constexpr size_t kMemory = size_t{2} << 20;
+constexpr size_t kMemory = size_t{8} << 20;
 constexpr size_t kLimit = size_t{1} << 20;
 
 struct World {
@@ -83,6 +83,12 @@ std::string read_all(World& world, std::span<const std::byte> input, uint64_t se
       }
       case stream::Reader::Step::need_bytes: {
         if (input.empty()) return story + (reader.at_boundary() ? "end" : "inside");
+        while (const Header* ahead = reader.wants_memory_ahead()) {
+          if (ahead->time_us % 4 == 3 || rng.chance(1, 8)) break;
+          auto buf = world.pool->try_alloc(ahead->data_bytes);
+          if (!buf) break;
+          reader.give_memory_ahead(mem::BufChain(*std::move(buf)));
+        }
         iovec vectors[4];
         const size_t n = reader.plan(vectors);
         ASSERT(n > 0 && n <= 4);
@@ -100,6 +106,8 @@ std::string read_all(World& world, std::span<const std::byte> input, uint64_t se
       }
       case stream::Reader::Step::failed:
         ASSERT(reader.failure().reason != CloseReason::none && !reader.failure().text.empty());
+        // Whether a broken promise is noticed depends on how much was read ahead.
+        if (reader.failure().text.contains("less padding")) return {};
         return story + std::string(close_reason_name(reader.failure().reason));
     }
   }
@@ -108,6 +116,7 @@ std::string read_all(World& world, std::span<const std::byte> input, uint64_t se
 // Every other input gets right checksums, so that the fuzzer gets past them.
 void repair(std::vector<std::byte>& bytes) {
   size_t at = 0;
+  size_t bundle_end = 0;
   while (bytes.size() - at >= kHeaderBytes) {
     WireHeader wire;
     std::memcpy(&wire, &bytes[at], sizeof wire);
@@ -121,7 +130,12 @@ void repair(std::vector<std::byte>& bytes) {
       const Le32 crc = crc32c(&bytes[at + kHeaderBytes], header->metadata_bytes);
       std::memcpy(&bytes[at + kHeaderBytes + header->metadata_bytes], &crc, sizeof crc);
     }
-    at += header->message_bytes();
+    if (header->kind == Kind::bundle) {
+      bundle_end = at + stream::bundle_prefix_bytes(*header);
+      at = std::min(bytes.size(), bundle_end - header->batch);
+    } else {
+      at += at < bundle_end && header->is_bulk() ? header->descriptor_bytes() : header->message_bytes();
+    }
   }
 }
 
@@ -136,7 +150,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (data[0] % 2 == 1) repair(bytes);
   const std::string whole = read_all(world, bytes, 0);
   const std::string in_pieces = read_all(world, bytes, seed);
-  ASSERT(whole == in_pieces);
+  ASSERT(whole == in_pieces || whole.empty() || in_pieces.empty());
   ASSERT(world.pool->free_bytes() == world.pool->total_bytes());
   return 0;
 }

@@ -33,9 +33,10 @@ class NetConnector final : public srpc::Connector {
 namespace {
 
 std::unique_ptr<srpc::Endpoint> make_endpoint(const std::shared_ptr<NetWire>& wire, int side, SimLoop& loop,
-                                              mem::Pool& pool, Scope& scope) {
+                                              mem::Pool& pool, Scope& scope, bool has_planted_bug = false) {
   return std::make_unique<srpc::stream::StreamEndpoint>(
-      srpc::stream::StreamEndpoint::Context{.loop = loop, .pool = pool, .scope = scope},
+      srpc::stream::StreamEndpoint::Context{
+          .loop = loop, .pool = pool, .scope = scope, .has_planted_bug = has_planted_bug},
       std::make_unique<NetStream>(wire, side, loop, wire->one_sided() ? &pool : nullptr));
 }
 
@@ -55,7 +56,7 @@ Task<Result<std::unique_ptr<srpc::Endpoint>>> NetConnector::connect(CancelToken 
   net_.simulator_.trace().event("net.connect", number, from_, to_);
   // The server's side begins on its own loop. Until then the wire has one end; closing it early is no harm.
   net_.places_[to_].loop->post(&arrive, new Arrival{&net_, to_, wire});
-  co_return make_endpoint(wire, 0, *place.loop, *place.pool, *place.scope);
+  co_return make_endpoint(wire, 0, *place.loop, *place.pool, *place.scope, net_.has_planted_bug);
 }
 
 void NetConnector::arrive(void* argument) {

@@ -50,6 +50,8 @@ class NetWire;
 
 class Net {
  public:
+  bool has_planted_bug = false;  // in clients' bundles (srpc/stream/output.h)
+
   using Node = uint32_t;
 
   explicit Net(Simulator& simulator) : simulator_(simulator) {}

@@ -35,6 +35,7 @@ class NetMoves final : public srpc::stream::OneSided {
   void keep(std::vector<mem::BufChain>&&) override {}
   void begin(std::unique_ptr<srpc::stream::Transfer> transfer) override;
   bool checked() const override { return true; }
+  size_t inline_payload() const override { return 16384; }
 
  private:
   struct Pull;

@@ -211,6 +211,7 @@ void ClientConnection::on_message(Incoming& message) {
     case Kind::upgrade_offer:
     case Kind::upgrade_answer:
     case Kind::upgrade_switch:
+    case Kind::bundle:
       return broken(CloseReason::bad_sequence, fmt::format("a server sent a message of kind {}", int(header.kind)));
   }
   if (!closing_) channel_.pump();

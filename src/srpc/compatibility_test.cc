@@ -19,7 +19,7 @@ namespace {
 using namespace srpc::testing;
 
 constexpr uint64_t kCompression = 1;  // whatever they may be called one day
-constexpr uint64_t kPriorities = 1 << 5;
+constexpr uint64_t kPriorities = 1 << 25;
 constexpr uint64_t kFarFuture = uint64_t{1} << 63;
 
 const std::vector<Protocol> kProtocols = {

@@ -88,6 +88,7 @@ void ServerConnection::on_message(Incoming& message) {
     case Kind::upgrade_offer:
     case Kind::upgrade_answer:
     case Kind::upgrade_switch:
+    case Kind::bundle:
       return close({CloseReason::bad_sequence, fmt::format("a client sent a message of kind {}", int(header.kind))});
   }
 }

@@ -68,8 +68,9 @@ enum class Kind : uint8_t {
   upgrade_offer = 14,   // client's: rdma::QpAddress
   upgrade_answer = 15,  // server's: rdma::QpAddress, or a status and a text
   upgrade_switch = 16,  // either's: the last message on TCP; client's with a status and a text: the upgrade is given up
+  bundle = 17,  // with kFeatureBundles, from transport to transport: several requests or replies (stream/bundle.h)
 };
-inline constexpr uint8_t kLastKind = 16;
+inline constexpr uint8_t kLastKind = 17;
 
 // What stands in front of a request's metadata, in this order (extensions.h). Counted in metadata_bytes.
 enum Extension : uint8_t {
@@ -102,9 +103,13 @@ struct Header {
   bool is_bulk() const { return data_bytes >= kBulkBytes && !elsewhere; }
   size_t crc_count() const { return unchecked ? 0 : (data_bytes + kCrcPage - 1) / kCrcPage; }
   size_t stream_bytes() const { return elsewhere ? 0 : data_bytes; }  // of the data
+  // Header, metadata and checksums.
+  size_t descriptor_bytes() const {
+    return kHeaderBytes + (metadata_bytes == 0 ? 0 : metadata_bytes + 4) + 4 * crc_count();
+  }
   // Where the data starts, counted from the header's first byte.
   size_t prefix_bytes() const {
-    const size_t used = kHeaderBytes + (metadata_bytes == 0 ? 0 : metadata_bytes + 4) + 4 * crc_count();
+    const size_t used = descriptor_bytes();
     const size_t padded = kWindow << pad_shift;
     return is_bulk() && used < padded ? padded : used;
   }
@@ -160,7 +165,8 @@ enum Feature : uint64_t {
   kFeatureRdma = 4,       // a transport's, which adds it by itself: Endpoint::features()
   kFeatureSequences = 8,  // calls with a sequence are executed once, also when they are repeated (extensions.h)
   kFeatureTrace = 16,     // requests and notices may name a trace
-  kFeatures = kFeatureNotices | kFeaturePush | kFeatureSequences | kFeatureTrace,  // of this build
+  kFeatureBundles = 32,   // messages with little payload may travel as one
+  kFeatures = kFeatureNotices | kFeaturePush | kFeatureSequences | kFeatureTrace | kFeatureBundles,  // of this build
 };
 
 // What one side speaks. There to be changed by tests, which let a newer version talk with an older one; and by nobody

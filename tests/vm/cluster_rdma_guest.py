@@ -14,7 +14,7 @@ import time
 from initiator import sh
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import cluster, node, s3  # noqa: E402
+from cairntest import cluster, node, nvme, s3  # noqa: E402
 
 ADDRESS = "10.9.0.1"
 MIB = 1 << 20
@@ -97,6 +97,23 @@ def write_over_rdma(members, objects):
     raise AssertionError("the connections between the nodes do not stay on RDMA")
 
 
+def count_small_writes(members):
+    """Each hop of a 4 KiB write is one SEND and its response."""
+    writes = 100
+    members[0].answer("volume", "create", "small", "16MiB", timeout=2 * LONG)
+    with nvme.Host(members[0].endpoint("nvmf"), "nqn.2026-12.io.cairn:default", 1, 1, LONG) as host:
+        host.write(0, bytes(4096))
+        time.sleep(2)  # The new connection is upgraded.
+        before = sum(map(counters, members), collections.Counter())
+        for number in range(writes):
+            host.write(number * 4096, os.urandom(4096))
+        grown = sum(map(counters, members), collections.Counter()) - before
+    sends, reads, calls = (grown[f"srpc_{name}_total"] for name in ("rdma_sends", "rdma_reads", "server_calls"))
+    say(f"{writes} writes of 4 KiB: {calls:.0f} calls, {sends:.0f} SENDs, {reads:.0f} READs")
+    assert grown["srpc_rdma_send_bytes_total"] >= 2 * writes * 4096, "the payload travels in SENDs"
+    assert reads == 0 and sends < 2.2 * calls
+
+
 def replicated_write():
     make_device()
     objects = {f"object{number}": random.Random(number).randbytes(OBJECT_BYTES) for number in range(OBJECTS)}
@@ -120,6 +137,7 @@ def replicated_write():
             # The counter includes the health reports that nodes exchange, some 300 bytes a second.
             assert each["mem_payload_bytes_copied_total"] < OBJECT_BYTES // 16, "no payload is copied"
 
+        count_small_writes(formed.nodes)
         first.kill()
         say("the first node is killed")
         for number, (key, body) in enumerate(objects.items()):

@@ -54,6 +54,7 @@ class Link final : private SendQueue::Retired, private OneSidedQueue::Poster, pr
   uint32_t number() const { return number_; }
   Role role() const { return role_; }
   bool shares() const { return shared_ != nullptr; }
+  size_t inline_payload() const { return options_.inline_payload; }
   Rail& rail() const { return rail_; }
   const QpAddress& local() const { return local_; }
   QpAddress& local() { return local_; }  // before the peer is told

@@ -10,7 +10,7 @@ namespace cairn::srpc::rdma {
 // Where a device can't do as much it is less.
 struct QueueOptions {
   uint16_t slots = 32;         // receives that are kept posted; slot.h has the limits
-  uint32_t slot_bytes = 4096;  // of each, header included
+  uint32_t slot_bytes = 4480;  // of each, header included: a page fits, and seven links fit a slab
   // Of a server, for all its connections over one rail: receives that they share (shared_receives.h). Each takes
   // part with 4 of them and up to `slots` while it is busy. 0: each has its own.
   uint32_t shared_slots = 0;
@@ -23,6 +23,8 @@ struct QueueOptions {
   Duration port_grace = milliseconds(300);
   // For what was sent before the end to arrive.
   Duration drain = milliseconds(250);
+  // A request's payload up to this size travels in the slots, which copies it and saves the READ's round trip.
+  uint32_t inline_payload = 16384;
 };
 
 }  // namespace cairn::srpc::rdma

@@ -149,6 +149,13 @@ TEST_P(RdmaEndpoint, CallsOfAllSizes) {
   EXPECT_EQ(fabric.rnr_waits(), 0U);
 }
 
+TEST_P(RdmaEndpoint, SmallPayloadNeedsNoRead) {
+  int good = 0;
+  client_host.run(&echo_many, channel.get(), &client_host.pool, std::vector<size_t>{4096, 16'384}, false, &good);
+  EXPECT_EQ(good, 2);
+  EXPECT_EQ(server.metric("srpc_rdma_reads_total"), 0U);
+}
+
 // Payload goes from one side's memory to the other's.
 TEST_P(RdmaEndpoint, CopiesNoAlignedPayload) {
   int good = 0;

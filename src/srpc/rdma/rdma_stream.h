@@ -42,6 +42,7 @@ class RdmaStream final : public stream::GroupedStream,
   void keep(std::vector<mem::BufChain>&& memory) override;
   void begin(std::unique_ptr<stream::Transfer> transfer) override;
   bool checked() const override { return true; }
+  size_t inline_payload() const override { return link_->inline_payload(); }
 
  private:
   friend class RdmaPollGroup;

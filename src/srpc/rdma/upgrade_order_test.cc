@@ -123,7 +123,7 @@ TEST_F(UpgradeOrder, CostsTheSameEitherWay) {
   EXPECT_EQ(rdma_first.copied, 0U);
   EXPECT_EQ(tcp_first.copied, 0U);
   const uint64_t payload = 8 * kCalls * (kSizes[0] + kSizes[1]);
-  EXPECT_EQ(rdma_first.read, payload);
+  EXPECT_EQ(rdma_first.read, 8 * kCalls * kSizes[1]) << "a page travels with its request";
   EXPECT_EQ(rdma_first.written, payload);
   EXPECT_EQ(tcp_first, rdma_first);
 }

@@ -49,6 +49,9 @@ class MovedPayload::Pull final : public Transfer {
     if (ok) {
       (*self_)->on_pulled(*this);
     } else {
+      for (const auto& [pulls, queued] : std::exchange((*self_)->queued_, {}))
+        (*self_)->pulling_bytes_ -= queued->header.data_bytes;
+      ++(*self_)->pulls_ended_;
       (*self_)->owner_->on_pull_failed();
     }
   }
@@ -76,7 +79,8 @@ class MovedPayload::Push final : public Transfer {
 std::span<const std::byte> MovedPayload::name(OneSided& side, Header& header, const mem::BufChain& data,
                                               mem::BufChain&& reply_memory) {
   pieces_.clear();
-  const bool data_named = data.size() >= kMinMoved && side.name(data, kMaxPieces / 2, pieces_);
+  const bool data_named =
+      data.size() >= kMinMoved && data.size() > side.inline_payload() && side.name(data, kMaxPieces / 2, pieces_);
   if (!data_named) pieces_.clear();
   const size_t data_pieces = pieces_.size();
   const bool reply_named = reply_memory.size() >= kMinMoved && side.name(reply_memory, kMaxPieces / 2, pieces_);
@@ -122,13 +126,27 @@ void MovedPayload::requested(uint64_t request_id, std::span<const RemotePiece> r
   if (!reply_pieces.empty()) reply_pieces_[request_id].assign(reply_pieces.begin(), reply_pieces.end());
 }
 
-void MovedPayload::pull(OneSided& side, Incoming& message, std::span<const RemotePiece> pieces,
-                        std::span<const std::byte> checksum_table) {
-  ASSERT(message.data.size() == message.header.data_bytes);
+std::unique_ptr<MovedPayload::Pulled> MovedPayload::copy_of(const Incoming& message) {
   auto kept = std::make_unique<Pulled>();
   kept->header = message.header;
   kept->metadata.assign(message.metadata.begin(), message.metadata.end());
+  kept->damaged = message.damaged;
   kept->arrived = message.arrived;
+  return kept;
+}
+
+bool MovedPayload::queue_behind_pulls(Incoming& message) {
+  if (pulls_ended_ == pulls_begun_ || message.no_memory) return false;
+  pulling_bytes_ += message.header.data_bytes;
+  queued_.emplace_back(pulls_begun_, copy_of(message)).second->data = std::move(message.data);
+  return true;
+}
+
+void MovedPayload::pull(OneSided& side, Incoming& message, std::span<const RemotePiece> pieces,
+                        std::span<const std::byte> checksum_table) {
+  ASSERT(message.data.size() == message.header.data_bytes);
+  auto kept = copy_of(message);
+  ++pulls_begun_;
   pulling_bytes_ += message.header.data_bytes;
   side.begin(std::make_unique<Pull>(self_, std::move(kept), std::move(message.data), pieces, checksum_table));
 }
@@ -152,6 +170,10 @@ void MovedPayload::on_pulled(Pull& pull) {
   pull.message->damaged = !pull.message->header.unchecked && !matches(pull.local, pull.table);
   if (!pull.message->damaged) pull.message->data = std::move(pull.local);
   pulled_.push_back(std::move(pull.message));
+  for (++pulls_ended_; !queued_.empty() && queued_.front().first <= pulls_ended_; queued_.pop_front()) {
+    pulling_bytes_ -= queued_.front().second->header.data_bytes;
+    pulled_.push_back(std::move(queued_.front().second));
+  }
   owner_->on_pulled();
 }
 
@@ -177,6 +199,7 @@ void MovedPayload::push(OneSided& side, Header& reply, const mem::BufChain& data
 void MovedPayload::forget() {
   *self_ = nullptr;
   pulled_.clear();
+  queued_.clear();
   reply_pieces_.clear();
 }
 

@@ -71,6 +71,8 @@ class MovedPayload {
   // Begins to fetch the data of a message, into the memory that it has been given. `message` is copied.
   void pull(OneSided& side, Incoming& message, std::span<const RemotePiece> pieces,
             std::span<const std::byte> checksum_table);
+  // For a message whose data came in the stream, which must not overtake those. False: it can be delivered now.
+  bool queue_behind_pulls(Incoming& message);
   bool may_pull() const { return pulling_bytes_ < kMaxPulling; }
   // Before a reply is sent: pushes its data if its request named memory for it; then `reply` says so.
   void push(OneSided& side, Header& reply, const mem::BufChain& data);
@@ -101,6 +103,7 @@ class MovedPayload {
     Time arrived;
   };
 
+  static std::unique_ptr<Pulled> copy_of(const Incoming& message);
   void on_pulled(Pull& pull);
 
   Owner* owner_;
@@ -111,6 +114,9 @@ class MovedPayload {
   std::unordered_map<uint64_t, Named> named_;  // by request id
   std::unordered_map<uint64_t, std::vector<RemotePiece>> reply_pieces_;
   std::deque<std::unique_ptr<Pulled>> pulled_;
+  std::deque<std::pair<uint64_t, std::unique_ptr<Pulled>>> queued_;  // until so many pulls have ended
+  uint64_t pulls_begun_ = 0;
+  uint64_t pulls_ended_ = 0;
   std::unique_ptr<Pulled> taken_;
   size_t pulling_bytes_ = 0;
   std::shared_ptr<size_t> pushing_bytes_ = std::make_shared<size_t>(0);

@@ -64,6 +64,8 @@ class OneSided {
   virtual void begin(std::unique_ptr<Transfer> transfer) = 0;
   // Payload that is moved this way has checksums, also where none are known yet.
   virtual bool checked() const = 0;
+  // A request's payload up to this size stays in the stream, where a pull would cost another round trip.
+  virtual size_t inline_payload() const { return 0; }
 
  protected:
   ~OneSided() = default;

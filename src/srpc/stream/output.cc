@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "mem/checksums.h"
 #include "mem/copy.h"
+#include "srpc/stream/bundle.h"
 
 namespace cairn::srpc::stream {
 namespace {
@@ -19,6 +20,8 @@ constexpr uint32_t kCalmAfter = 64;
 constexpr size_t kCompactAt = 256 * 1024;
 constexpr size_t kCompactItemsAt = 1024;
 constexpr size_t kFirstBuffer = 4096;
+// With more payload than this, a receive of its own costs a message next to nothing.
+constexpr size_t kBundleUpTo = 64 << 10;
 
 // One entry for each page, from the start of `table`.
 void write_checksums(const mem::BufChain& data, std::span<std::byte> table) {
@@ -59,9 +62,8 @@ void Output::write(const Header& header, std::span<const std::byte> metadata, st
   }
   if (!header.unchecked) write_checksums(data, out.subspan(filled));
   if (header.is_bulk()) {
-    const size_t prefix = header.prefix_bytes();
     filled += sizeof(Le32) * header.crc_count();
-    std::ranges::fill(out.subspan(filled, prefix - filled), std::byte{0});  // the padding
+    std::ranges::fill(out.subspan(filled), std::byte{0});  // the padding
   }
   if (!with_data) return;
   size_t to = out.size() - data.size();
@@ -96,6 +98,7 @@ void Output::add(Header header, std::span<const std::byte> metadata, std::span<c
                  mem::BufChain&& data) {
   ASSERT(data.size() <= kMaxData && (!header.unchecked || header.elsewhere));
   ASSERT(metadata.size() <= kMaxMetadata);
+  if (bundle_.members > 0) end_bundle();
   header.metadata_bytes = static_cast<uint16_t>(metadata.size() + memory_block.size());
   header.data_bytes = static_cast<uint32_t>(data.size());
   header.batch = 0;
@@ -107,8 +110,7 @@ void Output::add(Header header, std::span<const std::byte> metadata, std::span<c
   write(header, metadata, memory_block, data, inline_data && !header.elsewhere, extend(bytes));
   if (header.elsewhere) data.clear();
 
-  if (empty() || items_.back().sealed || !items_.back().data.empty()) items_.emplace_back();
-  Item& item = items_.back();
+  Item& item = open_item();
   item.bytes += bytes;
   if (!bulk) {
     if (item.first_bytes == 0) item.first_bytes = prefix + header.stream_bytes();
@@ -120,6 +122,60 @@ void Output::add(Header header, std::span<const std::byte> metadata, std::span<c
   } else {
     item.data = std::move(data);
   }
+}
+
+Output::Item& Output::open_item() {
+  if (first_ == items_.size() || items_.back().sealed || !items_.back().data.empty()) items_.emplace_back();
+  return items_.back();
+}
+
+bool Output::add_to_bundle(Header header, std::span<const std::byte> metadata, mem::BufChain& data) {
+  const bool bulk = data.size() >= kBulkBytes;
+  if (data.size() > (bulk ? kBundleUpTo : kCopyUpTo) || (!bulk && bundle_.members == 0)) return false;
+  if (header.kind != Kind::request && header.kind != Kind::reply) return false;
+  ASSERT(metadata.size() <= kMaxMetadata && !header.elsewhere && !header.names_memory);
+  header.metadata_bytes = static_cast<uint16_t>(metadata.size());
+  header.data_bytes = static_cast<uint32_t>(data.size());
+  const size_t bytes = header.descriptor_bytes() + (bulk ? 0 : data.size());
+  if (bundle_.members == kMaxBundleMembers || bundle_.descriptors.size() + bytes > kMaxBundleDescriptors ||
+      bundle_.data.size() + data.size() > kMaxBundleData) {
+    if (!bulk) return false;
+    end_bundle();
+  }
+  if (has_planted_bug_ && bulk && data.size() <= bundle_.data.size()) data = bundle_.data.slice(0, data.size());
+  ++bundle_.members;
+  bundle_.version = header.version;
+  bundle_.descriptors.resize(bundle_.descriptors.size() + bytes);
+  write(header, metadata, {}, data, !bulk, std::span(bundle_.descriptors).last(bytes));
+  mem::BufChain taken = std::exchange(data, {});
+  if (bulk) bundle_.data.append(std::move(taken));
+  return true;
+}
+
+void Output::end_bundle() {
+  Header header;
+  header.kind = Kind::bundle;
+  header.version = bundle_.version;
+  header.batch = static_cast<uint32_t>(bundle_.descriptors.size());
+  header.pad_shift = promised_shift_;
+  // The next bundle is likely as large, and padding costs less than a second receive for its descriptors.
+  const size_t expected = kHeaderBytes + size_t{header.batch} * (bundle_.members > 1 ? 2 : 1);
+  if (promised_shift_ > 0) --promised_shift_;
+  while (promised_shift_ < kMaxWindowShift && kWindow << promised_shift_ < expected) ++promised_shift_;
+  header.window_shift = promised_shift_;
+  calm_messages_ = 0;
+
+  const std::span<std::byte> out = extend(bundle_prefix_bytes(header));
+  std::ranges::fill(out.first(out.size() - header.batch), std::byte{0});
+  encode_header(header, out);
+  // cairn-allow(memcpy): framing or metadata, never payload
+  std::memcpy(out.last(header.batch).data(), bundle_.descriptors.data(), header.batch);
+  queued_bytes_ += out.size() + bundle_.data.size();
+  Item& item = open_item();
+  item.bytes += out.size();
+  item.data = std::exchange(bundle_.data, {});
+  bundle_.descriptors.clear();
+  bundle_.members = 0;
 }
 
 std::span<std::byte> Output::extend(size_t bytes) {
@@ -138,6 +194,7 @@ void Output::seal(Item& item, size_t at) {
 }
 
 size_t Output::gather(std::span<iovec> out) {
+  if (bundle_.members > 0) end_bundle();
   size_t n = 0;
   size_t at = front_;
   size_t skip = sent_;
@@ -158,7 +215,7 @@ size_t Output::gather(std::span<iovec> out) {
 }
 
 void Output::advance(size_t n) {
-  ASSERT(n <= queued_bytes_);
+  ASSERT(n <= queued_bytes_ && bundle_.members == 0);
   queued_bytes_ -= n;
   sent_ += n;
   while (!empty()) {
@@ -185,6 +242,7 @@ void Output::compact() {
 }
 
 void Output::clear() {
+  if (bundle_.members > 0) bundle_ = {};
   items_.clear();
   first_ = 0;
   front_ = 0;

@@ -28,6 +28,12 @@ class Output {
   void add(Header header, std::span<const std::byte> metadata, std::span<const std::byte> memory_block,
            mem::BufChain&& data);
 
+  // In place of add(), for a peer with kFeatureBundles. The bundle ends with the next add() or gather(). False: the
+  // message is of no use in a bundle, and nothing was taken.
+  bool add_to_bundle(Header header, std::span<const std::byte> metadata, mem::BufChain& data);
+  // For the simulator to find: a member gets the payload of the bundle's first.
+  void plant_bug() { has_planted_bug_ = true; }
+
   // Payload up to this is copied: that costs less than another piece in the system call.
   static constexpr size_t kCopyUpTo = 1024;
   // For a message with no more payload than that which is sent at once, while nothing is queued: its bytes, valid until
@@ -35,8 +41,8 @@ class Output {
   std::span<const std::byte> encode(Header header, std::span<const std::byte> metadata, const mem::BufChain& data);
   void keep(std::span<const std::byte> encoded, size_t sent);
 
-  bool empty() const { return first_ == items_.size(); }
-  size_t queued_bytes() const { return queued_bytes_; }
+  bool empty() const { return first_ == items_.size() && bundle_.members == 0; }
+  size_t queued_bytes() const { return queued_bytes_ + bundle_.descriptors.size() + bundle_.data.size(); }
   // The next pieces to send; valid until the next call of add or advance. 0 when empty.
   size_t gather(std::span<iovec> out);
   // The first `n` bytes are sent.
@@ -52,6 +58,16 @@ class Output {
     bool sealed = false;  // part of it has been gathered: its bytes don't change any more
   };
 
+  struct Bundle {
+    size_t members = 0;
+    uint8_t version = 0;
+    std::vector<std::byte> descriptors;
+    mem::BufChain data;
+  };
+
+  void end_bundle();
+  // The item that more bytes can join.
+  Item& open_item();
   // Sets what the header says about this and the following messages.
   void promise(Header& header);
   // Everything in front of the payload, and that too if `with_data`.
@@ -72,6 +88,8 @@ class Output {
   size_t first_ = 0;
   size_t sent_ = 0;  // of the first item
   size_t queued_bytes_ = 0;
+  Bundle bundle_;  // behind all items
+  bool has_planted_bug_ = false;
   uint8_t promised_shift_ = 0;
   uint32_t calm_messages_ = 0;  // without bulk between them
 };

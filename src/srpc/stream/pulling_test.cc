@@ -89,7 +89,8 @@ class PullingTest : public ::testing::Test, private EndpointEvents {
   mem::BufChain memory_for(const Header& header) override { return room.slice(0, header.data_bytes); }
   void on_message(Incoming& message) override {
     ++messages;
-    EXPECT_TRUE(message.header.kind == Kind::ping || message.data.size() == kMaxData);
+    EXPECT_TRUE(message.header.kind == Kind::ping || message.data.size() == message.header.data_bytes);
+    sizes.push_back(message.data.size());
   }
   void on_closed(const Close& why) override { closed = why; }
 
@@ -112,9 +113,25 @@ class PullingTest : public ::testing::Test, private EndpointEvents {
   mem::BufChain room;
   LateStream::Wire wire;
   size_t messages = 0;
+  std::vector<size_t> sizes;
   std::optional<Close> closed;
   std::optional<StreamEndpoint> endpoint;
 };
+
+TEST_F(PullingTest, PayloadInTheStreamDoesNotOvertakeAPull) {
+  const Header header{.data_bytes = 4096, .request_id = 2};
+  Bytes small(header.message_bytes());
+  encode_header(header, small);
+  const Le32 crc = crc32c(std::span(small).last(4096));
+  std::memcpy(small.data() + kHeaderBytes, &crc, sizeof crc);
+  for (const Bytes& request : {largest_request(), small, largest_request()}) wire.arrive(request);
+  EXPECT_EQ(messages, 0U);
+  wire.end_oldest(true);
+  EXPECT_EQ(sizes, (std::vector<size_t>{kMaxData, 4096}));
+  wire.end_oldest(true);
+  wire.arrive(small);
+  EXPECT_EQ(messages, 4U);
+}
 
 TEST_F(PullingTest, IsReadAgainWhenThereIsRoom) {
   ASSERT_NO_FATAL_FAILURE(fill());

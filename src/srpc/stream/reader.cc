@@ -23,6 +23,7 @@ Reader::Reader(Counter& copied) : copied_(copied) {}
 Reader::Step Reader::next(Incoming& out) {
   if (phase_ == Phase::given) consume();
   if (phase_ == Phase::header && staged() >= kHeaderBytes) decode();
+  if (phase_ == Phase::prefix && header_.kind == Kind::bundle && staged() >= prefix_) open_bundle();
   if (phase_ == Phase::prefix && staged() >= prefix_) check_prefix();
   switch (phase_) {
     case Phase::header:
@@ -42,15 +43,10 @@ Reader::Step Reader::next(Incoming& out) {
 }
 
 void Reader::decode() {
+  if (!bundle_.empty()) return begin_member();
   auto header =
       decode_header(std::span<const std::byte, kHeaderBytes>(stage_.data() + begin_, kHeaderBytes), highest_version_);
-  if (!header) {
-    const Errc code = header.error().code();
-    const CloseReason reason = code == Errc::unsupported ? CloseReason::bad_version
-                               : code == Errc::too_large ? CloseReason::too_large
-                                                         : CloseReason::bad_header;
-    return fail(reason, header.error().message());
-  }
+  if (!header) return fail(header.error());
   header_ = *header;
   if (header_.data_bytes > max_data_) {
     return fail(CloseReason::too_large,
@@ -61,9 +57,40 @@ void Reader::decode() {
     return fail(CloseReason::bad_sequence, "a message has out-of-band data, which this connection doesn't support");
   }
   phase_ = Phase::prefix;
+  if (header_.kind == Kind::bundle) {
+    if (header_.batch > kMaxBundleDescriptors || header_.metadata_bytes != 0) {
+      return fail(CloseReason::bad_header, "a bundle has invalid lengths");
+    }
+    window_ = prefix_ = bundle_prefix_bytes(header_);
+    after_ = kWindow << header_.window_shift;
+    return;
+  }
   prefix_ = header_.prefix_bytes();
   after_ = std::min<size_t>(header_.batch, kMaxReadAhead) + (kWindow << header_.window_shift);
   window_ = header_.is_bulk() ? prefix_ : std::max(window_, prefix_ + header_.stream_bytes() + after_);
+}
+
+void Reader::open_bundle() {
+  if (staged() > prefix_) return fail(CloseReason::bad_header, "a bundle has less padding than its sender promised");
+  begin_ += prefix_ - header_.batch;
+  const Result<void> opened = bundle_.open(stage(0, staged()), highest_version_, max_data_);
+  if (!opened) return fail(opened.error());
+  begin_member();
+}
+
+void Reader::begin_member() {
+  IncomingBundle::Member member = bundle_.take();
+  header_ = member.header;
+  data_ = std::move(member.memory);
+  received_ = member.received;
+  prefix_ = header_.descriptor_bytes();
+  in_bundle_ = true;
+  phase_ = Phase::prefix;
+}
+
+// Behind a bulk member's descriptor stands the next one.
+size_t Reader::staged_payload() const {
+  return in_bundle_ && header_.is_bulk() ? 0 : std::min<size_t>(staged() - prefix_, header_.data_bytes);
 }
 
 void Reader::check_prefix() {
@@ -77,6 +104,10 @@ void Reader::check_prefix() {
   }
   if (!read_memory_block()) return fail(CloseReason::bad_header, "a request has an invalid memory descriptor");
   phase_ = header_.data_bytes == 0 ? Phase::done : Phase::memory;
+  if (!in_bundle_ || data_.empty()) return;
+  phase_ = Phase::data;
+  check_payload(0, received_);
+  if (received_ == header_.data_bytes) end_payload();
 }
 
 bool Reader::read_memory_block() {
@@ -127,7 +158,7 @@ void Reader::skip_payload() {
   skipping_ = true;
   phase_ = Phase::done;
   if (header_.elsewhere) return;
-  from_stage_ = std::min<size_t>(staged() - prefix_, header_.data_bytes);
+  from_stage_ = staged_payload();
   received_ = from_stage_;
   if (received_ == header_.data_bytes) return;
   nothing_.resize(kMaxReadAhead);
@@ -135,7 +166,7 @@ void Reader::skip_payload() {
 }
 
 void Reader::copy_from_stage() {
-  from_stage_ = std::min<size_t>(staged() - prefix_, header_.data_bytes);
+  from_stage_ = staged_payload();
   size_t at = 0;
   while (at < from_stage_) {
     iovec piece;
@@ -193,8 +224,9 @@ void Reader::consume() {
   const size_t used = prefix_ + from_stage_;
   ASSERT(used <= staged());
   begin_ += used;
-  window_ = std::max(window_ > used ? window_ - used : 0, after_);
-  if (header_.is_bulk()) window_ = after_;
+  // The window counts bytes of the stream, also those of a payload that went past the stage.
+  window_ = std::max(window_ - std::min(window_, prefix_ + header_.stream_bytes()), after_);
+  if (std::exchange(in_bundle_, false) || header_.is_bulk()) window_ = after_;
   if (begin_ == end_) begin_ = end_ = 0;
   received_ = 0;
   from_stage_ = 0;
@@ -232,6 +264,7 @@ size_t Reader::plan(std::span<iovec> out) {
     size_t planned = received_;
     for (const iovec& piece : out.first(n)) planned += piece.iov_len;
     if (planned < header_.data_bytes) return n;
+    if (in_bundle_ && !bundle_.plan(out.first(out.size() - 1), n)) return n;
     want = staged() + after_;
   } else {
     // Never less than what this message itself needs.
@@ -252,10 +285,18 @@ void Reader::advance(size_t n, Time now) {
     if (!skipping_) check_payload(received_, payload);
     received_ += payload;
     n -= payload;
+    if (in_bundle_) n = bundle_.advance(n);
     if (received_ == header_.data_bytes) end_payload();
   }
   end_ += n;
   ASSERT(end_ <= stage_.size());
+}
+
+void Reader::fail(const Error& error) {
+  const CloseReason reason = error.code() == Errc::unsupported ? CloseReason::bad_version
+                             : error.code() == Errc::too_large ? CloseReason::too_large
+                                                               : CloseReason::bad_header;
+  fail(reason, error.message());
 }
 
 void Reader::fail(CloseReason reason, std::string text) {

@@ -26,6 +26,7 @@
 #include "mem/buf_chain.h"
 #include "mem/checksums.h"
 #include "srpc/close_reason.h"
+#include "srpc/stream/bundle.h"
 #include "srpc/stream/one_sided.h"
 #include "srpc/transport.h"
 #include "srpc/wire.h"
@@ -68,6 +69,9 @@ class Reader {
   void give_memory(mem::BufChain&& memory);
   // In its place: the payload is read and thrown away, and the message comes without it (Incoming::no_memory).
   void skip_payload();
+  // Before plan(): a later message of the same bundle whose payload could arrive now if it had memory; or null.
+  const Header* wants_memory_ahead() { return bundle_.empty() ? nullptr : bundle_.lacks_memory(); }
+  void give_memory_ahead(mem::BufChain&& memory) { bundle_.give_memory(std::move(memory)); }
 
   // After `failed`.
   const Close& failure() const { return failure_; }
@@ -95,7 +99,10 @@ class Reader {
   std::span<const std::byte> stage(size_t offset, size_t size) const { return {stage_.data() + begin_ + offset, size}; }
   size_t table_offset() const { return kHeaderBytes + (header_.metadata_bytes == 0 ? 0 : header_.metadata_bytes + 4); }
   void decode();
+  void open_bundle();
+  void begin_member();
   void check_prefix();
+  size_t staged_payload() const;
   // Sets pieces_. False: the memory block makes no sense.
   bool read_memory_block();
   void copy_from_stage();
@@ -106,6 +113,7 @@ class Reader {
   void consume();
   void reserve_stage(size_t bytes);
   void fail(CloseReason reason, std::string text);
+  void fail(const Error& error);
 
   Counter& copied_;
   Phase phase_ = Phase::header;
@@ -136,6 +144,8 @@ class Reader {
   size_t data_pieces_ = 0;   // the first of them
   size_t memory_block_ = 0;  // its bytes, at the end of the metadata
   Time last_advance_;
+  IncomingBundle bundle_;
+  bool in_bundle_ = false;  // the current message is a member
 };
 
 }  // namespace cairn::srpc::stream

@@ -31,7 +31,13 @@ class ReaderTest : public ::testing::Test {
       std::ranges::fill(buf.writable_bytes(), static_cast<std::byte>(id));
       data.append(std::move(buf));
     }
-    output.add(header, std::vector<std::byte>(metadata_bytes, static_cast<std::byte>(id)), {}, std::move(data));
+    const std::vector<std::byte> metadata(metadata_bytes, static_cast<std::byte>(id));
+    if (!bundles || !output.add_to_bundle(header, metadata, data)) output.add(header, metadata, {}, std::move(data));
+  }
+  void give_ahead(size_t most) {
+    for (; most > 0 && reader.wants_memory_ahead() != nullptr; --most) {
+      reader.give_memory_ahead(mem::BufChain(*pool.try_alloc(reader.wants_memory_ahead()->data_bytes)));
+    }
   }
   // At most `most` bytes go over.
   void carry(size_t most) {
@@ -91,6 +97,7 @@ class ReaderTest : public ::testing::Test {
   Reader reader{pool.copied()};
   uint64_t received = 0;
   int64_t now = 0;
+  bool bundles = false;
 };
 
 // The queue never runs empty for long, so its sent front is given up in between, and messages are cut anywhere.
@@ -110,6 +117,76 @@ TEST_F(ReaderTest, ReadsWhatIsSentInPiecesOfAnySize) {
     take_all();
   }
   EXPECT_EQ(received, sent);
+}
+
+TEST_F(ReaderTest, BundlesKeepTheOrderWhateverMemoryThereIs) {
+  bundles = true;
+  SeededRng rng(12);
+  constexpr std::array<size_t, 9> kSizes = {0, 4096, 4096, 4096, 500, 3000, 5000, 65'536, 70'000};
+  uint64_t sent = 0;
+  while (sent < 5000 || !output.empty()) {
+    const size_t burst = sent >= 5000 || output.queued_bytes() > 100'000 ? 0 : 1 + rng.below(rng.chance(1, 8) ? 90 : 4);
+    const size_t kinds = 1 + rng.below(kSizes.size());
+    for (size_t i = 0; i < burst; ++i)
+      send(++sent, rng.below(rng.chance(1, 9) ? 4000 : 100), kSizes.at(rng.below(kinds)));
+    give_ahead(rng.below(10));
+    carry(rng.chance(1, 2) ? SIZE_MAX : 1 + rng.below(10'000));
+    ASSERT_NO_FATAL_FAILURE(take_all());
+  }
+  EXPECT_EQ(received, sent);
+  EXPECT_TRUE(reader.at_boundary());
+}
+
+TEST_F(ReaderTest, ABundleTakesTwoReceivesOnceItsSizeIsExpected) {
+  bundles = true;
+  for (const int expected : {3, 2, 2}) {
+    for (uint64_t i = 1; i <= 6; ++i) send(received + i, 120, 4096);
+    send(received + 7, 10, 100);
+    int receives = 0;
+    for (; !output.empty(); ++receives) {
+      give_ahead(SIZE_MAX);
+      carry(SIZE_MAX);
+      ASSERT_NO_FATAL_FAILURE(take_all());
+    }
+    EXPECT_EQ(receives, expected);
+  }
+  EXPECT_EQ(received, 21U);
+  EXPECT_EQ(pool.copied().value(), 3 * 2 * 100U) << "only the small payloads";
+}
+
+TEST_F(ReaderTest, TheRestOfABundleArrivesWhenOnePayloadIsSkipped) {
+  bundles = true;
+  for (uint64_t id = 1; id <= 3; ++id) send(id, 0, 4096);
+  carry(SIZE_MAX);
+  Incoming message;
+  ASSERT_EQ(reader.next(message), Reader::Step::need_memory);
+  reader.skip_payload();
+  give_ahead(SIZE_MAX);
+  carry(SIZE_MAX);
+  ASSERT_EQ(reader.next(message), Reader::Step::message);
+  EXPECT_TRUE(message.no_memory);
+  received = 1;
+  take_all();
+  carry(SIZE_MAX);
+  take_all();
+  EXPECT_EQ(received, 3U);
+}
+
+TEST(IncomingBundle, RefusesWhatIsNoListOfCalls) {
+  const auto open = [](const Header& member, size_t count, size_t cut = 0) {
+    std::vector<std::byte> bytes(count * member.descriptor_bytes());
+    for (size_t i = 0; i < count; ++i) encode_header(member, std::span(bytes).subspan(i * member.descriptor_bytes()));
+    return IncomingBundle().open(std::span(bytes).first(bytes.size() - cut), kVersionMax, 65'536).code();
+  };
+  EXPECT_EQ(open({.data_bytes = 4096}, kMaxBundleMembers), Errc::ok);
+  EXPECT_EQ(open({.data_bytes = 4096}, kMaxBundleMembers + 1), Errc::too_large);
+  EXPECT_EQ(open({.data_bytes = 65'536}, 9), Errc::too_large);
+  EXPECT_EQ(open({.data_bytes = 65'537}, 1), Errc::too_large);
+  EXPECT_EQ(open({.data_bytes = 4096}, 2, 1), Errc::protocol_error);
+  EXPECT_EQ(open({.data_bytes = 4096}, 2, 20), Errc::protocol_error);
+  EXPECT_EQ(open({.data_bytes = 4096, .elsewhere = true}, 1), Errc::protocol_error);
+  EXPECT_EQ(open({.kind = Kind::bundle}, 1), Errc::protocol_error);
+  EXPECT_EQ(open({}, 2), Errc::protocol_error);
 }
 
 TEST_F(ReaderTest, NoMessageHasBegunOnceTheLastOneWasGiven) {

@@ -1,5 +1,6 @@
 #include "srpc/stream/stream_endpoint.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -12,8 +13,8 @@ namespace {
 constexpr int kReceivesPerRound = 16;
 // And messages, for a receive may bring hundreds of small ones.
 constexpr int kMessagesPerRound = 64;
-// The largest payload in 1 MiB blocks, and the stage.
-constexpr size_t kReceiveVectors = kMaxData / mem::kMaxBlock + 2;
+// The largest payload in 1 MiB blocks, or a bundle's; and the stage.
+constexpr size_t kReceiveVectors = std::max(kMaxData / mem::kMaxBlock, kMaxBundleMembers) + 2;
 constexpr size_t kSendVectors = 64;
 // How long a closing end waits for its goodbye to leave, and for the peer to have read it.
 constexpr Duration kLinger = milliseconds(250);
@@ -34,7 +35,9 @@ StreamEndpoint::StreamEndpoint(Context context, std::unique_ptr<ByteStream> stre
       last_sent_(context.loop.now()),
       linger_(&on_linger, this),
       closed_(context.loop, &on_posted, this),
-      continue_(context.loop, &on_continue, this) {}
+      continue_(context.loop, &on_continue, this) {
+  if (context.has_planted_bug) output_.plant_bug();
+}
 
 StreamEndpoint::~StreamEndpoint() {
   if (OneSided* side = one_sided()) moved_.keep_named(*side);
@@ -69,6 +72,7 @@ uint64_t StreamEndpoint::features() const {
 
 void StreamEndpoint::on_agreed(uint8_t version, uint64_t features) {
   version_ = version;
+  may_bundle_ = (features & kFeatureBundles) != 0;
   if (state_ != State::open) return;
   if (Control* control = stream_->control()) control->on_agreed(features);
 }
@@ -102,6 +106,7 @@ void StreamEndpoint::on_receivable() {
       continue_.post();
       break;
     }
+    take_memory_ahead();
     std::array<iovec, kReceiveVectors> vectors;
     const size_t n = reader_.plan(vectors);
     size_t wanted = 0;
@@ -159,7 +164,11 @@ bool StreamEndpoint::deliver() {
         if (message.header.kind == Kind::reply) moved_.answered(message.header.request_id);
         moved_.requested(message.header.request_id, reader_.reply_pieces());
         --messages_left_;
-        events_->on_message(message);
+        if (!message.header.is_bulk() || !moved_.queue_behind_pulls(message)) {
+          events_->on_message(message);
+        } else if (!moved_.may_pull()) {
+          update_receiving();
+        }
         break;
       case Reader::Step::elsewhere:
         --messages_left_;
@@ -212,6 +221,22 @@ void StreamEndpoint::say_goodbye(const Close& why) {
   close(why);
 }
 
+mem::BufChain StreamEndpoint::memory_at_once(const Header& header) {
+  mem::BufChain memory = events_->memory_for(header);
+  if (!memory.empty() || header.data_bytes > mem::kMaxBlock) return memory;
+  if (auto buf = context_.pool.try_alloc(header.data_bytes, purpose(header))) memory.append(*std::move(buf));
+  return memory;
+}
+
+// It never waits: the messages before that one may hold what it would wait for.
+void StreamEndpoint::take_memory_ahead() {
+  while (const Header* header = reader_.wants_memory_ahead()) {
+    mem::BufChain memory = memory_at_once(*header);
+    if (memory.empty()) return;
+    reader_.give_memory_ahead(std::move(memory));
+  }
+}
+
 bool StreamEndpoint::take_memory() {
   const size_t size = reader_.memory_wanted();
   if (reader_.header().elsewhere && reader_.header().kind == Kind::reply) {
@@ -223,15 +248,9 @@ bool StreamEndpoint::take_memory() {
     reader_.give_memory(std::move(named));
     return true;
   }
-  if (mem::BufChain given = events_->memory_for(reader_.header()); !given.empty()) {
-    reader_.give_memory(std::move(given));
+  if (mem::BufChain memory = memory_at_once(reader_.header()); !memory.empty()) {
+    reader_.give_memory(std::move(memory));
     return true;
-  }
-  if (size <= mem::kMaxBlock) {
-    if (auto buf = context_.pool.try_alloc(size, purpose())) {
-      reader_.give_memory(mem::BufChain(*std::move(buf)));
-      return true;
-    }
   }
   // Half of the time that the caller gives it, so that he hears "busy" and not nothing. Those behind it have lost their
   // time by then.
@@ -245,7 +264,7 @@ bool StreamEndpoint::take_memory() {
   }
   memory_wait_ = std::make_shared<MemoryWait>();
   memory_wait_->endpoint = this;
-  context_.scope.spawn(&StreamEndpoint::wait_for_memory, memory_wait_, &context_.pool, size, purpose());
+  context_.scope.spawn(&StreamEndpoint::wait_for_memory, memory_wait_, &context_.pool, size, purpose(header));
   // It may have got it at once.
   update_receiving();
   return memory_wait_ == nullptr;
@@ -325,7 +344,8 @@ void StreamEndpoint::send(Header header, std::span<const std::byte> metadata, me
   if (state_ != State::open || send_failed_) return;
   if (output_.empty()) last_sent_ = context_.loop.now();
   std::span<const std::byte> memory_block;
-  if (OneSided* side = one_sided()) {
+  OneSided* const side = one_sided();
+  if (side != nullptr) {
     if (side->role() == Role::server) {
       if (header.kind == Kind::reply) moved_.push(*side, header, data);
     } else if (header.kind == Kind::request) {
@@ -338,7 +358,8 @@ void StreamEndpoint::send(Header header, std::span<const std::byte> metadata, me
     data.clear();
     return;
   }
-  output_.add(header, metadata, memory_block, std::move(data));
+  const bool bundled = may_bundle_ && side == nullptr && !alone && output_.add_to_bundle(header, metadata, data);
+  if (!bundled) output_.add(header, metadata, memory_block, std::move(data));
   if (alone) return flush();
   // Inside a receive the flush comes at its end.
   if (!in_receive_ && !blocked_) stream_->want_flush();

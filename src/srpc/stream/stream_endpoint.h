@@ -30,6 +30,7 @@ class StreamEndpoint final : public Endpoint, private StreamEvents, private Move
     // Of the memory for requests. Replies for which the caller has taken none end something that holds memory itself,
     // so they may use the reserve.
     mem::Purpose requests = mem::Purpose::request;
+    bool has_planted_bug = false;  // see Output::plant_bug()
   };
 
   StreamEndpoint(Context context, std::unique_ptr<ByteStream> stream);
@@ -79,12 +80,14 @@ class StreamEndpoint final : public Endpoint, private StreamEvents, private Move
   void allow_elsewhere();
   // The message's data isn't in the stream.
   void find_data(Incoming& message);
+  mem::BufChain memory_at_once(const Header& header);
   bool take_memory();
+  void take_memory_ahead();
   static Task<void> wait_for_memory(std::shared_ptr<MemoryWait> wait, mem::Pool* pool, size_t size,
                                     mem::Purpose purpose);
   void got_memory(Result<mem::BufChain> memory);
-  mem::Purpose purpose() const {
-    return reader_.header().kind == Kind::reply ? mem::Purpose::internal : context_.requests;
+  mem::Purpose purpose(const Header& header) const {
+    return header.kind == Kind::reply ? mem::Purpose::internal : context_.requests;
   }
   // It has waited for memory for as long as it may.
   static void on_patience(void* self);
@@ -117,6 +120,7 @@ class StreamEndpoint final : public Endpoint, private StreamEvents, private Move
   Output output_;
   MovedPayload moved_;
 
+  bool may_bundle_ = false;
   bool paused_ = false;
   bool in_receive_ = false;
   int messages_left_ = 0;     // to be delivered in this round

@@ -92,12 +92,25 @@ class Wire : public std::enable_shared_from_this<Wire> {
 
    private:
     End* other() const { return wire_->ends_[1 - static_cast<size_t>(side_)]; }
+    // A bundle passes as one message; its size is known once its descriptors are there.
+    size_t bytes_of_next(const Header& header) const {
+      if (header.kind != Kind::bundle) return header.message_bytes();
+      size_t size = stream::bundle_prefix_bytes(header);
+      if (outbox_.size() < size) return size;
+      stream::IncomingBundle bundle;
+      ASSERT(bundle.open(std::span(outbox_).first(size).last(header.batch), 255, kMaxData).has_value());
+      while (!bundle.empty()) {
+        if (const Header member = bundle.take().header; member.is_bulk()) size += member.data_bytes;
+      }
+      return size;
+    }
     void pass_on() {
       while (outbox_.size() >= kHeaderBytes) {
         const auto header = decode_header(std::span<const std::byte, kHeaderBytes>(outbox_.data(), kHeaderBytes), 255);
         ASSERT(header.has_value());
-        if (outbox_.size() < header->message_bytes()) return;
-        const auto end = outbox_.begin() + static_cast<ptrdiff_t>(header->message_bytes());
+        const size_t size = bytes_of_next(*header);
+        if (outbox_.size() < size) return;
+        const auto end = outbox_.begin() + static_cast<ptrdiff_t>(size);
         const auto metadata = outbox_.begin() + kHeaderBytes;
         const Passing passing{side_, *header, Bytes(metadata, metadata + header->metadata_bytes),
                               Bytes(outbox_.begin(), end)};
