@@ -188,12 +188,14 @@ Task<Result<void>> mark_device_store(DeviceContext context) {
   co_return co_await write_header(context, header);
 }
 
-Task<Result<void>> set_shard_count(DeviceContext context, uint32_t shards) {
+Task<Result<void>> grow_device(DeviceContext context, DeviceGeometry geometry) {
   CO_TRY(const auto head, co_await read_head(context));
   if (!head.header) co_return damaged_error();
   DeviceHeader header = *head.header;
   header.device_bytes = context.device.size_bytes();
-  header.shard_count = shards;
+  ASSERT(geometry.shard_bytes == header.shard_bytes || geometry.shard_count == 1);
+  header.shard_count = geometry.shard_count;
+  header.shard_bytes = geometry.shard_bytes;
   CO_TRY(geometry_of(header, context.device.size_bytes()));
   co_return co_await write_header(context, header);
 }

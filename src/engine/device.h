@@ -55,8 +55,8 @@ Task<Result<DeviceInfo>> open_device(DeviceContext context);
 // Records in both copies of the header that the device has a metadata store. May be repeated.
 Task<Result<void>> mark_device_store(DeviceContext context);
 
-// Records that an enlarged device has so many shards, which are formatted. May be repeated.
-Task<Result<void>> set_shard_count(DeviceContext context, uint32_t shards);
+// Records that an enlarged device has more shards, which are formatted, or a larger only one. May be repeated.
+Task<Result<void>> grow_device(DeviceContext context, DeviceGeometry geometry);
 
 // Gives up what is on a device: it is blank afterwards, for whoever looks at its head.
 Task<Result<void>> blank_device(DeviceContext context);

@@ -38,8 +38,10 @@ Result<Superblock> decode(std::span<const std::byte, kPageBytes> block, const Sh
                                                 "supports up to {}): upgrade this node. Nothing was written",
                                                 extent.shard, disk.version.get(), SuperblockOnDisk::kVersion));
   }
+  // The only shard of a device grows with it.
+  const bool fits_extent = extent.shard == 0 ? disk.shard_bytes <= extent.length : disk.shard_bytes == extent.length;
   if (disk.device != extent.device || disk.shard != extent.shard || disk.shard_offset != extent.offset ||
-      disk.shard_bytes != extent.length || disk.journal_bytes != extent.journal_bytes) {
+      !fits_extent || disk.journal_bytes != extent.journal_bytes) {
     return Error(Errc::corrupt, fmt::format("shard {}: a superblock belongs to another shard or device", extent.shard));
   }
   const Superblock superblock{.generation = disk.generation,

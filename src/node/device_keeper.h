@@ -211,6 +211,7 @@ class DeviceKeeper final : private Reactors {
   Task<void> grow_enlarged_devices();
   Task<Result<admin::DeviceAdded>> add_again(OwnDevice* device, std::string path);
   Task<Result<void>> grow(OwnDevice* device);
+  Task<Result<void>> extend_shard(OwnDevice* device, uint64_t bytes);
   Task<Result<void>> reopen(OwnDevice* device);
 
   uint32_t groups_on(Id128 device) const;

@@ -15,8 +15,7 @@ namespace {
 
 constexpr uint64_t kHugePage = 2 * kMiB;
 constexpr uint64_t kMaxAutoReactors = 16;
-constexpr uint64_t kAutoShards = 8;
-constexpr uint64_t kBytesPerShard = 2 * kGiB;
+constexpr uint64_t kLargestAutoShard = 128 * kTiB;
 constexpr uint64_t kArenaPerReactor = 256 * kMiB;
 // Below this a reactor can't hold a few 4 MiB objects in flight and its reserves.
 constexpr uint64_t kMinArenaPerReactor = 32 * kMiB;
@@ -50,10 +49,10 @@ Machine Machine::probe() {
   return {.cores = cores, .memory_bytes = std::min({physical_memory(), group_memory_limit(), address_space})};
 }
 
+// Each further shard of a reactor would split its journal writes.
 uint32_t resolve_shards(const NodeSettings& settings, const Machine& machine, uint64_t device_bytes) {
   if (settings.device_shards) return static_cast<uint32_t>(*settings.device_shards);
-  const uint64_t by_size = std::clamp<uint64_t>(device_bytes / kBytesPerShard, 1, kAutoShards);
-  return static_cast<uint32_t>(std::max(by_size, wanted_reactors(settings, machine)));
+  return static_cast<uint32_t>(std::max(device_bytes / kLargestAutoShard + 1, wanted_reactors(settings, machine)));
 }
 
 uint64_t resolve_store_cache(const NodeSettings& settings, const Machine& machine) {

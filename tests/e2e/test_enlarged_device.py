@@ -86,8 +86,32 @@ class Enlarged(WithDevices):
         node.start()
         content.check()
 
+    def test_an_only_shard_is_extended_by_any_amount(self):
+        node = self.make_node("a", settings={"device.shards": 1, "reactors": 1}).start()
+        content = Content(self, node)
+        content.add()
+
+        def total():
+            shard, = node.answer("status")["devices"][0]["shards"]
+            return shard["total_bytes"]
+        before = total()
+        self.assertIn("already a device", node.cli("device", "add", self.paths("a")).stderr)
+        os.truncate(self.folder / "a", 300 * MIB)
+        self.add_under_load(node, self.paths("a"))
+        self.assertEqual(total(), before + 44 * MIB)
+        node.kill()
+        os.truncate(self.folder / "a", 400 * MIB)
+        node.start().answer("health", "--wait", "120s")
+        self.assertEqual(total(), before + 144 * MIB)
+        body = payload.make("more than it had", 2 * MIB)
+        for number in range(128):
+            node.s3().put("bucket", f"filler {number}", body)
+        node.kill()
+        self.assertEqual(node.start().s3().get("bucket", "filler 127").body, body)
+        content.check()
+
     def test_in_a_cluster(self):
-        cluster = self.enterContext(Cluster(3, "256MiB", {"device.shards": 1, "cluster.groups": 4}))
+        cluster = self.enterContext(Cluster(3, "256MiB", {"device.shards": 2, "cluster.groups": 8}))
         running, restarted, _ = cluster.nodes
         running.s3().create_bucket("bucket")
         for node in (running, restarted):
@@ -95,7 +119,7 @@ class Enlarged(WithDevices):
         self.add_under_load(running, running.data / "device0")
         cluster.wait_healthy()
         restarted.restart()
-        eventually(lambda: shards_in_use(running) == shards_in_use(restarted) == 2, "the new shards have replicas")
+        eventually(lambda: shards_in_use(running) == shards_in_use(restarted) == 4, "the new shards have replicas")
         cluster.wait_healthy()
 
 
