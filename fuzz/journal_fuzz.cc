@@ -96,11 +96,16 @@ void fuzz_value(std::string value, bool seal_it) {
   (void)decode_identity(value);
   (void)decode_chunk_count(value);
   (void)decode_damage(value);
+  Chunk empty;
+  (void)apply_delta(empty, value, 1000);
   const auto chunk = decode_chunk(value, 1000);
   if (!chunk) return;
   ASSERT(chunk->slots.size() <= kUnitsPerChunk && chunk->size <= kChunkBytes);
   const auto again = decode_chunk(encode_chunk(*chunk), 1000);
   ASSERT(again.has_value() && again->slots.size() == chunk->slots.size());
+  Chunk merged = *chunk;
+  ASSERT(apply_delta(merged, encode_delta(*chunk, chunk->last_change.value), 1000).has_value());
+  ASSERT(encode_chunk(merged) == encode_chunk(*chunk));
 }
 
 void fuzz_block(std::vector<std::byte> bytes, bool seal_it) {

@@ -10,6 +10,16 @@
 #include "mem/copy.h"
 
 namespace cairn::engine {
+namespace {
+
+SlotMask slots_changed_by(const Record& record) {
+  if (record.kind == EntryKind::chunk_clone || record.length == 0) return kAllSlots;
+  const uint32_t last = (record.reach() - 1) / kUnitBytes;
+  const uint32_t first = (record.extents.empty() ? record.offset : record.extents.front().offset) / kUnitBytes;
+  return (kAllSlots << first) & (kAllSlots >> (kUnitsPerChunk - 1 - last));
+}
+
+}  // namespace
 
 void Applier::apply(PendingEntry& entry) {
   if (entry.covered) return;
@@ -48,7 +58,7 @@ void Applier::prefetch_dirty(ChunkId chunk, uint32_t offset) const {
 
 // The chunk of an entry that makes one if there is none.
 Chunk& Applier::changed_chunk(const Record& record) {
-  state_.image.before_change(record.chunk);
+  state_.image.before_change(record.chunk, slots_changed_by(record));
   Chunk& chunk = state_.chunks[record.chunk];
   chunk.group = record.group;
   chunk.last_change = record.index;
@@ -174,7 +184,7 @@ void Applier::discard(const PendingEntry& entry) {
   const Record& record = entry.record;
   const auto found = state_.chunks.find(record.chunk);
   if (found == state_.chunks.end()) return;
-  state_.image.before_change(record.chunk);
+  state_.image.before_change(record.chunk, slots_changed_by(record));
   found->second.last_change = record.index;
   clear_range(entry, found->second, record.offset / kPageBytes, record.reach() / kPageBytes);
 }

@@ -274,7 +274,8 @@ Task<Result<void>> Checkpointer::write_maps(const Cut& cut) {
   const StoreIdentity identity{.device = state_.extent.device,
                                .shard = state_.extent.shard,
                                .checkpoint = cut.checkpoint,
-                               .shares_units = cut.shares_units};
+                               .shares_units = cut.shares_units,
+                               .has_deltas = state_.image.deltas() > 0};
   last.push_back({key_prefix(KeySpace::identity), encode_identity(identity)});
   last.push_back(count_record(cut.checkpoint, state_.image.stored_chunks_after({})));
   CO_TRY(co_await store_write(last));

@@ -15,6 +15,11 @@
 
 namespace cairn::engine {
 
+// A bit for each unit of a chunk.
+using SlotMask = uint64_t;
+inline constexpr SlotMask kAllSlots = UINT64_MAX;
+static_assert(kUnitsPerChunk == 64);
+
 // A unit of a chunk. A page is a hole (reads as zeroes), present (its bytes match its CRC, wherever they are), or lost
 // (rot destroyed the only copy: it can't be read until it is written again).
 // Invariants: present & lost == 0; unit == kNoUnit exactly when both are 0.

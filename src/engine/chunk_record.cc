@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <array>
 #include <bit>
 #include <cstring>
 #include <span>
@@ -64,6 +66,12 @@ std::string chunk_key(ChunkId chunk) {
   return key_prefix(KeySpace::chunk).append(reinterpret_cast<const char*>(chunk.bytes.data()), chunk.bytes.size());
 }
 
+std::string delta_key(ChunkId chunk) { return chunk_key(chunk) + 'd'; }
+
+std::optional<ChunkId> parse_delta_key(std::string_view key) {
+  return key.ends_with('d') ? parse_chunk_key(key.substr(0, key.size() - 1)) : std::nullopt;
+}
+
 std::string mark_key(KeySpace space, GroupId group) {
   std::string key = key_prefix(space);
   for (int shift = 24; shift >= 0; shift -= 8) key.push_back(static_cast<char>(group.value >> shift & 0xff));
@@ -95,9 +103,12 @@ void append_slot(std::string& value, size_t index, const UnitSlot& slot, Unit un
   disk.lost = lost;
   disk.unit = unit.value;
   append(value, disk);
+  std::array<Le32, kPagesPerUnit> crcs;
+  size_t count = 0;
   for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
-    if ((pages >> page & 1) != 0) append(value, Le32(slot.crc[page]));
+    if ((pages >> page & 1) != 0) crcs[count++] = slot.crc[page];
   }
+  value.append(reinterpret_cast<const char*>(crcs.data()), count * sizeof(Le32));
 }
 
 // What stands in the store of one unit of a slot; its first one is the slot's own.
@@ -118,7 +129,7 @@ bool add_slot(Chunk& chunk, const SlotOnDisk& disk, const UnitSlot& read) {
 
 }  // namespace
 
-std::string encode_chunk(const Chunk& chunk) {
+std::string encode_chunk(const Chunk& chunk, SlotMask wanted) {
   std::string value;
   ChunkRecordOnDisk disk{};
   disk.version = chunk.slots.inherited().empty() ? 1 : 2;
@@ -129,7 +140,7 @@ std::string encode_chunk(const Chunk& chunk) {
   uint16_t slots = 0;
   for (size_t i = 0; i < chunk.slots.size(); ++i) {
     const UnitSlot& slot = chunk.slots[i];
-    if (!slot.mapped()) continue;
+    if ((wanted >> i & 1) == 0 || !slot.mapped()) continue;
     const auto own = static_cast<uint16_t>(slot.present & ~chunk.inherited_pages(static_cast<uint32_t>(i)));
     append_slot(value, i, slot, slot.unit, own, slot.lost);
     ++slots;
@@ -176,6 +187,44 @@ Result<Chunk> decode_chunk(std::string_view value, uint32_t unit_count) {
   return chunk;
 }
 
+std::string encode_delta(const Chunk& chunk, SlotMask slots) {
+  static_assert(offsetof(ChunkDeltaOnDisk, crc) == kCrcOffset);
+  std::string value;
+  ChunkDeltaOnDisk disk{};
+  disk.version = ChunkDeltaOnDisk::kVersion;
+  disk.slots = slots;
+  append(value, disk);
+  value += encode_chunk(chunk, slots);
+  seal(value);
+  return value;
+}
+
+Result<SlotMask> slots_of_delta(std::string_view value) {
+  TRY(const auto disk, open<ChunkDeltaOnDisk>(value));
+  return disk.slots.get();
+}
+
+Result<void> apply_delta(Chunk& chunk, std::string_view value, uint32_t unit_count) {
+  TRY(const SlotMask slots, slots_of_delta(value));
+  TRY(const Chunk changed, decode_chunk(value.substr(sizeof(ChunkDeltaOnDisk)), unit_count));
+  const auto is_replaced = [slots](uint32_t index) { return (slots >> index & 1) != 0; };
+  for (uint32_t index = 0; index < std::max(chunk.slots.size(), changed.slots.size()); ++index) {
+    const UnitSlot* slot = changed.find_slot(index);
+    if (is_replaced(index)) {
+      chunk.slot(index) = slot == nullptr ? UnitSlot{} : *slot;
+    } else if (slot != nullptr && slot->mapped()) {
+      return Error(Errc::corrupt, "a chunk map's delta in the metadata store is invalid");
+    }
+  }
+  std::vector<Inherited>& inherited = chunk.slots.change().inherited;
+  std::erase_if(inherited, [&](const Inherited& one) { return is_replaced(one.slot); });
+  inherited.insert(inherited.end(), changed.slots.inherited().begin(), changed.slots.inherited().end());
+  chunk.group = changed.group;
+  chunk.size = changed.size;
+  chunk.last_change = changed.last_change;
+  return {};
+}
+
 std::string encode_mark(LogMark mark) {
   std::string value;
   const bool has_term = mark.term != Term(1);
@@ -216,7 +265,7 @@ Result<std::string> decode_group_state(std::string_view value) {
 std::string encode_identity(const StoreIdentity& identity) {
   std::string value;
   IdentityOnDisk disk{};
-  disk.version = identity.shares_units ? 2 : 1;
+  disk.version = identity.has_deltas ? 3 : identity.shares_units ? 2 : 1;
   disk.device = identity.device;
   disk.shard = identity.shard;
   disk.checkpoint = identity.checkpoint;
@@ -227,8 +276,11 @@ std::string encode_identity(const StoreIdentity& identity) {
 
 Result<StoreIdentity> decode_identity(std::string_view value) {
   TRY(const auto disk, open<IdentityOnDisk>(value));
-  return StoreIdentity{
-      .device = disk.device, .shard = disk.shard, .checkpoint = disk.checkpoint, .shares_units = disk.version > 1};
+  return StoreIdentity{.device = disk.device,
+                       .shard = disk.shard,
+                       .checkpoint = disk.checkpoint,
+                       .shares_units = disk.version > 1,
+                       .has_deltas = disk.version > 2};
 }
 
 std::string encode_split(SplitRecord split) {

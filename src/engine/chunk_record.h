@@ -2,11 +2,12 @@
 // do.
 //
 //   00 'c' chunk(16)      a chunk's map
+//   00 'c' chunk(16) 'd'  its delta: the slots that have changed since then
 //   00 'd'                the pages that are known to be damaged (damage_record.h)
 //   00 'e' group(4, BE)   of a group with a state: an index that was applied when pages were last written home
 //   00 'g' group(4, BE)   the group's last index whose effects on chunks are in the map records
 //   00 'k' group(4, BE)   the group's last index whose effects on keys are in the store
-//   00 'n'                how many chunks' maps the store holds
+//   00 'n'                how many maps and deltas the store holds
 //   00 'p'                how far the scrub is (scrub_mark.h)
 //   00 'r' group(4, BE)   what the group remembers besides its log (EntryKind::group_state)
 //   00 's'                whose store this is, and the last checkpoint it has
@@ -49,6 +50,16 @@ struct SlotOnDisk {
 };
 static_assert(sizeof(SlotOnDisk) == 12);
 
+// Followed by a chunk record that has only those slots, and whose other fields replace the map's.
+struct ChunkDeltaOnDisk {
+  static constexpr uint16_t kVersion = 1;
+  Le16 version;
+  Le16 reserved;
+  Le32 crc;
+  Le64 slots;  // SlotMask
+};
+static_assert(sizeof(ChunkDeltaOnDisk) == 16);
+
 struct MarkOnDisk {
   // 2: followed by the entry's term (Le64), unless that is 1, as it always is in groups of one replica.
   static constexpr uint16_t kVersion = 2;
@@ -69,8 +80,8 @@ struct GroupStateOnDisk {
 static_assert(sizeof(GroupStateOnDisk) == 8);
 
 struct IdentityOnDisk {
-  // 2 when units are shared: to an older release that would be damage.
-  static constexpr uint16_t kVersion = 2;
+  // 2 when units are shared: to an older release that would be damage. 3 when maps have deltas.
+  static constexpr uint16_t kVersion = 3;
   Le16 version;
   Le16 reserved;
   Le32 crc;
@@ -115,14 +126,20 @@ enum class KeySpace : char {
 };
 std::string key_prefix(KeySpace space);
 std::string chunk_key(ChunkId chunk);
+std::string delta_key(ChunkId chunk);
 std::string mark_key(KeySpace space, GroupId group);
 // Nothing when it is no such key.
 std::optional<ChunkId> parse_chunk_key(std::string_view key);
+std::optional<ChunkId> parse_delta_key(std::string_view key);
 std::optional<GroupId> parse_mark_key(KeySpace space, std::string_view key);
 
-std::string encode_chunk(const Chunk& chunk);
+std::string encode_chunk(const Chunk& chunk, SlotMask wanted = kAllSlots);
 // Errors (all decoders): corrupt, unsupported (a newer version).
 Result<Chunk> decode_chunk(std::string_view value, uint32_t unit_count);
+
+std::string encode_delta(const Chunk& chunk, SlotMask slots);
+Result<SlotMask> slots_of_delta(std::string_view value);
+Result<void> apply_delta(Chunk& chunk, std::string_view value, uint32_t unit_count);
 
 // An entry of a group's log.
 struct LogMark {
@@ -147,6 +164,7 @@ struct StoreIdentity {
   uint32_t shard = 0;
   uint64_t checkpoint = 0;
   bool shares_units = false;  // some slots name the same unit
+  bool has_deltas = false;
 };
 std::string encode_identity(const StoreIdentity& identity);
 Result<StoreIdentity> decode_identity(std::string_view value);

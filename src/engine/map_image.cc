@@ -1,6 +1,7 @@
 #include "engine/map_image.h"
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
 #include <utility>
 
@@ -8,19 +9,38 @@
 #include "engine/chunk_record.h"
 
 namespace cairn::engine {
+namespace {
 
-kv::Mutation MapImage::encode(ChunkId chunk) const {
-  const auto found = chunks_.find(chunk);
-  kv::Mutation mutation{.key = chunk_key(chunk), .value = std::nullopt};
-  if (found != chunks_.end()) mutation.value = encode_chunk(found->second);
-  return mutation;
+// A delta that grows to k of n slots costs k/2 + n/k slots a checkpoint, which is least at k * k = 2n.
+bool is_worth_a_delta(const Chunk& chunk, SlotMask slots) {
+  const auto changed = static_cast<ptrdiff_t>(std::popcount(slots));
+  const ptrdiff_t mapped = std::ranges::count_if(chunk.slots, &UnitSlot::mapped);
+  return changed < mapped && changed * changed <= 2 * mapped;
 }
 
-void MapImage::before_change(ChunkId chunk) {
+}  // namespace
+
+void MapImage::encode(ChunkId chunk, SlotMask changed, std::vector<kv::Mutation>& out) const {
+  const auto found = chunks_.find(chunk);
+  const auto delta = deltas_.find(chunk);
+  if (delta != deltas_.end() && !has_planted_bug_) changed |= delta->second;
+  const bool exists = found != chunks_.end();
+  if (writes_deltas_ && exists && !without_record_.contains(chunk) && is_worth_a_delta(found->second, changed)) {
+    out.push_back({delta_key(chunk), encode_delta(found->second, changed)});
+    return;
+  }
+  out.push_back({chunk_key(chunk), exists ? std::optional(encode_chunk(found->second)) : std::nullopt});
+  if (delta != deltas_.end()) out.push_back({delta_key(chunk), std::nullopt});
+}
+
+void MapImage::before_change(ChunkId chunk, SlotMask slots) {
+  if (auto known = changed_.find(chunk); known != changed_.end()) {
+    known.value() |= slots;
+    return;
+  }
   if (active_ && waiting_.contains(chunk)) take(chunk, preserved_.emplace_back());
-  if (changed_.contains(chunk)) return;
   if (!holds(chunk) && !chunks_.contains(chunk)) without_record_.insert(chunk);
-  changed_.insert(chunk);
+  changed_.emplace(chunk, slots);
 }
 
 void MapImage::before_clone(ChunkId source, ChunkId clone) {
@@ -34,8 +54,9 @@ void MapImage::take(ChunkId first, std::vector<kv::Mutation>& out) {
   while (!todo.empty()) {
     const ChunkId chunk = todo.back();
     todo.pop_back();
-    if (waiting_.erase(chunk) == 0) continue;  // written before, with its clones
-    out.push_back(encode(chunk));
+    const auto waiting = waiting_.extract(chunk);
+    if (waiting.empty()) continue;  // written before, with its clones
+    encode(chunk, waiting.mapped(), out);
     done_.insert(chunk);
     const auto clones = image_clones_.find(chunk);
     if (clones != image_clones_.end()) todo.insert(todo.end(), clones->second.begin(), clones->second.end());
@@ -45,7 +66,8 @@ void MapImage::take(ChunkId first, std::vector<kv::Mutation>& out) {
 void MapImage::begin() {
   ASSERT(!active_ && waiting_.empty() && preserved_.empty() && done_.empty());
   active_ = true;
-  waiting_ = std::exchange(changed_, {});
+  waiting_.insert(changed_.begin(), changed_.end());
+  changed_ = {};
   image_clones_ = std::exchange(clones_, {});
 }
 
@@ -56,7 +78,7 @@ std::vector<kv::Mutation> MapImage::next(size_t bytes) {
   while (size < bytes && (!preserved_.empty() || !waiting_.empty())) {
     const size_t before = part.size();
     if (preserved_.empty()) {
-      take(*waiting_.begin(), part);
+      take(waiting_.begin()->first, part);
     } else {
       std::ranges::move(preserved_.front(), std::back_inserter(part));
       preserved_.pop_front();
@@ -71,7 +93,8 @@ uint64_t MapImage::stored_chunks_after(std::span<const kv::Mutation> part) const
   uint64_t count = stored_chunks_;
   for (const kv::Mutation& mutation : part) {
     if (mutation.value) ++count;
-    if (without_record_.contains(*parse_chunk_key(mutation.key))) continue;
+    const auto chunk = parse_chunk_key(mutation.key);
+    if (chunk ? without_record_.contains(*chunk) : !has_delta(*parse_delta_key(mutation.key))) continue;
     ASSERT(count > 0);
     --count;
   }
@@ -81,6 +104,11 @@ uint64_t MapImage::stored_chunks_after(std::span<const kv::Mutation> part) const
 void MapImage::stored(std::span<const kv::Mutation> part) {
   stored_chunks_ = stored_chunks_after(part);
   for (const kv::Mutation& mutation : part) {
+    if (const auto chunk = parse_delta_key(mutation.key)) {
+      deltas_.erase(*chunk);
+      if (mutation.value) deltas_.emplace(*chunk, *slots_of_delta(*mutation.value));
+      continue;
+    }
     const ChunkId chunk = *parse_chunk_key(mutation.key);
     if (mutation.value) {
       without_record_.erase(chunk);
@@ -101,8 +129,8 @@ void MapImage::end() {
 void MapImage::abort() {
   ASSERT(active_);
   active_ = false;
-  changed_.merge(done_);
-  changed_.merge(waiting_);
+  for (const ChunkId& chunk : done_) changed_[chunk] = kAllSlots;
+  for (const auto& [chunk, slots] : waiting_) changed_[chunk] |= slots;
   waiting_.clear();
   preserved_.clear();
   done_.clear();

@@ -167,12 +167,13 @@ Result<void> Reader::end_reads(ChunkId id, Errc result, Time begin) {
 Reader::Finding Reader::check(ChunkId id, const ReadPlan& plan, const mem::BufChain& memory) {
   // All pages of all device and journal pieces, in the order of their CRCs.
   Finding finding;
+  const uint16_t turn = memory_check_turn();
   auto piece = plan.pieces.begin();
   uint32_t page = 0;
   for (mem::Buf slice : memory.slices()) {
     for (size_t at = 0; at < slice.size(); at += kPageBytes, ++page) {
       if (crc32c(slice.bytes().subspan(at, kPageBytes)) == plan.crcs[page]) {
-        mem::note_checksum(slice, at, kPageBytes, plan.crcs[page]);
+        mem::note_compared(slice, at, kPageBytes, plan.crcs[page], turn);
         continue;
       }
       while (piece->source == ReadPiece::Source::zero || piece->source == ReadPiece::Source::memory ||

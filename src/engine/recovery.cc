@@ -11,6 +11,7 @@
 #include "engine/group_units.h"
 #include "engine/replay.h"
 #include "engine/shard_impl.h"
+#include "engine/stored_maps.h"
 
 namespace cairn::engine {
 
@@ -36,13 +37,14 @@ class Recovery final : private ReplayFilter {
   Task<Result<void>> load_marks(KeySpace space, Marks& marks);
   Task<Result<void>> load_states();
   Task<Result<void>> load_chunks();
+  uint64_t loaded_records() const { return state_.chunks.size() + state_.image.deltas(); }
   Task<Result<void>> verify_chunk_count();
   Task<Result<void>> recount_chunks();
   Task<Result<void>> load_maps();
   Task<Result<void>> load(const Superblock& superblock);
-  Result<void> add_chunk(ChunkId id, std::string_view value);
-  Result<void> add_chunks(const kv::ScanResult& page);
-  Task<void> scan(kv::ScanOptions options, Result<kv::ScanResult>* page);
+  Result<void> add_chunk(const StoredMap& stored);
+  Result<void> add_chunks(const StoredMaps& page);
+  Task<void> scan(std::optional<ChunkId> after, Result<StoredMaps>* page);
   void take_over(Replay replay);
   Task<Result<void>> hold_slots();
   Task<void> load_damage();
@@ -130,8 +132,10 @@ Task<Result<void>> Recovery::load_states() {
   co_return Result<void>{};
 }
 
-Result<void> Recovery::add_chunk(ChunkId id, std::string_view value) {
-  TRY(Chunk chunk, decode_chunk(value, state_.layout.unit_count));
+Result<void> Recovery::add_chunk(const StoredMap& stored) {
+  const ChunkId id = stored.id;
+  TRY(Chunk chunk, stored.decode(state_.layout.unit_count));
+  if (stored.delta) state_.image.loaded_delta(id, *slots_of_delta(*stored.delta));
   chunk.group = state_.splits.owner(chunk.group, id);
   // Several may have one; if two disagree about what is in it, the checksums tell when it is read.
   const GroupUnits counted(state_, chunk.group);
@@ -153,32 +157,24 @@ Result<void> Recovery::add_chunk(ChunkId id, std::string_view value) {
   return {};
 }
 
-Result<void> Recovery::add_chunks(const kv::ScanResult& page) {
-  for (const auto& item : page.items) {
-    const auto id = parse_chunk_key(item.key);
-    if (!id) return Error(Errc::corrupt, "the metadata store contains an unknown key");
-    TRY(add_chunk(*id, item.value));
-  }
+Result<void> Recovery::add_chunks(const StoredMaps& page) {
+  for (const StoredMap& stored : page.maps) TRY(add_chunk(stored));
   return {};
 }
 
-Task<void> Recovery::scan(kv::ScanOptions options, Result<kv::ScanResult>* page) {
-  *page = co_await state_.context.store.scan(std::move(options));
+Task<void> Recovery::scan(std::optional<ChunkId> after, Result<StoredMaps>* page) {
+  *page = co_await scan_maps(&state_.context.store, after);
 }
 
 // A page is read, on another thread, while the one before is taken in: that takes about as long.
 Task<Result<void>> Recovery::load_chunks() {
-  kv::ScanOptions options{.begin = key_prefix(KeySpace::chunk), .end = key_prefix(static_cast<KeySpace>('c' + 1))};
   Scope scope(state_.context.loop);
-  Result<kv::ScanResult> next = kv::ScanResult{};
-  scope.spawn(&Recovery::scan, this, options, &next);
+  Result<StoredMaps> next = StoredMaps{};
+  scope.spawn(&Recovery::scan, this, std::nullopt, &next);
   for (;;) {
     co_await scope.join();
-    CO_TRY(const kv::ScanResult page, std::move(next));
-    if (page.more) {
-      options.begin = page.items.back().key + '\0';
-      scope.spawn(&Recovery::scan, this, options, &next);
-    }
+    CO_TRY(const StoredMaps page, std::move(next));
+    if (page.more) scope.spawn(&Recovery::scan, this, page.maps.back().id, &next);
     const auto added = add_chunks(page);
     if (added && page.more) continue;
     co_await scope.join();
@@ -189,7 +185,7 @@ Task<Result<void>> Recovery::load_chunks() {
 // Every unit that no loaded map names is free from now on, so a scan alone isn't trusted: a point read confirms it.
 Task<Result<void>> Recovery::verify_chunk_count() {
   CO_TRY(const auto stored, co_await state_.context.store.get(key_prefix(KeySpace::chunk_count)));
-  CO_TRY(const bool counted, check_chunk_count(stored, checkpoint_, state_.chunks.size()));
+  CO_TRY(const bool counted, check_chunk_count(stored, checkpoint_, loaded_records()));
   if (!counted) CO_TRY(co_await recount_chunks());
   state_.image.loaded();
   co_return Result<void>{};
@@ -209,11 +205,11 @@ Task<Result<void>> Recovery::recount_chunks() {
     found += page.items.size();
     options.begin = page.items.back().key + '\0';
   }
-  if (found == state_.chunks.size()) co_return Result<void>{};
+  if (found == loaded_records()) co_return Result<void>{};
   co_return Error(Errc::corrupt,
                   fmt::format("the metadata store returned {} chunk maps, and {} when it was read again. Nothing was "
                               "changed. Check the disk of the data directory and restart",
-                              state_.chunks.size(), found));
+                              loaded_records(), found));
 }
 
 // A checkpoint that was cut off leaves some chunks ahead of their group's mark.

@@ -228,6 +228,8 @@ class Shard {
   // Another shard of the same device failed a write or flush.
   virtual void fence(Error why) = 0;
 
+  // Checkpoints may write deltas from now on, which older releases refuse to open. See MapImage::allow_deltas().
+  virtual void allow_map_deltas(bool /*has_planted_bug*/) {}
   // Writes small writes home and the changed maps to the store, then frees journal and units. Runs by itself when the
   // journal fills, when free units run low, by time, and at close().
   virtual Task<Result<void>> checkpoint() = 0;

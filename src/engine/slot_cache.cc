@@ -5,12 +5,13 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "engine/chunk_record.h"
+#include "engine/stored_maps.h"
 
 namespace cairn::engine {
 namespace {
 
 constexpr uint64_t kChunkNodeBytes = 96;  // a chunk in the map, without its slots
+constexpr uint64_t kDeltaNoteBytes = 96;  // in MapImage's table, which is a third full on average
 constexpr int kLookAtOnce = 64;
 
 }  // namespace
@@ -31,7 +32,9 @@ bool SlotCache::has(ChunkId chunk) const {
   return found == map_.chunks.end() || found->second.slots.loaded();
 }
 
-uint64_t SlotCache::memory_bytes() const { return map_.chunks.size() * kChunkNodeBytes + slot_bytes_; }
+uint64_t SlotCache::memory_bytes() const {
+  return map_.chunks.size() * kChunkNodeBytes + map_.image.deltas() * kDeltaNoteBytes + slot_bytes_;
+}
 
 void SlotCache::offer(Chunk& chunk) {
   if (memory_bytes() + chunk.slots.memory_bytes() > limit_) {
@@ -74,9 +77,10 @@ Task<Result<void>> SlotCache::load(ChunkId chunk) {
 }
 
 Task<Result<void>> SlotCache::fetch(ChunkId id) {
-  CO_TRY(const auto value, co_await store_.get(chunk_key(id)));
-  if (!value) co_return Error(Errc::corrupt, "it is missing from the metadata store");
-  CO_TRY(Chunk stored, decode_chunk(*value, map_.unit_count));
+  const auto values = co_await read_map(&store_, id, map_.image.has_delta(id));
+  if (values.code() == Errc::not_found) co_return Error(Errc::corrupt, "it is missing from the metadata store");
+  if (!values) co_return values.error();
+  CO_TRY(Chunk stored, values->decode(map_.unit_count));
   Chunk& chunk = map_.chunks.at(id);
   ASSERT(!chunk.slots.loaded());
   if (stored.last_change != chunk.last_change || stored.group > chunk.group) {  // a split raises the number

@@ -138,6 +138,7 @@ Result<void> EngineWorld::open() {
 
 Task<Result<void>> EngineWorld::open_task() {
   CO_TRY(shard, co_await engine::Shard::open(context(), extent(), sizes.options));
+  if (input.seed % 4 != 0) shard->allow_map_deltas(/*has_planted_bug=*/false);
   count_replay_cases();
   CO_TRY(shard->health());
   for (auto& group : groups_) {

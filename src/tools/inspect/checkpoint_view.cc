@@ -28,6 +28,18 @@ Task<Result<void>> for_each(kv::OrderedStore& store, KeySpace space, F take) {
   }
 }
 
+void add_delta(CheckpointView& view, const engine::Splits& splits, engine::ChunkId id, const std::string& value,
+               uint32_t unit_count) {
+  const auto chunk = view.chunks.find(id);
+  const Result<void> applied = chunk == view.chunks.end() ? Error(Errc::corrupt, "its map is missing")
+                                                          : engine::apply_delta(chunk->second, value, unit_count);
+  if (applied) {
+    chunk->second.group = splits.owner(chunk->second.group, id);
+  } else {
+    view.problems.push_back(fmt::format("the delta of chunk {}: {}", id.to_string(), applied.error().to_string()));
+  }
+}
+
 }  // namespace
 
 bool CheckpointView::wants(const engine::Record& record) const {
@@ -71,6 +83,7 @@ Task<Result<CheckpointView>> view_checkpoint(kv::OrderedStore& store, uint32_t u
   uint64_t records = 0;
   CO_TRY(co_await for_each(store, KeySpace::chunk, [&](const std::string& key, const std::string& value) {
     ++records;
+    if (const auto id = engine::parse_delta_key(key)) return add_delta(view, splits, *id, value, unit_count);
     const auto id = engine::parse_chunk_key(key);
     auto chunk = engine::decode_chunk(value, unit_count);
     if (id && chunk) {

@@ -2,11 +2,9 @@
 
 #include <algorithm>
 
-#include "engine/chunk_record.h"
+#include "engine/stored_maps.h"
 
 namespace cairn::inspect {
-
-using engine::KeySpace;
 
 bool ChunkList::good() const {
   return std::ranges::all_of(items, [](const Item& item) { return item.chunk.has_value(); });
@@ -14,22 +12,17 @@ bool ChunkList::good() const {
 
 Task<Result<ChunkList>> list_chunks(kv::OrderedStore& store, uint32_t unit_count, engine::ChunkId after, size_t limit) {
   ChunkList list;
-  // No chunk has the id zero, so this begins behind `after` in any case.
-  kv::ScanOptions options{.begin = engine::chunk_key(after) + '\0',
-                          .end = engine::key_prefix(static_cast<KeySpace>(static_cast<char>(KeySpace::chunk) + 1))};
   for (;;) {
-    CO_TRY(const auto page, co_await store.scan(options));
-    for (const auto& item : page.items) {
+    CO_TRY(const auto page, co_await engine::scan_maps(&store, after));
+    for (const engine::StoredMap& stored : page.maps) {
       if (list.items.size() == limit) {
         list.more = true;
         co_return list;
       }
-      const auto id = engine::parse_chunk_key(item.key);
-      if (!id) co_return Error(Errc::corrupt, "the metadata store contains an unknown key");
-      list.items.push_back({*id, engine::decode_chunk(item.value, unit_count)});
+      list.items.push_back({stored.id, stored.decode(unit_count)});
+      after = stored.id;
     }
-    if (!page.more || page.items.empty()) co_return list;
-    options.begin = page.items.back().key + '\0';
+    if (!page.more) co_return list;
   }
 }
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/crc32c.h"
+#include "engine/stored_maps.h"
 
 namespace cairn::inspect {
 namespace {
@@ -109,9 +110,8 @@ Task<Result<ChunkView>> Inspection::read_chunk(kv::OrderedStore* store, engine::
                                                engine::ChunkId id) {
   ChunkView view{.shard = extent.shard, .chunk = {}, .layout = {}, .bad = {}};
   CO_TRY(view.layout, engine::ShardLayout::of(extent));
-  CO_TRY(const auto value, co_await store->get(engine::chunk_key(id)));
-  if (!value) co_return Error(Errc::not_found, "no such chunk");
-  CO_TRY(view.chunk, engine::decode_chunk(*value, view.layout.unit_count));
+  CO_TRY(const auto stored, co_await engine::read_map(store, id));
+  CO_TRY(view.chunk, stored.decode(view.layout.unit_count));
   CO_TRY(auto memory, co_await pool_->alloc(engine::kPageBytes, mem::Purpose::internal));
   for (uint32_t i = 0; i < view.chunk.slots.size(); ++i) {
     const engine::UnitSlot& slot = view.chunk.slots[i];
