@@ -16,12 +16,13 @@ Task<Response> Api::list_gateways(const Call&) {
   const block::Paths& paths = volumes.paths();
   const VolumeForwarder* cluster = context_.forwarder;
   const auto node_name = [cluster](Id128 id) { return cluster == nullptr ? std::string() : cluster->node_name(id); };
+  const block::Paths preferred = paths.of_target("default", 0);
   json list = json::array();
   for (const auto& [number, gateway] : paths.gateways()) {
     const auto id = known->find(number);
     json groups = json::array();
     for (uint16_t group = 1; group <= block::Paths::kGroups; ++group) {
-      if (paths.best().at(group - 1U) == number) groups.push_back(group);
+      if (preferred.best().at(group - 1U) == number) groups.push_back(group);
     }
     list.push_back(
         {{"number", number},

@@ -141,15 +141,14 @@ Task<void> ClusterGateway::watch() {
     wake_watch_.reset();
     const Time read_at = loop.now();
     const bool was_listed = listed_;
-    // Most nodes of a large cluster get no gateway number, and have no lease to pass to all the others.
+    // A node that gets no gateway number has no lease to pass to all the others.
     const bool is_surplus = !listed_ && !context_.take_map && problem_ && problem_->code() == Errc::no_space;
     is_surplus ? renewer_.follow_none() : renewer_.follow(context_.map());
     renewer_.prepare();
     // A reactor that stalls has old commands of hosts before it, so it must cost the whole gateway its lease.
     co_await check_reactors();
     const client::CallContext call{.deadline = loop.now() + kRosterTimeout, .cancel = scope_.token()};
-    const auto roster = co_await (own_.direct ? Roster::load_for(&*own_.direct, context_.client, call)
-                                              : Roster::load(context_.client, call));
+    const auto roster = co_await Roster::load_for(own_, context_.client, call);
     roster_readable_ = roster.has_value();
     if (roster) observe(*roster);
     if (ending_) {

@@ -89,15 +89,15 @@ Task<Result<Roster>> Roster::load(client::Client& client, client::CallContext co
   co_return roster;
 }
 
-Task<Result<Roster>> Roster::load_for(const DirectClient* direct, client::Client& client, client::CallContext context) {
+Task<Result<Roster>> Roster::load_for(Gateway owner, client::Client& client, client::CallContext context) {
   Roster roster;
   CO_TRY(const auto manager, co_await client.kv_get(client.system_group(), ManagerRecord::key(), context));
   if (!manager) co_return roster;
   CO_TRY(roster.manager, ManagerRecord::decode(*manager));
-  const std::string key = SessionRecord{.direct = *direct}.key();
+  const std::string key = SessionRecord{.gateway = owner.number, .direct = owner.direct}.key();
   CO_TRY(const auto session, co_await client.kv_get(client.system_group(), key, context));
   if (!session) co_return roster;
-  CO_TRY(roster.sessions[0], SessionRecord::decode(*session));
+  CO_TRY(roster.sessions[owner.number], SessionRecord::decode(*session));
   co_return roster;
 }
 

@@ -4,7 +4,7 @@
 //   system group
 //     gw/roster/              ManagerRecord
 //     gw/roster/ number       SessionRecord
-//     gw/direct/ slot         SessionRecord of a direct client; apart, since every gateway reads all of gw/roster/
+//     gw/direct/ slot         SessionRecord of a direct client
 //     gw/receipt/ number      the id of the gateway's last reservation command that changed something
 #pragma once
 
@@ -73,8 +73,8 @@ struct Roster {
   bool grants_lease(uint16_t gateway, const SessionId& id) const;
   // Errors: the client's, corrupt, unsupported.
   static Task<Result<Roster>> load(client::Client& client, client::CallContext context);
-  // The manager, and as number 0 the session in this client's slot. `direct` outlives the call.
-  static Task<Result<Roster>> load_for(const DirectClient* direct, client::Client& client, client::CallContext context);
+  // Only the manager, and the session in the slot of this gateway or direct client.
+  static Task<Result<Roster>> load_for(Gateway owner, client::Client& client, client::CallContext context);
 };
 
 Task<Result<std::vector<SessionRecord>>> load_direct_sessions(client::Client& client, client::CallContext context);

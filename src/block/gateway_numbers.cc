@@ -3,9 +3,11 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <charconv>
 #include <string>
 #include <utility>
 
+#include "base/crc32c.h"
 #include "block/paths.h"
 #include "control/sealed_message.h"
 
@@ -13,6 +15,7 @@ namespace cairn::block {
 namespace {
 
 constexpr std::string_view kPrefix = "gw/";
+constexpr size_t kCollisionsBeforeSpreading = 15;
 
 }  // namespace
 
@@ -20,34 +23,42 @@ std::string gateway_number_key(uint16_t number) { return fmt::format("{}{:05}", 
 
 Task<Result<std::map<uint16_t, Id128>>> gateway_numbers(client::Client& client, client::CallContext context) {
   std::map<uint16_t, Id128> numbers;
-  for (uint16_t number = 1; number <= Paths::kMostGateways; ++number) {
-    CO_TRY(const auto value, co_await client.kv_get(client.system_group(), gateway_number_key(number), context));
-    if (!value) continue;
-    CO_TRY(numbers[number], control::parse_id(*value, "a gateway's number"));
+  kv::ScanOptions rest{.begin = gateway_number_key(1), .end = gateway_number_key(Paths::kMostGateways + 1)};
+  for (bool more = true; more;) {
+    CO_TRY(const kv::ScanResult found, co_await client.kv_scan(client.system_group(), rest, context));
+    for (const auto& [key, value] : found.items) {
+      uint16_t number = 0;
+      std::from_chars(key.data() + kPrefix.size(), key.data() + key.size(), number);
+      CO_TRY(numbers[number], control::parse_id(value, "a gateway's number"));
+    }
+    more = found.more;
+    if (more) rest.begin = found.items.back().key + '\0';
   }
   co_return numbers;
 }
 
 Task<Result<uint16_t>> number_of_gateway(client::Client& client, Id128 gateway, client::CallContext context,
                                          uint16_t lowest) {
-  for (;;) {
+  for (size_t collisions = 0;; ++collisions) {
     CO_TRY(const auto numbers, co_await gateway_numbers(client, context));
-    uint16_t free = 0;
-    for (uint16_t number = Paths::kMostGateways; number >= lowest; --number) {
+    const bool is_upgraded = client.map().format >= control::kRecoveryFormat;
+    const uint16_t most = is_upgraded ? Paths::kMostGateways : Paths::kMostGatewaysOfFormat2;
+    std::vector<uint16_t> unused;
+    for (uint16_t number = lowest; number <= Paths::kMostGateways; ++number) {
       const auto at = numbers.find(number);
-      if (at == numbers.end()) {
-        free = number;
-      } else if (at->second == gateway) {
-        co_return number;
-      }
+      if (at != numbers.end() && at->second == gateway) co_return number;
+      if (at == numbers.end() && number <= most) unused.push_back(number);
     }
-    if (free == 0) {
-      co_return Error(
-          Errc::no_space,
-          fmt::format(
-              "the limit of {} gateways is reached: remove an unused one (cairn gateway list, cairn gateway remove)",
-              Paths::kMostGateways));
+    if (unused.empty()) {
+      co_return Error(Errc::no_space,
+                      fmt::format("the limit of {} gateways is reached: {}", most,
+                                  is_upgraded ? "remove an unused one (cairn gateway list, cairn gateway remove)"
+                                              : "raise it with cairn cluster upgrade"));
     }
+    // The lowest, unless many ask at once, as after an upgrade: each round would have only one winner.
+    const size_t choice =
+        collisions < kCollisionsBeforeSpreading ? 0 : crc32c(std::as_bytes(std::span(gateway.bytes))) % unused.size();
+    const uint16_t free = unused[choice];
     kv::Batch batch{.conditions = {{.key = gateway_number_key(free), .kind = kv::Condition::Kind::absent}},
                     .mutations = {{gateway_number_key(free), control::id_bytes(gateway)}}};
     auto stored = co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);

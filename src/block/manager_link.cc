@@ -93,10 +93,7 @@ Task<Result<void>> ClusterGateway::find_number(CancelToken token) {
   if (number.code() == Errc::no_space) {
     // There may be no manager left to do that.
     CO_TRY(co_await forget_gateways(context_.client, context_.map().removed_nodes, call));
-    co_return Error(Errc::no_space,
-                    fmt::format("a cluster has at most {} block gateways, and all numbers are taken: this "
-                                "node serves no NVMe or iSCSI hosts until one is freed (cairn gateway list)",
-                                Paths::kMostGateways));
+    co_return std::move(number).error().with_context("this node serves no NVMe or iSCSI hosts");
   }
   CO_TRY(own_.number, std::move(number));
   co_return Result<void>{};

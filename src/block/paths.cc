@@ -1,11 +1,26 @@
 #include "block/paths.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
+#include <vector>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
 
 namespace cairn::block {
+namespace {
+
+// For rendezvous hashing, by which a gateway that comes or goes moves only its own share. All gateways of a cluster
+// must compute the same, whatever their release.
+uint64_t path_weight(uint32_t target, uint16_t group, uint16_t gateway) {
+  constexpr uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
+  uint64_t weight = uint64_t{target} << 32 | uint64_t{group} << 16 | gateway;
+  for (int round = 0; round < 3; ++round) weight = (weight ^ weight >> 31) * kGoldenRatio;
+  return weight;
+}
+
+}  // namespace
 
 Paths::Paths(std::map<uint16_t, Gateway> gateways, const std::array<uint16_t, kGroups>& best)
     : gateways_(std::move(gateways)), best_(best) {
@@ -25,6 +40,26 @@ void Paths::add(Gateway gateway) {
 void Paths::remove(uint16_t number) {
   gateways_.erase(number);
   divide();
+}
+
+Paths Paths::of_target(std::string_view name, uint16_t own) const {
+  if (gateways_.size() <= kGroups) return *this;
+  const uint32_t target = crc32c(std::as_bytes(std::span(name)));
+  const auto weight_in = [target](uint16_t group) {
+    return [target, group](uint16_t gateway) { return path_weight(target, group, gateway); };
+  };
+  std::vector<uint16_t> chosen;
+  chosen.reserve(gateways_.size());
+  for (const auto& [number, gateway] : gateways_) chosen.push_back(number);
+  std::ranges::nth_element(chosen, chosen.begin() + kGroups, std::greater(), weight_in(0));
+  chosen.resize(kGroups);
+  Paths paths;
+  for (uint16_t group = 1; group <= kGroups; ++group) {
+    paths.best_.at(group - 1U) = std::ranges::max(chosen, {}, weight_in(group));
+  }
+  if (serves(own)) chosen.push_back(own);
+  for (const uint16_t number : chosen) paths.gateways_[number] = gateways_.at(number);
+  return paths;
 }
 
 void Paths::divide() {

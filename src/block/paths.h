@@ -4,6 +4,9 @@
 // several paths should take the same one: that spreads the work, and one gateway sees all that a volume's hosts do. So
 // volumes are divided into groups, and each group has one gateway that is its best. Hosts hear of it as of ANA groups
 // (NVMe Base 2.0 section 8.1) and of the states of target port groups (SPC-4 section 5.16).
+//
+// With more gateways than groups, each target has its own choice of them: a host needs no hundreds of paths, and many
+// targets together use all gateways.
 #pragma once
 
 #include <array>
@@ -11,6 +14,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "base/id.h"
@@ -42,7 +46,8 @@ enum class PathState : uint8_t { optimized, non_optimized, inaccessible };
 class Paths {
  public:
   static constexpr uint16_t kGroups = 16;
-  static constexpr uint16_t kMostGateways = 15;
+  static constexpr uint16_t kMostGateways = 255;
+  static constexpr uint16_t kMostGatewaysOfFormat2 = 15;
 
   Paths() = default;
   // One gateway is the best for all.
@@ -56,6 +61,9 @@ class Paths {
   // In place of the one of this number. As few groups as possible change their gateway, and all have about as many.
   void add(Gateway gateway);
   void remove(uint16_t number);
+
+  // What the hosts of a target are told: at most kGroups gateways, and `own`, through which they ask.
+  Paths of_target(std::string_view name, uint16_t own) const;
 
   const std::map<uint16_t, Gateway>& gateways() const { return gateways_; }
   // By group; 0: there is no gateway.

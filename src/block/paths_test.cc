@@ -40,6 +40,28 @@ TEST(Paths, WhoeverComesOrGoesMovesAsFewGroupsAsPossible) {
   EXPECT_EQ(paths.state(1, 2), PathState::inaccessible);
 }
 
+TEST(Paths, EachTargetUsesFewOfManyGatewaysAndTogetherTheyUseAll) {
+  Paths all;
+  for (uint16_t number = 1; number <= Paths::kMostGateways; ++number) {
+    all.add({.number = number});
+    if (number == Paths::kGroups) EXPECT_EQ(all.of_target("any", 1), all);
+  }
+  Paths fewer = all;
+  fewer.remove(7);
+  std::map<uint16_t, int> preferred;
+  for (int target = 0; target < 1000; ++target) {
+    const std::string name = "vm" + std::to_string(target);
+    const Paths paths = all.of_target(name, 0);
+    ASSERT_EQ(paths.gateways().size(), Paths::kGroups);
+    for (const uint16_t best : paths.best()) preferred[best] += paths.serves(best) ? 1 : 0;
+    EXPECT_EQ(all.of_target(name, 200).best(), paths.best()) << "gateways must agree";
+    EXPECT_NE(all.of_target(name, 200).state(1, 200), PathState::inaccessible);
+    if (!paths.serves(7)) EXPECT_EQ(fewer.of_target(name, 0), paths);
+  }
+  ASSERT_EQ(preferred.size(), Paths::kMostGateways);
+  for (const auto& [number, groups] : preferred) EXPECT_NEAR(groups, 63, 45) << number;
+}
+
 TEST(Paths, WithoutGatewaysNobodyIsTheBest) {
   Paths paths(Gateway{.number = 1});
   paths.remove(1);

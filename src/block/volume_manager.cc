@@ -309,10 +309,12 @@ Task<Result<void>> VolumeManager::add_gateway(Gateway gateway, HostControl* host
   HostUpdate all = update_of(difference({}, catalog_));
   all.complete = true;
   gateways_[gateway.number] = host;
+  const Paths before = paths_;
   paths_.add(std::move(gateway));
   all.paths = paths_;
   (void)co_await host->apply(&all);
-  co_await tell_paths();
+  // All gateways rejoin a new manager, and each would cost a message to all the others.
+  if (paths_ != before) co_await tell_paths();
   co_return Result<void>{};
 }
 

@@ -172,11 +172,12 @@ TEST_F(VolumeFailover, NodeWithoutANumberSaysSoAndTakesARemovedNodes) {
   ASSERT_TRUE(world.cluster.sim.run(first.loop(), &block::forget_gateway, std::ref(first.node().client()), number,
                                     client::CallContext{}));
   ASSERT_EQ(*take_number(0), number);
-  for (uint8_t gateway = 1; gateway <= block::Paths::kMostGateways - 3; ++gateway) ASSERT_TRUE(take_number(gateway));
+  for (uint8_t gateway = 1; gateway <= block::Paths::kMostGatewaysOfFormat2 - 3; ++gateway)
+    ASSERT_TRUE(take_number(gateway));
   world.start(2);
   world.cluster.sim.run_for(seconds(10));
   ASSERT_EQ(world.node(2)->health().code(), Errc::no_space);
-  EXPECT_THAT(world.node(2)->health().error().message(), ::testing::HasSubstr("at most 15"));
+  EXPECT_THAT(world.node(2)->health().error().message(), ::testing::HasSubstr("limit of 15"));
   EXPECT_TRUE(world.cluster.sim.run(world.cluster.machines[2]->loop(), &VolumeNode::admin, world.node(2),
                                     std::string("snapshot v s")));
 
@@ -185,6 +186,30 @@ TEST_F(VolumeFailover, NodeWithoutANumberSaysSoAndTakesARemovedNodes) {
   world.cluster.publish_map();
   ASSERT_TRUE(world.wait_until_served(seconds(30)));
   EXPECT_EQ(world.node(2)->number(), number);
+}
+
+TEST(ManyGateways, AllNodesServeAfterTheFormatStepAndSurviveTheManager) {
+  const uint32_t nodes = std::getenv("CAIRN_TEST_FULL") != nullptr ? 250 : 24;
+  mem::Arena arena = *mem::Arena::create((size_t{8} << 20) * (nodes + 1));
+  const RunInput input{.seed = 3, .arena = arena};
+  VolumeWorld world{input, {.machines = nodes, .groups = 2, .data_bytes = uint64_t{8} << 20}};
+  EXPECT_FALSE(world.wait_until_served(seconds(5)));
+  for (uint32_t number = 0; number < nodes; ++number) EXPECT_LE(world.node(number)->number(), 15);
+  control::upgrade_format(world.cluster.map);
+  ++world.cluster.map.epoch;
+  world.cluster.publish_map();
+  ASSERT_TRUE(world.wait_until_served(seconds(60)));
+  ASSERT_TRUE(world.call(nodes - 1, VolumeWorld::admin("create v")));
+
+  ASSERT_EQ(world.manager(), 0U);
+  world.stop(0, ClusterMachine::End::kill);
+  ASSERT_TRUE(world.wait_until_served(seconds(60)));
+  ASSERT_TRUE(world.call(nodes - 1, VolumeWorld::admin("snapshot v s")));
+  for (uint32_t number = 1; number < nodes; ++number) {
+    ASSERT_EQ(world.call(number, VolumeWorld::read("v", 0)).value_or(UINT64_MAX), number - 1);
+    ASSERT_TRUE(world.call(number, VolumeWorld::write("v", 0, number)));
+  }
+  EXPECT_EQ(world.cluster.check.failure(), std::nullopt);
 }
 
 }  // namespace

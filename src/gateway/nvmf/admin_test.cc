@@ -375,6 +375,19 @@ TEST(DiscoveryPage, ShowsForeignHostsWhatTheyHaveASecretFor) {
   EXPECT_EQ(count(block::Origin::foreign), 2U);
 }
 
+TEST(DiscoveryPage, ListsATargetAtItsOwnGatewaysOnly) {
+  const block::Exports::Targets targets{{"vm", std::make_shared<block::Target>(block::Target{.name = "vm"})}};
+  block::Paths paths;
+  std::vector<Port> ports;
+  for (uint16_t number = 1; number <= 250; ++number) {
+    paths.add({.number = number});
+    ports.push_back({.id = number, .address = Address::loopback(number)});
+  }
+  const DiscoveryRequest request{.host_nqn = "nqn.host", .from = block::Origin::trusted, .paths = &paths, .gateway = 9};
+  EXPECT_EQ(read_at<Le64>(discovery_page(targets, request, ports, 1), 8),
+            paths.of_target("vm", 9).gateways().size() + paths.of_target("", 9).gateways().size());
+}
+
 TEST(DiscoveryPage, TellsWhoMustComeByTls) {
   block::Exports::Targets targets;
   for (const auto& [name, key] : {std::pair("a", ""), {"b", "NVMeTLSkey-1:..."}}) {

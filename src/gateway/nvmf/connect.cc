@@ -110,8 +110,9 @@ JoinAnswer Connection::connect_admin(const ConnectData& data, Host host, uint32_
     }
     identity.target = at->first;
   }
-  identity.id = server_.new_controller_id();
-  if (identity.id == 0) return {status::connect_busy};
+  identity.id = server_.new_controller_id(identity.target);
+  if (identity.id == 0)
+    return {.status = status::connect_busy, .why = "this reactor has no controller id left for the subsystem"};
   identity.keep_alive = milliseconds(keep_alive_ms);
   if (keep_alive_ms == 0 && way_.transport == Transport::rdma && *nqn == kDiscoveryNqn) {
     identity.keep_alive = options_.discovery_time;

@@ -48,7 +48,7 @@ Controller::Controller(Server& server, Identity identity)
   if (!is_discovery()) looked_at_ = server_.context_.exports.targets().at(identity_.target);
   visible_ = known_.visible_part(looked_at_);
   seen_ = namespaces();
-  server_.controllers_.emplace(identity_.id, this);
+  server_.controllers_.emplace(std::pair(identity_.id, identity_.target), this);
   server_.metrics_->controllers.add(1);
   arm_keep_alive();
 }
@@ -56,7 +56,7 @@ Controller::Controller(Server& server, Identity identity)
 Controller::~Controller() {
   server_.context_.loop.disarm(silence_);
   end_io_queues();
-  server_.controllers_.erase(identity_.id);
+  server_.controllers_.erase({identity_.id, identity_.target});
   server_.metrics_->controllers.add(-1);
   if (auto left_out = server_.departures_.open(server_.context_.loop.now())) {
     LOG(info, "nvmf: {} disconnected from {}, controller {}{}", identity_.host.nqn, identity_.nqn, identity_.id,
@@ -234,8 +234,9 @@ bool Controller::look_at_exports() {
 
 std::array<block::PathState, block::Paths::kGroups> Controller::path_states() const {
   std::array<block::PathState, block::Paths::kGroups> states{};
+  const block::Paths paths = server_.context_.exports.paths().of_target(identity_.target, server_.options_.gateway);
   for (uint16_t group = 1; group <= block::Paths::kGroups; ++group) {
-    states.at(group - 1U) = server_.context_.exports.paths().state(group, server_.options_.gateway);
+    states.at(group - 1U) = paths.state(group, server_.options_.gateway);
   }
   return states;
 }

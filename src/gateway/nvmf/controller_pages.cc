@@ -79,7 +79,9 @@ Page Controller::log_page(uint8_t log, const Command& command) {
                           {.host_nqn = identity_.host.nqn,
                            .from = identity_.from,
                            .transport = identity_.transport,
-                           .tls_required = server_.options_.tls_required},
+                           .tls_required = server_.options_.tls_required,
+                           .paths = &server_.context_.exports.paths(),
+                           .gateway = server_.options_.gateway},
                           ports(), server_.generation_);
   }
   if (is_discovery()) return {};

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
+#include <bitset>
 #include <map>
 #include <span>
 #include <vector>
@@ -244,13 +245,15 @@ Page asymmetric_access_page(const ControllerView& controller, uint64_t changes, 
       groups[block::Paths::group_of(volume->info().id)].push_back(nsid);
     }
   }
+  const block::Paths paths =
+      controller.paths->of_target(controller.target == nullptr ? "" : controller.target->name, controller.gateway);
   Page page;
   append(page, Header{.changes = changes, .groups = static_cast<uint16_t>(groups.size()), .reserved = {}});
   for (const auto& [id, namespaces] : groups) {
     append(page, Group{.id = id,
                        .namespaces = static_cast<uint32_t>(groups_only ? 0 : namespaces.size()),
                        .changes = changes,
-                       .state = ana_state(controller.paths->state(id, controller.gateway)),
+                       .state = ana_state(paths.state(id, controller.gateway)),
                        .reserved = {}});
     if (groups_only) continue;
     for (const uint32_t nsid : namespaces) append(page, Le32(nsid));
@@ -265,16 +268,26 @@ Page discovery_page(const block::Exports::Targets& targets, const DiscoveryReque
                     const std::vector<Port>& ports, uint64_t generation) {
   Page entries;
   uint64_t records = 0;
+  std::map<std::string_view, std::bitset<block::Paths::kMostGateways + 1>> gateways;  // by target
+  const auto is_announced = [&](std::string_view target, const Port& port) {
+    if (request.paths == nullptr || port.id == request.gateway) return true;
+    const auto [known, is_new] = gateways.try_emplace(target);
+    if (is_new) {
+      const block::Paths paths = request.paths->of_target(target, request.gateway);
+      for (const auto& [number, gateway] : paths.gateways()) known->second.set(number);
+    }
+    return known->second.test(port.id);
+  };
   for (const Port& port : ports) {
     const auto add = [&](std::string_view nqn, Subtype type, bool by_tls) {
       append(entries, entry_of(request.transport, port.address, port.id, nqn, type, by_tls));
       ++records;
     };
-    add(kDiscoveryNqn, Subtype::current_discovery, false);
+    if (is_announced("", port)) add(kDiscoveryNqn, Subtype::current_discovery, false);
     for (const auto& [name, target] : targets) {
       const bool by_tls = request.transport == Transport::tcp && target->needs_tls(request.host_nqn);
       if (by_tls || (!request.tls_required && target->admits(request.host_nqn, request.from))) {
-        add(target->nqn(), Subtype::nvm, by_tls);
+        if (is_announced(name, port)) add(target->nqn(), Subtype::nvm, by_tls);
       }
     }
   }

@@ -50,7 +50,9 @@ struct DiscoveryRequest {
   std::string_view host_nqn{};
   block::Origin from{};
   Transport transport = Transport::tcp;
-  bool tls_required = false;  // of every host
+  bool tls_required = false;            // of every host
+  const block::Paths* paths = nullptr;  // null: each target is announced at all ports
+  uint16_t gateway = 0;                 // that is asked
 };
 struct Port {
   uint16_t id = 0;

@@ -137,21 +137,23 @@ void Server::announce_drained() {
 // --- Controllers and their queues ---
 
 // The n-th identifier belongs to server n % size.
-size_t Server::home_of(uint16_t controller_id) const { return (controller_id - first_controller()) % group_.size(); }
+size_t Server::home_of(uint16_t controller_id) const {
+  return (controller_id - controller_ids().first) % group_.size();
+}
 
-uint16_t Server::new_controller_id() {
+uint16_t Server::new_controller_id(const std::string& target) {
   // In turn, so that a late command of an old controller's host doesn't meet a new one.
-  const size_t all = (size_t{last_controller()} - first_controller() + 1) / group_.size();
+  const size_t all = controller_ids().count / group_.size();
   for (size_t i = 0; i < all; ++i) {
-    const size_t id = first_controller() + controllers_made_++ % all * group_.size() + index_;
-    if (!controllers_.contains(static_cast<uint16_t>(id))) return static_cast<uint16_t>(id);
+    const size_t id = controller_ids().first + controllers_made_++ % all * group_.size() + index_;
+    if (!controllers_.contains({static_cast<uint16_t>(id), target})) return static_cast<uint16_t>(id);
   }
   return 0;
 }
 
 Task<JoinAnswer> Server::join(JoinRequest request) {
   JoinAnswer answer{.status = status::connect_invalid, .result = offsetof(ConnectData, controller_id) | 1U << 16};
-  if (request.controller_id < first_controller() || request.controller_id > last_controller()) {
+  if (!controller_ids().contains(request.controller_id)) {
     co_return answer;
   }
   Event answered(context_.loop);
@@ -160,8 +162,11 @@ Task<JoinAnswer> Server::join(JoinRequest request) {
   group_.post(home, [this, &answer, &answered, asked = std::move(request)](Server* there) {
     JoinAnswer said = answer;
     if (there != nullptr) {
-      const auto at = there->controllers_.find(asked.controller_id);
-      if (at != there->controllers_.end()) said = at->second->join(asked);
+      // Those of other subsystems refuse it.
+      for (const auto& [key, controller] : there->controllers_with(asked.controller_id)) {
+        said = controller->join(asked);
+        if (controller->identity().nqn == asked.nqn) break;
+      }
     }
     group_.post(index_, [&answer, &answered, said](Server*) {
       answer = said;
@@ -175,8 +180,8 @@ Task<JoinAnswer> Server::join(JoinRequest request) {
 void Server::leave(uint16_t controller_id, uint16_t queue_id, uint64_t connection) {
   group_.post(home_of(controller_id), [controller_id, queue_id, server = index_, connection](Server* there) {
     if (there == nullptr) return;
-    const auto at = there->controllers_.find(controller_id);
-    if (at != there->controllers_.end()) at->second->left(queue_id, server, connection);
+    for (const auto& [key, controller] : there->controllers_with(controller_id))
+      controller->left(queue_id, server, connection);
   });
 }
 
@@ -223,7 +228,7 @@ void Server::targets_changed() {
   for (const auto& [id, controller] : controllers_) {
     if (controller->look_at_exports()) continue;
     LOG(info, "nvmf: {} no longer allows host {}: destroying controller {}", controller->identity().nqn,
-        controller->identity().host.nqn, id);
+        controller->identity().host.nqn, id.first);
     const auto at = connections_.find(controller->identity().connection);
     if (at != connections_.end()) at->second->end(CloseReason::not_admitted);
   }

@@ -19,6 +19,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <string_view>
 #include <unordered_map>
 #include <unordered_set>
@@ -28,6 +29,7 @@
 #include "base/metrics.h"
 #include "block/exports.h"
 #include "gateway/nvmf/controller.h"
+#include "gateway/nvmf/controller_ids.h"
 #include "gateway/nvmf/dh_queue.h"
 #include "gateway/nvmf/server_group.h"
 #include "gateway/nvmf/subsystem.h"
@@ -120,18 +122,14 @@ class Server final : private block::Exports::Listener {
   void queue_drained(uint64_t connection);
   void announce_drained();
 
-  // The node's own gateway, the first one, has more than half of all that there are, to 0xffef.
-  static constexpr uint16_t kControllers = 2048;  // of each other one
-  static constexpr uint16_t kOwnControllers = 0xffef - (block::Paths::kMostGateways - 1) * kControllers;
-  uint16_t first_controller() const {
-    return static_cast<uint16_t>(options_.gateway == 1 ? 1
-                                                       : kOwnControllers + 1 + (options_.gateway - 2) * kControllers);
+  ControllerIds controller_ids() const { return ControllerIds::of_gateway(options_.gateway); }
+  // For a target, or with an empty name for discovery. 0: none is free.
+  uint16_t new_controller_id(const std::string& target);
+  // Of different targets.
+  auto controllers_with(uint16_t id) const {
+    const auto next = static_cast<uint16_t>(id + 1);
+    return std::ranges::subrange(controllers_.lower_bound({id, ""}), controllers_.lower_bound({next, ""}));
   }
-  uint16_t last_controller() const {
-    return static_cast<uint16_t>(options_.gateway == 1 ? kOwnControllers : first_controller() + kControllers - 1);
-  }
-  // 0: none is free.
-  uint16_t new_controller_id();
   size_t home_of(uint16_t controller_id) const;
   // Asks the controller's server.
   Task<JoinAnswer> join(JoinRequest request);
@@ -156,7 +154,7 @@ class Server final : private block::Exports::Listener {
   std::optional<DhQueue> dh_queue_;  // if there is a helper
   std::unordered_map<uint64_t, Connection*> connections_;
   uint64_t next_connection_ = 1;
-  std::map<uint16_t, Controller*> controllers_;
+  std::map<std::pair<uint16_t, std::string>, Controller*> controllers_;  // by id and target
   size_t controllers_made_ = 0;
   uint64_t generation_ = 1;  // of the discovery log
   bool stopping_ = false;

@@ -29,6 +29,24 @@ TEST(NvmfServer, WritesAndReadsBack) {
   }
 }
 
+TEST(NvmfServer, EachSubsystemHasAllControllerIdsOfTheGateway) {
+  Rig rig({.gateway = 200});
+  rig.exports.set_paths(block::Paths(block::Gateway{.number = 200}));
+  const ControllerIds ids = ControllerIds::of_gateway(200);
+  std::vector<std::unique_ptr<TestHost>> hosts;
+  const auto discover = [&] {
+    return rig.run(&TestHost::connect, hosts.emplace_back(rig.host()).get(), std::string(kDiscoveryNqn), uint16_t{0},
+                   uint16_t{0xffff});
+  };
+  // The rig has two reactors.
+  for (uint32_t i = 0; i < ids.count / 2; ++i) ASSERT_TRUE(ids.contains(static_cast<uint16_t>(discover().result)));
+  EXPECT_NE(discover().status, 0);
+  auto queues = rig.connect({}, 1);
+  EXPECT_TRUE(ids.contains(queues.controller_id));
+  hosts.clear();
+  EXPECT_EQ(rig.call(*queues.io, nvm_command(Nvm::read, 1, 0, 8), {.wanted = 4096}).status, 0);
+}
+
 TEST(NvmfServer, DigestsAndAlignmentAsTheHostWants) {
   Rig rig;
   for (const Digests digests : {Digests{true, false}, Digests{false, true}, Digests{true, true}}) {

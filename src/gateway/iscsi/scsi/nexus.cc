@@ -74,10 +74,12 @@ void Nexus::update(std::shared_ptr<const block::Target> target) {
 }
 
 void Nexus::compare_paths(const block::Paths& before) {
+  const uint16_t port = names_.target_port;
+  const block::Paths then = before.of_target(target().name, port);
+  const block::Paths now = paths_.of_target(target().name, port);
   for (const auto& [lun, unit] : units_) {
     const uint16_t group = block::Paths::group_of(unit.seen.id);
-    const uint16_t port = names_.target_port;
-    if (before.state(group, port) != paths_.state(group, port)) attend(lun, kAccessStateChanged);
+    if (then.state(group, port) != now.state(group, port)) attend(lun, kAccessStateChanged);
   }
 }
 
