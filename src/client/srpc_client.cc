@@ -79,6 +79,7 @@ void SrpcClient::set_map(control::ClusterMap map) {
   ASSERT(map.group_count() >= map_.group_count());
   map_ = std::move(map);
   routes_.map_changed();
+  local_reads_.map_changed();
   metrics_.map_updates.add();
 }
 
@@ -147,6 +148,14 @@ Task<Result<mem::BufChain>> SrpcClient::chunk_read(engine::ChunkId chunk, uint32
   request.meta.chunk = chunk;
   request.meta.offset = offset;
   request.meta.length = length;
+  if (local_reads_.is_worthwhile(chunk, length)) {
+    context.deadline = deadline_of(context);
+    const uint64_t life = life_;
+    CO_TRY(const auto index,
+           co_await call<methods::ChunkReadIndex>(group_of_chunk(chunk), &request, Repeat::always, context));
+    if (auto data = co_await local_reads_.read({request.meta, index.meta}, context)) co_return *std::move(data);
+    if (life != life_) co_return Error(Errc::closed, "the client was closed during the call");
+  }
   CO_TRY(auto reply,
          co_await call<methods::ChunkRead>(group_of_chunk(chunk), &request, Repeat::always, context, length));
   if (reply.data.size() > length)

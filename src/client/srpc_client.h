@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "client/client.h"
+#include "client/local_reads.h"
 #include "client/routes.h"
 #include "control/cluster_map.h"
 #include "reactor/deadline.h"
@@ -214,6 +215,7 @@ class SrpcClient final : public Client {
   Options options_;
   Metrics metrics_;
   Routes routes_;
+  LocalReads local_reads_{{context_.loop, context_.registry, map_, routes_, context_.connectors.own_node()}};
   std::optional<Scope> fetching_;  // of one fetch_map()
   kv::OrderedStore* key_copy_ = nullptr;
   Semaphore flushing_key_copy_{context_.loop, 1};

@@ -22,7 +22,7 @@ inline constexpr bool kIsChunkMethod =
     kIsAnyOf<M, replica::methods::ChunkWrite, replica::methods::ChunkRead, replica::methods::ChunkDelete,
              replica::methods::ChunkUpdate, replica::methods::ChunkCompareAndWrite, replica::methods::ChunkZero,
              replica::methods::ChunkDiscard, replica::methods::ChunkClone, replica::methods::ChunkCloneRange,
-             replica::methods::ChunkChange>;
+             replica::methods::ChunkChange, replica::methods::ChunkReadIndex>;
 
 // Whether a failed call is tried again, and when.
 class SrpcClient::Retry {

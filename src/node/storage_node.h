@@ -163,6 +163,7 @@ class StorageNode {
    public:
     Routes(StorageNode& node, Connectors& elsewhere) : node_(node), elsewhere_(elsewhere) {}
     std::unique_ptr<srpc::Connector> make(const control::NodeEntry& node, uint16_t poll_group) override;
+    Id128 own_node() const override { return node_.options_.node; }
 
    private:
     StorageNode& node_;

@@ -20,6 +20,9 @@ enum class PlantedBug : uint8_t {
   missing_disk_serves_keys,  // a replica without its device answers from its metadata store
   older_map_sets_members,    // a leader acts on a map that is older than the membership
   quiet_follower_votes,      // a quiet follower doesn't take a renewed session for a heartbeat
+  local_read_is_behind,      // a follower serves a chunk without having applied its last change
+  bundle_mixes_payloads,     // a message in a bundle gets the payload of another
+  delta_forgets_slots,       // a checkpoint's delta leaves out the slots of the one that it replaces
 };
 
 }  // namespace cairn::raft

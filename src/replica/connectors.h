@@ -13,6 +13,8 @@ class Connectors {
  public:
   virtual ~Connectors() = default;
   virtual std::unique_ptr<srpc::Connector> make(const control::NodeEntry& node, uint16_t poll_group) = 0;
+  // The node that this process is, if any.
+  virtual Id128 own_node() const { return {}; }
 };
 
 }  // namespace cairn::replica

@@ -240,6 +240,24 @@ Task<Result<mem::BufChain>> Group::chunk_read(engine::ChunkId chunk, uint32_t of
   co_return checked(co_await context_.shard.read(chunk, offset, length, cancel, purpose), began);
 }
 
+Task<Result<engine::ChunkStat>> Group::read_stat(engine::ChunkId chunk, CancelToken cancel) {
+  const UnderWay under_way(*this);
+  CO_TRY(co_await before_read(cancel));
+  CO_TRY(check_owner(chunk));
+  if (Result<void> health = context_.shard.health(); health.code() == Errc::corrupt) co_return refusal(health.error());
+  const auto stat = context_.shard.stat(chunk);
+  if (!stat) co_return Error(Errc::not_found, "no such chunk");
+  co_return *stat;
+}
+
+Task<Result<mem::BufChain>> Group::read_applied(engine::ChunkId chunk, engine::Extent range, CancelToken cancel,
+                                                mem::Purpose purpose) {
+  const UnderWay under_way(*this);
+  CO_TRY(open_for_calls());
+  CO_TRY(check_owner(chunk));
+  co_return co_await context_.shard.read(chunk, range.offset, range.length, cancel, purpose);
+}
+
 Task<Result<std::vector<engine::ChunkId>>> Group::chunk_list(engine::ChunkId after, size_t limit, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_read(cancel));

@@ -132,6 +132,10 @@ class Group final : private StateMachine {
   Task<Result<void>> chunk_delete(engine::ChunkId chunk, WriteContext write);
   Task<Result<mem::BufChain>> chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length, CancelToken cancel,
                                          mem::Purpose purpose);
+  // The two halves of chunk_read(), for ReadService: the leader's checks without the bytes, and any replica's bytes.
+  Task<Result<engine::ChunkStat>> read_stat(engine::ChunkId chunk, CancelToken cancel);
+  Task<Result<mem::BufChain>> read_applied(engine::ChunkId chunk, engine::Extent range, CancelToken cancel,
+                                           mem::Purpose purpose);
   // Of the shard's chunks those of this group.
   Task<Result<std::vector<engine::ChunkId>>> chunk_list(engine::ChunkId after, size_t limit, CancelToken cancel);
 

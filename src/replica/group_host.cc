@@ -154,9 +154,15 @@ Task<void> GroupHost::open(std::vector<ShardRef> shards) {
       if (copy.place == here) follow_range(ref, *copy.group);
     }
     shards_.push_back(ref);
+    follow_format(*ref.shard);
   }
   if (peers_ != nullptr && !ticker_.armed()) tick(this);
   begin_settling();  // the map may have changed meanwhile
+}
+
+void GroupHost::follow_format(engine::Shard& shard) const {
+  if (map_.format < control::kRecoveryFormat) return;
+  shard.allow_map_deltas(peers_ != nullptr && peers_->bug() == raft::PlantedBug::delta_forgets_slots);
 }
 
 void GroupHost::give_up(void* self) {
@@ -363,6 +369,7 @@ void GroupHost::set_map(control::ClusterMap map) {
   map_source_.note_change(map);
   map_ = std::move(map);
   if (peers_ != nullptr) peers_->set_map(map_);
+  for (const ShardRef& ref : shards_) follow_format(*ref.shard);
   for (auto at = groups_.begin(); at != groups_.end();) {
     if (belongs(at->first, at->second.place) || at->second.group->raft() != nullptr) {
       ++at;

@@ -11,7 +11,6 @@ namespace {
 
 // Who doesn't answer a question within this time is asked anew, or isn't needed any more.
 constexpr Duration kQuestionTime = milliseconds(500);
-constexpr Duration kAppendTime = seconds(3);
 // Short, so that heartbeats can take over before the lease ends.
 constexpr Duration kSessionRenewalTime = milliseconds(200);
 constexpr Duration kUnusedSessionTime = seconds(2);
@@ -263,27 +262,6 @@ Task<Result<raft::HeartbeatReply>> Peers::ask(engine::GroupId group, raft::Membe
                                  .copying = answer.copying != 0,
                                  .quiet = answer.granted == 1,
                                  .abstains = answer.granted == methods::RaftAnswer::kAbstains};
-}
-
-Task<Result<raft::AppendReply>> Peers::append(engine::GroupId group, raft::MemberId to, const raft::Append* request,
-                                              EntryPacker entries, FollowerReport* report, CancelToken cancel) {
-  srpc::Message<methods::RaftAppendRequest> message;
-  message.meta.group = group.value;
-  message.meta.to = to.value;
-  message.meta.from = request->from.value;
-  message.meta.entries = static_cast<uint32_t>(request->entries.size());
-  message.meta.term = request->term.value;
-  message.meta.prev = request->prev.value;
-  message.meta.prev_term = request->prev_term.value;
-  message.meta.commit = request->commit.value;
-  message.meta.settled = request->settled.value;
-  CO_TRY(co_await entries.finish(&message.tail, &message.data, &context_.pool, cancel));
-  CO_TRY(srpc::Channel * channel, channel_to(group, to));
-  CO_TRY(const auto reply, co_await channel->call<methods::RaftAppend>(
-                               std::move(message), {.deadline = context_.loop.now() + kAppendTime, .cancel = cancel}));
-  report->room = reply.meta.room;
-  co_return raft::AppendReply{
-      .term = raft::Term(reply.meta.term), .taken = reply.meta.taken != 0, .last = raft::Index(reply.meta.last)};
 }
 
 }  // namespace cairn::replica

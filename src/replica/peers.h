@@ -1,7 +1,7 @@
 // Peers: how the replicas of a reactor reach the others of their groups: a channel to each poll group that has some.
 //
 // Votes and heartbeats of all groups between two reactors share a message, since hundreds of groups would otherwise
-// keep a cluster busy that has nothing to do. Entries go by themselves, payload by reference from where it lies,
+// keep a cluster busy that has nothing to do. Entries go in bundles, payload by reference from where it lies,
 // on a second channel: a follower that waits for memory for them must still hear its leader.
 #pragma once
 
@@ -81,10 +81,7 @@ class Peers {
   Task<Result<raft::VoteReply>> ask(engine::GroupId group, raft::MemberId to, raft::VoteRequest request);
   Task<Result<raft::HeartbeatReply>> ask(engine::GroupId group, raft::MemberId to, raft::Heartbeat request,
                                          FollowerReport* report);
-  // `entries` are those of the request, packed.
-  Task<Result<raft::AppendReply>> append(engine::GroupId group, raft::MemberId to, const raft::Append* request,
-                                         EntryPacker entries, FollowerReport* report, CancelToken cancel);
-  // For other questions. Valid while a call is in flight on it, and else for kIdleChannelInterval.
+  // For entries and other questions. Valid while a call is in flight on it, and else for kIdleChannelInterval.
   Result<srpc::Channel*> channel_to(engine::GroupId group, raft::MemberId to);
 
   // The session in which this reactor leads and the member's follows. Null: it is being opened; ask again later.

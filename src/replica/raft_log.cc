@@ -144,6 +144,7 @@ Result<void> RaftLog::load_log() {
 
 void RaftLog::stop() {
   stopping_ = true;
+  appends_.stop();
   end_waits(Errc::closed);
 }
 
@@ -224,7 +225,13 @@ void RaftLog::act() {
     if (info.members) kept.entry.body = info.members->encode();
     write(std::move(kept), {}, {});
   }
-  for (raft::Request& request : output.requests) scope_.spawn(&RaftLog::send, this, std::move(request), saves_);
+  for (raft::Request& request : output.requests) {
+    if (auto* append = std::get_if<raft::Append>(&request.what)) {
+      scope_.spawn(&RaftLog::send_entries, this, request.to, std::move(*append), saves_);
+    } else {
+      scope_.spawn(&RaftLog::send, this, std::move(request), saves_);
+    }
+  }
   if (!applying_) apply_chunks();
 }
 
@@ -448,9 +455,7 @@ Task<Result<raft::AppendReply>> RaftLog::on_request(raft::Append request, std::v
 
 Task<void> RaftLog::send(raft::Request request, uint64_t saves) {
   if (!co_await saved_.reach(saves)) co_return;
-  if (const auto* append = std::get_if<raft::Append>(&request.what)) {
-    co_await send_entries(request.to, append);
-  } else if (const auto* vote = std::get_if<raft::VoteRequest>(&request.what)) {
+  if (const auto* vote = std::get_if<raft::VoteRequest>(&request.what)) {
     const auto reply = co_await peers_.ask(group_, request.to, *vote);
     if (!reply || stopping_) co_return;
     raft_->on_reply(request.to, *vote, *reply, now());
@@ -474,64 +479,21 @@ Task<void> RaftLog::send(raft::Request request, uint64_t saves) {
   if (!stopping_) act();
 }
 
-Task<void> RaftLog::send_entries(raft::MemberId to, const raft::Append* request) {
+Task<void> RaftLog::send_entries(raft::MemberId to, raft::Append request, uint64_t saves) {
+  if (!co_await saved_.reach(saves)) co_return;
   const Time sent = clock_.now();
-  FollowerReport report;
-  const auto reply = co_await append_to(to, request, &report);
+  const auto response = co_await appends_.send(to, &request, scope_.token());
   if (stopping_) co_return;
-  if (reply) {
-    raft_->on_reply(to, *request, sent, *reply);
-    note_report(to, report);
+  if (response) {
+    raft_->on_reply(to, request, sent, response->reply);
+    note_report(to, response->report);
     asked_.set();
   } else {
     LOG(debug, "group {}: member {} did not accept the entries starting at {}: {}", group_.value, to.value,
-        request->prev.value + 1, reply.error().to_string());
-    raft_->on_lost(to, *request);
+        request.prev.value + 1, response.error().to_string());
+    raft_->on_lost(to, request);
   }
-}
-
-Task<Result<raft::AppendReply>> RaftLog::append_to(raft::MemberId to, const raft::Append* request,
-                                                   FollowerReport* report) {
-  uint64_t bytes = 0;
-  for (const raft::EntryInfo& entry : request->entries) bytes += entry.bytes;
-  bytes = std::min(bytes, peers_.full_credit());
-  CO_TRY(Semaphore * credit, peers_.send_credit(group_, to));
-  if (awaiting_credit_ > 0 || !credit->try_take(bytes)) {
-    // An earlier append may have got its credit and not run yet. If this one passed it, the follower would refuse it.
-    ++awaiting_credit_;
-    co_await loop_.yield();
-    Result<void> taken = co_await credit->take(bytes, scope_.token());
-    --awaiting_credit_;
-    CO_TRY(std::move(taken));
-  }
-  auto entries = stopping_ ? Result<EntryPacker>(Errc::closed) : co_await pack(request);
-  auto reply = entries ? co_await peers_.append(group_, to, request, *std::move(entries), report, scope_.token())
-                       : Result<raft::AppendReply>(std::move(entries).error());
-  credit->give(bytes);
-  co_return reply;
-}
-
-// The log may have changed since Raft wanted the entries to be sent; then they are lost on their way.
-Task<Result<EntryPacker>> RaftLog::pack(const raft::Append* request) {
-  const auto is_there = [&](raft::Index index) {
-    return window_.has(index) && raft_->log().term_at(index) == request->entries[index - request->prev - 1].term;
-  };
-  // After a restart payload is on the device alone.
-  for (raft::Index index = request->prev + 1; index <= request->last(); ++index) {
-    if (!is_there(index)) co_return Error(Errc::not_found);
-    if (!window_.at(index).on_device) continue;
-    CO_TRY(mem::BufChain pages, co_await shard_.read_payload(group_, state_.local(index), scope_.token()));
-    if (!is_there(index)) co_return Error(Errc::not_found);
-    window_.fill(index, std::move(pages));
-  }
-  EntryPacker packer;
-  packer.reserve(request->entries.size());
-  for (raft::Index index = request->prev + 1; index <= request->last(); ++index) {
-    // Memory may have been reclaimed while another entry was read.
-    if (!is_there(index) || window_.at(index).on_device) co_return Error(Errc::not_found);
-    packer.add(window_.at(index));
-  }
-  co_return packer;
+  act();
 }
 
 }  // namespace cairn::replica

@@ -26,6 +26,7 @@
 #include "reactor/loop.h"
 #include "reactor/scope.h"
 #include "reactor/sync.h"
+#include "replica/appends/append_sender.h"
 #include "replica/change_log.h"
 #include "replica/entry_window.h"
 #include "replica/log.h"
@@ -69,6 +70,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   // After the peers' end, which cuts short what is asked of them.
   Task<void> close();
 
+  bool takes_part() const { return has_state() && !diverged_; }
   bool leads() const override { return takes_part() && raft_->leads() && raft_->has_applied_all(); }
   engine::Term term() const override { return engine::Term(raft_->term().value); }
   engine::Index last_index() const override { return shard_.last_index(group_); }
@@ -297,7 +299,6 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   bool replaces_guarded_tail(const raft::Append& request) const;
   CopyProgress first_progress() const;
 
-  bool takes_part() const { return has_state() && !diverged_; }
   bool has_state() const { return raft_ && !failed_ && !stopping_ && !state_.copying && !restoring_; }
   Result<void> taking_part() const;
   bool has_abandoned() const { return applied_.level() < abandoned_.value; }
@@ -313,9 +314,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   void act();
   Task<void> act_later();
   Task<void> send(raft::Request request, uint64_t saves);
-  Task<void> send_entries(raft::MemberId to, const raft::Append* request);
-  Task<Result<raft::AppendReply>> append_to(raft::MemberId to, const raft::Append* request, FollowerReport* report);
-  Task<Result<EntryPacker>> pack(const raft::Append* request);
+  Task<void> send_entries(raft::MemberId to, raft::Append request, uint64_t saves);
   bool can_apply() const {
     return has_state() && applied_.level() < std::min(raft_->commit().value, persisted_.level());
   }
@@ -365,7 +364,7 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
     Time until{};
     Time latest{};  // that `until` may become
   } limit_;
-  size_t awaiting_credit_ = 0;  // appends
+  AppendSender appends_{{loop_, shard_, peers_, window_, group_}};
   Time transferred_at_{INT64_MIN};
   std::set<raft::MemberId> demoted_members_;
   struct {

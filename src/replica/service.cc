@@ -66,6 +66,7 @@ void Service::register_with(srpc::Server& server) {
   using namespace methods;
   old_clients_.watch(server.options().protocol);
   host_.map_source().register_with(server);
+  reads_.register_with(server);
   server.register_method<ChunkWrite>(*this, &Service::chunk_write, {.max_data = engine::kChunkBytes});
   server.register_method<ChunkRead>(*this, &Service::chunk_read, kNoPayload);
   server.register_method<ChunkDelete>(*this, &Service::chunk_delete, kNoPayload);

@@ -4,6 +4,7 @@
 #include "mem/pool.h"
 #include "replica/group_host.h"
 #include "replica/old_clients.h"
+#include "replica/reads/read_service.h"
 #include "replica/tagged_methods.h"
 #include "srpc/server.h"
 
@@ -23,6 +24,7 @@ class Service {
 
   // Tells a client with an old map the new one.
   Result<Group*> find(srpc::CallContext& context, Le32 group);
+  Result<Group*> find_for_chunk(srpc::CallContext& context, Le32 group, const Id128& chunk);
   // Gives a refusal the group's leader hint.
   template <typename T>
   Result<T> hinted(Le32 group, Result<T> result) const {
@@ -65,13 +67,13 @@ class Service {
                                WriteTag tag);
 
   Error add_hint(Le32 group, const Error& refusal) const;
-  Result<Group*> find_for_chunk(srpc::CallContext& context, Le32 group, const Id128& chunk);
   // See LateWrites.
   Result<void> admit_write(srpc::CallContext& context, const Group& group, const Id128& chunk, uint32_t offset,
                            size_t length);
 
   GroupHost& host_;
   OldClients old_clients_;
+  ReadService reads_{host_, *this};
 };
 
 }  // namespace cairn::replica

@@ -205,6 +205,9 @@ void ClusterScenario::calm() {
 
 void ClusterScenario::count_what_happened() {
   for (const auto& machine : world_.machines) {
+    if (machine->running() && machine->registry().counter("client_follower_reads_total", "").value() > 0) {
+      world_.coverage.hit("cluster.follower_read");
+    }
     for (uint32_t group = 0; group < world_.map.group_count(); ++group) {
       const replica::RaftLog* log = machine->log(engine::GroupId(group));
       if (log == nullptr || log->state().copied_until <= raft::Index(world_.map.groups[group].split_epoch != 0 ? 1 : 0))
@@ -224,6 +227,7 @@ RunOutcome ClusterScenario::run() {
     world_.coverage.expect(name);
   }
   world_.coverage.expect("cluster.quiet");
+  world_.coverage.expect("cluster.follower_read");
   world_.coverage.expect("cluster.format_step");
   if (world_.rng.chance(1, 4)) world_.net.set_faults({.delay_max = milliseconds(2)});
   troubles_.prepare();

@@ -193,8 +193,12 @@ Task<ClusterWorkload::Answer> ClusterWorkload::on_chunks(const Subject* subject,
   const engine::ChunkId chunk = cell_chunk(subject->number, operation.chunk);
   const uint32_t offset = operation.cell * engine::kUnitBytes;
   if (operation.kind == read) {
-    const auto data = co_await client.chunk_read(chunk, offset, kCellBytes, context);
-    co_return Answer{.code = data.code(), .value = data ? value_in(*data) : 0};
+    // A follower may serve a large one.
+    auto data =
+        co_await client.chunk_read(chunk, offset, operation.value % 3 == 0 ? kCellBytes : engine::kUnitBytes, context);
+    if (!data) co_return Answer{.code = data.code()};
+    co_return Answer{.code = Errc::ok,
+                     .value = value_in(data->split_front(std::min<size_t>(data->size(), kCellBytes)))};
   }
   // Part of a page, a page for the journal, or a unit of its own.
   constexpr std::array<uint32_t, 5> kSizes = {kCellBytes, kCellBytes, engine::kPageBytes, engine::kPageBytes,

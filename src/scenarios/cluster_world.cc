@@ -21,6 +21,7 @@ ClusterWorld::ClusterWorld(const RunInput& run_input, const Shape& world_shape)
       gateway_pool_(gateway_loop_, gateway_registry_, memory_of(shape.machines), size_t{1} << 20),
       gateway_scope_(gateway_loop_) {
   sim.trace().print_to(input.trace);
+  net.has_planted_bug = input.bug == raft::PlantedBug::bundle_mixes_payloads;
   for (uint32_t i = 0; i < shape.machines; ++i) {
     machines.push_back(std::make_unique<ClusterMachine>(*this, i, memory_of(i)));
   }

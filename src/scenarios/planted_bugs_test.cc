@@ -43,6 +43,9 @@ INSTANTIATE_TEST_SUITE_P(Cluster, PlantedBugTest,
                                            PlantedCase{"catch_up_skips_deletes", PlantedBug::catch_up_skips_deletes},
                                            PlantedCase{"missing_disk_serves_keys",
                                                        PlantedBug::missing_disk_serves_keys},
+                                           PlantedCase{"local_read_is_behind", PlantedBug::local_read_is_behind},
+                                           PlantedCase{"bundle_mixes_payloads", PlantedBug::bundle_mixes_payloads},
+                                           PlantedCase{"delta_forgets_slots", PlantedBug::delta_forgets_slots},
                                            PlantedCase{"older_map_sets_members", PlantedBug::older_map_sets_members}),
                          [](const auto& one) { return std::string(one.param.name); });
 
