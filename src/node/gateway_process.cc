@@ -9,6 +9,7 @@
 #include "node/files.h"
 #include "node/host_checks.h"
 #include "node/listen_error.h"
+#include "node/numa_placement.h"
 #include "node/ports.h"
 #include "node/setup_reactor.h"
 #include "node/waiting.h"
@@ -147,6 +148,8 @@ Result<void> GatewayProcess::make_parts() {
   TRY(const Resources resources, resolve_resources(settings(), machine_));
   const uint32_t count = resources.reactors;
   TRY(arena_, mem::Arena::create(resources.arena_bytes));
+  const auto numa = NumaPlacement::of_machine(settings(), count);
+  numa.move(*arena_);
   connection_manager_ = srpc::rdma::system_connection_manager();
   verbs_ = srpc::rdma::system_verbs();
   rails_ = open_srpc_rails(settings(), *verbs_, *arena_);
@@ -201,7 +204,10 @@ Result<void> GatewayProcess::make_parts() {
   monitor_front_.emplace(first.worker().reactor(),
                          http::Server::Context{first.worker().reactor(), first.pool(), first.registry(), wall_clock_},
                          options, *monitor_);
-  for (uint32_t i = 0; i < count; ++i) parts_[i]->worker().start(fmt::format("cairn-{}", i));
+  for (uint32_t i = 0; i < count; ++i) {
+    const NumaPlacement::Visit visit(numa, i);
+    parts_[i]->worker().start(fmt::format("cairn-{}", i));
+  }
   LOG(info, "{} reactors", count);
   return {};
 }

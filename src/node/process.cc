@@ -11,6 +11,7 @@
 #include "node/device_setup.h"
 #include "node/files.h"
 #include "node/host_checks.h"
+#include "node/numa_placement.h"
 #include "node/ports.h"
 #include "node/srpc_transports.h"
 #include "node/store/incarnation.h"
@@ -211,6 +212,8 @@ Result<void> Process::make_parts() {
       fmt::format("version=\"{}\",cluster=\"{}\"", kVersion, directory_->identity().cluster_id.to_string()));
   const uint32_t count = resources_.reactors;
   TRY(arena_, mem::Arena::create(resources_.arena_bytes));
+  const auto numa = NumaPlacement::of_machine(line_.settings.values(), count);
+  numa.move(*arena_);
   connection_manager_ = srpc::rdma::system_connection_manager();
   verbs_ = srpc::rdma::system_verbs();
   rails_ = open_srpc_rails(line_.settings.values(), *verbs_, *arena_);
@@ -240,6 +243,7 @@ Result<void> Process::make_parts() {
                    .on_device_failed = [this](Id128 device, const Error& why) { fence_device(device, why); },
                    .on_local_nfs_mount = [this](Reactor& home) { return nfs_port_.renew_now(*helpers_, home); }});
   for (uint32_t i = 0; i < count; ++i) {
+    const NumaPlacement::Visit visit(numa, i);
     TRY(auto part, Part::create(*shared_, i, arena_->part(i, count)));
     parts_.push_back(std::move(part));
   }
@@ -255,7 +259,10 @@ Result<void> Process::make_parts() {
       .enrolment = enrolment_,
       .volumes = volumes_,
       .smb_problem = [this] { return serving_.load() ? smb_->status().problem : std::string(); }});
-  for (const auto& part : parts_) part->worker().start(fmt::format("cairn-{}", part->index()));
+  for (const auto& part : parts_) {
+    const NumaPlacement::Visit visit(numa, part->index());
+    part->worker().start(fmt::format("cairn-{}", part->index()));
+  }
   LOG(info, "{} reactors, {} of memory{}", count, format_size(resources_.arena_bytes),
       arena_->huge() ? " in huge pages" : "");
   return {};

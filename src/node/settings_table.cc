@@ -24,6 +24,11 @@ const Setting kTable[] = {
      .default_text = "automatic",
      .choices = "performance|economy|automatic",
      .help = "performance: poll continuously; economy: sleep when idle; automatic: switch between them by load"},
+    {.name = "memory.numa",
+     .member = &S::memory_numa,
+     .default_text = "auto",
+     .choices = "auto|off",
+     .help = "auto: on a machine with several NUMA nodes, keep each reactor and its memory on one of them"},
     {.name = "memory.arena",
      .member = &S::memory_arena,
      .unit = Unit::bytes,
@@ -52,8 +57,8 @@ const Setting kTable[] = {
      .default_text = "auto",
      .min = 1,
      .max = 64,
-     .help = "number of shards of a new device, which are divided among the reactors; auto: one per 2 GiB, at most 8, "
-             "but at least one per reactor. Fixed when the device is formatted"},
+     .help = "number of shards of a new device, which are divided among the reactors; auto: one per reactor. "
+             "Fixed when the device is formatted; a node runs no more reactors than it has shards"},
     {.name = "engine.cache",
      .member = &S::engine_cache,
      .unit = Unit::bytes,
