@@ -1,4 +1,7 @@
-"""Three replicas over loopback TCP: Cairn by NVMe/TCP beside Ceph by librbd, both on loop devices over memory.
+"""Three replicas over loopback TCP: Cairn by NVMe/TCP beside its last release and Ceph by librbd, on loop devices.
+
+The devices are sparse and of 16 GiB, so that each program lays them out as it does a real disk, and the volume is eight
+times a node's cache. Large writes would fill all that memory, so they use small devices with the same number of shards.
 
 CPU is that of all server processes, etcd and Ceph's monitor included; the client's is given apart. Both clients sleep
 while they wait. The sides take turns within each case. Writes are durable on a quorum (Cairn) or on all replicas (Ceph)
@@ -6,7 +9,7 @@ when they are answered. Cairn is also held against a single node of its own, and
 (bare_replication_main.cc)."""
 
 import contextlib
-import pathlib
+import os
 from collections.abc import Callable
 from typing import Any
 
@@ -16,11 +19,19 @@ import storage
 from replication_sides import Cairn, Ceph, Figures, fast_devices, resident_mib
 from storage import KIB, MIB
 
+from cairntest import release  # replication_sides has put it on the path
+
 Case = dict[str, Any]
 Side = Callable[[str, int, int, float], Figures]
-DEVICE_MIB, CEPH_DEVICE_MIB = 1024, 1536
+RELEASE = f"release {release.FORMAT_2_COMMIT}"
+LARGE_DEVICE_MIB, SPAN_MIB = 16 * 1024, 1024
+JOURNALS_MIB = LARGE_DEVICE_MIB // 16 * 9 // 8  # Journals take at most a sixteenth, and fill unevenly.
+SMALL_DEVICE_MIB, SMALL_CEPH_DEVICE_MIB, SMALL_SPAN_MIB = 1024, 1536, 256
 WORKLOADS = (("write", 4 * KIB, 1), ("write", 4 * KIB, 32), ("read", 4 * KIB, 1), ("read", 4 * KIB, 32),
-             ("write", MIB, 8), ("read", MIB, 8))
+             ("read", MIB, 8))
+COUNTS = (("messages", "1/op", "messages"), ("system calls", "1/op", "system_calls"),
+          ("sends", "1/op", "sends"), ("receives", "1/op", "receives"), ("device bytes", "KiB/op", "device_kib"))
+WRITE_COUNTS = (("journal writes", "1/op", "journal_writes"), ("checkpoints", "1/op", "checkpoints"))
 METRICS = (("", "op/s", "higher", "iops"), (", p50", "us", "lower", "p50_us"), (", p99", "us", "lower", "p99_us"),
            (" per CPU second", "op/s", "higher", "per_cpu_second"),
            (", CPU of the servers", "us/op", "lower", "server_cpu_us"),
@@ -34,17 +45,37 @@ def case(*arguments: Any) -> Case:
     return made
 
 
-def workload_cases(ctx: lib.Context, sides: dict[str, Side], op: str, size: int, depth: int) -> list[Case]:
+def seconds_of(ctx: lib.Context, op: str, size: int, depth: int) -> float:
+    """Small writes under load take longer, so that each run includes checkpoints."""
+    if ctx.quick:
+        return 0.2
+    return 2.5 * SECONDS if (op, size) == ("write", 4 * KIB) and depth > 1 else SECONDS
+
+
+def take_turns(ctx: lib.Context, sides: dict[str, Side], op: str, size: int, depth: int) -> dict[str, list[Figures]]:
     found: dict[str, list[Figures]] = {name: [] for name in sides}
     for turn in range(0 if ctx.quick else -1, ctx.runs):  # The first turn warms up.
-        for name, side in sides.items():
-            figures = side(op, size, depth, 0.2 if ctx.quick else SECONDS)
+        # In both orders, since a side's write-back goes on into the next one's run.
+        for name in sorted(sides, reverse=turn % 2 == 1):
+            figures = sides[name](op, size, depth, seconds_of(ctx, op, size, depth))
             if turn >= 0:
                 found[name].append(figures)
+    return found
+
+
+def workload_cases(ctx: lib.Context, cairn: Cairn, released: Cairn | None, others: dict[str, Side],
+                   workload: tuple[str, int, int]) -> list[Case]:
+    found = take_turns(ctx, {"ours": cairn.run, **({RELEASE: released.run} if released else {}), **others}, *workload)
+    op, size, depth = workload
     ours, title = found.pop("ours"), f"{op} {storage.size_name(size)} depth {depth}"
-    return [case(f"{title}{suffix}" + ("" if peer == Ceph.NAME else f", beside {peer}"), unit, better,
-                 [run[key] for run in ours], [run[key] for run in theirs], peer)
-            for peer, theirs in found.items() for suffix, unit, better, key in METRICS if key in theirs[0]]
+    cases = [case(f"{title}{suffix}" + ("" if peer in (Ceph.NAME, RELEASE) else f", beside {peer}"), unit, better,
+                  [run[key] for run in ours], [run[key] for run in theirs], peer)
+             for peer, theirs in found.items() for suffix, unit, better, key in METRICS if key in theirs[0]]
+    counts = cairn.counts(*workload, seconds_of(ctx, *workload))
+    before = released.counts(*workload, seconds_of(ctx, *workload)) if released else {}
+    return cases + [case(f"{title}, {name}", unit, "lower", [counts[key]], [before[key]] if key in before else None,
+                         RELEASE if released else "", "of all nodes")
+                    for name, unit, key in COUNTS + (WRITE_COUNTS if op == "write" else ()) if key in counts]
 
 
 def pause_cases(cairn: Cairn, ceph: Ceph) -> list[Case]:
@@ -58,32 +89,70 @@ def pause_cases(cairn: Cairn, ceph: Ceph) -> list[Case]:
     return cases
 
 
-def measure(ctx: lib.Context, stack: contextlib.ExitStack, devices: list[pathlib.Path]) -> list[Case]:
-    cairn, single = Cairn(ctx, devices[:3], stack), Cairn(ctx, devices[3:4], stack)
-    cases = [case("idle node", "% core", "lower", cairn.idle_percent(1 if ctx.quick else IDLE_SECONDS), None, "",
-                  "without etcd")]
+def on_large_devices(ctx: lib.Context, stack: contextlib.ExitStack, nodes: int = 3, **options: Any) -> Cairn:
+    devices = stack.enter_context(fast_devices(nodes, LARGE_DEVICE_MIB, sparse=True))
+    cairn = Cairn(ctx, devices, stack, SMALL_SPAN_MIB if ctx.quick else SPAN_MIB, **options)
+    if not ctx.quick:
+        cairn.fill_journals(JOURNALS_MIB)
+    return cairn
+
+
+def has_ceph(ctx: lib.Context) -> bool:
+    return bool(bluestore.installed()) and not ctx.quick
+
+
+def steady_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: dict[str, int]) -> list[Case]:
+    """`shards` gets the number that each program has chosen."""
+    cairn, single = on_large_devices(ctx, stack), on_large_devices(ctx, stack, 1)
+    shards["ours"] = cairn.shards()
+    peers: dict[str, Cairn | Ceph] = {}
+    released = None
+    if not ctx.quick:
+        peers[RELEASE] = released = on_large_devices(ctx, stack, program=release.cairnd(release.FORMAT_2_COMMIT))
+        shards[RELEASE] = released.shards()
+    if has_ceph(ctx):
+        devices = stack.enter_context(fast_devices(3, LARGE_DEVICE_MIB, sparse=True))
+        peers[Ceph.NAME] = Ceph(ctx, devices, stack, SPAN_MIB)
     bare_devices = stack.enter_context(fast_devices(3, 4))
-    ceph = None
-    if bluestore.installed() and not ctx.quick:
-        ceph = Ceph(ctx, stack.enter_context(fast_devices(3, CEPH_DEVICE_MIB)), stack)
-    elif not ctx.quick:
-        print("  Ceph is missing: scripts/setup.sh --bench")
 
     def bare(op: str, size: int, depth: int, seconds: float) -> Figures:
         figures: Figures = ctx.json(ctx.program("bare_replication"), seconds, *bare_devices)
         return figures
+    cases = []
     for op, size, depth in WORKLOADS:
-        sides: dict[str, Side] = {"ours": cairn.run}
-        if ceph:
-            sides[Ceph.NAME] = ceph.run
-        if (op, size) == ("write", 4 * KIB):
-            sides |= {"a bare program": bare} if depth == 1 else {"a single node": single.run}
-        cases += workload_cases(ctx, sides, op, size, depth)
+        others: dict[str, Side] = {name: peer.run for name, peer in peers.items() if peer is not released}
+        if op == "write":
+            others |= {"a bare program": bare} if depth == 1 else {"a single node": single.run}
+        cases += workload_cases(ctx, cairn, released, others, (op, size, depth))
+    return cases + [case("memory of the servers", "MiB", "lower", [resident_mib(cairn.pids())],
+                         [resident_mib(peer.pids())], name, "resident, after the loads")
+                    for name, peer in peers.items()]
+
+
+def group_cases(ctx: lib.Context, stack: contextlib.ExitStack) -> list[Case]:
+    sides: dict[str, Side] = {count: on_large_devices(ctx, stack, settings={"cluster.groups": count}).run
+                              for count in ("256", "16")}
+    found = take_turns(ctx, sides, "write", 4 * KIB, 32)
+    many, few = ([run["server_cpu_us"] for run in runs] for runs in found.values())
+    return [case("write 4 KiB depth 32 with 256 groups, CPU of the servers", "us/op", "lower", many, few, "16 groups")]
+
+
+def small_device_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: dict[str, int]) -> list[Case]:
+    def cluster(name: str, program: str | None = None) -> Cairn:
+        devices = stack.enter_context(fast_devices(3, SMALL_DEVICE_MIB))
+        return Cairn(ctx, devices, stack, SMALL_SPAN_MIB, {"device.shards": shards[name]}, program)
+    spare, = stack.enter_context(fast_devices(1, SMALL_DEVICE_MIB))
+    cairn = cluster("ours")
+    cases = [case("idle node", "% core", "lower", cairn.idle_percent(1 if ctx.quick else IDLE_SECONDS), None, "",
+                  "without etcd")]
+    released = None if ctx.quick else cluster(RELEASE, release.cairnd(release.FORMAT_2_COMMIT))
+    ceph = None
+    if has_ceph(ctx):
+        ceph = Ceph(ctx, stack.enter_context(fast_devices(3, SMALL_CEPH_DEVICE_MIB)), stack, SMALL_SPAN_MIB)
+    cases += workload_cases(ctx, cairn, released, {Ceph.NAME: ceph.run} if ceph else {}, ("write", MIB, 8))
     if ceph:
-        cases.append(case("memory of the servers", "MiB", "lower", [resident_mib(cairn.pids())],
-                          [resident_mib(ceph.pids())], Ceph.NAME, "resident, after all loads"))
         cases += pause_cases(cairn, ceph)
-    at_rest, copying = cairn.while_a_node_joins(devices[4])
+    at_rest, copying = cairn.while_a_node_joins(spare)
     if copying:
         cases.append(case("write 4 KiB depth 1, p99 during a rebuild", "us", "lower",
                           [run["p99_us"] for run in copying], [run["p99_us"] for run in at_rest], "at rest",
@@ -92,9 +161,17 @@ def measure(ctx: lib.Context, stack: contextlib.ExitStack, devices: list[pathlib
 
 
 def run(ctx: lib.Context) -> list[Case]:
+    with fast_devices(1, 1) as devices:
+        if not devices:
+            print("  no right to make loop devices: nothing to measure on")
+            return []
+    if not ctx.quick and not has_ceph(ctx):
+        print("  Ceph is missing: scripts/setup.sh --bench")
+    os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
+    shards: dict[str, int] = {}
     with contextlib.ExitStack() as stack:
-        devices = stack.enter_context(fast_devices(5, DEVICE_MIB))
-        if devices:
-            return measure(ctx, stack, devices)
-    print("  no right to make loop devices: nothing to measure on")
-    return []
+        cases = steady_cases(ctx, stack, shards)
+    with contextlib.ExitStack() as stack:
+        cases += group_cases(ctx, stack)
+    with contextlib.ExitStack() as stack:
+        return cases + small_device_cases(ctx, stack, shards)

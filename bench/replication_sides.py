@@ -7,6 +7,7 @@ import os
 import pathlib
 import re
 import signal
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -22,9 +23,14 @@ from cairntest import cluster as clusters  # noqa: E402
 from cairntest import nvme  # noqa: E402
 
 Figures = dict[str, float]
-SPAN_MIB = 256
 CHUNK = 4 * MIB
 NQN = "nqn.2026-12.io.cairn:default"
+TRACEPOINTS = {"raw_syscalls:sys_enter": "system_calls",
+               "syscalls:sys_enter_sendto": "sends", "syscalls:sys_enter_sendmsg": "sends",
+               "syscalls:sys_enter_recvfrom": "receives", "syscalls:sys_enter_recvmsg": "receives"}
+COUNTED = {"calls": "srpc_server_calls_total",
+           "journal_writes": "engine_batches_total", "checkpoints": "engine_checkpoints_total",
+           "read": "engine_device_read_bytes_total", "written": "engine_device_written_bytes_total"}
 
 
 def resident_mib(pids: Sequence[int]) -> float:
@@ -37,17 +43,40 @@ def with_servers(pids: Sequence[int], measure: Callable[[], tuple[Figures, float
     before = sum(map(lib.cpu_seconds, pids))
     figures, operations = measure()
     spent = max(sum(map(lib.cpu_seconds, pids)) - before, 0.01)
-    return figures | {"server_cpu_us": spent * 1e6 / operations, "per_cpu_second": operations / spent}
+    return figures | {"server_cpu_us": spent * 1e6 / operations, "per_cpu_second": operations / spent,
+                      "operations": operations}
+
+
+@contextlib.contextmanager
+def system_calls(pids: Sequence[int]) -> Iterator[Figures]:
+    """Has their numbers when the block has ended; stays empty where perf can't count them."""
+    counted: Figures = {}
+    if not lib.have("perf"):
+        yield counted
+        return
+    command = ["perf", "stat", "-x,", "-e", ",".join(TRACEPOINTS), "-p", ",".join(map(str, pids)),
+               "sh", "-c", "echo; cat"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                          text=True) as perf:
+        assert perf.stdout is not None
+        perf.stdout.readline()
+        yield counted
+        for count, event in re.findall(r"^(\d+),,([\w:]+)", perf.communicate()[1], re.M):
+            counted[TRACEPOINTS[event]] = counted.get(TRACEPOINTS[event], 0) + int(count)
 
 
 class Cairn:
-    """One node for each device, with default settings but for shared memory. The host talks to the first."""
+    """One node for each device, with default settings but for shared memory and discards. The host talks to the first.
 
-    def __init__(self, ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack) -> None:
-        self.ctx = ctx
-        os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
-        defaults = {"reactors": 1, "memory.arena": "auto", "store.cache": "auto", "mode": "automatic"}
-        self.cluster = clusters.Cluster(1, settings=defaults, replicas=len(devices))
+    A discard would free the memory below a loop device, and the next write would pay for its allocation."""
+
+    def __init__(self, ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack, span_mib: int,
+                 settings: dict[str, Any] | None = None, program: str | None = None) -> None:
+        self.ctx, self.span_mib, self.runs = ctx, span_mib, 0
+        defaults = {"reactors": 1, "memory.arena": "auto", "store.cache": "auto", "mode": "automatic",
+                    "engine.discard": "off", "nfs.rpcbind_socket": ""}
+        self.cluster = clusters.Cluster(1, settings=defaults | (settings or {}), replicas=len(devices),
+                                        command=[program] if program else None)
         stack.callback(self.cluster.__exit__, None)
         first = self.cluster.add({"device.path": devices[0]})
         if len(devices) > 1:
@@ -56,9 +85,35 @@ class Cairn:
                 self.cluster.add({"device.path": device})
             self.wait_for_leaders()
         image = ctx.scratch / "image"
-        storage.write_out(image, SPAN_MIB)
+        with open(image, "wb") as out:
+            for _ in range(span_mib):
+                out.write(os.urandom(MIB))
         first.answer("volume", "import", "bench", str(image), "--format", "raw")
         image.unlink()
+
+    def shards(self) -> int:
+        return len(self.cluster.nodes[0].answer("status")["devices"][0]["shards"])
+
+    def total(self, metric: str, **labels: str) -> float:
+        return float(sum(node.metrics(**labels).get(metric, 0) for node in self.cluster.nodes))
+
+    def fill_journals(self, mib: int) -> None:
+        """Writes so much to each device's journals, after which the memory below them is allocated."""
+        while self.total("engine_written_bytes_total", kind="journal") < mib * MIB * len(self.cluster.nodes):
+            self.run("write", 32 * KIB, 32, 1)
+
+    def counts(self, op: str, size: int, depth: int, seconds: float) -> Figures:
+        """For each operation, over all nodes. A run of its own, since counting system calls slows them."""
+        def totals() -> Figures:
+            return {name: self.total(metric) for name, metric in COUNTED.items()}
+        before = totals()
+        with system_calls([node.process.pid for node in self.cluster.nodes]) as calls:
+            operations = self.run(op, size, depth, seconds)["operations"]
+        found = {name: value - before[name] for name, value in totals().items()}
+        found["messages"] = 2 * found.pop("calls")  # Those that share a bundle count one by one.
+        found["device_kib"] = (found.pop("read") + found.pop("written")) / KIB
+        found |= calls
+        return {name: value / operations for name, value in found.items()}
 
     def wait_for_leaders(self) -> None:
         self.cluster.wait_healthy()
@@ -74,10 +129,12 @@ class Cairn:
     def run(self, op: str, size: int, depth: int, seconds: float) -> Figures:
         def measure() -> tuple[Figures, float]:
             command = [self.ctx.program("cairn-bench"), "nvme", self.cluster.nodes[0].endpoint("nvmf"), "--op", op,
-                       "--size", size, "--depth", depth, "--seconds", seconds, "--sleep", "--overwrite", "--json"]
+                       "--size", size, "--depth", depth, "--seconds", seconds, "--sleep", "--overwrite", "--json",
+                       "--seed", self.runs]
             run = self.ctx.json(*command, *(["--sequential"] if size >= MIB else []), timeout=120)["runs"][0]
             return ({"iops": run["per_second"], "p50_us": run["p50_us"], "p99_us": run["p99_us"],
                      "client_cpu_us": run["cpu_us"]}, run["operations"])
+        self.runs += 1
         return with_servers(self.pids(), measure)
 
     def idle_percent(self, seconds: float) -> list[float]:
@@ -110,7 +167,7 @@ class Cairn:
     def chunks_by_leader(self, victim: Any, host: Any) -> dict[bool, int]:
         """The offsets of a chunk that the victim leads, and of one that it follows."""
         found: dict[bool, int] = {}
-        for offset in range(0, SPAN_MIB * MIB, CHUNK):
+        for offset in range(0, self.span_mib * MIB, CHUNK):
             before = victim.answer("status")["groups"]
             for _ in range(50):
                 host.write(offset, bytes(4 * KIB))
@@ -153,12 +210,13 @@ class Ceph:
 
     NAME = "Ceph 16.2, three OSDs"
 
-    def __init__(self, ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack) -> None:
-        self.fio = storage.Fio()
-        cluster = bluestore.Cluster(ctx.scratch / "ceph", *devices, settings="rbd cache = false\n")
+    def __init__(self, ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack,
+                 span_mib: int) -> None:
+        self.fio, self.span_mib = storage.Fio(), span_mib
+        cluster = bluestore.Cluster(ctx.scratch / f"ceph-{span_mib}", *devices, settings="rbd cache = false\n")
         self.ceph = stack.enter_context(cluster)
         os.environ["CEPH_CONF"] = str(self.ceph.config)
-        self.ceph.tool("rbd", "create", f"{bluestore.POOL}/bench", "--size", SPAN_MIB, "--image-feature", "layering")
+        self.ceph.tool("rbd", "create", f"{bluestore.POOL}/bench", "--size", span_mib, "--image-feature", "layering")
         self.target = ["--ioengine=rbd", "--clientname=admin", f"--pool={bluestore.POOL}", "--rbdname=bench"]
         self.fio.run("write", MIB, 8, 600, [*self.target, "--rw=write", "--time_based=0"])
 
@@ -175,7 +233,7 @@ class Ceph:
     def pauses(self, number: int, silently: bool) -> dict[bool, float]:
         image = json.loads(self.ceph.tool("rbd", "info", f"{bluestore.POOL}/bench", "--format", "json"))
         chunks: dict[bool, int] = {}
-        for index in range(SPAN_MIB * MIB // CHUNK):
+        for index in range(self.span_mib * MIB // CHUNK):
             place = self.ceph.tool("ceph", "osd", "map", bluestore.POOL, f"{image['block_name_prefix']}.{index:016x}",
                                    "--format", "json")
             chunks[json.loads(place)["acting_primary"] == number] = index * CHUNK
@@ -202,12 +260,12 @@ class Ceph:
 
 
 @contextlib.contextmanager
-def fast_devices(count: int, mib: int) -> Iterator[list[pathlib.Path]]:
-    """Loop devices over memory, written once; none without the right to make them."""
+def fast_devices(count: int, mib: int, sparse: bool = False) -> Iterator[list[pathlib.Path]]:
+    """Loop devices over memory, written once unless `sparse`; none without the right to make them."""
     with contextlib.ExitStack() as stack:
         devices = [stack.enter_context(storage.memory_device(mib)) for _ in range(count)]
         if None in devices:
             devices = []
-        for device in devices:
+        for device in [] if sparse else devices:
             storage.write_out(device, mib)
         yield devices

@@ -64,6 +64,7 @@ struct Words {
   bool near = false;
   bool sequential = false;
   bool sleeps = false;
+  uint64_t seed = 1;
   double seconds = 3;
   std::string span;
   std::string local;
@@ -93,6 +94,7 @@ Result<std::vector<Workload>> plan_of(const Words& words) {
     }
     for (const uint32_t depth : words.depths) {
       base.depth = depth;
+      base.seed = words.seed;
       plan.push_back(base);
     }
   }
@@ -103,8 +105,7 @@ Result<Run> measure(const NvmeTarget::Name& name, const Words& words, Workload w
   Run run{.workload = workload, .target = {}};
   const int turns = words.local.empty() ? 1 : kTurns;
   workload.seconds /= turns;
-  for (int turn = 0; turn < turns; ++turn) {
-    workload.seed = static_cast<uint64_t>(turn) + 1;
+  for (int turn = 0; turn < turns; ++turn, ++workload.seed) {
     TRY(NvmeTarget target, NvmeTarget::open(name));
     TRY(const Measured measured, target.run(workload));
     run.target.add(measured);
@@ -180,6 +181,8 @@ void add_load_options(CLI::App& command, Words& words) {
       ->check(CLI::Range(0.05, 3600.0));
   command.add_option("--span", words.span, "use only this many bytes at the start of the volume (all of it)")
       ->type_name("SIZE");
+  command.add_option("--seed", words.seed, "of the random offsets; a run that repeats another may hit the cache (1)")
+      ->type_name("N");
   command.add_flag("--overwrite", words.overwrite, "allow writes, which destroy existing data");
   command.add_flag("--json", words.json, "print JSON instead of a table");
 }

@@ -61,6 +61,8 @@ uint32_t queue_depth(const Workload& workload) {
 }
 
 constexpr uint8_t kAnyQueue = UINT8_MAX;
+// Each write is a window into random bytes: equal pages would let a target compress them, or their checksums.
+constexpr size_t kPayloadVariants = 256 << 10;
 
 // One load.
 class Runner {
@@ -77,9 +79,12 @@ class Runner {
       : queues_(queues),
         workload_(workload),
         disk_(std::move(disk)),
-        data_(workload.size, std::byte{0x5a}),
+        noise_(workload.size + kPayloadVariants),
+        payloads_(workload.depth),
         began_(workload.depth),
-        random_(workload.seed) {}
+        random_(workload.seed) {
+    SeededRng(workload.seed).fill(noise_);
+  }
 
   Result<Measured> run() {
     Measured measured;
@@ -130,7 +135,8 @@ class Runner {
     const bool along = workload_.writes && workload_.size <= disk_.capsule_data;
     command.data.type = along ? SglDescriptor::in_capsule : SglDescriptor::transport;
     command.data.length = workload_.size;
-    queue_for(id, first).add(command, along ? std::span<const std::byte>(data_) : std::span<const std::byte>());
+    payloads_[id] = std::span(noise_).subspan(submitted_++ % kPayloadVariants, workload_.size);
+    queue_for(id, first).add(command, along ? payloads_[id] : std::span<const std::byte>());
     began_[id] = clock_.now();
     ++running_;
   }
@@ -141,10 +147,11 @@ class Runner {
         if ((header.common.flags & PduFlags::success) != 0) return done(header.cid, measured);
         return {};
       case PduType::r2t:
-        if (!workload_.writes || header.offset > data_.size() || header.length > data_.size() - header.offset) {
+        if (!workload_.writes || header.cid >= payloads_.size() ||
+            uint64_t{header.offset} + header.length > payloads_[header.cid].size()) {
           return Error(Errc::protocol_error, "the target requested data for an unknown command");
         }
-        queue.add_data(header, std::span(data_).subspan(header.offset, header.length));
+        queue.add_data(header, payloads_[header.cid].subspan(header.offset, header.length));
         return {};
       case PduType::capsule_resp: {
         const auto completion = read_at<CapsuleResp>(bytes_of(header), 0).completion;
@@ -172,7 +179,9 @@ class Runner {
   const std::span<NvmeConnection> queues_;
   const Workload& workload_;
   const Disk disk_;
-  const Bytes data_;
+  Bytes noise_;
+  std::vector<std::span<const std::byte>> payloads_;  // by command
+  size_t submitted_ = 0;
   std::vector<Time> began_;  // by command; zero: not under way
   SeededRng random_;
   const SystemClock clock_;

@@ -114,8 +114,9 @@ class Member(nodes.Node):
 
 
 class Cluster:
-    def __init__(self, count=3, device_size="1GiB", settings=None, replicas=3, first=None):
-        """`first`: a running Member that becomes the first node."""
+    def __init__(self, count=3, device_size="1GiB", settings=None, replicas=3, first=None, command=None):
+        """`first`: a running Member that becomes the first node. `command`: in place of this build's cairnd."""
+        self._command = command
         self.nodes = [first] if first else []
         self.token = None
         self._count = count
@@ -124,7 +125,7 @@ class Cluster:
         self._settings = settings or {}
 
     def make_node(self, settings=None):
-        return Member(self._device_size, {**self._settings, **(settings or {})}, self.token)
+        return Member(self._device_size, {**self._settings, **(settings or {})}, self.token, command=self._command)
 
     def add(self, settings=None):
         self.nodes.append(self.make_node(settings))
