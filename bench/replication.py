@@ -174,4 +174,5 @@ def run(ctx: lib.Context) -> list[Case]:
     with contextlib.ExitStack() as stack:
         cases += group_cases(ctx, stack)
     with contextlib.ExitStack() as stack:
-        return cases + small_device_cases(ctx, stack, shards)
+        cases += small_device_cases(ctx, stack, shards)
+    return cases

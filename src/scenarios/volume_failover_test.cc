@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "block/gateway_numbers.h"
+#include "control/pools.h"
 #include "scenarios/volume_world.h"
 
 namespace cairn::scenarios {
