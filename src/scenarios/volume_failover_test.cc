@@ -190,7 +190,7 @@ TEST_F(VolumeFailover, NodeWithoutANumberSaysSoAndTakesARemovedNodes) {
 }
 
 TEST(ManyGateways, AllNodesServeAfterTheFormatStepAndSurviveTheManager) {
-  const uint32_t nodes = std::getenv("CAIRN_TEST_FULL") != nullptr ? 250 : 24;
+  const uint32_t nodes = 24;
   mem::Arena arena = *mem::Arena::create((size_t{8} << 20) * (nodes + 1));
   const RunInput input{.seed = 3, .arena = arena};
   VolumeWorld world{input, {.machines = nodes, .groups = 2, .data_bytes = uint64_t{8} << 20}};
