@@ -98,7 +98,7 @@ def write_over_rdma(members, objects):
 
 
 def count_small_writes(members):
-    """Each hop of a 4 KiB write is one SEND and its response."""
+    """Each hop of a 4 KiB write is one round trip: two SENDs in a row, and the response."""
     writes = 100
     members[0].answer("volume", "create", "small", "16MiB", timeout=2 * LONG)
     with nvme.Host(members[0].endpoint("nvmf"), "nqn.2026-12.io.cairn:default", 1, 1, LONG) as host:
@@ -111,7 +111,7 @@ def count_small_writes(members):
     sends, reads, calls = (grown[f"srpc_{name}_total"] for name in ("rdma_sends", "rdma_reads", "server_calls"))
     say(f"{writes} writes of 4 KiB: {calls:.0f} calls, {sends:.0f} SENDs, {reads:.0f} READs")
     assert grown["srpc_rdma_send_bytes_total"] >= 2 * writes * 4096, "the payload travels in SENDs"
-    assert reads == 0 and sends < 2.2 * calls
+    assert reads == 0 and sends < 3.2 * calls
 
 
 def replicated_write():

@@ -10,7 +10,7 @@ namespace cairn::srpc::rdma {
 // Where a device can't do as much it is less.
 struct QueueOptions {
   uint16_t slots = 32;         // receives that are kept posted; slot.h has the limits
-  uint32_t slot_bytes = 4480;  // of each, header included: a page fits, and seven links fit a slab
+  uint32_t slot_bytes = 4096;  // of each, header included
   // Of a server, for all its connections over one rail: receives that they share (shared_receives.h). Each takes
   // part with 4 of them and up to `slots` while it is busy. 0: each has its own.
   uint32_t shared_slots = 0;
