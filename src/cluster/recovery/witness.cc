@@ -18,6 +18,7 @@ constexpr Duration kWitnessRound = seconds(1);
 constexpr Duration kClosedGateRound = milliseconds(100);
 constexpr Duration kMarksConnectTimeout = seconds(1);
 constexpr Duration kMarksTimeout = seconds(3);
+constexpr Duration kMarksIdleTime = seconds(10);
 
 std::string rollback_key(const Id128& device) { return "rolled_back/" + device.to_string(); }
 
@@ -145,10 +146,17 @@ Task<void> Witness::call(control::NodeEntry node, Peer* peer) {
   // A node of an older release remembers nothing. It calls by itself when it has been upgraded.
   if (done.code() == Errc::unsupported) unheard_.erase(node.id);
   untried_.erase(node.id);
-  // A small cluster that is being written to keeps the connection.
+  // A small cluster that is being written to keeps the connection, also through pauses: over RDMA each new one costs a
+  // queue pair and a line in the log.
+  Time last_exchange = context_.loop.now();
   while (done && interval <= kWitnessRound && co_await context_.loop.sleep(kWitnessRound, scope_.token())) {
-    if (displaced_ || peer->told == marks_.own) break;
-    done = co_await exchange(node.id, &channel);
+    if (displaced_) break;
+    if (peer->told != marks_.own) {
+      done = co_await exchange(node.id, &channel);
+      last_exchange = context_.loop.now();
+    } else if (!channel.connected() || context_.loop.now() >= last_exchange + kMarksIdleTime) {
+      break;
+    }
   }
   co_await channel.close();
   peer->next_call = began + (unheard_.contains(node.id) ? kWitnessRound : interval);
