@@ -1,4 +1,4 @@
-// Turn: gives a semaphore's unit back at the end of a block.
+// Turn: gives a semaphore's units back at the end of a block.
 //
 //   CO_TRY(co_await semaphore.take(1, token));
 //   const Turn turn(semaphore);
@@ -10,14 +10,15 @@ namespace cairn {
 
 class Turn {
  public:
-  // Of a unit that was taken.
-  explicit Turn(Semaphore& semaphore) : semaphore_(semaphore) {}
+  // Of units that were taken.
+  explicit Turn(Semaphore& semaphore, uint64_t units = 1) : semaphore_(semaphore), units_(units) {}
   Turn(const Turn&) = delete;
   Turn& operator=(const Turn&) = delete;
-  ~Turn() { semaphore_.give(); }
+  ~Turn() { semaphore_.give(units_); }
 
  private:
   Semaphore& semaphore_;
+  const uint64_t units_;
 };
 
 }  // namespace cairn

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "mem/copy.h"
+#include "reactor/turn.h"
 
 namespace cairn::vhost {
 namespace {
@@ -17,18 +18,6 @@ constexpr uint32_t kMaxDataSegments = 126;
 // A snapshot waits for the range that is being cleared.
 constexpr uint32_t kMaxClearSectors = (1 << 30) / kSectorBytes;
 constexpr uint32_t kMaxClearRanges = 32;
-
-class BufferShare {
- public:
-  BufferShare(Semaphore& buffer, uint64_t taken) : buffer_(buffer), taken_(taken) {}
-  BufferShare(const BufferShare&) = delete;
-  BufferShare& operator=(const BufferShare&) = delete;
-  ~BufferShare() { buffer_.give(taken_); }
-
- private:
-  Semaphore& buffer_;
-  const uint64_t taken_;
-};
 
 BlockStatus block_status_of(Errc code) {
   if (code == Errc::ok) return BlockStatus::ok;
@@ -125,7 +114,7 @@ Task<Result<void>> Disk::transfer(BlockHeader header, DescriptorChain* chain, Ca
     if (!volume_.try_turn(length)) CO_TRY(co_await volume_.wait_for_turn(length, cancel));
     const uint64_t charged = std::max<uint64_t>(length, mem::kPage);
     CO_TRY(co_await buffer_.take(charged, cancel));
-    const BufferShare share(buffer_, charged);
+    const Turn share(buffer_, charged);
     CO_TRY(mem::BufChain data, co_await (writes ? pool_.alloc_chain(length, mem::Purpose::client, cancel)
                                                 : volume_.read(offset, length, cancel)));
     // Without its front end, the guest may have been reset, and use this memory otherwise.

@@ -3,24 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "reactor/turn.h"
 #include "replica/entry_frames.h"
 
 namespace cairn::replica {
 namespace {
 
 constexpr Duration kAppendTime = seconds(3);
-
-class TakenCredit {
- public:
-  TakenCredit(Semaphore& credit, uint64_t bytes) : credit_(credit), bytes_(bytes) {}
-  TakenCredit(const TakenCredit&) = delete;
-  TakenCredit& operator=(const TakenCredit&) = delete;
-  ~TakenCredit() { credit_.give(bytes_); }
-
- private:
-  Semaphore& credit_;
-  const uint64_t bytes_;
-};
 
 methods::RaftAppendRequest append_frame(engine::GroupId group, raft::MemberId to, const raft::Append& request) {
   return {.group = group.value,
@@ -44,7 +33,7 @@ Task<Result<AppendSender::Response>> AppendSender::send(raft::MemberId to, const
   bytes = std::min(bytes, peers.full_credit());
   CO_TRY(Semaphore * credit, peers.send_credit(context_.group, to));
   if (awaiting_credit_ > 0 || !credit->try_take(bytes)) CO_TRY(co_await wait_for_credit(credit, bytes, cancel));
-  const TakenCredit taken(*credit, bytes);
+  const Turn taken(*credit, bytes);
   if (stopped_) co_return Error(Errc::closed);
   if (!is_in_memory(*request)) CO_TRY(co_await load_payloads(request, cancel));
 
