@@ -15,6 +15,12 @@
 namespace cairn {
 namespace {
 
+// A request takes several short steps before it has something to send or to write. A round takes them in passes over
+// what is ready, without the system calls in between, so that their sends and writes are batched. Long steps are slices
+// of background work, which yields so that the reactor looks for requests.
+constexpr int kMaxPasses = 4;
+constexpr Duration kShortStep = microseconds(25);
+
 struct PostedFunction final : RemoteWork {
   PostedFunction(Reactor& r, std::move_only_function<void()> f)
       : RemoteWork(&run_and_free), reactor(r), function(std::move(f)) {}
@@ -181,7 +187,10 @@ void Reactor::round() {
 
   size_t work = poll_sources();
   work += timers().fire_due(now_);
-  work += run_ready();
+  for (int pass = 0; pass < kMaxPasses && has_ready(); ++pass) {
+    if (pass > 0 && clock_.now() - now_ > kShortStep * static_cast<int64_t>(work)) break;
+    work += run_ready();
+  }
   if (ring_->wants_enter()) {
     ring_->enter();
     if (ring_->has_completions()) ++work;
