@@ -142,23 +142,44 @@ Task<void> Checkpointer::leave_word() {
   (void)co_await engine::write_superblock(state_.context.device, state_.context.pool, state_.extent, last);
 }
 
+void Checkpointer::on_entry_written(const Record& record) {
+  if (home_ == nullptr) return;
+  credit_.earn(record.page_crcs.size(), state_.context.loop.now());
+  if (credit_.pages() > 0) home_->run_ended.set();
+}
+
+size_t Checkpointer::write_back_depth() const {
+  const size_t depth = state_.pace.writes(journal_.room(journal_.reserve()));
+  if (state_.context.loop.now() >= credit_.pauses_at() || listener_.is_checkpoint_urgent()) return depth;
+  if (credit_.pages() > 0) return std::max(depth, WriteBackCredit::kMostBurstPages);
+  // A greater depth says that the writers are using up the journal.
+  return depth > 2 * CheckpointPace::kLeastWrites ? depth : 0;
+}
+
 Task<Result<void>> Checkpointer::write_home() {
   Scope scope(state_.context.loop);
   DirtyLayer& layer = state_.dirty.flush_layer();  // stays as it is, but for its memory
-  Home home{.run_ended{state_.context.loop}};
+  Loop& loop = state_.context.loop;
+  Home home{.run_ended{loop}};
+  Timer pause([](void* event) { static_cast<Event*>(event)->set(); }, &home.run_ended);
+  home_ = &home;
   for (auto* at = layer.next_home(); at != nullptr && home.first_error == Errc::ok && !home.unreadable;) {
     Pages pages;
     do {
       pages.push_back(at);
       at = layer.next_home();
     } while (at != nullptr && pages.size() < kMaxRunPages && at->home == pages.back()->home + 1);
-    while (home.under_way >= state_.pace.writes(journal_.room(journal_.reserve()))) {
+    while (home.under_way >= write_back_depth()) {
+      if (home.under_way == 0) loop.arm(pause, credit_.pauses_at());
       home.run_ended.reset();
       (void)co_await home.run_ended.wait();
     }
+    credit_.spend(pages.size());
     ++home.under_way;
     scope.spawn(&Checkpointer::write_run, this, std::move(pages), &home);
   }
+  home_ = nullptr;
+  loop.disarm(pause);
   co_await scope.join();
   if (home.first_error == Errc::ok) {
     if (journal_.fenced()) co_return *journal_.fenced();

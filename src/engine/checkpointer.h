@@ -34,6 +34,7 @@
 #include "engine/chunk_record.h"
 #include "engine/journal.h"
 #include "engine/shard_state.h"
+#include "engine/write_back_credit.h"
 #include "reactor/scope.h"
 #include "reactor/sync.h"
 #include "reactor/task.h"
@@ -48,6 +49,8 @@ class Checkpointer {
     virtual void on_checkpoint(bool succeeded) = 0;
     // state.pace holds less back.
     virtual void on_checkpoint_progress() = 0;
+    // Somebody waits for the checkpoint, or soon will.
+    virtual bool is_checkpoint_urgent() const = 0;
 
    protected:
     ~Listener() = default;
@@ -59,6 +62,8 @@ class Checkpointer {
   // One at a time.
   Task<Result<void>> run();
   bool running() const { return running_; }
+  // An entry has gone to the journal; see write_back_credit.h.
+  void on_entry_written(const Record& record);
   // The last one has the effects and the marks of everything that is applied. The marks count by themselves: an entry
   // without effects (a noop, a delete of what isn't there) moves its group's log on, and that must not be forgotten.
   bool covers_all_applied() const;
@@ -92,6 +97,8 @@ class Checkpointer {
     Errc first_error = Errc::ok;  // of the writes
     bool unreadable = false;      // a page's only copy can't be read now
   };
+  // How many runs may be in flight now.
+  size_t write_back_depth() const;
   Task<void> write_run(Pages pages, Home* home);
   bool is_sound_in_memory(const DirtyLayer::Arrival& arrival);
   Task<Result<mem::Buf>> load_from_journal(const DirtyLayer::Arrival& arrival);
@@ -104,6 +111,8 @@ class Checkpointer {
   ShardState& state_;
   Journal& journal_;
   Listener& listener_;
+  WriteBackCredit credit_;
+  Home* home_ = nullptr;  // while pages are being written back
   bool running_ = false;
   bool left_word_ = false;
   uint64_t durable_generation_ = 0;  // of the superblock that was flushed last

@@ -2,10 +2,10 @@
 #pragma once
 
 #include <boost/ptr_container/ptr_deque.hpp>
-#include <map>
 #include <string>
 
 #include "base/assert.h"
+#include "engine/group_table.h"
 #include "engine/pending_entry.h"
 #include "engine/types.h"
 
@@ -41,6 +41,6 @@ struct GroupLog {
   }
 };
 
-using GroupLogs = std::map<GroupId, GroupLog>;
+using GroupLogs = GroupTable<GroupLog>;
 
 }  // namespace cairn::engine

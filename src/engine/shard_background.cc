@@ -77,9 +77,16 @@ bool ShardImpl::checkpoint_frees_something() const {
   // Changed maps stay in memory until they are saved.
   if (state_.slots.is_crowded() && state_.image.changes() > kWorthSaving) return true;
   const Space& space = state_.space;
-  const uint64_t low = space.total() / 8;
-  const bool is_low = space.free() < space.reserved() + low;
-  return is_low && space.freeing() > low / 4 && space.would_release(journal_.first_unapplied());
+  return is_space_low() && space.freeing() > space.total() / 32 && space.would_release(journal_.first_unapplied());
+}
+
+bool ShardImpl::is_space_low() const {
+  return state_.space.free() < state_.space.reserved() + state_.space.total() / 8;
+}
+
+bool ShardImpl::is_checkpoint_urgent() const {
+  return checkpoint_waiters_ > 0 || admission_.waiting() > 0 || state_.context.pool.has_waiters() ||
+         (is_space_low() && state_.space.freeing() > 0);
 }
 
 void ShardImpl::maybe_checkpoint() {
@@ -131,10 +138,12 @@ Task<Result<void>> ShardImpl::checkpoint() {
   if (closing_) co_return Error(Errc::closed, "the shard is closing");
   checkpoints_wanted_ = std::max(checkpoints_wanted_, mine);
   checkpoint_wanted_.set();
+  ++checkpoint_waiters_;
   while (checkpoints_done_ < mine) {
     checkpoint_done_.reset();
     (void)co_await checkpoint_done_.wait();
   }
+  --checkpoint_waiters_;
   co_return last_checkpoint_;
 }
 

@@ -89,6 +89,7 @@ class ShardImpl final : public Shard,
   void on_fenced(const Error& why) override;
   void on_writing(const Record& record) override {
     if (record.plan.head_pages > 0) applier_.prefetch_dirty(record.chunk, record.offset);
+    checkpointer_.on_entry_written(record);
   }
   void on_read_done() override;
   void on_damage(ChunkId chunk, uint32_t page) override {
@@ -97,6 +98,7 @@ class ShardImpl final : public Shard,
   void want_checkpoint() override;
   void on_checkpoint(bool succeeded) override;
   void on_checkpoint_progress() override { admission_.changed(); }
+  bool is_checkpoint_urgent() const override;
   void on_units_freed() override;
   bool has_client_io() const override { return appending_ > 0 || reader_.under_way() > 0; }
   void on_unit_moved() override { note_change(); }
@@ -116,6 +118,7 @@ class ShardImpl final : public Shard,
   void note_change();
   void maybe_checkpoint();
   bool checkpoint_frees_something() const;
+  bool is_space_low() const;
   Task<void> checkpoint_loop();
 
   ShardState state_;
@@ -134,6 +137,7 @@ class ShardImpl final : public Shard,
   uint64_t checkpoints_wanted_ = 0;
   uint64_t checkpoints_begun_ = 0;
   uint64_t checkpoints_done_ = 0;
+  size_t checkpoint_waiters_ = 0;
   Result<void> last_checkpoint_;
   Event checkpoint_wanted_;
   Event checkpoint_done_;
