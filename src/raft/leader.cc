@@ -40,7 +40,9 @@ void Raft::append_own(std::shared_ptr<const Members> members) {
 // Those who are new get the log's last entry, and say how far back they are.
 void Raft::meet_members() {
   const std::vector<MemberId> all = log_.members().all();
-  std::erase_if(progress_, [&](const auto& item) { return !std::ranges::binary_search(all, item.first); });
+  for (auto at = progress_.begin(); at != progress_.end();) {
+    at = std::ranges::binary_search(all, at->first) ? std::next(at) : progress_.erase(at);
+  }
   for (const MemberId member : all) {
     progress_.try_emplace(member, Progress{.match = member == self() ? persisted_ : Index(),
                                            .next = std::max(log_.last(), log_.base() + 1)});

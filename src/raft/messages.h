@@ -3,9 +3,9 @@
 // Each request is answered once, or lost. Its sender keeps it until then, so a reply needs no reference to it.
 #pragma once
 
+#include <boost/container/small_vector.hpp>
 #include <cstdint>
 #include <variant>
-#include <vector>
 
 #include "raft/outline.h"
 #include "raft/types.h"
@@ -60,7 +60,7 @@ struct Append {
   Term prev_term;
   Index commit;
   Index settled;
-  std::vector<EntryInfo> entries;
+  boost::container::small_vector<EntryInfo, 2> entries;
   uint32_t flight = 0;  // for the sender alone: see Progress
 
   Index last() const { return prev + entries.size(); }

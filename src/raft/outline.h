@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "base/assert.h"
 #include "raft/members.h"
@@ -28,14 +29,19 @@ struct EntryInfo {
 class Outline {
  public:
   Outline(Index base, Term base_term, Members members)
-      : base_(base), base_term_(base_term), base_members_(std::move(members)) {}
+      : base_(base),
+        base_term_(base_term),
+        last_term_(base_term),
+        last_term_from_(base),
+        base_members_(std::move(members)) {}
 
   Index base() const { return base_; }
   Index last() const { return base_ + entries_.size(); }
-  Term last_term() const { return entries_.empty() ? base_term_ : entries_.back().term; }
+  Term last_term() const { return last_term_; }
   // None: it isn't known any more, or not yet.
   std::optional<Term> term_at(Index index) const {
     if (index < base_ || index > last()) return std::nullopt;
+    if (index >= last_term_from_) return last_term_;
     return index == base_ ? base_term_ : at(index).term;
   }
   const EntryInfo& at(Index index) const {
@@ -61,6 +67,7 @@ class Outline {
 
   void append(EntryInfo entry) {
     if (entry.members) changes_.emplace(last() + 1, entry.members);
+    if (std::exchange(last_term_, entry.term) != entry.term) last_term_from_ = last() + 1;
     entries_.push_back(std::move(entry));
   }
   // Takes back the entries from `from` on.
@@ -68,12 +75,14 @@ class Outline {
     ASSERT(from > base_ && from <= last());
     entries_.resize(from - base_ - 1);
     changes_.erase(changes_.lower_bound(from), changes_.end());
+    last_term_ = entries_.empty() ? base_term_ : entries_.back().term;
+    last_term_from_ = last();
   }
   // Entries up to `upto` won't be asked for.
   void forget(Index upto) {
     ASSERT(upto <= last());
     if (upto <= base_) return;
-    base_term_ = at(upto).term;
+    base_term_ = upto >= last_term_from_ ? last_term_ : at(upto).term;
     entries_.erase(entries_.begin(), entries_.begin() + static_cast<ptrdiff_t>(upto - base_));
     while (!changes_.empty() && changes_.begin()->first <= upto) {
       base_members_ = *changes_.begin()->second;
@@ -85,6 +94,9 @@ class Outline {
  private:
   Index base_;
   Term base_term_;
+  // All entries from `last_term_from_` on have this term, so the usual look-up reads none of them.
+  Term last_term_;
+  Index last_term_from_;
   Members base_members_;
   std::deque<EntryInfo> entries_;
   std::map<Index, std::shared_ptr<const Members>> changes_;  // of the entries here

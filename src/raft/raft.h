@@ -27,6 +27,8 @@
 //   - A member whose session ends or expires is woken up.
 #pragma once
 
+#include <boost/container/flat_map.hpp>
+#include <boost/container/small_vector.hpp>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -266,7 +268,7 @@ class Raft {
   // Of a leader.
   Time leading_since_{};
   Index term_begin_{};  // its first entry
-  std::map<MemberId, Progress> progress_;
+  boost::container::small_flat_map<MemberId, Progress, 3> progress_;
   Time heartbeat_at_{};
   // Where the log ended when a member was last told to take over. That order may arrive at any time, and others then
   // vote in spite of the lease. It can't win once a later entry is committed.

@@ -1,6 +1,7 @@
 #include "replica/entry_frames.h"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <cstring>
 #include <utility>
 
@@ -140,7 +141,7 @@ Task<Result<void>> EntryPacker::finish(std::string* tail, mem::BufChain* data, m
 
 Result<std::vector<KeptEntry>> unpack_entries(uint32_t count, std::string_view tail, mem::BufChain data) {
   if (tail.size() / sizeof(EntryFrame) < count) return wrong("fewer entries than announced");
-  std::vector<EntryFrame> frames;
+  boost::container::small_vector<EntryFrame, 8> frames;
   frames.reserve(count);
   uint64_t payload = 0;
   uint64_t bodies = 0;

@@ -51,7 +51,7 @@ class EntryWindow {
     return at;
   }
 
-  void push(KeptEntry entry) {
+  void push(KeptEntry&& entry) {
     memory_ += entry.memory();
     on_device_ += entry.on_device ? 1 : 0;
     if (entry.borrowed) {

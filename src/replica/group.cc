@@ -125,6 +125,7 @@ Error Group::refusal(Error why) const {
 }
 
 Result<void> Group::begin_write(WriteContext* write) const {
+  if (raft_ != nullptr) raft_->prefetch();
   if (write->tenure == 0) write->tenure = tenure();
   return may_log(*write);
 }

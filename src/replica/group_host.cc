@@ -118,6 +118,7 @@ void GroupHost::tick(void* self) {
       ++quiet;
       continue;
     }
+    copy.group->raft()->prefetch();
     copy.group->raft()->tick();
     if (host.map_.format >= control::kGrowthFormat) copy.group->raft()->seek_quiet(entry);
     if (entry.epoch >= copy.group->raft()->state().map_epoch) steer(*copy.group->raft(), host.map_, id);
@@ -302,7 +303,7 @@ Task<void> GroupHost::reopen(engine::GroupId id) {
     settle_at_ = loop_.now() + kConvertRetry;
     co_return;
   }
-  auto node = groups_.extract(id);
+  auto node = groups_.extract(groups_.find(id));
   Copy& copy = node.mapped();
   co_await copy.group->close();
   const ShardRef* ref = find_shard(copy.place);
@@ -440,7 +441,9 @@ Result<Group*> GroupHost::find(engine::GroupId group, uint64_t client_epoch) {
 
 RaftLog* GroupHost::log_of(engine::GroupId group, raft::MemberId member) const {
   const auto found = find_copy(group, [member](const Copy& copy) {
-    return copy.group->raft() != nullptr && copy.group->raft()->state().self == member;
+    const RaftLog* log = copy.group->raft();
+    if (log != nullptr) log->prefetch();
+    return log != nullptr && log->state().self == member;
   });
   return found == groups_.end() ? nullptr : found->second.group->raft();
 }

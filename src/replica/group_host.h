@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "control/cluster_map.h"
+#include "engine/group_table.h"
 #include "reactor/scope.h"
 #include "replica/client_load.h"
 #include "replica/fitness.h"
@@ -83,8 +84,9 @@ class GroupHost {
   // For callers on this reactor, who have the same map. Null: it isn't here.
   // While a replica moves between two shards of this reactor, the one that leads.
   Group* own(engine::GroupId group) const {
-    const auto first = groups_.lower_bound(group);
-    if (first == groups_.end() || first->first != group) return nullptr;
+    const auto first = groups_.find(group);
+    if (first == groups_.end()) return nullptr;
+    if (!groups_.has_duplicates()) return first->second.group.get();
     const auto second = std::next(first);
     const RaftLog* log = second != groups_.end() && second->first == group ? second->second.group->raft() : nullptr;
     return (log != nullptr && log->raft().role() == raft::Role::leader ? second : first)->second.group.get();
@@ -113,7 +115,7 @@ class GroupHost {
     std::unique_ptr<Group> group;
   };
   // Two of a group only while it moves between shards.
-  using Copies = std::multimap<engine::GroupId, Copy>;
+  using Copies = engine::GroupTable<Copy>;
 
   enum class As : uint8_t { owner, copy };
   Task<std::unique_ptr<Group>> open_group(ShardRef ref, engine::GroupId id, As as);
@@ -134,7 +136,7 @@ class GroupHost {
   Task<void> retire(engine::GroupId id, control::ReplicaEntry place);
   template <typename Predicate>
   Copies::const_iterator find_copy(engine::GroupId group, Predicate matches) const {
-    for (auto at = groups_.lower_bound(group); at != groups_.end() && at->first == group; ++at) {
+    for (auto at = groups_.find(group); at != groups_.end() && at->first == group; ++at) {
       if (matches(at->second)) return at;
     }
     return groups_.end();

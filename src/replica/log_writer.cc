@@ -1,6 +1,7 @@
 #include "replica/log_writer.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "base/assert.h"
@@ -16,8 +17,13 @@ constexpr Duration kTryAgain = milliseconds(20);
 LogWriter::LogWriter(Loop& loop, engine::Shard& shard, engine::GroupId group, Listener& listener)
     : loop_(loop), shard_(shard), group_(group), listener_(listener), changed_(loop), scope_(loop) {}
 
-void LogWriter::append(engine::Entry entry, engine::Permit permit) {
+void LogWriter::append(engine::Entry&& entry, engine::Permit&& permit) {
   ASSERT(entry.group == group_);
+  // The usual entry has nothing to wait for.
+  if (!running_ && !failed_ && states_.empty()) {
+    if (!permit) permit = shard_.try_admit(entry);
+    if (permit) return write(std::move(entry), std::move(permit));
+  }
   add({.entry = std::move(entry), .permit = std::move(permit), .cut = std::nullopt});
 }
 
@@ -64,7 +70,6 @@ Task<void> LogWriter::run() {
     }
     Item item = std::move(queue_.front());
     queue_.pop_front();
-    // A follower's usual write needs no wait, and so no coroutine.
     if (!item.permit) item.permit = shard_.try_admit(item.entry);
     if (!item.permit) {
       const Result<void> admitted = co_await admit(&item);
@@ -74,8 +79,7 @@ Task<void> LogWriter::run() {
         break;
       }
     }
-    count(1);
-    scope_.spawn(&LogWriter::write, this, std::move(item));
+    write(std::move(item.entry), std::move(item.permit));
   }
   running_ = false;
   count(0);
@@ -112,16 +116,21 @@ bool LogWriter::must_leave_reserve(const engine::Entry& entry) const {
   return usage.free_bytes + usage.freeing_bytes < usage.reserve_bytes / 2 + entry.length;
 }
 
-Task<void> LogWriter::write(Item item) {
-  const engine::Index index = item.entry.index;
-  const engine::Term term = item.entry.term;
-  const Result<void> written = co_await shard_.append(std::move(item.entry), std::move(item.permit));
-  if (!written) {
-    fail(written.error());
-  } else if (!is_cut(index)) {
-    listener_.on_written(index, term);
+void LogWriter::write(engine::Entry&& entry, engine::Permit&& permit) {
+  count(1);
+  auto* const in_flight = new InFlight{*this, entry.index, entry.term};
+  shard_.append(std::move(entry), std::move(permit)).start<&LogWriter::on_appended>(in_flight);
+}
+
+void LogWriter::on_appended(Result<void>&& result, void* in_flight) {
+  const std::unique_ptr<InFlight> entry(static_cast<InFlight*>(in_flight));
+  LogWriter& writer = entry->writer;
+  if (!result) {
+    writer.fail(std::move(result).error());
+  } else if (!writer.is_cut(entry->index)) {
+    writer.listener_.on_written(entry->index, entry->term);
   }
-  count(-1);
+  writer.count(-1);
 }
 
 Task<Result<void>> LogWriter::rewrite_pending() {
@@ -182,6 +191,7 @@ Task<void> LogWriter::settle() {
 
 Task<void> LogWriter::close() {
   co_await scope_.close();
+  while (under_way_ > 0) (void)co_await changed_.wait();
   queue_.clear();
 }
 

@@ -36,7 +36,7 @@ class LogWriter {
   LogWriter(Loop& loop, engine::Shard& shard, engine::GroupId group, Listener& listener);
 
   // With the shard's index and term. Without a permit it is admitted here; it can't be refused, so that may take time.
-  void append(engine::Entry entry, engine::Permit permit);
+  void append(engine::Entry&& entry, engine::Permit&& permit);
   // Entries from `from` on, which were appended before, will never be applied. Those that still wait are dropped.
   void cut(engine::Index from);
   // The group's state from now on. Returns its number, from 1.
@@ -59,12 +59,18 @@ class LogWriter {
     engine::Permit permit;
     std::optional<engine::Index> cut;  // nothing else is in it
   };
+  struct InFlight {
+    LogWriter& writer;
+    engine::Index index;
+    engine::Term term;
+  };
   void add(Item item);
   bool is_cut(engine::Index index) const;
   Task<void> run();
   Task<Result<void>> admit(Item* item);
   bool must_leave_reserve(const engine::Entry& entry) const;
-  Task<void> write(Item item);
+  void write(engine::Entry&& entry, engine::Permit&& permit);
+  static void on_appended(Result<void>&& result, void* in_flight);
   Task<void> write_states();
   void count(int change);
   void fail(const Error& why);

@@ -107,7 +107,8 @@ Result<void> Peers::check_contact(engine::GroupId group, raft::MemberId member) 
 
 Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
   if (closing_) return Error(Errc::closed, "the node is stopping");
-  const uint64_t key = uint64_t{group.value} << 32 | to.value;
+  // The table uses the low bits.
+  const uint64_t key = uint64_t{to.value} << 32 | (group.value * 5 + to.value);
   if (const auto known = members_.find(key); known != members_.end()) return known->second;
   TRY(check_contact(group, to));
   const control::GroupEntry* entry = map_.find_group(group);

@@ -5,10 +5,11 @@
 // on a second channel: a follower that waits for memory for them must still hear its leader.
 #pragma once
 
+#include <tsl/robin_map.h>
+
 #include <coroutine>
 #include <map>
 #include <memory>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -144,7 +145,7 @@ class Peers {
   // By node and poll group. A channel whose address the map has changed stays until close().
   std::map<std::pair<Id128, uint16_t>, Link> links_;
   std::vector<std::unique_ptr<srpc::Channel>> retired_;
-  std::unordered_map<uint64_t, Link*> members_;  // by group and member: saves a search of the map for each message
+  tsl::robin_map<uint64_t, Link*> members_;  // by member and group: saves a search of the map for each message
   Kept kept_;
   PeerGate gate_;
   bool closing_ = false;

@@ -129,7 +129,7 @@ Result<void> RaftLog::load_log() {
                               .term_jump = kTermJump};
   // A follower with as little memory as this node would refuse a larger request.
   options.append_bytes = static_cast<uint32_t>(std::min<uint64_t>(options.append_bytes, peers_.full_credit()));
-  raft_.emplace(options, loop_.rng(), state_.ballot, std::move(outline), now());
+  raft_.emplace(options, rng_, state_.ballot, std::move(outline), now());
   shard_.pool().add_reclaimer(*this);
   raft_->set_vote_floor(state_.floor_term, state_.floor);
   if (state_.copying) raft_->begin_copy();
@@ -171,7 +171,7 @@ void RaftLog::end_waits(Errc reason) {
   saved_.close(reason);
   persisted_.close(reason);
   applied_.close(reason);
-  end_proposals(reason);
+  proposals_.end_all(reason);
   asked_.set();
 }
 
@@ -204,14 +204,15 @@ void RaftLog::tick() {
   if (may_campaign || raft_->role() != raft::Role::follower) raft_->tick(now);
   if (takes_part()) guard_history();
   if (raft_->role() != raft::Role::leader) asked_.set();  // who waits to read needn't any more
-  abandon_hopeless();
+  proposals_.abandon_hopeless();
   if (window_.borrowed() > 0 && takes_part()) trim();
   act();
 }
 
 void RaftLog::act() {
   end_outdated_sessions();
-  raft::Raft::Output output = raft_->take(now());
+  // Only a leader needs the time, for its heartbeats.
+  raft::Raft::Output output = raft_->take(raft_->role() == raft::Role::leader ? now() : Time{});
   if (output.save) {
     state_.ballot = *output.save;
     save_state();
@@ -242,7 +243,7 @@ Task<void> RaftLog::act_later() {
   if (!stopping_) act();
 }
 
-void RaftLog::write(KeptEntry kept, mem::BufChain payload, engine::Permit permit) {
+void RaftLog::write(KeptEntry&& kept, mem::BufChain&& payload, engine::Permit&& permit) {
   Entry entry = kept.entry;
   entry.payload = std::move(payload);
   window_.push(std::move(kept));
@@ -305,6 +306,7 @@ Task<Result<void>> RaftLog::read_barrier(CancelToken cancel) {
 // --- The shard ---
 
 void RaftLog::on_written(engine::Index index, engine::Term term) {
+  prefetch();
   if (!has_state()) return;
   const raft::Index of_group = state_.of_group(index);
   // What was taken back meanwhile may have been written all the same.
@@ -318,7 +320,7 @@ void RaftLog::cut(raft::Index from) {
   writer_.cut(state_.local(from));
   window_.cut(from);
   history_.cut(from);
-  abandoned_ = std::min(abandoned_, from - 1);
+  proposals_.truncate(from - 1);
   persisted_.reset(std::min(persisted_.level(), from.value - 1), Errc::unavailable);
 }
 
@@ -376,7 +378,7 @@ void RaftLog::note_applied() {
     replay_bytes_ += has_payload(entry.kind) ? entry.length + engine::kUnitBytes : engine::kChunkBytes;
   }
   if (has_abandoned()) asked_.set();
-  settle_proposals(applied);
+  proposals_.settle(applied);
   raft_->applied(applied);
   applied_.raise(applied.value);
   if (has_new_term || replay_bytes_ > shard_.usage().free_bytes / kReplayShare) save_commit_index();
@@ -415,19 +417,18 @@ Task<Result<raft::HeartbeatReply>> RaftLog::on_request(raft::Heartbeat request) 
   co_return reply;
 }
 
-Task<Result<raft::AppendReply>> RaftLog::on_request(raft::Append request, std::vector<KeptEntry> entries) {
-  const Visit visit(*this);
-  CO_TRY(taking_part());
+Result<raft::AppendReply> RaftLog::take_entries(raft::Append request, std::span<KeptEntry> entries) {
+  TRY(taking_part());
   request.entries.reserve(entries.size());
   for (const KeptEntry& kept : entries) {
-    CO_TRY(raft::EntryInfo info, info_of(kept.entry));
+    TRY(raft::EntryInfo info, info_of(kept.entry));
     request.entries.push_back(std::move(info));
   }
   if (guarded_tail_ > raft_->commit() && replaces_guarded_tail(request)) raft_->know_committed(guarded_tail_);
   const raft::Raft::Taken taken = raft_->on_request(request, clock_.now());
   if (taken.contradicts) {
     diverge();
-    co_return taking_part().error();
+    return taking_part().error();
   }
   if (taken.first != raft::Index()) {
     if (taken.cut) cut(taken.first);
@@ -441,14 +442,18 @@ Task<Result<raft::AppendReply>> RaftLog::on_request(raft::Append request, std::v
     }
   }
   act();
+  return taken.reply;
+}
+
+Task<Result<raft::AppendReply>> RaftLog::acknowledge(raft::Index prev, raft::AppendReply reply) {
+  const Visit visit(*this);
   CO_TRY(co_await saved_.reach(saves_));
-  raft::AppendReply reply = taken.reply;
   while (reply.taken) {
     const Result<void> stored = co_await persisted_.reach(reply.last.value);
     if (stored) break;
     if (stored.code() != Errc::busy || !takes_part() || raft_->term() != reply.term) co_return stored.error();
     // The rest waits for space, which the first entries may free once they are committed.
-    if (persisted_.level() > request.prev.value) reply.last = std::min(reply.last, raft::Index(persisted_.level()));
+    if (persisted_.level() > prev.value) reply.last = std::min(reply.last, raft::Index(persisted_.level()));
   }
   co_return reply;
 }
@@ -466,6 +471,7 @@ Task<void> RaftLog::send(raft::Request request, uint64_t saves) {
     const Time sent = clock_.now();
     FollowerReport report;
     const auto reply = co_await peers_.ask(group_, request.to, heartbeat, &report);
+    prefetch();
     if (!reply || stopping_) co_return;
     raft_->on_reply(request.to, heartbeat, sent, *reply);
     note_report(request.to, report);
@@ -479,10 +485,12 @@ Task<void> RaftLog::send(raft::Request request, uint64_t saves) {
   if (!stopping_) act();
 }
 
-Task<void> RaftLog::send_entries(raft::MemberId to, raft::Append request, uint64_t saves) {
+// Scope::spawn() keeps the request.
+Task<void> RaftLog::send_entries(raft::MemberId to, const raft::Append& request, uint64_t saves) {
   if (!co_await saved_.reach(saves)) co_return;
   const Time sent = clock_.now();
   const auto response = co_await appends_.send(to, &request, scope_.token());
+  prefetch();
   if (stopping_) co_return;
   if (response) {
     raft_->on_reply(to, request, sent, response->reply);

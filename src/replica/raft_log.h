@@ -12,14 +12,15 @@
 // the writer, in its order.
 #pragma once
 
-#include <boost/intrusive/list.hpp>
-#include <coroutine>
 #include <functional>
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <vector>
 
+#include "base/prefetch.h"
+#include "base/rng.h"
 #include "engine/shard.h"
 #include "mem/pool.h"
 #include "raft/raft.h"
@@ -35,6 +36,8 @@
 #include "replica/replica_state.h"
 #include "replica/waterline.h"
 #include "replica/write_history.h"
+#include "replica/writes/follower_space.h"
+#include "replica/writes/proposals.h"
 
 namespace cairn::replica {
 
@@ -85,17 +88,15 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
 
   // Changes whenever the state may change behind the group's latches: with the term, and when a proposal is abandoned.
   // What a write has checked holds only while this stays the same.
-  uint64_t tenure() const { return raft_->term().value + abandonments_; }
+  uint64_t tenure() const { return raft_->term().value + proposals_.abandonments(); }
   // Whether this leader may log the write now. Errors: unavailable.
   Result<void> accepts(const WriteContext& write) const;
   // What became of an attempt. The leader of its term fences it first. Errors: unavailable (another replica must say),
   // busy (it is in the log, and not decided yet).
   Result<WriteOutcome> outcome_of(const WriteTag& tag);
-  // Whether the voters that keep up, and those that a quorum needs, have space for a write of so many bytes. Errors:
-  // no_space, busy (not before the entries in flight have arrived).
-  Result<void> followers_have_room(uint64_t bytes) const;
-  // Whether a follower has space for the entries that it lacks, as far as it has reported.
-  bool has_room_to_catch_up(raft::MemberId member) const;
+  // See FollowerSpace.
+  Result<void> followers_have_room(uint64_t bytes) const { return space_.admits(*raft_, bytes, clock_); }
+  bool has_room_to_catch_up(raft::MemberId member) const { return space_.can_catch_up(*raft_, member); }
   LeaderHint leader_hint() const;
   FollowerReport report() const;
   // The time by which Raft goes; not the loop's.
@@ -104,8 +105,12 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   // What other replicas ask. Errors: unavailable (it takes no part now), the shard's.
   Task<Result<raft::VoteReply>> on_request(raft::VoteRequest request);
   Task<Result<raft::HeartbeatReply>> on_request(raft::Heartbeat request);
-  // `entries` are those of the request, which gets its outlines from them.
-  Task<Result<raft::AppendReply>> on_request(raft::Append request, std::vector<KeptEntry> entries);
+  // `entries` are those of the request, which gets its outlines from them. The reply must pass acknowledge() at once.
+  Result<raft::AppendReply> take_entries(raft::Append request, std::span<KeptEntry> entries);
+  // Waits until what the reply promises is durable. `prev` is the request's.
+  Task<Result<raft::AppendReply>> acknowledge(raft::Index prev, raft::AppendReply reply);
+  // Before work on a replica that has been idle for a while. With many groups, that is the case for each message.
+  void prefetch() const { cairn::prefetch(std::as_bytes(std::span(this, 1))); }
   // At least every heartbeat.
   void tick();
 
@@ -235,36 +240,6 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
     RaftLog& log_;
   };
 
-  // An entry that was proposed here, until the group has agreed on what stands in its place or its caller gives up.
-  // Also when this replica doesn't lead any more and has taken it out of its log: another one that has it may become
-  // the leader.
-  class Proposal : public boost::intrusive::list_base_hook<> {
-   public:
-    Proposal(RaftLog& log, raft::Index its_index, const WriteContext& its_write);
-    Proposal(const Proposal&) = delete;
-    Proposal& operator=(const Proposal&) = delete;
-
-    // Takes it out of the log's list, and resumes the caller.
-    void decide(Errc result);
-    // The caller stops waiting and gives up its latches; the entry stays in the log.
-    void abandon(Errc reason);
-
-    bool await_ready() const { return !is_linked(); }
-    void await_suspend(std::coroutine_handle<> handle) { handle_ = handle; }
-    Errc await_resume() const { return result_; }
-
-    const raft::Index index;
-    const raft::Term term;
-    const WriteContext& write;
-
-   private:
-    static void on_cancel(void* self);
-
-    RaftLog& log_;
-    Errc result_ = Errc::ok;
-    std::coroutine_handle<> handle_;
-    CancelCallback cancel_;
-  };
   // What a leader keeps about the attempts of its term.
   struct Fences {
     raft::Term term;
@@ -301,20 +276,19 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
 
   bool has_state() const { return raft_ && !failed_ && !stopping_ && !state_.copying && !restoring_; }
   Result<void> taking_part() const;
-  bool has_abandoned() const { return applied_.level() < abandoned_.value; }
+  bool has_abandoned() const { return applied_.level() < proposals_.last_abandoned().value; }
   Fences& fences();
   void note_report(raft::MemberId from, const FollowerReport& report);
-  void abandon_hopeless();
   Result<void> load_state();
   Result<void> load_log();
   void save_state() { saves_ = writer_.save(state_.encode()); }
   Task<Result<void>> stop_applying();
-  void write(KeptEntry entry, mem::BufChain payload, engine::Permit permit);
+  void write(KeptEntry&& kept, mem::BufChain&& payload, engine::Permit&& permit);
   void cut(raft::Index from);
   void act();
   Task<void> act_later();
   Task<void> send(raft::Request request, uint64_t saves);
-  Task<void> send_entries(raft::MemberId to, raft::Append request, uint64_t saves);
+  Task<void> send_entries(raft::MemberId to, const raft::Append& request, uint64_t saves);
   bool can_apply() const {
     return has_state() && applied_.level() < std::min(raft_->commit().value, persisted_.level());
   }
@@ -330,8 +304,6 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   bool is_starved() const;
   void fail(Error why);
   void end_waits(Errc reason);
-  void settle_proposals(raft::Index applied);
-  void end_proposals(Errc reason);
 
   Loop& loop_;
   const Clock& clock_;
@@ -341,22 +313,19 @@ class RaftLog final : public Log, private LogWriter::Listener, private mem::Recl
   const engine::GroupId group_;
   const Options options_;
   ReplicaState state_;
+  SeededRng rng_{loop_.rng().next()};  // The loop's makes a system call for each number.
   std::optional<raft::Raft> raft_;
   EntryWindow window_;
   ChangeLog changes_;  // Invariant: changes_.last() >= window_.base() while the replica takes part
   LogWriter writer_;
-  uint64_t saves_ = 0;                          // states given to the writer
-  Waterline saved_;                             // states that are durable
-  Waterline persisted_;                         // entries of the group's log that are durable here
-  Waterline applied_;                           // and applied
-  boost::intrusive::list<Proposal> proposals_;  // undecided, by term and index
-  // The last entry of this leader whose caller has left. Nothing is read or written until it is applied: it holds no
-  // latches, and whoever has seen its call end must not see the state change afterwards.
-  raft::Index abandoned_{};
-  uint64_t abandonments_ = 0;
+  uint64_t saves_ = 0;   // states given to the writer
+  Waterline saved_;      // states that are durable
+  Waterline persisted_;  // entries of the group's log that are durable here
+  Waterline applied_;    // and applied
+  Proposals proposals_{loop_, raft_};
   WriteHistory history_;
   Fences fences_;
-  std::map<raft::MemberId, uint64_t> rooms_;  // FollowerReport::room
+  FollowerSpace space_{options_.heartbeat * 2};
   uint64_t replay_bytes_ = 0;  // space that the entries after state_.committed would hold after a restart
   struct {
     uint64_t entries = 0;

@@ -52,7 +52,7 @@ Task<Result<void>> RaftLog::stop_applying() {
   raft_->resign(now());
   state_.copying = true;  // from here on nothing is taken or applied
   persisted_.give_up(0, Errc::unavailable);
-  end_proposals(Errc::closed);
+  proposals_.end_all(Errc::closed);
   state_.begin_local = shard_.applied_index(group_);
   // Whom this replica may vote for depends on how far its log went, whatever becomes of that.
   state_.begin = raft_->log().last();
@@ -128,7 +128,7 @@ Task<Result<void>> RaftLog::end_copy(CopiedState copied) {
   (void)note_term(copied.index);
   changes_.reset(copied.index);
   history_.widen_gap(copied.index);
-  abandoned_ = {};
+  proposals_.truncate({});
   window_.reset(copied.index);
   persisted_.reset(copied.index.value);
   applied_.reset(copied.index.value);

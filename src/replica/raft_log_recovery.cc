@@ -105,7 +105,7 @@ void RaftLog::diverge() {
   state_.committed = std::min(guarded_index(), raft::Index(persisted_.level()));
   save_state();
   end_sessions();
-  end_proposals(Errc::closed);
+  proposals_.end_all(Errc::closed);
   asked_.set();
 }
 

@@ -15,6 +15,19 @@ namespace {
 
 constexpr Duration kRaftPatience = milliseconds(200);
 
+// Not a coroutine: what it needs would stay in the frame during the journal write, and fall out of the cache.
+Result<raft::AppendReply> pass_entries(RaftLog& log, srpc::Message<methods::RaftAppendRequest>& request) {
+  TRY(std::vector<KeptEntry> entries, unpack_entries(request.meta.entries, request.tail, std::move(request.data)));
+  return log.take_entries({.term = raft::Term(request.meta.term),
+                           .from = raft::MemberId(request.meta.from),
+                           .prev = raft::Index(request.meta.prev),
+                           .prev_term = raft::Term(request.meta.prev_term),
+                           .commit = raft::Index(request.meta.commit),
+                           .settled = raft::Index(request.meta.settled),
+                           .entries = {}},
+                          entries);
+}
+
 }  // namespace
 
 void RaftService::register_with(srpc::Server& server) {
@@ -135,16 +148,8 @@ Task<Result<srpc::Message<methods::RaftTakenReply>>> RaftService::append(
   if (host_.stalled_for(engine::GroupId(request.meta.group), *log) >= kDeviceStalledAfter) {
     co_return Error(Errc::unavailable, "the replica's device stalls");
   }
-  CO_TRY(std::vector<KeptEntry> entries, unpack_entries(request.meta.entries, request.tail, std::move(request.data)));
-  CO_TRY(const raft::AppendReply taken,
-         co_await log->on_request(raft::Append{.term = raft::Term(request.meta.term),
-                                               .from = raft::MemberId(request.meta.from),
-                                               .prev = raft::Index(request.meta.prev),
-                                               .prev_term = raft::Term(request.meta.prev_term),
-                                               .commit = raft::Index(request.meta.commit),
-                                               .settled = raft::Index(request.meta.settled),
-                                               .entries = {}},
-                                  std::move(entries)));
+  CO_TRY(const raft::AppendReply accepted, pass_entries(*log, request));
+  CO_TRY(const raft::AppendReply taken, co_await log->acknowledge(raft::Index(request.meta.prev), accepted));
   srpc::Message<methods::RaftTakenReply> reply;
   reply.meta.term = taken.term.value;
   reply.meta.last = taken.last.value;

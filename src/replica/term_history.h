@@ -4,10 +4,10 @@
 // Invariant: the runs ascend in term and index, and do not overlap. There may be gaps between them.
 #pragma once
 
+#include <boost/container/small_vector.hpp>
 #include <cstddef>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "base/status.h"
 #include "raft/types.h"
@@ -35,7 +35,7 @@ class TermHistory {
     raft::Index last;
   };
 
-  std::vector<Run> runs_;
+  boost::container::small_vector<Run, 2> runs_;
 };
 
 }  // namespace cairn::replica

@@ -5,9 +5,9 @@
 #pragma once
 
 #include <algorithm>
+#include <boost/intrusive/list.hpp>
 #include <coroutine>
 #include <cstdint>
-#include <map>
 
 #include "base/assert.h"
 #include "base/status.h"
@@ -25,11 +25,11 @@ class Waterline {
   uint64_t level() const { return level_; }
   void raise(uint64_t to) {
     level_ = std::max(level_, to);
-    while (!waiting_.empty() && waiting_.begin()->first <= level_) wake(waiting_.begin(), Errc::ok);
+    while (!waiting_.empty() && waiting_.front().level_ <= level_) wake(waiting_.begin(), Errc::ok);
   }
   // Those who wait for `from` or more go on with the reason.
   void give_up(uint64_t from, Errc reason) {
-    for (auto at = waiting_.lower_bound(from); at != waiting_.end();) wake(at++, reason);
+    for (auto at = first_waiting_for(from); at != waiting_.end();) wake(at++, reason);
   }
   // For good: nobody waits any more.
   void close(Errc reason) {
@@ -43,7 +43,7 @@ class Waterline {
     raise(to);
   }
 
-  class Awaiter {
+  class Awaiter : public boost::intrusive::list_base_hook<> {
    public:
     Awaiter(Waterline& line, uint64_t level) : line_(line), level_(level) {}
     bool await_ready() {
@@ -53,7 +53,7 @@ class Waterline {
     }
     void await_suspend(std::coroutine_handle<> handle) {
       handle_ = handle;
-      line_.waiting_.emplace(level_, this);
+      line_.waiting_.insert(line_.first_waiting_for(level_ + 1), *this);
     }
     Result<void> await_resume() const {
       if (reason_ != Errc::ok) return Error(reason_);
@@ -70,11 +70,18 @@ class Waterline {
   Awaiter reach(uint64_t level) { return {*this, level}; }
 
  private:
-  using Waiting = std::multimap<uint64_t, Awaiter*>;  // those of one level in the order in which they came
+  using Waiting = boost::intrusive::list<Awaiter>;  // by level, and then in the order in which they came
+
+  // The first that waits for `level` or more. The search starts at the end, where new ones belong as a rule.
+  Waiting::iterator first_waiting_for(uint64_t level) {
+    auto at = waiting_.end();
+    while (at != waiting_.begin() && std::prev(at)->level_ >= level) --at;
+    return at;
+  }
 
   void wake(Waiting::iterator at, Errc reason) {
-    at->second->reason_ = reason;
-    loop_.post(at->second->handle_);
+    at->reason_ = reason;
+    loop_.post(at->handle_);
     waiting_.erase(at);
   }
 

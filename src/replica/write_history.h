@@ -5,8 +5,8 @@
 #pragma once
 
 #include <algorithm>
+#include <boost/container/flat_map.hpp>
 #include <cstdint>
-#include <map>
 #include <vector>
 
 #include "replica/write_tag.h"
@@ -39,7 +39,7 @@ class WriteHistory {
   static void prune(Session& session);
   void evict_oldest();
 
-  std::map<uint64_t, Session> sessions_;  // by client
+  boost::container::flat_map<uint64_t, Session> sessions_;  // by client
   raft::Index gap_;
 };
 
