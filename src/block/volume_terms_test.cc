@@ -1,7 +1,7 @@
 // VolumeManager as the elected manager of a cluster, with one reactor's volumes as its only gateway.
 #include <gtest/gtest.h>
 
-#include "block/cluster_records.h"
+#include "block/cluster/cluster_records.h"
 #include "block/remote_gateway.h"
 #include "block/testing/block_world.h"
 

@@ -15,7 +15,7 @@
 #include "base/rng.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "block/cluster_gateway.h"
+#include "block/cluster/cluster_gateway.h"
 #include "block/gateway_link.h"
 #include "gateway/http/server.h"
 #include "mem/arena.h"

@@ -1,7 +1,7 @@
 // block::LeasedClient on a node that leads its group, and on one that doesn't.
-#include "block/leased_client.h"
+#include "block/cluster/leased_client.h"
 
-#include "block/cluster_records.h"
+#include "block/cluster/cluster_records.h"
 #include "scenarios/cluster_test_base.h"
 #include "srpc/leased_client.h"
 

@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
-#include "block/cluster_gateway.h"
-#include "block/lease_service.h"
+#include "block/cluster/cluster_gateway.h"
+#include "block/cluster/lease_service.h"
 #include "scenarios/cluster_world.h"
 
 namespace cairn::scenarios {

@@ -11,7 +11,7 @@
 #include <functional>
 #include <optional>
 
-#include "block/cluster_gateway.h"
+#include "block/cluster/cluster_gateway.h"
 #include "block/direct/direct_client.h"
 #include "block/direct/held_volume.h"
 #include "block/gateway_link.h"

@@ -5,7 +5,7 @@
 #include <functional>
 #include <utility>
 
-#include "block/cluster_methods.h"
+#include "block/cluster/cluster_methods.h"
 #include "control/cluster_map.h"
 #include "reactor/loop.h"
 #include "srpc/server.h"

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "block/cluster_manager.h"
+#include "block/cluster/cluster_manager.h"
 #include "block/gateway_numbers.h"
 #include "block/gateway_wire.h"
 #include "control/sealed_message.h"

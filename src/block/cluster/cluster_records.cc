@@ -1,4 +1,4 @@
-#include "block/cluster_records.h"
+#include "block/cluster/cluster_records.h"
 
 #include <fmt/core.h>
 

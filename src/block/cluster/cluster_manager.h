@@ -14,8 +14,8 @@
 #include <optional>
 #include <string>
 
-#include "block/cluster_methods.h"
-#include "block/cluster_records.h"
+#include "block/cluster/cluster_methods.h"
+#include "block/cluster/cluster_records.h"
 #include "block/remote_gateway.h"
 #include "block/volume_manager.h"
 #include "control/cluster_map.h"

@@ -1,9 +1,9 @@
-#include "block/leased_client.h"
+#include "block/cluster/leased_client.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "block/cluster_records.h"
+#include "block/cluster/cluster_records.h"
 #include "reactor/deadline.h"
 #include "replica/late_writes.h"
 

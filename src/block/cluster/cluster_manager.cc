@@ -1,5 +1,5 @@
 // The election, and the course of a term.
-#include "block/cluster_manager.h"
+#include "block/cluster/cluster_manager.h"
 
 #include <algorithm>
 #include <utility>

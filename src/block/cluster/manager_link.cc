@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "block/cluster_gateway.h"
+#include "block/cluster/cluster_gateway.h"
 #include "block/gateway_numbers.h"
 #include "block/gateway_steps.h"
 #include "block/gateway_wire.h"

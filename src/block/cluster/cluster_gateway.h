@@ -15,11 +15,11 @@
 #include <optional>
 #include <string>
 
-#include "block/cluster_manager.h"
-#include "block/cluster_methods.h"
-#include "block/cluster_records.h"
-#include "block/lease_renewer.h"
-#include "block/leased_client.h"
+#include "block/cluster/cluster_manager.h"
+#include "block/cluster/cluster_methods.h"
+#include "block/cluster/cluster_records.h"
+#include "block/cluster/lease_renewer.h"
+#include "block/cluster/leased_client.h"
 #include "block/volume_host.h"
 #include "replica/connectors.h"
 

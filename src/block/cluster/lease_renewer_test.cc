@@ -1,9 +1,9 @@
 // How a lease gets into the clock of a node whose clock has nothing to do with the gateway's.
-#include "block/lease_renewer.h"
+#include "block/cluster/lease_renewer.h"
 
 #include <gtest/gtest.h>
 
-#include "block/cluster_records.h"
+#include "block/cluster/cluster_records.h"
 #include "block/testing/block_world.h"
 #include "srpc/inproc/local_connector.h"
 #include "srpc/leased_client.h"

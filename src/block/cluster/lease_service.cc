@@ -1,8 +1,8 @@
-#include "block/lease_service.h"
+#include "block/cluster/lease_service.h"
 
 #include <algorithm>
 
-#include "block/cluster_records.h"
+#include "block/cluster/cluster_records.h"
 #include "control/map_history.h"
 #include "replica/small_or_data.h"
 #include "srpc/leased_client.h"

@@ -14,7 +14,7 @@
 #include <string>
 #include <utility>
 
-#include "block/cluster_methods.h"
+#include "block/cluster/cluster_methods.h"
 #include "control/cluster_map.h"
 #include "reactor/scope.h"
 #include "reactor/sync.h"

@@ -1,10 +1,10 @@
-#include "block/lease_renewer.h"
+#include "block/cluster/lease_renewer.h"
 
 #include <algorithm>
 #include <vector>
 
 #include "base/log.h"
-#include "block/cluster_records.h"
+#include "block/cluster/cluster_records.h"
 #include "reactor/deadline.h"
 #include "replica/map_transfer.h"
 
