@@ -70,6 +70,7 @@ Task<Response> Api::show_bucket(const Call& call) {
   const object::CallContext counting{.deadline = context_.clock.now() + (*count ? kFirstCountTimeout : kUsageTimeout)};
   const auto usage = co_await context_.objects.usage(name, counting);
   answer["usage"] = usage ? usage_json(*usage) : json();
+  answer["incomplete_uploads"] = usage ? uploads_json(*usage) : json();
   const auto ranges = co_await context_.objects.index_ranges(name, {.deadline = context_.clock.now() + kUsageTimeout});
   answer["index_ranges"] = ranges ? json(*ranges) : json();
   if (*count) {

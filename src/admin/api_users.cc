@@ -48,7 +48,7 @@ Task<json> user_with_usage(object::ObjectStore& store, const User& user, const s
   const std::vector<std::string> names = buckets_of(user.name, all);
   json answer = user_json(user);
   answer["buckets"] = names;
-  answer["usage"] = nullptr;
+  answer["usage"] = answer["incomplete_uploads"] = nullptr;
   object::Usage sum;
   for (const std::string& name : names) {
     const auto usage = co_await store.usage(name, context);
@@ -56,6 +56,7 @@ Task<json> user_with_usage(object::ObjectStore& store, const User& user, const s
     if (usage) sum += *usage;
   }
   answer["usage"] = usage_json(sum);
+  answer["incomplete_uploads"] = uploads_json(sum);
   co_return answer;
 }
 

@@ -17,6 +17,10 @@ nlohmann::json usage_json(const object::Usage& usage) {
           {"version_bytes", usage.version_bytes}};
 }
 
+nlohmann::json uploads_json(const object::Usage& usage) {
+  return {{"count", usage.uploads}, {"bytes", usage.upload_bytes}};
+}
+
 nlohmann::json quota_json(const object::Quota& quota) {
   const auto limit = [](std::optional<uint64_t> value) { return value ? nlohmann::json(*value) : nlohmann::json(); };
   return {{"bytes", limit(quota.bytes)}, {"objects", limit(quota.objects)}};

@@ -73,6 +73,7 @@ Result<object::ObjectStore::AccessKey> new_access_key(const Api::Context& contex
 // A response waits this long for that, and otherwise has no usage.
 inline constexpr Duration kUsageTimeout = seconds(10);
 nlohmann::json usage_json(const object::Usage& usage);
+nlohmann::json uploads_json(const object::Usage& usage);
 nlohmann::json quota_json(const object::Quota& quota);
 // The request's change of a quota. A limit that it doesn't name stays, and 0 or null removes one.
 struct QuotaChange {

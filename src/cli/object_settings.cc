@@ -109,6 +109,10 @@ std::string usage_lines(const json& owner) {
     out += labelled("versions", fmt::format("{} with {}, including the current ones", number_of(usage, "versions"),
                                             format_size(number_of(usage, "version_bytes"))));
   }
+  if (const json& uploads = part_of(owner, "incomplete_uploads"); number_of(uploads, "count") > 0) {
+    out += labelled("uploads", fmt::format("{} incomplete, with {}", number_of(uploads, "count"),
+                                           format_size(number_of(uploads, "bytes"))));
+  }
   return out;
 }
 

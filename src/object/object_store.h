@@ -163,6 +163,8 @@ class Writer {
   // Before the first write: in place of the bucket's default. A part needs it only for a customer's key. Errors:
   // not_found "encryption key"; permission_denied "customer key", if that isn't the upload's.
   virtual Task<Result<void>> encrypt(EncryptionChoice choice) = 0;
+  // Whether a commit of this many bytes would exceed a quota now. write() asks this too, now and then.
+  virtual Task<Result<void>> check_quota(uint64_t size) = 0;
   struct Commit {
     std::string etag{};
     Attributes attributes{};

@@ -198,7 +198,8 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
     if (!ready) co_return fail(ready.error());
     Change change{.data = record.data.id};
     change.usage = old->add(change.commit, record);
-    if (Quotas::may_apply(*bucket.state->bucket)) ready = co_await quotas_.admit(bucket, change.usage, true, context);
+    change.usage += replacement.usage;
+    if (Quotas::may_apply(*bucket.state->bucket)) ready = co_await quotas_.admit(bucket, {change.usage}, true, context);
     if (!ready) co_return co_await refuse(bucket, name.key, *old, ready.error(), context);
     if (replacement.table) change.commit.put(keys::table(bucket.id, record.data.id), *replacement.table);
     if (replacement.bytes) change.commit.put_data(keys::small_data(bucket.id, record.data.id), *replacement.bytes);
@@ -216,18 +217,22 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
 
 Task<Result<void>> Objects::check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) {
   CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
-  const Bucket& state = *ref.state->bucket;
-  CO_TRY(const Quota of_owner, co_await quotas_.of_owner(state, context));
-  if (!of_owner.is_set() && !state.config.quota.is_set() && !state.container_quota.is_set()) co_return Result<void>{};
+  CO_TRY(const bool limited, co_await quotas_.applies(*ref.state->bucket, context));
+  if (!limited) co_return Result<void>{};
+  CO_TRY(const Usage growth, co_await growth_of(ref, std::move(key), size, context));
+  co_return co_await quotas_.admit(ref, {growth}, false, context);
+}
+
+Task<Result<Usage>> Objects::growth_of(Buckets::Ref ref, std::string key, uint64_t size, CallContext context) {
   const ObjectName name(std::move(key));
   for (;;) {
     CO_TRY(const KeyState old, co_await read(ref, name, context));
     Commit unused;
     ObjectRecord record{.data = {.size = size}};
-    const Result<void> admitted = co_await quotas_.admit(ref, old.add(unused, record), false, context);
-    if (admitted || old.target() != nullptr) co_return admitted;
+    const Usage growth = old.add(unused, record);
+    if (old.target() != nullptr) co_return growth;
     CO_TRY(const bool moved, co_await router_.relocate(name.key, ref, context));
-    if (!moved) co_return admitted;
+    if (!moved) co_return growth;
   }
 }
 

@@ -282,6 +282,7 @@ std::string UploadRecord::encode() const {
   message.set_checksum_algorithm(options.checksum_algorithm);
   message.set_checksum_type(options.checksum_type);
   message.set_initiated_unix_ns(initiated_unix_ns);
+  message.set_counted(counted);
   if (options.encryption.mode != EncryptionMode::none)
     set_encryption(*message.mutable_encryption(), options.encryption);
   const bool extended = message.has_encryption() || is_extended(options.attributes);
@@ -295,6 +296,7 @@ Result<UploadRecord> UploadRecord::decode(std::string_view bytes) {
   TRY(record.options.attributes, get_attributes(message.attributes()));
   TRY(record.options.encryption, get_encryption(message.encryption()));
   record.initiated_unix_ns = message.initiated_unix_ns();
+  record.counted = message.counted();
   return record;
 }
 

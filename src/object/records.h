@@ -78,6 +78,9 @@ struct PartTable {
 struct UploadRecord {
   ObjectStore::UploadOptions options{};
   int64_t initiated_unix_ns = 0;
+  // The upload and its parts are in the bucket's usage. Earlier releases would not keep that up to date, so only
+  // uploads that begin after the format step are.
+  bool counted = false;
 
   std::string encode() const;
   static Result<UploadRecord> decode(std::string_view bytes);

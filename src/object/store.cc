@@ -36,7 +36,7 @@ Store::Store(Context context, Identity identity)
       usage_(core_, buckets_),
       quotas_(core_, buckets_, usage_, directory_),
       objects_(core_, router_, session_, usage_, quotas_),
-      uploads_(core_, router_, session_, objects_),
+      uploads_(core_, router_, session_, objects_, usage_, quotas_),
       access_keys_(core_) {}
 
 Task<void> Store::close() {

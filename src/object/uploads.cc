@@ -50,10 +50,23 @@ Task<Result<Uploads::Found>> Uploads::find(std::string bucket, std::string key, 
   }
 }
 
+std::optional<UsageCounters::Pending> Uploads::count(Commit& commit, const Buckets::Ref& ref, std::string_view key,
+                                                     const Usage& change) {
+  if (change == Usage()) return std::nullopt;
+  // A range is frozen while its keys are counted.
+  require_not_frozen(commit, ref.id);
+  if (!ref.state->record.counts(key)) return std::nullopt;
+  return usage_.add_to(commit, ref.id, change);
+}
+
 Task<Result<std::string>> Uploads::create(std::string bucket, std::string key, ObjectStore::UploadOptions options,
                                           CallContext context) {
-  const UploadRecord record{.options = std::move(options), .initiated_unix_ns = latest_unix_ns(core_.wall)};
+  const UploadRecord record{.options = std::move(options),
+                            .initiated_unix_ns = latest_unix_ns(core_.wall),
+                            .counted = core_.client.map().format >= control::kRecoveryFormat};
+  const Usage growth{.uploads = record.counted ? 1 : 0};
   CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
+  CO_TRY(co_await quotas_.admit(ref, {growth}, true, context));
   RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     if (!ref.takes_writes(key)) CO_TRY(co_await router_.prepare_write(key, ref, context));
@@ -67,18 +80,51 @@ Task<Result<std::string>> Uploads::create(std::string bucket, std::string key, O
       co_return Error(Errc::too_large, "key");
     }
     commit.put(stored_key, record.encode());
+    std::optional<UsageCounters::Pending> counter = count(commit, ref, key, growth);
     const auto blocked = co_await commit.run(core_.client, ref.group, mem::Purpose::client, budget.deadline());
+    if (counter && blocked) usage_.finish(*std::move(counter), *blocked);
     if (!blocked) {
       if (!budget.take(blocked.code())) co_return blocked.error();
       CO_TRY(const auto stored, co_await core_.client.kv_get(ref.group, stored_key, {.deadline = budget.deadline()}));
       if (!stored) continue;
     } else if (*blocked) {
-      CO_TRY(co_await objects_.clear_way(**blocked, key, ref, context));
+      if (*blocked != Guard::usage) CO_TRY(co_await objects_.clear_way(**blocked, key, ref, context));
       continue;
     }
     co_return id.to_string();
   }
   co_return Error(Errc::busy, "bucket");
+}
+
+Task<Result<void>> Uploads::admit_part(const Found& upload, std::string key, int64_t bytes, bool commits,
+                                       CallContext context) {
+  const Buckets::Ref ref = upload.bucket;
+  Growth growth{.change = {.upload_bytes = bytes}};
+  const Result<void> admitted = co_await quotas_.admit(ref, growth, commits, context);
+  if (admitted || !is_quota_error(admitted.error())) co_return admitted;
+  // A full bucket must let its objects be replaced, also several at once. So an upload that is no larger than what it
+  // replaces needs room only among the other uploads, which bounds all that is stored to twice the quota.
+  CO_TRY(const Usage of_empty, co_await objects_.growth_of(ref, std::move(key), 0, context));
+  const int64_t replaced = -of_empty.version_bytes;
+  if (replaced == 0) co_return admitted;
+  CO_TRY(const int64_t stored, co_await UsageCounters::bytes_of_parts(core_, ref.id, upload.id, context));
+  growth.credit_bytes = stored + bytes <= replaced ? INT64_MAX : replaced;
+  co_return co_await quotas_.admit(ref, growth, commits, context);
+}
+
+Task<Result<void>> Uploads::check_quota(Found upload, std::string key, uint32_t number, uint64_t size,
+                                        CallContext context) {
+  Buckets::Ref& ref = upload.bucket;
+  CO_TRY(const bool limited, co_await quotas_.applies(*ref.state->bucket, context));
+  if (!limited) co_return Result<void>{};
+  // Without room for one more object the upload could not complete.
+  CO_TRY(co_await objects_.check_quota(ref.state->record.info.name, key, upload.record.counted ? 0 : size, context));
+  if (!upload.record.counted) co_return Result<void>{};
+  CO_TRY(co_await router_.relocate(key, ref, context));
+  CO_TRY(const auto old_bytes,
+         co_await core_.client.kv_get(ref.group, keys::part(ref.id, upload.id, number), core_.call(context)));
+  CO_TRY(const PartRecord old, old_bytes ? PartRecord::decode(*old_bytes) : PartRecord());
+  co_return co_await admit_part(upload, std::move(key), static_cast<int64_t>(size - old.data.size), false, context);
 }
 
 Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uint32_t number, DataSink& sink,
@@ -102,8 +148,10 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
     require_range_unchanged(batch, ref);
     batch.require_present(Guard::upload, keys::upload(ref.id, key, upload.id));
     require_not_frozen(batch, upload.id);
+    auto added = static_cast<int64_t>(record.data.size);
     if (old_bytes) {
       CO_TRY(const auto old, PartRecord::decode(*old_bytes));
+      added -= static_cast<int64_t>(old.data.size);
       if (old.data.size > 0 && old.data.id != record.data.id) {
         GarbageRecord garbage;
         garbage.data.push_back(old.data);
@@ -112,7 +160,11 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
     }
     batch.require_unchanged(Guard::record, part_key, std::move(old_bytes));
     batch.put(part_key, record.encode());
+    if (!upload.record.counted) added = 0;
+    CO_TRY(co_await admit_part(upload, key, added, true, context));
+    std::optional<UsageCounters::Pending> counter = count(batch, ref, key, {.upload_bytes = added});
     const CommitOutcome outcome = co_await session_.commit(std::move(batch), record.data.id, ref.group, budget);
+    if (counter && !outcome.error) usage_.finish(*std::move(counter), outcome.blocked);
     if (outcome.error) {
       // Nobody else can tell whether it is there: the client sends the part again, and if it is, that replaces it.
       if (outcome.unknown) sink.abandon();
@@ -137,6 +189,8 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
         co_return Error(Errc::unavailable, "this gateway's write session was fenced; try again");
       case Guard::frozen:
         CO_TRY(co_await wait_until_thawed(core_, ref.group, upload.id, context));
+        if (const Result<void> thawed = co_await objects_.clear_way(Guard::frozen, key, ref, context); !thawed)
+          co_return thawed.code() == Errc::not_found ? no_upload() : thawed.error();
         break;
       case Guard::bucket:
         outdated = true;
@@ -201,6 +255,7 @@ Task<Result<Uploads::Assembly>> Uploads::assemble(const Found& upload, const Obj
       if (wanted != completion.parts.end() && wanted->number < *number) co_return bad_part(wanted->number);
       if (wanted == completion.parts.end() || wanted->number != *number) {
         if (record.data.size > 0) out.left_over.push_back(record.data);
+        out.left_over_size += record.data.size;
         continue;
       }
       if (record.etag != wanted->etag) co_return bad_part(*number);
@@ -272,6 +327,8 @@ Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::stri
   replacement.record.upload = upload.id;
   replacement.record.encryption = upload.record.options.encryption;
   replacement.event = EventKind::complete_upload;
+  if (upload.record.counted)
+    replacement.usage = {.uploads = -1, .upload_bytes = -static_cast<int64_t>(assembly.size + assembly.left_over_size)};
   CO_TRY(replacement.table, assembly.table.encode());
 
   GarbageRecord garbage;
@@ -324,25 +381,58 @@ Task<Result<std::optional<ObjectInfo>>> Uploads::completed_before(std::string bu
 Task<Result<void>> Uploads::abort(std::string bucket, std::string key, std::string upload_id, CallContext context) {
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     CO_TRY(Found upload, co_await find(bucket, key, upload_id, context));
-    if (!upload.bucket.takes_writes(key)) CO_TRY(co_await router_.prepare_write(key, upload.bucket, context));
-    GarbageRecord garbage;
-    garbage.bucket = upload.bucket.id;
-    garbage.upload = upload.id;
-    garbage.upload_data = true;
-    Commit commit;
-    require_range_unchanged(commit, upload.bucket);
-    commit.require_present(Guard::upload, keys::upload(upload.bucket.id, key, upload.id));
-    require_not_frozen(commit, upload.id);
-    commit.put(keys::garbage(core_.wall.unix_ns(), upload.id), garbage.encode());
-    commit.erase(keys::upload(upload.bucket.id, key, upload.id));
-    CO_TRY(const auto blocked,
-           co_await commit.run_repeatable(core_, upload.bucket.group, mem::Purpose::internal, context.deadline));
-    if (!blocked) co_return Result<void>{};
-    if (*blocked == Guard::bucket) CO_TRY(co_await router_.prepare_write(key, upload.bucket, context));
-    if (*blocked == Guard::frozen) CO_TRY(co_await wait_until_thawed(core_, upload.bucket.group, upload.id, context));
+    Buckets::Ref& ref = upload.bucket;
+    if (!ref.takes_writes(key)) CO_TRY(co_await router_.prepare_write(key, ref, context));
+    // Its parts must not change while they are added up.
+    Freeze freeze(core_, ref.group, upload.id);
+    const bool freezes = upload.record.counted;
+    Result<std::optional<Guard>> blocked = std::optional<Guard>();
+    if (freezes) blocked = co_await freeze.take(Guard::upload, keys::upload(ref.id, key, upload.id), context);
+    if (blocked && !*blocked) {
+      blocked = co_await try_abort(upload, key, freezes ? &freeze : nullptr, context);
+      if (blocked && !*blocked) co_return Result<void>{};
+      if (freezes) co_await freeze.thaw(context);
+    }
+    if (!blocked) co_return blocked.error();
+    if (*blocked == Guard::frozen) CO_TRY(co_await wait_until_thawed(core_, ref.group, upload.id, context));
+    if (*blocked == Guard::frozen || *blocked == Guard::bucket)
+      CO_TRY(co_await objects_.clear_way(**blocked, key, ref, context));
+    if (*blocked == Guard::upload) CO_TRY(co_await router_.relocate(key, ref, context));
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }
   co_return Error(Errc::busy, "upload");
+}
+
+Task<Result<std::optional<Guard>>> Uploads::try_abort(Found upload, std::string key, Freeze* freeze,
+                                                      CallContext context) {
+  Buckets::Ref& ref = upload.bucket;
+  const Id128 range = ref.id;
+  Usage change;
+  if (upload.record.counted) {
+    CO_TRY(const int64_t bytes, co_await UsageCounters::bytes_of_parts(core_, range, upload.id, context));
+    change = {.uploads = -1, .upload_bytes = -bytes};
+  }
+  GarbageRecord garbage;
+  garbage.bucket = range;
+  garbage.upload = upload.id;
+  garbage.upload_data = true;
+  // A split changes the range's record more often than many parts can be read.
+  for (uint32_t attempt = 0; attempt < kMaxAttempts && ref.id == range; ++attempt) {
+    Commit commit;
+    require_range_unchanged(commit, ref);
+    commit.require_present(Guard::upload, keys::upload(range, key, upload.id));
+    commit.put(keys::garbage(core_.wall.unix_ns(), upload.id), garbage.encode());
+    commit.erase(keys::upload(range, key, upload.id));
+    freeze != nullptr ? freeze->end_with(commit) : require_not_frozen(commit, upload.id);
+    std::optional<UsageCounters::Pending> counter = count(commit, ref, key, change);
+    bool repeated = false;
+    CO_TRY(const auto blocked,
+           co_await commit.run_repeatable(core_, ref.group, mem::Purpose::internal, context.deadline, &repeated));
+    if (counter && !repeated) usage_.finish(*std::move(counter), blocked);
+    if (blocked != Guard::bucket) co_return blocked;
+    CO_TRY(co_await router_.prepare_write(key, ref, context));
+  }
+  co_return std::optional(Guard::bucket);
 }
 
 }  // namespace cairn::object

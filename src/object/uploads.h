@@ -3,7 +3,8 @@
 //
 // Parts are committed under the condition that the upload exists and isn't frozen. Completing freezes it, so that the
 // parts that it looks at are the parts that the object gets, and then replaces the object, deletes the upload and
-// queues the part records (and what wasn't named) for deletion, in one batch.
+// queues the part records (and what wasn't named) for deletion, in one batch. Each of these batches also counts
+// its change in the bucket's usage.
 #pragma once
 
 #include <string>
@@ -14,8 +15,8 @@ namespace cairn::object {
 
 class Uploads {
  public:
-  Uploads(Core& core, IndexRouter& router, Session& session, Objects& objects)
-      : core_(core), router_(router), session_(session), objects_(objects) {}
+  Uploads(Core& core, IndexRouter& router, Session& session, Objects& objects, UsageCounters& usage, Quotas& quotas)
+      : core_(core), router_(router), session_(session), objects_(objects), usage_(usage), quotas_(quotas) {}
 
   struct Found {
     Buckets::Ref bucket;
@@ -29,6 +30,8 @@ class Uploads {
                                    CallContext context);
   Task<Result<ObjectInfo>> commit_part(Found upload, std::string key, uint32_t number, DataSink& sink,
                                        Writer::Commit commit, CallContext context);
+  // Whether a part of this size would exceed a quota now.
+  Task<Result<void>> check_quota(Found upload, std::string key, uint32_t number, uint64_t size, CallContext context);
   Task<Result<ObjectStore::PartList>> list_parts(Found upload, uint32_t after, size_t limit, CallContext context);
   Task<Result<ObjectInfo>> complete(std::string bucket, std::string key, std::string upload_id,
                                     ObjectStore::Completion completion, CallContext context);
@@ -39,6 +42,7 @@ class Uploads {
   struct Assembly {
     PartTable table;
     uint64_t size = 0;
+    uint64_t left_over_size = 0;
     std::vector<DataRef> left_over;  // data of parts that were not named
   };
   Task<Result<Assembly>> assemble(const Found& upload, const ObjectStore::Completion& completion, CallContext context);
@@ -48,11 +52,21 @@ class Uploads {
   Task<Result<std::optional<ObjectInfo>>> completed_before(std::string bucket, std::string key, Id128 upload,
                                                            const ObjectStore::Completion& completion,
                                                            CallContext context);
+  // None: the upload has been aborted.
+  Task<Result<std::optional<Guard>>> try_abort(Found upload, std::string key, class Freeze* freeze,
+                                               CallContext context);
+  // `bytes`: by how much the upload's parts grow.
+  Task<Result<void>> admit_part(const Found& upload, std::string key, int64_t bytes, bool commits, CallContext context);
+  // Adds a change of the bucket's usage to the commit.
+  std::optional<UsageCounters::Pending> count(Commit& commit, const Buckets::Ref& ref, std::string_view key,
+                                              const Usage& change);
 
   Core& core_;
   IndexRouter& router_;
   Session& session_;
   Objects& objects_;
+  UsageCounters& usage_;
+  Quotas& quotas_;
 };
 
 }  // namespace cairn::object

@@ -13,6 +13,9 @@
 
 namespace cairn::object {
 
+// A body of unknown length must not fill the devices before its commit is refused.
+inline constexpr uint64_t kQuotaCheckBytes = uint64_t{8} << 20;
+
 // What both do with their bytes.
 class SinkWriter : public Writer {
  public:
@@ -25,7 +28,7 @@ class SinkWriter : public Writer {
     key.key.empty() ? cipher_.reset() : void(cipher_.emplace(key.key));
   }
   Task<Result<void>> write(mem::BufChain data) override {
-    return encryption_.mode == EncryptionMode::none ? sink_.write(std::move(data)) : write_encrypted(std::move(data));
+    return sink_.data().size < next_quota_check_ ? store(std::move(data)) : check_and_store(std::move(data));
   }
   Task<void> abort() override { return sink_.discard(); }
 
@@ -36,6 +39,16 @@ class SinkWriter : public Writer {
   Encryption encryption_;
 
  private:
+  Task<Result<void>> store(mem::BufChain data) {
+    return encryption_.mode == EncryptionMode::none ? sink_.write(std::move(data)) : write_encrypted(std::move(data));
+  }
+  Task<Result<void>> check_and_store(mem::BufChain data) {
+    next_quota_check_ = sink_.data().size + kQuotaCheckBytes;
+    // Any other trouble may have passed by the time of the commit.
+    const Result<void> room = co_await check_quota(sink_.data().size + data.size());
+    if (!room && is_quota_error(room.error())) co_return room;
+    co_return co_await store(std::move(data));
+  }
   Task<Result<void>> write_encrypted(mem::BufChain data) {
     if (!cipher_) co_return Error(Errc::permission_denied, "customer key");
     CO_TRY(data,
@@ -44,6 +57,7 @@ class SinkWriter : public Writer {
   }
 
   std::optional<Cipher> cipher_;
+  uint64_t next_quota_check_ = kQuotaCheckBytes;
 };
 
 class ObjectWriter final : public SinkWriter {
@@ -61,6 +75,7 @@ class ObjectWriter final : public SinkWriter {
     set_key(key);
     co_return Result<void>{};
   }
+  Task<Result<void>> check_quota(uint64_t size) override { return objects_.check_quota(bucket_, key_, size, context_); }
   Task<Result<ObjectInfo>> commit(Commit commit) override {
     return objects_.commit_put(bucket_, key_, sink_, std::move(commit), encryption_, context_);
   }
@@ -86,6 +101,9 @@ class PartWriter final : public SinkWriter {
     CO_TRY(std::string key, unwrap_key(choice.key, encryption_.wrapped_key));
     set_key({.stored = encryption_, .key = std::move(key)});
     co_return Result<void>{};
+  }
+  Task<Result<void>> check_quota(uint64_t size) override {
+    return uploads_.check_quota(upload_, key_, number_, size, context_);
   }
   Task<Result<ObjectInfo>> commit(Commit commit) override {
     return uploads_.commit_part(upload_, key_, number_, sink_, std::move(commit), context_);

@@ -144,6 +144,20 @@ class OneNode(CommandTest):
         self.assertEqual(self.json("bucket", "show", "erin")["usage"],
                          {"objects": 1, "bytes": 1000, "versions": 2, "version_bytes": 2000})
 
+    def test_quotas_count_the_parts_of_incomplete_uploads(self):
+        paula = self.user_with_bucket("paula")
+        self.cairn("user", "quota", "paula", "--size", "1.5k")
+        upload = {"Bucket": "paula", "Key": "k"}
+        upload["UploadId"] = paula.create_multipart_upload(**upload)["UploadId"]
+        paula.upload_part(**upload, PartNumber=1, Body=bytes(1024))
+        self.refused("QuotaExceeded", paula.upload_part, **upload, PartNumber=2, Body=bytes(1024))
+        self.refused("QuotaExceeded", paula.put_object, Bucket="paula", Key="other", Body=bytes(1024))
+        for noun in ("user", "bucket"):
+            self.assertEqual(self.json(noun, "show", "paula")["incomplete_uploads"], {"count": 1, "bytes": 1024})
+            self.assertIn("1 incomplete, with 1", self.cairn(noun, "show", "paula"))
+        paula.abort_multipart_upload(**upload)
+        paula.put_object(Bucket="paula", Key="other", Body=bytes(1024))
+
     def test_a_user_s_policy(self):
         frank = self.user_with_bucket("frank")
         self.cairn("bucket", "create", "library")

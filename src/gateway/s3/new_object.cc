@@ -156,10 +156,10 @@ Task<S3Result<std::unique_ptr<object::Writer>>> open_part_writer(Call& call, obj
                                                                  uint32_t number, uint64_t size) {
   CO_TRY(const auto key, customer_key_of(call.headers()));
   CO_TRY(unlock(encryption, key, nullptr));
-  CO_TRY(co_await check_room(call, size));
   auto writer = co_await call.store().put_part(call.bucket, call.key, std::string(parameter(call.query, "uploadId")),
                                                number, stream_context(call));
   if (!writer) co_return to_s3_error(writer.error());
+  if (const auto room = co_await (*writer)->check_quota(size); !room) co_return to_s3_error(room.error());
   if (key) {
     const auto keyed = co_await (*writer)->encrypt({object::EncryptionMode::customer, *key});
     if (!keyed) co_return to_s3_error(keyed.error());

@@ -14,14 +14,25 @@ constexpr Duration kKeptSumTime = seconds(1);
 constexpr Duration kLeftOutTime = seconds(60);
 constexpr size_t kMaxKeptSums = 10'000;
 
-Result<void> check_limits(const Quota& quota, const Usage& used, const Usage& growth, std::string_view whose) {
+Result<void> check_limits(const Quota& quota, const Usage& used, const Growth& growth, std::string_view whose) {
+  const Usage& change = growth.change;
   const auto exceeds = [](std::optional<uint64_t> limit, int64_t now, int64_t more) {
     return limit && more > 0 && static_cast<uint64_t>(std::max<int64_t>(now, 0)) + static_cast<uint64_t>(more) > *limit;
   };
-  if (exceeds(quota.bytes, used.version_bytes, growth.version_bytes)) {
-    return Error(Errc::no_space, fmt::format("quota exceeded: the {} may store {}", whose, format_size(*quota.bytes)));
+  // The parts of an upload that completes are stored already, so the parts of others don't hold it up.
+  const int64_t parts = change.uploads < 0 ? 0 : used.upload_bytes;
+  const int64_t stored = std::max<int64_t>(used.version_bytes - growth.credit_bytes, 0) + parts;
+  if (exceeds(quota.bytes, stored, change.version_bytes + std::max<int64_t>(change.upload_bytes, 0))) {
+    const std::string note =
+        parts > 0 ? fmt::format(", and incomplete uploads take {}", format_size(static_cast<uint64_t>(parts))) : "";
+    return Error(Errc::no_space,
+                 fmt::format("quota exceeded: the {} may store {}{}", whose, format_size(*quota.bytes), note));
   }
-  if (exceeds(quota.objects, used.versions, growth.versions)) {
+  if (exceeds(quota.objects, used.uploads, change.uploads)) {
+    return Error(Errc::no_space,
+                 fmt::format("quota exceeded: the {} may have {} incomplete uploads", whose, *quota.objects));
+  }
+  if (exceeds(quota.objects, used.versions, change.versions)) {
     return Error(Errc::no_space, fmt::format("quota exceeded: the {} may store {} objects", whose, *quota.objects));
   }
   return {};
@@ -39,6 +50,12 @@ Task<Result<Quota>> Quotas::of_owner(const Bucket& bucket, CallContext context) 
   if (user.code() == Errc::not_found) co_return Quota{};
   if (!user) co_return user.error();
   co_return (*user)->quota;
+}
+
+Task<Result<bool>> Quotas::applies(const Bucket& bucket, CallContext context) {
+  if (bucket.config.quota.is_set() || bucket.container_quota.is_set()) co_return true;
+  CO_TRY(const Quota quota, co_await of_owner(bucket, context));
+  co_return quota.is_set();
 }
 
 Task<Result<Usage>> Quotas::usage_of_bucket(std::string name, CallContext context) {
@@ -66,7 +83,7 @@ Task<Result<Usage>> Quotas::usage_of_user(BucketInfo written, CallContext contex
   co_return sum;
 }
 
-Task<Result<void>> Quotas::admit_to_bucket(Buckets::Ref bucket, Usage growth, bool commits, CallContext context) {
+Task<Result<void>> Quotas::admit_to_bucket(Buckets::Ref bucket, Growth growth, bool commits, CallContext context) {
   const Bucket& state = *bucket.state->bucket;
   const auto check = [&](const Usage& used) -> Result<void> {
     TRY(check_limits(state.config.quota, used, growth, "bucket"));
@@ -80,13 +97,15 @@ Task<Result<void>> Quotas::admit_to_bucket(Buckets::Ref bucket, Usage growth, bo
     split_buckets_[state.id] = {.usage = used, .until = core_.loop.now() + kKeptSumTime};
     CO_TRY(check(used));
   }
-  if (commits) split_buckets_[state.id].usage += growth;
+  if (commits) split_buckets_[state.id].usage += growth.change;
   co_return Result<void>{};
 }
 
-Task<Result<void>> Quotas::admit(Buckets::Ref bucket, Usage growth, bool commits, CallContext context) {
+Task<Result<void>> Quotas::admit(Buckets::Ref bucket, Growth growth, bool commits, CallContext context) {
   const Bucket& state = *bucket.state->bucket;
-  if (growth.versions <= 0 && growth.version_bytes <= 0) co_return Result<void>{};
+  const Usage& change = growth.change;
+  if (std::max({change.versions, change.version_bytes, change.uploads, change.upload_bytes}) <= 0)
+    co_return Result<void>{};
   if (state.config.quota.is_set() || state.container_quota.is_set()) {
     CO_TRY(co_await admit_to_bucket(bucket, growth, commits, context));
   }
@@ -102,7 +121,7 @@ Task<Result<void>> Quotas::admit(Buckets::Ref bucket, Usage growth, bool commits
     users_[user] = {.usage = used, .until = core_.loop.now() + kKeptSumTime};
     CO_TRY(check_limits(quota, used, growth, "bucket's owner"));
   }
-  if (commits) users_[user].usage += growth;
+  if (commits) users_[user].usage += growth.change;
   co_return Result<void>{};
 }
 

@@ -24,6 +24,8 @@ std::string encode_usage(const Usage& usage, int64_t unix_ns) {
   message.set_bytes(usage.bytes);
   message.set_versions(usage.versions);
   message.set_version_bytes(usage.version_bytes);
+  message.set_uploads(usage.uploads);
+  message.set_upload_bytes(usage.upload_bytes);
   message.set_written_unix_ns(unix_ns);
   return seal(RecordType::usage, message);
 }
@@ -35,7 +37,8 @@ struct StoredUsage {
 
 Result<StoredUsage> decode_usage(std::string_view bytes) {
   TRY(const auto in, unseal<proto::Usage>(RecordType::usage, "usage record", bytes));
-  return StoredUsage{{in.objects(), in.bytes(), in.versions(), in.version_bytes()}, in.written_unix_ns()};
+  return StoredUsage{{in.objects(), in.bytes(), in.versions(), in.version_bytes(), in.uploads(), in.upload_bytes()},
+                     in.written_unix_ns()};
 }
 
 // The record that others are merged into. It is the bucket's first, and differs after each merge.
@@ -55,7 +58,7 @@ Task<Result<void>> add_to_merged(Core& core, Commit& commit, Buckets::Ref bucket
 
 // Shortens the span to about a page of records. Those of one key stay together.
 Task<Result<std::string>> end_of_page(const Core& core, const StoredRange& range, KeySpan span, CallContext context) {
-  for (const std::string_view tag : {keys::kObjects, keys::kVersions}) {
+  for (const std::string_view tag : {keys::kObjects, keys::kVersions, keys::kUploads}) {
     kv::ScanOptions options = keys_between(tag, range.record.id, span.begin, span.end);
     if (options.begin >= options.end) continue;
     options.keys_only = true;
@@ -65,8 +68,27 @@ Task<Result<std::string>> end_of_page(const Core& core, const StoredRange& range
   co_return std::move(span.end);
 }
 
-Task<Result<Usage>> count_keys(const Core& core, const StoredRange& range, KeySpan span, CallContext context) {
+Task<Result<Usage>> count_uploads(const Core& core, const StoredRange& range, KeySpan span, CallContext context) {
   Usage found;
+  kv::ScanOptions options = keys_between(keys::kUploads, range.record.id, span.begin, span.end);
+  for (bool more = true; more && options.begin < options.end;) {
+    CO_TRY(const auto page, co_await core.client.kv_scan(range.group, options, core.call(context)));
+    for (const kv::KeyValue& item : page.items) {
+      CO_TRY(const UploadRecord upload, UploadRecord::decode(item.value));
+      if (!upload.counted) continue;
+      const std::optional<keys::UploadKey> name = keys::parse_upload(item.key);
+      if (!name) co_return Error(Errc::corrupt, "an upload record with a malformed key");
+      CO_TRY(const int64_t bytes, co_await UsageCounters::bytes_of_parts(core, range.record.id, name->upload, context));
+      found += {.uploads = 1, .upload_bytes = bytes};
+    }
+    more = page.more;
+    if (more) options.begin = keys::fit(page.items.back().key + '\0');
+  }
+  co_return found;
+}
+
+Task<Result<Usage>> count_keys(const Core& core, const StoredRange& range, KeySpan span, CallContext context) {
+  CO_TRY(Usage found, co_await count_uploads(core, range, span, context));
   std::set<std::string> versioned;  // their current version is stored twice
   for (const std::string_view tag : {keys::kVersions, keys::kObjects}) {
     kv::ScanOptions options = keys_between(tag, range.record.id, span.begin, span.end);
@@ -130,7 +152,7 @@ Task<Result<Usage>> UsageCounters::read(Buckets::Ref bucket, CallContext context
     id = range.record.range.next;
   }
   // Ranges are read one after the other, so an object's removal may have been seen without its creation.
-  for (int64_t* count : {&sum.objects, &sum.bytes, &sum.versions, &sum.version_bytes})
+  for (int64_t* count : {&sum.objects, &sum.bytes, &sum.versions, &sum.version_bytes, &sum.uploads, &sum.upload_bytes})
     *count = std::max<int64_t>(*count, 0);
   co_return sum;
 }
@@ -162,6 +184,22 @@ Task<Result<Usage>> UsageCounters::sum_of_range(Id128 range, CallContext context
   co_return Error(Errc::busy, "the bucket's usage changes too often to be read");
 }
 
+Task<Result<int64_t>> UsageCounters::bytes_of_parts(const Core& core, Id128 range, Id128 upload, CallContext context) {
+  const std::string prefix = keys::part_prefix(range, upload);
+  kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
+  int64_t bytes = 0;
+  for (bool more = true; more;) {
+    CO_TRY(const auto page, co_await core.client.kv_scan(core.client.group_of_key(range), options, core.call(context)));
+    for (const kv::KeyValue& item : page.items) {
+      CO_TRY(const PartRecord part, PartRecord::decode(item.value));
+      bytes += static_cast<int64_t>(part.data.size);
+    }
+    more = page.more;
+    if (more) options.begin = page.items.back().key + '\0';
+  }
+  co_return bytes;
+}
+
 Task<Result<void>> UsageCounters::count_page(StoredRange range, CallContext context) {
   BucketRecord& record = range.record;
   KeySpan span{std::max(record.counted_below, record.range.begin), record.range.end};
@@ -173,7 +211,7 @@ Task<Result<void>> UsageCounters::count_page(StoredRange range, CallContext cont
   CO_TRY(Usage found, co_await count_keys(core_, range, span, context));
   if (record.counted_below.empty()) {
     CO_TRY(const Usage old, co_await sum_of_range(record.id, context));
-    found += {-old.objects, -old.bytes, -old.versions, -old.version_bytes};
+    found += -old;
   }
   record.counted = span.end == record.range.end;
   record.counted_below = record.counted ? "" : span.end;

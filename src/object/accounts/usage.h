@@ -45,6 +45,8 @@ class UsageCounters {
   Task<Result<Usage>> read(Buckets::Ref bucket, CallContext context);
   // The sum of the records of one range of the index: of the changes that were committed there.
   Task<Result<Usage>> sum_of_range(Id128 range, CallContext context);
+  // Of the parts that an upload has in this range. They may change meanwhile, unless the upload or range is frozen.
+  static Task<Result<int64_t>> bytes_of_parts(const Core& core, Id128 range, Id128 upload, CallContext context);
   Task<Result<void>> merge(Buckets::Ref bucket, CallContext context);
   // Of a range that isn't counted yet. It does nothing if the record has changed.
   Task<Result<void>> count_page(StoredRange range, CallContext context);

@@ -46,12 +46,14 @@ inline std::string qualified_name(std::string_view user, std::string_view contai
 }
 inline std::string_view container_name(std::string_view bucket) { return bucket.substr(bucket.find(':') + 1); }
 
-// What a bucket or a user stores. Delete markers and parts of incomplete uploads don't count.
+// What a bucket or a user stores. Delete markers don't count.
 struct Usage {
   int64_t objects = 0;  // current versions
   int64_t bytes = 0;
   int64_t versions = 0;  // all versions
   int64_t version_bytes = 0;
+  int64_t uploads = 0;  // incomplete ones, as far as they are counted (UploadRecord::counted)
+  int64_t upload_bytes = 0;
 
   bool operator==(const Usage&) const = default;
   Usage& operator+=(const Usage& other) {
@@ -59,8 +61,11 @@ struct Usage {
     bytes += other.bytes;
     versions += other.versions;
     version_bytes += other.version_bytes;
+    uploads += other.uploads;
+    upload_bytes += other.upload_bytes;
     return *this;
   }
+  Usage operator-() const { return {-objects, -bytes, -versions, -version_bytes, -uploads, -upload_bytes}; }
 };
 
 }  // namespace cairn::object

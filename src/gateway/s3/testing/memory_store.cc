@@ -64,6 +64,7 @@ class MemoryStore::StoreWriter final : public object::Writer {
     co_return info;
   }
   Task<Result<void>> encrypt(object::EncryptionChoice) override { co_return Errc::unsupported; }
+  Task<Result<void>> check_quota(uint64_t) override { co_return Result<void>(); }
   Task<void> abort() override {
     ended_ = true;
     data_.clear();
