@@ -83,7 +83,7 @@ class ConfiguredTest : public StoreTest {
       if (!page.truncated) return lines;
       (query.reverse ? query.end_before : query.start_after) = page.next;
       query.start_after_is_prefix = page.next_is_prefix && !query.reverse;
-      query.after_version = page.next_is_prefix ? std::nullopt : std::optional(page.objects.back().version);
+      query.after_version = page.next_is_prefix ? std::nullopt : std::optional(page.next_version);
     }
   }
 };

@@ -142,6 +142,8 @@ struct ListResult {
   bool truncated = false;
   std::string next{};  // the last key or common prefix returned
   bool next_is_prefix = false;
+  // Of list_versions: the next page's after_version. It may name a null version by its place, and not as null.
+  VersionId next_version = kNullVersion;
 };
 
 struct UploadInfo {

@@ -158,8 +158,7 @@ std::string render_versions(const ListView& view, const object::ListResult& resu
   xml.element("VersionIdMarker", view.query.after_version.transform(&object::format_version).value_or(""));
   if (result.truncated) {
     xml.element("NextKeyMarker", name(result.next));
-    xml.element("NextVersionIdMarker",
-                object::format_version(result.next_is_prefix ? object::kNullVersion : result.objects.back().version));
+    xml.element("NextVersionIdMarker", object::format_version(result.next_version));
   }
   xml.element("MaxKeys", static_cast<uint64_t>(view.query.max_keys));
   if (!view.query.delimiter.empty()) xml.element("Delimiter", name(view.query.delimiter));

@@ -45,7 +45,7 @@ class LifecyclePass {
       }
       if (!page.truncated) break;
       query.start_after = page.next;
-      query.after_version = page.objects.back().version;
+      query.after_version = page.next_version;
     }
     co_return removed_;
   }
@@ -74,7 +74,6 @@ class LifecyclePass {
   }
 
   Task<Result<void>> visit(const ObjectInfo& version) {
-    // A listing that goes on behind a deleted null version repeats the key's versions from its newest.
     if (version.latest) newer_noncurrent_ = 0;
     const bool knows_successor = version.latest || version.key == successor_key_;
     if (knows_successor && is_due(version)) CO_TRY(co_await remove(version));

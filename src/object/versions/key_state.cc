@@ -119,6 +119,12 @@ ObjectInfo KeyState::target_info() const {
   return info;
 }
 
+std::optional<uint64_t> KeyState::sequence_of(VersionId version) const {
+  if (version != kNullVersion) return version;
+  if (history_) return history_->null_sequence;
+  return current_ ? std::optional(current_->sequence) : std::nullopt;
+}
+
 std::string KeyState::version_key(const ObjectRecord& record) const {
   return keys::version(bucket_.id, key_, record.sequence);
 }
@@ -206,9 +212,7 @@ Usage KeyState::erase_target(Commit& commit) const {
   change += discard(commit, *target_);
   if (!history_) return change;
   commit.erase(version_key(*target_));
-  HistoryRecord history = *history_;
-  if (!target_->versioned) history.null_sequence.reset();
-  newest_.size() > 1 ? set_history(commit, history) : commit.erase(keys::history(bucket_.id, key_));
+  newest_.size() > 1 ? set_history(commit, *history_) : commit.erase(keys::history(bucket_.id, key_));
   return change;
 }
 

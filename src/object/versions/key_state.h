@@ -22,6 +22,7 @@ namespace cairn::object {
 
 struct HistoryRecord {
   uint64_t newest = 0;  // no version has had a greater sequence
+  // Kept when the null version is deleted, for a listing that continues behind it.
   std::optional<uint64_t> null_sequence{};
 
   // `change` differs for each change of the key.
@@ -40,6 +41,8 @@ class KeyState {
   // The named version, or without a name the newest. It may be a delete marker. Null: there is none.
   const ObjectRecord* target() const { return target_ ? &*target_ : nullptr; }
   ObjectInfo target_info() const;
+  // Where this version stands among the key's, also if it has been deleted. None: a null version, and that isn't known.
+  std::optional<uint64_t> sequence_of(VersionId version) const;
 
   // Each adds its conditions and mutations, and returns how the bucket's usage changes. At most one, once.
   //

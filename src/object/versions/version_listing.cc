@@ -12,6 +12,8 @@ namespace {
 
 constexpr size_t kVersionsAfterJump = 8;
 constexpr size_t kVersionsPerPage = 1000;
+// As a marker: the place of an object from before versioning, whose sequence of 0 can't be told from "null".
+constexpr VersionId kOldestPlace = 1;
 
 class VersionWalk {
  public:
@@ -80,8 +82,8 @@ class VersionWalk {
   }
 
   Task<Result<void>> seek_end() {
-    CO_TRY(const KeyState named, co_await index_.read_key(query_.end_before, query_.after_version));
-    skip_back_to(query_.end_before, named.target() != nullptr ? named.target()->sequence : *query_.after_version);
+    CO_TRY(const KeyState state, co_await index_.read_key(query_.end_before, std::nullopt));
+    skip_back_to(query_.end_before, state.sequence_of(*query_.after_version).value_or(0));
     co_return Result<void>{};
   }
 
@@ -93,12 +95,10 @@ class VersionWalk {
     } else if (!query_.after_version || query_.reverse || bucket_.config().versioning == Versioning::off) {
       skip_to(key, std::nullopt);
     } else {
-      CO_TRY(const KeyState named, co_await index_.read_key(key, query_.after_version));
       CO_TRY(const KeyState newest, co_await index_.read_key(key, std::nullopt));
-      // Where a null version stood is lost when it is deleted. Repeating the key's versions is safer than omitting
-      // some.
-      const uint64_t fallback = *query_.after_version == kNullVersion ? UINT64_MAX : *query_.after_version;
-      const uint64_t sequence = named.target() != nullptr ? named.target()->sequence : fallback;
+      // Where the null version stood is forgotten with the key's last version, so those that it has now are unlisted.
+      const uint64_t sequence =
+          query_.after_version == kOldestPlace ? 0 : newest.sequence_of(*query_.after_version).value_or(UINT64_MAX);
       skip_to(key, sequence);
       if (newest.target() != nullptr && newest.target()->sequence >= sequence) previous_key_ = key;
     }
@@ -135,6 +135,7 @@ class VersionWalk {
     const size_t at = query_.delimiter.empty() ? std::string::npos : key.find(query_.delimiter, query_.prefix.size());
     out_.next_is_prefix = at != std::string::npos;
     out_.next = out_.next_is_prefix ? key.substr(0, at + query_.delimiter.size()) : key;
+    out_.next_version = kNullVersion;
     if (out_.next_is_prefix) {
       out_.common_prefixes.push_back(out_.next);
       query_.reverse ? skip_prefix_back(out_.next) : skip_prefix(out_.next);
@@ -142,6 +143,9 @@ class VersionWalk {
     }
     TRY(const ObjectRecord record, ObjectRecord::decode(value));
     out_.objects.push_back(record.to_info(key));
+    // While versioning is suspended, a write between two pages moves the null version above those already listed.
+    const bool may_move = has_history && !query_.reverse && bucket_.config().versioning == Versioning::suspended;
+    out_.next_version = may_move ? std::max(record.sequence, kOldestPlace) : record.version();
     out_.objects.back().latest = query_.reverse || std::exchange(previous_key_, key) != key;
     const std::optional<uint64_t> sequence = has_history ? std::optional(record.sequence) : std::nullopt;
     query_.reverse ? skip_back_to(key, sequence) : skip_to(key, sequence);

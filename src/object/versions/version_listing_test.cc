@@ -73,6 +73,46 @@ TEST_F(VersionListingTest, AListingContinuesBehindAVersionThatHasBeenDeleted) {
   EXPECT_EQ(versions(), Lines{});
 }
 
+TEST_F(VersionListingTest, NoVersionIsRepeatedBehindANullVersionThatHasBeenDeleted) {
+  write("a", "0");
+  set_versioning(Versioning::suspended);
+  write("b", "0");
+  set_versioning(Versioning::enabled);
+  for (const char* key : {"a", "b", "c"}) write(key, "1");
+  set_versioning(Versioning::suspended);
+  write("c", "0");
+  set_versioning(Versioning::enabled);
+  write("c", "2");
+  for (const char* key : {"a", "b", "c"}) ASSERT_TRUE(erase({key, kNullVersion})->existed);
+  EXPECT_EQ(versions({.start_after = "a", .after_version = kNullVersion}), (Lines{"b=1*", "c=2*", "c=1"}));
+  EXPECT_EQ(versions({.start_after = "b", .after_version = kNullVersion}), (Lines{"c=2*", "c=1"}));
+  EXPECT_EQ(versions({.start_after = "c", .after_version = kNullVersion}), Lines{"c=1"});
+  EXPECT_EQ(versions({.end_before = "c", .reverse = true, .after_version = kNullVersion}),
+            (Lines{"c=2*", "b=1*", "a=1*"}));
+  EXPECT_EQ(read({"c", kNullVersion}).code(), Errc::not_found);
+}
+
+TEST_F(VersionListingTest, NoVersionIsRepeatedBehindANullVersionThatHasBeenReplaced) {
+  write("a", "0");
+  set_versioning(Versioning::enabled);
+  for (const char* key : {"a", "b"}) write(key, "1");
+  set_versioning(Versioning::suspended);
+  write("b", "0");
+  set_versioning(Versioning::enabled);
+  write("b", "2");
+  set_versioning(Versioning::suspended);
+  Lines seen;
+  for (ListQuery query{.max_keys = 1};;) {
+    const ListResult page = wait(&Store::list_versions, query).value();
+    seen.push_back(line_of(page.objects.at(0)));
+    if (page.objects[0].etag == "0") write(page.next, "new");
+    if (!page.truncated) break;
+    query.start_after = page.next;
+    query.after_version = page.next_version;
+  }
+  EXPECT_EQ(seen, (Lines{"a=1*", "a=0", "b=2*", "b=0", "b=1"}));
+}
+
 TEST_F(VersionListingTest, APageReadsNothingOfWhatItDoesNotList) {
   set_versioning(Versioning::enabled);
   for (int i = 0; i < 300; ++i) {
