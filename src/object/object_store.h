@@ -90,6 +90,14 @@ struct ObjectInfo {
   bool sole_version = false;  // in conditions of a removal by version: the key has no other
 };
 
+// The id of a version that is being written, for a caller that may have to tell it before the commit has returned.
+struct PendingVersion {
+  // At first from ObjectStore::reserve_version. Each attempt to commit sets it to its own, until it is promised.
+  VersionId id = kNullVersion;
+  // Set by the caller at any time. The commit then makes that version, or fails with busy if the key has a later one.
+  bool promised = false;
+};
+
 // Conditions on the object that stands under the key, checked atomically with the change.
 struct WriteConditions {
   bool if_none_match_any = false;         // "If-None-Match: *" -> Errc::already_exists
@@ -173,6 +181,7 @@ class Writer {
     std::optional<Checksum> checksum{};
     WriteConditions conditions{};
     EventKind event = EventKind::put;
+    PendingVersion* version = nullptr;  // outlives the commit
   };
   // Durable and visible when it returns ok. Call once. Errors also: see is_quota_error().
   virtual Task<Result<ObjectInfo>> commit(Commit commit) = 0;
@@ -239,6 +248,8 @@ class ObjectStore {
   // Objects. not_found with message "bucket" when the bucket is missing, "key" when the key is,
   // "version" when the named version is, or as found_delete_marker().
   virtual Task<Result<std::unique_ptr<Writer>>> put(std::string bucket, std::string key, CallContext context) = 0;
+  // An id above those of the key's versions, and of those that it gets while a slow request runs. Nothing is stored.
+  virtual Task<Result<VersionId>> reserve_version(std::string bucket, std::string key, CallContext context) = 0;
   virtual Task<Result<ObjectInfo>> head(std::string bucket, ObjectName name, CallContext context) = 0;
   // `chooser` outlives the call; none: the whole object.
   virtual Task<Result<std::unique_ptr<Reader>>> open(std::string bucket, ObjectName name, RangeChooser* chooser,
@@ -280,6 +291,7 @@ class ObjectStore {
     std::string etag{};
     std::optional<Checksum> checksum{};
     WriteConditions conditions{};
+    PendingVersion* version = nullptr;  // outlives the call
   };
   // The parts named become the object, atomically; the others are discarded. A repeat of a completed upload with the
   // same parts returns the same result as long as the object stands. invalid_argument with message "part N" when a part

@@ -1,5 +1,7 @@
 #include "object/objects.h"
 
+#include <algorithm>
+
 #include "base/bounded_clock.h"
 #include "object/background/events.h"
 #include "object/freeze.h"
@@ -11,6 +13,11 @@
 
 namespace cairn::object {
 namespace {
+
+// A reserved id lies in the future, so that what is written to the key meanwhile stays below it. No request lasts
+// longer than the lead. The gap is for a key whose newest id is in the future already.
+constexpr Duration kReservedVersionLead = seconds(3600);
+constexpr Duration kReservedVersionGap = seconds(1);
 
 Error no_key() { return {Errc::not_found, "key"}; }
 
@@ -197,7 +204,12 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
     if (ready && replacement.sink != nullptr) ready = co_await replacement.sink->flush();
     if (!ready) co_return fail(ready.error());
     Change change{.data = record.data.id};
-    change.usage = old->add(change.commit, record);
+    PendingVersion* const pending = replacement.version;
+    const VersionId promised = pending != nullptr && pending->promised ? pending->id : kNullVersion;
+    if (promised != kNullVersion && promised <= old->newest_sequence())
+      co_return fail(Error(Errc::busy, "the key has got a later version during this request; try again"));
+    change.usage = old->add(change.commit, record, promised);
+    if (pending != nullptr) pending->id = record.version();
     change.usage += replacement.usage;
     if (Quotas::may_apply(*bucket.state->bucket)) ready = co_await quotas_.admit(bucket, {change.usage}, true, context);
     if (!ready) co_return co_await refuse(bucket, name.key, *old, ready.error(), context);
@@ -236,6 +248,14 @@ Task<Result<Usage>> Objects::growth_of(Buckets::Ref ref, std::string key, uint64
   }
 }
 
+Task<Result<VersionId>> Objects::reserve_version(std::string bucket, std::string key, CallContext context) {
+  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
+  const ObjectName name(std::move(key));
+  CO_TRY(const KeyState state, co_await read(ref, name, context));
+  co_return std::max(static_cast<uint64_t>(core_.wall.unix_ns() + kReservedVersionLead.ns),
+                     state.newest_sequence() + static_cast<uint64_t>(kReservedVersionGap.ns));
+}
+
 Task<Result<void>> Objects::clear_way(Guard guard, std::string key, Buckets::Ref& ref, CallContext context) {
   switch (guard) {
     case Guard::bucket:
@@ -257,6 +277,7 @@ Task<Result<void>> Objects::clear_way(Guard guard, std::string key, Buckets::Ref
 Objects::Replacement Objects::replacement_of(std::string key, DataSink& sink, Writer::Commit commit) const {
   Replacement replacement{.key = std::move(key), .record = {}, .conditions = std::move(commit.conditions)};
   replacement.event = commit.event;
+  replacement.version = commit.version;
   replacement.record.data = sink.data();
   replacement.record.etag = std::move(commit.etag);
   replacement.record.modified_unix_ns = latest_unix_ns(core_.wall);

@@ -52,6 +52,7 @@ class Objects {
     std::function<void(Commit&)> add = nullptr;  // more conditions and mutations
     EventKind event = EventKind::put;
     Usage usage{};  // what `add` changes
+    PendingVersion* version = nullptr;
   };
   // Blocked, by anything but the record: clear_way() and try again. Errors: already_exists, condition_failed, not_found
   // "key" (the user's conditions), busy (too many at once), no_space (a quota), the client's. Sets the record's version
@@ -67,6 +68,7 @@ class Objects {
   Task<Result<Removed>> remove(std::string bucket, ObjectName name, WriteConditions conditions, CallContext context);
   Task<Result<ObjectInfo>> update(std::string bucket, ObjectName name, ObjectEdit edit, CallContext context);
   Task<Result<void>> check_quota(std::string bucket, std::string key, uint64_t size, CallContext context);
+  Task<Result<VersionId>> reserve_version(std::string bucket, std::string key, CallContext context);
   // How the bucket's usage would change if an object of this size were written now.
   Task<Result<Usage>> growth_of(Buckets::Ref ref, std::string key, uint64_t size, CallContext context);
 

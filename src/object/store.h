@@ -69,6 +69,9 @@ class Store final : public ObjectStore {
   Task<Result<std::vector<BucketInfo>>> list_buckets(CallContext context) override;
 
   Task<Result<std::unique_ptr<Writer>>> put(std::string bucket, std::string key, CallContext context) override;
+  Task<Result<VersionId>> reserve_version(std::string bucket, std::string key, CallContext context) override {
+    return objects_.reserve_version(std::move(bucket), std::move(key), context);
+  }
   Task<Result<ObjectInfo>> head(std::string bucket, ObjectName name, CallContext context) override;
   Task<Result<std::unique_ptr<Reader>>> open(std::string bucket, ObjectName name, RangeChooser* chooser,
                                              CallContext context) override;

@@ -327,6 +327,7 @@ Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::stri
   replacement.record.upload = upload.id;
   replacement.record.encryption = upload.record.options.encryption;
   replacement.event = EventKind::complete_upload;
+  replacement.version = completion.version;
   if (upload.record.counted)
     replacement.usage = {.uploads = -1, .upload_bytes = -static_cast<int64_t>(assembly.size + assembly.left_over_size)};
   CO_TRY(replacement.table, assembly.table.encode());

@@ -133,7 +133,10 @@ struct Copying {
   object::Writer& writer;
   std::optional<ChecksumKind> checksum;
   object::Writer::Commit commit;
-  std::string_view root;  // of the answer
+  ExpectedObject expected;  // of a part, only the encryption
+  bool is_part = false;
+
+  void announce() { is_part ? describe_encryption(call, expected.info.encryption) : expected.announce(call); }
 };
 
 Task<S3Result<std::string>> run_copy(Copying* work) {
@@ -144,13 +147,16 @@ Task<S3Result<std::string>> run_copy(Copying* work) {
   }
   work->commit.etag = copied->etag;
   work->commit.checksum = copied->checksum;
+  work->commit.version = &work->expected.version;
   const auto info = co_await work->writer.commit(std::move(work->commit));
   if (!info) co_return to_s3_error(info.error());
-  if (!work->call.response.started()) {
+  if (!work->is_part) {
+    CO_TRY(work->expected.confirm(work->call, *info));
+  } else if (!work->call.response.started()) {
     describe_encryption(work->call, info->encryption);
-    if (work->root == "CopyObjectResult") describe_new_version(work->call, *info);
   }
-  co_return render_copy(work->root, info->etag, info->modified_unix_ns, info->checksum);
+  co_return render_copy(work->is_part ? "CopyPartResult" : "CopyObjectResult", info->etag, info->modified_unix_ns,
+                        info->checksum);
 }
 
 }  // namespace
@@ -191,8 +197,13 @@ Answer copy_object(Call& call) {
   }
   CO_TRY(const auto encryption, co_await read_new_object(call, commit.attributes));
   CO_TRY(const auto kind, requested_checksum(call, from.reader->info()));
+  ExpectedObject expected{.info = {.key = call.key,
+                                   .size = from.length,
+                                   .attributes = {.tags = commit.attributes.tags},
+                                   .encryption = encryption_to_expect(call, encryption)}};
+  CO_TRY(co_await expected.reserve_version(call));
   CO_TRY(const auto writer, co_await open_writer(call, encryption, from.length));
-  Copying work{call, from, *writer, kind, std::move(commit), "CopyObjectResult"};
+  Copying work{call, from, *writer, kind, std::move(commit), std::move(expected)};
   co_return co_await answer_late(call, &run_copy, &work);
 }
 
@@ -203,7 +214,8 @@ Answer upload_part_copy(Call& call) {
   CO_TRY(const auto options, co_await find_upload(call));
   CO_TRY(auto from, co_await open_source(call, true));
   CO_TRY(const auto writer, co_await open_part_writer(call, options.encryption, *number, from.length));
-  Copying work{call, from, *writer, checksum_by_name(options.checksum_algorithm), {}, "CopyPartResult"};
+  const ExpectedObject expected{.info = {.encryption = options.encryption}};
+  Copying work{call, from, *writer, checksum_by_name(options.checksum_algorithm), {}, expected, true};
   co_return co_await answer_late(call, &run_copy, &work);
 }
 

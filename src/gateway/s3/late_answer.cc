@@ -25,6 +25,7 @@ Answer detail::answer_when_done(Call& call, LateWork& late) {
     if (!*late.result) co_return late.result->error();
     co_return co_await send_xml(call, **std::move(late.result));
   }
+  late.announce();
   call.response.set_status(200);
   call.response.set_header("Content-Type", "application/xml");
   bool connected = (co_await call.response.begin_chunked()).has_value();

@@ -131,7 +131,7 @@ S3Result<void> check_expectations(const http::Headers& headers, const std::optio
 // Perhaps completed, by a request whose answer was lost or by one beside this: the store knows.
 bool is_gone(const Error& error) { return error.code() == Errc::not_found && error.message() == "upload"; }
 
-Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string upload_id) {
+Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string upload_id, ExpectedObject& expected) {
   // The x-amz-checksum-* of this request are the object's, not the document's: check_expectations() holds them.
   CO_TRY(auto body, co_await read_document(call, kMaxXmlBody, {.etag = false, .checksum_headers = false}));
   CO_TRY(auto named, parse_complete_upload(body));
@@ -162,6 +162,9 @@ Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string 
   CO_TRY(check_against_stored(named, *stored));
   CO_TRY(completion.checksum, whole_checksum(*options, named, *stored));
   CO_TRY(check_expectations(call.headers(), completion.checksum, named, *stored));
+  expected.info = {.key = call.key, .attributes = options->attributes, .encryption = options->encryption};
+  for (const auto& part : named) expected.info.size += stored->at(part.number).size;
+  CO_TRY(co_await expected.reserve_version(call));
   co_return completion;
 }
 
@@ -174,17 +177,18 @@ struct Completing {
   Call& call;
   std::string upload_id;
   object::ObjectStore::Completion completion;
+  ExpectedObject expected;
+
+  void announce() { expected.announce(call); }
 };
 
 Task<S3Result<std::string>> run_completion(Completing* work) {
   Call& call = work->call;
+  work->completion.version = &work->expected.version;
   const auto info = co_await call.store().complete_upload(call.bucket, call.key, work->upload_id,
                                                           std::move(work->completion), call.context());
   if (!info) co_return completion_error(info.error());
-  if (!call.response.started()) {
-    describe_encryption(call, info->encryption);
-    describe_new_version(call, *info);
-  }
+  CO_TRY(work->expected.confirm(call, *info));
   const std::string location = call.request.origin().append(call.request.path());
   co_return render_complete_upload(location, call.bucket, call.key, info->etag, info->checksum, true);
 }
@@ -235,10 +239,7 @@ Answer create_upload(Call& call) {
   }
   const auto id = co_await call.store().create_upload(call.bucket, call.key, options, call.context());
   if (!id) co_return to_s3_error(id.error());
-  const object::EncryptionChoice& chosen =
-      options.encrypt.mode != object::EncryptionMode::none ? options.encrypt : call.config().encryption;
-  describe_encryption(
-      call, {.mode = chosen.mode, .key_name = chosen.mode == object::EncryptionMode::named_key ? chosen.key : ""});
+  describe_encryption(call, encryption_to_expect(call, options.encrypt));
   if (!options.checksum_algorithm.empty()) {
     call.response.set_header("x-amz-checksum-algorithm", options.checksum_algorithm);
     call.response.set_header("x-amz-checksum-type", options.checksum_type);
@@ -252,8 +253,9 @@ Answer complete_upload(Call& call) {
   const auto upload = co_await find_upload(call);
   if (!upload && upload.error().code() != Code::NoSuchUpload) co_return upload.error();
   const std::string upload_id = upload_id_of(call);
-  CO_TRY(auto completion, co_await prepare(call, upload_id));
-  Completing work{call, upload_id, std::move(completion)};
+  ExpectedObject expected;
+  CO_TRY(auto completion, co_await prepare(call, upload_id, expected));
+  Completing work{call, upload_id, std::move(completion), std::move(expected)};
   co_return co_await answer_late(call, &run_completion, &work);
 }
 

@@ -179,6 +179,29 @@ TEST(Multipart, LongCompletionsSendBlanksAndTheOutcomeLater) {
   });
 }
 
+TEST(Multipart, LongCompletionsAndCopiesSendTheHeadersOfTheirResultAhead) {
+  GatewayRig rig({.patience = milliseconds(10)});
+  rig.tell([](GatewayRig* t) -> Task<void> {
+    t->store.config.versioning = object::Versioning::enabled;
+    t->store.config.encryption.mode = object::EncryptionMode::managed;
+    t->store.config.lifecycle = {{.id = "large", .enabled = true, .larger_than = 1, .expire_days = 3}};
+    const std::string id = co_await create(t);
+    const std::string etag = (co_await put_part(t, id, 1, "xy")).header("etag");
+    t->store.faults.completion_takes = t->store.faults.commit_takes = milliseconds(100);
+    const auto completed = co_await complete(t, id, complete_body({{1, etag}}));
+    const auto copied = co_await t->put("/bkt/copy", "", {{"x-amz-copy-source", "bkt/big"}});
+    for (const auto* response : {&completed, &copied}) {
+      EXPECT_EQ(response->header("transfer-encoding"), "chunked");
+      EXPECT_EQ(error_code(*response), "");
+      EXPECT_EQ(response->header("x-amz-version-id"), "1900000000.000000000");
+      EXPECT_TRUE(response->header("x-amz-expiration").ends_with(R"(rule-id="large")"));
+    }
+    EXPECT_EQ(copied.header("x-amz-server-side-encryption"), "AES256");
+    for (const char* path : {"/bkt/big", "/bkt/copy"})
+      EXPECT_EQ((co_await t->get(path)).header("x-amz-version-id"), "1900000000.000000000");
+  });
+}
+
 // P27: two completions at once are a completion and its repeat, wherever they meet.
 TEST(Multipart, CompletionsAtOnceGiveTheSameAnswer) {
   GatewayRig rig;

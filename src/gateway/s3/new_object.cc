@@ -183,6 +183,39 @@ bool bypasses_governance(const Call& call, std::string_view key) {
          call.requester.may(Action::bypass_governance_retention, *call.bucket_state, key);
 }
 
+object::Encryption encryption_to_expect(const Call& call, const object::EncryptionChoice& asked) {
+  const object::EncryptionChoice& chosen =
+      asked.mode != object::EncryptionMode::none ? asked : call.config().encryption;
+  return {.mode = chosen.mode, .key_name = chosen.mode == object::EncryptionMode::named_key ? chosen.key : ""};
+}
+
+Answer ExpectedObject::reserve_version(Call& call) {
+  if (call.config().versioning != object::Versioning::enabled) co_return S3Result<void>();
+  const auto reserved = co_await call.store().reserve_version(call.bucket, call.key, call.context());
+  if (!reserved) co_return to_s3_error(reserved.error());
+  version.id = *reserved;
+  co_return S3Result<void>();
+}
+
+void ExpectedObject::announce(Call& call) {
+  version.promised = true;
+  info.version = version.id;
+  info.modified_unix_ns = call.now_unix_ns();
+  describe_encryption(call, info.encryption);
+  describe_new_version(call, info);
+}
+
+S3Result<void> ExpectedObject::confirm(Call& call, const object::ObjectInfo& made) const {
+  if (!call.response.started()) {
+    describe_encryption(call, made.encryption);
+    describe_new_version(call, made);
+  } else if (info.version != object::kNullVersion && info.version != made.version) {
+    // Another request has completed the same upload. A repeat is told its version.
+    return S3Error(Code::SlowDown, "The object has another version id than this response names. Repeat the request.");
+  }
+  return {};
+}
+
 void describe_new_version(Call& call, const object::ObjectInfo& info) {
   if (info.version != object::kNullVersion)
     call.response.set_header("x-amz-version-id", object::format_version(info.version));

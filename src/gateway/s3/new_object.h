@@ -27,6 +27,22 @@ Task<S3Result<object::ObjectStore::UploadOptions>> find_upload(Call& call);
 // The call asks for it, and the requester may.
 bool bypasses_governance(const Call& call, std::string_view key);
 
+// What a new object gets if the request asks for `asked`, without its key.
+object::Encryption encryption_to_expect(const Call& call, const object::EncryptionChoice& asked);
+
+// The new object of a request whose response may begin before the commit (late_answer.h).
+struct ExpectedObject {
+  object::ObjectInfo info{};  // key, size, tags and encryption
+  object::PendingVersion version{};
+
+  // Before the work begins.
+  Answer reserve_version(Call& call);
+  // Sets the response's headers, and binds the commit to them.
+  void announce(Call& call);
+  // After the commit: sets them, unless they have been sent. Errors: SlowDown, if those name another version.
+  S3Result<void> confirm(Call& call, const object::ObjectInfo& made) const;
+};
+
 void describe_new_version(Call& call, const object::ObjectInfo& info);
 void describe_expiration(Call& call, const object::ObjectInfo& info);
 

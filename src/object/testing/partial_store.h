@@ -23,6 +23,9 @@ class PartialStore : public ObjectStore {
   Task<Result<ListResult>> list_versions(std::string bucket, ListQuery query, CallContext context) override {
     return list(std::move(bucket), std::move(query), context);
   }
+  Task<Result<VersionId>> reserve_version(std::string, std::string, CallContext) override {
+    co_return Errc::unsupported;
+  }
   Task<Result<BucketPtr>> update_bucket(std::string, BucketEdit, CallContext) override { co_return Errc::unsupported; }
   Task<Result<void>> remove_lost_bucket(std::string, CallContext) override { co_return Errc::unsupported; }
   Task<Result<Usage>> usage(std::string, CallContext) override { co_return Errc::unsupported; }

@@ -179,12 +179,18 @@ Usage KeyState::discard(Commit& commit, const ObjectRecord& record) const {
   return stored_usage(record, -1);
 }
 
-Usage KeyState::add(Commit& commit, ObjectRecord& record) const {
+Usage KeyState::add(Commit& commit, ObjectRecord& record, VersionId promised) const {
   require_unchanged(commit);
   const Versioning versioning = bucket_.config().versioning;
   HistoryRecord history = history_.value_or(HistoryRecord());
   record.versioned = versioning == Versioning::enabled;
   record.sequence = versioning == Versioning::off ? 0 : next_sequence(*core_, history.newest);
+  // Only a loss takes a bucket back to having no versions.
+  if (promised != kNullVersion && versioning != Versioning::off) {
+    ASSERT(promised > history.newest);
+    record.versioned = true;
+    record.sequence = promised;
+  }
   Usage change = set_current(commit, &record);
   change += stored_usage(record, 1);
   if (!history_ && current_ && record.versioned) {
@@ -192,7 +198,7 @@ Usage KeyState::add(Commit& commit, ObjectRecord& record) const {
     history.null_sequence = current_->sequence;
   } else if (!history_ && current_) {
     change += discard(commit, *current_);
-  } else if (null_version_) {
+  } else if (null_version_ && !record.versioned) {
     commit.erase(version_key(*null_version_));
     change += discard(commit, *null_version_);
   }

@@ -41,13 +41,15 @@ class KeyState {
   // The named version, or without a name the newest. It may be a delete marker. Null: there is none.
   const ObjectRecord* target() const { return target_ ? &*target_ : nullptr; }
   ObjectInfo target_info() const;
+  uint64_t newest_sequence() const { return history_ ? history_->newest : 0; }
   // Where this version stands among the key's, also if it has been deleted. None: a null version, and that isn't known.
   std::optional<uint64_t> sequence_of(VersionId version) const;
 
   // Each adds its conditions and mutations, and returns how the bucket's usage changes. At most one, once.
   //
-  // Makes `record`, an object or a delete marker, the newest version, and sets its sequence.
-  Usage add(Commit& commit, ObjectRecord& record) const;
+  // Makes `record`, an object or a delete marker, the newest version, and sets its sequence. With `promised`, which
+  // is above newest_sequence(), it becomes that version even if versioning has been suspended since.
+  Usage add(Commit& commit, ObjectRecord& record, VersionId promised = kNullVersion) const;
   Usage erase_target(Commit& commit) const;
   Usage rewrite_target(Commit& commit, const ObjectRecord& record) const;
 

@@ -159,5 +159,58 @@ TEST_F(VersionsTest, ObjectLockIsNeededForALockAndIsPermanent) {
             Errc::condition_failed);
 }
 
+class PromisedVersionTest : public ConfiguredTest {
+ public:
+  PendingVersion reserve(bool promised) {
+    return {.id = wait(&Store::reserve_version, std::string("k")).value(), .promised = promised};
+  }
+  Result<ObjectInfo> commit(PendingVersion& version, const std::string& etag) {
+    TRY(const auto writer, wait(&Store::put, std::string("k")));
+    return run(&Writer::commit, writer.get(), Writer::Commit{.etag = etag, .version = &version});
+  }
+};
+
+TEST_F(PromisedVersionTest, ItIsMadeAboveWhatWasWrittenMeanwhile) {
+  set_versioning(Versioning::enabled);
+  for (const std::string round : {"1", "2"}) {
+    PendingVersion slow = reserve(true);
+    const VersionId told = slow.id;
+    loop.run_for(seconds(30));
+    write("k", "quick" + round);
+    EXPECT_EQ(commit(slow, "slow" + round).value().version, told);
+  }
+  write("k", "last");
+  EXPECT_EQ(versions(), (Lines{"k=last*", "k=slow2", "k=quick2", "k=slow1", "k=quick1"}));
+}
+
+TEST_F(PromisedVersionTest, WithoutAPromiseTheIdIsTheTimeOfTheCommit) {
+  set_versioning(Versioning::enabled);
+  PendingVersion quick = reserve(false);
+  const VersionId made = commit(quick, "quick").value().version;
+  EXPECT_EQ(quick.id, made);
+  EXPECT_LE(made, static_cast<uint64_t>(world.wall.unix_ns()));
+}
+
+TEST_F(PromisedVersionTest, ItFailsRatherThanHideBehindALaterOne) {
+  set_versioning(Versioning::enabled);
+  PendingVersion first = reserve(true);
+  loop.run_for(seconds(1));
+  PendingVersion second = reserve(true);
+  ASSERT_TRUE(commit(second, "second"));
+  EXPECT_EQ(commit(first, "first").code(), Errc::busy);
+  EXPECT_EQ(versions(), Lines{"k=second*"});
+}
+
+TEST_F(PromisedVersionTest, ItOutlastsTheSuspensionOfVersioning) {
+  write("k", "null");
+  set_versioning(Versioning::enabled);
+  write("k", "1");
+  PendingVersion slow = reserve(true);
+  const VersionId told = slow.id;
+  set_versioning(Versioning::suspended);
+  EXPECT_EQ(commit(slow, "slow").value().version, told);
+  EXPECT_EQ(versions(), (Lines{"k=slow*", "k=1", "k=null"}));
+}
+
 }  // namespace
 }  // namespace cairn::object

@@ -49,6 +49,7 @@ class MemoryStore::StoreWriter final : public object::Writer {
     ASSERT(!ended_);
     ended_ = true;
     co_await store_.loop_.yield();
+    if (store_.faults.commit_takes.ns > 0) (void)co_await store_.loop_.sleep(store_.faults.commit_takes);
     if (store_.faults.commit) co_return *store_.faults.commit;
     if (upload_.empty()) co_return store_.store(bucket_, key_, std::move(commit), std::move(data_), {});
     CO_TRY(Upload* const upload, store_.find_upload(bucket_, key_, upload_));
@@ -151,6 +152,7 @@ Result<ObjectInfo> MemoryStore::store(const std::string& bucket, const std::stri
   object->info.attributes = std::move(commit.attributes);
   object->info.checksum = std::move(commit.checksum);
   object->info.parts = std::move(parts);
+  if (commit.version != nullptr && commit.version->promised) object->info.version = commit.version->id;
   object->data = std::move(data);
   in->objects[key] = object;
   return object->info;
@@ -170,6 +172,12 @@ Task<Result<object::BucketInfo>> MemoryStore::head_bucket(std::string name, Call
   last_trace = context.trace;
   CO_TRY(Bucket* const bucket, find(name));
   co_return bucket->info;
+}
+
+Task<Result<object::BucketPtr>> MemoryStore::find_bucket(std::string name, CallContext context) {
+  CO_TRY(object::BucketInfo info, co_await head_bucket(std::move(name), context));
+  CO_TRY(object::Bucket bucket, object::make_bucket({}, std::move(info), config));
+  co_return std::make_shared<object::Bucket>(std::move(bucket));
 }
 
 Task<Result<void>> MemoryStore::remove_bucket(std::string name, CallContext) {

@@ -33,6 +33,7 @@ class MemoryStore final : public object::PartialStore {
     std::optional<Error> commit;  // of every commit and completion
     std::optional<Error> every;   // of every call but those of the access keys
     Duration completion_takes{};
+    Duration commit_takes{};
     // Somebody else completes the upload just before its parts are listed, once.
     std::optional<Completion> completed_beside;
     // What is written is dropped, so that its memory comes back as if it had gone to a device.
@@ -42,7 +43,14 @@ class MemoryStore final : public object::PartialStore {
   size_t writers_open = 0;
   Trace last_trace;  // of head_bucket
   size_t completions = 0;
+  object::BucketConfig config;  // of every bucket, for the gateway to read
 
+  // Versions are not kept: an object gets this id if it was promised, and otherwise the null version.
+  static constexpr object::VersionId kReservedVersion = 1'900'000'000'000'000'000;
+  Task<Result<object::VersionId>> reserve_version(std::string, std::string, object::CallContext) override {
+    co_return kReservedVersion;
+  }
+  Task<Result<object::BucketPtr>> find_bucket(std::string name, object::CallContext context) override;
   Task<Result<object::BucketInfo>> add_bucket(object::BucketInfo info, object::BucketConfig config,
                                               object::CallContext context) override;
   Task<Result<object::BucketInfo>> head_bucket(std::string name, object::CallContext context) override;

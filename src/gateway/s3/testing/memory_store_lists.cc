@@ -111,6 +111,7 @@ Result<ObjectInfo> MemoryStore::finish_upload(const std::string& bucket, const s
   }
   object::Writer::Commit commit{std::move(completion.etag), (*upload)->options.attributes,
                                 std::move(completion.checksum), std::move(completion.conditions)};
+  commit.version = completion.version;
   TRY(auto info, store(bucket, key, std::move(commit), std::move(data), std::move(parts)));
   in->uploads.erase(upload_id);
   in->completed[upload_id] = info;
