@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "base/log.h"
-#include "gateway/http/date.h"
 #include "gateway/s3/config/documents.h"
 #include "gateway/s3/encryption.h"
 #include "gateway/s3/new_object.h"
@@ -14,11 +13,10 @@ namespace cairn::s3 {
 namespace {
 
 // 304, 412 or 416, with what RFC 9110 wants beside them.
-Answer answer_refusal(Call& call, const Selection& selection) {
+Answer answer_refusal(Call& call, const objects::Entity& entity, const Selection& selection) {
   if (selection.not_modified()) {
-    call.response.set_status(304);
-    call.response.set_header("ETag", "\"" + selection.etag() + "\"");
-    call.response.set_header("Last-Modified", http::format_http_date(selection.modified_unix_ns() / 1'000'000'000));
+    selection.describe_not_modified(call.response, call.query);
+    if (entity.account.empty()) set_version_header(call, selection.version());
     (void)co_await call.response.send_no_body();
     co_return S3Result<void>();
   }
@@ -68,7 +66,7 @@ Answer get_object(Call& call) {
   auto opened = co_await objects::open_entity(call.requester, call.bucket_state, std::move(name), kFollowAsS3,
                                               &selection, entity);
   if (!opened) {
-    if (selection.refused()) co_return co_await answer_refusal(call, selection);
+    if (selection.refused()) co_return co_await answer_refusal(call, entity, selection);
     co_return lookup_error(call, opened.error());
   }
   object::Reader& reader = **opened;
@@ -117,7 +115,7 @@ Answer head_object(Call& call) {
   objects::Entity entity;
   CO_TRY(co_await head_for_reading(call, entity));
   Selection selection(call.headers(), part);
-  if (!selection.judge(entity.info)) co_return co_await answer_refusal(call, selection);
+  if (!selection.judge(entity.info)) co_return co_await answer_refusal(call, entity, selection);
   selection.describe(call.response, entity.info, call.query);
   describe_version(call, entity, entity.info);
   (void)co_await call.response.send_head_only(selection.length());

@@ -43,7 +43,7 @@ TEST(GetObject, ServesRanges) {
         {"ten", "bytes=10-", 416, "bytes */10", nullptr},
         {"ten", "bytes=-0", 416, "bytes */10", nullptr},
         {"empty", "bytes=0-0", 416, "bytes */0", nullptr},
-        {"empty", "bytes=-1", 416, "bytes */0", nullptr},
+        {"empty", "bytes=-1", 200, "", ""},
     };
     for (const auto& c : cases) {
       const std::string path = std::string("/bkt/") + c.key;

@@ -49,6 +49,8 @@ S3Result<std::optional<object::ByteRange>> parse_range(std::string_view header, 
   const auto spec = parse_spec(header.substr(kBytes.size()));
   if (!spec) return whole;
   if (!spec->first) {
+    // The last bytes of an empty object are all of it, and no Content-Range can say that (RFC 9110 section 14.1.2).
+    if (size == 0 && *spec->last > 0) return whole;
     const uint64_t n = std::min(*spec->last, size);
     if (n == 0) return Code::InvalidRange;
     return std::optional(object::ByteRange{size - n, n});

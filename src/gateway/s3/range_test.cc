@@ -38,7 +38,8 @@ TEST(Range, OfTenBytes) {
 
 TEST(Range, OfAnEmptyObject) {
   EXPECT_EQ(show("bytes=0-0", 0), "InvalidRange");
-  EXPECT_EQ(show("bytes=-1", 0), "InvalidRange");
+  EXPECT_EQ(show("bytes=-1", 0), "whole");
+  EXPECT_EQ(show("bytes=-0", 0), "InvalidRange");
   EXPECT_EQ(show("bytes=0-", 0), "InvalidRange");
 }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 
 #include "gateway/http/date.h"
@@ -60,6 +61,8 @@ Result<object::ByteRange> Selection::choose(const object::ObjectInfo& info) {
   switch (ReadConditions::of_request(headers_).judge(etag_, info.modified_unix_ns)) {
     case Verdict::not_modified:
       not_modified_ = true;
+      version_ = info.version;
+      stored_headers_ = info.attributes.headers;
       return Error(Errc::condition_failed, "refused by the gateway");
     case Verdict::precondition_failed:
       refusal_.emplace(Code::PreconditionFailed);
@@ -113,6 +116,35 @@ void Selection::identify(http::ResponseWriter& response, const object::ObjectInf
   response.set_header("Last-Modified", http::format_http_date(info.modified_unix_ns / 1'000'000'000));
 }
 
+void Selection::describe_not_modified(http::ResponseWriter& response, const QueryParameters& query) const {
+  response.set_status(304);
+  response.set_header("ETag", "\"" + etag_ + "\"");
+  response.set_header("Last-Modified", http::format_http_date(modified_unix_ns_ / 1'000'000'000));
+  // A cache renews its copy with these, so they are those of the 200 (RFC 9110 section 15.4.5).
+  for (const Override& entry : kOverrides) {
+    if (entry.header != "cache-control" && entry.header != "expires") continue;
+    std::string_view value = parameter(query, entry.parameter);
+    const auto stored = stored_headers_.find(std::string(entry.header));
+    if (value.empty() && stored != stored_headers_.end()) value = stored->second;
+    if (!value.empty()) response.set_header(entry.header, value);
+  }
+}
+
+// Clients hold it against the bytes that they get, so it is that of exactly those, or none.
+void Selection::describe_checksum(http::ResponseWriter& response, const object::ObjectInfo& info) const {
+  std::optional<object::Checksum> checksum;
+  if (part_ && !info.parts.empty()) {
+    checksum = std::ranges::find(info.parts, *part_, &object::PartInfo::number)->checksum;
+  } else if (range_.length == info.size) {
+    checksum = info.checksum;
+  }
+  const auto kind = checksum ? checksum_by_name(checksum->algorithm) : std::nullopt;
+  if (!kind) return;
+  response.set_header(checksum_info(*kind).header, checksum->value);
+  if (info.checksum)
+    response.set_header("x-amz-checksum-type", info.checksum->full_object ? "FULL_OBJECT" : "COMPOSITE");
+}
+
 void Selection::describe(http::ResponseWriter& response, const object::ObjectInfo& info,
                          const QueryParameters& query) const {
   response.set_status(partial_ ? 206 : 200);
@@ -124,13 +156,7 @@ void Selection::describe(http::ResponseWriter& response, const object::ObjectInf
                         fmt::format("bytes {}-{}/{}", range_.offset, range_.offset + range_.length - 1, info.size));
   }
   if (part_ && !info.parts.empty()) response.set_header("x-amz-mp-parts-count", std::to_string(info.parts.size()));
-  // The checksum is of the whole object: beside a part of its bytes, clients would hold it against those.
-  if (!partial_ && info.checksum && http::equals_ignoring_case(headers_.value("x-amz-checksum-mode"), "ENABLED")) {
-    if (const auto kind = checksum_by_name(info.checksum->algorithm)) {
-      response.set_header(checksum_info(*kind).header, info.checksum->value);
-      response.set_header("x-amz-checksum-type", info.checksum->full_object ? "FULL_OBJECT" : "COMPOSITE");
-    }
-  }
+  if (http::equals_ignoring_case(headers_.value("x-amz-checksum-mode"), "ENABLED")) describe_checksum(response, info);
 }
 
 }  // namespace cairn::s3

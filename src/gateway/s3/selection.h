@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <string>
 
 #include "gateway/http/headers.h"
 #include "gateway/http/response.h"
@@ -41,14 +43,16 @@ class Selection final : public object::RangeChooser {
   void describe(http::ResponseWriter& response, const object::ObjectInfo& info, const QueryParameters& query) const;
   // Of 304 and 412, too.
   static void identify(http::ResponseWriter& response, const object::ObjectInfo& info);
+  // Status and headers of a 304.
+  void describe_not_modified(http::ResponseWriter& response, const QueryParameters& query) const;
   // "bytes */10", of 416.
   uint64_t object_size() const { return object_size_; }
-  const std::string& etag() const { return etag_; }
-  int64_t modified_unix_ns() const { return modified_unix_ns_; }
+  object::VersionId version() const { return version_; }
 
  private:
   S3Result<void> select(const object::ObjectInfo& info);
   S3Result<void> select_part(const object::ObjectInfo& info);
+  void describe_checksum(http::ResponseWriter& response, const object::ObjectInfo& info) const;
 
   const http::Headers& headers_;
   std::optional<uint32_t> part_;
@@ -59,6 +63,8 @@ class Selection final : public object::RangeChooser {
   uint64_t object_size_ = 0;
   std::string etag_;
   int64_t modified_unix_ns_ = 0;
+  object::VersionId version_ = object::kNullVersion;
+  std::map<std::string, std::string> stored_headers_;  // only of an object that is not modified
 };
 
 }  // namespace cairn::s3

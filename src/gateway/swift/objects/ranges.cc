@@ -20,8 +20,6 @@ std::optional<std::vector<object::ByteRange>> parse_ranges(std::string_view head
     const auto range = s3::parse_range(std::string("bytes=").append(std::string_view(item)), size);
     if (range && !*range) return std::nullopt;
     if (range) ranges.push_back(**range);
-    // The last bytes of an empty object are all of it.
-    if (!range && size == 0 && item.front() == '-' && std::string_view(item) != "-0") return std::nullopt;
   }
   if (ranges.size() > kMaxRanges) return std::vector<object::ByteRange>();
   size_t overlaps = 0;

@@ -1,0 +1,62 @@
+#!/usr/bin/env python3
+"""Responses have the headers and members that caches, SDKs and Terraform read."""
+
+import base64
+import pathlib
+import sys
+import zlib
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import suite, tenants  # noqa: E402
+
+WITH_CHECKSUM = {"x-amz-checksum-mode": "ENABLED"}
+
+
+def crc32_of(data):
+    return base64.b64encode(zlib.crc32(data).to_bytes(4, "big")).decode()
+
+
+class Responses(tenants.TenantTest):
+    device_size = "256MiB"
+
+    def test_a_304_renews_a_cache(self):
+        self.s3.set_versioning(self.bucket)
+        stored = {"cache-control": "max-age=60", "expires": "Tue, 01 Jan 2030 00:00:00 GMT"}
+        put = self.s3.put(self.bucket, "k", b"x", stored)
+        expected = {**stored, "x-amz-version-id": put.headers["x-amz-version-id"]}
+        for method in ("GET", "HEAD"):
+            for query, changed in (([], {}), ([("response-cache-control", "no-cache")], {"cache-control": "no-cache"})):
+                reply = self.s3.request(method, self.bucket, "k", query, {"if-none-match": put.headers["etag"]})
+                self.assertEqual(reply.status, 304)
+                self.assertEqual({name: reply.headers.get(name) for name in expected}, {**expected, **changed})
+        reply = self.s3.swift()("GET", f"/{self.bucket}/k", {"if-none-match": put.etag})
+        self.assertEqual((reply.status, {name: reply.headers.get(name) for name in stored}), (304, stored))
+
+    def test_the_end_of_an_empty_object_is_all_of_it(self):
+        self.s3.put(self.bucket, "k", b"")
+        tail = {"range": "bytes=-512"}
+        for reply in (self.s3.get(self.bucket, "k", tail), self.s3.swift()("GET", f"/{self.bucket}/k", tail)):
+            self.assertEqual((reply.status, reply.body, reply.headers.get("content-range")), (200, b"", None))
+
+    def checksum_of(self, method, query=(), **headers):
+        reply = self.s3.ok(method, self.bucket, "k", query=query, headers={**WITH_CHECKSUM, **headers})
+        return reply.headers.get("x-amz-checksum-crc32"), reply.headers.get("x-amz-checksum-type")
+
+    def test_a_part_comes_with_its_own_checksum(self):
+        parts = [bytes(5 << 20), b"tail"]
+        for kind in ("COMPOSITE", "FULL_OBJECT"):
+            self.s3.multipart(self.bucket, "k", parts, {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": kind})
+            for method in ("GET", "HEAD"):
+                for number, part in enumerate(parts, 1):
+                    self.assertEqual(self.checksum_of(method, [("partNumber", str(number))]), (crc32_of(part), kind))
+
+    def test_only_a_selection_of_all_bytes_has_the_object_s_checksum(self):
+        self.s3.put(self.bucket, "k", b"whole", {"x-amz-checksum-crc32": crc32_of(b"whole")})
+        whole = (crc32_of(b"whole"), "FULL_OBJECT")
+        self.assertEqual(self.checksum_of("GET", [("partNumber", "1")]), whole)
+        self.assertEqual(self.checksum_of("GET", range="bytes=0-99"), whole)
+        self.assertEqual(self.checksum_of("GET", range="bytes=0-3"), (None, None))
+
+
+if __name__ == "__main__":
+    suite.main()
