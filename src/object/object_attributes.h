@@ -65,6 +65,7 @@ struct Encryption {
   EncryptionMode mode = EncryptionMode::none;
   std::string key_name{};
   std::string wrapped_key{};  // the object's own key, encrypted with the managed, named or customer's key
+  std::string key_arn{};      // as in EncryptionChoice
 };
 
 }  // namespace cairn::object

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -272,6 +273,8 @@ class ObjectStore {
     std::string checksum_type{};       // "COMPOSITE", "FULL_OBJECT" or empty
     EncryptionChoice encrypt{};        // for create_upload; none: the bucket's default
     Encryption encryption{};           // from head_upload
+    // Of the request that created it, for the conditions of policies. None: an earlier release created it.
+    std::optional<std::map<std::string, std::string>> policy_headers{};
   };
   virtual Task<Result<std::string>> create_upload(std::string bucket, std::string key, UploadOptions options,
                                                   CallContext context) = 0;

@@ -54,11 +54,12 @@ void set_encryption(proto::Encryption& out, const Encryption& encryption) {
   out.set_mode(std::to_underlying(encryption.mode));
   out.set_key_name(encryption.key_name);
   out.set_wrapped_key(encryption.wrapped_key);
+  out.set_key_arn(encryption.key_arn);
 }
 
 Result<Encryption> get_encryption(const proto::Encryption& in) {
   TRY(const EncryptionMode mode, get_enum(in.mode(), EncryptionMode::customer));
-  return Encryption{.mode = mode, .key_name = in.key_name(), .wrapped_key = in.wrapped_key()};
+  return Encryption{.mode = mode, .key_name = in.key_name(), .wrapped_key = in.wrapped_key(), .key_arn = in.key_arn()};
 }
 
 void set_attributes(proto::Attributes& out, const Attributes& attributes) {

@@ -283,6 +283,8 @@ std::string UploadRecord::encode() const {
   message.set_checksum_type(options.checksum_type);
   message.set_initiated_unix_ns(initiated_unix_ns);
   message.set_counted(counted);
+  message.set_knows_policy_headers(options.policy_headers.has_value());
+  if (options.policy_headers) set_pairs(*message.mutable_policy_headers(), *options.policy_headers);
   if (options.encryption.mode != EncryptionMode::none)
     set_encryption(*message.mutable_encryption(), options.encryption);
   const bool extended = message.has_encryption() || is_extended(options.attributes);
@@ -295,6 +297,7 @@ Result<UploadRecord> UploadRecord::decode(std::string_view bytes) {
   record.options = {.checksum_algorithm = message.checksum_algorithm(), .checksum_type = message.checksum_type()};
   TRY(record.options.attributes, get_attributes(message.attributes()));
   TRY(record.options.encryption, get_encryption(message.encryption()));
+  if (message.knows_policy_headers()) record.options.policy_headers = get_pairs(message.policy_headers());
   record.initiated_unix_ns = message.initiated_unix_ns();
   record.counted = message.counted();
   return record;

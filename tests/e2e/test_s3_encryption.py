@@ -12,6 +12,8 @@ from cairntest import payload, suite, tenants  # noqa: E402
 
 MIB = 1 << 20
 SSE = "x-amz-server-side-encryption"
+KEY_ID = f"{SSE}-aws-kms-key-id"
+ARCHIVE_ARN = "arn:aws:kms:us-east-1:111122223333:key/archive"
 CUSTOMER_KEY = payload.make("customer", 32)
 
 
@@ -133,6 +135,43 @@ class Encryption(tenants.TenantTest):
         needles.update({"the key": CUSTOMER_KEY, "the key's header": base64.b64encode(CUSTOMER_KEY)})
         # The plain objects show that the search can find something.
         self.assertEqual(self.found_in_files(needles), {"plain-100", "plain-300000"})
+
+    def deny_writes(self, operator, header, value):
+        self.owner.configure(self.bucket, "policy", tenants.policy(tenants.statement(
+            "Deny", "s3:PutObject", f"{self.bucket}/*", "*", Condition={operator: {f"s3:{header}": value}})))
+
+    def test_parts_are_judged_by_the_headers_that_created_their_upload(self):
+        for header, value, more in ((KEY_ID, ARCHIVE_ARN, {SSE: "aws:kms"}), ("x-amz-storage-class", "STANDARD", {}),
+                                    ("x-amz-grant-read", "id=admin", {})):
+            with self.subTest(header):
+                self.deny_writes("StringNotEquals", header, value)
+                self.assert_code(self.owner.request("POST", self.bucket, "k", [("uploads", "")]), 403)
+                self.far.multipart(self.bucket, "k", [b"part"], {header: value, **more})
+                self.assertEqual(self.owner.get(self.bucket, "k").body, b"part")
+
+    def test_a_completion_can_be_repeated_under_a_policy_that_names_the_key(self):
+        self.deny_writes("StringNotEquals", KEY_ID, ARCHIVE_ARN)
+        upload = self.owner.ok("POST", self.bucket, "k", query=[("uploads", "")],
+                               headers={SSE: "aws:kms", KEY_ID: ARCHIVE_ARN}).xml.findtext("UploadId")
+        part = self.owner.ok("PUT", self.bucket, "k", query=[("partNumber", "1"), ("uploadId", upload)], body=b"part")
+        first, again = (self.owner.complete(self.bucket, "k", upload, [(1, part.etag)]) for _ in range(2))
+        self.assertEqual(again.body, first.body)
+
+    def test_a_policy_that_begins_during_an_upload_applies_to_its_parts(self):
+        upload = self.owner.ok("POST", self.bucket, "k", query=[("uploads", "")]).xml.findtext("UploadId")
+        self.deny_writes("StringNotEquals", KEY_ID, ARCHIVE_ARN)
+        self.assert_code(self.owner.request("PUT", self.bucket, "k", [("partNumber", "1"), ("uploadId", upload)]), 403)
+
+    def test_a_default_key_is_shown_as_it_was_named_and_passes_its_policy(self):
+        self.owner.configure(self.bucket, "encryption", (
+            "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms"
+            f"</SSEAlgorithm><KMSMasterKeyID>{ARCHIVE_ARN}</KMSMasterKeyID></ApplyServerSideEncryptionByDefault>"
+            "</Rule></ServerSideEncryptionConfiguration>"))
+        shown = self.far.ok("GET", self.bucket, query=[("encryption", "")]).xml
+        self.assertEqual(shown.findtext(".//KMSMasterKeyID"), ARCHIVE_ARN)
+        self.deny_writes("StringNotEqualsIfExists", KEY_ID, ARCHIVE_ARN)
+        self.assertEqual(self.far.multipart(self.bucket, "k", [b"part"]).headers[KEY_ID], ARCHIVE_ARN)
+        self.assertEqual(self.far.head(self.bucket, "k").headers[KEY_ID], ARCHIVE_ARN)
 
 
 if __name__ == "__main__":

@@ -12,11 +12,18 @@ using Mode = object::EncryptionMode;
 constexpr std::string_view kSse = "x-amz-server-side-encryption";
 constexpr std::string_view kSseKeyId = "x-amz-server-side-encryption-aws-kms-key-id";
 constexpr std::string_view kSseKeyMd5 = "x-amz-server-side-encryption-customer-key-md5";
+constexpr size_t kMaxKeyIdBytes = 2048;
 
 }  // namespace
 
 std::string key_name_of(std::string_view id) {
   return std::string(id.starts_with("arn:") ? id.substr(id.find_last_of(":/") + 1) : id);
+}
+
+S3Result<object::EncryptionChoice> named_key_of(std::string_view id) {
+  if (id.size() > kMaxKeyIdBytes) return S3Error(Code::InvalidArgument, "The id of a key has at most 2,048 bytes.");
+  if (!can_be_header(kSseKeyId, id)) return S3Error(Code::InvalidArgument, "The id of a key has control characters.");
+  return object::EncryptionChoice{Mode::named_key, key_name_of(id), std::string(id.starts_with("arn:") ? id : "")};
 }
 
 S3Result<std::optional<std::string>> customer_key_of(const http::Headers& headers, bool of_source) {
@@ -57,7 +64,8 @@ S3Result<object::EncryptionChoice> encryption_of(const http::Headers& headers) {
   }
   if (key) return object::EncryptionChoice{Mode::customer, *std::move(key)};
   if (algorithm.empty()) return object::EncryptionChoice{};
-  return object::EncryptionChoice{algorithm == "AES256" ? Mode::managed : Mode::named_key, key_name_of(key_id)};
+  if (algorithm == "AES256") return object::EncryptionChoice{Mode::managed};
+  return named_key_of(key_id);
 }
 
 S3Result<std::optional<std::string>> key_for_reading(const http::Headers& headers) {
@@ -89,7 +97,8 @@ void describe_encryption(Call& call, const object::Encryption& encryption) {
     return;
   }
   call.response.set_header(kSse, encryption.mode == Mode::managed ? "AES256" : "aws:kms");
-  if (encryption.mode == Mode::named_key) call.response.set_header(kSseKeyId, encryption.key_name);
+  if (encryption.mode == Mode::named_key)
+    call.response.set_header(kSseKeyId, encryption.key_arn.empty() ? encryption.key_name : encryption.key_arn);
 }
 
 }  // namespace cairn::s3

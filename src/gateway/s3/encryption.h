@@ -23,5 +23,7 @@ void describe_encryption(Call& call, const object::Encryption& encryption);
 
 // "NAME", or an ARN that ends with "key/NAME".
 std::string key_name_of(std::string_view id);
+// Errors: InvalidArgument, for an id that is too long.
+S3Result<object::EncryptionChoice> named_key_of(std::string_view id);
 
 }  // namespace cairn::s3

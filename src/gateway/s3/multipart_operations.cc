@@ -213,6 +213,7 @@ Answer create_upload(Call& call) {
   const http::Headers& headers = call.headers();
   CO_TRY(options.attributes, attributes_of(headers));
   CO_TRY(options.encrypt, co_await read_new_object(call, options.attributes));
+  options.policy_headers = policy_headers_of(headers);
   const std::string_view algorithm = headers.value("x-amz-checksum-algorithm");
   std::string type(headers.value("x-amz-checksum-type"));
   if (!algorithm.empty()) {

@@ -63,7 +63,7 @@ http::Headers with_upload_encryption(const http::Headers& headers, const object:
   if (upload.mode == object::EncryptionMode::managed) all.add("x-amz-server-side-encryption", "AES256");
   if (upload.mode != object::EncryptionMode::named_key) return all;
   all.add("x-amz-server-side-encryption", "aws:kms");
-  all.add("x-amz-server-side-encryption-aws-kms-key-id", upload.key_name);
+  all.add("x-amz-server-side-encryption-aws-kms-key-id", upload.key_arn.empty() ? upload.key_name : upload.key_arn);
   return all;
 }
 
@@ -84,18 +84,31 @@ std::vector<std::string_view> canned_acls_of(const object::Attributes& upload, s
   return {""};
 }
 
+S3Result<void> authorize_with(Call& call, const http::Headers& headers) {
+  call.policy_headers = &headers;
+  S3Result<void> allowed = authorize(call, Action::put_object);
+  call.policy_headers = nullptr;
+  return allowed;
+}
+
 // As the request that created the upload.
 S3Result<void> authorize_upload(Call& call, const object::ObjectStore::UploadOptions& upload) {
   call.body_tags = upload.attributes.tags;
   call.body_retention = upload.attributes.retention;
+  if (upload.policy_headers) {
+    http::Headers headers = call.headers();
+    for (const auto& [name, value] : *upload.policy_headers) {
+      if (!headers.has(name)) headers.add(name, value);
+    }
+    return authorize_with(call, headers);
+  }
+  // Of an earlier release's upload, and of a completed one, only their effect is known.
   S3Result<void> allowed = Code::AccessDenied;
   for (const std::string_view acl : canned_acls_of(upload.attributes, call.bucket_state->info.user)) {
     http::Headers headers = with_upload_encryption(call.headers(), upload.encryption);
     if (!acl.empty() && !headers.has("x-amz-acl")) headers.add("x-amz-acl", acl);
     if (upload.attributes.legal_hold == true) headers.add("x-amz-object-lock-legal-hold", "ON");
-    call.policy_headers = &headers;
-    allowed = authorize(call, Action::put_object);
-    call.policy_headers = nullptr;
+    allowed = authorize_with(call, headers);
     if (allowed) break;
   }
   return allowed;
@@ -167,11 +180,39 @@ Task<S3Result<std::unique_ptr<object::Writer>>> open_part_writer(Call& call, obj
   co_return *std::move(writer);
 }
 
+std::map<std::string, std::string> policy_headers_of(const http::Headers& headers) {
+  constexpr std::string_view kNames[] = {"x-amz-acl",
+                                         "x-amz-grant-full-control",
+                                         "x-amz-grant-read",
+                                         "x-amz-grant-read-acp",
+                                         "x-amz-grant-write",
+                                         "x-amz-grant-write-acp",
+                                         "x-amz-object-lock-legal-hold",
+                                         "x-amz-server-side-encryption",
+                                         "x-amz-server-side-encryption-aws-kms-key-id",
+                                         "x-amz-server-side-encryption-customer-algorithm",
+                                         "x-amz-storage-class",
+                                         "x-amz-website-redirect-location"};
+  std::map<std::string, std::string> kept;
+  for (const auto& [name, value] : headers) {
+    if (std::ranges::count(kNames, name) == 0) continue;
+    const auto [entry, is_first] = kept.emplace(name, value);
+    if (!is_first) entry->second.append(",").append(value);
+  }
+  return kept;
+}
+
 Task<S3Result<object::ObjectStore::UploadOptions>> find_upload(Call& call) {
   CO_TRY(check_key(call.key));
   auto upload = co_await call.store().head_upload(call.bucket, call.key, std::string(parameter(call.query, "uploadId")),
                                                   call.context());
-  CO_TRY(authorize_upload(call, upload.value_or(object::ObjectStore::UploadOptions())));
+  S3Result<void> allowed = authorize_upload(call, upload.value_or(object::ObjectStore::UploadOptions()));
+  if (!allowed && !upload) {
+    // A completion may be repeated. What its upload was created with now shows only in the object.
+    const auto made = co_await call.store().head(call.bucket, call.key, call.context());
+    if (made && authorize_upload(call, {.attributes = made->attributes, .encryption = made->encryption})) allowed = {};
+  }
+  CO_TRY(allowed);
   if (!upload) co_return to_s3_error(upload.error());
   CO_TRY(const auto asked, encryption_of(call.headers()));
   CO_TRY(check_part_encryption(asked, upload->encryption));
@@ -186,7 +227,9 @@ bool bypasses_governance(const Call& call, std::string_view key) {
 object::Encryption encryption_to_expect(const Call& call, const object::EncryptionChoice& asked) {
   const object::EncryptionChoice& chosen =
       asked.mode != object::EncryptionMode::none ? asked : call.config().encryption;
-  return {.mode = chosen.mode, .key_name = chosen.mode == object::EncryptionMode::named_key ? chosen.key : ""};
+  return {.mode = chosen.mode,
+          .key_name = chosen.mode == object::EncryptionMode::named_key ? chosen.key : "",
+          .key_arn = chosen.key_arn};
 }
 
 Answer ExpectedObject::reserve_version(Call& call) {

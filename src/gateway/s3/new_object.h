@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "gateway/s3/call.h"
@@ -21,6 +23,8 @@ Task<S3Result<std::unique_ptr<object::Writer>>> open_writer(Call& call, object::
                                                             uint64_t size);
 Task<S3Result<std::unique_ptr<object::Writer>>> open_part_writer(Call& call, object::Encryption encryption,
                                                                  uint32_t number, uint64_t size);
+// Those of CreateMultipartUpload that policies can ask for, and that its parts and its completion don't repeat.
+std::map<std::string, std::string> policy_headers_of(const http::Headers& headers);
 // The call's upload, if the requester may write its object, and the call's encryption headers agree with it.
 Task<S3Result<object::ObjectStore::UploadOptions>> find_upload(Call& call);
 

@@ -39,7 +39,8 @@ enum class EncryptionMode : uint8_t {
 
 struct EncryptionChoice {
   EncryptionMode mode = EncryptionMode::none;
-  std::string key{};  // the name of a named key, or the 32 bytes of a customer's, which are never stored
+  std::string key{};      // the name of a named key, or the 32 bytes of a customer's, which are never stored
+  std::string key_arn{};  // if the client named the key so; it is only shown
 };
 
 struct CorsRule {

@@ -86,6 +86,7 @@ Result<std::string> ConfigRecord::encode() const {
   ASSERT(config.encryption.mode != EncryptionMode::customer);
   message.set_encryption_mode(std::to_underlying(config.encryption.mode));
   message.set_encryption_key_name(config.encryption.key);
+  message.set_encryption_key_arn(config.encryption.key_arn);
   if (config.acl) set_acl(*message.mutable_acl(), *config.acl);
   message.set_policy(config.policy);
   message.set_ownership(std::to_underlying(config.ownership));
@@ -118,6 +119,7 @@ Result<ConfigRecord> ConfigRecord::decode(std::string_view bytes) {
   config.quota = get_quota(message.quota());
   TRY(config.encryption.mode, get_enum(message.encryption_mode(), EncryptionMode::named_key));
   config.encryption.key = message.encryption_key_name();
+  config.encryption.key_arn = message.encryption_key_arn();
   if (message.has_acl()) {
     TRY(config.acl, get_acl(message.acl()));
   }

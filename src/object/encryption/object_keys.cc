@@ -9,7 +9,7 @@ namespace cairn::object {
 Task<Result<ObjectKey>> make_object_key(Core& core, Directory& directory, EncryptionChoice choice,
                                         CallContext context) {
   if (choice.mode == EncryptionMode::none) co_return ObjectKey{};
-  ObjectKey out{.stored = {.mode = choice.mode}, .key = random_key(core.loop.rng())};
+  ObjectKey out{.stored = {.mode = choice.mode, .key_arn = choice.key_arn}, .key = random_key(core.loop.rng())};
   if (choice.mode == EncryptionMode::customer) {
     out.stored.wrapped_key = wrap_key(choice.key, out.key);
     co_return out;

@@ -69,8 +69,8 @@ S3Result<object::EncryptionChoice> parse_default_encryption(std::string_view bod
   if (algorithm != "AES256" && algorithm != "aws:kms") return malformed_xml("<SSEAlgorithm> must be AES256 or aws:kms");
   if ((algorithm == "AES256") != key.empty())
     return S3Error(Code::InvalidArgument, "The algorithm aws:kms needs a KMSMasterKeyID, and AES256 takes none.");
-  return object::EncryptionChoice{key.empty() ? object::EncryptionMode::managed : object::EncryptionMode::named_key,
-                                  key};
+  if (key.empty()) return object::EncryptionChoice{object::EncryptionMode::managed};
+  return named_key_of(*apply->word("KMSMasterKeyID"));
 }
 
 std::string render_default_encryption(const object::EncryptionChoice& choice) {
@@ -78,7 +78,7 @@ std::string render_default_encryption(const object::EncryptionChoice& choice) {
   xml.open("Rule");
   xml.open("ApplyServerSideEncryptionByDefault");
   xml.element("SSEAlgorithm", choice.key.empty() ? "AES256" : "aws:kms");
-  if (!choice.key.empty()) xml.element("KMSMasterKeyID", choice.key);
+  if (!choice.key.empty()) xml.element("KMSMasterKeyID", choice.key_arn.empty() ? choice.key : choice.key_arn);
   return std::move(xml).finish();
 }
 
