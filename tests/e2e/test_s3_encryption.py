@@ -136,21 +136,36 @@ class Encryption(tenants.TenantTest):
         # The plain objects show that the search can find something.
         self.assertEqual(self.found_in_files(needles), {"plain-100", "plain-300000"})
 
-    def deny_writes(self, operator, header, value):
+    def test_a_bucket_can_block_customer_keys_for_writes(self):
+        self.owner.put(self.bucket, "old", b"old", CUSTOMER)
+        for blocked, status in (("SSE-C", 403), ("NONE", 200)):
+            self.owner.configure(self.bucket, "encryption", (
+                "<ServerSideEncryptionConfiguration><Rule><BucketKeyEnabled>true</BucketKeyEnabled>"
+                f"<BlockedEncryptionTypes><EncryptionType>{blocked}</EncryptionType></BlockedEncryptionTypes>"
+                "</Rule></ServerSideEncryptionConfiguration>"))
+            shown = self.far.ok("GET", self.bucket, query=[("encryption", "")]).xml
+            self.assertEqual((shown.findtext(".//EncryptionType"), shown.findtext(".//BucketKeyEnabled")),
+                             (blocked, "true"))
+            self.assert_code(self.far.request("PUT", self.bucket, "new", headers=CUSTOMER), status)
+            self.assert_code(self.far.request("POST", self.bucket, "new", [("uploads", "")], CUSTOMER), status)
+            self.assertEqual(self.far.get(self.bucket, "old", CUSTOMER).body, b"old")
+
+    def deny_writes(self, header, value, **more):
         self.owner.configure(self.bucket, "policy", tenants.policy(tenants.statement(
-            "Deny", "s3:PutObject", f"{self.bucket}/*", "*", Condition={operator: {f"s3:{header}": value}})))
+            "Deny", "s3:PutObject", f"{self.bucket}/*", "*",
+            Condition={"StringNotEquals": {f"s3:{header}": value}, **more})))
 
     def test_parts_are_judged_by_the_headers_that_created_their_upload(self):
         for header, value, more in ((KEY_ID, ARCHIVE_ARN, {SSE: "aws:kms"}), ("x-amz-storage-class", "STANDARD", {}),
                                     ("x-amz-grant-read", "id=admin", {})):
             with self.subTest(header):
-                self.deny_writes("StringNotEquals", header, value)
+                self.deny_writes(header, value)
                 self.assert_code(self.owner.request("POST", self.bucket, "k", [("uploads", "")]), 403)
                 self.far.multipart(self.bucket, "k", [b"part"], {header: value, **more})
                 self.assertEqual(self.owner.get(self.bucket, "k").body, b"part")
 
     def test_a_completion_can_be_repeated_under_a_policy_that_names_the_key(self):
-        self.deny_writes("StringNotEquals", KEY_ID, ARCHIVE_ARN)
+        self.deny_writes(KEY_ID, ARCHIVE_ARN)
         upload = self.owner.ok("POST", self.bucket, "k", query=[("uploads", "")],
                                headers={SSE: "aws:kms", KEY_ID: ARCHIVE_ARN}).xml.findtext("UploadId")
         part = self.owner.ok("PUT", self.bucket, "k", query=[("partNumber", "1"), ("uploadId", upload)], body=b"part")
@@ -159,7 +174,7 @@ class Encryption(tenants.TenantTest):
 
     def test_a_policy_that_begins_during_an_upload_applies_to_its_parts(self):
         upload = self.owner.ok("POST", self.bucket, "k", query=[("uploads", "")]).xml.findtext("UploadId")
-        self.deny_writes("StringNotEquals", KEY_ID, ARCHIVE_ARN)
+        self.deny_writes(KEY_ID, ARCHIVE_ARN)
         self.assert_code(self.owner.request("PUT", self.bucket, "k", [("partNumber", "1"), ("uploadId", upload)]), 403)
 
     def test_a_default_key_is_shown_as_it_was_named_and_passes_its_policy(self):
@@ -169,7 +184,7 @@ class Encryption(tenants.TenantTest):
             "</Rule></ServerSideEncryptionConfiguration>"))
         shown = self.far.ok("GET", self.bucket, query=[("encryption", "")]).xml
         self.assertEqual(shown.findtext(".//KMSMasterKeyID"), ARCHIVE_ARN)
-        self.deny_writes("StringNotEqualsIfExists", KEY_ID, ARCHIVE_ARN)
+        self.deny_writes(KEY_ID, "archive", Null={f"s3:{KEY_ID}": "false"})
         self.assertEqual(self.far.multipart(self.bucket, "k", [b"part"]).headers[KEY_ID], ARCHIVE_ARN)
         self.assertEqual(self.far.head(self.bucket, "k").headers[KEY_ID], ARCHIVE_ARN)
 

@@ -10,6 +10,10 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import suite, tenants  # noqa: E402
 
 WITH_CHECKSUM = {"x-amz-checksum-mode": "ENABLED"}
+MINIMUM = "x-amz-transition-default-minimum-object-size"
+ABORT_RULE = ("<LifecycleConfiguration><Rule><ID>tidy</ID><Status>Enabled</Status><Filter><Prefix>tmp/</Prefix></Filter>"
+              "<AbortIncompleteMultipartUpload><DaysAfterInitiation>2</DaysAfterInitiation>"
+              "</AbortIncompleteMultipartUpload></Rule></LifecycleConfiguration>")
 
 
 def crc32_of(data):
@@ -56,6 +60,14 @@ class Responses(tenants.TenantTest):
         self.assertEqual(self.checksum_of("GET", [("partNumber", "1")]), whole)
         self.assertEqual(self.checksum_of("GET", range="bytes=0-99"), whole)
         self.assertEqual(self.checksum_of("GET", range="bytes=0-3"), (None, None))
+
+    def test_lifecycle_reads_back_with_its_minimum_size(self):
+        for sent, expected in ((None, "all_storage_classes_128K"), ("varies_by_storage_class",) * 2,
+                               ("all_storage_classes_128K",) * 2):
+            put = self.s3.configure(self.bucket, "lifecycle", ABORT_RULE, headers={MINIMUM: sent} if sent else {})
+            got = self.far.ok("GET", self.bucket, query=[("lifecycle", "")])
+            self.assertEqual((put.headers.get(MINIMUM), got.headers.get(MINIMUM)), (expected, expected))
+        self.assert_code(self.s3.try_configure(self.bucket, "lifecycle", ABORT_RULE, headers={MINIMUM: "1M"}), 400)
 
 
 if __name__ == "__main__":

@@ -44,6 +44,12 @@ S3Result<void> read_lock_headers(const Call& call, object::Attributes& attribute
   return authorize(call, Action::put_object_retention);
 }
 
+S3Result<void> check_not_blocked(const Call& call, object::EncryptionMode mode) {
+  if (mode != object::EncryptionMode::customer || call.config().encryption_switches.blocks_customer_keys != true)
+    return {};
+  return S3Error(Code::AccessDenied, "The bucket's encryption rule blocks writes with a customer's key (SSE-C).");
+}
+
 S3Result<void> check_part_encryption(const object::EncryptionChoice& asked, const object::Encryption& upload) {
   if (asked.mode == object::EncryptionMode::none) return {};
   if (asked.mode != upload.mode)
@@ -124,6 +130,7 @@ Answer check_room(Call& call, uint64_t size) {
 
 Task<S3Result<object::EncryptionChoice>> read_new_object(Call& call, object::Attributes& attributes) {
   CO_TRY(object::EncryptionChoice encryption, encryption_of(call.headers()));
+  CO_TRY(check_not_blocked(call, encryption.mode));
   CO_TRY(read_lock_headers(call, attributes));
   CO_TRY(attributes.tags, call.body_tags ? S3Result<object::Tags>(*call.body_tags)
                                          : parse_tagging_header(call.headers().value("x-amz-tagging")));
@@ -216,6 +223,7 @@ Task<S3Result<object::ObjectStore::UploadOptions>> find_upload(Call& call) {
   if (!upload) co_return to_s3_error(upload.error());
   CO_TRY(const auto asked, encryption_of(call.headers()));
   CO_TRY(check_part_encryption(asked, upload->encryption));
+  CO_TRY(check_not_blocked(call, upload->encryption.mode));
   co_return *std::move(upload);
 }
 

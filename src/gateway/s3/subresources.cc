@@ -1,5 +1,7 @@
 #include "gateway/s3/subresources.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/log.h"
@@ -77,6 +79,43 @@ EditTask set_policy(Call& call, std::string body) {
       });
 }
 
+EditTask set_encryption(Call& /*call*/, std::string body) {
+  CO_TRY(auto rule, parse_default_encryption(body));
+  co_return ConfigEdit([rule = std::move(rule)](BucketConfig& config) {
+    config.encryption = rule.choice;
+    config.encryption_switches = rule.switches;
+    return S3Result<void>();
+  });
+}
+
+S3Result<void> clear_encryption(BucketConfig& config) {
+  config.encryption = {};
+  config.encryption_switches = {};
+  return {};
+}
+
+constexpr std::string_view kTransitionMinimum = "x-amz-transition-default-minimum-object-size";
+constexpr std::string_view kSameMinimum = "all_storage_classes_128K";
+constexpr std::string_view kVaryingMinimum = "varies_by_storage_class";
+
+EditTask set_lifecycle(Call& call, std::string body) {
+  CO_TRY(auto rules, parse_lifecycle(body));
+  const std::string_view minimum = call.headers().value(kTransitionMinimum);
+  if (!minimum.empty() && minimum != kSameMinimum && minimum != kVaryingMinimum) {
+    co_return S3Error(Code::InvalidArgument,
+                      fmt::format("{} must be {} or {}.", kTransitionMinimum, kSameMinimum, kVaryingMinimum));
+  }
+  co_return ConfigEdit([rules = std::move(rules), varies = minimum == kVaryingMinimum](BucketConfig& config) {
+    config.lifecycle = rules;
+    config.transition_minimum_varies = varies;
+    return S3Result<void>();
+  });
+}
+
+void describe_lifecycle(Call& call, const BucketConfig& config) {
+  call.response.set_header(kTransitionMinimum, config.transition_minimum_varies ? kVaryingMinimum : kSameMinimum);
+}
+
 EditTask set_ownership(Call& /*call*/, std::string body) {
   CO_TRY(const access::Ownership ownership, parse_ownership(body));
   co_return ConfigEdit([ownership](BucketConfig& config) -> S3Result<void> {
@@ -118,6 +157,7 @@ struct BucketSubresource {
   EditTask (*put)(Call& call, std::string body) = nullptr;
   S3Result<void> (*remove)(BucketConfig& config) = nullptr;
   int put_status = 200;
+  void (*describe)(Call& call, const BucketConfig& config) = nullptr;  // headers, of GET and PUT
 };
 
 constexpr BucketSubresource kBucketSubresources[] = {
@@ -129,19 +169,18 @@ constexpr BucketSubresource kBucketSubresources[] = {
      Action::put_bucket_cors, &set_member<&BucketConfig::cors, &parse_cors>, &clear_member<&BucketConfig::cors>},
     {"encryption", Action::get_encryption_configuration,
      [](const Call& call) {
-       const object::EncryptionChoice& choice = call.config().encryption;
-       return if_set(choice.mode != object::EncryptionMode::none, render_default_encryption(choice),
-                     Code::ServerSideEncryptionConfigurationNotFoundError);
+       const EncryptionRule rule{call.config().encryption, call.config().encryption_switches};
+       return if_set(rule.choice.mode != object::EncryptionMode::none || rule.switches.blocks_customer_keys.has_value(),
+                     render_default_encryption(rule), Code::ServerSideEncryptionConfigurationNotFoundError);
      },
-     Action::put_encryption_configuration, &set_member<&BucketConfig::encryption, &parse_default_encryption>,
-     &clear_member<&BucketConfig::encryption>},
+     Action::put_encryption_configuration, &set_encryption, &clear_encryption},
     {"lifecycle", Action::get_lifecycle_configuration,
      [](const Call& call) {
        return if_set(!call.config().lifecycle.empty(), render_lifecycle(call.config().lifecycle),
                      Code::NoSuchLifecycleConfiguration);
      },
-     Action::put_lifecycle_configuration, &set_member<&BucketConfig::lifecycle, &parse_lifecycle>,
-     &clear_member<&BucketConfig::lifecycle>},
+     Action::put_lifecycle_configuration, &set_lifecycle, &clear_member<&BucketConfig::lifecycle>, 200,
+     &describe_lifecycle},
     {"notification", Action::get_bucket_notification,
      [](const Call& call) { return Document(render_notifications(call.config().notifications)); },
      Action::put_bucket_notification, &set_notifications},
@@ -208,6 +247,7 @@ Answer change_config(Call& call, ConfigEdit edit) {
     return edited ? Result<void>() : Errc::cancelled;
   };
   const auto updated = co_await call.store().update_bucket(call.bucket, apply, call.context());
+  if (updated) call.bucket_state = *updated;
   if (updated || !edited) co_return edited;
   if (updated.code() == Errc::condition_failed) co_return S3Error(Code::InvalidBucketState, updated.error().message());
   if (updated.code() == Errc::too_large) co_return S3Error(Code::MaxMessageLengthExceeded, updated.error().message());
@@ -224,6 +264,7 @@ Answer bucket_subresource(Call& call) {
     CO_TRY(authorize(call, row->reading));
     if (row->get == nullptr) co_return co_await send_acl(call, call.bucket_state->info.user, call.config().acl);
     CO_TRY(std::string document, row->get(call));
+    if (row->describe != nullptr) row->describe(call, call.config());
     call.response.set_header("Content-Type", row->name == "policy" ? "application/json" : "application/xml");
     (void)co_await call.response.send(std::move(document));
     co_return S3Result<void>();
@@ -238,6 +279,7 @@ Answer bucket_subresource(Call& call) {
     CO_TRY(edit, co_await row->put(call, std::move(body)));
   }
   CO_TRY(co_await change_config(call, std::move(edit)));
+  if (!deletes && row->describe != nullptr) row->describe(call, call.config());
   LOG(info, "s3: access key {} at {} {} ?{} of bucket {}", call.authorization.access_key, call.request.peer(),
       deletes ? "deleted" : "set", row->name, call.bucket);
   co_return co_await send_nothing(call, deletes ? 204 : row->put_status);

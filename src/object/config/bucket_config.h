@@ -43,6 +43,12 @@ struct EncryptionChoice {
   std::string key_arn{};  // if the client named the key so; it is only shown
 };
 
+// What a bucket's encryption rule says besides its default. None: it doesn't mention that.
+struct EncryptionSwitches {
+  std::optional<bool> bucket_key{};  // only shown: it saves calls to AWS's key service, and there are none here
+  std::optional<bool> blocks_customer_keys{};
+};
+
 struct CorsRule {
   std::string id{};
   std::vector<std::string> origins{};
@@ -99,6 +105,7 @@ struct BucketConfig {
   DefaultRetention default_retention{};
   Quota quota{};  // the administrator's
   EncryptionChoice encryption{};
+  EncryptionSwitches encryption_switches{};
 
   std::optional<access::Acl> acl{};  // none: private
   std::string policy{};
@@ -107,6 +114,8 @@ struct BucketConfig {
 
   std::vector<CorsRule> cors{};
   std::vector<LifecycleRule> lifecycle{};
+  // S3's default minimum size for transitions is varies_by_storage_class, and not all_storage_classes_128K.
+  bool transition_minimum_varies = false;
   std::vector<NotificationRule> notifications{};
   Tags tags{};
   // Swift's headers of the container, in lower case: metadata, ACLs, quotas, the location of versions.

@@ -124,6 +124,11 @@ Task<Result<BucketPtr>> Buckets::update(std::string name, ObjectStore::BucketEdi
     ConfigRecord stored{.revision = ++record.revision, .config = ref.config()};
     CO_TRY(edit(record.info, stored.config));
     CO_TRY(check_config_change(ref.config(), stored.config));
+    // A node of an earlier release would go on accepting them.
+    if (stored.config.encryption_switches.blocks_customer_keys == true &&
+        core_.client.map().format < control::kRecoveryFormat)
+      co_return Error(Errc::condition_failed,
+                      "blocking customer keys needs cluster format 3: run 'cairn cluster upgrade'");
     if (stored.config.versioning != Versioning::off && !record.counted && !ref.is_split())
       co_return Error(Errc::unavailable, "uncounted");
     if (record.info.user != ref.state->record.info.user) {

@@ -87,6 +87,10 @@ Result<std::string> ConfigRecord::encode() const {
   message.set_encryption_mode(std::to_underlying(config.encryption.mode));
   message.set_encryption_key_name(config.encryption.key);
   message.set_encryption_key_arn(config.encryption.key_arn);
+  const EncryptionSwitches& switches = config.encryption_switches;
+  if (switches.bucket_key) message.set_bucket_key(*switches.bucket_key);
+  if (switches.blocks_customer_keys) message.set_blocks_customer_keys(*switches.blocks_customer_keys);
+  message.set_transition_minimum_varies(config.transition_minimum_varies);
   if (config.acl) set_acl(*message.mutable_acl(), *config.acl);
   message.set_policy(config.policy);
   message.set_ownership(std::to_underlying(config.ownership));
@@ -120,6 +124,10 @@ Result<ConfigRecord> ConfigRecord::decode(std::string_view bytes) {
   TRY(config.encryption.mode, get_enum(message.encryption_mode(), EncryptionMode::named_key));
   config.encryption.key = message.encryption_key_name();
   config.encryption.key_arn = message.encryption_key_arn();
+  if (message.has_bucket_key()) config.encryption_switches.bucket_key = message.bucket_key();
+  if (message.has_blocks_customer_keys())
+    config.encryption_switches.blocks_customer_keys = message.blocks_customer_keys();
+  config.transition_minimum_varies = message.transition_minimum_varies();
   if (message.has_acl()) {
     TRY(config.acl, get_acl(message.acl()));
   }

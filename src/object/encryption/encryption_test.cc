@@ -1,3 +1,4 @@
+#include "control/pools.h"
 #include "object/configured_test_fixture.h"
 #include "object/encryption/cipher.h"
 
@@ -109,6 +110,18 @@ TEST_F(EncryptionTest, ObjectsOfANamedKeyCannotBeReadWithoutThatKey) {
   EXPECT_EQ(read_key("").error().message(), "encryption key");
   ASSERT_TRUE(add_key('2'));
   EXPECT_EQ(read_key("").error().message(), "encryption key");
+}
+
+TEST_F(EncryptionTest, BlockingCustomerKeysWaitsForTheFormatStep) {
+  const auto block = [](BucketConfig& config) { config.encryption_switches.blocks_customer_keys = true; };
+  control::ClusterMap map = world.client.map();
+  control::upgrade_format(map);
+  map.format = control::kGrowthFormat;
+  world.client.set_map(map);
+  EXPECT_EQ(configure(block).code(), Errc::condition_failed);
+  map.format = control::kRecoveryFormat;
+  world.client.set_map(map);
+  EXPECT_TRUE(configure(block));
 }
 
 }  // namespace

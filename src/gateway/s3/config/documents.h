@@ -60,8 +60,12 @@ std::string render_notifications(const std::vector<object::NotificationRule>& ru
 // switches.cc
 S3Result<object::Versioning> parse_versioning(std::string_view body);
 std::string render_versioning(object::Versioning versioning);
-S3Result<object::EncryptionChoice> parse_default_encryption(std::string_view body);
-std::string render_default_encryption(const object::EncryptionChoice& choice);
+struct EncryptionRule {
+  object::EncryptionChoice choice{};
+  object::EncryptionSwitches switches{};
+};
+S3Result<EncryptionRule> parse_default_encryption(std::string_view body);
+std::string render_default_encryption(const EncryptionRule& rule);
 S3Result<access::Ownership> ownership_by_name(std::string_view name);
 S3Result<access::Ownership> parse_ownership(std::string_view body);
 std::string render_ownership(access::Ownership ownership);

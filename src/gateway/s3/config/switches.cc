@@ -31,6 +31,17 @@ S3Result<XmlElement> only_rule(std::string_view body, std::string_view root_name
   return std::move(root.children.front());
 }
 
+S3Result<object::EncryptionChoice> read_default_choice(const XmlElement& apply) {
+  TRY(apply.allow({"SSEAlgorithm", "KMSMasterKeyID"}));
+  const auto algorithm = apply.word("SSEAlgorithm");
+  const std::string id = apply.word("KMSMasterKeyID").value_or("");
+  if (algorithm != "AES256" && algorithm != "aws:kms") return malformed_xml("<SSEAlgorithm> must be AES256 or aws:kms");
+  if ((algorithm == "AES256") != key_name_of(id).empty())
+    return S3Error(Code::InvalidArgument, "The algorithm aws:kms needs a KMSMasterKeyID, and AES256 takes none.");
+  if (algorithm == "AES256") return object::EncryptionChoice{object::EncryptionMode::managed};
+  return named_key_of(id);
+}
+
 }  // namespace
 
 S3Result<std::optional<bool>> flag_of(const XmlElement& element, std::string_view child) {
@@ -57,28 +68,40 @@ std::string render_versioning(object::Versioning versioning) {
   return std::move(xml).finish();
 }
 
-S3Result<object::EncryptionChoice> parse_default_encryption(std::string_view body) {
-  TRY(const XmlElement rule, only_rule(body, "ServerSideEncryptionConfiguration"));
-  // A bucket key only saves calls to AWS's key service, and there are none here.
-  TRY(rule.allow({"ApplyServerSideEncryptionByDefault", "BucketKeyEnabled"}));
-  const XmlElement* const apply = rule.find("ApplyServerSideEncryptionByDefault");
-  if (apply == nullptr) return malformed_xml("no <ApplyServerSideEncryptionByDefault>");
-  TRY(apply->allow({"SSEAlgorithm", "KMSMasterKeyID"}));
-  const auto algorithm = apply->word("SSEAlgorithm");
-  const std::string key = key_name_of(apply->word("KMSMasterKeyID").value_or(""));
-  if (algorithm != "AES256" && algorithm != "aws:kms") return malformed_xml("<SSEAlgorithm> must be AES256 or aws:kms");
-  if ((algorithm == "AES256") != key.empty())
-    return S3Error(Code::InvalidArgument, "The algorithm aws:kms needs a KMSMasterKeyID, and AES256 takes none.");
-  if (key.empty()) return object::EncryptionChoice{object::EncryptionMode::managed};
-  return named_key_of(*apply->word("KMSMasterKeyID"));
+S3Result<EncryptionRule> parse_default_encryption(std::string_view body) {
+  TRY(const XmlElement element, only_rule(body, "ServerSideEncryptionConfiguration"));
+  TRY(element.allow({"ApplyServerSideEncryptionByDefault", "BucketKeyEnabled", "BlockedEncryptionTypes"}));
+  EncryptionRule rule;
+  TRY(rule.switches.bucket_key, flag_of(element, "BucketKeyEnabled"));
+  if (const XmlElement* const blocked = element.find("BlockedEncryptionTypes")) {
+    TRY(blocked->allow({"EncryptionType"}));
+    const std::string type = blocked->word("EncryptionType").value_or("NONE");
+    if (type != "NONE" && type != "SSE-C") return malformed_xml("<EncryptionType> must be NONE or SSE-C");
+    rule.switches.blocks_customer_keys = type == "SSE-C";
+  }
+  if (const XmlElement* const apply = element.find("ApplyServerSideEncryptionByDefault")) {
+    TRY(rule.choice, read_default_choice(*apply));
+  } else if (!rule.switches.blocks_customer_keys) {
+    return malformed_xml("no <ApplyServerSideEncryptionByDefault>");
+  }
+  return rule;
 }
 
-std::string render_default_encryption(const object::EncryptionChoice& choice) {
+std::string render_default_encryption(const EncryptionRule& rule) {
+  const object::EncryptionChoice& choice = rule.choice;
   XmlWriter xml("ServerSideEncryptionConfiguration");
   xml.open("Rule");
-  xml.open("ApplyServerSideEncryptionByDefault");
-  xml.element("SSEAlgorithm", choice.key.empty() ? "AES256" : "aws:kms");
-  if (!choice.key.empty()) xml.element("KMSMasterKeyID", choice.key_arn.empty() ? choice.key : choice.key_arn);
+  if (choice.mode != object::EncryptionMode::none) {
+    xml.open("ApplyServerSideEncryptionByDefault");
+    xml.element("SSEAlgorithm", choice.key.empty() ? "AES256" : "aws:kms");
+    if (!choice.key.empty()) xml.element("KMSMasterKeyID", choice.key_arn.empty() ? choice.key : choice.key_arn);
+    xml.close();
+  }
+  if (rule.switches.bucket_key) xml.element("BucketKeyEnabled", *rule.switches.bucket_key);
+  if (rule.switches.blocks_customer_keys) {
+    xml.open("BlockedEncryptionTypes");
+    xml.element("EncryptionType", *rule.switches.blocks_customer_keys ? "SSE-C" : "NONE");
+  }
   return std::move(xml).finish();
 }
 
