@@ -217,7 +217,8 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
     if (replacement.bytes) change.commit.put_data(keys::small_data(bucket.id, record.data.id), *replacement.bytes);
     if (replacement.add) replacement.add(change.commit);
     add_events(change.commit, core_, *bucket.state->bucket,
-               {replacement.event, name.key, record.data.size, record.etag, record.version()}, context.origin);
+               {replacement.event, name.key, record.data.size, record.etag, record.version(), &record.attributes},
+               context.origin);
     Outcome outcome = co_await run(bucket, name.key, std::move(change), budget, context);
     if (outcome.blocked != Guard::record) co_return outcome;
     if (const Result<void> paused = co_await core_.pause(attempt, context.cancel); !paused) {

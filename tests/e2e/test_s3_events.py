@@ -17,7 +17,7 @@ class Receiver(http.server.ThreadingHTTPServer):
 
     def __init__(self, status):
         super().__init__(("127.0.0.1", 0), ReceiverHandler)
-        self.status, self.accepted, self.refused = status, [], []
+        self.status, self.accepted, self.refused, self.messages = status, [], [], []
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     def __exit__(self, *error):
@@ -30,7 +30,9 @@ class Receiver(http.server.ThreadingHTTPServer):
 
 class ReceiverHandler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
-        records = json.loads(self.rfile.read(int(self.headers["content-length"])))["Records"]
+        message = json.loads(self.rfile.read(int(self.headers["content-length"])))
+        self.server.messages.append(message)
+        records = message["Records"]
         status = self.server.status
         (self.server.accepted if status == 200 else self.server.refused).extend(records)
         self.send_response(status)
@@ -83,6 +85,33 @@ class Events(tenants.TenantTest):
         self.assertEqual((record["s3"]["configurationId"], record["s3"]["bucket"]["name"]), ("all", self.bucket))
         self.assertEqual([record["s3"]["object"][name] for name in ("size", "eTag", "versionId")],
                          [7, put.etag, put.headers["x-amz-version-id"]])
+
+    def test_a_rule_with_minio_s_arn_gets_minio_s_messages(self):
+        receiver = self.enterContext(Receiver(200))
+        tenants.answer(self.node, "webhook", "create", "app", f"http://127.0.0.1:{receiver.server_port}/")
+        self.owner.set_versioning(self.bucket)
+        self.owner.configure(self.bucket, "object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled"
+                                                         "</ObjectLockEnabled></ObjectLockConfiguration>")
+        self.owner.configure(self.bucket, "notification", (
+            "<NotificationConfiguration><QueueConfiguration><Queue>arn:minio:sqs::app:webhook</Queue>"
+            "<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectCreated:PutTagging</Event>"
+            "<Event>s3:ObjectRemoved:*</Event></QueueConfiguration></NotificationConfiguration>"))
+        key = 'new/my "cat".jpg'
+        put = self.owner.put(self.bucket, key, b"cat", {"content-type": "image/jpeg", "x-amz-meta-taken-by": "ann"})
+        self.owner.configure(self.bucket, "tagging", "<Tagging><TagSet/></Tagging>", key=key)
+        self.owner.configure(self.bucket, "legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>", key=key)
+        self.owner.delete(self.bucket, key)
+        names = ["s3:ObjectCreated:Put", "s3:ObjectCreated:PutTagging", "s3:ObjectCreated:PutLegalHold",
+                 "s3:ObjectRemoved:DeleteMarkerCreated"]
+        eventually(lambda: len(receiver.messages) >= len(names), "every event has arrived", 60)
+        self.assertEqual([(message["EventName"], message["Key"], [record["eventName"] for record in message["Records"]])
+                          for message in receiver.messages], [(name, f"{self.bucket}/{key}", [name]) for name in names])
+        created = receiver.messages[0]["Records"][0]["s3"]["object"]
+        del created["sequencer"]
+        self.assertEqual(created, {"key": "new%2Fmy+%22cat%22.jpg", "size": 3, "eTag": put.etag,
+                                   "contentType": "image/jpeg",
+                                   "userMetadata": {"content-type": "image/jpeg", "X-Amz-Meta-Taken-By": "ann"},
+                                   "versionId": put.headers["x-amz-version-id"]})
 
 
 if __name__ == "__main__":

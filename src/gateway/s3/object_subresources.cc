@@ -88,10 +88,10 @@ constexpr ObjectSubresource kObjectSubresources[] = {
      &delete_object_tags, EventKind::tags_removed},
     {"retention", http::Method::get, Action::get_object_retention, Action::get_object_retention, &get_retention},
     {"retention", http::Method::put, Action::put_object_retention, Action::put_object_retention, nullptr,
-     &put_retention},
+     &put_retention, EventKind::retention_put},
     {"legal-hold", http::Method::get, Action::get_object_legal_hold, Action::get_object_legal_hold, &get_legal_hold},
     {"legal-hold", http::Method::put, Action::put_object_legal_hold, Action::put_object_legal_hold, nullptr,
-     &put_legal_hold},
+     &put_legal_hold, EventKind::legal_hold_put},
 };
 
 // Before the decision, because policies can have conditions on it.

@@ -8,13 +8,14 @@
 #include "base/bounded_clock.h"
 #include "base/log.h"
 #include "kv/prefix_store.h"
-#include "object/background/events.h"
 #include "object/keys.h"
 
 namespace cairn::object {
 namespace {
 
 constexpr size_t kEventsPerRequest = 100;
+// A slow webhook that takes one event in each request must not keep the others waiting for a whole page.
+constexpr Duration kWebhookTurn = seconds(1);
 constexpr Duration kFirstWebhookPause = seconds(1);
 constexpr Duration kLongestWebhookPause = seconds(60);
 
@@ -41,12 +42,12 @@ Task<Result<bool>> EventSender::send_page(engine::GroupId group, std::string web
   if (!target && target.code() != Errc::not_found) co_return target.error();
   kv::Batch dropped;
   kv::Batch sent;
-  std::string records;
+  std::vector<StoredEvent> events;
   for (kv::KeyValue& item : items) {
-    CO_TRY(const StoredEvent event, decode_event(item.value, region_));
+    CO_TRY(StoredEvent event, decode_event(item.value, region_));
     const bool drops = !target || earliest_unix_ns(core_.wall) - event.unix_ns > kEventLifetime.ns;
     (drops ? dropped : sent).mutations.push_back({std::move(item.key), std::nullopt});
-    if (!drops) records.append(records.empty() ? "" : ",").append(event.json);
+    if (!drops) events.push_back(std::move(event));
   }
   if (const size_t count = dropped.mutations.size(); count > 0) {
     CO_TRY(co_await core_.client.kv_batch(group, std::move(dropped), mem::Purpose::internal, core_.call(context)));
@@ -56,19 +57,38 @@ Task<Result<bool>> EventSender::send_page(engine::GroupId group, std::string web
   if (const auto failing = failing_.find(webhook);
       failing != failing_.end() && failing->second.until > core_.loop.now())
     co_return false;
-  if (const Result<void> posted = co_await post(*target, fmt::format(R"({{"Records":[{}]}})", records)); !posted) {
+  Result<void> posted;
+  sent.mutations.resize(co_await deliver(*target, std::move(events), posted));
+  if (!sent.mutations.empty() && failing_.erase(webhook) > 0) LOG(info, "webhook {} takes events again", webhook);
+  if (!posted) {
     core_.metrics.webhook_failures.add();
     Backoff& backoff = failing_[webhook];
     if (backoff.pause.ns == 0)
       LOG(warn, "webhook {}: {}; its events are kept and sent again", webhook, posted.error().message());
     backoff.pause = std::clamp(backoff.pause * 2, kFirstWebhookPause, kLongestWebhookPause);
     backoff.until = core_.loop.now() + backoff.pause;
-    co_return false;
   }
-  if (failing_.erase(webhook) > 0) LOG(info, "webhook {} takes events again", webhook);
+  if (sent.mutations.empty()) co_return false;
   core_.metrics.events_sent.add(sent.mutations.size());
   CO_TRY(co_await core_.client.kv_batch(group, std::move(sent), mem::Purpose::internal, core_.call(context)));
   co_return true;
+}
+
+Task<size_t> EventSender::deliver(Secret webhook, std::vector<StoredEvent> events, Result<void>& failure) {
+  const Time until = core_.loop.now() + kWebhookTurn;
+  size_t taken = 0;
+  while (taken < events.size() && core_.loop.now() < until) {
+    std::string body = std::move(events[taken].json);
+    size_t end = taken + 1;
+    if (!events[taken].is_whole_message) {
+      for (; end < events.size() && !events[end].is_whole_message; ++end) body.append(",").append(events[end].json);
+      body = fmt::format(R"({{"Records":[{}]}})", body);
+    }
+    failure = co_await post(webhook, std::move(body));
+    if (!failure) break;
+    taken = end;
+  }
+  co_return taken;
 }
 
 Task<Result<void>> EventSender::post(Secret webhook, std::string body) {

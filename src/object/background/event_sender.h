@@ -4,8 +4,10 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "object/accounts/directory.h"
+#include "object/background/event_message.h"
 #include "object/background/http_caller.h"
 #include "object/core.h"
 
@@ -25,6 +27,8 @@ class EventSender {
  private:
   Task<Result<bool>> send_page(engine::GroupId group, std::string webhook, std::vector<kv::KeyValue> items,
                                CallContext context);
+  // In their order, until one fails or the webhook has had its turn. Errors go to `failure`. Returns how many it took.
+  Task<size_t> deliver(Secret webhook, std::vector<StoredEvent> events, Result<void>& failure);
   Task<Result<void>> post(Secret webhook, std::string body);
 
   struct Backoff {

@@ -16,9 +16,8 @@ struct Core;
 
 // "ObjectCreated:Put"
 std::string_view event_name(EventKind kind);
-// Whether a rule's "s3:ObjectCreated:Put" or "s3:ObjectCreated:*" names this kind.
-bool names_event(std::string_view pattern, EventKind kind);
-bool is_event_pattern(std::string_view pattern);
+// Whether a rule's "s3:ObjectCreated:Put" or "s3:ObjectCreated:*" names any kind. MinIO has some names of its own.
+bool is_event_pattern(std::string_view pattern, bool for_minio = false);
 
 struct ObjectEvent {
   EventKind kind = EventKind::put;
@@ -26,14 +25,9 @@ struct ObjectEvent {
   uint64_t size = 0;
   std::string_view etag{};
   VersionId version = kNullVersion;
+  const Attributes* attributes = nullptr;  // null for a removal
 };
 // One record for each of the bucket's rules that matches.
 void add_events(Commit& commit, Core& core, const Bucket& bucket, const ObjectEvent& event, const Origin* origin);
-
-struct StoredEvent {
-  int64_t unix_ns = 0;
-  std::string json{};  // one element of "Records" in S3's event message
-};
-Result<StoredEvent> decode_event(std::string_view bytes, std::string_view region);
 
 }  // namespace cairn::object

@@ -21,10 +21,11 @@ class EventsTest : public ConfiguredTest, public HttpCaller {
   }
   Task<Result<Response>> call(Request request) override {
     requests.push_back(std::move(request));
-    co_return Response{.status = status};
+    co_return Response{.status = requests.size() == refused_request ? 500 : status};
   }
 
   int status = 200;
+  size_t refused_request = 0;  // counted from 1
   std::vector<Request> requests;
 };
 
@@ -54,6 +55,30 @@ TEST_F(EventsTest, AnEventIsKeptUntilItIsAcceptedOrTooOld) {
   ASSERT_EQ(requests.size(), 1U);
   EXPECT_TRUE(requests[0].body.contains("in/new.txt") && !requests[0].body.contains("in/old.txt"));
   EXPECT_EQ(records(keys::kEvents), 0U);
+}
+
+TEST_F(EventsTest, MinioGetsOneEventInEachRequestAndOnlyTheRefusedOneAgain) {
+  ASSERT_TRUE(configure([](BucketConfig& config) { config.notifications[0].arn = "arn:minio:sqs::hook:webhook"; }));
+  refused_request = 2;
+  for (const char* key : {"in/1.txt", "in/2.txt", "in/3.txt"}) write(key, "x");
+  loop.run_for(seconds(20));
+  Lines sent;
+  for (const Request& request : requests) sent.push_back(request.body.substr(request.body.find("b/in/"), 10));
+  EXPECT_EQ(sent, (Lines{"b/in/1.txt", "b/in/2.txt", "b/in/2.txt", "b/in/3.txt"}));
+  EXPECT_EQ(records(keys::kEvents), 0U);
+}
+
+TEST_F(EventsTest, MinioGetsAnExpiryAsARemoval) {
+  ASSERT_TRUE(configure([](BucketConfig& config) {
+    config.notifications = {
+        {.arn = "arn:minio:sqs::hook:webhook", .webhook = "hook", .events = {"s3:ObjectRemoved:*"}},
+        {.arn = "arn:cairn:sqs::hook:webhook", .webhook = "hook", .events = {"s3:ObjectRemoved:*"}}};
+  }));
+  write("k", "x");
+  ASSERT_TRUE(erase("k", {.by_lifecycle = true}));
+  loop.run_for(seconds(10));
+  ASSERT_EQ(requests.size(), 1U);
+  EXPECT_TRUE(requests[0].body.starts_with(R"({"EventName":"s3:ObjectRemoved:Delete","Key":"b/k",)"));
 }
 
 }  // namespace

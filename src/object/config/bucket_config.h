@@ -87,6 +87,8 @@ enum class EventKind : uint8_t {
   tags_put,
   tags_removed,
   acl_put,
+  retention_put,  // these two are stored only in cluster format 3
+  legal_hold_put,
 };
 
 struct NotificationRule {
@@ -97,6 +99,9 @@ struct NotificationRule {
   std::vector<std::string> events{};  // "s3:ObjectCreated:*"
   std::string prefix{};
   std::string suffix{};
+
+  // Its receiver was written for MinIO, and gets that server's events and messages.
+  bool is_for_minio() const { return arn.starts_with("arn:minio:"); }
 };
 
 struct BucketConfig {

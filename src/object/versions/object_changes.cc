@@ -101,8 +101,8 @@ Task<Result<ObjectInfo>> Objects::update(std::string bucket, ObjectName name, Ob
     // A full store must still let its users lock a version, or revoke access to it.
     change.commit.set_frees_space();
     if (edit.event)
-      add_events(change.commit, core_, *ref.state->bucket, {*edit.event, name.key, info.size, info.etag, info.version},
-                 context.origin);
+      add_events(change.commit, core_, *ref.state->bucket,
+                 {*edit.event, name.key, info.size, info.etag, info.version, &info.attributes}, context.origin);
     CO_TRY(const bool done, co_await run_or_clear_way(ref, name.key, std::move(change), attempt, budget, context));
     if (done) co_return info;
   }

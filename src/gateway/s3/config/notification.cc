@@ -44,7 +44,7 @@ S3Result<NotificationRule> read_notification(const XmlElement& element) {
   rule.events = element.words("Event");
   if (rule.events.empty()) return malformed_xml("no <Event>");
   for (const std::string& event : rule.events) {
-    if (!object::is_event_pattern(event))
+    if (!object::is_event_pattern(event, rule.is_for_minio()))
       return S3Error(Code::InvalidArgument, "The event '" + event + "' is not supported.");
   }
   if (rule.id.size() > 255) return S3Error(Code::InvalidArgument, "A rule's Id has at most 255 bytes.");
