@@ -122,7 +122,9 @@ class UploadSpace final : public Space {
     out_.uploads.push_back({.key = std::move(key),
                             .upload_id = out_.next_upload_id_marker,
                             .initiated_unix_ns = record.initiated_unix_ns,
-                            .owner = record.options.attributes.owner});
+                            .owner = record.options.attributes.owner,
+                            .checksum_algorithm = record.options.checksum_algorithm,
+                            .checksum_type = record.options.checksum_type});
     return {};
   }
   void add_prefix(std::string prefix) override {

@@ -160,6 +160,8 @@ struct UploadInfo {
   std::string upload_id{};
   int64_t initiated_unix_ns = 0;
   std::string owner{};  // empty: the bucket's
+  std::string checksum_algorithm{};
+  std::string checksum_type{};
 };
 
 // Receives an object's or a part's bytes. Nothing is visible before commit; destroying without commit discards what was
@@ -273,6 +275,7 @@ class ObjectStore {
     std::string checksum_type{};       // "COMPOSITE", "FULL_OBJECT" or empty
     EncryptionChoice encrypt{};        // for create_upload; none: the bucket's default
     Encryption encryption{};           // from head_upload
+    int64_t initiated_unix_ns = 0;     // the same
     // Of the request that created it, for the conditions of policies. None: an earlier release created it.
     std::optional<std::map<std::string, std::string>> policy_headers{};
   };

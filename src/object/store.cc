@@ -195,6 +195,7 @@ Task<Result<std::string>> Store::create_upload(std::string bucket, std::string k
 Task<Result<ObjectStore::UploadOptions>> Store::head_upload(std::string bucket, std::string key, std::string upload_id,
                                                             CallContext context) {
   CO_TRY(auto found, co_await uploads_.find(std::move(bucket), std::move(key), std::move(upload_id), context));
+  found.record.options.initiated_unix_ns = found.record.initiated_unix_ns;
   co_return std::move(found.record.options);
 }
 

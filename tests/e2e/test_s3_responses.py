@@ -2,6 +2,7 @@
 """Responses have the headers and members that caches, SDKs and Terraform read."""
 
 import base64
+import email.utils
 import pathlib
 import sys
 import zlib
@@ -11,7 +12,8 @@ from cairntest import suite, tenants  # noqa: E402
 
 WITH_CHECKSUM = {"x-amz-checksum-mode": "ENABLED"}
 MINIMUM = "x-amz-transition-default-minimum-object-size"
-ABORT_RULE = ("<LifecycleConfiguration><Rule><ID>tidy</ID><Status>Enabled</Status><Filter><Prefix>tmp/</Prefix></Filter>"
+ABORT_RULE = ("<LifecycleConfiguration><Rule><ID>tidy</ID><Status>Enabled</Status>"
+              "<Filter><Prefix>tmp/</Prefix></Filter>"
               "<AbortIncompleteMultipartUpload><DaysAfterInitiation>2</DaysAfterInitiation>"
               "</AbortIncompleteMultipartUpload></Rule></LifecycleConfiguration>")
 
@@ -49,7 +51,8 @@ class Responses(tenants.TenantTest):
     def test_a_part_comes_with_its_own_checksum(self):
         parts = [bytes(5 << 20), b"tail"]
         for kind in ("COMPOSITE", "FULL_OBJECT"):
-            self.s3.multipart(self.bucket, "k", parts, {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": kind})
+            self.s3.multipart(self.bucket, "k", parts,
+                              {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": kind})
             for method in ("GET", "HEAD"):
                 for number, part in enumerate(parts, 1):
                     self.assertEqual(self.checksum_of(method, [("partNumber", str(number))]), (crc32_of(part), kind))
@@ -68,6 +71,33 @@ class Responses(tenants.TenantTest):
             got = self.far.ok("GET", self.bucket, query=[("lifecycle", "")])
             self.assertEqual((put.headers.get(MINIMUM), got.headers.get(MINIMUM)), (expected, expected))
         self.assert_code(self.s3.try_configure(self.bucket, "lifecycle", ABORT_RULE, headers={MINIMUM: "1M"}), 400)
+
+    def test_an_upload_tells_when_it_is_aborted_and_its_checksum(self):
+        self.s3.configure(self.bucket, "lifecycle", ABORT_RULE)
+        made = self.s3.ok("POST", self.bucket, "tmp/k", query=[("uploads", "")],
+                          headers={"x-amz-checksum-algorithm": "SHA1"})
+        parts = self.s3.ok("GET", self.bucket, "tmp/k", query=[("uploadId", made.xml.findtext("UploadId"))])
+        for reply in (made, parts):
+            due, now = (email.utils.parsedate_to_datetime(reply.headers[name]) for name in ("x-amz-abort-date", "date"))
+            self.assertEqual((reply.headers["x-amz-abort-rule-id"], due.hour), ("tidy", 0))
+            self.assertAlmostEqual((due - now).total_seconds() / 86400, 2.5, delta=0.6)
+        listed = self.s3.ok("GET", self.bucket, query=[("uploads", "")]).xml.find("Upload")
+        self.assertEqual((listed.findtext("ChecksumAlgorithm"), listed.findtext("ChecksumType")), ("SHA1", "COMPOSITE"))
+        self.assertNotIn("x-amz-abort-date", self.s3.ok("POST", self.bucket, "kept", query=[("uploads", "")]).headers)
+
+    def test_buckets_are_listed_by_region(self):
+        for region, expected in (("us-east-1", ["us-east-1"]), ("eu-west-1", [])):
+            page = self.s3.ok("GET", query=[("bucket-region", region), ("prefix", self.bucket)]).xml
+            self.assertEqual([bucket.findtext("BucketRegion") for bucket in page.iter("Bucket")], expected)
+
+    def test_a_bucket_is_created_with_its_tags(self):
+        document = "<CreateBucketConfiguration><Tags>{}</Tags></CreateBucketConfiguration>"
+        tag = "<Tag><Key>team</Key><Value>web</Value></Tag>"
+        self.assert_code(self.s3.request("PUT", "tagged", body=document.format(tag * 2).encode()), 400, "InvalidTag")
+        self.s3.ok("PUT", "tagged", body=document.format(tag).encode())
+        shown = self.far.ok("GET", "tagged", query=[("tagging", "")]).xml
+        self.assertEqual([(each.findtext("Key"), each.findtext("Value")) for each in shown.iter("Tag")],
+                         [("team", "web")])
 
 
 if __name__ == "__main__":

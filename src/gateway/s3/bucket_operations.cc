@@ -64,6 +64,13 @@ Answer list_buckets(Call& call) {
   CO_TRY(const size_t limit, parse_count(call.query, "max-buckets", SIZE_MAX));
   auto all = co_await call.store().list_buckets(call.context());
   if (!all) co_return to_s3_error(all.error());
+  const std::string& region = call.environment.settings.region;
+  // As in AWS, only a request with one of the newer parameters is told regions.
+  for (const std::string_view name : {"bucket-region", "continuation-token", "max-buckets", "prefix"}) {
+    if (has_parameter(call.query, name)) view.region = region;
+  }
+  if (const std::string_view wanted = parameter(call.query, "bucket-region"); !wanted.empty() && wanted != region)
+    all->clear();
   for (object::BucketInfo& bucket : *all) {
     if (bucket.name <= after || !bucket.name.starts_with(view.prefix) || !is_listed(call, bucket)) continue;
     if (view.buckets.size() == limit) {
@@ -81,11 +88,14 @@ Answer create_bucket(Call& call) {
   CO_TRY(check_unsupported_headers(call.headers(), {.acl = true}));
   CO_TRY(auto body, co_await read_document(call, kMaxConfigurationBody, {.etag = false}));
   // Any region's name is taken: there is one place here, and clients insist on sending the one they are configured for.
-  CO_TRY(const std::string location, parse_create_bucket(body));
+  CO_TRY(const NewBucketBody asked, parse_create_bucket(body));
+  const std::string& location = asked.location;
   // "REGION:POOL" or ":POOL", as a placement target is named in Ceph's gateway.
   const size_t colon = location.find(':');
   const std::string pool = colon == std::string::npos ? "" : location.substr(colon + 1);
   CO_TRY(auto config, co_await config_of_new_bucket(call));
+  if (!asked.tags.empty()) CO_TRY(authorize_in_account(call, access::Action::put_bucket_tagging));
+  config.tags = asked.tags;
   call.bucket_state.reset();
   auto created = co_await call.store().add_bucket(
       {.name = call.bucket, .owner = call.authorization.access_key, .user = call.user(), .pool = pool},

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "base/hex.h"
+#include "gateway/http/date.h"
 #include "gateway/s3/attributes.h"
 #include "gateway/s3/checksum.h"
 #include "gateway/s3/conditions.h"
@@ -19,11 +20,19 @@
 #include "gateway/s3/put_operations.h"
 #include "gateway/s3/xml_request.h"
 #include "gateway/s3/xml_response.h"
+#include "object/background/lifecycle.h"
 
 namespace cairn::s3 {
 namespace {
 
 std::string upload_id_of(const Call& call) { return std::string(parameter(call.query, "uploadId")); }
+
+void describe_abort(Call& call, int64_t initiated_unix_ns) {
+  const auto due = object::abort_of(call.config(), call.key, initiated_unix_ns);
+  if (!due) return;
+  call.response.set_header("x-amz-abort-date", http::format_http_date(due->unix_s));
+  call.response.set_header("x-amz-abort-rule-id", due->rule->id);
+}
 
 using StoredParts = std::map<uint32_t, object::PartInfo>;
 
@@ -241,6 +250,7 @@ Answer create_upload(Call& call) {
   const auto id = co_await call.store().create_upload(call.bucket, call.key, options, call.context());
   if (!id) co_return to_s3_error(id.error());
   describe_encryption(call, encryption_to_expect(call, options.encrypt));
+  describe_abort(call, call.now_unix_ns());
   if (!options.checksum_algorithm.empty()) {
     call.response.set_header("x-amz-checksum-algorithm", options.checksum_algorithm);
     call.response.set_header("x-amz-checksum-type", options.checksum_type);
@@ -284,6 +294,7 @@ Answer list_parts(Call& call) {
     if (!page) co_return to_s3_error(page.error());
     parts = *std::move(page);
   }
+  describe_abort(call, options->initiated_unix_ns);
   co_return co_await send_xml(call, render_parts(view, parts));
 }
 

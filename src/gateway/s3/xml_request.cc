@@ -4,6 +4,7 @@
 #include <charconv>
 #include <pugixml.hpp>
 
+#include "gateway/s3/config/documents.h"
 #include "gateway/s3/utf8.h"
 
 namespace cairn::s3 {
@@ -257,20 +258,24 @@ S3Result<std::vector<CompletedPart>> parse_complete_upload(std::string_view body
   return parts;
 }
 
-S3Result<std::string> parse_create_bucket(std::string_view body) {
-  if (body.empty()) return std::string();
+S3Result<NewBucketBody> parse_create_bucket(std::string_view body) {
+  NewBucketBody out;
+  if (body.empty()) return out;
   pugi::xml_document document;
   TRY(load_document(body, "CreateBucketConfiguration", document));
-  std::string location;
   for (const pugi::xml_node& child : document.document_element().children()) {
     if (local_name(child) == "LocationConstraint") {
-      TRY(location, text_of(child));
+      TRY(out.location, text_of(child));
+    } else if (local_name(child) == "Tags") {
+      TRY(const XmlElement tags, tree_of(child, 2));
+      if (!out.tags.empty()) return malformed_xml("more than one <Tags>");
+      TRY(out.tags, read_tag_set(tags, kMaxBucketTags));
     } else if (child.type() == pugi::node_element && !child.first_child().empty()) {
       return S3Error(Code::NotImplemented,
                      "<" + std::string(local_name(child)) + "> of a new bucket is not implemented by this server.");
     }
   }
-  return location;
+  return out;
 }
 
 }  // namespace cairn::s3

@@ -11,6 +11,7 @@
 
 #include "gateway/s3/checksum.h"
 #include "gateway/s3/error.h"
+#include "object/config/bucket_config.h"
 
 namespace cairn::s3 {
 
@@ -56,7 +57,11 @@ struct CompletedPart {
 // In the order they came; the caller checks the order (InvalidPartOrder).
 S3Result<std::vector<CompletedPart>> parse_complete_upload(std::string_view body);
 
-// The location constraint; empty when there is none or no body.
-S3Result<std::string> parse_create_bucket(std::string_view body);
+// Empty when there is no body.
+struct NewBucketBody {
+  std::string location{};
+  object::Tags tags{};
+};
+S3Result<NewBucketBody> parse_create_bucket(std::string_view body);
 
 }  // namespace cairn::s3

@@ -116,6 +116,7 @@ std::string render_buckets(const BucketsView& view) {
     xml.open("Bucket");
     xml.element("Name", bucket.name);
     xml.element("CreationDate", http::format_iso8601_ms(bucket.created_unix_ns));
+    if (!view.region.empty()) xml.element("BucketRegion", view.region);
     xml.close();
   }
   return std::move(xml).finish();
@@ -251,6 +252,8 @@ std::string render_uploads(const UploadsView& view, const object::ObjectStore::U
     write_owner(xml, "Owner", owner, view.names);
     xml.element("StorageClass", "STANDARD");
     xml.element("Initiated", http::format_iso8601_ms(upload.initiated_unix_ns));
+    if (!upload.checksum_algorithm.empty()) xml.element("ChecksumAlgorithm", upload.checksum_algorithm);
+    if (!upload.checksum_type.empty()) xml.element("ChecksumType", upload.checksum_type);
     xml.close();
   }
   write_prefixes(xml, uploads.common_prefixes, name);

@@ -28,6 +28,7 @@ struct BucketsView {
   std::string prefix{};  // as asked
   std::vector<object::BucketInfo> buckets{};
   std::string next_token{};  // when there are more
+  std::string region{};      // shown unless it is empty
 };
 std::string render_buckets(const BucketsView& view);
 std::string render_location(std::string_view region);

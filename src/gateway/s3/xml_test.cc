@@ -134,9 +134,10 @@ TEST(XmlRequest, CompleteUpload) {
 }
 
 TEST(XmlRequest, CreateBucket) {
-  EXPECT_EQ(*parse_create_bucket(""), "");
-  EXPECT_EQ(*parse_create_bucket("<CreateBucketConfiguration><LocationConstraint>eu-west-1</LocationConstraint>"
-                                 "</CreateBucketConfiguration>"),
+  EXPECT_EQ(parse_create_bucket("")->location, "");
+  EXPECT_EQ(parse_create_bucket("<CreateBucketConfiguration><LocationConstraint>eu-west-1</LocationConstraint>"
+                                "</CreateBucketConfiguration>")
+                ->location,
             "eu-west-1");
   EXPECT_EQ(parse_outcome(parse_create_bucket("<x/>")), "MalformedXML");
 }

@@ -107,11 +107,8 @@ class LifecyclePass {
       CO_TRY(const auto page, co_await store_.list_uploads(bucket_->info.name, query, context_));
       for (const UploadInfo& upload : page.uploads) {
         CO_TRY(bucket_, co_await store_.find_bucket(bucket_->info.name, context_));
-        const bool due = has_rule([&](const LifecycleRule& rule) {
-          return rule.abort_upload_days && upload.key.starts_with(rule.prefix.value_or("")) &&
-                 days_after(upload.initiated_unix_ns, *rule.abort_upload_days) <= now_s();
-        });
-        if (!due) continue;
+        const std::optional<Expiration> due = abort_of(bucket_->config, upload.key, upload.initiated_unix_ns);
+        if (!due || due->unix_s > now_s()) continue;
         const Result<void> aborted =
             co_await store_.abort_upload(bucket_->info.name, upload.key, upload.upload_id, context_);
         if (!aborted && aborted.code() != Errc::not_found) co_return aborted;
@@ -143,6 +140,16 @@ std::optional<Expiration> expiration_of(const BucketConfig& config, const Object
     if ((!rule.expire_days && !rule.expire_unix_s) || !rule_covers(rule, object)) continue;
     const int64_t unix_s =
         rule.expire_days ? days_after(object.modified_unix_ns, *rule.expire_days) : *rule.expire_unix_s;
+    if (!earliest || unix_s < earliest->unix_s) earliest = {.unix_s = unix_s, .rule = &rule};
+  }
+  return earliest;
+}
+
+std::optional<Expiration> abort_of(const BucketConfig& config, std::string_view key, int64_t initiated_unix_ns) {
+  std::optional<Expiration> earliest;
+  for (const LifecycleRule& rule : config.lifecycle) {
+    if (!rule.enabled || !rule.abort_upload_days || !key.starts_with(rule.prefix.value_or(""))) continue;
+    const int64_t unix_s = days_after(initiated_unix_ns, *rule.abort_upload_days);
     if (!earliest || unix_s < earliest->unix_s) earliest = {.unix_s = unix_s, .rule = &rule};
   }
   return earliest;

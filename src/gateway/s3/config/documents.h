@@ -28,6 +28,7 @@ class XmlWriter;
 // tagging.cc. Errors also: InvalidTag.
 S3Result<object::Tags> parse_tagging(std::string_view body, size_t most);
 S3Result<object::Tags> parse_tagging_header(std::string_view value);
+S3Result<object::Tags> read_tag_set(const XmlElement& set, size_t most);
 S3Result<void> add_tag(object::Tags& tags, const XmlElement& tag);
 std::string render_tagging(const object::Tags& tags);
 void write_tags(XmlWriter& xml, const object::Tags& tags);

@@ -44,9 +44,13 @@ S3Result<object::Tags> parse_tagging(std::string_view body, size_t most) {
   TRY(root.allow({"TagSet"}));
   const XmlElement* const set = root.find("TagSet");
   if (set == nullptr) return malformed_xml("no <TagSet>");
-  TRY(set->allow({}, {"Tag"}));
+  return read_tag_set(*set, most);
+}
+
+S3Result<object::Tags> read_tag_set(const XmlElement& set, size_t most) {
+  TRY(set.allow({}, {"Tag"}));
   object::Tags tags;
-  for (const XmlElement& tag : set->children) TRY(add_tag(tags, tag));
+  for (const XmlElement& tag : set.children) TRY(add_tag(tags, tag));
   return at_most(std::move(tags), most);
 }
 
