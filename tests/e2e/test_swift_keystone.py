@@ -15,7 +15,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import s3, suite, swift  # noqa: E402
+from cairntest import guide, s3, suite, swift  # noqa: E402
 
 PASSWORD = "only for this test"
 DOMAIN = {"id": "default"}
@@ -100,9 +100,11 @@ class KeystoneTokens(suite.NodeTest):
         keystone.add_user("bob", cls.lab, auditor)
         cls.carl = keystone.add_user("carl", cls.shop, operator)
         keystone.add_user("dora", cls.shop, auditor)
-        service = keystone.create("service", "swift", type="object-store")
-        keystone.create("endpoint", "swift", service_id=service, interface="public",
-                        url=f"{cls.node.url}/v1/AUTH_$(project_id)s")
+        suite.need("openstack")
+        recipe = guide.fill(guide.Page("swift").take("Use Keystone"), {"https://cairn.example.com:9000": cls.node.url})
+        suite.run(["bash", "-ec", recipe], env={
+            "PATH": os.environ["PATH"], "HOME": folder.name, "OS_AUTH_TYPE": "admin_token", "OS_ENDPOINT": keystone.url,
+            "OS_TOKEN": keystone.admin, "OS_IDENTITY_API_VERSION": "3"})
 
     def client(self, user, project):
         """Of the account of the project "lab"."""
