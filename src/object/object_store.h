@@ -108,6 +108,7 @@ struct WriteConditions {
   bool bypass_governance = false;
   bool by_lifecycle = false;    // for event notifications
   bool only_if_stored = false;  // no delete marker is made for a key without a current version, expired or not
+  bool only_if_known = false;   // a removal does and checks nothing if there is not even a delete marker
 };
 
 inline bool is_quota_error(const Error& error) {

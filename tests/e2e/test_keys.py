@@ -175,7 +175,8 @@ class MultiDelete(suite.NodeTest):
                          [("b", "PreconditionFailed"), ("c", "InvalidArgument"), ("xxx", "KeyTooLongError")], reply)
         self.assertEqual(list(reply.xml.iterfind("Deleted")), [])
         self.assertEqual(list(self.s3.list_keys(self.bucket)), ["b", "c"])
-        self.assert_code(self.delete(b"<Delete><Object><Key>b</Key><Size>9</Size></Object></Delete>"), 501, "NotImplemented")
+        reply = self.delete(b"<Delete><Object><Key>b</Key><Size>9</Size></Object></Delete>")
+        self.assertEqual(reply.xml.findtext("Error/Code"), "PreconditionFailed")
         self.assertEqual(self.s3.head(self.bucket, "b").status, 200)
 
     def test_integrity_header_p20(self):

@@ -378,7 +378,7 @@ class NeverAWrongAction(suite.NodeTest):
             for method, query in (("PUT", []), ("POST", [("uploads", "")])):
                 self.assert_code(self.s3.request(method, self.bucket, "k", query=query, headers={name: value}), 501, "NotImplemented")
         self.s3.put(self.bucket, "k", b"x")
-        self.assert_code(self.s3.request("DELETE", self.bucket, "k", headers={"x-amz-if-match-size": "2"}), 501, "NotImplemented")
+        self.assert_code(self.s3.request("DELETE", self.bucket, "k", headers={"x-amz-if-match-size": "2"}), 412, "PreconditionFailed")
         self.assertEqual(self.s3.head(self.bucket, "k").status, 200)
 
     def test_a_path_without_a_bucket(self):

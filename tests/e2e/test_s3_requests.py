@@ -25,6 +25,32 @@ class Requests(suite.NodeTest):
         link = self.s3.presigned(method, self.bucket, key, query, headers=headers)
         return self.s3.send(method, link, {"host": self.s3.netloc, "content-length": str(len(body)), **headers}, body)
 
+    def test_a_write_can_exclude_etags(self):
+        etag = self.s3.put(self.bucket, "k", b"first", {"if-none-match": '"any"'}).headers["etag"]
+        self.assert_code(self.s3.request("PUT", self.bucket, "k", headers={"if-none-match": f'"other", {etag}'}), 412)
+        self.assertEqual(self.s3.get(self.bucket, "k").body, b"first")
+        self.s3.put(self.bucket, "k", b"second", {"if-none-match": '"other"'})
+        self.assertEqual(self.s3.get(self.bucket, "k").body, b"second")
+
+    def test_a_delete_can_depend_on_size_and_time(self):
+        def delete(size, time):
+            return self.s3.request("DELETE", self.bucket, "k",
+                                   headers={"x-amz-if-match-size": size, "x-amz-if-match-last-modified-time": time})
+
+        self.s3.ok("PUT", self.bucket, query=[("versioning", "")],
+                   body=b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+        long_ago = "Sat, 01 Jan 2000 00:00:00 GMT"
+        absent = delete("4", long_ago)
+        self.assertEqual((absent.status, absent.headers.get("x-amz-delete-marker")), (204, None))
+        self.s3.put(self.bucket, "k", b"four")
+        modified = self.s3.head(self.bucket, "k").headers["last-modified"]
+        wrong = (("5", modified), ("4", long_ago), ("-4", modified), ("4", "now"))
+        self.assertEqual([delete(*each).status for each in wrong], [412, 412, 400, 400])
+        self.assert_code(self.s3.request("PUT", self.bucket, "k", headers={"x-amz-if-match-size": "4"}), 501)
+        self.assertEqual(self.s3.get(self.bucket, "k").body, b"four")
+        self.assertEqual(delete("4", modified).headers["x-amz-delete-marker"], "true")
+        self.assert_code(delete("4", modified), 412)
+
     def test_a_change_with_an_unknown_part_leaves_the_object_alone(self):
         self.s3.put(self.bucket, "k", b"kept")
         self.s3.put(self.bucket, "other", b"other")

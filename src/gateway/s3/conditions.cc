@@ -1,6 +1,11 @@
 #include "gateway/s3/conditions.h"
 
+#include <string>
+#include <utility>
+
+#include "base/decimal.h"
 #include "gateway/http/date.h"
+#include "gateway/s3/selection.h"
 
 namespace cairn::s3 {
 namespace {
@@ -60,19 +65,38 @@ Verdict ReadConditions::judge(std::string_view etag, int64_t modified_unix_ns) c
 
 S3Result<object::WriteConditions> write_conditions(const http::Headers& headers) {
   object::WriteConditions conditions;
-  if (const auto none = headers.get("if-none-match")) {
-    if (http::trim(*none) != "*") {
-      return S3Error(Code::NotImplemented, "If-None-Match on a write supports only \"*\".");
-    }
-    conditions.if_none_match_any = true;
-  }
-  if (const auto match = headers.get("if-match")) {
-    if (conditions.if_none_match_any) {
-      return S3Error(Code::InvalidRequest, "If-Match and If-None-Match can't be used together.");
-    }
-    conditions.if_match = std::string(unquote(*match));
-  }
+  const auto none = headers.get("if-none-match");
+  const auto match = headers.get("if-match");
+  if (none && match) return S3Error(Code::InvalidRequest, "If-Match and If-None-Match can't be used together.");
+  if (match) conditions.if_match = std::string(unquote(*match));
+  if (!none) return conditions;
+  if (http::trim(*none).empty()) return S3Error(Code::InvalidArgument, "If-None-Match must be * or a list of ETags.");
+  conditions.if_none_match_any = http::trim(*none) == "*";
+  if (conditions.if_none_match_any) return conditions;
+  conditions.check = [list = std::string(*none)](const object::ObjectInfo* now) -> Result<void> {
+    if (now != nullptr && matches(list, etag_of(*now), true)) return Errc::condition_failed;
+    return {};
+  };
   return conditions;
+}
+
+S3Result<void> require_size_and_time(object::WriteConditions& conditions, std::optional<std::string_view> size,
+                                     std::optional<std::string_view> modified) {
+  if (!size && !modified) return {};
+  const std::optional<uint64_t> bytes = size ? parse_decimal(http::trim(*size)) : std::nullopt;
+  const std::optional<int64_t> unix_s = modified ? http::parse_http_date(http::trim(*modified)) : std::nullopt;
+  if (size && !bytes) return S3Error(Code::InvalidArgument, "The size to match must be a whole number of bytes.");
+  if (modified && !unix_s)
+    return S3Error(Code::InvalidArgument, "The time to match must read like Mon, 01 Jan 2030 12:00:00 GMT.");
+  conditions.only_if_known = !conditions.if_match;
+  conditions.check = [bytes, unix_s,
+                      other = std::move(conditions.check)](const object::ObjectInfo* now) -> Result<void> {
+    if (now == nullptr || (bytes && *bytes != listed_size(*now)) ||
+        (unix_s && *unix_s != now->modified_unix_ns / 1'000'000'000))
+      return Errc::condition_failed;
+    return other ? other(now) : Result<void>();
+  };
+  return {};
 }
 
 bool range_applies(const http::Headers& headers, std::string_view etag, int64_t modified_unix_ns) {

@@ -31,9 +31,13 @@ struct ReadConditions {
   Verdict judge(std::string_view etag, int64_t modified_unix_ns) const;
 };
 
-// Of PUT, CompleteMultipartUpload (If-Match, If-None-Match: *) and DELETE (If-Match). NotImplemented for what S3
-// doesn't define there: If-None-Match with an ETag.
+// If-Match or If-None-Match of a write or a delete.
 S3Result<object::WriteConditions> write_conditions(const http::Headers& headers);
+
+// What a delete can also ask of the object, as text: x-amz-if-match-size and x-amz-if-match-last-modified-time, or
+// their elements in DeleteObjects. A delete marker has neither. Errors: InvalidArgument.
+S3Result<void> require_size_and_time(object::WriteConditions& conditions, std::optional<std::string_view> size,
+                                     std::optional<std::string_view> modified);
 
 // If-Range (RFC 9110 section 13.1.5): whether a Range header applies.
 bool range_applies(const http::Headers& headers, std::string_view etag, int64_t modified_unix_ns);

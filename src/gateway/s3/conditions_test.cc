@@ -61,7 +61,7 @@ TEST(Conditions, OfWrites) {
   const auto match = write_conditions(headers_of({{"If-Match", "\"abc\""}}));
   ASSERT_TRUE(match.has_value());
   EXPECT_EQ(match->if_match, "abc");
-  EXPECT_FALSE(write_conditions(headers_of({{"If-None-Match", "\"abc\""}})).has_value());
+  EXPECT_FALSE(write_conditions(headers_of({{"If-None-Match", ""}})).has_value());
   EXPECT_FALSE(write_conditions(headers_of({{"If-None-Match", "*"}, {"If-Match", "x"}})).has_value());
 }
 

@@ -47,7 +47,9 @@ Task<S3Result<object::Removed>> remove_as_requester(Call& call, object::ObjectNa
 Task<S3Result<object::Removed>> remove_item(Call& call, const DeleteBody::Item& item) {
   CO_TRY(check_key(item.key));
   CO_TRY(const auto version, parse_version_id(item.version_id.value_or("")));
-  co_return co_await remove_as_requester(call, {item.key, version}, {.if_match = item.etag});
+  object::WriteConditions conditions{.if_match = item.etag};
+  CO_TRY(require_size_and_time(conditions, item.size, item.modified));
+  co_return co_await remove_as_requester(call, {item.key, version}, std::move(conditions));
 }
 
 Task<void> delete_one(Batch& batch, size_t index) {
@@ -71,8 +73,10 @@ Task<void> delete_next(Batch* batch) {
 
 Answer delete_object(Call& call) {
   CO_TRY(auto name, object_name_of(call));
-  CO_TRY(check_unsupported_headers(call.headers()));
+  CO_TRY(check_unsupported_headers(call.headers(), {.size_and_time = true}));
   CO_TRY(auto conditions, write_conditions(call.headers()));
+  CO_TRY(require_size_and_time(conditions, call.headers().get("x-amz-if-match-size"),
+                               call.headers().get("x-amz-if-match-last-modified-time")));
   CO_TRY(const auto removed, co_await remove_as_requester(call, std::move(name), std::move(conditions)));
   if (removed.version) set_version_header(call, *removed.version);
   if (removed.delete_marker) call.response.set_header("x-amz-delete-marker", "true");

@@ -281,8 +281,8 @@ TEST(DeleteObjects, NeverDeletesByAGuess) {
     r = co_await delete_many(t, delete_body({std::string(1025, 'x')}));
     EXPECT_EQ(error_code(r), "KeyTooLongError");
     for (const char* condition : {"x-amz-if-match-size", "x-amz-if-match-last-modified-time"}) {
-      r = co_await t->call({.method = "DELETE", .path = "/bkt/other", .headers = {{condition, "9"}}});
-      EXPECT_EQ(error_code(r), "NotImplemented");
+      r = co_await t->call({.method = "DELETE", .path = "/bkt/other", .headers = {{condition, "x"}}});
+      EXPECT_EQ(error_code(r), "InvalidArgument");
       EXPECT_EQ((co_await t->get("/bkt/other")).status, 200);
     }
     EXPECT_EQ((co_await t->call({.method = "DELETE", .path = "/bkt/a%10b"})).status, 204);

@@ -24,6 +24,7 @@ struct Takes {
   bool encryption = false;
   bool tags_and_lock = false;
   bool source_key = false;
+  bool size_and_time = false;
 };
 inline constexpr Takes kNewObjectTakes{.acl = true, .encryption = true, .tags_and_lock = true};
 // NotImplemented for headers that ask for what this server or this operation doesn't do, and InvalidStorageClass:

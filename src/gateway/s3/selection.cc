@@ -54,6 +54,11 @@ std::string etag_of(const object::ObjectInfo& info) {
   return link.kind == object::Link::Kind::dynamic_segments ? info.etag + "-1" : info.etag;
 }
 
+uint64_t listed_size(const object::ObjectInfo& info) {
+  const object::Link& link = info.attributes.link;
+  return link.kind == object::Link::Kind::static_segments ? link.size : info.size;
+}
+
 Result<object::ByteRange> Selection::choose(const object::ObjectInfo& info) {
   object_size_ = info.size;
   etag_ = etag_of(info);

@@ -20,6 +20,8 @@ inline constexpr objects::Follow kFollowAsS3{.readers_see_absence = false, .into
 
 // That of a Swift large object gets a suffix, like that of a multipart object: clients take any other for the MD5.
 std::string etag_of(const object::ObjectInfo& info);
+// That of a static large object is that of its segments.
+uint64_t listed_size(const object::ObjectInfo& info);
 
 class Selection final : public object::RangeChooser {
  public:

@@ -38,7 +38,13 @@ constexpr Unsupported kUnsupported[] = {
      "A storage class other than STANDARD",
      Code::InvalidStorageClass},
     {"x-amz-write-offset-bytes", {}, "Appending to objects"},
-    {"x-amz-if-match-", {}, "Conditional deletion by size or time"},
+    {"x-amz-if-match-size", {}, "A condition on size on this operation", Code::NotImplemented, &Takes::size_and_time},
+    {"x-amz-if-match-last-modified-time",
+     {},
+     "A condition on time on this operation",
+     Code::NotImplemented,
+     &Takes::size_and_time},
+    {"x-amz-if-match-", {}, "This condition"},
     {"if-unmodified-since", {}, "Writing or deleting under a condition on time"},
     {"x-amz-rename-source", {}, "Renaming objects"},
     // The part would become the whole object (RFC 9110 section 14.5).
@@ -57,7 +63,7 @@ S3Result<void> check_unsupported_headers(const http::Headers& headers, Takes tak
     if (field.name == "if-unmodified-since" && headers.has("if-match")) continue;
     for (const Unsupported& entry : kUnsupported) {
       if (!names(entry, field.name) || field.value.empty()) continue;
-      if (entry.unless != nullptr && takes.*entry.unless) continue;
+      if (entry.unless != nullptr && takes.*entry.unless) break;
       if (std::ranges::find(entry.harmless, field.value) != std::end(entry.harmless)) continue;
       return S3Error(entry.code, std::string(entry.what) + " is not implemented by this server (header " +
                                      std::string(field.name) + ").");

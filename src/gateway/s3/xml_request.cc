@@ -123,9 +123,10 @@ S3Result<DeleteBody::Item> parse_item(const pugi::xml_node& object) {
       item.version_id = std::move(text);
     } else if (name == "ETag") {
       item.etag = without_quotes(text);
-    } else if (name == "LastModifiedTime" || name == "Size") {
-      // Conditions: deleting without looking at them would delete what the client wants to keep.
-      return S3Error(Code::NotImplemented, "Conditional deletion by size or time is not implemented by this server.");
+    } else if (name == "Size" && !item.size) {
+      item.size = std::move(text);
+    } else if (name == "LastModifiedTime" && !item.modified) {
+      item.modified = std::move(text);
     } else {
       return malformed_xml("unexpected element");
     }

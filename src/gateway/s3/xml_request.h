@@ -43,6 +43,8 @@ struct DeleteBody {
     std::string key;
     std::optional<std::string> version_id;
     std::optional<std::string> etag;  // without quotes
+    std::optional<std::string> size;
+    std::optional<std::string> modified;
   };
   bool quiet = false;
   std::vector<Item> items;  // 1 to 1,000

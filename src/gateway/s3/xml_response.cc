@@ -48,8 +48,7 @@ void write_object(XmlWriter& xml, const ListView& view, const object::ObjectInfo
     xml.element("ChecksumAlgorithm", info.checksum->algorithm);
     xml.element("ChecksumType", info.checksum->full_object ? "FULL_OBJECT" : "COMPOSITE");
   }
-  const object::Link& link = info.attributes.link;
-  xml.element("Size", link.kind == object::Link::Kind::static_segments ? link.size : info.size);
+  xml.element("Size", listed_size(info));
   xml.element("StorageClass", "STANDARD");
   xml.close();
 }

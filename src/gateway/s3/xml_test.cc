@@ -85,11 +85,10 @@ TEST(XmlRequest, RefusesCharactersAndReferencesThatXmlDoesNotHave) {
     EXPECT_EQ(parse_outcome(parse_delete(body)), "MalformedXML") << body;
   }
   // Conditions that aren't known must not be passed over.
-  for (const char* condition :
-       {"<Size>1</Size>", "<LastModifiedTime>Mon, 01 Jan 2001 00:00:00 GMT</LastModifiedTime>"}) {
+  for (const char* condition : {"<Size>1</Size><Size>2</Size>", "<StorageClass>STANDARD</StorageClass>"}) {
     EXPECT_EQ(
         parse_outcome(parse_delete("<Delete><Object><Key>k</Key>" + std::string(condition) + "</Object></Delete>")),
-        "NotImplemented");
+        "MalformedXML");
   }
 }
 

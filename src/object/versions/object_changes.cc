@@ -27,8 +27,9 @@ Task<Result<bool>> Objects::run_or_clear_way(Buckets::Ref& ref, std::string_view
 Result<Removed> Objects::plan_removal(Change& change, const Buckets::Ref& ref, const KeyState& state,
                                       const ObjectName& name, const WriteConditions& conditions,
                                       const Origin* origin) const {
-  TRY(check(conditions, state, name));
   const ObjectRecord* const target = state.target();
+  if (conditions.only_if_known && target == nullptr) return Removed{.version = name.version};
+  TRY(check(conditions, state, name));
   const bool versioned = ref.config().versioning != Versioning::off;
   Removed removed{.version = name.version,
                   .existed = name.version ? target != nullptr : visible(state, name).has_value()};
