@@ -25,6 +25,21 @@ class Requests(suite.NodeTest):
         link = self.s3.presigned(method, self.bucket, key, query, headers=headers)
         return self.s3.send(method, link, {"host": self.s3.netloc, "content-length": str(len(body)), **headers}, body)
 
+    def test_an_empty_expectation_is_none(self):
+        self.s3.put(self.bucket, "k", b"x", {"expect": ""})
+        self.assertEqual(self.s3.get(self.bucket, "k").body, b"x")
+
+    def test_content_encodings_keep_their_spelling(self):
+        self.s3.put(self.bucket, "k", b"x", {"content-encoding": "deflate, gzip"})
+        self.assertEqual(self.s3.head(self.bucket, "k").headers["content-encoding"], "deflate, gzip")
+
+    def test_a_missing_upload_is_told_before_a_malformed_etag(self):
+        upload = self.s3.ok("POST", self.bucket, "k", query=[("uploads", "")]).xml.findtext("UploadId")
+        self.s3.ok("PUT", self.bucket, "k", query=[("partNumber", "1"), ("uploadId", upload)], body=b"x")
+        for named, status, code in (("unknown", 404, "NoSuchUpload"), (upload, 400, "InvalidPart")):
+            reply = self.s3.request("POST", self.bucket, "k", [("uploadId", named)], body=s3.complete_xml([(1, "12")]))
+            self.assert_code(reply, status, code)
+
     def test_a_write_can_exclude_etags(self):
         etag = self.s3.put(self.bucket, "k", b"first", {"if-none-match": '"any"'}).headers["etag"]
         self.assert_code(self.s3.request("PUT", self.bucket, "k", headers={"if-none-match": f'"other", {etag}'}), 412)

@@ -118,8 +118,9 @@ std::optional<HeadError> settle(RequestHead& head) {
   const std::string_view connection = head.headers.value("connection");
   head.keep_alive =
       head.minor_version >= 1 ? !list_has_token(connection, "close") : list_has_token(connection, "keep-alive");
-  if (const auto expect = head.headers.get("expect"); expect && head.minor_version >= 1) {
-    if (!equals_ignoring_case(*expect, "100-continue")) return HeadError{417, "unknown expectation"};
+  // An empty list expects nothing (RFC 9110 section 10.1.1).
+  if (const std::string_view expect = head.headers.value("expect"); !expect.empty() && head.minor_version >= 1) {
+    if (!equals_ignoring_case(expect, "100-continue")) return HeadError{417, "unknown expectation"};
     head.expects_continue = true;
   }
   return std::nullopt;

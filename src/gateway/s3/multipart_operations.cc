@@ -151,8 +151,8 @@ Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string 
   etags.reserve(named.size());
   for (const auto& part : named) etags.push_back(part.etag);
   const auto etag = multipart_etag(etags);
-  if (!etag) co_return Code::InvalidPart;
-  completion.etag = *etag;
+  // With an ETag that is no MD5 the parts match nothing below, but a missing upload is told first.
+  completion.etag = etag.value_or("");
   for (const auto& part : named) {
     object::PartInfo& info = completion.parts.emplace_back();
     info.number = part.number;
