@@ -20,9 +20,14 @@ struct Grant {
   Grantee grantee = Grantee::user;
   std::string user{};
   Permission permission = Permission::read;
+  // Of the user that had the name when the grant was made. A later user of that name has another one.
+  uint64_t incarnation = 0;
 
   bool is_public() const { return grantee != Grantee::user; }
-  bool operator==(const Grant&) const = default;
+  // As S3 shows them, which is without the incarnation.
+  bool operator==(const Grant& other) const {
+    return grantee == other.grantee && user == other.user && permission == other.permission;
+  }
 };
 using Acl = std::vector<Grant>;
 inline constexpr size_t kMaxGrants = 100;

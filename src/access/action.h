@@ -105,6 +105,11 @@ const ActionInfo& action_info(Action action);
 // Actions that policies written for other servers may name, and that no request here is checked against.
 std::span<const std::string_view> foreign_action_names();
 
+// Whether its resource is an object, and not a bucket, an account or a role.
+inline bool is_about_object(Action action) {
+  return action >= Action::put_object && action <= Action::bypass_governance_retention;
+}
+
 // Whether the decision depends on the object's owner, ACL or tags.
 inline bool needs_object(Action action) { return action_info(action).rule >= Rule::object_read; }
 

@@ -37,10 +37,14 @@ bool is_user(const Principal& principal, std::string_view name) {
   return !principal.is_anonymous() && !principal.restricted && principal.user == name;
 }
 
+bool is_incarnation(const Principal& principal, std::string_view name, uint64_t incarnation) {
+  return is_user(principal, name) && principal.incarnation == incarnation;
+}
+
 bool acl_grants(const Acl* acl, Permission wanted, const Principal& principal, const BucketRules& bucket) {
   return acl != nullptr && std::ranges::any_of(*acl, [&](const Grant& grant) {
            if (grant.permission != wanted && grant.permission != Permission::full_control) return false;
-           if (!grant.is_public()) return is_user(principal, grant.user);
+           if (!grant.is_public()) return is_incarnation(principal, grant.user, grant.incarnation);
            if (bucket.block.ignore_public_acls) return false;
            return grant.grantee == Grant::Grantee::all_users || !principal.is_anonymous();
          });
@@ -50,8 +54,8 @@ bool s3_acl_allows(const Principal& principal, Rule rule, const BucketRules& buc
   if (bucket.ownership == Ownership::bucket_owner_enforced) return false;
   const auto on_bucket = [&](Permission wanted) { return acl_grants(&bucket.acl, wanted, principal, bucket); };
   const auto on_object = [&](Permission wanted) {
-    return object != nullptr &&
-           (is_user(principal, object->owner) || acl_grants(object->acl, wanted, principal, bucket));
+    return object != nullptr && (is_incarnation(principal, object->owner, object->owner_incarnation) ||
+                                 acl_grants(object->acl, wanted, principal, bucket));
   };
   switch (rule) {
     case Rule::bucket_read:
@@ -69,7 +73,7 @@ bool s3_acl_allows(const Principal& principal, Rule rule, const BucketRules& buc
     case Rule::object_write_acp:
       return on_object(Permission::write_acp);
     case Rule::object_owner:
-      return object != nullptr && is_user(principal, object->owner);
+      return object != nullptr && is_incarnation(principal, object->owner, object->owner_incarnation);
     case Rule::account:
     case Rule::owner:
     case Rule::policy_owner:
@@ -103,19 +107,23 @@ std::string resource_name(Action action, const Resource& resource) {
 struct PolicyVerdicts {
   Policy::Verdict user{};
   Policy::Verdict session{.allowed = true};
+  Policy::Verdict key{.allowed = true};
   Policy::Verdict bucket{};
+  bool within_limit = true;  // of a limited user
 };
 
 PolicyVerdicts evaluate_policies(const Principal& principal, Action action, const Resource& resource,
                                  const Facts& request) {
-  PolicyVerdicts out;
+  PolicyVerdicts out{.within_limit = !principal.limited};
   const bool bucket_has_one = resource.bucket != nullptr && resource.bucket->policy;
-  if (!principal.policy && !principal.session_policy && !bucket_has_one) return out;
+  if (!principal.policy && !principal.session_policy && !principal.key_policy && !bucket_has_one) return out;
   const AllFacts facts(principal, resource, request);
   const std::string name = resource_name(action, resource);
   const Policy::Query query{.user = principal.user, .action = action, .resource = name, .facts = facts};
   if (principal.policy) out.user = principal.policy->evaluate(query);
   if (principal.session_policy) out.session = principal.session_policy->evaluate(query);
+  if (principal.key_policy) out.key = principal.key_policy->evaluate(query);
+  out.within_limit = out.within_limit || out.user.allowed;
   if (bucket_has_one) out.bucket = resource.bucket->policy->evaluate(query);
   if (principal.restricted) {
     // What denies the user still applies. What allows the user by name doesn't.
@@ -137,10 +145,10 @@ Decision authorize(const Principal& principal, Action action, const Resource& re
   const bool owns = is_user(principal, kAdministrator) || (info.rule != Rule::policy_only && is_user(principal, owner));
 
   const PolicyVerdicts policies = evaluate_policies(principal, action, resource, facts);
-  if (policies.user.denied || policies.session.denied) return Decision::denied_by_policy;
+  if (policies.user.denied || policies.session.denied || policies.key.denied) return Decision::denied_by_policy;
   const bool repairs_policy = owns && info.rule == Rule::policy_owner;
   if (policies.bucket.denied && !repairs_policy) return Decision::denied_by_policy;
-  if (!policies.session.allowed) return Decision::not_granted;
+  if (!policies.session.allowed || !policies.key.allowed || !policies.within_limit) return Decision::not_granted;
 
   // A policy names buckets and no accounts, so what it allows in an account applies to the user's own.
   const bool is_about_account = info.rule == Rule::account || (action == Action::administer && bucket == nullptr);

@@ -28,6 +28,9 @@ struct Principal {
   std::shared_ptr<const Policy> session_policy{};  // of temporary credentials: only takes rights away
   std::string only_account{};                      // of a link signed with an account's or a container's key
   std::string only_bucket{};                       // of the latter
+  std::shared_ptr<const Policy> key_policy{};      // of the access key: only takes rights away
+  bool limited = false;                            // may do nothing that `policy` does not allow
+  uint64_t incarnation = 0;                        // see Grant
 
   bool is_anonymous() const { return user.empty(); }
 };
@@ -47,6 +50,7 @@ struct ObjectRules {
   std::string_view owner;
   const Acl* acl = nullptr;  // null: private
   const Tags* tags = nullptr;
+  uint64_t owner_incarnation = 0;
 };
 
 struct Resource {

@@ -235,5 +235,26 @@ TEST_F(Authorize, AnAccountAclGrantsByLevel) {
   EXPECT_EQ(rights({.user = "cat", .groups = {"cat"}}), rights(owner));
 }
 
+TEST_F(Authorize, ALimitedUserHasOnlyWhatItsPolicyAllowsEvenAsTheOwner) {
+  bucket.policy = bucket_policy("Allow", "s3:*", "*");
+  Principal limited{.user = "owner", .limited = true};
+  EXPECT_EQ(rights(limited), Actions());
+  limited.policy = own_policy("Allow", "s3:GetObject");
+  EXPECT_EQ(rights(limited), Actions{"s3:GetObject"});
+}
+
+TEST_F(Authorize, AKeysPolicyOnlyTakesRightsAway) {
+  EXPECT_EQ(rights({.user = "admin", .key_policy = own_policy("Allow", "s3:GetObject")}), Actions{"s3:GetObject"});
+  EXPECT_EQ(rights({.user = "ann", .key_policy = own_policy("Allow", "s3:*")}), Actions());
+}
+
+TEST_F(Authorize, GrantsAndOwnershipDoNotPassToALaterUserOfTheName) {
+  object_owner = "ann";
+  bucket.acl = {{.user = "ann", .permission = Permission::full_control, .incarnation = 1}};
+  EXPECT_EQ(rights({.user = "ann", .incarnation = 3}), Actions());
+  EXPECT_EQ(decide({.user = "ann", .incarnation = 1}, Action::put_object), Decision::allowed);
+  EXPECT_EQ(decide(ann, Action::get_object), Decision::allowed);
+}
+
 }  // namespace
 }  // namespace cairn::access

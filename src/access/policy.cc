@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <initializer_list>
 
+#include "access/arn.h"
 #include "access/strict_json.h"
 
 namespace cairn::access {
@@ -46,26 +47,8 @@ Result<const json*> either(const json& statement, const std::string& name, bool&
   return &statement[negated ? "Not" + name : name];
 }
 
-// "arn:partition:service:region:account:resource"; empty for anything else.
-std::vector<std::string_view> arn_fields(std::string_view arn) {
-  std::vector<std::string_view> fields;
-  for (size_t colon = 0; fields.size() < 5 && (colon = arn.find(':')) != std::string_view::npos;) {
-    fields.push_back(arn.substr(0, colon));
-    arn.remove_prefix(colon + 1);
-  }
-  fields.push_back(arn);
-  if (fields.size() != 6 || fields[0] != "arn" || arn.empty()) fields.clear();
-  return fields;
-}
-
 Result<std::string> user_of_principal(std::string_view text) {
-  std::string_view user = text;
-  if (const auto fields = arn_fields(text); !fields.empty() && fields[2] == "iam") {
-    // A user of some tenant or account is not the user of that name here.
-    const bool is_own_user = fields[4].empty() && fields[5].starts_with("user/");
-    user = fields[5] == "root" ? fields[4] : is_own_user ? fields[5].substr(5) : "";
-  }
-  if (!user.empty() && user.find_first_of(":/*?") == std::string_view::npos) return std::string(user);
+  if (const std::string_view user = user_in_principal(text); !user.empty()) return std::string(user);
   return invalid_policy(fmt::format("the principal '{}' is neither \"*\" nor arn:aws:iam:::user/NAME", text));
 }
 

@@ -54,6 +54,8 @@ class Policy {
   bool is_public() const;
   // Refuses a bucket's policy with a resource in another bucket, where it would have no effect.
   Result<void> check_is_about(std::string_view bucket) const;
+  // In the order of the document.
+  const std::vector<Statement>& statements() const { return statements_; }
 
  private:
   std::vector<Statement> statements_;

@@ -42,6 +42,8 @@ std::string host_of_url(std::string_view url) {
   return ascii_lower(url.substr(0, url.find(':')));
 }
 
+bool is_entry_of(std::string_view entry, std::string_view user) { return entry.substr(0, entry.find(':')) == user; }
+
 }  // namespace
 
 Result<ContainerAcl> ContainerAcl::parse(std::string_view text, bool for_writing) {
@@ -112,6 +114,26 @@ AccountLevel AccountAcl::level_of(std::span<const std::string> groups) const {
     if (std::ranges::count(groups, name) > 0) best = std::max(best, level);
   }
   return best;
+}
+
+std::optional<std::string> container_acl_without(std::string_view text, std::string_view user) {
+  std::string rest;
+  bool found = false;
+  for (const auto item : std::views::split(text, ',')) {
+    const std::string_view entry = without_blanks(std::string_view(item));
+    found = found || is_entry_of(entry, user);
+    if (!is_entry_of(entry, user)) rest.append(rest.empty() ? "" : ",").append(entry);
+  }
+  return found ? std::optional(rest) : std::nullopt;
+}
+
+std::optional<std::string> account_acl_without(std::string_view text, std::string_view user) {
+  nlohmann::json lists = nlohmann::json::parse(text, nullptr, false);
+  if (!lists.is_object()) return std::nullopt;
+  const auto is_own = [&](const nlohmann::json& entry) { return is_entry_of(entry.get<std::string>(), user); };
+  size_t erased = 0;
+  for (nlohmann::json& list : lists) erased += std::erase_if(list.get_ref<nlohmann::json::array_t&>(), is_own);
+  return erased > 0 ? std::optional(lists.dump(-1, ' ', true)) : std::nullopt;
 }
 
 }  // namespace cairn::access

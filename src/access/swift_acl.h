@@ -1,6 +1,7 @@
 // Swift's ACLs: X-Container-Read and X-Container-Write, and X-Account-Access-Control.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -44,5 +45,9 @@ class AccountAcl {
   std::string text_;
   std::vector<std::pair<std::string, AccountLevel>> entries_;
 };
+
+// An ACL in its normal form, without the entries "USER" and "USER:KEY". None: it has no such entry.
+std::optional<std::string> container_acl_without(std::string_view text, std::string_view user);
+std::optional<std::string> account_acl_without(std::string_view text, std::string_view user);
 
 }  // namespace cairn::access

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "admin/object_routes.h"
+#include "object/accounts/policy_warnings.h"
 
 namespace cairn::admin {
 namespace {
@@ -29,9 +30,11 @@ JsonTask edit_bucket(const ObjectCall& call, object::ObjectStore::BucketEdit edi
 }
 
 // S3 writes the owner's own access into an ACL as a grant, which would otherwise outlast the ownership.
-void transfer_grants(access::Acl& acl, const std::string& from, const std::string& to) {
+void transfer_grants(access::Acl& acl, const std::string& from, const object::User& to) {
   for (access::Grant& grant : acl) {
-    if (!grant.is_public() && grant.user == from) grant.user = to;
+    if (grant.is_public() || grant.user != from) continue;
+    grant.user = to.name;
+    grant.incarnation = to.incarnation;
   }
 }
 
@@ -57,7 +60,7 @@ JsonTask set_bucket_owner(const ObjectCall& call) {
   if (body.empty()) co_return Error(Errc::invalid_argument, "give the new owner as 'user'");
   CO_TRY(const object::UserPtr user, co_await user_member(call, body));
   co_return co_await edit_bucket(call, [&](BucketInfo& info, BucketConfig& config) {
-    if (config.acl) transfer_grants(*config.acl, info.user, user->name);
+    if (config.acl) transfer_grants(*config.acl, info.user, *user);
     info.user = user->name;
     return Result<void>();
   });
@@ -92,9 +95,11 @@ JsonTask show_bucket_policy(const ObjectCall& call) {
 }
 
 JsonTask set_bucket_policy(const ObjectCall& call) {
-  CO_TRY(const std::string text, policy_of(call.request, access::Policy::Kind::bucket));
+  CO_TRY(const json body, parse_body(call.request, {"policy"}));
+  CO_TRY(const std::string text, policy_of(body, access::Policy::Kind::bucket));
   CO_TRY(const access::Policy policy, access::Policy::parse(text, access::Policy::Kind::bucket));
-  co_return co_await edit_bucket(call, [&](BucketInfo& info, BucketConfig& config) -> Result<void> {
+  CO_TRY(const auto warnings, co_await object::policy_warnings(call.store(), text, call.name, call.within()));
+  auto answer = co_await edit_bucket(call, [&](BucketInfo& info, BucketConfig& config) -> Result<void> {
     TRY(policy.check_is_about(info.name));
     if (policy.is_public() && config.public_access_block && config.public_access_block->block_public_policy) {
       return Error(Errc::condition_failed,
@@ -104,6 +109,8 @@ JsonTask set_bucket_policy(const ObjectCall& call) {
     config.policy = text;
     return {};
   });
+  if (answer) (*answer)["warnings"] = warnings;
+  co_return answer;
 }
 
 JsonTask delete_bucket_policy(const ObjectCall& call) {

@@ -4,6 +4,7 @@
 #include "admin/api_routes.h"
 #include "admin/object_routes.h"
 #include "admin/secrets.h"
+#include "object/accounts/policy_warnings.h"
 
 namespace cairn::admin {
 namespace {
@@ -17,7 +18,8 @@ json key_json(const object::ObjectStore::AccessKey& key) {
           {"created_unix_ns", key.created_unix_ns},
           {"note", key.note},
           {"user", key.user},
-          {"restricted", key.restricted}};
+          {"restricted", key.restricted},
+          {"policy", key.policy.empty() ? json() : json(key.policy)}};
 }
 
 bool only_of(std::string_view text, std::string_view also) {
@@ -26,14 +28,6 @@ bool only_of(std::string_view text, std::string_view also) {
     if (!plain && also.find(c) == std::string_view::npos) return false;
   }
   return true;
-}
-
-// S3 clients put the access key between slashes in the Authorization header, so it holds none of its separators.
-Result<void> check_access_key(std::string_view key) {
-  if (key.size() < 3 || key.size() > 128 || !only_of(key, "-_.")) {
-    return Error(Errc::invalid_argument, "an access key must consist of 3 to 128 letters, digits, '-', '_' and '.'");
-  }
-  return {};
 }
 
 Result<void> check_secret_key(std::string_view secret) {
@@ -48,6 +42,15 @@ Result<void> check_secret_key(std::string_view secret) {
 }
 
 }  // namespace
+
+// S3 clients put the access key between slashes in the Authorization header, so it holds none of its separators.
+Result<void> check_access_key(std::string_view key) {
+  if (key.size() < 3 || key.size() > 128 || !only_of(key, "-_.@+")) {
+    return Error(Errc::invalid_argument,
+                 "an access key must consist of 3 to 128 letters, digits, '-', '_', '.', '@' and '+'");
+  }
+  return {};
+}
 
 Result<object::ObjectStore::AccessKey> new_access_key(const Api::Context& context, const json& body) {
   TRY(const std::string access_key, text_member(body, "access_key", 128));
@@ -71,7 +74,7 @@ Task<Response> Api::list_keys(const Call&) {
 }
 
 Task<Response> Api::create_key(const Call& call) {
-  const auto body = parse_body(call.request, {"access_key", "secret_key", "note", "user", "restricted"});
+  const auto body = parse_body(call.request, {"access_key", "secret_key", "note", "user", "restricted", "policy"});
   if (!body) co_return error_response(body.error());
   auto made = new_access_key(context_, *body);
   if (!made) co_return error_response(made.error());
@@ -84,6 +87,14 @@ Task<Response> Api::create_key(const Call& call) {
   key.user = (*user)->name;
   key.user_id = (*user)->id;
   key.restricted = *restricted;
+  Result<std::vector<std::string>> warnings;
+  if (body->contains("policy")) {
+    const auto policy = policy_of(*body, access::Policy::Kind::identity);
+    if (!policy) co_return error_response(policy.error());
+    key.policy = *policy;
+    warnings = co_await object::policy_warnings(context_.objects, key.policy, "", call_context());
+    if (!warnings) co_return error_response(warnings.error());
+  }
 
   const auto put = co_await context_.objects.put_access_key(key, call_context());
   if (put.code() == Errc::already_exists) {
@@ -93,6 +104,7 @@ Task<Response> Api::create_key(const Call& call) {
   if (!put) co_return error_response(put.error());
   json answer = key_json(key);
   answer["secret_key"] = key.secret_key;
+  answer["warnings"] = *warnings;
   co_return json_response(answer, 201);
 }
 

@@ -12,6 +12,8 @@
 #include "admin/share_routes.h"
 #include "base/printable.h"
 #include "base/typed_text.h"
+#include "object/accounts/named_grants.h"
+#include "object/accounts/policy_warnings.h"
 
 namespace cairn::admin {
 namespace {
@@ -22,6 +24,8 @@ using object::User;
 
 constexpr size_t kMaxDisplayNameBytes = 128;
 constexpr size_t kMaxEmailBytes = 254;
+// The search only yields warnings, so an unavailable bucket must not hold up the creation of a user for long.
+constexpr Duration kGrantSearchTimeout = seconds(1);
 
 json user_json(const User& user) {
   return {{"user", user.name},
@@ -30,6 +34,7 @@ json user_json(const User& user) {
           {"display_name", user.display_name},
           {"email", user.email},
           {"disabled", user.disabled},
+          {"limited", user.limited},
           {"has_policy", !user.policy.empty()},
           {"quota", quota_json(user.quota)}};
 }
@@ -125,6 +130,20 @@ Task<Result<void>> check_name_is_free(const ObjectCall& call, std::string name) 
                               left.front()));
 }
 
+Result<std::optional<bool>> switch_member(const json& body, const char* name) {
+  TRY(const bool on, flag_member(body, name));
+  return body.contains(name) && !body[name].is_null() ? std::optional(on) : std::nullopt;
+}
+
+// A policy may name a user before it exists, and earlier releases left the grants of removed users in place.
+Task<std::vector<std::string>> warnings_about_name(const ObjectCall& call, std::string name) {
+  const auto places = co_await object::find_named_grants(call.store(), name, call.within(kGrantSearchTimeout));
+  std::vector<std::string> warnings;
+  for (const std::string& place : places.value_or(std::vector<std::string>()))
+    warnings.push_back(fmt::format("{} already has a grant for the name '{}', which now means this user", place, name));
+  co_return warnings;
+}
+
 }  // namespace
 
 Task<Result<object::UserPtr>> user_member(const ObjectCall& call, const json& body) {
@@ -158,10 +177,12 @@ JsonTask show_user(const ObjectCall& call) {
 }
 
 JsonTask create_user(const ObjectCall& call) {
-  CO_TRY(const json body, parse_body(call.request, {"name", "display_name", "email", "access_key", "secret_key"}));
+  CO_TRY(const json body,
+         parse_body(call.request, {"name", "display_name", "email", "access_key", "secret_key", "limited"}));
   User wanted;
   CO_TRY(wanted.name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(object::check_directory_name("a user", wanted.name));
+  CO_TRY(wanted.limited, flag_member(body, "limited"));
   CO_TRY(auto key, new_access_key(call.context, body));
   CO_TRY(co_await check_name_is_free(call, wanted.name));
   CO_TRY(const Contact contact, co_await contact_of(call, body, wanted.name));
@@ -181,6 +202,7 @@ JsonTask create_user(const ObjectCall& call) {
   json answer = user_json(*user);
   answer["access_key"] = key.access_key;
   answer["secret_key"] = key.secret_key;
+  answer["warnings"] = co_await warnings_about_name(call, user->name);
   co_return answer;
 }
 
@@ -207,22 +229,39 @@ JsonTask delete_user(const ObjectCall& call) {
     if (!removed && removed.code() != Errc::not_found) co_return removed.error();
     deleted_keys.push_back(key.access_key);
   }
+  // After the keys, so that the user can't grant itself anything meanwhile.
+  const auto revoked = co_await object::revoke_named_grants(call.store(), call.name, call.context.clock, seconds(30));
+  if (!revoked) {
+    co_return Error(revoked.code(), fmt::format("user '{}' has lost its keys, but stays until its grants are revoked; "
+                                                "repeat this once the cause is gone: {}",
+                                                call.name, revoked.error().message()));
+  }
+  json warnings = json::array();
+  if (!call.directory().can_limit("")) {
+    warnings.push_back(
+        "a user of this name that is created before 'cairn cluster upgrade' inherits the objects that this one "
+        "owned in the buckets of others, and its grants in the ACLs of objects");
+  }
   const auto removed = co_await call.directory().remove_user(call.name, call.within());
   if (!removed) co_return naming("user", call.name, removed.error());
-  co_return json{{"deleted", call.name}, {"deleted_keys", std::move(deleted_keys)}};
+  co_return json{{"deleted", call.name},
+                 {"deleted_keys", std::move(deleted_keys)},
+                 {"revoked", *revoked},
+                 {"warnings", std::move(warnings)}};
 }
 
 JsonTask update_user(const ObjectCall& call) {
-  CO_TRY(const json body, parse_body(call.request, {"disabled", "display_name", "email"}));
-  if (body.empty()) co_return Error(Errc::invalid_argument, "give 'disabled', 'display_name' or 'email'");
-  CO_TRY(const bool disabled, flag_member(body, "disabled"));
-  const bool switches = body.contains("disabled") && !body["disabled"].is_null();
+  CO_TRY(const json body, parse_body(call.request, {"disabled", "limited", "display_name", "email"}));
+  if (body.empty()) co_return Error(Errc::invalid_argument, "give 'disabled', 'limited', 'display_name' or 'email'");
+  CO_TRY(const std::optional<bool> disabled, switch_member(body, "disabled"));
+  CO_TRY(const std::optional<bool> limited, switch_member(body, "limited"));
   CO_TRY(const Contact contact, co_await contact_of(call, body, call.name));
   auto answer = co_await edit_user(call, [&](User& user) {
-    if (switches) user.disabled = disabled;
+    user.disabled = disabled.value_or(user.disabled);
+    user.limited = limited.value_or(user.limited);
     contact.apply_to(user);
   });
-  if (answer && switches) CO_TRY(co_await update_smb_account(call, false));
+  if (answer && disabled.has_value()) CO_TRY(co_await update_smb_account(call, false));
   co_return answer;
 }
 
@@ -238,8 +277,24 @@ JsonTask show_user_policy(const ObjectCall& call) {
 }
 
 JsonTask set_user_policy(const ObjectCall& call) {
-  CO_TRY(const std::string text, policy_of(call.request, access::Policy::Kind::identity));
-  co_return co_await edit_user(call, [&](User& user) { user.policy = text; });
+  CO_TRY(const json body, parse_body(call.request, {"policy", "limited"}));
+  CO_TRY(const std::string text, policy_of(body, access::Policy::Kind::identity));
+  CO_TRY(const std::optional<bool> limited, switch_member(body, "limited"));
+  CO_TRY(auto warnings, co_await object::policy_warnings(call.store(), text, "", call.within()));
+  CO_TRY(json answer, co_await edit_user(call, [&](User& user) {
+           user.policy = text;
+           user.limited = limited.value_or(user.limited);
+         }));
+  answer["warnings"] = std::move(warnings);
+  answer["notices"] = json::array();
+  if (answer["limited"] == false) {
+    answer["notices"].push_back(fmt::format(
+        "user '{0}' is not limited to this policy: unless that denies it, the user can also create buckets, do "
+        "anything in those that it owns, and use what ACLs and bucket policies grant; to limit it, run: "
+        "cairn user update {0} --limited",
+        call.name));
+  }
+  co_return answer;
 }
 
 JsonTask delete_user_policy(const ObjectCall& call) {

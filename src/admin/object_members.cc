@@ -46,8 +46,7 @@ void QuotaChange::apply_to(object::Quota& quota) const {
   if (named.objects) quota.objects = *named.objects == 0 ? std::nullopt : named.objects;
 }
 
-Result<std::string> policy_of(const Request& request, access::Policy::Kind kind) {
-  TRY(const nlohmann::json body, parse_body(request, {"policy"}));
+Result<std::string> policy_of(const nlohmann::json& body, access::Policy::Kind kind) {
   TRY(std::string text, text_member(body, "policy", access::kMaxPolicyBytes));
   if (text.empty()) return Error(Errc::invalid_argument, "the policy is empty; give a JSON document as 'policy'");
   auto parsed = access::Policy::parse(text, kind);

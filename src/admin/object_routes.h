@@ -65,6 +65,7 @@ JsonTask create_webhook(const ObjectCall& call);
 JsonTask delete_webhook(const ObjectCall& call);
 
 // api_keys.cc
+Result<void> check_access_key(std::string_view key);
 // The administrator's, from the members "access_key", "secret_key" and "note". It is checked, and not yet stored.
 Result<object::ObjectStore::AccessKey> new_access_key(const Api::Context& context, const nlohmann::json& body);
 
@@ -81,8 +82,8 @@ struct QuotaChange {
   static Result<QuotaChange> parse(const Request& request);
   void apply_to(object::Quota& quota) const;
 };
-// The text of the request's policy, once it has been found valid.
-Result<std::string> policy_of(const Request& request, access::Policy::Kind kind);
+// The text of the member "policy", once it has been found valid.
+Result<std::string> policy_of(const nlohmann::json& body, access::Policy::Kind kind);
 // The store's not_found and already_exists, in words that name the resource. Other errors stay as they are.
 Error naming(std::string_view kind, std::string_view name, const Error& error);
 

@@ -6,6 +6,7 @@
 
 #include "admin/audit.h"
 #include "admin/testing/api_test_base.h"
+#include "control/pools.h"
 #include "object/store.h"
 
 namespace cairn::admin {
@@ -103,6 +104,26 @@ TEST_F(ObjectRoutesTest, AUserIsRemovedWithItsKeysOnceItOwnsNoBucket) {
   EXPECT_EQ(json::parse(call("DELETE", "/v1/users/alice").body)["deleted_keys"], json::array({"alice-key"}));
   EXPECT_TRUE(get("/v1/keys")["keys"].empty());
   EXPECT_EQ(outcome(call("DELETE", "/v1/users/alice")), "404 not_found");
+}
+
+TEST_F(ObjectRoutesTest, WhatAnEarlierReleaseWouldIgnoreWaitsForTheFormatStep) {
+  const std::pair<const char*, json> limits[] = {
+      {"/v1/users", {{"name", "bob"}, {"limited", true}}},
+      {"/v1/users/alice/update", {{"limited", true}}},
+      {"/v1/users/alice/policy", {{"policy", kUserPolicy}, {"limited", true}}},
+      {"/v1/keys", {{"policy", kUserPolicy}}}};
+  for (const auto& [path, body] : limits)
+    EXPECT_THAT(post(path, body).body, HasSubstr("cairn cluster upgrade")) << path;
+  EXPECT_EQ(get("/v1/users/alice")["has_policy"], false);
+  EXPECT_EQ(post("/v1/users", {{"name", "dave"}}).status, 201);
+  EXPECT_THAT(call("DELETE", "/v1/users/dave").body, HasSubstr("inherits"));
+
+  control::ClusterMap map = world_.client.map();
+  control::upgrade_format(map);
+  ++map.epoch;
+  world_.client.set_map(std::move(map));
+  for (const auto& [path, body] : limits) EXPECT_LT(post(path, body).status, 300) << path;
+  EXPECT_THAT(call("DELETE", "/v1/users/bob").body, Not(HasSubstr("inherits")));
 }
 
 TEST_F(ObjectRoutesTest, ANewUserDoesNotInheritTheBucketsOfItsName) {

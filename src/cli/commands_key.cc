@@ -2,8 +2,10 @@
 #include <fmt/format.h>
 
 #include <memory>
+#include <optional>
 
 #include "cli/commands.h"
+#include "cli/object_settings.h"
 
 namespace cairn::cli {
 namespace {
@@ -14,6 +16,7 @@ std::string rights_of_key(const json& key) {
   if (is_set(key, "restricted")) {
     return "This key is restricted: it has only the access that is public or that a Swift ACL grants to it.\n";
   }
+  if (!text_of(key, "policy").empty()) return "This key has only those of its user's rights that its policy allows.\n";
   if (text_of(key, "user") != "admin") return "";
   return "This key belongs to the administrator and can do everything in every bucket.\n"
          "For a key with fewer rights, run cairn user create NAME, or add --user NAME.\n";
@@ -22,10 +25,10 @@ std::string rights_of_key(const json& key) {
 }  // namespace
 
 std::string render_new_key(const json& answer, const Style& style) {
-  return fmt::format("user        {}\naccess key  {}\nsecret key  {}\n\n{}\n{}", text_of(answer, "user"),
-                     style(Tone::strong, text_of(answer, "access_key")),
-                     style(Tone::strong, text_of(answer, "secret_key")),
-                     style(Tone::faint, "The secret is shown only once."), rights_of_key(answer));
+  return fmt::format(
+      "user        {}\naccess key  {}\nsecret key  {}\n\n{}\n{}{}", text_of(answer, "user"),
+      style(Tone::strong, text_of(answer, "access_key")), style(Tone::strong, text_of(answer, "secret_key")),
+      style(Tone::faint, "The secret is shown only once."), rights_of_key(answer), warning_lines(answer, style));
 }
 
 std::string render_keys(const json& answer, const Style& style) {
@@ -33,7 +36,8 @@ std::string render_keys(const json& answer, const Style& style) {
   Table table({{"ACCESS KEY"}, {"USER"}, {"CREATED"}, {"NOTE"}});
   for (const auto& key : list_of(answer, "keys")) {
     table.add({{text_of(key, "access_key"), Tone::strong},
-               text_of(key, "user") + (is_set(key, "restricted") ? " (restricted)" : ""),
+               text_of(key, "user") + (is_set(key, "restricted") ? " (restricted)" : "") +
+                   (text_of(key, "policy").empty() ? "" : " (with a policy)"),
                local_time(static_cast<int64_t>(number_of(key, "created_unix_ns"))),
                text_of(key, "note")});
   }
@@ -58,6 +62,7 @@ void add_key_commands(CLI::App& app, Action& chosen) {
     std::string note;
     bool restricted = false;
     json user = json::object();
+    std::optional<std::string> policy_file;
   };
   const auto values = std::make_shared<Values>();
   auto* create = key->add_subcommand("create", "create an access key; the key and the secret are random unless given");
@@ -72,9 +77,19 @@ void add_key_commands(CLI::App& app, Action& chosen) {
       ->type_name("NAME");
   create->add_flag("--restricted", values->restricted,
                    "the key has none of the user's rights, only those that Swift ACLs grant to it");
+  create
+      ->add_option_function<std::string>(
+          "--policy", [values](const std::string& path) { values->policy_file = path; },
+          "the key has only those of the user's rights that this policy allows; - reads standard input")
+      ->type_name("FILE");
   create->callback([&chosen, values] {
-    chosen = [values](Session& s) {
+    chosen = [values](Session& s) -> std::expected<std::string, Failure> {
       json body = values->user;
+      if (values->policy_file) {
+        const auto policy = read_policy_file(*values->policy_file);
+        if (!policy) return policy;
+        body["policy"] = *policy;
+      }
       if (values->restricted) body["restricted"] = true;
       if (!values->access_key.empty()) body["access_key"] = values->access_key;
       if (!values->secret_key.empty()) body["secret_key"] = values->secret_key;

@@ -16,6 +16,7 @@ std::string user_path(std::string_view name) { return "/v1/users/" + percent_enc
 
 Table::Cell user_state(const json& user) {
   if (is_set(user, "disabled")) return {"disabled", Tone::warning};
+  if (is_set(user, "limited")) return {"limited"};
   return {is_set(user, "administrator") ? "administrator" : "enabled"};
 }
 
@@ -36,6 +37,14 @@ std::string smb_account_text(const json& account) {
 std::string render_user_state(const json& user, const Style&) {
   return fmt::format("user {} is {}\n", text_of(user, "user"),
                      is_set(user, "disabled") ? "disabled; no gateway accepts its keys or its password" : "enabled");
+}
+
+std::string render_removed_user(const json& answer, const Style& style) {
+  std::string out = fmt::format("deleted user {} and its access keys\n", text_of(answer, "deleted"));
+  for (const json& place : list_of(answer, "revoked")) {
+    if (place.is_string()) out += fmt::format("revoked its grants in {}\n", place.get_ref<const std::string&>());
+  }
+  return out + warning_lines(answer, style);
 }
 
 void add_contact_options(CLI::App& command, json& body) {
@@ -74,6 +83,7 @@ std::string render_user(const json& user, const Style& style) {
          labelled("buckets", joined_texts(list_of(user, "buckets"))) +
          labelled("SMB", smb_account_text(part_of(user, "smb"))) + usage_lines(user) +
          labelled("quota", quota_text(user)) +
+         labelled("limited", is_set(user, "limited") ? "yes, to what its policy allows" : "") +
          labelled("policy", is_set(user, "has_policy") ? "yes; see cairn user policy show " + name : "none");
 }
 
@@ -98,6 +108,7 @@ void add_user_commands(CLI::App& app, Action& chosen) {
 
   auto* create = add_named("create", "create a user and its first access key");
   add_contact_options(*create, *body);
+  add_limited_flag(*create, *body);
   add_member_option(*create, "--access-key", *body, "access_key", "the access key; default: a random one")
       ->type_name("KEY");
   add_member_option(*create, "--secret-key", *body, "secret_key",
@@ -112,12 +123,15 @@ void add_user_commands(CLI::App& app, Action& chosen) {
     chosen = [name](Session& s) { return show(s, s.client.get(user_path(*name)), &render_user); };
   });
 
-  auto* update = add_named("update", "change a user's display name or email address; an empty text removes one");
+  auto* update = add_named(
+      "update", "change whether a user is limited, its display name or its email address; an empty text removes one");
   add_contact_options(*update, *body);
+  add_limited_flag(*update, *body);
   update->callback([&chosen, name, body] {
     chosen = [name, body](Session& s) -> std::expected<std::string, Failure> {
       if (body->empty()) {
-        return std::unexpected(Failure{Exit::usage, "invalid_argument", "give --display-name, --email or both"});
+        return std::unexpected(
+            Failure{Exit::usage, "invalid_argument", "give --display-name, --email, --limited or --no-limited"});
       }
       return show(s, s.client.post(user_path(*name) + "/update", *body), [](const json& answer, const Style&) {
         return fmt::format("updated user {}\n", text_of(answer, "user"));
@@ -135,19 +149,16 @@ void add_user_commands(CLI::App& app, Action& chosen) {
   add_switch("disable", "refuse a user's requests on all gateways; its buckets and keys stay", true);
   add_switch("enable", "accept a disabled user's requests again", false);
 
-  add_named("remove", "remove a user that owns no buckets, with its keys, SMB password and uid")
+  add_named("remove", "remove a user that owns no buckets, with its keys, grants, SMB password and uid")
       ->callback([&chosen, name] {
-        chosen = [name](Session& s) {
-          return show(s, s.client.remove(user_path(*name)), [](const json& answer, const Style&) {
-            return fmt::format("deleted user {} and its access keys\n", text_of(answer, "deleted"));
-          });
-        };
+        chosen = [name](Session& s) { return show(s, s.client.remove(user_path(*name)), &render_removed_user); };
       });
 
   add_quota_command(*user, chosen);
   add_policy_commands(*user, chosen,
                       "A user's policy has no Principal. It can allow access to the buckets of others, and deny access "
-                      "to the user's own.\n\nExamples:\n  cairn user policy set alice policy.json\n"
+                      "to the user's own. A limited user has no other rights.\n\nExamples:\n  cairn user policy set "
+                      "alice policy.json --limited\n"
                       "  cairn user policy show alice | cairn user policy set bob -");
 }
 

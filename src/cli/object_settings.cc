@@ -68,12 +68,13 @@ std::expected<std::string, Failure> change_quota(const Session& session, const S
 }
 
 std::expected<std::string, Failure> upload_policy(const Session& session, const Subject& subject,
-                                                  const std::string& file) {
-  const auto text = read_text(file, kMaxPolicyFileBytes);
+                                                  const std::string& file, json body) {
+  const auto text = read_policy_file(file);
   if (!text) return text;
-  return show(
-      session, session.client.post(subject.path("policy"), {{"policy", *text}}),
-      [](const json& answer, const Style&) { return fmt::format("set the policy of {}\n", subject_of(answer)); });
+  body["policy"] = *text;
+  return show(session, session.client.post(subject.path("policy"), body), [](const json& answer, const Style& style) {
+    return fmt::format("set the policy of {}\n{}", subject_of(answer), warning_lines(answer, style));
+  });
 }
 
 std::expected<std::string, Failure> print_policy(const Session& session, const Subject& subject) {
@@ -114,6 +115,28 @@ std::string usage_lines(const json& owner) {
                                            format_size(number_of(uploads, "bytes"))));
   }
   return out;
+}
+
+std::string warning_lines(const json& answer, const Style& style) {
+  std::string out;
+  const auto add = [&](const char* list, const std::string& label) {
+    for (const json& line : list_of(answer, list)) {
+      if (line.is_string()) out += fmt::format("{} {}\n", label, printable(line.get_ref<const std::string&>()));
+    }
+  };
+  add("warnings", style(Tone::warning, "warning:"));
+  add("notices", "note:");
+  return out;
+}
+
+std::expected<std::string, Failure> read_policy_file(const std::string& path) {
+  return read_text(path, kMaxPolicyFileBytes);
+}
+
+void add_limited_flag(CLI::App& command, json& body) {
+  command.add_flag_function(
+      "--limited,!--no-limited", [&body](int64_t count) { body["limited"] = count > 0; },
+      "the user may do only what its policy allows, or has a user's usual rights besides");
 }
 
 std::string policy_text(std::string_view policy) {
@@ -160,15 +183,19 @@ void add_policy_commands(CLI::App& noun, Action& chosen, const char* footer) {
   const auto file = std::make_shared<std::string>();
   auto* set = subject->add_command(*policy, "set", "replace the policy with a JSON document in AWS's policy language");
   set->add_option("file", *file, "the document; - reads standard input")->required()->type_name("FILE");
-  set->callback(
-      [&chosen, subject, file] { chosen = [subject, file](Session& s) { return upload_policy(s, *subject, *file); }; });
+  const auto body = std::make_shared<json>(json::object());
+  if (subject->noun == "user") add_limited_flag(*set, *body);
+  set->callback([&chosen, subject, file, body] {
+    chosen = [subject, file, body](Session& s) { return upload_policy(s, *subject, *file, *body); };
+  });
   subject->add_command(*policy, "show", "print the policy")->callback([&chosen, subject] {
     chosen = [subject](Session& s) { return print_policy(s, *subject); };
   });
   subject->add_command(*policy, "remove", "remove the policy")->callback([&chosen, subject] {
     chosen = [subject](Session& s) {
       return show(s, s.client.remove(subject->path("policy")), [](const json& answer, const Style&) {
-        return fmt::format("{} has no policy now\n", subject_of(answer));
+        return fmt::format("{} has no policy now{}\n", subject_of(answer),
+                           is_set(answer, "limited") ? ", and can do nothing because it is limited" : "");
       });
     };
   });

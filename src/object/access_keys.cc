@@ -1,6 +1,7 @@
 #include "object/access_keys.h"
 
 #include "kv/prefix_store.h"
+#include "object/accounts/directory.h"
 #include "object/commit.h"
 #include "object/keys.h"
 #include "object/records.h"
@@ -18,6 +19,10 @@ constexpr size_t kMaxAccessKey = 256;
 Task<Result<void>> AccessKeys::put(ObjectStore::AccessKey key, CallContext context) {
   if (key.access_key.empty() || key.access_key.size() > kMaxAccessKey) {
     co_return Error(Errc::invalid_argument, "an access key must have 1 to 256 bytes");
+  }
+  if (!key.policy.empty()) {
+    CO_TRY(check_can_limit(core_, "a policy on an access key"));
+    CO_TRY(access::Policy::parse(key.policy, access::Policy::Kind::identity));
   }
   Commit commit;
   commit.require_absent(Guard::record, keys::access_key(key.access_key));

@@ -59,6 +59,7 @@ struct Attributes {
   std::optional<bool> legal_hold{};
   int64_t delete_at_unix_s = 0;  // from then on it is no longer the current version; 0: never
   Link link{};
+  uint64_t owner_incarnation = 0;  // see access::Grant
 };
 
 struct Encryption {

@@ -333,6 +333,8 @@ class ObjectStore {
     std::string user{access::kAdministrator};
     Id128 user_id{};          // so that a later user of the same name doesn't inherit the key
     bool restricted = false;  // see access::Principal
+    std::string policy{};     // limits the key to a part of its user's rights; needs cluster format 3
+    std::shared_ptr<const access::Policy> parsed_policy{};  // derived when the key is read
   };
   virtual Task<Result<void>> put_access_key(AccessKey key, CallContext context) = 0;  // already_exists
   virtual Task<Result<AccessKey>> get_access_key(std::string access_key, CallContext context) = 0;

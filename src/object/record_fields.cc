@@ -23,6 +23,7 @@ void set_acl(proto::Acl& out, const access::Acl& acl) {
     proto::Acl::Grant& stored = *out.add_grants();
     stored.set_grantee(std::to_underlying(grant.grantee));
     stored.set_user(grant.user);
+    stored.set_incarnation(grant.incarnation);
     stored.set_permission(std::to_underlying(grant.permission));
   }
 }
@@ -34,6 +35,7 @@ Result<access::Acl> get_acl(const proto::Acl& in) {
     TRY(grant.grantee, get_enum(stored.grantee(), access::Grant::Grantee::authenticated_users));
     TRY(grant.permission, get_enum(stored.permission(), access::Permission::full_control));
     grant.user = stored.user();
+    grant.incarnation = stored.incarnation();
   }
   return acl;
 }
@@ -68,6 +70,7 @@ void set_attributes(proto::Attributes& out, const Attributes& attributes) {
   set_pairs(*out.mutable_user_metadata(), attributes.user_metadata);
   if (!is_extended(attributes)) return;
   out.set_owner(attributes.owner);
+  out.set_owner_incarnation(attributes.owner_incarnation);
   if (attributes.acl) set_acl(*out.mutable_acl(), *attributes.acl);
   set_pairs(*out.mutable_tags(), attributes.tags);
   out.set_retention_mode(std::to_underlying(attributes.retention.mode));
@@ -90,7 +93,8 @@ Result<Attributes> get_attributes(const proto::Attributes& in) {
                  .user_metadata = get_pairs(in.user_metadata()),
                  .owner = in.owner(),
                  .tags = get_pairs(in.tags()),
-                 .delete_at_unix_s = in.delete_at_unix_s()};
+                 .delete_at_unix_s = in.delete_at_unix_s(),
+                 .owner_incarnation = in.owner_incarnation()};
   if (in.has_acl()) {
     TRY(out.acl, get_acl(in.acl()));
   }

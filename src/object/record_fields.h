@@ -32,6 +32,8 @@ enum class RecordType : uint8_t {
 inline constexpr uint8_t kRecordVersion = 1;
 // Of a record with fields that the first release would ignore, such as an owner, a lock or an encryption key.
 inline constexpr uint8_t kExtendedVersion = 3;
+// Of a limited user, and of an access key with a policy. Earlier releases would ignore the limit.
+inline constexpr uint8_t kLimitedVersion = 4;
 
 inline std::string seal(RecordType type, const google::protobuf::MessageLite& message,
                         uint8_t version = kRecordVersion) {

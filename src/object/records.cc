@@ -381,19 +381,28 @@ std::string encode_access_key(const ObjectStore::AccessKey& key) {
   if (key.user != access::kAdministrator) message.set_user(key.user);
   if (!key.user_id.is_zero()) message.set_user_id(std::string(view(key.user_id)));
   message.set_restricted(key.restricted);
+  message.set_policy(key.policy);
+  if (!key.policy.empty()) return seal(Type::access_key, message, kLimitedVersion);
   return seal(Type::access_key, message, message.user().empty() && !key.restricted ? kRecordVersion : kExtendedVersion);
 }
 
 Result<ObjectStore::AccessKey> decode_access_key(std::string_view bytes) {
-  TRY(const auto message, unseal<proto::AccessKey>(Type::access_key, "access key record", bytes, kExtendedVersion));
+  TRY(const auto message, unseal<proto::AccessKey>(Type::access_key, "access key record", bytes, kLimitedVersion));
   TRY(const Id128 user_id, parse_id<Id128>(message.user_id(), "access key record"));
+  std::shared_ptr<const access::Policy> parsed_policy;
+  if (!message.policy().empty()) {
+    TRY(access::Policy policy, access::Policy::parse(message.policy(), access::Policy::Kind::identity));
+    parsed_policy = std::make_shared<access::Policy>(std::move(policy));
+  }
   return ObjectStore::AccessKey{.access_key = message.access_key(),
                                 .secret_key = message.secret_key(),
                                 .created_unix_ns = message.created_unix_ns(),
                                 .note = message.note(),
                                 .user = message.user().empty() ? std::string(access::kAdministrator) : message.user(),
                                 .user_id = user_id,
-                                .restricted = message.restricted()};
+                                .restricted = message.restricted(),
+                                .policy = message.policy(),
+                                .parsed_policy = std::move(parsed_policy)};
 }
 
 std::string encode_session_counter(uint32_t last) {

@@ -14,6 +14,8 @@ Task<Result<access::Principal>> principal_of_user(object::ObjectStore& store, st
   if (!found) co_return found.error();
   if ((*found)->disabled) co_return Error(Errc::permission_denied, "disabled");
   principal.policy = (*found)->parsed_policy;
+  principal.limited = (*found)->limited;
+  principal.incarnation = (*found)->incarnation;
   co_return principal;
 }
 
@@ -21,6 +23,7 @@ Task<Result<access::Principal>> principal_of_key(object::ObjectStore& store, con
                                                  object::CallContext context) {
   CO_TRY(access::Principal principal, co_await principal_of_user(store, key.user, key.user_id, context));
   principal.restricted = key.restricted;
+  principal.key_policy = key.parsed_policy;
   principal.groups.push_back(key.user + ":" + key.access_key);
   co_return principal;
 }
@@ -42,7 +45,10 @@ access::Decision Requester::decide(access::Action action, const object::Bucket& 
   access::ObjectRules rules;
   if (object != nullptr) {
     const object::Attributes& attributes = object->attributes;
-    rules = {.owner = attributes.owner, .acl = attributes.acl ? &*attributes.acl : nullptr, .tags = &attributes.tags};
+    rules = {.owner = attributes.owner,
+             .acl = attributes.acl ? &*attributes.acl : nullptr,
+             .tags = &attributes.tags,
+             .owner_incarnation = attributes.owner_incarnation};
   }
   const access::Resource resource{.account = bucket.info.user,
                                   .bucket_name = bucket.info.name,

@@ -24,8 +24,8 @@ std::string owner_of_new_object(const Call& call) {
   const bool hands_over = ownership == access::Ownership::bucket_owner_enforced ||
                           (ownership == access::Ownership::bucket_owner_preferred &&
                            call.headers().value("x-amz-acl") == "bucket-owner-full-control");
-  const bool owns =
-      !hands_over && !principal.policy && !principal.restricted && principal.user != access::kAdministrator;
+  const bool owns = !hands_over && !principal.policy && !principal.key_policy && !principal.restricted &&
+                    principal.user != access::kAdministrator;
   return owns && principal.user != call.bucket_state->info.user ? principal.user : std::string();
 }
 
@@ -135,6 +135,7 @@ Task<S3Result<object::EncryptionChoice>> read_new_object(Call& call, object::Att
   CO_TRY(attributes.tags, call.body_tags ? S3Result<object::Tags>(*call.body_tags)
                                          : parse_tagging_header(call.headers().value("x-amz-tagging")));
   attributes.owner = owner_of_new_object(call);
+  attributes.owner_incarnation = attributes.owner.empty() ? 0 : call.requester.principal().incarnation;
   const std::string& bucket_owner = call.bucket_state->info.user;
   CO_TRY(attributes.acl,
          co_await acl_of_headers(call, attributes.owner.empty() ? bucket_owner : attributes.owner, bucket_owner));
@@ -142,7 +143,8 @@ Task<S3Result<object::EncryptionChoice>> read_new_object(Call& call, object::Att
   if (call.config().ownership == access::Ownership::bucket_owner_enforced) attributes.acl.reset();
   if (attributes.tags.empty() && !attributes.acl) co_return encryption;
   // An anonymous writer owns nothing, and may set what the bucket's ACL lets it overwrite anyway.
-  const object::ObjectInfo future{.attributes = {.owner = attributes.owner}};
+  const object::ObjectInfo future{
+      .attributes = {.owner = attributes.owner, .owner_incarnation = attributes.owner_incarnation}};
   const auto check = [&](Action action) {
     const bool by_acl = call.user().empty() && !call.bucket_state->rules.policy;
     return by_acl ? S3Result<void>() : authorize(call, action, &future);

@@ -12,6 +12,7 @@
 #include "gateway/s3/put_operations.h"
 #include "gateway/s3/xml_response.h"
 #include "gateway/s3/xml_writer.h"
+#include "object/accounts/policy_warnings.h"
 
 namespace cairn::s3 {
 namespace {
@@ -68,6 +69,13 @@ EditTask set_policy(Call& call, std::string body) {
     co_return S3Error(Code::MalformedPolicy, fits.error().message());
   if (http::equals_ignoring_case(call.headers().value("x-amz-confirm-remove-self-bucket-access"), "true")) {
     co_return S3Error(Code::NotImplemented, "A bucket's owner always keeps the right to change its policy.");
+  }
+  const auto warnings = co_await object::policy_warnings(call.store(), body, call.bucket, call.context());
+  if (!warnings) co_return to_s3_error(warnings.error());
+  // S3's response has no place for them, and few clients show headers.
+  for (const std::string& warning : *warnings) {
+    call.response.set_header("x-cairn-warning", warning);
+    LOG(warn, "s3: the policy sent for bucket {}: {}", call.bucket, warning);
   }
   co_return ConfigEdit(
       [text = std::move(body), is_public = policy->is_public()](BucketConfig& config) -> S3Result<void> {

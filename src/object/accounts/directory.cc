@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "control/cluster_map.h"
 #include "kv/prefix_store.h"
 #include "object/commit.h"
 #include "object/keys.h"
@@ -39,6 +40,8 @@ Result<void> derive(User& user) {
 
 Result<std::string> encode_user(User& user) {
   TRY(derive(user));
+  if (user.name == access::kAdministrator && user.limited)
+    return Error(Errc::invalid_argument, "the built-in administrator can't be limited");
   if (user.name == access::kAdministrator && (user.disabled || !user.policy.empty() || user.quota.is_set())) {
     return Error(Errc::invalid_argument,
                  "the built-in administrator can't be disabled, and has no policy and no quota");
@@ -53,13 +56,15 @@ Result<std::string> encode_user(User& user) {
   message.set_policy(user.policy);
   set_quota(*message.mutable_quota(), user.quota);
   set_pairs(*message.mutable_account_headers(), user.account_headers);
-  return seal(RecordType::user, message);
+  message.set_limited(user.limited);
+  message.set_incarnation(user.incarnation);
+  return seal(RecordType::user, message, user.limited ? kLimitedVersion : kRecordVersion);
 }
 
 // Empty: the administrator, as long as nothing has been set on it.
 Result<User> decode_user(std::string_view bytes) {
   if (bytes.empty()) return User{.name = std::string(access::kAdministrator)};
-  TRY(const auto in, unseal<proto::User>(RecordType::user, "user record", bytes));
+  TRY(const auto in, unseal<proto::User>(RecordType::user, "user record", bytes, kLimitedVersion));
   TRY(const Id128 id, control::parse_id(in.id(), "user record"));
   User user{id,
             in.name(),
@@ -69,7 +74,9 @@ Result<User> decode_user(std::string_view bytes) {
             in.disabled(),
             in.policy(),
             get_quota(in.quota()),
-            get_pairs(in.account_headers())};
+            get_pairs(in.account_headers()),
+            in.limited(),
+            in.incarnation()};
   TRY(derive(user));
   return user;
 }
@@ -93,6 +100,11 @@ Result<void> check_directory_name(std::string_view what, std::string_view name) 
       fmt::format(
           "the name of {} has 1 to {} letters, digits and characters of -_.@+=, and begins with a letter or a digit",
           what, kMaxDirectoryName));
+}
+
+Result<void> check_can_limit(const Core& core, std::string_view what) {
+  if (core.client.map().format >= control::kRecoveryFormat) return {};
+  return Error(Errc::condition_failed, fmt::format("{} needs cluster format 3: run 'cairn cluster upgrade'", what));
 }
 
 Task<Result<Directory::Cached*>> Directory::read(std::string key, CallContext context) {
@@ -176,6 +188,9 @@ Task<Result<User>> Directory::add_user(User user, CallContext context) {
   CO_TRY(check_directory_name("a user", user.name));
   user.id = Id128::random(core_.loop.rng());
   user.created_unix_ns = core_.wall.unix_ns();
+  // Earlier releases would write grants without it, which would then not apply.
+  user.incarnation = core_.client.map().format >= control::kRecoveryFormat ? core_.loop.rng().next() | 1 : 0;
+  if (user.limited) CO_TRY(can_limit("a limited user"));
   if (user.name == access::kAdministrator) co_return Error(Errc::already_exists, "user");
   CO_TRY(std::string bytes, encode_user(user));
   CO_TRY(const bool added, co_await swap(user_key(user.name), std::nullopt, std::move(bytes), context));
@@ -192,6 +207,7 @@ Task<Result<User>> Directory::update_user(std::string name, std::function<Result
     std::optional<std::string> before = found->bytes.empty() ? std::nullopt : std::optional(found->bytes);
     CO_TRY(User user, decode_user(found->bytes));
     CO_TRY(edit(user));
+    if (user.limited) CO_TRY(can_limit("a limited user"));
     CO_TRY(std::string after, encode_user(user));
     CO_TRY(const bool swapped, co_await swap(user_key(name), std::move(before), std::move(after), context));
     if (swapped) co_return user;

@@ -28,6 +28,10 @@ struct User {
   std::string policy{};
   Quota quota{};
   std::map<std::string, std::string> account_headers{};  // Swift's, in lower case
+  bool limited = false;                                  // see access::Principal; needs cluster format 3
+  // Tells it from earlier users of its name in ACLs and as an object's owner. 0: it was created before cluster
+  // format 3.
+  uint64_t incarnation = 0;
 
   // Derived from the above when the user is read.
   std::shared_ptr<const access::Policy> parsed_policy{};
@@ -47,14 +51,20 @@ enum class SecretKind : uint8_t { encryption_key, webhook };
 // Of users, keys and webhooks: 1 to 64 letters, digits and "-_.@+=". Errors: invalid_argument.
 Result<void> check_directory_name(std::string_view what, std::string_view name);
 
+// Until the format step, a node of an earlier release may serve requests. Errors: condition_failed, which names `what`.
+Result<void> check_can_limit(const Core& core, std::string_view what);
+
 class Directory {
  public:
   explicit Directory(Core& core) : core_(core) {}
 
+  // As check_can_limit().
+  Result<void> can_limit(std::string_view what) const { return check_can_limit(core_, what); }
+
   // The administrator always exists. Errors: not_found "user".
   Task<Result<UserPtr>> find_user(std::string name, CallContext context);
   Task<Result<std::vector<User>>> list_users(CallContext context);
-  // Gives it an id and a time. Errors: already_exists, invalid_argument.
+  // Gives it an id, an incarnation and a time. Errors: already_exists, invalid_argument.
   Task<Result<User>> add_user(User user, CallContext context);
   // Atomically; `edit` may be called more than once. Errors: its own, not_found "user", invalid_argument.
   Task<Result<User>> update_user(std::string name, std::function<Result<void>(User&)> edit, CallContext context);

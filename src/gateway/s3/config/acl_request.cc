@@ -98,15 +98,28 @@ Task<S3Result<Acl>> resolve_grants(Call& call, Grants grants) {
   for (auto& [grant, by_email] : grants) {
     if (by_email) {
       CO_TRY(grant.user, co_await user_by_email(call, grant.user));
-    } else if (!grant.is_public() && grant.user != access::kAdministrator) {
+    }
+    if (!grant.is_public() && grant.user != access::kAdministrator) {
       const auto user = co_await call.store().directory().find_user(grant.user, call.context());
       if (user.code() == Errc::not_found)
         co_return S3Error(Code::InvalidArgument, "There is no user '" + grant.user + "'.");
       if (!user) co_return to_s3_error(user.error());
+      grant.incarnation = (*user)->incarnation;
     }
     acl.push_back(std::move(grant));
   }
   co_return acl;
+}
+
+// The grant of a canned ACL to the bucket's owner outlasts its ownership. That to an object's owner needs no
+// incarnation: it adds nothing to the ownership, and the name may have passed to another user.
+Task<S3Result<void>> bind_bucket_owner(Call& call, Acl& acl, std::string bucket_owner) {
+  const auto grant = std::ranges::find(acl, bucket_owner, &Grant::user);
+  if (grant == acl.end() || bucket_owner == access::kAdministrator) co_return S3Result<void>();
+  const auto user = co_await call.store().directory().find_user(bucket_owner, call.context());
+  if (!user && user.code() != Errc::not_found) co_return to_s3_error(user.error());
+  if (user) grant->incarnation = (*user)->incarnation;
+  co_return S3Result<void>();
 }
 
 std::optional<Acl> unless_private(Acl acl, const std::string& owner) {
@@ -153,6 +166,7 @@ Task<S3Result<std::optional<Acl>>> acl_of_headers(Call& call, std::string owner,
     co_return S3Error(Code::InvalidRequest, "Give either x-amz-acl or x-amz-grant headers.");
   CO_TRY(Acl acl,
          canned.empty() ? co_await resolve_grants(call, std::move(grants)) : canned_acl(canned, owner, bucket_owner));
+  if (!canned.empty() && canned != "private") CO_TRY(co_await bind_bucket_owner(call, acl, bucket_owner));
   co_return unless_private(std::move(acl), owner);
 }
 

@@ -63,7 +63,8 @@ Task<Outcome<object::ObjectInfo>> finish_write(Call& call, NewObject object, obj
 
 Answer authorize_link(Call& call, const object::Bucket& bucket, const object::Link& link) {
   const access::Principal& principal = call.requester.principal();
-  const bool is_guest = principal.user != bucket.info.user || principal.restricted;
+  const bool is_guest =
+      principal.user != bucket.info.user || principal.restricted || principal.limited || principal.key_policy;
   const bool names_target =
       link.kind == object::Link::Kind::symlink || link.kind == object::Link::Kind::dynamic_segments;
   if (!is_guest || !names_target) co_return Outcome<void>();
@@ -74,7 +75,8 @@ Answer authorize_link(Call& call, const object::Bucket& bucket, const object::Li
   const auto target = co_await call.requester.find_container(account, container);
   if (!target && target.code() != Errc::not_found) co_return call.failure(target.error());
   // A policy may deny single keys under the prefix, also ones that don't exist yet.
-  const bool has_policy = principal.policy || principal.session_policy || (target && (*target)->rules.policy);
+  const bool has_policy =
+      principal.policy || principal.session_policy || principal.key_policy || (target && (*target)->rules.policy);
   if (link.kind == object::Link::Kind::dynamic_segments && has_policy)
     co_return Failure{
         403, "Where a policy applies, only the container's owner can write a dynamic large object. Use a static one."};
