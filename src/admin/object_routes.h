@@ -64,6 +64,13 @@ JsonTask list_webhooks(const ObjectCall& call);
 JsonTask create_webhook(const ObjectCall& call);
 JsonTask delete_webhook(const ObjectCall& call);
 
+// api_migration.cc
+JsonTask migrate_minio_user(const ObjectCall& call);
+JsonTask migrate_minio_key(const ObjectCall& call);
+
+// api_migration_buckets.cc
+JsonTask migrate_minio_bucket(const ObjectCall& call);
+
 // api_keys.cc
 Result<void> check_access_key(std::string_view key);
 // The administrator's, from the members "access_key", "secret_key" and "note". It is checked, and not yet stored.

@@ -111,7 +111,8 @@ TEST_F(ObjectRoutesTest, WhatAnEarlierReleaseWouldIgnoreWaitsForTheFormatStep) {
       {"/v1/users", {{"name", "bob"}, {"limited", true}}},
       {"/v1/users/alice/update", {{"limited", true}}},
       {"/v1/users/alice/policy", {{"policy", kUserPolicy}, {"limited", true}}},
-      {"/v1/keys", {{"policy", kUserPolicy}}}};
+      {"/v1/keys", {{"policy", kUserPolicy}}},
+      {"/v1/migrate/minio/user", {{"name", "carol"}, {"secret_key", "long enough"}, {"dry_run", true}}}};
   for (const auto& [path, body] : limits)
     EXPECT_THAT(post(path, body).body, HasSubstr("cairn cluster upgrade")) << path;
   EXPECT_EQ(get("/v1/users/alice")["has_policy"], false);

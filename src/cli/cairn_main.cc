@@ -14,6 +14,7 @@
 #include "cli/command_words.h"
 #include "cli/commands.h"
 #include "cli/file_systems.h"
+#include "cli/migration/command.h"
 #include "cli/node_program.h"
 #include "cli/pools.h"
 #include "cli/shares.h"
@@ -78,9 +79,9 @@ int run(int argc, char** argv) {
                  "data directory of the node, for its token and address (CAIRN_DATA, ./run, /var/lib/cairn)")
       ->type_name("DIR");
   app.add_flag("--json", json, "print the response as JSON");
-  app.add_flag(
-      "-y,--yes", yes,
-      "don't ask before destroying an encryption key, a file system, or data that a connected host may be using");
+  app.add_flag("-y,--yes", yes,
+               "don't ask before destroying an encryption key, a file system, or data that a connected host may be "
+               "using, or before a migration that replaces or leaves out something");
   app.add_option("--timeout", timeout_text, "how long to wait for a response (60s)")->type_name("TIME");
 
   const auto locate = [&options] { return find_target(with_environment(options, &environment)); };
@@ -94,6 +95,7 @@ int run(int argc, char** argv) {
   add_key_commands(app, chosen);
   add_kms_commands(app, chosen);
   add_webhook_commands(app, chosen);
+  add_migrate_commands(app, chosen);
   add_device_commands(app, chosen);
   add_pool_commands(app, chosen);
   add_volume_commands(app, chosen);

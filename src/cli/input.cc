@@ -12,15 +12,12 @@
 #include "base/typed_text.h"
 
 namespace cairn::cli {
-namespace {
 
 bool is_utf8_text(const std::string& text) {
   using Handler = nlohmann::json::error_handler_t;
   const nlohmann::json value = text;
   return value.dump(-1, ' ', false, Handler::ignore) == value.dump(-1, ' ', false, Handler::replace);
 }
-
-}  // namespace
 
 std::expected<std::string, Failure> read_text(const std::string& path, size_t max_bytes) {
   const bool is_stdin = path == "-";

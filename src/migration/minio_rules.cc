@@ -1,0 +1,130 @@
+#include "migration/minio_rules.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "gateway/s3/config/documents.h"
+#include "gateway/s3/xml_request.h"
+#include "gateway/s3/xml_writer.h"
+#include "object/background/events.h"
+
+namespace cairn::migration {
+namespace {
+
+using s3::XmlElement;
+
+void write_element(s3::XmlWriter& xml, const XmlElement& element) {
+  if (element.children.empty()) return xml.element(element.name, element.text);
+  xml.open(element.name);
+  for (const XmlElement& child : element.children) write_element(xml, child);
+  xml.close();
+}
+
+std::string document_of(std::string_view root, const std::vector<XmlElement>& rules) {
+  s3::XmlWriter xml(root);
+  for (const XmlElement& rule : rules) write_element(xml, rule);
+  return std::move(xml).finish();
+}
+
+bool erase_children(XmlElement& element, std::string_view name) {
+  return std::erase_if(element.children, [&](const XmlElement& child) { return child.name == name; }) > 0;
+}
+
+// Leaving any of these out only keeps data for longer. False: no action is left.
+bool keep_supported_actions(XmlElement& rule, std::string_view title, Findings& findings) {
+  for (const char* const action : {"Transition", "NoncurrentVersionTransition", "DelMarkerExpiration"}) {
+    if (erase_children(rule, action)) findings.omit(fmt::format("{}: {} is not supported", title, action));
+  }
+  for (XmlElement& action : rule.children) {
+    if (action.word("ExpiredObjectAllVersions") == "true")
+      findings.omit(
+          fmt::format("{}: ExpiredObjectAllVersions is not supported; only the current version expires", title));
+    erase_children(action, "ExpiredObjectAllVersions");
+  }
+  const auto is_action = [](const XmlElement& child) {
+    return child.name.ends_with("Expiration") || child.name == "AbortIncompleteMultipartUpload";
+  };
+  std::erase_if(rule.children, [&](const XmlElement& child) { return is_action(child) && child.children.empty(); });
+  return std::ranges::any_of(rule.children, is_action);
+}
+
+// False: no event is left.
+bool keep_supported_events(XmlElement& rule, std::string_view title, Findings& findings) {
+  for (XmlElement& event : rule.children) {
+    if (event.name != "Event" || object::is_event_pattern(event.text)) continue;
+    if (event.text == "s3:ObjectCreated:PutTagging" || event.text == "s3:ObjectCreated:DeleteTagging") {
+      event.text = event.text.contains("Put") ? "s3:ObjectTagging:Put" : "s3:ObjectTagging:Delete";
+      findings.note(fmt::format("{}: a change of tags is the event {} here", title, event.text));
+    } else {
+      findings.omit(fmt::format("{}: the event {} is not supported", title, event.text));
+      event.name.clear();
+    }
+  }
+  erase_children(rule, "");
+  return rule.find("Event") != nullptr;
+}
+
+// False: the destination is not there.
+bool keep_destination(XmlElement& rule, std::string_view title, const std::set<std::string>& webhooks,
+                      Findings& findings) {
+  constexpr std::string_view kType = ":webhook";
+  const auto queue = std::ranges::find(rule.children, "Queue", &XmlElement::name);
+  if (queue == rule.children.end() || !queue->text.ends_with(kType)) {
+    findings.omit(fmt::format("{}: events can go only to webhooks", title));
+    return false;
+  }
+  std::string stem = queue->text.substr(0, queue->text.size() - kType.size());
+  // MinIO calls the target without a name "_", which no webhook can be called.
+  if (stem.ends_with(":_")) stem.replace(stem.size() - 1, 1, "default");
+  const std::string name = stem.substr(stem.rfind(':') + 1);
+  queue->text = stem.append(kType);
+  if (webhooks.contains(name)) return true;
+  findings.omit(
+      fmt::format("{}: the export lacks the webhook's URL; after copying the objects, run 'cairn webhook "
+                  "create {} URL' and migrate again",
+                  title, name));
+  return false;
+}
+
+}  // namespace
+
+s3::S3Result<std::vector<object::LifecycleRule>> lifecycle_of_minio(std::string_view document, Findings& findings) {
+  TRY(XmlElement root, s3::parse_xml(document, "LifecycleConfiguration"));
+  erase_children(root, "ExpiryUpdatedAt");
+  TRY(root.allow({}, {"Rule"}));
+  std::vector<XmlElement> kept;
+  for (XmlElement& rule : root.children) {
+    const std::string title = fmt::format("lifecycle rule '{}'", rule.word("ID").value_or(""));
+    if (!keep_supported_actions(rule, title, findings)) continue;
+    if (const auto parsed = s3::parse_lifecycle(document_of(root.name, {rule})); !parsed) {
+      findings.omit(fmt::format("{}: {}", title, parsed.error().message()));
+    } else {
+      kept.push_back(std::move(rule));
+    }
+  }
+  if (kept.empty()) return std::vector<object::LifecycleRule>();
+  return s3::parse_lifecycle(document_of(root.name, kept));
+}
+
+s3::S3Result<std::vector<object::NotificationRule>> notifications_of_minio(std::string_view document,
+                                                                           const std::set<std::string>& webhooks,
+                                                                           Findings& findings) {
+  TRY(XmlElement root, s3::parse_xml(document, "NotificationConfiguration"));
+  std::vector<XmlElement> kept;
+  for (XmlElement& rule : root.children) {
+    const std::string title = fmt::format("notifications to {}", rule.word("Queue").value_or(rule.name));
+    if (!keep_supported_events(rule, title, findings) || !keep_destination(rule, title, webhooks, findings)) continue;
+    if (const auto parsed = s3::parse_notifications(document_of(root.name, {rule})); !parsed) {
+      findings.omit(fmt::format("{}: {}", title, parsed.error().message()));
+    } else if (kept.size() == s3::kMaxNotificationRules) {
+      findings.omit(fmt::format("{}: a bucket has at most {} rules", title, s3::kMaxNotificationRules));
+    } else {
+      kept.push_back(std::move(rule));
+    }
+  }
+  return s3::parse_notifications(document_of(root.name, kept));
+}
+
+}  // namespace cairn::migration

@@ -1,0 +1,178 @@
+#!/usr/bin/env python3
+"""`cairn migrate minio`, with archives that the test writes in MinIO's format. test_migrate_real.py has real ones."""
+
+import json
+import pathlib
+import sys
+import warnings
+import zipfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import suite, tenants  # noqa: E402
+from cairntest.tenants import User, answer, policy, statement  # noqa: E402
+
+SECRET = "the secret of a test"
+
+
+def document(*statements):
+    return json.loads(policy(*statements))
+
+
+def account(parent, own_policy=None, **more):
+    return {"parent": parent, "secretKey": SECRET, "status": "on", "sessionPolicy": own_policy,
+            "claims": {"sa-policy": "embedded-policy" if own_policy else "inherited-policy"},
+            "expiration": "1970-01-01T00:00:00Z", **more}
+
+
+def iam_files(rights, accounts=None, **more):
+    """`rights`: the statements of each user."""
+    files = {"users": {name: {"secretKey": SECRET, "status": "enabled"} for name in rights},
+             "policies": {name: document(*statements) for name, statements in rights.items() if statements},
+             "user_mappings": {name: {"policy": name} for name, statements in rights.items() if statements},
+             "svcaccts": accounts or {}, "groups": {}, "group_mappings": {}, **more}
+    return {f"iam-assets/{name}.json": json.dumps(content) for name, content in files.items()}
+
+
+class Migrate(tenants.TenantTest):
+    def archive(self, files, name="export.zip"):
+        with zipfile.ZipFile(self.tmp / name, "w", zipfile.ZIP_DEFLATED) as out, warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # of a name that is given twice
+            for path, content in files.items() if isinstance(files, dict) else files:
+                out.writestr(path, content)
+        return self.tmp / name
+
+    def migrate(self, files, *options):
+        """The items of the result, by name."""
+        return {item["name"]: item
+                for item in answer(self.node, "migrate", "minio", self.archive(files), *options)["items"]}
+
+    def key(self, name, secret=SECRET):
+        user = User(self.node.endpoint(), name, name, secret)
+        self.addCleanup(user.drop)
+        return user
+
+    def status(self, name, method, key=None, **query):
+        return self.key(name).request(method, self.bucket, key, list(query.items())).status
+
+    def test_policies_keep_their_meaning(self):
+        everything = statement("Allow", "s3:*", f"{self.bucket}/*")
+        self.owner.set_versioning(self.bucket)
+        version = self.owner.put(self.bucket, "k", b"x").headers["x-amz-version-id"]
+        self.migrate(iam_files({
+            "star": [everything], "reader": [statement("Allow", "s3:GetObject", "*")], "idle": [],
+            "blind": [everything, statement("Deny", ["s3:GetObject", "s3:DeleteObject"], f"{self.bucket}/*")],
+            "admin": [statement("Allow", "s3:PutObject", self.bucket + "/${aws:username}/*")],
+            "keeper": [{"Effect": "Allow", "NotAction": ["s3:DeleteObject"], "Resource": ["arn:aws:s3:::*"]}],
+            "eve@example.org": [everything]}))
+        self.assertEqual([self.status("keeper", method, "k", versionId=version) for method in ("GET", "DELETE")],
+                         [200, 403])
+        self.assertEqual([self.status(name, "GET") for name in ("star", "eve@example.org", "reader", "idle")],
+                         [200, 200, 403, 403])
+        self.assertEqual([self.status(name, "GET", "k", versionId=version) for name in ("reader", "blind")], [200, 403])
+        self.assertEqual(self.status("blind", "DELETE", "k", versionId=version), 403)
+        self.assertEqual([self.key(name).request("PUT", "mine").status for name in ("reader", "idle")], [403, 403])
+        self.assertEqual([self.status("admin", "PUT", key) for key in ("admin/k", "minio-admin/k")], [200, 403])
+        self.assertEqual([name.text for name in self.key("star").ok("GET").xml.iter("Name")], [self.bucket])
+
+    def test_what_cannot_be_taken_never_widens_access_and_needs_consent(self):
+        in_group = {"StringEquals": {"aws:groups": ["g"]}}
+        files = iam_files(
+            {"doubt": [statement("Allow", "s3:ListBucket", "*", Condition=in_group),
+                       statement("Allow", "s3:PutObject", ["*/open", "*/shut", "*/${jwt:sub}"]),
+                       statement("Deny", "s3:PutObject", "*/shut", Condition=in_group),
+                       {"Effect": "Allow", "Action": ["admin:*"]}],
+             "bad\x1b[2Jname": [], self.owner.name: []},
+            {"of-foreign": account(self.owner.name), "of-root": account("root")},
+            stsuser_mappings={"uid=x": {"policy": "readonly"}})
+        refused = self.node.cli("migrate", "minio", self.archive(files))
+        self.assertEqual(refused.returncode, 2, refused.stderr)
+        for part in ("this Allow is left out", "without that condition", "${jwt:sub}", "admin:*", r"bad\x1b[2Jname",
+                     "with other keys", "--root-user root", "LDAP"):
+            self.assertIn(part, refused.stdout)
+        self.assertNotIn("\x1b", refused.stdout)
+        self.assertEqual(self.migrate(files, "--dry-run", "--yes")["doubt"]["change"], "create")
+        self.assertEqual(self.node.cli("user", "show", "doubt").returncode, 4)
+
+        items = self.migrate(files, "--yes")
+        self.assertEqual([name for name, item in items.items() if item["change"] != "skip"], ["doubt"])
+        self.assertEqual(self.status("doubt", "GET"), 403)
+        self.assertEqual([self.status("doubt", "PUT", key) for key in ("open", "shut", "x")], [200, 403, 403])
+        self.assertEqual([self.status(name, "GET") for name in ("of-foreign", "of-root")], [403, 403])
+        self.assertNotIn(SECRET, self.node.log())
+
+    def test_a_repeat_changes_only_what_differs(self):
+        rights = {"again": [statement("Allow", "s3:*", "*")]}
+        accounts = {"inherits": account("again"), "later": account("again", expiration="2200-01-01T00:00:00Z"),
+                    "narrow": account("again", document(statement("Allow", "s3:PutObject", "*"))),
+                    "expired": account("again", expiration="2001-01-01T00:00:00Z"),
+                    "empty": account("again", document())}
+        self.migrate(iam_files(rights, accounts))
+        self.assertEqual([self.status(name, "GET") for name in accounts], [200, 200, 403, 403, 403])
+        self.assertEqual(self.status("narrow", "PUT", "k"), 200)
+        self.assertEqual({item["change"] for item in self.migrate(iam_files(rights, accounts)).values()}, {"none"})
+
+        answer(self.node, "key", "remove", "again")  # as if the first run had been interrupted
+        accounts["inherits"]["status"] = "off"
+        accounts["later"]["secretKey"] = "another secret"
+        files = iam_files({"again": [statement("Allow", "s3:ListBucket", "*")]}, accounts)
+        self.assertIn("changes what exists", self.node.cli("migrate", "minio", self.archive(files)).stderr)
+        items = self.migrate(files, "--yes")
+        self.assertEqual([items[name]["change"] for name in ("again", "inherits", "later", "narrow")],
+                         ["update", "remove", "update", "none"])
+        self.assertEqual([self.status("again", "GET"), self.status("inherits", "GET")], [200, 403])
+        self.assertEqual(self.status("narrow", "PUT", "k"), 403)
+        self.assertEqual(self.key("later", "another secret").request("GET", self.bucket).status, 200)
+
+    def test_bucket_settings(self):
+        files = {
+            "moved/policy.json": policy(statement("Allow", "s3:GetObject", "moved/*", "*"),
+                                        statement("Deny", "s3:GetObject", "moved/private", "*")),
+            "moved/quota.json": '{"quota": 4096, "size": 0, "rate": 0, "requests": 0, "quotatype": "hard"}',
+            "moved/lifecycle.xml": "<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Expiration><Days>3"
+                                   "</Days></Expiration><Transition><Days>1</Days></Transition></Rule>"
+                                   "<ExpiryUpdatedAt>2026-01-01T00:00:00Z</ExpiryUpdatedAt></LifecycleConfiguration>",
+            "moved/tagging.xml": b"<Tagging>\xff", "moved/bucket-encryption.xml": "<", "moved/replication.xml": "<R/>",
+            "moved/future.xml": "<F/>", "Not_A_Name/quota.json": "{}", f"{self.bucket}/quota.json": '{"size": 1}'}
+        items = self.migrate(files, "--yes")
+        self.assertEqual([items[name]["change"] for name in ("moved", "Not_A_Name", self.bucket)],
+                         ["create", "skip", "skip"])
+        self.assertEqual(len(items["moved"]["omissions"]), 5, items["moved"])
+        shown = answer(self.node, "bucket", "show", "moved")
+        self.assertEqual((shown["quota"]["bytes"], shown["encryption"]["mode"]), (4096, "sse-s3"))
+        self.assertEqual(self.admin.ok("GET", "moved", query=[("lifecycle", "")]).xml.findtext(".//Days"), "3")
+        for key in ("public", "private"):
+            self.admin.put("moved", key, b"x", {"x-amz-acl": "public-read"})
+        self.assertEqual([user.request("GET", "moved", key).status
+                          for user in (self.anonymous, self.admin) for key in ("public", "private")],
+                         [200, 403, 200, 200])
+
+        del files["moved/policy.json"]
+        self.assertEqual(self.migrate(files, "--yes")["moved"]["replaced"], ["policy"])
+        self.assertEqual(self.anonymous.request("GET", "moved", "public").status, 403)
+        self.assertIn("no pool 'far'", self.node.cli("migrate", "minio", self.archive(files), "--pool", "far").stderr)
+
+    def test_a_bad_archive_changes_nothing(self):
+        good, iam = self.archive({"untouched/quota.json": "{}"}, "good.zip"), iam_files({"ann": []})
+        (self.tmp / "text").write_text("{}")
+        (self.tmp / "cut").write_bytes(good.read_bytes()[:-30])
+        with zipfile.ZipFile(self.tmp / "flipped", "w") as out:
+            out.writestr("bucket/quota.json", '{"size": 1}')
+        (self.tmp / "flipped").write_bytes((self.tmp / "flipped").read_bytes().replace(b'"size": 1', b'"size": 2'))
+        for given, why in (
+                (self.tmp / "missing", "No such file"), (self.tmp, "not a regular file"),
+                (self.tmp / "text", "zip archive"), (self.tmp / "cut", "zip archive"),
+                (self.tmp / "flipped", "CRC"), (good, "in another archive too"),
+                ({"a/b/c.json": ""}, "is not from 'mc admin"), ([("b/quota.json", "")] * 2, "twice"),
+                ({"big/policy.json": bytes(33 << 20)}, "unpacks to more than"),
+                ({name: text for name, text in iam.items() if "groups" not in name}, "groups.json is missing"),
+                ({**iam, "iam-assets/users.json": '{"ann": {"status": 1}}'}, "no string 'secretKey' for 'ann'"),
+                ({**iam, "iam-assets/policies.json": '{"p":' * 100_000 + "1" + "}" * 100_000}, "16 levels")):
+            path = given if isinstance(given, pathlib.Path) else self.archive(given)
+            done = self.node.cli("migrate", "minio", "--yes", good, path)
+            self.assertEqual(done.returncode, 1, why)
+            self.assertIn(why, done.stderr)
+        self.assertEqual(self.node.cli("bucket", "show", "untouched").returncode, 4)
+
+
+if __name__ == "__main__":
+    suite.main()
