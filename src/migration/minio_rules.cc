@@ -53,14 +53,9 @@ bool keep_supported_actions(XmlElement& rule, std::string_view title, Findings& 
 // False: no event is left.
 bool keep_supported_events(XmlElement& rule, std::string_view title, Findings& findings) {
   for (XmlElement& event : rule.children) {
-    if (event.name != "Event" || object::is_event_pattern(event.text)) continue;
-    if (event.text == "s3:ObjectCreated:PutTagging" || event.text == "s3:ObjectCreated:DeleteTagging") {
-      event.text = event.text.contains("Put") ? "s3:ObjectTagging:Put" : "s3:ObjectTagging:Delete";
-      findings.note(fmt::format("{}: a change of tags is the event {} here", title, event.text));
-    } else {
-      findings.omit(fmt::format("{}: the event {} is not supported", title, event.text));
-      event.name.clear();
-    }
+    if (event.name != "Event" || object::is_event_pattern(event.text, /*for_minio=*/true)) continue;
+    findings.omit(fmt::format("{}: the event {} is not supported", title, event.text));
+    event.name.clear();
   }
   erase_children(rule, "");
   return rule.find("Event") != nullptr;

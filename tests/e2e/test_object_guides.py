@@ -180,6 +180,11 @@ class Guides(unittest.TestCase):
         self.assertEqual([session.request("PUT", "photos", key).status for key in ("new/k", "k")], [200, 403])
         self.follow("Quotas and usage")
         self.assertEqual(self.shown("photos")["quota"], {"bytes": 100 << 30, "objects": 1000000})
+        for file, action in (("read-only.json", "s3:GetObject"), ("uploads.json", "s3:PutObject")):
+            statement = {"Effect": "Allow", "Action": action, "Resource": "arn:aws:s3:::*"}
+            self.write(file, json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+        self.follow("Limit a user or a key")
+        self.assertEqual(self.user.request("PUT", "made-after-the-limit-was-lifted").status, 200)
         self.assert_all_taken()
 
     def test_swift(self):
