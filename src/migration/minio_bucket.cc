@@ -58,11 +58,13 @@ Read read_object_lock(const BucketFile& file, BucketConfig& config) {
 Read read_encryption(const BucketFile& file, BucketConfig& config) {
   // Also if the rest fails: objects that MinIO encrypted must not arrive in the clear.
   config.encryption = {.mode = object::EncryptionMode::managed};
-  const auto choice = s3::parse_default_encryption(file.text);
-  if (!choice) return unreadable_file(fmt::format("{} The bucket uses SSE-S3.", choice.error().message()));
-  if (const auto valid = object::check_directory_name("an encryption key", choice->key); !choice->key.empty() && !valid)
+  const auto rule = s3::parse_default_encryption(file.text);
+  if (!rule) return unreadable_file(fmt::format("{} The bucket uses SSE-S3.", rule.error().message()));
+  if (rule->switches.blocks_customer_keys) file.findings.omit("BlockedEncryptionTypes is not carried over");
+  const object::EncryptionChoice& choice = rule->choice;
+  if (const auto valid = object::check_directory_name("an encryption key", choice.key); !choice.key.empty() && !valid)
     return unreadable_file(valid.error().message() + "; the bucket uses SSE-S3");
-  config.encryption = *choice;
+  if (choice.mode != object::EncryptionMode::none) config.encryption = choice;
   return {};
 }
 
