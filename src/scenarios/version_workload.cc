@@ -285,17 +285,30 @@ Task<Result<object::Usage>> VersionWorkload::read_everything(Access access) {
 }
 
 Task<Result<void>> VersionWorkload::usage_matches(Access access) {
-  CO_TRY(const object::Usage listed, co_await read_everything(access));
+  CO_TRY(object::Usage listed, co_await read_everything(access));
+  CO_TRY(const auto open, co_await access.store().list_uploads(kBucket, {}, access.context));
+  for (const object::UploadInfo& upload : open.uploads) {
+    CO_TRY(const auto found,
+           co_await access.store().list_parts(kBucket, upload.key, upload.upload_id, 0, 1000, access.context));
+    ++listed.uploads;
+    for (const object::PartInfo& part : found.parts) listed.upload_bytes += static_cast<int64_t>(part.size);
+  }
   CO_TRY(const object::Usage counted, co_await access.store().usage(kBucket, access.context));
+  if (!counts_all_uploads_) {
+    listed.uploads = std::min(listed.uploads, counted.uploads);
+    listed.upload_bytes = std::min(listed.upload_bytes, counted.upload_bytes);
+  }
   CO_TRY(const uint64_t ranges, co_await access.store().index_ranges(kBucket, access.context));
   if (ranges > 1) world_.coverage.hit("versions.index_split");
   CO_TRY(const auto current, co_await access.store().list(kBucket, {}, access.context));
   if (counted == listed && std::cmp_equal(current.objects.size(), listed.objects)) co_return Result<void>{};
   co_return Error(
       Errc::condition_failed,
-      fmt::format("counted are {} objects of {} bytes and {} versions of {}; listed {} or {} of {}, and {} of {}",
-                  counted.objects, counted.bytes, counted.versions, counted.version_bytes, listed.objects,
-                  current.objects.size(), listed.bytes, listed.versions, listed.version_bytes));
+      fmt::format("counted are {} objects of {} bytes, {} versions of {} and {} uploads of {}; listed {} or {} of {}, "
+                  "{} of {} and {} of {}",
+                  counted.objects, counted.bytes, counted.versions, counted.version_bytes, counted.uploads,
+                  counted.upload_bytes, listed.objects, current.objects.size(), listed.bytes, listed.versions,
+                  listed.version_bytes, listed.uploads, listed.upload_bytes));
 }
 
 }  // namespace cairn::scenarios
