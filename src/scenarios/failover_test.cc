@@ -124,7 +124,8 @@ TEST_F(FailoverTest, WhatNoReplicaRemembersIsReportedAsUnknown) {
   Pending lost;
   begin(&lost, &Client::chunk_write, &world.gateway(), chunk(1), 0U, bytes(4096, 'b'), within(seconds(10)));
   world.sim.run_for(milliseconds(10));
-  for (const auto& one : world.machines) one->begin_stop(End::kill);
+  // A kill resets the connection, which may still deliver the response.
+  for (const auto& one : world.machines) one->begin_stop(End::power_loss);
   for (const auto& one : world.machines) one->finish_stop();
   world.heal();
   world.start();

@@ -9,6 +9,8 @@ struct LocalRead : ClusterTestBase {
 
   explicit LocalRead(uint32_t format = control::kLatestFormat) : ClusterTestBase({.groups = 1, .format = format}) {
     make_leader(machine(0));
+    // The reader's node may have won the first election, and its client learns of the new leader from a call.
+    EXPECT_EQ(read_at(machine(1)), '?');
     EXPECT_TRUE(write(1, 'a', 0, kBytes));
     world.sim.run_for(milliseconds(10));
   }
