@@ -97,7 +97,7 @@ void Journal::submit(Op& op, uint64_t promised) {
   queue_.push_back(&op);
   queued_bytes_ += promised;
   if (fenced_) end_failed();
-  // run() goes on in the loop's next round, so everything that is appended in this one shares its batch.
+  // run() goes on in the loop's next pass, so everything that is appended in this one shares its batch.
   changed_.set();
 }
 

@@ -23,7 +23,7 @@ class Loop : public Clock {
   Loop(const Loop&) = delete;
   Loop& operator=(const Loop&) = delete;
 
-  // Runs `function(argument)` in a later round, in the order of posting.
+  // Runs `function(argument)` later, in the order of posting. A reactor may not look for I/O in between.
   using Function = void (*)(void*);
   void post(Function function, void* argument) { ready_.push_back({function, argument}); }
   void post(std::coroutine_handle<> handle) {
@@ -45,7 +45,7 @@ class Loop : public Clock {
   YieldAwaiter yield();
 
  protected:
-  // For drivers. One round: runs what was ready at the call, not what it adds. Returns how many ran.
+  // For drivers. One pass: runs what was ready at the call, not what it adds. Returns how many ran.
   size_t run_ready();
   bool has_ready() const { return !ready_.empty(); }
   TimerHeap& timers() { return timers_; }

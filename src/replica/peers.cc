@@ -107,7 +107,7 @@ Result<void> Peers::check_contact(engine::GroupId group, raft::MemberId member) 
 
 Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
   if (closing_) return Error(Errc::closed, "the node is stopping");
-  // The table uses the low bits.
+  // The table picks a bucket by the low bits, so these depend on both numbers. The key is still unique.
   const uint64_t key = uint64_t{to.value} << 32 | (group.value * 5 + to.value);
   if (const auto known = members_.find(key); known != members_.end()) return known->second;
   TRY(check_contact(group, to));
