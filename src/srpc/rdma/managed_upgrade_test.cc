@@ -57,6 +57,7 @@ TEST_P(ManagedUpgrade, EachStepThatFailsLeavesTheConnectionOnTcp) {
     for (const Verb verb : verbs) {
       if (over_iwarp() && verb == Verb::establish) continue;
       SCOPED_TRACE(verb_name(verb));
+      wait_until([&] { return ids(*client) == 0; });  // the last connection gets no more events
       const uint64_t before = bad.fallbacks(verb_name(verb));
       bad.verbs.fail_call(1, ENOMEM, verb);
       Channel& channel = connect();

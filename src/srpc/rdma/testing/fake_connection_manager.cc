@@ -63,7 +63,9 @@ VerbResult<bool> FakeCmChannel::take_event(CmEvent& event) {
   // What it held goes without the lock: a request that nobody took refuses, and wants it.
   event = {};
   const std::lock_guard lock(host.fabric_.mutex_);
-  if (const int error = host.fault(Verb::get_cm_event, nullptr)) return failed(Verb::get_cm_event, error);
+  // Only with an event, or the look after an earlier connection's end could use up a fault meant for the next one.
+  if (const int error = events_.empty() ? 0 : host.fault(Verb::get_cm_event, nullptr))
+    return failed(Verb::get_cm_event, error);
   uint64_t one = 0;
   // Events that were dropped have left the descriptor readable.
   while (::read(event_.get(), &one, sizeof one) == sizeof one) {
