@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/assert.h"
 #include "control/pools.h"
 #include "control/shard_loads.h"
 
@@ -41,7 +42,9 @@ class Balancer {
         copy_bytes_(padded(load.copy_bytes, map)) {
     for (uint32_t number = 0; number < map.group_count(); ++number) {
       const Replica replica{engine::GroupId(number), topology_.slot_of(map.groups[number].replicas.front())};
-      loads_.add(replica, 0);
+      for (const ReplicaEntry& place : map.groups[number].replicas)
+        loads_.add({replica.group, topology_.slot_of(place)}, 0);
+      if (map.is_redundant(replica.group)) continue;
       if (number < load.group_bytes.size())
         copy_bytes_[number] = std::max(copy_bytes_[number], load.group_bytes[number]);
       if (number >= load.pinned.size() || !load.pinned[number]) movable_.push_back(replica);
@@ -114,6 +117,7 @@ Result<std::vector<Move>> homes_after_loss(const ClusterMap& map, const Load& lo
   std::vector<engine::GroupId> groups;
   for (uint32_t group = 0; group < map.group_count(); ++group) {
     if (map.groups[group].replicas.front().device != lost) continue;
+    ASSERT(!map.groups[group].replicated() && !map.is_coded(engine::GroupId(group)));
     groups.emplace_back(group);
     rest.group_bytes[group] = 0;
   }

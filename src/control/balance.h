@@ -1,5 +1,6 @@
 // Balance: which group of a single node should move where, so that shards fill evenly and each pool is on its devices.
-// One move at a time: whoever does it asks again with what has changed. Deterministic.
+// One move at a time: whoever does it asks again with what has changed. Deterministic. Redundant groups are left to
+// the planner.
 #pragma once
 
 #include <cstdint>

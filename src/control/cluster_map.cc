@@ -3,12 +3,14 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <set>
 
 #include "control/map_proto.h"
 #include "control/pools.h"
 #include "control/sealed_message.h"
+#include "control/sets.h"
 
 namespace cairn::control {
 namespace {
@@ -22,6 +24,9 @@ constexpr uint8_t kMapVersion = 5;
 constexpr uint32_t kMaxNodes = 4096;
 constexpr uint32_t kMaxDevices = 65'536;
 constexpr uint32_t kMaxShardNumber = 1 << 30;
+// By their stored numbers.
+constexpr std::array kStoredDomains = {FailureDomain::node, FailureDomain::rack, FailureDomain::zone,
+                                       FailureDomain::device};
 
 bool shard_numbers_differ(std::vector<DeviceEntry> devices) {
   const auto place = [](const DeviceEntry& device) { return std::pair(device.node, device.first_shard); };
@@ -52,6 +57,12 @@ bool are_members(const GroupEntry& group) {
   return numbers.size() == group.replicas.size() && numbers.size() == group.members.size() && !numbers.contains(0);
 }
 
+bool is_position(const GroupEntry& group) {
+  if (group.replicated() || !group.leaving.empty() || group.placed > group.epoch) return false;
+  return group.replicas.size() == 1 ||
+         (group.replicas.size() == 2 && group.rebuilding && group.replicas.front() != group.replicas.back());
+}
+
 Error wrong(std::string what) { return {Errc::invalid_argument, "cluster map: " + std::move(what)}; }
 
 }  // namespace
@@ -63,13 +74,17 @@ engine::GroupId ClusterMap::group_of_chunk(const engine::ChunkId& chunk) const {
   const PoolId pool = pool_of(chunk);
   if (pool.value >= pools.size()) return kSystemGroup;
   const auto end_of = [this](engine::GroupId group) { return groups[group.value].range.last; };
-  return *std::ranges::lower_bound(pools[pool.value].groups, engine::chunk_hash(chunk), {}, end_of);
+  const PoolEntry& entry = pools[pool.value];
+  const auto first = std::ranges::lower_bound(entry.groups, engine::chunk_hash(chunk), {}, end_of);
+  if (!entry.code) return *first;
+  return position_of(chunk) < entry.code.width() ? first[position_of(chunk)] : kSystemGroup;
 }
 
 bool ClusterMap::holds(engine::GroupId group, const engine::ChunkId& chunk) const {
   if (pools.empty()) return pool_of(chunk) == kDefaultPool && group_of_chunk(chunk) == group;
   const GroupEntry* entry = find_group(group);
-  return entry != nullptr && entry->pool == pool_of(chunk) && entry->range.contains(engine::chunk_hash(chunk));
+  return entry != nullptr && entry->pool == pool_of(chunk) && entry->range.contains(engine::chunk_hash(chunk)) &&
+         (!code_of(entry->pool) || entry->position == position_of(chunk));
 }
 
 engine::GroupId ClusterMap::group_of_key(const Id128& salt) const {
@@ -83,7 +98,37 @@ engine::HashRange ClusterMap::range_of(engine::GroupId group) const {
 
 uint32_t ClusterMap::replicas_of(PoolId pool) const {
   const uint32_t own = pool.value < pools.size() ? pools[pool.value].replicas : 0;
-  return std::max(own != 0 ? own : replicas, 1U);
+  if (own != 0) return own;
+  return std::max(is_cluster() || pools.empty() ? replicas : pools.front().replicas, 1U);
+}
+
+ReplicaRule ClusterMap::rule_of(PoolId pool) const {
+  const FailureDomain domain = pool.value < pools.size() ? pools[pool.value].domain : FailureDomain::node;
+  const bool has_only_devices = is_single_node() && domain == FailureDomain::node;
+  return {.replicas = replicas_of(pool), .domain = has_only_devices ? FailureDomain::device : domain};
+}
+
+ReplicaRule ClusterMap::rule_of(engine::GroupId group) const {
+  const ReplicaRule own = rule_of(groups.at(group.value).pool);
+  if (group != kSystemGroup) return own;
+  ReplicaRule strongest = own;
+  for (const PoolEntry& pool : pools) {
+    if (!pool.code || pool.removed) continue;
+    const ReplicaRule index = rule_of(pool.index_pool);
+    // More replicas in narrower domains could put a quorum into one of the default pool's domains.
+    if (index.replicas > strongest.replicas && (own.replicas == 1 || index.domain >= own.domain)) strongest = index;
+  }
+  return strongest;
+}
+
+bool ClusterMap::is_redundant(engine::GroupId group) const {
+  return groups.at(group.value).replicated() || is_coded(group) || rule_of(group).replicas > 1;
+}
+
+uint32_t ClusterMap::redundant_groups() const {
+  uint32_t count = 0;
+  for (engine::GroupId group; group.value < group_count(); ++group) count += is_redundant(group) ? 1 : 0;
+  return count;
 }
 
 const NodeEntry* ClusterMap::find_node(const Id128& id) const {
@@ -144,7 +189,9 @@ Result<void> ClusterMap::check() const {
   for (size_t i = 0; i < groups.size(); ++i) {
     const GroupEntry& group = groups[i];
     if (group.replicas.empty()) return wrong(fmt::format("group {} has no replica", i));
-    if (!are_members(group)) return wrong(fmt::format("the replicas of group {} have invalid member ids", i));
+    const bool coded = static_cast<bool>(code_of(group.pool));
+    if (coded ? !is_position(group) : !are_members(group))
+      return wrong(fmt::format("the replicas of group {} have invalid member ids", i));
     if (group.epoch > epoch || group.lost_chunks > epoch || group.recovered > epoch)
       return wrong(fmt::format("group {} is newer than the map", i));
     std::set<Id128> used;
@@ -153,7 +200,8 @@ Result<void> ClusterMap::check() const {
       if (device == shards_of.end() || replica.shard >= device->second) {
         return wrong(fmt::format("group {} is placed on a shard that doesn't exist", i));
       }
-      if (!used.insert(replica.device).second) return wrong(fmt::format("group {} has two replicas on one device", i));
+      if (!used.insert(replica.device).second && !coded)
+        return wrong(fmt::format("group {} has two replicas on one device", i));
     }
   }
   return check_pools(*this);
@@ -169,13 +217,19 @@ proto::Map to_proto(const ClusterMap& map) {
   message.set_etcd_generation(map.etcd_generation);
   if (map.format > kFirstFormat) message.set_format(map.format);
   message.set_first_groups(map.first_groups);
+  message.set_bucket_pool(map.bucket_pool.value);
   for (const PoolEntry& pool : map.pools) {
     proto::Pool& out = *message.add_pools();
     out.set_name(pool.name);
     out.set_replicas(pool.replicas);
-    out.set_domain(static_cast<uint32_t>(pool.domain));
+    out.set_domain(static_cast<uint32_t>(std::ranges::find(kStoredDomains, pool.domain) - kStoredDomains.begin()));
     out.set_device_class(pool.device_class);
     out.set_removed(pool.removed);
+    out.mutable_storage_classes()->Assign(pool.storage_classes.begin(), pool.storage_classes.end());
+    out.set_data_fragments(pool.code.data);
+    out.set_parity_fragments(pool.code.parity);
+    out.set_fragments_per_domain(pool.fragments_per_domain);
+    out.set_index_pool(pool.index_pool.value);
   }
   for (const NodeEntry& node : map.nodes) {
     proto::Node& out = *message.add_nodes();
@@ -212,6 +266,10 @@ proto::Map to_proto(const ClusterMap& map) {
     out.set_recovered(group.recovered);
     out.set_survivor(group.survivor);
     out.set_losses(group.losses);
+    out.set_replaced(group.replaced);
+    out.set_position(group.position);
+    out.set_placed(group.placed);
+    out.set_rebuilding(group.rebuilding);
     if (!map.pools.empty()) {
       out.set_pool(group.pool.value);
       out.set_first_hash(group.range.first);
@@ -247,14 +305,20 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                                                 map.format, kLatestFormat));
   }
   map.first_groups = message.first_groups();
+  const auto pool_number = [](uint32_t stored) { return PoolId(static_cast<uint8_t>(std::min(stored, kMaxPools))); };
+  map.bucket_pool = pool_number(message.bucket_pool());
   for (const proto::Pool& pool : message.pools()) {
-    if (pool.domain() > static_cast<uint32_t>(FailureDomain::zone))
+    if (pool.domain() >= kStoredDomains.size())
       return Error(Errc::corrupt, "cluster map: a pool has an unknown failure domain");
     map.pools.push_back({.name = pool.name(),
                          .replicas = pool.replicas(),
-                         .domain = static_cast<FailureDomain>(pool.domain()),
+                         .domain = kStoredDomains[pool.domain()],
                          .device_class = pool.device_class(),
-                         .removed = pool.removed()});
+                         .removed = pool.removed(),
+                         .storage_classes = {pool.storage_classes().begin(), pool.storage_classes().end()},
+                         .code = {.data = pool.data_fragments(), .parity = pool.parity_fragments()},
+                         .fragments_per_domain = pool.fragments_per_domain(),
+                         .index_pool = pool_number(pool.index_pool())});
   }
   for (const proto::Node& node : message.nodes()) {
     if (node.poll_groups() > UINT16_MAX) return Error(Errc::corrupt, "cluster map: too many poll groups");
@@ -292,7 +356,11 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                      .last_member = group.last_member(),
                      .recovered = group.recovered(),
                      .survivor = group.survivor(),
-                     .losses = group.losses()};
+                     .losses = group.losses(),
+                     .replaced = group.replaced(),
+                     .position = group.position(),
+                     .placed = group.placed(),
+                     .rebuilding = group.rebuilding()};
     if (!map.pools.empty()) {
       if (group.pool() >= std::min<size_t>(map.pools.size(), kMaxPools))
         return Error(Errc::corrupt, "cluster map: a group belongs to an unknown pool");

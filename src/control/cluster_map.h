@@ -25,7 +25,7 @@ namespace cairn::control {
 // has a release that knows it. Format 2 has pools, splits, and devices with their own metadata stores.
 inline constexpr uint32_t kFirstFormat = 1;
 inline constexpr uint32_t kGrowthFormat = 2;
-// Format 3 has what recovery from corruption and from lost replicas needs.
+// Format 3 has what recovery from corruption and from lost replicas needs, replicas within a node, and erasure coding.
 inline constexpr uint32_t kRecoveryFormat = 3;
 inline constexpr uint32_t kLatestFormat = 3;
 
@@ -95,6 +95,14 @@ struct GroupEntry {
   uint32_t survivor = 0;
   // How often `recovered` or `lost_chunks` has been set. Earlier releases do not count.
   uint32_t losses = 0;
+  // The member that `last_member` is to replace on the same node; 0: none.
+  uint32_t replaced = 0;
+
+  // In a coded pool (sets.h). Such a group has no members. Its first replica owns it, and a second one is the source of
+  // a rebuild.
+  uint32_t position = 0;
+  uint64_t placed = 0;      // the epoch of the map that gave it its owner
+  bool rebuilding = false;  // the owner may lack fragments that were written before that
 
   bool is_leaving(uint32_t member) const;
   bool replicated() const { return !members.empty(); }
@@ -102,18 +110,47 @@ struct GroupEntry {
   bool operator==(const GroupEntry&) const = default;
 };
 
-// No two replicas of a group are in the same one.
-enum class FailureDomain : uint8_t { node, rack, zone };
+// No two replicas of a group are in the same one. In the order of their width.
+enum class FailureDomain : uint8_t { device, node, rack, zone };
+
+// Any `data` of a stripe's `data + parity` fragments give all its bytes.
+struct ErasureCode {
+  static constexpr uint32_t kMinData = 2;
+  static constexpr uint32_t kMaxData = 12;
+  static constexpr uint32_t kMaxParity = 4;
+  static constexpr uint32_t kMaxWidth = kMaxData + kMaxParity;
+
+  uint32_t data = 0;  // 0: no code
+  uint32_t parity = 0;
+
+  explicit operator bool() const { return data != 0; }
+  uint32_t width() const { return data + parity; }
+  bool is_valid() const { return data >= kMinData && data <= kMaxData && parity >= 1 && parity <= kMaxParity; }
+  bool operator==(const ErasureCode&) const = default;
+};
+
+struct ReplicaRule {
+  uint32_t replicas = 1;
+  FailureDomain domain = FailureDomain::node;
+};
 
 struct PoolEntry {
   std::string name = {};
-  uint32_t replicas = 0;  // 0: the map's; always so in the default pool
+  uint32_t replicas = 0;  // 0: the default pool's, which in a cluster is the map's
   FailureDomain domain = FailureDomain::node;
   std::string device_class = {};  // empty: any device
-  // Invariant: ascending by range, and the ranges cover all hashes. Derived from the groups' entries (pools.h).
+  // Invariant: ascending by range and position, and the ranges cover all hashes. Derived from the groups' entries
+  // (pools.h).
   std::vector<engine::GroupId> groups = {};
   // From format 3 on. Group numbers are permanent, so a removed pool keeps its groups for the next new pool.
   bool removed = false;
+  // The S3 storage classes whose objects have their data here.
+  std::vector<std::string> storage_classes = {};
+
+  // A coded pool holds only the data of objects. Its code never changes.
+  ErasureCode code = {};
+  uint32_t fragments_per_domain = 0;  // of one stripe, at most
+  PoolId index_pool = {};             // for the indexes and the small objects of buckets that are created in it
 
   bool operator==(const PoolEntry&) const = default;
 };
@@ -137,8 +174,11 @@ struct ClusterMap {
   std::vector<PoolEntry> pools = {};
   // From format 2 on: the number of groups in format 1. An id that names no group has its keys in one of these.
   uint32_t first_groups = 0;
+  // From format 3 on: the pool of new buckets that name none.
+  PoolId bucket_pool = {};
 
   bool is_cluster() const { return replicas != 0; }
+  bool is_single_node() const { return !is_cluster() && nodes.size() == 1; }
   bool operator==(const ClusterMap&) const = default;
 
   uint32_t group_count() const { return static_cast<uint32_t>(groups.size()); }
@@ -150,6 +190,19 @@ struct ClusterMap {
   engine::HashRange range_of(engine::GroupId group) const;
   // How many replicas the pool's groups are to have; at least 1.
   uint32_t replicas_of(PoolId pool) const;
+  // A single node has no domains but its devices.
+  ReplicaRule rule_of(PoolId pool) const;
+  // Its pool's, except that the system group is as strong as the index of any coded pool.
+  ReplicaRule rule_of(engine::GroupId group) const;
+  // No code: the pool is replicated, or newer than this map.
+  ErasureCode code_of(PoolId pool) const { return pool.value < pools.size() ? pools[pool.value].code : ErasureCode(); }
+  // Such a group has no keys.
+  bool is_coded(engine::GroupId group) const {
+    return group.value < groups.size() && static_cast<bool>(code_of(groups[group.value].pool));
+  }
+  // The planner places a redundant group also on a single node, which moves its other groups by itself (balance.h).
+  bool is_redundant(engine::GroupId group) const;
+  uint32_t redundant_groups() const;
 
   const NodeEntry* find_node(const Id128& id) const;
   const DeviceEntry* find_device(const Id128& id) const;

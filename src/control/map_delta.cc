@@ -131,7 +131,8 @@ std::string encode_delta(const ClusterMap& map, uint32_t checksum, const MapChan
                   .etcd_generation = map.etcd_generation,
                   .format = map.format,
                   .pools = map.pools,
-                  .first_groups = map.first_groups};
+                  .first_groups = map.first_groups,
+                  .bucket_pool = map.bucket_pool};
   proto::Delta delta;
   for (const uint32_t group : changes.groups) {
     if (group >= map.group_count()) break;

@@ -19,4 +19,15 @@ inline Result<PoolId> pool_named(const ClusterMap& map, std::string_view name) {
                                                       : "cairn pool list shows them"));
 }
 
+// The same for volumes and file systems. Errors also: invalid_argument.
+inline Result<PoolId> replicated_pool_named(const ClusterMap& map, std::string_view name) {
+  TRY(const PoolId pool, pool_named(map, name));
+  if (!map.code_of(pool)) return pool;
+  return Error(
+      Errc::invalid_argument,
+      fmt::format("pool '{}' is erasure-coded, and so holds only objects: volumes and files are overwritten in "
+                  "place, which needs replicas; choose a replicated pool from cairn pool list",
+                  name));
+}
+
 }  // namespace cairn::control

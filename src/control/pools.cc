@@ -14,15 +14,29 @@ namespace {
 
 Error invalid_map(std::string_view what) { return {Errc::invalid_argument, fmt::format("cluster map: {}", what)}; }
 
+uint32_t groups_per_range(const PoolEntry& pool) { return std::max(pool.code.width(), 1U); }
+
 bool covers_all_hashes(const ClusterMap& map, PoolId pool) {
+  const std::vector<engine::GroupId>& groups = map.pools[pool.value].groups;
+  const uint32_t width = groups_per_range(map.pools[pool.value]);
   uint64_t next = 0;
-  for (const engine::GroupId group : map.pools[pool.value].groups) {
-    const GroupEntry* entry = map.find_group(group);
-    if (entry == nullptr || entry->pool != pool) return false;
+  for (size_t i = 0; i < groups.size(); ++i) {
+    const GroupEntry* entry = map.find_group(groups[i]);
+    if (entry == nullptr || entry->pool != pool || entry->position != i % width) return false;
+    if (entry->position > 0) {
+      if (entry->range != map.groups[groups[i - 1].value].range) return false;
+      continue;
+    }
     if (entry->range.first != next || entry->range.last < entry->range.first) return false;
     next += entry->range.size();
   }
-  return next == engine::HashRange().size();
+  return next == engine::HashRange().size() && groups.size() % width == 0;
+}
+
+bool has_valid_code(const ClusterMap& map, const PoolEntry& pool) {
+  if (!pool.code) return pool.code.parity == 0;
+  return pool.code.is_valid() && pool.replicas == 1 && pool.fragments_per_domain >= 1 &&
+         pool.index_pool.value < map.pools.size() && !map.code_of(pool.index_pool) && !map.code_of(kDefaultPool);
 }
 
 }  // namespace
@@ -48,10 +62,17 @@ PoolId add_pool(ClusterMap& map, PoolEntry pool, const std::vector<std::vector<R
   ASSERT(map.pools.size() < kMaxPools);
   const PoolId id(static_cast<uint8_t>(map.pools.size()));
   const auto count = static_cast<uint32_t>(groups.size());
+  const uint32_t width = groups_per_range(pool);
   pool.groups.clear();
   for (uint32_t index = 0; index < count; ++index) {
-    GroupEntry entry{.epoch = map.epoch + 1, .replicas = groups[index], .pool = id, .range = equal_range(index, count)};
-    if (map.is_cluster()) {
+    GroupEntry entry{.epoch = map.epoch + 1,
+                     .replicas = groups[index],
+                     .pool = id,
+                     .range = equal_range(index / width, count / width)};
+    if (pool.code) {
+      entry.position = index % width;
+      entry.placed = entry.epoch;
+    } else if (map.is_cluster() || entry.replicas.size() > 1) {
       entry.members.resize(entry.replicas.size());
       std::iota(entry.members.begin(), entry.members.end(), 1);
       entry.founders = entry.last_member = static_cast<uint32_t>(entry.members.size());
@@ -97,6 +118,16 @@ std::string_view name_of(const ClusterMap& map, PoolId pool) {
   return pool.value < map.pools.size() ? std::string_view(map.pools[pool.value].name) : std::string_view();
 }
 
+std::optional<PoolId> pool_of_storage_class(const ClusterMap& map, std::string_view storage_class) {
+  for (size_t number = 0; number < map.pools.size(); ++number) {
+    const std::vector<std::string>& classes = map.pools[number].storage_classes;
+    if (std::ranges::find(classes, storage_class) != classes.end()) return PoolId(static_cast<uint8_t>(number));
+  }
+  return std::nullopt;
+}
+
+std::string name_of(ErasureCode code) { return fmt::format("{}+{}", code.data, code.parity); }
+
 Id128 new_keyed_id(const ClusterMap& map, PoolId pool, Id128 random) {
   if (map.pools.empty()) return random;
   const std::vector<engine::GroupId>& groups = map.pools.at(pool.value).groups;
@@ -114,8 +145,10 @@ void index_pools(ClusterMap& map) {
   for (uint32_t group = 0; group < map.group_count(); ++group) {
     map.pools.at(map.groups[group].pool.value).groups.emplace_back(group);
   }
-  const auto begin_of = [&](engine::GroupId group) { return map.groups[group.value].range.first; };
-  for (PoolEntry& pool : map.pools) std::ranges::sort(pool.groups, {}, begin_of);
+  const auto order_of = [&](engine::GroupId group) {
+    return std::pair(map.groups[group.value].range.first, map.groups[group.value].position);
+  };
+  for (PoolEntry& pool : map.pools) std::ranges::sort(pool.groups, {}, order_of);
 }
 
 Result<void> check_pools(const ClusterMap& map) {
@@ -124,11 +157,13 @@ Result<void> check_pools(const ClusterMap& map) {
   if (map.pools.size() > kMaxPools) return invalid_map(fmt::format("{} pools", map.pools.size()));
   if (map.pools.front().name != kDefaultPoolName) return invalid_map("the first pool is not the default pool");
   if (map.first_groups == 0 || map.first_groups > map.group_count()) return invalid_map("the first groups are missing");
+  if (map.bucket_pool.value >= map.pools.size()) return invalid_map("the pool for new buckets is missing");
   std::set<std::string_view> names;
   size_t listed = 0;
   for (size_t number = 0; number < map.pools.size(); ++number) {
     const PoolEntry& pool = map.pools[number];
     if (pool.name.empty() || !names.insert(pool.name).second) return invalid_map("two pools have the same name");
+    if (!has_valid_code(map, pool)) return invalid_map(fmt::format("pool {} has an invalid erasure code", number));
     if (!covers_all_hashes(map, PoolId(static_cast<uint8_t>(number)))) {
       return invalid_map(fmt::format("the groups of pool {} leave a gap or overlap", number));
     }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -18,17 +19,21 @@ engine::HashRange equal_range(uint32_t index, uint32_t parts);
 // To the latest format. The groups of format 1 become those of the default pool, and keep their chunks and keys.
 void upgrade_format(ClusterMap& map);
 
-// Adds a pool with one empty group for each element of `groups`, which says where its replicas are. In a cluster they
-// are all founders of their group. The map has format 2 and fewer than kMaxPools pools.
+// Adds a pool with one empty group for each element of `groups`, which says where its replicas are. They are all
+// founders of their group. A coded pool's groups come set by set. The map has format 2 and fewer than kMaxPools pools.
 PoolId add_pool(ClusterMap& map, PoolEntry pool, const std::vector<std::vector<ReplicaEntry>>& groups);
 
 // Gives the upper half of the group's range to a new group with the same replicas, and returns that one. The keys stay
-// with the parent. The parent has no change of members in flight, and its previous split is complete.
+// with the parent. The parent has no change of members in flight, and its previous split is complete. The groups of a
+// set split in one map, in the order of their positions.
 engine::GroupId split_group(ClusterMap& map, engine::GroupId parent);
 
 // The default pool exists in every format.
 std::optional<PoolId> find_pool(const ClusterMap& map, std::string_view name);
 std::string_view name_of(const ClusterMap& map, PoolId pool);
+std::optional<PoolId> pool_of_storage_class(const ClusterMap& map, std::string_view storage_class);
+// "4+2".
+std::string name_of(ErasureCode code);
 
 // An id for a new bucket or file system, with its keys in a group of the pool that `random` chooses.
 Id128 new_keyed_id(const ClusterMap& map, PoolId pool, Id128 random);

@@ -116,10 +116,11 @@ double ShardLoads::load(Replica replica) const {
 }
 
 void ShardLoads::search(const PoolState& pool, uint32_t number, double weight, uint64_t bytes, std::optional<Slot> from,
-                        Choice& choice) const {
+                        const DeviceFilter& allowed, Choice& choice) const {
   const NodeState& node = pool.nodes[number];
   const double of_node = (node.weight + (from ? 0 : weight)) / node.capacity;
   for (const uint32_t device : node.devices) {
+    if (allowed && !allowed(device)) continue;
     const double above = of_node + device_fill(pool, device, from && from->device == device ? 0 : weight);
     for (Slot slot{.device = device}; slot.shard < topology_.map().devices[device].shards; ++slot.shard) {
       const Bin& shard = shards_[topology_.index_of(slot)];
@@ -135,7 +136,7 @@ void ShardLoads::refresh(PoolState& pool) {
     NodeState& node = pool.nodes[number];
     pool.by_least_load.erase({node.least_load, number});
     Choice least{.slot = {}, .load = kInfiniteLoad};
-    search(pool, number, pool.lightest, 0, std::nullopt, least);
+    search(pool, number, pool.lightest, 0, std::nullopt, {}, least);
     node.least_load = least.load;
     node.most_room_bytes = 0;
     for (const uint32_t device : node.devices) {
@@ -149,29 +150,37 @@ void ShardLoads::refresh(PoolState& pool) {
   pool.stale_nodes.clear();
 }
 
-std::optional<Slot> ShardLoads::best(engine::GroupId group, uint64_t bytes, const NodeFilter& allowed, double limit) {
+std::optional<Slot> ShardLoads::best(engine::GroupId group, uint64_t bytes, const DeviceFilter& allowed, double limit) {
+  return find_best(group, bytes, allowed, limit, std::nullopt);
+}
+
+std::optional<Slot> ShardLoads::find_best(engine::GroupId group, uint64_t bytes, const DeviceFilter& allowed,
+                                          double limit, std::optional<Slot> from) {
   PoolState& pool = pools_[pool_number(group)];
   refresh(pool);
   Choice choice{.slot = {}, .load = limit};
+  const uint32_t own_node = from ? topology_.node_of(*from) : UINT32_MAX;
+  if (from && pool.usable[from->device]) search(pool, own_node, weight_of(group), bytes, from, allowed, choice);
   int searched = 0;
   for (const auto& [least_load, node] : pool.by_least_load) {
     if (least_load >= choice.load) break;
-    if (pool.nodes[node].most_room_bytes <= bytes || !allowed(node)) continue;
-    search(pool, node, weight_of(group), bytes, std::nullopt, choice);
+    if (pool.nodes[node].most_room_bytes <= bytes || std::ranges::none_of(pool.nodes[node].devices, std::cref(allowed)))
+      continue;
+    search(pool, node, weight_of(group), bytes, std::nullopt, allowed, choice);
     if (++searched == kNodesSearched) break;
   }
   return choice.slot;
 }
 
-std::optional<Slot> ShardLoads::better(Replica replica, uint64_t bytes, const NodeFilter& allowed) {
-  return best(replica.group, bytes, allowed, load(replica) - kTolerance);
+std::optional<Slot> ShardLoads::better(Replica replica, uint64_t bytes, const DeviceFilter& allowed) {
+  return find_best(replica.group, bytes, allowed, load(replica) - kTolerance, replica.slot);
 }
 
 std::optional<Slot> ShardLoads::better_on_its_node(Replica replica, uint64_t bytes, double tolerance) const {
   Choice choice{.slot = {}, .load = load(replica) - tolerance};
   if (choice.load == kInfiniteLoad) return std::nullopt;
   search(pools_[pool_number(replica.group)], topology_.node_of(replica.slot), weight_of(replica.group), bytes,
-         replica.slot, choice);
+         replica.slot, {}, choice);
   return choice.slot;
 }
 

@@ -36,7 +36,7 @@ class ShardLoads {
     engine::GroupId group;
     Slot slot;
   };
-  using NodeFilter = std::function<bool(uint32_t node)>;
+  using DeviceFilter = std::function<bool(uint32_t device)>;
 
   // Without any replicas. The topology outlives it. `group_bytes`: by group.
   ShardLoads(const Topology& topology, std::span<const Shard> shards, std::vector<uint64_t> group_bytes);
@@ -49,12 +49,13 @@ class ShardLoads {
   double load(Replica replica) const;
   // The nodes that have a shard for the pool.
   const std::vector<uint32_t>& nodes_for(PoolId pool) const { return pools_[pool.value].usable_nodes; }
+  bool is_usable(PoolId pool, uint32_t device) const { return pools_[pool.value].usable[device]; }
 
   // Of the pool's shards with room for `bytes`, the one that is least loaded with the group, if that is below `limit`.
-  std::optional<Slot> best(engine::GroupId group, uint64_t bytes, const NodeFilter& allowed,
+  std::optional<Slot> best(engine::GroupId group, uint64_t bytes, const DeviceFilter& allowed,
                            double limit = std::numeric_limits<double>::infinity());
-  // A shard that is worth moving the replica to: on an allowed other node, or on its own.
-  std::optional<Slot> better(Replica replica, uint64_t bytes, const NodeFilter& allowed);
+  // A shard that is worth moving the replica to: on an allowed device, or on any of its own node.
+  std::optional<Slot> better(Replica replica, uint64_t bytes, const DeviceFilter& allowed);
   std::optional<Slot> better_on_its_node(Replica replica, uint64_t bytes, double tolerance = kTolerance) const;
 
   // Offers each replica once to `visit`, which may move it. The most loaded shard goes first, or shards would give
@@ -104,9 +105,12 @@ class ShardLoads {
   // With `weight` more than it has.
   double shard_fill(const PoolState& pool, Slot slot, double weight) const;
   double device_fill(const PoolState& pool, uint32_t device, double weight) const;
-  // Improves `choice` with the node's shards. `from`: where on this node the group is counted already.
+  std::optional<Slot> find_best(engine::GroupId group, uint64_t bytes, const DeviceFilter& allowed, double limit,
+                                std::optional<Slot> from);
+  // Improves `choice` with the node's shards. `from`: where on this node the group is counted already. `allowed` may be
+  // empty.
   void search(const PoolState& pool, uint32_t node, double weight, uint64_t bytes, std::optional<Slot> from,
-              Choice& choice) const;
+              const DeviceFilter& allowed, Choice& choice) const;
   void refresh(PoolState& pool);
 
   const Topology& topology_;

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/units.h"
+#include "control/sets.h"
 
 namespace cairn::control {
 namespace {
@@ -52,10 +53,11 @@ std::vector<PoolLimits> limits_of_pools(const ClusterMap& map, const SplitLoad& 
       smallest = std::min(smallest, shard.total_bytes);
     }
     if (shards == 0 || map.pools[number].removed) continue;
-    const uint64_t replicas = map.replicas_of(PoolId(static_cast<uint8_t>(number)));
+    const uint64_t width = std::max(map.pools[number].code.width(), 1U);
+    const uint64_t replicas = width * map.replicas_of(PoolId(static_cast<uint8_t>(number)));
     const uint64_t for_shards = kReplicasPerShard * shards / replicas;
-    const uint64_t for_nodes = nodes.size() > replicas ? kGroupsPerNode * nodes.size() : 0;
-    limits[number].groups = std::clamp<uint64_t>(std::max(for_shards, for_nodes), 1, kMostWantedGroups);
+    const uint64_t for_nodes = nodes.size() > replicas ? kGroupsPerNode * nodes.size() / width : 0;
+    limits[number].groups = std::clamp<uint64_t>(std::max(for_shards, for_nodes), 1, kMostWantedGroups / width);
     // Three fit the smallest shard, but one tiny device does not cut all groups to its size.
     limits[number].group_bytes =
         std::clamp(std::max(smallest / 3, total / shards / 16), kAlwaysSmallBytes, kLargestGroupBytes);
@@ -71,7 +73,7 @@ std::optional<engine::GroupId> latest_child(const ClusterMap& map, engine::Group
   if (map.pools.empty() || entry == nullptr || entry->range.last == UINT32_MAX) return std::nullopt;
   const auto begin_of = [&map](engine::GroupId other) { return map.groups[other.value].range.first; };
   const engine::GroupId next =
-      *std::ranges::upper_bound(map.pools[entry->pool.value].groups, entry->range.last, {}, begin_of);
+      std::ranges::upper_bound(map.pools[entry->pool.value].groups, entry->range.last, {}, begin_of)[entry->position];
   const GroupEntry& neighbour = map.groups[next.value];
   return neighbour.split_epoch != 0 && neighbour.parent == group ? std::optional(next) : std::nullopt;
 }
@@ -83,10 +85,14 @@ std::vector<engine::GroupId> groups_to_split(const ClusterMap& map, const SplitL
   const size_t most = std::min<size_t>(kSplitsAtOnce, kMaxGroups - map.group_count());
   for (engine::GroupId group; group.value < map.group_count() && wanted.size() < most; ++group) {
     const GroupEntry& entry = map.groups[group.value];
-    if (!load.ready[group.value] || entry.range.size() <= kNarrowestRange) continue;
+    if (entry.position > 0 || entry.range.size() <= kNarrowestRange) continue;
+    const auto set = map.is_coded(group) ? set_of(map, group) : std::span<const engine::GroupId>(&group, 1);
+    const auto is_ready = [&](engine::GroupId one) { return load.ready[one.value]; };
+    if (!std::ranges::all_of(set, is_ready) || wanted.size() + set.size() > most) continue;
     const PoolLimits& limit = limits[entry.pool.value];
     const bool too_wide = (entry.range.size() - 1) * limit.groups >= engine::HashRange().size();
-    if (too_wide || load.group_bytes[group.value] > limit.group_bytes) wanted.push_back(group);
+    if (too_wide || load.group_bytes[group.value] > limit.group_bytes)
+      wanted.insert(wanted.end(), set.begin(), set.end());
   }
   return wanted;
 }

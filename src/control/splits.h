@@ -24,7 +24,7 @@ struct SplitLoad {
 };
 
 // The groups to split next: those whose pool has too few groups for its shards or nodes, and those that are too large.
-// None in format 1.
+// None in format 1. The groups of a set come together, in the order of their positions.
 std::vector<engine::GroupId> groups_to_split(const ClusterMap& map, const SplitLoad& load);
 
 }  // namespace cairn::control

@@ -21,6 +21,7 @@ std::vector<uint32_t> number_domains(const ClusterMap& map, FailureDomain domain
 }  // namespace
 
 std::string_view name_of(FailureDomain domain) {
+  if (domain == FailureDomain::device) return "device";
   return domain == FailureDomain::zone ? "zone" : domain == FailureDomain::rack ? "rack" : "node";
 }
 
@@ -29,7 +30,8 @@ const std::string& label_of(const NodeEntry& node, FailureDomain domain) {
 }
 
 double share_of(const ClusterMap& map, engine::GroupId group) {
-  return static_cast<double>(map.range_of(group).size()) / static_cast<double>(engine::HashRange().size());
+  const uint64_t width = std::max(map.code_of(map.groups[group.value].pool).width(), 1U);
+  return static_cast<double>(map.range_of(group).size()) / static_cast<double>(width * engine::HashRange().size());
 }
 
 Topology::Topology(const ClusterMap& map)
@@ -75,11 +77,12 @@ bool Topology::has_class_of(PoolId id, uint32_t device) const {
 bool Topology::allows(PoolId id, uint32_t device) const {
   const NodeEntry& node = map_.nodes[nodes_[device]];
   if (map_.devices[device].draining || node.draining || node.removing || !has_class_of(id, device)) return false;
-  return pool(id).domain == FailureDomain::node || !label_of(node, pool(id).domain).empty();
+  return !is_labelled(pool(id).domain) || !label_of(node, pool(id).domain).empty();
 }
 
-uint32_t Topology::domain_of(PoolId id, uint32_t node) const {
-  const FailureDomain domain = pool(id).domain;
+uint32_t Topology::domain_of(FailureDomain domain, uint32_t device) const {
+  if (domain == FailureDomain::device) return device;
+  const uint32_t node = nodes_[device];
   return domain == FailureDomain::zone ? zones_[node] : domain == FailureDomain::rack ? racks_[node] : node;
 }
 

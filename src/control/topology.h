@@ -22,9 +22,11 @@ struct Slot {
 };
 
 std::string_view name_of(FailureDomain domain);
+// Whether nodes get it by a label.
+constexpr bool is_labelled(FailureDomain domain) { return domain > FailureDomain::node; }
 // The node's rack or zone, or its name. Empty: not set.
 const std::string& label_of(const NodeEntry& node, FailureDomain domain);
-// The fraction of its pool's chunks that the group gets.
+// The fraction of its pool's chunks, or fragments, that the group gets.
 double share_of(const ClusterMap& map, engine::GroupId group);
 
 class Topology {
@@ -50,8 +52,8 @@ class Topology {
   bool has_class_of(PoolId pool, uint32_t device) const;
   // The device has the pool's class, its node has the label of the pool's failure domain, and neither is draining.
   bool allows(PoolId pool, uint32_t device) const;
-  // Equal for two nodes that must not both have a replica of one of the pool's groups.
-  uint32_t domain_of(PoolId pool, uint32_t node) const;
+  // Equal for two devices that fail together.
+  uint32_t domain_of(FailureDomain domain, uint32_t device) const;
 
  private:
   const ClusterMap& map_;

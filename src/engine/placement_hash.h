@@ -38,10 +38,16 @@ inline uint32_t placement_hash(const Id128& id) {
 // Ids that begin with this byte or a higher one have a version in bytes 8 to 11 (control::VersionedChunk).
 inline constexpr uint8_t kFirstVersionedTag = 0xc0;
 
-// The versions of a chunk share units, so they must stay in one group: the version is not hashed.
+// In an object's chunk id: the position of a fragment in its stripe. Zero in a replicated pool.
+inline constexpr size_t kPositionByte = 12;
+
+// The versions of a chunk share units, so they must stay in one group: the version is not hashed. Neither is the
+// position, so that the fragments of a stripe are in one set of groups.
 inline uint32_t chunk_hash(ChunkId chunk) {
   if (chunk.bytes[0] >= kFirstVersionedTag) {
     for (size_t i = 8; i < 12; ++i) chunk.bytes[i] = 0;
+  } else {
+    chunk.bytes[kPositionByte] = 0;
   }
   return placement_hash(chunk);
 }
