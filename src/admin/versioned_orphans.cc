@@ -29,7 +29,8 @@ Task<Result<void>> keep_unreferenced(const object::Base& base, std::vector<engin
     if (found != chunks.end() && *found == chunk) referenced[static_cast<size_t>(found - chunks.begin())] = true;
   };
   for (engine::GroupId group; !chunks.empty() && group.value < client.group_count(); ++group) {
-    if (!base.skips(group)) CO_TRY(co_await file::find_chunk_references(client, group, see));
+    if (!base.skips(group) && !client.map().is_coded(group))
+      CO_TRY(co_await file::find_chunk_references(client, group, see));
   }
   size_t kept = 0;
   for (size_t i = 0; i < chunks.size(); ++i) {

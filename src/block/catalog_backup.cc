@@ -246,6 +246,7 @@ Task<Result<void>> CatalogBackup::erase(engine::GroupId group, std::string begin
 Task<Result<void>> CatalogBackup::erase_all(client::Outages& outages, CancelToken cancel) {
   Result<void> first_error;
   for (engine::GroupId group; group.value < client_.group_count() && !cancel.cancelled(); ++group) {
+    if (client_.map().is_coded(group)) continue;
     Result<void> done = outages.check(group);
     if (done) done = co_await erase(group, std::string(kBackups), kv::prefix_end(kBackups), {.cancel = cancel});
     co_await outages.note(group, done.code(), cancel);

@@ -118,7 +118,8 @@ Task<bool> LayerCleaner::has_all_copies(LayerId layer, CancelToken token) {
   for (engine::GroupId group; group.value < client_.group_count(); ++group) {
     if (!may_hold(client_, group, layer)) continue;
     // One flush of a single node's key copy serves all groups.
-    const Time written_by = client_.map().is_cluster() ? loop_.now() : began;
+    const Time written_by =
+        client_.map().is_cluster() || client_.map().groups[group.value].replicated() ? loop_.now() : began;
     if (outages_.has(group) || !co_await client_.await_copies(group, written_by, token)) co_return false;
   }
   co_return true;

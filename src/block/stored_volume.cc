@@ -132,9 +132,10 @@ Task<Result<void>> StoredVolume::wait(Gate::Pass* pass, CancelToken cancel) {
 
 replica::PageLatches::Hold StoredVolume::turn_of(Piece piece) const {
   using Mode = replica::PageLatches::Mode;
-  // A single node's own writes cross no network.
+  // A single node's own writes cross no network, unless they go to another replica.
   const control::ClusterMap& map = context_.client.map();
-  const bool may_be_late = context_.doubts != nullptr || map.is_cluster() || map.nodes.size() > 1;
+  const bool may_be_late = context_.doubts != nullptr || map.is_cluster() || map.nodes.size() > 1 ||
+                           map.replicas_of(control::pool_of(data_.layers().front().id.chunk(0))) > 1;
   auto place = std::bit_cast<std::array<uint32_t, 4>>(info_.id);
   place[2] ^= piece.chunk;
   place[3] ^= piece.extent.offset / info_.block_bytes;

@@ -126,7 +126,7 @@ Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) 
   const std::set<uint32_t> stale = co_await stale_numbers(wanted.target.value_or(""));
   const Id128 id = Id128::random(context_.loop.rng());
   const Id128 target_id = Id128::random(context_.loop.rng());
-  CO_TRY(const control::PoolId pool, control::pool_named(context_.client.map(), wanted.pool));
+  CO_TRY(const control::PoolId pool, control::replicated_pool_named(context_.client.map(), wanted.pool));
   const uint64_t family = family_in(pool, context_.loop.rng().next());
   const int64_t now = context_.wall.unix_ns();
   co_return co_await change(

@@ -11,6 +11,7 @@
 #include "block/gateway_numbers.h"
 #include "block/mapped_chunks.h"
 #include "block/volume_metrics.h"
+#include "client/outages.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
 
@@ -59,7 +60,8 @@ VolumeManager::VolumeManager(const Context& context)
 Task<Result<void>> VolumeManager::start(CallContext context) {
   co_await tell_paths();
   auto started = co_await try_to_start(context);
-  if (client::out_of_service(started.code())) scope_->spawn(&VolumeManager::start_later, this);
+  if (client::out_of_service(started.code()) || client::is_unreachable(started.code()))
+    scope_->spawn(&VolumeManager::start_later, this);
   co_return started;
 }
 

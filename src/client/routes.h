@@ -55,6 +55,8 @@ class Routes {
   Result<Target> target(engine::GroupId group);
   // Errors: closed, unavailable (the map doesn't have the member).
   Result<srpc::Channel*> channel_to(engine::GroupId group, raft::MemberId member);
+  // The map has the place, and the routes are not closed.
+  srpc::Channel* channel_to(const control::ReplicaEntry& replica);
   // A call to `target` has failed; `hint` came with the error, if anything did. True: there is news, so that a retry
   // needn't wait.
   bool failed(engine::GroupId group, const Target& target, const replica::LeaderHint& hint);
@@ -121,7 +123,6 @@ class Routes {
     bool used = false;
   };
 
-  srpc::Channel* channel_to(const control::ReplicaEntry& replica);
   // Takes a hint of a later term than the known one, or from the leader itself. True: the route has changed.
   bool learn(engine::GroupId group, const replica::LeaderHint& hint);
   void suspect(engine::GroupId group, raft::MemberId member);

@@ -122,6 +122,12 @@ Task<Result<void>> SrpcClient::connect(srpc::Channel* channel, Time deadline, Ca
   co_return Error(Errc::unavailable, fmt::format("no connection to {}: {}", address, connected.error().to_string()));
 }
 
+Result<srpc::Channel*> SrpcClient::channel_at(const control::ReplicaEntry& place) {
+  if (closing_) return Error(Errc::closed, "the client is closed");
+  if (!map_.locate(place)) return Error(Errc::stale_epoch, "the device has left the cluster map");
+  return routes_.channel_to(place);
+}
+
 bool SrpcClient::note_failure(engine::GroupId group, const Routes::Target& target, const Error& error,
                               const srpc::ErrorDetail& detail) {
   const Errc code = error.code();

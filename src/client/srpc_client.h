@@ -116,6 +116,14 @@ class SrpcClient final : public Client {
     return call<M>(group, request, Repeat::always, context);
   }
 
+  // One attempt at the reactor of a place, for callers with their own way to do without it. A newer map in the refusal
+  // is taken. `reply_bytes`: memory for clients that is set aside first. Errors: the server's; closed, also if there is
+  // no connection. Include srpc_client_call.h.
+  template <srpc::Method M>
+  Task<Result<srpc::Message<typename M::Reply>>> call_place(control::ReplicaEntry place,
+                                                            srpc::Message<typename M::Request> request,
+                                                            CallContext context, size_t reply_bytes = 0);
+
   // What a group's leader says about itself; without the shard's space, which is the node's to tell.
   struct GroupReport {
     bool leads = false;
@@ -187,6 +195,7 @@ class SrpcClient final : public Client {
                 Routes::OpenWrite* write = nullptr);
   // Until the target has a connection. Errors: unavailable (another replica may), the token's reason.
   Task<Result<void>> connect(srpc::Channel* channel, Time deadline, CancelToken cancel);
+  Result<srpc::Channel*> channel_at(const control::ReplicaEntry& place);
   // Learns from an error of a replicated group. True: there is news, so that a retry needn't wait.
   bool note_failure(engine::GroupId group, const Routes::Target& target, const Error& error,
                     const srpc::ErrorDetail& detail);

@@ -125,4 +125,35 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
   }
 }
 
+template <srpc::Method M>
+SrpcClient::Reply<M> SrpcClient::call_place(control::ReplicaEntry place, Request<M> request, CallContext context,
+                                            size_t reply_bytes) {
+  const Time deadline = deadline_of(context);
+  CO_TRY(srpc::Channel * channel, channel_at(place));
+  if (!channel->connected()) {
+    Result<void> connected = co_await connect(channel, deadline, context.cancel);
+    if (connected.code() == Errc::unavailable) co_return Error(Errc::closed, connected.error().message());
+    CO_TRY(std::move(connected));
+    CO_TRY(channel, channel_at(place));
+  }
+  mem::BufChain memory;
+  if (reply_bytes > 0 && !channel->by_reference()) {
+    Deadline until(context_.loop, deadline, context.cancel);
+    auto taken = co_await context_.pool.alloc_chain(reply_bytes, mem::Purpose::client, until.token());
+    // Not timed_out, which would be held against the place.
+    if (!taken) co_return Error(Errc::busy, "there is no memory for the response");
+    memory = *std::move(taken);
+    CO_TRY(channel, channel_at(place));
+  }
+  srpc::ErrorDetail detail;
+  auto reply = co_await channel->call<M>(std::move(request), {.deadline = deadline,
+                                                              .cancel = context.cancel,
+                                                              .map_epoch = map_.epoch,
+                                                              .reply_memory = std::move(memory),
+                                                              .trace = context.trace,
+                                                              .detail = &detail});
+  if (reply.code() == Errc::stale_epoch) take_map(detail.data, channel);
+  co_return reply;
+}
+
 }  // namespace cairn::client

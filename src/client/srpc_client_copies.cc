@@ -1,6 +1,7 @@
 // How SrpcClient waits for the copies of a group that no acknowledgement waits for.
 #include "client/srpc_client.h"
 #include "reactor/turn.h"
+#include "replica/member_tail.h"
 
 namespace cairn::client {
 namespace {
@@ -32,6 +33,7 @@ Task<std::optional<uint64_t>> SrpcClient::last_index_of(engine::GroupId group, u
   if (!channel || context_.loop.now() >= context.deadline) co_return std::nullopt;
   srpc::Message<replica::methods::GroupOnly> request;
   request.meta.group = group.value;
+  request.tail = replica::member_tail(map_, group, member);
   // A silent replica must leave time for the others.
   const Time deadline = std::min(context.deadline, context_.loop.now() + kMaxReplicaLag / 4);
   const auto reply = co_await (*channel)->call<replica::methods::GroupStatusMethod>(

@@ -8,6 +8,7 @@
 #include "engine/geometry.h"
 #include "mem/checksums.h"
 #include "replica/kv_frames.h"
+#include "replica/member_tail.h"
 #include "replica/small_or_data.h"
 #include "replica/solo_log.h"
 
@@ -80,7 +81,8 @@ Task<WriteOutcome> SrpcClient::ask_each_replica(engine::GroupId group, replica::
       members.push_back(member);
       if (!(*channel)->connected()) continue;
       srpc::Message<methods::WriteOutcomeRequest> request{
-          .meta = {.group = group.value, .tag = methods::TagFrame::of(tag)}};
+          .meta = {.group = group.value, .tag = methods::TagFrame::of(tag)},
+          .tail = replica::member_tail(map_, group, member)};
       const Time deadline = std::min(until, context_.loop.now() + kAskOthersTime / 4);
       const auto reply = co_await (*channel)->call<methods::WriteOutcomeMethod>(
           std::move(request), {.deadline = deadline, .cancel = context.cancel});

@@ -112,7 +112,7 @@ Task<Result<FileSystem>> Catalog::find(std::string name, CallContext context) {
 Task<Result<FileSystem>> Catalog::create(std::string name, op::SetQuota quota, Rng& secrets, CallContext context,
                                          std::string pool) {
   CO_TRY(check_catalog_name("a file system", name, "._-"));
-  CO_TRY(const control::PoolId pool_id, control::pool_named(files_.client().map(), pool));
+  CO_TRY(const control::PoolId pool_id, control::replicated_pool_named(files_.client().map(), pool));
   const Error taken(Errc::already_exists, fmt::format("file system '{}' exists already", name));
   CO_TRY(auto old, co_await read_entry(name, context));
   const Result<FileSystem> existing = co_await describe(name, old, context);

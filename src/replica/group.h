@@ -95,6 +95,10 @@ class Group final : private StateMachine {
   GroupStatus status() const;
   // It was opened as one of several replicas, successfully or not.
   bool replicated() const { return context_.peers != nullptr && !context_.is_copy; }
+  // Zero unless it is replicated.
+  raft::MemberId member() const { return context_.raft.self; }
+  // Tells it from an earlier opening of the same group on the same shard.
+  Time opened_at() const { return opened_at_; }
   // Clients are served here: it is the only replica, or the leader.
   bool serves_here() const { return !replicated() || (raft_ != nullptr && raft_->leads()); }
   LeaderHint leader_hint() const;
@@ -300,6 +304,7 @@ class Group final : private StateMachine {
 
   Context context_;
   engine::GroupId id_;
+  const Time opened_at_ = context_.loop.now();
   std::unique_ptr<Log> log_;
   RaftLog* raft_ = nullptr;  // log_, if it is one
   std::unique_ptr<kv::KvMachine> kv_;

@@ -3,8 +3,10 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/assert.h"
+#include "base/decimal.h"
 #include "base/log.h"
 #include "control/splits.h"
 #include "reactor/deadline.h"
@@ -89,8 +91,11 @@ void GroupHost::join(Group::Context* context, engine::GroupId group, const contr
 }
 
 Task<std::unique_ptr<Group>> GroupHost::open_group(ShardRef ref, engine::GroupId id, As as) {
-  Group::Context context{
-      .loop = loop_, .metrics = metrics_, .shard = *ref.shard, .store = *ref.store, .keys_complete = ref.keys_complete};
+  Group::Context context{.loop = loop_,
+                         .metrics = metrics_,
+                         .shard = *ref.shard,
+                         .store = *ref.store,
+                         .keys_complete = ref.keys_complete && !map_.is_coded(id)};
   context.is_copy =
       as == As::copy && peers_ != nullptr && (map_.find_group(id)->replicated() || !ref.shard->group_state(id).empty());
   if (as == As::owner) join(&context, id, {.device = ref.device, .shard = ref.number});
@@ -107,10 +112,13 @@ void GroupHost::tick(void* self) {
   bool replicated = false;
   size_t quiet = 0;
   for (const auto& [id, copy] : host.groups_) {
+    replicated |= host.map_.is_coded(id);  // its rebuild yields to clients, too
     if (copy.group->raft() == nullptr) continue;
     replicated = true;
     const control::GroupEntry& entry = *host.map_.find_group(id);
-    if (host.fitness_.demoted) copy.group->raft()->shed_leadership(entry);
+    // A single node is never demoted.
+    const bool stalls = host.map_.nodes.size() == 1 && host.fitness_.stalled_devices.contains(copy.place.device);
+    if (host.fitness_.demoted || stalls) copy.group->raft()->shed_leadership(entry);
     if (!copy.group->raft()->state().suspect_keys.empty()) {
       host.scope_.spawn(&Group::recheck_suspect_keys, copy.group.get());
     }
@@ -252,7 +260,7 @@ Task<void> GroupHost::open_new(ShardRef ref, engine::GroupId id) {
   // Any other group with a single replica comes here by a move.
   const bool may_open = entry.replicated() ? peers_ != nullptr : !map_.pools.empty() && id.value >= map_.first_groups;
   const auto is_in_the_way = [&](const Copy& copy) {
-    return copy.place == here || !belongs(id, copy.place) || !copy.group->replicated();
+    return copy.place == here || !belongs(id, copy.place) || (!copy.group->replicated() && !map_.is_coded(id));
   };
   if (!may_open || is_retiring(here, id) || find_copy(id, is_in_the_way) != groups_.end() || leftovers_.has(here, id) ||
       waits_for_split(ref, id))
@@ -438,6 +446,39 @@ Result<Group*> GroupHost::find(engine::GroupId group, uint64_t client_epoch) {
   }
   return Error(Errc::unavailable, fmt::format("group {} is not served here", group.value));
 }
+
+Group* GroupHost::best_copy(Copies::const_iterator first) const {
+  const engine::GroupId id = first->first;
+  if (const auto second = std::next(first); second == groups_.end() || second->first != id)
+    return first->second.group.get();
+  // A leader on a stalled device may not know yet that it is deposed.
+  const auto rank = [&](const Copy& copy) {
+    const RaftLog* log = copy.group->raft();
+    if (log == nullptr)
+      return std::tuple(map_.is_coded(id) && copy.place == map_.groups[id.value].replicas.front(), uint64_t{0}, false,
+                        false);
+    const bool works = log->health().has_value();
+    return std::tuple(works, log->term().value, log->raft().role() == raft::Role::leader, !log->state().copying);
+  };
+  const Copy* best = &first->second;
+  for (auto at = std::next(first); at != groups_.end() && at->first == id; ++at) {
+    if (rank(*best) < rank(at->second)) best = &at->second;
+  }
+  return best->group.get();
+}
+
+Group* GroupHost::addressed(engine::GroupId group, std::string_view tail) const {
+  if (tail.empty()) return own(group);
+  const raft::MemberId member(parse_decimal<uint32_t>(tail).value_or(0));
+  const auto found = find_copy(group, [member](const Copy& copy) { return copy.group->member() == member; });
+  return found == groups_.end() ? nullptr : found->second.group.get();
+}
+
+void GroupHost::for_each(const std::function<void(Group&, const control::ReplicaEntry&)>& visit) const {
+  for (const auto& [id, copy] : groups_) visit(*copy.group, copy.place);
+}
+
+CopyRate& GroupHost::copy_rate() { return catch_ups_->rate(); }
 
 RaftLog* GroupHost::log_of(engine::GroupId group, raft::MemberId member) const {
   const auto found = find_copy(group, [member](const Copy& copy) {

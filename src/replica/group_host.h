@@ -5,9 +5,11 @@
 // any moment of a move leaves one owner, and nothing to clean up by hand.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
+#include <string_view>
 #include <tuple>
 #include <vector>
 
@@ -25,6 +27,7 @@
 namespace cairn::replica {
 
 class CatchUps;
+class CopyRate;
 struct CopyStatus;
 
 class GroupHost {
@@ -82,20 +85,25 @@ class GroupHost {
   // on from here is frozen, or has another leader.
   Result<Group*> find(engine::GroupId group, uint64_t client_epoch = 0);
   // For callers on this reactor, who have the same map. Null: it isn't here.
-  // While a replica moves between two shards of this reactor, the one that leads.
+  // Of several replicas on this reactor, the one that leads, or else one that works.
   Group* own(engine::GroupId group) const {
     const auto first = groups_.find(group);
     if (first == groups_.end()) return nullptr;
-    if (!groups_.has_duplicates()) return first->second.group.get();
-    const auto second = std::next(first);
-    const RaftLog* log = second != groups_.end() && second->first == group ? second->second.group->raft() : nullptr;
-    return (log != nullptr && log->raft().role() == raft::Role::leader ? second : first)->second.group.get();
+    return groups_.has_duplicates() ? best_copy(first) : first->second.group.get();
   }
+  // Null: it isn't open there.
+  Group* own_at(engine::GroupId group, const control::ReplicaEntry& place) const;
+  // What a request for one member is about. `tail`: from member_tail().
+  Group* addressed(engine::GroupId group, std::string_view tail) const;
+  // Where this reactor has the group, and in which state. The visitor must not wait.
+  void for_each(const std::function<void(Group&, const control::ReplicaEntry&)>& visit) const;
   // Null: that member isn't here.
   RaftLog* log_of(engine::GroupId group, raft::MemberId member) const;
   std::vector<Group*> groups() const;
   // States that are being copied to replicas here.
   CopyStatus copies() const;
+  // Shared by all copies to this reactor. The host has peers.
+  CopyRate& copy_rate();
   ClientLoad& client_load() { return client_load_; }
   Fitness& fitness() { return fitness_; }
   // Of the device of a replica that is here.
@@ -114,7 +122,7 @@ class GroupHost {
     control::ReplicaEntry place;
     std::unique_ptr<Group> group;
   };
-  // Two of a group only while it moves between shards.
+  // Several of a group if their devices have shards on this reactor.
   using Copies = engine::GroupTable<Copy>;
 
   enum class As : uint8_t { owner, copy };
@@ -149,8 +157,8 @@ class GroupHost {
   const ShardRef* find_shard(const control::ReplicaEntry& place) const;
 
   bool is_distrusted(Id128 device, engine::GroupId group) const;
+  Group* best_copy(Copies::const_iterator first) const;
   // In group_host_splits.cc.
-  Group* own_at(engine::GroupId group, const control::ReplicaEntry& place) const;
   // The child that a group with one replica has yet to split off.
   std::optional<engine::GroupId> pending_child(const ShardRef& ref, engine::GroupId group) const;
   void follow_range(const ShardRef& ref, Group& group) const;
@@ -173,8 +181,8 @@ class GroupHost {
   std::unique_ptr<Peers> peers_;
   Copies groups_;
   Copies received_;
-  std::set<std::tuple<Id128, uint32_t, engine::GroupId>> opened_;  // since the start, by device and shard
-  std::set<engine::GroupId> unflushed_splits_;                     // children of groups with one replica
+  std::set<std::tuple<Id128, uint32_t, engine::GroupId>> opened_;            // since the start, by device and shard
+  std::set<std::tuple<Id128, uint32_t, engine::GroupId>> unflushed_splits_;  // children of groups with one replica
   struct Distrust {
     uint64_t epoch = 0;
     std::optional<std::set<engine::GroupId>> groups{};  // that are behind; none: all, since the map is still older

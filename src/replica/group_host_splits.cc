@@ -29,13 +29,17 @@ Group* GroupHost::own_at(engine::GroupId group, const control::ReplicaEntry& pla
 
 std::optional<engine::GroupId> GroupHost::pending_child(const ShardRef& ref, engine::GroupId group) const {
   const auto child = control::latest_child(map_, group);
-  if (!child || !belongs(*child, place_of(ref))) return std::nullopt;
-  // Neither of the two moves before the split is durable, and a move or a conversion changes the entry.
+  if (!child) return std::nullopt;
+  // Neither of the two moves before the split is durable, and a move or a conversion changes the entry. A position may
+  // be replaced while its shard is away, so each shard that gets it splits once, perhaps with nothing to give.
   const control::GroupEntry& entry = *map_.find_group(*child);
-  if (entry.epoch != entry.split_epoch) return std::nullopt;
+  if (!map_.is_coded(group) && (!belongs(*child, place_of(ref)) || entry.epoch != entry.split_epoch))
+    return std::nullopt;
   // It stays pending on a fenced shard, whose groups a drain can still copy. A missing device shows no group as begun.
   if (!ref.shard->health() && !has_begun(*ref.shard, group)) return std::nullopt;
-  return unflushed_splits_.contains(*child) || !has_begun(*ref.shard, *child) ? child : std::nullopt;
+  if (unflushed_splits_.contains({ref.device, ref.number, *child})) return child;
+  // A child that is open has come here before its parent.
+  return has_begun(*ref.shard, *child) || own_at(*child, place_of(ref)) != nullptr ? std::nullopt : child;
 }
 
 void GroupHost::follow_range(const ShardRef& ref, Group& group) const {
@@ -92,12 +96,13 @@ Task<void> GroupHost::settle_splits() {
 }
 
 Task<void> GroupHost::split_alone(ShardRef ref, engine::GroupId parent, engine::GroupId child) {
-  Group* group = own(parent);
+  Group* group = own_at(parent, place_of(ref));
   if (group == nullptr) co_return;
-  unflushed_splits_.insert(child);
+  unflushed_splits_.emplace(ref.device, ref.number, child);
   const Result<void> split = co_await group->split_alone(child, map_.range_of(child).first);
   if (split) {
-    unflushed_splits_.erase(child);
+    unflushed_splits_.erase({ref.device, ref.number, child});
+    if (!belongs(child, place_of(ref))) begin_settling();  // it is a stray
   } else if (!scope_.token().cancelled()) {
     LOG(warn, "group {} can't be split now: {}", parent.value, split.error().to_string());
     settle_at_ = loop_.now() + kSplitAloneRetry;

@@ -7,6 +7,7 @@
 #include "engine/geometry.h"
 #include "mem/copy.h"
 #include "reactor/deadline.h"
+#include "replica/member_tail.h"
 
 namespace cairn::replica {
 namespace {
@@ -51,7 +52,7 @@ size_t matches(const mem::BufChain& pages, const std::vector<uint32_t>& crcs) {
 }  // namespace
 
 void PeerRepair::register_with(srpc::Server& server) {
-  server.register_method<methods::ReplicaRead>(*this, &PeerRepair::read, {.max_data = 0});
+  server.register_method<methods::ReplicaRead>(*this, &PeerRepair::read, {.max_data = 0, .max_tail = kMaxMemberTail});
 }
 
 Task<Result<mem::BufChain>> PeerRepair::fetch(engine::ChunkId chunk, uint32_t first_page, std::vector<uint32_t> crcs,
@@ -88,8 +89,11 @@ Task<bool> PeerRepair::ask_all(const srpc::Message<methods::ReplicaReadRequest>*
   for (const uint32_t member : members) {
     const Group* own = host_.own(group);
     if (own == nullptr || own->raft() == nullptr) co_return true;
-    if (raft::MemberId(member) == own->raft()->state().self) continue;
-    auto data = co_await ask(group, raft::MemberId(member), *request, token);
+    srpc::Message<methods::ReplicaReadRequest> named = *request;
+    named.tail = member_tail(host_.map(), group, member);
+    // Of several replicas on this reactor, any may be the one that asks. That one just reports its corruption.
+    if (named.tail.empty() && raft::MemberId(member) == own->raft()->state().self) continue;
+    auto data = co_await ask(group, raft::MemberId(member), std::move(named), token);
     if (data) data = co_await fill_up(&host_.peers()->pool(), *std::move(data), crcs.size() * kPageBytes, token);
     if (!data) {
       all_answered &= data.code() == Errc::corrupt || data.code() == Errc::not_found;
@@ -112,7 +116,7 @@ Task<Result<mem::BufChain>> PeerRepair::ask(engine::GroupId group, raft::MemberI
 
 Task<Result<srpc::Message<methods::ReplicaReadReply>>> PeerRepair::read(
     srpc::CallContext& context, srpc::Message<methods::ReplicaReadRequest> request) {
-  Group* group = host_.own(engine::GroupId(request.meta.group));
+  Group* group = host_.addressed(engine::GroupId(request.meta.group), request.tail);
   if (group == nullptr || group->raft() == nullptr || host_.map().group_of_chunk(request.meta.chunk) != group->id()) {
     co_return Error(Errc::unavailable, "this node has no replica of the group");
   }
@@ -131,7 +135,7 @@ Task<Result<srpc::Message<methods::ReplicaReadReply>>> PeerRepair::read(
   if (!data) co_return std::move(data).error();
   srpc::Message<methods::ReplicaReadReply> reply;
   reply.data = *std::move(data);
-  group = host_.own(engine::GroupId(request.meta.group));
+  group = host_.addressed(engine::GroupId(request.meta.group), request.tail);
   if (group == nullptr || group->raft() == nullptr) co_return Error(Errc::unavailable, "the replica is being removed");
   if (request.meta.term != 0 && group->raft()->term().value != request.meta.term) {
     co_return Error(Errc::unavailable, "the term of the copy has ended");

@@ -98,7 +98,12 @@ Task<void> RaftService::answer_one(RaftQuestion question, std::shared_ptr<Round>
   Result<RaftAnswer> result = log ? co_await answer(*log, question) : Result<RaftAnswer>(log.error());
   RaftAnswer& answer = round->answers[number];
   answer = result.value_or(RaftAnswer{});
-  if (answer.may_lead != 0 && host_.fitness().demoted) answer.may_lead = RaftAnswer::kDemoted;
+  const RaftLog* still_here = host_.fitness().stalled_devices.empty()
+                                  ? nullptr
+                                  : host_.log_of(engine::GroupId(question.group), raft::MemberId(question.to));
+  const bool stalls =
+      still_here != nullptr && host_.stalled_for(engine::GroupId(question.group), *still_here) > Duration{};
+  if (answer.may_lead != 0 && (host_.fitness().demoted || stalls)) answer.may_lead = RaftAnswer::kDemoted;
   answer.error = static_cast<uint16_t>(result.code());
   if (--round->left == 0) round->done.set();
 }

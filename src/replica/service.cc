@@ -7,6 +7,7 @@
 #include "engine/types.h"
 #include "replica/hint_text.h"
 #include "replica/kv_frames.h"
+#include "replica/member_tail.h"
 #include "replica/small_or_data.h"
 
 namespace cairn::replica {
@@ -19,6 +20,7 @@ constexpr size_t kMaxListed = 65'536;
 constexpr size_t kMaxBatchData = 4 * kv::kMaxBatchBytes;
 
 constexpr srpc::MethodOptions kNoPayload{.max_data = 0};
+constexpr srpc::MethodOptions kForOneMember{.max_data = 0, .max_tail = kMaxMemberTail};
 
 Error reserved_not_zero() { return {Errc::invalid_argument, "a reserved field is not zero"}; }
 
@@ -84,10 +86,10 @@ void Service::register_with(srpc::Server& server) {
   server.register_method<KvBatch>(*this, &Service::kv_batch, {.max_data = kMaxBatchData, .max_tail = kSmallBytes});
   server.register_method<LeaseRenew>(*this, &Service::lease_renew, kNoPayload);
   server.register_method<LeaseCheck>(*this, &Service::lease_check, {.max_data = 0, .max_tail = kMaxTail});
-  server.register_method<GroupStatusMethod>(*this, &Service::group_status, kNoPayload);
+  server.register_method<GroupStatusMethod>(*this, &Service::group_status, kForOneMember);
   server.register_method<ChunkChange>(*this, &Service::chunk_change, {.max_data = 2 * engine::kChunkBytes});
   server.register_method<KvChange>(*this, &Service::kv_change, {.max_data = kMaxBatchData, .max_tail = kSmallBytes});
-  server.register_method<WriteOutcomeMethod>(*this, &Service::write_outcome, kNoPayload);
+  server.register_method<WriteOutcomeMethod>(*this, &Service::write_outcome, kForOneMember);
   server.register_method<GroupLeader>(*this, &Service::group_leader, kNoPayload);
 }
 
@@ -107,6 +109,12 @@ Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
   // Without it the client calls fetch_map().
   set_error_data(context, host_.map_source().update_for(context.map_epoch));
   return found;
+}
+
+Result<Group*> Service::find_member(srpc::CallContext& context, Le32 group, std::string_view tail) {
+  TRY(find(context, group));
+  if (Group* found = host_.addressed(engine::GroupId(group), tail)) return found;
+  return Error(Errc::unavailable, "this node does not have that member of the group");
 }
 
 Result<Group*> Service::find_for_chunk(srpc::CallContext& context, Le32 group, const Id128& chunk) {
@@ -323,7 +331,7 @@ Service::Reply<methods::ChunkChange> Service::chunk_change(srpc::CallContext& co
 
 Service::Reply<methods::WriteOutcomeMethod> Service::write_outcome(srpc::CallContext& context,
                                                                    Request<methods::WriteOutcomeMethod> request) {
-  CO_TRY(Group * group, find(context, request.meta.group));
+  CO_TRY(Group * group, find_member(context, request.meta.group, request.tail));
   srpc::Message<methods::OutcomeReply> reply;
   CO_TRY(reply.meta.outcome, hinted(request.meta.group, group->outcome_of(request.meta.tag.get())));
   co_return reply;
@@ -361,7 +369,7 @@ Service::Reply<methods::LeaseCheck> Service::lease_check(srpc::CallContext& cont
 
 Service::Reply<methods::GroupStatusMethod> Service::group_status(srpc::CallContext& context,
                                                                  Request<methods::GroupStatusMethod> request) {
-  CO_TRY(const Group* group, find(context, request.meta.group));
+  CO_TRY(const Group* group, find_member(context, request.meta.group, request.tail));
   GroupStatus status = group->status();
   // Callers compare replicas, whose shards number the entries differently after a state copy.
   if (const RaftLog* log = group->raft(); log != nullptr && !log->state().copying) {

@@ -66,6 +66,8 @@ class Service {
   Task<Result<void>> run_batch(srpc::CallContext& context, methods::KvBatchRequest meta, std::string frames,
                                WriteTag tag);
 
+  // `tail`: see member_tail.h.
+  Result<Group*> find_member(srpc::CallContext& context, Le32 group, std::string_view tail);
   Error add_hint(Le32 group, const Error& refusal) const;
   // See LateWrites.
   Result<void> admit_write(srpc::CallContext& context, const Group& group, const Id128& chunk, uint32_t offset,

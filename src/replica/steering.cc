@@ -127,7 +127,7 @@ void steer(RaftLog& log, const control::ClusterMap& map, engine::GroupId group) 
       return;
     }
     raft::Members next = next_members(log, entry);
-    log.set_standby(map.replicas_of(entry.pool) >= 3 ? keep_sole_voter(log, entry, next) : MemberId());
+    log.set_standby(map.rule_of(group).replicas >= 3 ? keep_sole_voter(log, entry, next) : MemberId());
     if (next != now) {
       (void)log.change_members(std::move(next.voters), std::move(next.learners), entry.epoch);
       return;

@@ -144,6 +144,7 @@ Task<void> ClusterManager::flush_groups(CancelToken token) {
   // A response may bring a map with more groups.
   for (engine::GroupId group; group.value < context_.client.group_count();) {
     for (; group.value < context_.client.group_count(); ++group) {
+      if (context_.client.map().is_coded(group)) continue;
       (void)co_await slots.take();
       flushes.spawn(&ClusterManager::flush_group, this, group, call, &slots);
     }

@@ -147,7 +147,7 @@ Task<void> Service::watch_groups() {
     std::vector<engine::GroupId> here;
     for (const replica::Group* group : shared_.host.groups()) here.push_back(group->id());
     for (const engine::GroupId group : here) {
-      if (leads(group)) (void)co_await open_all(group);
+      if (leads(group) && !shared_.host.map().is_coded(group)) (void)co_await open_all(group);
     }
   }
 }
