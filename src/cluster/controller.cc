@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "cluster/addresses/own_address.h"
+#include "cluster/map_changes.h"
 #include "cluster/planner/planner.h"
 #include "cluster/recovery/recovery_plan.h"
 #include "reactor/deadline.h"
@@ -163,19 +164,11 @@ Task<bool> Controller::steer() {
   unavailable_gauge_.set(std::ranges::count_if(groups, [](const GroupCondition& group) { return !group.leader; }));
   degraded_gauge_.set(std::ranges::count_if(groups, &GroupCondition::is_degraded));
   if (next.map) {
-    const Result<void> changed = co_await change([&next](control::ClusterMap& map) -> Result<void> {
-      if (map.epoch != next.map->epoch)
-        return Error(Errc::condition_failed, "the cluster map was changed concurrently");
-      map = *next.map;
-      return {};
-    });
+    const Result<void> changed = co_await change(replace_map_by(*next.map));
     if (changed) log_plan(seen.map, *next.map);
     co_return true;
   }
-  co_return std::ranges::any_of(groups, [](const GroupCondition& group) {
-    const auto in_flight = [](auto& replica) { return replica.leaving || (!replica.absent && !replica.votes); };
-    return group.leader && (!group.stable || std::ranges::any_of(group.replicas, in_flight));
-  });
+  co_return has_work_in_flight(groups);
 }
 
 Task<Result<void>> Controller::publish(control::ClusterMap map) {

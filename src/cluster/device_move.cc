@@ -9,7 +9,9 @@ uint32_t advance_device_move(control::ClusterMap& map, Id128 device, Id128 node)
   if (entry == map.devices.end() || entry->node == node) return 0;
   const auto is_on_node = [&](const control::ReplicaEntry& replica) { return map.locate(replica)->node == node; };
   uint32_t conflicts = 0;
-  for (control::GroupEntry& group : map.groups) {
+  for (engine::GroupId id; id.value < map.group_count(); ++id) {
+    if (map.is_coded(id) || map.rule_of(id).domain == control::FailureDomain::device) continue;
+    control::GroupEntry& group = map.groups[id.value];
     const auto replica = std::ranges::find(group.replicas, device, &control::ReplicaEntry::device);
     if (replica == group.replicas.end() || std::ranges::none_of(group.replicas, is_on_node)) continue;
     ++conflicts;

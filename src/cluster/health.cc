@@ -12,9 +12,11 @@
 #include "base/units.h"
 #include "cluster/links/link_problems.h"
 #include "cluster/planner/feasibility.h"
+#include "cluster/planner/places.h"
 #include "cluster/planner/planner.h"
 #include "cluster/planner/split_planner.h"
 #include "cluster/recovery/recovery_plan.h"
+#include "cluster/sets/set_problems.h"
 #include "control/balance.h"
 #include "control/pools.h"
 
@@ -47,7 +49,7 @@ std::vector<NodeSummary> summarise_nodes(const Survey& survey, const std::vector
   for (const control::DeviceEntry& device : survey.map.devices)
     nodes[position[device.node]].devices.push_back(device.id);
   for (const GroupCondition& group : groups) {
-    if (group.leader) ++nodes[position[*group.leader]].leaders;
+    if (group.leader && !group.position) ++nodes[position[*group.leader]].leaders;
     for (const ReplicaCondition& replica : group.replicas) {
       ++nodes[position[replica.node]].replicas;
       nodes[position[replica.node]].replica_bytes += group.bytes;
@@ -56,13 +58,14 @@ std::vector<NodeSummary> summarise_nodes(const Survey& survey, const std::vector
   return nodes;
 }
 
-void count_groups(const Survey& survey, const std::vector<GroupCondition>& groups, Health& health) {
+void count_groups(const std::vector<GroupCondition>& groups, Health& health) {
   for (const GroupCondition& group : groups) {
     if (!group.leader) {
       ++health.unavailable_groups;
       continue;
     }
     if (group.is_degraded()) ++health.degraded_groups;
+    if (group.position) continue;
     size_t copies = 0;
     const size_t moves = is_misplaced(group) ? std::max(group.unplaced, 1U) : 0;
     for (const ReplicaCondition& replica : group.replicas) {
@@ -71,6 +74,9 @@ void count_groups(const Survey& survey, const std::vector<GroupCondition>& group
     if (copies + moves > 0) ++health.copying_groups;
     health.bytes_to_copy += std::max(copies, moves) * group.bytes;
   }
+}
+
+void estimate_rebuild(const Survey& survey, Health& health) {
   double speed = 0;
   for (const auto& [id, node] : survey.nodes) {
     if (!node.report || node.report->copying_for <= Duration{}) continue;
@@ -87,13 +93,12 @@ bool explain_pools(const Survey& survey, const control::Topology& topology, Heal
   bool unmet = false;
   for (const control::PoolId pool : topology.pools()) {
     const control::PoolEntry& rule = topology.pool(pool);
-    std::set<uint32_t> domains;
+    if (rule.removed && rule.code) continue;
     std::set<std::string> unlabelled;
     for (uint32_t device = 0; device < survey.map.devices.size(); ++device) {
       const uint32_t number = topology.node_of({.device = device});
       const control::NodeEntry& node = survey.map.nodes[number];
-      if (topology.allows(pool, device)) domains.insert(topology.domain_of(pool, number));
-      if (rule.domain != control::FailureDomain::node && topology.has_class_of(pool, device) && !node.draining &&
+      if (is_labelled(rule.domain) && topology.has_class_of(pool, device) && !node.draining &&
           label_of(node, rule.domain).empty()) {
         unlabelled.insert(node.name);
       }
@@ -106,10 +111,13 @@ bool explain_pools(const Survey& survey, const control::Topology& topology, Heal
                                    fmt::format("cairn node set NODE --{} NAME", name_of(rule.domain)));
     }
     // Too few nodes are reported with the degraded groups.
-    const uint32_t wanted = survey.map.replicas_of(pool);
-    if (domains.size() >= wanted || staying < wanted) continue;
+    const uint32_t wanted = wanted_places(survey.map, pool);
+    const uint32_t places =
+        count_places(topology, pool, [&](uint32_t device) { return topology.allows(pool, device); });
+    const bool needs_nodes = !rule.code && survey.map.rule_of(pool).domain != control::FailureDomain::device;
+    if (places >= wanted || (needs_nodes && staying < wanted)) continue;
     unmet = true;
-    Shortage shortage = shortage_of(topology, pool, static_cast<uint32_t>(domains.size()));
+    Shortage shortage = shortage_of(topology, pool, places);
     health.problems.emplace_back("no_place", std::move(shortage.what), Duration{},
                                  "its groups have too few replicas, or have them in the wrong places",
                                  std::move(shortage.cure));
@@ -156,7 +164,8 @@ Outlook outlook_of(const Survey& survey, const std::vector<GroupCondition>& grou
   Outlook outlook{.outage = is_outage(survey, groups)};
   std::set<engine::GroupId> electing;
   for (engine::GroupId id; id.value < groups.size(); ++id) {
-    if (!groups[id.value].leader) (may_be_electing(groups[id.value]) ? electing : outlook.stuck).insert(id);
+    if (!groups[id.value].leader && !groups[id.value].position)
+      (may_be_electing(groups[id.value]) ? electing : outlook.stuck).insert(id);
   }
   // The absence of a node that responds to pings and sends no report has no duration, so the others' logs must tell.
   if (!electing.empty() && survey.map.is_cluster()) {
@@ -176,6 +185,11 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
                     Health& health) {
   const control::Topology topology(survey.map);
   uint32_t wanted = 0;  // by the degraded groups, at most
+  uint32_t wanted_nodes = 0;
+  // Without the positions of coded pools.
+  uint32_t degraded = 0;
+  uint32_t unavailable = 0;
+  bool lacks_quorum = false;
   std::set<std::string> needed;
   Duration unavailable_for{};
   Duration degraded_for{};
@@ -183,7 +197,13 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
   bool absences = false;
   for (engine::GroupId id; id.value < groups.size(); ++id) {
     const GroupCondition& group = groups[id.value];
+    if (group.position) continue;
+    unavailable += group.leader ? 0 : 1;
+    lacks_quorum |= !group.leader && survey.map.groups[id.value].replicated();
     if (group.is_degraded()) {
+      ++degraded;
+      if (survey.map.rule_of(id).domain != control::FailureDomain::device)
+        wanted_nodes = std::max(wanted_nodes, group.wanted);
       fewest = std::min(fewest, group.whole_replicas());
       wanted = std::max(wanted, group.wanted);
     }
@@ -195,16 +215,17 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
       if (outlook.stuck.contains(id)) needed.insert(survey.map.nodes[topology.node_of(replica.slot)].name);
     }
   }
-  if (health.unavailable_groups > 0 && !health.is_cluster) {
+  if (unavailable > 0 && !health.is_cluster && !lacks_quorum) {
+    health.problems.emplace_back("groups_unavailable",
+                                 fmt::format("{} of {} groups are unavailable", unavailable, health.groups),
+                                 unavailable_for, "reads and writes of their data fail", "see cairn status");
+  } else if (unavailable > 0) {
     health.problems.emplace_back(
-        "groups_unavailable", fmt::format("{} of {} groups are unavailable", health.unavailable_groups, health.groups),
-        unavailable_for, "reads and writes of their data fail", "see cairn status");
-  } else if (health.unavailable_groups > 0) {
-    health.problems.emplace_back(
-        "groups_unavailable", fmt::format("{} of {} groups have no quorum", health.unavailable_groups, health.groups),
+        "groups_unavailable", fmt::format("{} of {} groups have no quorum", unavailable, health.groups),
         unavailable_for, "reads and writes of their data fail",
-        needed.empty()
-            ? "wait for the election; if this persists, check the network between the nodes"
+        needed.empty() ? "wait for the election; if this persists, check the network between the nodes"
+        : !health.is_cluster
+            ? "reattach the devices listed here; if they are lost: cairn cluster recover"
             : fmt::format("bring back these nodes or their devices: {}; if they are lost: cairn cluster recover",
                           fmt::join(needed, ", ")));
   }
@@ -216,33 +237,34 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
                     outlook.needs_recovery ? "cairn cluster recover" : "cairn node remove NODE --dead"));
   }
   const auto staying = static_cast<size_t>(std::ranges::count(survey.map.nodes, false, &control::NodeEntry::removing));
-  if (health.degraded_groups > 0) {
+  if (degraded > 0) {
     const std::string cure =
-        staying < wanted ? fmt::format("add {}: cairn cluster token", count_of(wanted - staying, "node"))
-        : absences       ? "repair the nodes and devices listed here"
+        staying < wanted_nodes ? fmt::format("add {}: cairn cluster token", count_of(wanted_nodes - staying, "node"))
+        : absences             ? "repair the nodes and devices listed here"
         : health.groups_without_place > 0 ? "make room for the missing replicas"
                                           : "wait while the replicas catch up: cairn health --wait 1h";
     health.problems.emplace_back(
         "groups_degraded",
-        fmt::format("{} of {} groups have fewer than {} replicas in sync", health.degraded_groups, health.groups,
-                    wanted),
+        fmt::format("{} of {} groups have fewer than {} replicas in sync", degraded, health.groups, wanted),
         degraded_for,
         fewest <= 1 ? "some data has a single copy: one more failure loses it" : "one more failure can stop their I/O",
         cure);
   }
   const bool rule_unmet = explain_pools(survey, topology, health);
-  if (health.groups_without_place > 0 && staying >= wanted && !rule_unmet) {
+  if (health.groups_without_place > 0 && staying >= wanted_nodes && !rule_unmet) {
     health.problems.emplace_back(
-        "no_place", fmt::format("no node has room for a replica of {}", count_of(health.groups_without_place, "group")),
+        "no_place",
+        fmt::format("no {} has room for a replica of {}", health.is_cluster ? "node" : "device",
+                    count_of(health.groups_without_place, "group")),
         Duration{}, "rebuilding and draining are blocked", "add a node or a device, or delete data");
   }
 }
 
-std::string cure_of_failed(const ShardReport& shard, const control::NodeEntry& node, bool is_cluster) {
+std::string cure_of_failed(const ShardReport& shard, const control::NodeEntry& node, bool is_redundant) {
   const std::string device = shard.place.device.to_string().substr(0, 8);
   const std::string replace =
-      is_cluster ? fmt::format("cairn device add PATH --node {}, then cairn device remove {}", node.name, device)
-                 : fmt::format("cairn device remove {} --lost, which discards its data", device);
+      is_redundant ? fmt::format("cairn device add PATH --node {}, then cairn device remove {}", node.name, device)
+                   : fmt::format("cairn device remove {} --lost, which discards its data", device);
   if (!shard.hangs) return "reattach or repair it, and restart that node; if it is lost: " + replace;
   return "reset it, and it is used again; if it is lost, detach it so that its requests fail: " + replace;
 }
@@ -271,7 +293,7 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
     if (shard.problem.empty() || !failed.insert(shard.place.device).second) continue;
     health.problems.emplace_back(
         "device_failed", fmt::format("device {} of node {} has failed: {}", device, node.name, shard.problem),
-        shard.failed_for, "its replicas are offline", cure_of_failed(shard, node, health.is_cluster));
+        shard.failed_for, "its replicas are offline", cure_of_failed(shard, node, health.is_redundant));
   }
   for (const ReplicaReport& replica : survey.nodes.at(node.id).report->replicas) {
     if (replica.problem.empty() || !failed.empty()) continue;
@@ -285,7 +307,7 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
     health.healthy = false;
     health.problems.emplace_back(
         "corruption", fmt::format("node {} has {}", node.name, count_of(damaged, "corrupt page")), Duration{},
-        health.is_cluster ? "that data has one copy fewer until it is repaired" : "reads of that data fail",
+        health.is_redundant ? "that data has one copy fewer until it is repaired" : "reads of that data fail",
         fmt::format("cairn check scrub --node {}; overwrite or delete what has no intact copy", node.name));
   }
   if (fullest != nullptr) {
@@ -321,7 +343,9 @@ std::string danger_of_silent(const Survey& survey, const NodeSummary& node, cons
   size_t replicated = node.replicas;
   std::set<std::string> pools;
   for (const control::GroupEntry& group : survey.map.groups) {
-    if (group.replicas.size() > 1 || std::ranges::count(node.devices, group.replicas.front().device) == 0) continue;
+    if (group.replicas.size() > 1 || survey.map.code_of(group.pool) ||
+        std::ranges::count(node.devices, group.replicas.front().device) == 0)
+      continue;
     pools.emplace(control::name_of(survey.map, group.pool));
     --replicated;
   }
@@ -400,19 +424,23 @@ Health health_of(const Survey& survey) {
   const std::vector<GroupCondition> groups = assess(survey);
   const Plan next = plan(survey, groups);
   Health health{.is_cluster = survey.map.is_cluster(),
+                .is_redundant = survey.map.is_cluster() || survey.map.redundant_groups() > 0,
                 .epoch = survey.map.epoch,
                 .replicas = survey.map.replicas_of(control::kDefaultPool),
                 .rebuild_rate = survey.map.rebuild_rate,
                 .groups = survey.map.group_count(),
                 .groups_without_place = next.without_place,
                 .pools = summarise_pools(survey, groups),
+                .advice = protection_advice(survey.map),
                 .nodes = summarise_nodes(survey, groups)};
   health.formats = formats_of(survey);
   health.healthy = std::ranges::all_of(groups, [&](const GroupCondition& group) {
     return group.whole_replicas() >= group.wanted &&
            std::ranges::all_of(group.replicas, [](auto& replica) { return replica.leaving || replica.is_whole(); });
   });
-  count_groups(survey, groups, health);
+  count_groups(groups, health);
+  explain_sets(survey, groups, health);
+  estimate_rebuild(survey, health);
   const Outlook outlook = outlook_of(survey, groups);
   explain_groups(survey, groups, outlook, health);
   explain_nodes(survey, outlook, health);
@@ -436,7 +464,7 @@ Health health_of(const Survey& survey) {
   // Without etcd the controller does nothing, so there is nothing to wait for.
   const bool idle = survey.map.is_cluster()
                         ? etcd_down || (at_rest && !next.map && etcd_matches(survey.map, survey.etcd.members))
-                        : !single_node_has_work(survey, groups);
+                        : (!health.is_redundant || (at_rest && !next.map)) && !single_node_has_work(survey, groups);
   health.settled = health.healthy && idle;
   return health;
 }

@@ -35,6 +35,7 @@ struct NodeSummary {
 
 struct Health {
   bool is_cluster = false;
+  bool is_redundant = false;  // a cluster, or a single node with redundant groups
   // Every group has all its replicas, in sync, on nodes that are up; no copy is known to be bad, and no request to
   // fail.
   bool healthy = false;
@@ -51,6 +52,7 @@ struct Health {
   Duration eta{};  // zero: unknown
   std::vector<PoolSummary> pools{};
   std::vector<Problem> problems{};
+  std::vector<std::string> advice{};
   std::vector<NodeSummary> nodes{};
   Formats formats{};
 };

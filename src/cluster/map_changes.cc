@@ -31,6 +31,14 @@ Result<void> check_room(Survey survey, const control::NodeEntry& node) {
 
 }  // namespace
 
+std::function<Result<void>(control::ClusterMap&)> replace_map_by(const control::ClusterMap& next) {
+  return [&next](control::ClusterMap& map) -> Result<void> {
+    if (map.epoch != next.epoch) return Error(Errc::condition_failed, "the cluster map was changed concurrently");
+    map = next;
+    return {};
+  };
+}
+
 Result<control::NodeEntry> find_node(const control::ClusterMap& map, std::string_view name) {
   const control::NodeEntry* found = nullptr;
   for (const control::NodeEntry& node : map.nodes) {
@@ -131,7 +139,10 @@ std::set<engine::GroupId> unreplicated_groups_on(const Survey& survey, const Id1
   const std::vector<GroupCondition> groups = assess(survey);
   for (engine::GroupId id; id.value < groups.size(); ++id) {
     const GroupCondition& group = groups[id.value];
-    if (group.leader || group.wanted > 1 || survey.map.groups[id.value].pool == control::kDefaultPool) continue;
+    const control::GroupEntry& entry = survey.map.groups[id.value];
+    const bool is_meant =
+        survey.map.is_single_node() ? entry.replicated() : group.wanted == 1 && entry.pool != control::kDefaultPool;
+    if (group.leader || group.position || !is_meant) continue;
     if (std::ranges::any_of(group.replicas, is_there) && std::ranges::all_of(group.replicas, is_as_expected))
       found.insert(id);
   }
@@ -153,7 +164,8 @@ Result<void> check_departure(const Survey& survey, const Id128& id, Departure ho
                  fmt::format("node {} is up; remove it without --dead, so that its data moves first", node->name));
   }
   const auto unavailable = std::ranges::count_if(assess(survey), [&](const GroupCondition& group) {
-    return !group.leader && std::ranges::find(group.replicas, id, &ReplicaCondition::node) != group.replicas.end();
+    return !group.leader && !group.position &&
+           std::ranges::find(group.replicas, id, &ReplicaCondition::node) != group.replicas.end();
   });
   const auto stuck = unavailable - std::ssize(unreplicated_groups_on(survey, id));
   if (stuck == 0) return {};

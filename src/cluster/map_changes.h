@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include <functional>
 #include <set>
 #include "cluster/survey.h"
 #include "control/cluster_map.h"
@@ -13,6 +14,9 @@
 namespace cairn::cluster {
 
 inline constexpr uint32_t kMaxReplicas = 7;
+
+// For a plan, which holds only for the map that it was made from. `next` outlives the change. Errors: condition_failed.
+std::function<Result<void>(control::ClusterMap&)> replace_map_by(const control::ClusterMap& next);
 
 // By its name, its address, or the first four or more digits of its id. Errors: not_found, invalid_argument.
 Result<control::NodeEntry> find_node(const control::ClusterMap& map, std::string_view name);
@@ -30,7 +34,7 @@ control::ClusterMap with_new_etcd(control::ClusterMap map, const control::NodeEn
 
 enum class Departure : uint8_t { stay, drain, remove, remove_dead };
 // The groups of pools with one replica, except the default pool, that are lost with this node or device. Whoever
-// declares it lost gives them up.
+// declares it lost gives them up. On a single node: the replicated groups that have no quorum without this device.
 std::set<engine::GroupId> unreplicated_groups_on(const Survey& survey, const Id128& owner);
 // Whether the data is safe without the node, and has room elsewhere. Errors: condition_failed, no_space.
 Result<void> check_departure(const Survey& survey, const Id128& node, Departure how);

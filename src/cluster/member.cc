@@ -45,6 +45,11 @@ Member::Member(const Context& context)
                    .local = local_,
                    .peers = peers_,
                    .node = context.watch.node}),
+      local_controller_({.reactor = context.reactor,
+                         .control_thread = context.control_thread,
+                         .local = local_,
+                         .survey = [this] { return survey(); },
+                         .change = [this](MapChange planned) { return change(std::move(planned)); }}),
       founding_(context.reactor, 1),
       witness_({.loop = context.reactor,
                 .registry = context.watch.registry,
@@ -73,7 +78,7 @@ void Member::register_with(srpc::Server& server) {
 void Member::start(ControlPlane* plane, const OwnAddress& own, std::string_view marks) {
   peers_.open();
   plane_ = plane;
-  if (plane == nullptr) return;
+  if (plane == nullptr) return local_controller_.start();
   addresses_.start(*plane, own);
   witness_.start(marks);
   controller_.start(*plane, own.node);
@@ -81,7 +86,9 @@ void Member::start(ControlPlane* plane, const OwnAddress& own, std::string_view 
 
 Task<void> Member::close() {
   plane_ = nullptr;
+  closed_ = true;
   addresses_.cancel();
+  co_await local_controller_.close();
   co_await controller_.close();
   co_await addresses_.close();
   co_await witness_.close();
@@ -93,9 +100,19 @@ Result<void> Member::require_cluster() const {
   return Error(Errc::condition_failed, "this node is not part of a cluster; form one with: cairn cluster init");
 }
 
+Result<void> Member::require_planner() const {
+  const bool plans_alone = !closed_ && !local_.map().is_cluster() && local_.map().redundant_groups() > 0;
+  return plans_alone ? Result<void>() : require_cluster();
+}
+
 uint64_t Member::now_unix_s() const { return static_cast<uint64_t>(context_.watch.wall.unix_ns() / seconds(1).ns); }
 
 Task<Result<void>> Member::change(MapChange change) {
+  if (!local_.map().is_cluster()) {
+    Result<void> applied;
+    CO_TRY(co_await context_.founder.change_alone([&](control::ClusterMap& map) { applied = change(map); }));
+    co_return applied;
+  }
   for (const Time until = context_.reactor.now() + kEtcdGraceTime;;) {
     Result<void> changed = co_await controller_.change(change);
     if (changed.code() != Errc::unavailable || context_.reactor.now() >= until || plane_ == nullptr) co_return changed;
@@ -110,14 +127,9 @@ Task<Result<void>> Member::reconfigure(std::function<Result<MapChange>(const Sur
   const Turn turn(founding_);
   const Survey before = co_await controller_.survey();
   CO_TRY(const MapChange prepared, prepare(before));
-  if (before.map.is_cluster()) {
-    CO_TRY(require_cluster());
-    CO_TRY(co_await change(prepared));
-  } else {
-    Result<void> applied;
-    CO_TRY(co_await context_.founder.change_alone([&](control::ClusterMap& map) { applied = prepared(map); }));
-    CO_TRY(applied);
-  }
+  if (before.map.is_cluster()) CO_TRY(require_cluster());
+  CO_TRY(co_await change(prepared));
+  local_controller_.wake();
   // The next command may go to another node.
   const uint64_t epoch = local_.map().epoch;
   for (const Time until = context_.reactor.now() + kSpreadTime; context_.reactor.now() < until;) {
@@ -141,9 +153,11 @@ Task<Result<void>> Member::init(uint32_t replicas) {
     co_return Error(Errc::condition_failed,
                     fmt::format("a device has failed ({}); repair or remove it first: cairn status", shard.problem));
   }
+  CO_TRY(co_await local_controller_.turn().take());
+  const Turn without_plans(local_controller_.turn());
   CO_TRY(const Founder::Prepared prepared, co_await context_.founder.prepare());
   control::ClusterMap map = with_new_etcd(local_.map(), prepared.own.node);
-  map.replicas = replicas;
+  set_cluster_replicas(map, replicas);
   const Result<void> founded = co_await controller_.found(*prepared.plane, std::move(map));
   co_await context_.founder.conclude();
   CO_TRY(founded);
@@ -225,7 +239,7 @@ Task<Result<Departed>> Member::depart(std::string node, Departure how) {
 }
 
 Task<Result<void>> Member::set_rebuild_rate(uint64_t bytes_per_second) {
-  CO_TRY(require_cluster());
+  CO_TRY(require_planner());
   co_return co_await change([bytes_per_second](control::ClusterMap& map) {
     map.rebuild_rate = bytes_per_second;
     return Result<void>();

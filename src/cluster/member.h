@@ -1,5 +1,6 @@
 // Member: a node's part in its cluster, put together: the watch over the others, the control loop, the answer to nodes
-// that join, and what operators ask for. On the node's first reactor. On a single node it is idle until init().
+// that join, and what operators ask for. On the node's first reactor. On a single node it only plans the
+// redundant groups, until init().
 //
 //   Member member(context);  member.register_with(server);   // before the reactor runs
 //   member.start(plane, own, marks);                         // null on a single node
@@ -10,6 +11,7 @@
 
 #include "cluster/addresses/address_manager.h"
 #include "cluster/controller.h"
+#include "cluster/local_controller.h"
 #include "cluster/operations.h"
 #include "cluster/peer_watch.h"
 
@@ -54,7 +56,7 @@ class Member final : public Operations {
   void start(ControlPlane* plane, const OwnAddress& own, std::string_view marks);
   Task<void> close();
 
-  // Controller::change, which waits out an election in etcd.
+  // In a cluster Controller::change, which waits out an election in etcd.
   Task<Result<void>> change(MapChange change);
 
   bool etcd_member_failing() const { return controller_.etcd_member_failing(); }
@@ -76,6 +78,10 @@ class Member final : public Operations {
 
  private:
   Result<void> require_cluster() const;
+  // A cluster, or a single node with redundant groups.
+  Result<void> require_planner() const;
+  Task<Result<void>> give_up_positions(Id128 owner);
+  Task<Result<uint32_t>> restart_groups_on(Id128 owner);
   uint64_t now_unix_s() const;
   Task<Result<Recovery>> prepare_recovery(RecoveryOptions options);
   Task<void> wait_for_leaders(RecoveryPlan plan);
@@ -86,6 +92,8 @@ class Member final : public Operations {
   LocalNode& local_;
   PeerWatch peers_;
   Controller controller_;
+  LocalController local_controller_;
+  bool closed_ = false;
   ControlPlane* plane_ = nullptr;  // null: a single node, or closed
   Semaphore founding_;             // also held while a change is checked and applied
   Witness witness_;

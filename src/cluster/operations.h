@@ -37,7 +37,7 @@ class Operations {
   // Raises the cluster format to the latest, and returns the one before. Errors: as check_format_step().
   virtual Task<Result<uint32_t>> upgrade(bool force) = 0;
 
-  // These fail with condition_failed on a single node.
+  // These fail with condition_failed on a single node; those about rebuilds and losses only if it has no redundancy.
   virtual Result<IssuedToken> token(Duration valid_for) = 0;
   // Returns when the map says so; the controller does the work.
   virtual Task<Result<Departed>> depart(std::string node, Departure how) = 0;
@@ -47,6 +47,7 @@ class Operations {
   // Restarts what has no quorum from what is left, or only says what that would do. Errors: as Recovery::prepare().
   virtual Task<Result<Recovery>> recover(RecoveryOptions options) = 0;
   // Restarts the unreplicated_groups_on() a lost node or device, empty as a rule. Returns how many begin empty.
+  // Its positions in coded pools get other owners.
   virtual Task<Result<uint32_t>> accept_loss(Id128 owner) = 0;
   // See AddressManager::readdress().
   virtual Task<Result<std::vector<control::NodeEntry>>> readdress(std::vector<std::string> addresses) = 0;

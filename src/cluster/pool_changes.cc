@@ -8,6 +8,7 @@
 #include "base/printable.h"
 #include "cluster/map_changes.h"
 #include "cluster/planner/feasibility.h"
+#include "cluster/planner/places.h"
 #include "cluster/recovery/recovery_plan.h"
 #include "control/pool_names.h"
 #include "control/pools.h"
@@ -43,31 +44,88 @@ Result<void> check_label(std::string_view what, std::string_view label) {
                            printable(label), what, kMaxLabelBytes));
 }
 
-Result<void> check_rule(const control::ClusterMap& map, const PoolRule& rule) {
+Result<void> check_storage_classes(const control::ClusterMap& map, const std::string& pool,
+                                   const std::vector<std::string>& classes) {
+  constexpr size_t kMaxStorageClasses = 16;
+  if (classes.size() > kMaxStorageClasses) {
+    return Error(Errc::invalid_argument, fmt::format("a pool has at most {} storage classes", kMaxStorageClasses));
+  }
+  for (const std::string& name : classes) {
+    TRY(check_label("storage class", name));
+    if (name.empty() || name == "STANDARD" || name == "REDUCED_REDUNDANCY") {
+      return Error(
+          Errc::invalid_argument,
+          fmt::format("objects of class '{}' are in their bucket's pool; choose another name, such as STANDARD_IA",
+                      name));
+    }
+    const std::optional<control::PoolId> other = control::pool_of_storage_class(map, name);
+    if (other && control::name_of(map, *other) != pool) {
+      return Error(
+          Errc::condition_failed,
+          fmt::format("pool '{1}' has storage class {0}; take it away first: cairn pool set {1} --storage-class ''",
+                      name, control::name_of(map, *other)));
+    }
+  }
+  return {};
+}
+
+// `pool`: with the rule applied.
+Result<void> check_coded_rule(const PoolRule& rule, const control::PoolEntry& pool) {
+  if (!pool.code) {
+    if (!rule.fragments_per_domain) return {};
+    return Error(Errc::invalid_argument, "only an erasure-coded pool has fragments");
+  }
+  if (rule.replicas)
+    return Error(Errc::invalid_argument,
+                 "an erasure-coded pool has no replicas; those of its index pool can be set there");
+  const uint64_t most = pool.domain == control::FailureDomain::device ? 1 : pool.code.parity;
+  if (const uint64_t count = rule.fragments_per_domain.value_or(1); count >= 1 && count <= most) return {};
+  return Error(Errc::invalid_argument, fmt::format("a {} may hold at least one fragment of a stripe and at most {}",
+                                                   name_of(pool.domain), most));
+}
+
+Result<void> check_rule(const control::ClusterMap& map, const PoolRule& rule, const control::PoolEntry& pool) {
   TRY(check_label("device class", rule.device_class.value_or("")));
+  const bool needs_format =
+      rule.code || rule.storage_classes || rule.for_new_buckets || rule.domain == control::FailureDomain::device;
+  if (needs_format && map.format < control::kRecoveryFormat) {
+    return Error(Errc::condition_failed,
+                 "erasure coding, the failure domain device, storage classes and a pool for new buckets need cluster "
+                 "format 3; when all nodes run this release, run: cairn cluster upgrade");
+  }
+  if (rule.storage_classes) TRY(check_storage_classes(map, pool.name, *rule.storage_classes));
+  TRY(check_coded_rule(rule, pool));
   const uint64_t replicas = rule.replicas.value_or(1);
   if (replicas < 1 || replicas > kMaxReplicas) {
     return Error(Errc::invalid_argument, fmt::format("the replica count must be from 1 to {}", kMaxReplicas));
   }
-  if (replicas == 1 || map.is_cluster()) return {};
-  return Error(
-      Errc::condition_failed,
-      fmt::format("{0} replicas need {0} nodes, and this is a single node; form a cluster first: cairn cluster "
-                  "init",
-                  replicas));
+  const uint32_t places = std::max(pool.code.width(), pool.replicas);
+  if (places <= 1 || map.is_cluster() || pool.domain == control::FailureDomain::device) return {};
+  return Error(Errc::condition_failed,
+               fmt::format("{0} {1} need {0} nodes, and this is a single node; form a cluster first: cairn cluster "
+                           "init; or keep them on different devices: --failure-domain device",
+                           places, pool.code ? "fragments" : "replicas"));
 }
 
 void apply_rule(const PoolRule& rule, control::PoolEntry& pool) {
   if (rule.replicas) pool.replicas = static_cast<uint32_t>(*rule.replicas);
   if (rule.domain) pool.domain = *rule.domain;
   if (rule.device_class) pool.device_class = rule.device_class == kAnyClass ? "" : *rule.device_class;
+  if (rule.storage_classes) pool.storage_classes = *rule.storage_classes;
+  if (rule.fragments_per_domain) pool.fragments_per_domain = static_cast<uint32_t>(*rule.fragments_per_domain);
+  if (pool.code && pool.domain == control::FailureDomain::device) pool.fragments_per_domain = 1;
+}
+
+void choose_for_new_buckets(const PoolRule& rule, control::PoolId pool, control::ClusterMap& map) {
+  if (rule.for_new_buckets == true) map.bucket_pool = pool;
+  if (rule.for_new_buckets == false && map.bucket_pool == pool) map.bucket_pool = control::kDefaultPool;
 }
 
 // So they need no device, and fail with no node, that the default pool could do without.
 void align_removed_pools(control::ClusterMap& map) {
   for (control::PoolEntry& pool : map.pools) {
     if (!pool.removed) continue;
-    pool.replicas = 0;
+    pool.replicas = pool.code ? 1 : 0;
     pool.domain = map.pools.front().domain;
     pool.device_class = map.pools.front().device_class;
   }
@@ -76,12 +134,13 @@ void align_removed_pools(control::ClusterMap& map) {
 // The default pool's count is the map's, which other pools may have inherited.
 void apply_rule(const PoolRule& rule, control::PoolId pool, control::ClusterMap& map) {
   apply_rule(rule, map.pools[pool.value]);
+  choose_for_new_buckets(rule, pool, map);
   if (pool != control::kDefaultPool) return;
   if (rule.replicas && map.is_cluster()) {
     for (control::PoolEntry& other : map.pools) other.replicas = other.replicas == 0 ? map.replicas : other.replicas;
     map.replicas = map.pools.front().replicas;
   }
-  map.pools.front().replicas = 0;
+  if (map.is_cluster() || map.pools.front().replicas == 1) map.pools.front().replicas = 0;
   align_removed_pools(map);
 }
 
@@ -93,16 +152,17 @@ uint32_t first_group_count(const control::ClusterMap& map, const control::PoolEn
   for (uint32_t device = 0; device < map.devices.size(); ++device) {
     if (topology.allows(id, device)) shards += map.devices[device].shards;
   }
-  const uint64_t replicas = next.replicas_of(id);
+  const uint64_t replicas = wanted_places(next, id);
+  const uint64_t width = std::max(pool.code.width(), 1U);
   const uint64_t groups = (shards * kFirstReplicasPerShard + replicas - 1) / replicas;
-  return static_cast<uint32_t>(std::clamp(groups, kFirstReplicasPerShard, kMaxFirstGroups));
+  return static_cast<uint32_t>(width * std::clamp(groups, kFirstReplicasPerShard, kMaxFirstGroups / width));
 }
 
 // A node without the label would be emptied, which is more likely an oversight than meant.
 Result<void> check_labelled(const control::ClusterMap& map, control::PoolId pool) {
   const control::Topology topology(map);
   const control::FailureDomain domain = topology.pool(pool).domain;
-  if (domain == control::FailureDomain::node) return {};
+  if (!is_labelled(domain)) return {};
   for (const engine::GroupId group : topology.pool(pool).groups) {
     for (const control::ReplicaEntry& place : map.groups[group.value].replicas) {
       const control::NodeEntry& node = map.nodes[topology.node_of(topology.slot_of(place))];
@@ -136,25 +196,17 @@ MapChange reuse_pool(size_t number, control::PoolEntry pool) {
   };
 }
 
-}  // namespace
-
-Result<MapChange> create_pool(const Survey& survey, const std::string& name, const PoolRule& rule) {
-  TRY(require_pools(survey.map));
-  if (name.empty()) return Error(Errc::invalid_argument, "a pool needs a name");
-  TRY(check_label("pool name", name));
-  TRY(check_rule(survey.map, rule));
+Result<MapChange> add_pool(const Survey& survey, control::PoolEntry pool) {
+  const std::string name = pool.name;
   const Error exists(Errc::already_exists, fmt::format("pool '{}' already exists", name));
   if (control::find_pool(survey.map, name)) return exists;
   const Error too_many(Errc::too_large, fmt::format("a cluster has at most {} pools and {} groups", control::kMaxPools,
                                                     control::kMaxGroups));
-
-  // On a single node the count stays open, so that the pool gets that of `cairn cluster init`.
-  control::PoolEntry pool{.name = name, .replicas = survey.map.replicas};
-  apply_rule(rule, pool);
   const std::vector<control::PoolEntry>& pools = survey.map.pools;
-  if (const auto spare = std::ranges::find(pools, true, &control::PoolEntry::removed); spare != pools.end()) {
+  const auto spare =
+      std::ranges::find_if(pools, [&](const auto& other) { return other.removed && other.code == pool.code; });
+  if (spare != pools.end())
     return if_feasible(survey, reuse_pool(static_cast<size_t>(spare - pools.begin()), std::move(pool)));
-  }
   if (pools.size() >= control::kMaxPools) return too_many;
   TRY(auto places, place_pool(survey, pool, first_group_count(survey.map, pool)));
   return MapChange([=, places = std::move(places)](control::ClusterMap& map) -> Result<void> {
@@ -174,10 +226,122 @@ Result<MapChange> create_pool(const Survey& survey, const std::string& name, con
   });
 }
 
+// How many replicas or fragments the pool could place now.
+uint32_t places_for(const Survey& survey, const control::PoolEntry& pool) {
+  control::ClusterMap next = survey.map;
+  const control::PoolId id = control::add_pool(next, pool, {});
+  const control::Topology topology(next);
+  return usable_places(topology, loads_of(survey, topology, {}), id);
+}
+
+bool stores_no_chunks(const Survey& survey, control::PoolId pool) {
+  const std::vector<GroupCondition> groups = assess(survey);
+  return std::ranges::all_of(survey.map.pools[pool.value].groups, [&](engine::GroupId group) {
+    return groups[group.value].leader && groups[group.value].bytes == 0;
+  });
+}
+
+struct IndexPool {
+  std::string name{control::kDefaultPoolName};
+  MapChange change = [](control::ClusterMap&) { return Result<void>(); };
+};
+
+Result<IndexPool> provide_index_pool(const Survey& survey, const control::PoolEntry& coded) {
+  control::PoolEntry own{
+      .name = coded.name + ".index", .replicas = 1, .domain = coded.domain, .device_class = coded.device_class};
+  own.replicas = std::min({2 * coded.code.parity + 1, kMaxReplicas, places_for(survey, own)});
+  const control::ReplicaRule now = survey.map.rule_of(control::kDefaultPool);
+  if (now.replicas >= own.replicas && now.domain >= own.domain) return IndexPool();
+  // More copies of existing data would be a costly surprise.
+  if (stores_no_chunks(survey, control::kDefaultPool)) {
+    const PoolRule stronger{.replicas = std::max(now.replicas, own.replicas),
+                            .domain = now.replicas > 1 ? std::max(now.domain, own.domain) : own.domain};
+    if (auto change = change_pool(survey, std::string(control::kDefaultPoolName), stronger))
+      return IndexPool{.change = *std::move(change)};
+  }
+  TRY(check_label("name for the index pool", own.name));
+  // An earlier pool of this name has left it to its buckets.
+  const std::optional<control::PoolId> earlier = control::find_pool(survey.map, own.name);
+  if (earlier && !survey.map.code_of(*earlier)) return IndexPool{.name = own.name};
+  TRY(MapChange change, add_pool(survey, own));
+  return IndexPool{.name = own.name, .change = std::move(change)};
+}
+
+Result<MapChange> add_coded_pool(const Survey& survey, control::PoolEntry pool, bool may_share_domains) {
+  const uint32_t most = pool.domain == control::FailureDomain::device ? 1 : pool.code.parity;
+  if (survey.map.pools.size() + 1 >= control::kMaxPools)
+    return Error(Errc::too_large, fmt::format("a cluster has at most {} pools", control::kMaxPools));
+  while (may_share_domains && pool.fragments_per_domain < most && places_for(survey, pool) < pool.code.width())
+    ++pool.fragments_per_domain;
+  // Its own refusal says more than that of its index pool.
+  TRY(add_pool(survey, pool));
+  TRY(IndexPool index, provide_index_pool(survey, pool));
+  Survey with_index = survey;
+  ++with_index.map.epoch;
+  TRY(index.change(with_index.map));
+  TRY(pool.index_pool, control::pool_named(with_index.map, index.name));
+  TRY(MapChange add, add_pool(with_index, pool));
+  return MapChange([=, number = pool.index_pool](control::ClusterMap& map) -> Result<void> {
+    control::ClusterMap next = map;
+    TRY(index.change(next));
+    if (control::find_pool(next, index.name) != number)
+      return Error(Errc::busy, "another pool has just been created; run this again");
+    TRY(add(next));
+    map = std::move(next);
+    return {};
+  });
+}
+
+}  // namespace
+
+void set_cluster_replicas(control::ClusterMap& map, uint32_t replicas) {
+  map.replicas = replicas;
+  if (map.pools.empty()) return;
+  map.pools.front().replicas = 0;
+  map.pools.front().domain = std::max(map.pools.front().domain, control::FailureDomain::node);
+  align_removed_pools(map);
+}
+
+Result<MapChange> create_pool(const Survey& survey, const std::string& name, const PoolRule& rule) {
+  TRY(require_pools(survey.map));
+  if (name.empty()) return Error(Errc::invalid_argument, "a pool needs a name");
+  TRY(check_label("pool name", name));
+  using Code = control::ErasureCode;
+  if (rule.code && !rule.code->is_valid()) {
+    return Error(Errc::invalid_argument,
+                 fmt::format("an erasure code has {} to {} data fragments and 1 to {} parity fragments, such as 4+2",
+                             Code::kMinData, Code::kMaxData, Code::kMaxParity));
+  }
+  // On a single node the count stays open, so that the pool gets that of `cairn cluster init`.
+  control::PoolEntry pool{.name = name,
+                          .replicas = rule.code ? 1 : survey.map.replicas,
+                          .code = rule.code.value_or(Code()),
+                          .fragments_per_domain = rule.code ? 1U : 0U};
+  const bool has_mirrors = survey.map.pools.front().domain == control::FailureDomain::device;
+  if (!survey.map.is_cluster() && (rule.code || (has_mirrors && rule.replicas)))
+    pool.domain = control::FailureDomain::device;
+  apply_rule(rule, pool);
+  TRY(check_rule(survey.map, rule, pool));
+  TRY(MapChange add, pool.code ? add_coded_pool(survey, pool, !rule.fragments_per_domain) : add_pool(survey, pool));
+  return MapChange([=](control::ClusterMap& map) -> Result<void> {
+    TRY(add(map));
+    TRY(const control::PoolId added, control::pool_named(map, name));
+    choose_for_new_buckets(rule, added, map);
+    return {};
+  });
+}
+
 Result<MapChange> change_pool(const Survey& survey, const std::string& name, const PoolRule& rule) {
   TRY(require_pools(survey.map));
   TRY(const control::PoolId pool, control::pool_named(survey.map, name));
-  TRY(check_rule(survey.map, rule));
+  if (rule.code) {
+    return Error(Errc::invalid_argument,
+                 "a pool's erasure code can't be changed; create a pool with the new code, and move each bucket: cairn "
+                 "bucket convert BUCKET --pool POOL");
+  }
+  control::PoolEntry changed = survey.map.pools[pool.value];
+  apply_rule(rule, changed);
+  TRY(check_rule(survey.map, rule, changed));
   if (rule.domain) {
     control::ClusterMap next = survey.map;
     apply_rule(rule, pool, next);
@@ -196,6 +360,11 @@ Result<MapChange> remove_pool(const Survey& survey, const std::string& name) {
     return Error(Errc::condition_failed,
                  "removing a pool needs cluster format 3; when all nodes run this release, run: cairn cluster upgrade");
   }
+  for (const control::PoolEntry& other : survey.map.pools) {
+    if (!other.code || other.removed || other.index_pool != pool) continue;
+    return Error(Errc::condition_failed,
+                 fmt::format("pool '{}' is the index pool of '{}'; remove that one first", name, other.name));
+  }
   RecoveryPlan plan;
   if (survey.map.is_cluster()) {
     const std::vector<engine::GroupId>& groups = survey.map.pools[pool.value].groups;
@@ -213,6 +382,9 @@ Result<MapChange> remove_pool(const Survey& survey, const std::string& name) {
     if (entry.name != name) return {};
     entry.name = fmt::format("(removed {})", pool.value);
     entry.removed = true;
+    entry.storage_classes.clear();
+    entry.index_pool = control::kDefaultPool;
+    if (map.bucket_pool == pool) map.bucket_pool = control::kDefaultPool;
     align_removed_pools(map);
     return apply_recovery(map, plan);
   });

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "cluster/etcd/control_plane.h"
 #include "cluster/survey.h"
@@ -22,6 +23,11 @@ struct PoolRule {
   std::optional<uint64_t> replicas{};
   std::optional<control::FailureDomain> domain{};
   std::optional<std::string> device_class{};
+  std::optional<control::ErasureCode> code{};  // only for a new pool
+  // Of a new coded pool: the fewest that fit.
+  std::optional<uint64_t> fragments_per_domain{};
+  std::optional<std::vector<std::string>> storage_classes{};
+  std::optional<bool> for_new_buckets{};
 };
 
 // What is not given stays as it is; an empty text removes a label.
@@ -30,7 +36,11 @@ struct NodeLabels {
   std::optional<std::string> zone{};
 };
 
-// Errors: also already_exists, too_large.
+// Makes the map that of a cluster, whose default pool has so many replicas on different nodes.
+void set_cluster_replicas(control::ClusterMap& map, uint32_t replicas);
+
+// A coded pool gets an index pool that survives as many failures, if the failure domains allow: the default pool if it
+// does so already or stores no chunks yet, or else a new one. Errors: also already_exists, too_large.
 Result<MapChange> create_pool(const Survey& survey, const std::string& name, const PoolRule& rule);
 Result<MapChange> change_pool(const Survey& survey, const std::string& name, const PoolRule& rule);
 // The caller has made sure that nothing uses the pool. Its groups stay, with the default pool's rule, so that what is

@@ -46,8 +46,14 @@ PoolSummary summarise_pool(const control::Topology& topology, control::PoolId po
   const control::PoolEntry& entry = topology.pool(pool);
   PoolSummary summary{.name = entry.name,
                       .replicas = map.replicas_of(pool),
-                      .domain = entry.domain,
+                      .domain = map.replicas_of(pool) > 1 ? map.rule_of(pool).domain : entry.domain,
                       .device_class = entry.device_class,
+                      .code = entry.code,
+                      .fragments_per_domain = entry.fragments_per_domain,
+                      .index_pool = entry.code ? topology.pool(entry.index_pool).name : "",
+                      .storage_classes = entry.storage_classes,
+                      .for_new_buckets = map.bucket_pool == pool,
+                      .tolerance = tolerance_of(topology, groups, pool),
                       .groups = static_cast<uint32_t>(entry.groups.size())};
   std::vector<double> shares(topology.shard_count());
   std::map<uint32_t, PoolSummary::Device> devices;
@@ -72,6 +78,10 @@ PoolSummary summarise_pool(const control::Topology& topology, control::PoolId po
     summary.devices.push_back(std::move(device));
   }
   summary.capacity = capacity_of(topology, pool, shards, shares, serving_share);
+  if (entry.code) {
+    for (uint64_t* raw : {&summary.stored_bytes, &summary.capacity.available_bytes})
+      *raw = *raw / entry.code.width() * entry.code.data;
+  }
   return summary;
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "cluster/survey.h"
+#include "cluster/tolerance.h"
 
 namespace cairn::cluster {
 
@@ -24,7 +25,13 @@ struct PoolSummary {
   control::FailureDomain domain = control::FailureDomain::node;
   std::string device_class{};
   Capacity capacity{};
-  uint64_t stored_bytes = 0;  // one copy
+  uint64_t stored_bytes = 0;  // one copy, without parity
+  control::ErasureCode code{};
+  uint32_t fragments_per_domain = 0;
+  std::string index_pool{};  // of a coded pool
+  std::vector<std::string> storage_classes{};
+  bool for_new_buckets = false;
+  Tolerance tolerance{};
   uint32_t groups = 0;
   uint32_t degraded_groups = 0;
   uint32_t unavailable_groups = 0;

@@ -64,6 +64,19 @@ Result<LogReport> decode_log(const proto::Log& log) {
                    .leaders_lacking_keys = log.leaders_lacking_keys()};
 }
 
+void encode_fragments(const FragmentReport& fragments, proto::Fragments& out) {
+  out.set_placed(fragments.placed);
+  out.set_checking(fragments.checking);
+  out.set_behind(fragments.behind);
+  out.set_lacking_positions(fragments.lacking_positions);
+  out.set_unchecked_positions(fragments.unchecked_positions);
+  out.set_obstacle(fragments.obstacle);
+}
+
+FragmentReport decode_fragments(const proto::Fragments& in) {
+  return {in.placed(), in.checking(), in.behind(), in.lacking_positions(), in.unchecked_positions(), in.obstacle()};
+}
+
 }  // namespace
 
 ReplicaReport report_of(const replica::Group& group) {
@@ -72,6 +85,7 @@ ReplicaReport report_of(const replica::Group& group) {
   if (!status.health) report.problem = status.health.error().to_string();
   const replica::RaftLog* log = group.raft();
   if (log == nullptr) {
+    report.member = group.member().value;
     report.leads = status.leads;
     report.membership_committed = !group.split_pending();
     report.voters = report.in_sync = {0};
@@ -152,6 +166,7 @@ std::string NodeReport::encode() const {
     out.set_leads(replica.leads);
     out.set_term(replica.term);
     if (replica.log) encode_log(*replica.log, *out.mutable_log());
+    if (replica.fragments) encode_fragments(*replica.fragments, *out.mutable_fragments());
     out.set_membership_committed(replica.membership_committed);
     out.mutable_voters()->Assign(replica.voters.begin(), replica.voters.end());
     out.mutable_in_sync()->Assign(replica.in_sync.begin(), replica.in_sync.end());
@@ -210,6 +225,7 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                                .membership_committed = replica.membership_committed(),
                                .voters = {replica.voters().begin(), replica.voters().end()},
                                .in_sync = {replica.in_sync().begin(), replica.in_sync().end()}});
+    if (replica.has_fragments()) report.replicas.back().fragments = decode_fragments(replica.fragments());
     if (replica.has_log()) {
       TRY(report.replicas.back().log, decode_log(replica.log()));
     }

@@ -56,6 +56,19 @@ struct LogReport {
   bool operator==(const LogReport&) const = default;
 };
 
+// From the owner of a position in a coded pool.
+struct FragmentReport {
+  uint64_t placed = 0;   // GroupEntry::placed, as the owner knows it
+  bool checking = true;  // it can't tell yet whether it has all its fragments
+  bool behind = false;   // it lacks some
+  // A bit for each other position that has yet to be told: that it has missed writes, or that it may have.
+  uint32_t lacking_positions = 0;
+  uint32_t unchecked_positions = 0;
+  std::string obstacle{};  // why its last repair failed, or ""
+
+  bool operator==(const FragmentReport&) const = default;
+};
+
 struct ReplicaReport {
   uint32_t group = 0;
   uint32_t member = 0;  // 0: the group is not replicated
@@ -70,6 +83,7 @@ struct ReplicaReport {
   std::vector<uint32_t> in_sync{};  // members that answer and have nearly all of the log
   // None: it has failed, or is a whole replica that leads or hears from its leader.
   std::optional<LogReport> log{};
+  std::optional<FragmentReport> fragments{};
 
   bool operator==(const ReplicaReport&) const = default;
 };

@@ -1,4 +1,5 @@
 #include "cluster/survey.h"
+#include "cluster/sets/set_conditions.h"
 
 #include <algorithm>
 #include <utility>
@@ -29,7 +30,8 @@ struct ReportIndex {
   const ReplicaReport* replica(uint32_t node, uint32_t group, uint32_t member) const {
     const ReplicaReport* last = nullptr;
     for (const auto& [from, report] : replicas[group]) {
-      if (from == node && (last == nullptr || report->member == member)) last = report;
+      // Member 0 has not been converted yet, or has failed in an earlier release.
+      if (from == node && ((last == nullptr && report->member == 0) || report->member == member)) last = report;
     }
     return last;
   }
@@ -39,10 +41,10 @@ struct ReportIndex {
   std::vector<std::vector<std::pair<uint32_t, const ReplicaReport*>>> replicas;  // by group, with the node's number
 };
 
-uint32_t count_unplaced(const control::Topology& topology, control::PoolId pool, const GroupCondition& group) {
+uint32_t count_unplaced(const control::Topology& topology, control::FailureDomain kind, const GroupCondition& group) {
   std::vector<uint32_t> domains;
   for (const ReplicaCondition& replica : group.replicas) {
-    const uint32_t domain = topology.domain_of(pool, topology.node_of(replica.slot));
+    const uint32_t domain = topology.domain_of(kind, replica.slot.device);
     if (!replica.leaving && !replica.misplaced && !lists(domains, domain)) domains.push_back(domain);
   }
   return group.wanted - std::min(group.wanted, static_cast<uint32_t>(domains.size()));
@@ -60,7 +62,8 @@ std::optional<Duration> absence_of(const NodeObservation& node, const ShardRepor
 GroupCondition assess_group(const control::Topology& topology, const ReportIndex& index, uint32_t number) {
   const control::ClusterMap& map = topology.map();
   const control::GroupEntry& entry = map.groups[number];
-  GroupCondition group{.wanted = map.replicas_of(entry.pool)};
+  const control::ReplicaRule rule = map.rule_of(engine::GroupId(number));
+  GroupCondition group{.wanted = rule.replicas};
   group.replicas.reserve(entry.replicas.size());
   const ReplicaReport* leader = nullptr;
   for (size_t i = 0; i < entry.replicas.size(); ++i) {
@@ -68,13 +71,14 @@ GroupCondition assess_group(const control::Topology& topology, const ReportIndex
     const Id128 node_id = map.devices[slot.device].node;
     const NodeObservation& node = *index.nodes[topology.node_of(slot)];
     const uint32_t member = entry.replicated() ? entry.members[i] : 0;
-    const ReplicaReport* report = index.replica(topology.node_of(slot), number, member);
+    const bool is_source = i > 0 && !entry.replicated();
+    const ReplicaReport* report = is_source ? nullptr : index.replica(topology.node_of(slot), number, member);
     const auto absence = absence_of(node, index.shards[topology.index_of(slot)], report);
     group.replicas.push_back({.place = entry.replicas[i],
                               .slot = slot,
                               .node = node_id,
                               .member = member,
-                              .leaving = entry.is_leaving(member),
+                              .leaving = is_source || entry.is_leaving(member),
                               .misplaced = !topology.allows(entry.pool, slot.device),
                               .absent = absence.has_value(),
                               .absent_for = absence.value_or(Duration{})});
@@ -86,7 +90,7 @@ GroupCondition assess_group(const control::Topology& topology, const ReportIndex
     group.leader = node_id;
     group.stable = report->membership_committed && node.report->epoch >= entry.epoch;
   }
-  group.unplaced = count_unplaced(topology, entry.pool, group);
+  group.unplaced = count_unplaced(topology, rule.domain, group);
   if (leader == nullptr) return group;
   for (ReplicaCondition& replica : group.replicas) {
     replica.votes = lists(leader->voters, replica.member);
@@ -129,6 +133,9 @@ std::vector<GroupCondition> assess(const Survey& survey) {
       groups[entry.parent.value].stable = false;
     }
   }
+  assess_sets(topology, groups, [&](engine::GroupId group) {
+    return index.replica(topology.node_of(groups[group.value].replicas.front().slot), group.value, 0);
+  });
   return groups;
 }
 
@@ -139,7 +146,7 @@ bool is_outage(const Survey& survey, const std::vector<GroupCondition>& groups) 
   // A pool with fewer replicas than the default pool is expected to lose its quorum sooner.
   const auto lacks_quorum = [&](const GroupCondition& group) {
     const auto absent = static_cast<size_t>(std::ranges::count_if(group.replicas, &ReplicaCondition::absent));
-    return group.wanted >= std::min(survey.map.replicas, 3U) && 2 * absent >= group.replicas.size();
+    return !group.position && group.wanted >= std::min(survey.map.replicas, 3U) && 2 * absent >= group.replicas.size();
   };
   // In a large cluster any two nodes share a group, and their loss must not stop all rebuilding.
   const auto without_quorum = static_cast<size_t>(std::ranges::count_if(groups, lacks_quorum));

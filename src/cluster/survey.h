@@ -68,15 +68,26 @@ struct ReplicaCondition {
   bool is_whole() const { return votes && in_sync; }
 };
 
+// What a group of a coded pool has beside that. Its first replica is in sync if it is known to have all its fragments.
+struct PositionCondition {
+  bool readable = false;  // its owner, or the source of its rebuild, serves the fragments
+  bool intact = false;    // and none is known to be missing
+  bool rebuilt = false;   // its new owner has them all
+  bool crowded = false;   // its device or failure domain has more of the set than the pool allows
+  std::string obstacle{};
+};
+
 struct GroupCondition {
   std::vector<ReplicaCondition> replicas{};  // in the map's order
-  std::optional<Id128> leader{};             // the node
+  // The node. A position has one, perhaps that of another position, as long as its set can be read.
+  std::optional<Id128> leader{};
   // The leader knows this entry of the map, and has no change of membership in flight.
   bool stable = false;
   uint64_t bytes = 0;
   uint32_t wanted = 1;  // replicas
   // How many more it needs in order to have those on allowed devices, each in a failure domain of its own.
   uint32_t unplaced = 0;
+  std::optional<PositionCondition> position{};
 
   size_t whole_replicas() const;
   bool is_degraded() const { return leader && whole_replicas() < wanted; }

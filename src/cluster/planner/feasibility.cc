@@ -3,19 +3,22 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/units.h"
 #include "cluster/planner/places.h"
+#include "cluster/sets/spread.h"
 #include "control/pools.h"
+#include "control/sets.h"
 
 namespace cairn::cluster {
 namespace {
 
 Error no_place(const control::Topology& topology, const control::ShardLoads& loads, control::PoolId pool,
                uint64_t needed_bytes) {
-  const uint32_t usable = usable_domains(topology, loads, pool);
-  if (usable < topology.map().replicas_of(pool)) {
+  const uint32_t usable = usable_places(topology, loads, pool);
+  if (usable < wanted_places(topology.map(), pool)) {
     const Shortage shortage = shortage_of(topology, pool, usable);
     return {Errc::condition_failed, fmt::format("{}; {}", shortage.what, shortage.cure)};
   }
@@ -37,7 +40,7 @@ bool place_missing(const control::Topology& topology, control::ShardLoads& loads
   Exclusion excluded(topology, id);
   for (const ReplicaCondition& replica : group.replicas) {
     if (!replica.misplaced && !replica.leaving) excluded.add_domain_of(replica.slot);
-    if (!may_stay_on_node) excluded.add_node_of(replica.slot);
+    if (!may_stay_on_node) excluded.add_host_of(replica.slot);
   }
   while (excluded.domain_count() < group.wanted) {
     const auto place = loads.best(id, group.bytes, excluded.filter());
@@ -48,25 +51,75 @@ bool place_missing(const control::Topology& topology, control::ShardLoads& loads
   return true;
 }
 
+// `spreads`: by the first group of a set, with the positions that stay and those that have been placed.
+bool place_position(const control::Topology& topology, control::ShardLoads& loads, engine::GroupId id,
+                    const std::vector<GroupCondition>& groups, std::map<engine::GroupId, Spread>& spreads) {
+  const auto set = control::set_of(topology.map(), id);
+  const auto [entry, is_new] = spreads.try_emplace(set.front(), topology, topology.map().groups[id.value].pool);
+  Spread& spread = entry->second;
+  for (const engine::GroupId other : set) {
+    const ReplicaCondition& owner = groups[other.value].replicas.front();
+    if (is_new && !owner.misplaced) spread.add(owner.slot.device);
+  }
+  const auto place = loads.best(id, groups[id.value].bytes, [&](uint32_t device) { return spread.allows(device); });
+  if (!place) return false;
+  loads.add({id, *place}, groups[id.value].bytes);
+  spread.add(place->device);
+  return true;
+}
+
+Result<std::vector<std::vector<control::ReplicaEntry>>> place_sets(const control::Topology& topology,
+                                                                   control::ShardLoads& loads, control::PoolId id) {
+  const control::PoolEntry& pool = topology.pool(id);
+  const uint32_t width = pool.code.width();
+  std::vector<std::vector<control::ReplicaEntry>> places;
+  for (size_t first = 0; first < pool.groups.size(); first += width) {
+    Spread spread(topology, id);
+    for (size_t index = first; index < first + width; ++index) {
+      const auto place = loads.best(pool.groups[index], 0, [&](uint32_t device) { return spread.allows(device); });
+      if (!place) return no_place(topology, loads, id, 0);
+      loads.add({pool.groups[index], *place}, 0);
+      spread.add(place->device);
+      places.push_back({topology.entry_of(*place)});
+    }
+    // Only data fragments are read, so each device gets its share of them.
+    std::rotate(places.end() - width, places.end() - width + static_cast<ptrdiff_t>(first / width % width),
+                places.end());
+  }
+  return places;
+}
+
+std::string needs_of(const control::Topology& topology, control::PoolId pool) {
+  const control::PoolEntry& rule = topology.pool(pool);
+  const uint32_t wanted = wanted_places(topology.map(), pool);
+  const control::FailureDomain domain = wanted > 1 ? topology.map().rule_of(pool).domain : rule.domain;
+  const std::string of_class = rule.device_class.empty() ? "" : fmt::format(" of class '{}'", rule.device_class);
+  const char* plural = wanted == 1 ? "" : "s";
+  if (domain == control::FailureDomain::device) return fmt::format("{} working device{}{}", wanted, plural, of_class);
+  if (rule.fragments_per_domain > 1) {
+    return fmt::format("{} working devices{}, at most {} in a {}", wanted, of_class, rule.fragments_per_domain,
+                       name_of(domain));
+  }
+  return fmt::format("{} {}{} with a working device{}", wanted, name_of(domain), plural, of_class);
+}
+
 }  // namespace
 
 Shortage shortage_of(const control::Topology& topology, control::PoolId pool, uint32_t usable) {
   const control::PoolEntry& rule = topology.pool(pool);
-  const uint32_t replicas = topology.map().replicas_of(pool);
-  const std::string_view domain = name_of(rule.domain);
   const bool has_class = !rule.device_class.empty();
   Shortage shortage;
-  shortage.what =
-      fmt::format("pool '{}' needs {} {}{} with a working device{}, and {}", rule.name, replicas, domain,
-                  replicas == 1 ? "" : "s", has_class ? fmt::format(" of class '{}'", rule.device_class) : "",
-                  usable == 0 ? "has none" : fmt::format("has only {}", usable));
+  shortage.what = fmt::format("pool '{}' needs {}, and {}", rule.name, needs_of(topology, pool),
+                              usable == 0 ? "has none" : fmt::format("has only {}", usable));
   if (has_class) shortage.cure = fmt::format("cairn device set DEVICE --class {}; or ", rule.device_class);
-  if (rule.domain != control::FailureDomain::node)
-    shortage.cure += fmt::format("cairn node set NODE --{} NAME; or ", domain);
+  if (is_labelled(rule.domain))
+    shortage.cure += fmt::format("cairn node set NODE --{} NAME; or ", name_of(rule.domain));
   if (!shortage.cure.empty()) shortage.cure.insert(0, "to provide them: ");
-  shortage.cure += topology.map().is_cluster() ? "add a node first: cairn cluster token"
-                   : replicas > 1              ? "form a cluster first: cairn cluster init"
-                                               : "add a device first: cairn device add PATH";
+  const bool needs_nodes = topology.map().rule_of(pool).domain != control::FailureDomain::device;
+  shortage.cure += needs_nodes && topology.map().is_cluster() ? "add a node first: cairn cluster token"
+                   : needs_nodes && wanted_places(topology.map(), pool) > 1
+                       ? "form a cluster first: cairn cluster init"
+                       : "add a device first: cairn device add PATH";
   return shortage;
 }
 
@@ -83,12 +136,17 @@ Result<void> check_feasible(const Survey& survey, const control::ClusterMap& nex
     needed_bytes[next.groups[group].pool.value] += after[group].unplaced * after[group].bytes;
   }
   std::ranges::sort(order, {}, [&](uint32_t group) { return std::pair(UINT64_MAX - after[group].bytes, group); });
+  std::map<engine::GroupId, Spread> spreads;
   for (const uint32_t group : order) {
-    if (place_missing(topology, loads, engine::GroupId(group), after[group])) continue;
+    const engine::GroupId id(group);
+    if (next.is_coded(id) ? place_position(topology, loads, id, after, spreads)
+                          : place_missing(topology, loads, id, after[group]))
+      continue;
     if (after[group].unplaced <= before[group].unplaced) continue;
     const control::PoolId pool = next.groups[group].pool;
-    if (next.is_cluster() && after[group].replicas.size() == 1 && usable_domains(topology, loads, pool) == 1 &&
-        after[group].wanted == 1 && loads.nodes_for(pool).front() == topology.node_of(after[group].replicas[0].slot)) {
+    if (next.is_cluster() && after[group].replicas.size() == 1 && usable_places(topology, loads, pool) == 1 &&
+        !next.is_coded(id) && after[group].wanted == 1 &&
+        loads.nodes_for(pool).front() == topology.node_of(after[group].replicas[0].slot)) {
       return Error(Errc::condition_failed,
                    fmt::format("pool '{}' has one replica, and in a cluster that can only move to another node; add a "
                                "node with a device for the pool first",
@@ -106,6 +164,7 @@ Result<std::vector<std::vector<control::ReplicaEntry>>> place_pool(const Survey&
   const control::PoolId id = control::add_pool(next, pool, places);
   const control::Topology topology(next);
   control::ShardLoads loads = loads_of(survey, topology, assess(survey));
+  if (pool.code) return place_sets(topology, loads, id);
   for (uint32_t index = 0; index < count; ++index) {
     const engine::GroupId group = next.pools[id.value].groups[index];
     for (Exclusion excluded(topology, group); excluded.domain_count() < next.replicas_of(id);) {

@@ -16,7 +16,7 @@ Result<void> check_feasible(const Survey& survey, const control::ClusterMap& nex
 Result<std::vector<std::vector<control::ReplicaEntry>>> place_pool(const Survey& survey, const control::PoolEntry& pool,
                                                                    uint32_t count);
 
-// Says that the pool's rule needs more failure domains than the `usable` ones, and what to do about it.
+// Says that the pool's rule needs more places than the `usable` ones (count_places()), and what to do about it.
 struct Shortage {
   std::string what;
   std::string cure;

@@ -1,7 +1,7 @@
 #include "cluster/planner/places.h"
 
 #include <algorithm>
-#include <set>
+#include <map>
 #include <utility>
 
 namespace cairn::cluster {
@@ -30,30 +30,59 @@ control::ShardLoads loads_of(const Survey& survey, const control::Topology& topo
   for (uint32_t number = 0; number < groups.size(); ++number) {
     const GroupCondition& group = groups[number];
     for (const ReplicaCondition& replica : group.replicas) {
-      const bool copies = group.leader && !replica.votes;
+      const bool copies = group.leader && !replica.votes && !group.position;
       if (!replica.leaving) loads.add({engine::GroupId(number), replica.slot}, copies ? group.bytes : 0);
     }
   }
   return loads;
 }
 
+bool enough_nodes_are_up(const Survey& survey) {
+  size_t out = 0;
+  for (const auto& [id, node] : survey.nodes) {
+    if (node.state != NodeState::up && node.state != NodeState::out) return false;
+    out += node.state == NodeState::out ? 1 : 0;
+  }
+  return 20 * out <= survey.nodes.size();
+}
+
+bool is_written_off(const Survey& survey, const control::Topology& topology, const ReplicaCondition& replica) {
+  const control::NodeEntry& node = survey.map.nodes[topology.node_of(replica.slot)];
+  return replica.absent &&
+         (node.removing || (survey.map.devices[replica.slot.device].draining && survey.is_up(node.id)));
+}
+
 void Exclusion::add_domain_of(control::Slot slot) {
-  const uint32_t node = topology_.node_of(slot);
-  if (allows_domain_of(node)) domains_.push_back(topology_.domain_of(pool_, node));
+  if (allows_domain_of(slot.device)) domains_.push_back(topology_.domain_of(domain_, slot.device));
 }
 
-bool Exclusion::allows_domain_of(uint32_t node) const {
-  return std::ranges::count(domains_, topology_.domain_of(pool_, node)) == 0;
+bool Exclusion::allows_domain_of(uint32_t device) const {
+  return std::ranges::count(domains_, topology_.domain_of(domain_, device)) == 0;
 }
 
-control::ShardLoads::NodeFilter Exclusion::filter() const {
-  return [this](uint32_t node) { return allows_domain_of(node) && std::ranges::count(nodes_, node) == 0; };
+control::ShardLoads::DeviceFilter Exclusion::filter() const {
+  return
+      [this](uint32_t device) { return allows_domain_of(device) && std::ranges::count(hosts_, host_of(device)) == 0; };
 }
 
-uint32_t usable_domains(const control::Topology& topology, const control::ShardLoads& loads, control::PoolId pool) {
-  std::set<uint32_t> domains;
-  for (const uint32_t node : loads.nodes_for(pool)) domains.insert(topology.domain_of(pool, node));
-  return static_cast<uint32_t>(domains.size());
+uint32_t wanted_places(const control::ClusterMap& map, control::PoolId pool) {
+  return std::max(map.code_of(pool).width(), map.replicas_of(pool));
+}
+
+uint32_t count_places(const control::Topology& topology, control::PoolId pool,
+                      const control::ShardLoads::DeviceFilter& usable) {
+  const control::FailureDomain domain = topology.map().rule_of(pool).domain;
+  const uint32_t most = std::max(topology.pool(pool).fragments_per_domain, 1U);
+  std::map<uint32_t, uint32_t> taken;
+  uint32_t places = 0;
+  for (uint32_t device = 0; device < topology.map().devices.size(); ++device) {
+    if (usable(device) && ++taken[topology.domain_of(domain, device)] <= most) ++places;
+  }
+  return places;
+}
+
+uint32_t usable_places(const control::Topology& topology, const control::ShardLoads& loads, control::PoolId pool) {
+  return count_places(topology, pool, [&](uint32_t device) { return loads.is_usable(pool, device); });
 }
 
 }  // namespace cairn::cluster

@@ -1,6 +1,7 @@
 // Where the replicas of a cluster are, and where another one may go.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -13,28 +14,42 @@ namespace cairn::cluster {
 control::ShardLoads loads_of(const Survey& survey, const control::Topology& topology,
                              const std::vector<GroupCondition>& groups);
 
-// The nodes that can't take another replica of one group.
+// A node that returns gets its share back, so balancing waits for it. But a large cluster always lacks a few.
+bool enough_nodes_are_up(const Survey& survey);
+// The replica is absent, and the operator has said that it will not return.
+bool is_written_off(const Survey& survey, const control::Topology& topology, const ReplicaCondition& replica);
+
+// The devices that can't take another replica of one group. A replica's host is its node, or its device if that is the
+// group's failure domain.
 class Exclusion {
  public:
   Exclusion(const control::Topology& topology, engine::GroupId group)
-      : topology_(topology), pool_(topology.map().groups[group.value].pool) {}
+      : topology_(topology), domain_(topology.map().rule_of(group).domain) {}
 
-  void add_node_of(control::Slot slot) { nodes_.push_back(topology_.node_of(slot)); }
+  uint32_t host_of(uint32_t device) const {
+    return topology_.domain_of(std::min(domain_, control::FailureDomain::node), device);
+  }
+  void add_host_of(control::Slot slot) { hosts_.push_back(host_of(slot.device)); }
   void add_domain_of(control::Slot slot);
 
   uint32_t domain_count() const { return static_cast<uint32_t>(domains_.size()); }
-  bool allows_domain_of(uint32_t node) const;
+  bool allows_domain_of(uint32_t device) const;
   // Valid as long as this is.
-  control::ShardLoads::NodeFilter filter() const;
+  control::ShardLoads::DeviceFilter filter() const;
 
  private:
   const control::Topology& topology_;
-  control::PoolId pool_;
-  std::vector<uint32_t> nodes_;
+  control::FailureDomain domain_;
+  std::vector<uint32_t> hosts_;
   std::vector<uint32_t> domains_;
 };
 
-// How many failure domains have a working shard that the pool may use.
-uint32_t usable_domains(const control::Topology& topology, const control::ShardLoads& loads, control::PoolId pool);
+// How many replicas of a group, or fragments of a stripe, the pool's rule asks for, and how many it lets these devices
+// take.
+uint32_t wanted_places(const control::ClusterMap& map, control::PoolId pool);
+uint32_t count_places(const control::Topology& topology, control::PoolId pool,
+                      const control::ShardLoads::DeviceFilter& usable);
+// The same for the devices with a working shard that the pool may use.
+uint32_t usable_places(const control::Topology& topology, const control::ShardLoads& loads, control::PoolId pool);
 
 }  // namespace cairn::cluster

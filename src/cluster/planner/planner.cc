@@ -6,6 +6,7 @@
 #include "cluster/planner/leader_planner.h"
 #include "cluster/planner/replica_planner.h"
 #include "cluster/planner/split_planner.h"
+#include "cluster/sets/set_planner.h"
 
 namespace cairn::cluster {
 namespace {
@@ -128,14 +129,23 @@ bool etcd_matches(const ClusterMap& map, const std::vector<EtcdMember>& members)
          std::ranges::all_of(map.nodes, [&](auto& node) { return !node.runs_etcd || votes_in_etcd(node, members); });
 }
 
+bool has_work_in_flight(const std::vector<GroupCondition>& groups) {
+  return std::ranges::any_of(groups, [](const GroupCondition& group) {
+    const auto in_flight = [](auto& replica) { return replica.leaving || (!replica.absent && !replica.votes); };
+    const bool is_changing = !group.stable && !(group.position && group.replicas.front().absent);
+    return group.leader && (is_changing || std::ranges::any_of(group.replicas, in_flight));
+  });
+}
+
 Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups) {
-  if (!survey.map.is_cluster()) return {};
-  if (auto split = plan_splits(survey, groups)) return {.map = std::move(split)};
+  if (!survey.map.is_cluster() && (!survey.map.is_single_node() || survey.map.redundant_groups() == 0)) return {};
+  const SplitsOf which = survey.map.is_cluster() ? SplitsOf::all_groups : SplitsOf::redundant_groups;
+  if (auto split = plan_splits(survey, groups, which)) return {.map = std::move(split)};
   ReplicaPlan replicas = plan_replicas(survey, groups);
   ClusterMap map = survey.map;
   map.groups = std::move(replicas.groups);
   plan_leaders(survey, groups, map);
-  Plan next{.without_place = replicas.without_place};
+  Plan next{.without_place = replicas.without_place + plan_sets(survey, groups, map)};
   if (!survey.etcd.members.empty()) {
     next.stray_etcd_member = removable_stray(survey);
     plan_etcd(survey, map);

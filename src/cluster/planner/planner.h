@@ -17,6 +17,9 @@ struct Plan {
 
 Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups);
 
+// Whether a move or a change of members is in flight, so that the next plan may soon be another.
+bool has_work_in_flight(const std::vector<GroupCondition>& groups);
+
 // The members of etcd are exactly the nodes that the map names, and all of them vote.
 bool etcd_matches(const control::ClusterMap& map, const std::vector<EtcdMember>& members);
 

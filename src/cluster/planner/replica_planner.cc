@@ -12,8 +12,8 @@ namespace {
 
 using control::ShardLoads;
 
-// Copies assigned to one node at a time. It makes only a few at once; a short queue lets urgent ones overtake.
-constexpr uint32_t kCopiesPerNode = 16;
+// Copies assigned to one host at a time. It makes only a few at once; a short queue lets urgent ones overtake.
+constexpr uint32_t kCopiesPerHost = 16;
 // Groups that are a replica short because it moves within its node.
 constexpr uint32_t kLocalMoves = 4;
 // Such a move costs redundancy, so it must gain more than others; most of all if replicas can also change nodes.
@@ -40,7 +40,8 @@ class ReplicaPlanner {
         topology_(survey.map),
         loads_(loads_of(survey, topology_, groups)),
         surplus_(groups.size()),
-        copies_(survey.map.nodes.size()),
+        node_copies_(survey.map.nodes.size()),
+        device_copies_(survey.map.devices.size()),
         plan_{.groups = survey.map.groups} {}
 
   ReplicaPlan run() && {
@@ -56,33 +57,28 @@ class ReplicaPlanner {
     }
     std::ranges::sort(order);
     for (const auto& [whole, share, group] : order) repair(group);
-    balances_ = enough_nodes_are_up() && !outage_ && !waiting_;
+    balances_ = enough_nodes_are_up(survey_) && !outage_ && !waiting_;
     if (balances_) balance();
     if (!waiting_) relieve_full_shards();
     return std::move(plan_);
   }
 
  private:
-  // A node that returns gets its share back, so balancing waits for it. But a large cluster always lacks a few.
-  bool enough_nodes_are_up() const {
-    size_t out = 0;
-    for (const auto& [id, node] : survey_.nodes) {
-      if (node.state != NodeState::up && node.state != NodeState::out) return false;
-      out += node.state == NodeState::out ? 1 : 0;
-    }
-    return 20 * out <= survey_.nodes.size();
+  bool is_planned(uint32_t number) const {
+    return !groups_[number].position &&
+           (!survey_.map.is_single_node() || survey_.map.is_redundant(engine::GroupId(number)));
   }
+  control::FailureDomain domain_of(uint32_t number) const {
+    return survey_.map.rule_of(engine::GroupId(number)).domain;
+  }
+  bool spans_devices(uint32_t number) const { return domain_of(number) == control::FailureDomain::device; }
 
   uint32_t node_of(const ReplicaCondition& replica) const { return topology_.node_of(replica.slot); }
   static ShardLoads::Replica held(uint32_t group, control::Slot slot) { return {engine::GroupId(group), slot}; }
 
   Fate fate_of(const ReplicaCondition& replica) const {
-    if (replica.absent) {
-      const control::NodeEntry& node = survey_.map.nodes[node_of(replica)];
-      const bool device_drains = survey_.map.devices[replica.slot.device].draining;
-      if (node.removing || (device_drains && survey_.is_up(node.id))) return Fate::given_up;
-      if (replica.absent_for >= survey_.rebuild_after && !outage_) return Fate::lost;
-    }
+    if (is_written_off(survey_, topology_, replica)) return Fate::given_up;
+    if (replica.absent && replica.absent_for >= survey_.rebuild_after && !outage_) return Fate::lost;
     return replica.misplaced ? Fate::moves : Fate::stays;
   }
 
@@ -97,6 +93,8 @@ class ReplicaPlanner {
 
   // The newer replica on the same node that is to replace it, or null.
   const ReplicaCondition* successor_of(uint32_t number, const ReplicaCondition& replica) const {
+    const control::GroupEntry& entry = survey_.map.groups[number];
+    if (entry.replaced == 0 || entry.replaced != replica.member) return nullptr;
     for (const ReplicaCondition& other : groups_[number].replicas) {
       if (other.node == replica.node && other.member > replica.member) return &other;
     }
@@ -106,10 +104,12 @@ class ReplicaPlanner {
   // The one of `kept` that the group misses least.
   const ReplicaCondition* most_dispensable(uint32_t number, const std::vector<const ReplicaCondition*>& kept) const {
     const control::GroupEntry& entry = plan_.groups[number];
-    const auto domain_of = [&](const ReplicaCondition* one) { return topology_.domain_of(entry.pool, node_of(*one)); };
+    const auto place_of = [&](const ReplicaCondition* one) {
+      return topology_.domain_of(domain_of(number), one->slot.device);
+    };
     const auto rank = [&](const ReplicaCondition* replica) {
       const bool shares_domain = std::ranges::any_of(kept, [&](const ReplicaCondition* other) {
-        return other != replica && fate_of(*other) == Fate::stays && domain_of(other) == domain_of(replica);
+        return other != replica && fate_of(*other) == Fate::stays && place_of(other) == place_of(replica);
       });
       // One surplus replica is most likely a move. It must not undo itself: its copy is finished, and the new replica
       // goes only if moving it back would be worth it. More than one means that the count was lowered.
@@ -122,6 +122,7 @@ class ReplicaPlanner {
   }
 
   void count_copies(uint32_t number) {
+    if (!is_planned(number)) return;
     const GroupCondition& group = groups_[number];
     const bool has_leaving = !plan_.groups[number].leaving.empty();
     // One that only waits for an absent replica takes no part of the nodes' bandwidth.
@@ -130,14 +131,14 @@ class ReplicaPlanner {
     const auto moves_locally = [&](const ReplicaCondition& one) { return successor_of(number, one) != nullptr; };
     if (group.leader && std::ranges::any_of(group.replicas, moves_locally)) ++local_copies_;
     for (const ReplicaCondition& replica : group.replicas) {
-      if (!replica.leaving && group.leader && !replica.votes) ++copies_[node_of(replica)];
+      if (!replica.leaving && group.leader && !replica.votes) count_copy(replica.slot);
     }
   }
 
   // Leaves the loads as they will be when the moves in flight have ended.
   void choose_surplus(uint32_t number) {
     const GroupCondition& group = groups_[number];
-    if (group.replicas.size() <= group.wanted) return;
+    if (group.replicas.size() <= group.wanted || !is_planned(number)) return;
     for (const ReplicaCondition* chosen : std::exchange(surplus_[number], {}))
       loads_.add(held(number, chosen->slot), 0);
     std::vector<const ReplicaCondition*> kept;
@@ -156,7 +157,7 @@ class ReplicaPlanner {
   Exclusion exclusion_of(uint32_t number, std::optional<control::Slot> replaced = std::nullopt) const {
     Exclusion excluded(topology_, engine::GroupId(number));
     for (const ReplicaCondition& replica : groups_[number].replicas) {
-      excluded.add_node_of(replica.slot);
+      excluded.add_host_of(replica.slot);
       if (replica.slot != replaced && fate_of(replica) == Fate::stays) excluded.add_domain_of(replica.slot);
     }
     return excluded;
@@ -164,7 +165,7 @@ class ReplicaPlanner {
 
   void repair(uint32_t number) {
     const GroupCondition& group = groups_[number];
-    if (!group.stable || is_at_rest(number)) return;
+    if (!group.stable || !is_planned(number) || is_at_rest(number)) return;
     if (!plan_.groups[number].leaving.empty()) return erase_departed(number);
     for (const ReplicaCondition& replica : group.replicas) {
       const ReplicaCondition* successor = successor_of(number, replica);
@@ -179,12 +180,12 @@ class ReplicaPlanner {
       if (useless && others_whole(group, replica) > 0) return retire(number, replica);
     }
     for (Exclusion excluded = exclusion_of(number); excluded.domain_count() < group.wanted;) {
-      const ShardLoads::NodeFilter allowed = excluded.filter();
+      const ShardLoads::DeviceFilter allowed = excluded.filter();
       auto place = loads_.best(engine::GroupId(number), group.bytes, allowed);
       if (!place) return make_room(number, excluded);
-      if (is_busy(topology_.node_of(*place))) {
+      if (is_busy(number, place->device)) {
         place = loads_.best(engine::GroupId(number), group.bytes,
-                            [&](uint32_t node) { return !is_busy(node) && allowed(node); });
+                            [&](uint32_t device) { return !is_busy(number, device) && allowed(device); });
       }
       if (!place) {
         waiting_ = true;
@@ -198,13 +199,20 @@ class ReplicaPlanner {
     if (others_whole(group, surplus) >= group.wanted) retire(number, surplus);
   }
 
-  bool is_busy(uint32_t node) const { return copies_[node] >= kCopiesPerNode; }
+  void count_copy(control::Slot to) {
+    ++node_copies_[topology_.node_of(to)];
+    ++device_copies_[to.device];
+  }
+  bool is_busy(uint32_t number, uint32_t device) const {
+    return (spans_devices(number) ? device_copies_[device] : node_copies_[topology_.node_of({.device = device})]) >=
+           kCopiesPerHost;
+  }
 
   static size_t others_whole(const GroupCondition& group, const ReplicaCondition& replica) {
     return group.whole_replicas() - (replica.is_whole() ? 1 : 0);
   }
 
-  // No other node can take a replica. One that must go may have a place on its own node, once it has left.
+  // No other host can take a replica. One that must go may have a place on its own host, once it has left.
   void make_room(uint32_t number, const Exclusion& excluded) {
     if (changed(number)) return;
     const GroupCondition& group = groups_[number];
@@ -212,13 +220,15 @@ class ReplicaPlanner {
       const Fate fate = fate_of(replica);
       const size_t others = others_whole(group, replica);
       if (fate == Fate::stays || others == 0) continue;
-      const auto own_node = [&](uint32_t node) { return node == node_of(replica) && excluded.allows_domain_of(node); };
+      const auto own_host = [&](uint32_t device) {
+        return excluded.host_of(device) == excluded.host_of(replica.slot.device) && excluded.allows_domain_of(device);
+      };
       if (!survey_.map.nodes[node_of(replica)].removing &&
-          !loads_.best(engine::GroupId(number), group.bytes, own_node)) {
+          !loads_.best(engine::GroupId(number), group.bytes, own_host)) {
         continue;
       }
       if (fate == Fate::moves) {
-        if (const auto place = loads_.best(engine::GroupId(number), group.bytes, own_node);
+        if (const auto place = loads_.best(engine::GroupId(number), group.bytes, own_host);
             place && others + 1 < group.replicas.size() && may_copy_locally(number, replica)) {
           return copy_locally(number, replica, *place);
         }
@@ -237,7 +247,7 @@ class ReplicaPlanner {
     const auto place = loads_.better(replica, groups_[number].bytes, excluded.filter());
     if (!place) return ShardLoads::Verdict::stays;
     // The second best place would have to pass the replica on later.
-    if (is_busy(topology_.node_of(*place))) return ShardLoads::Verdict::pool_waits;
+    if (is_busy(number, place->device)) return ShardLoads::Verdict::pool_waits;
     loads_.remove(replica);
     assign(number, *place);
     return ShardLoads::Verdict::moved;
@@ -248,6 +258,8 @@ class ReplicaPlanner {
     const GroupCondition& group = groups_[replica.group.value];
     if (group.wanted < 3 || short_groups_ >= kLocalMoves) return ShardLoads::Verdict::pool_waits;
     if (changed(replica.group.value)) return ShardLoads::Verdict::stays;
+    // Placement has evened out the shards of each device, and a move to another device costs no redundancy.
+    if (spans_devices(replica.group.value)) return ShardLoads::Verdict::stays;
     const bool spare_nodes = loads_.nodes_for(plan_.groups[replica.group.value].pool).size() > group.wanted;
     const double tolerance = spare_nodes ? kLocalToleranceWithSpareNodes : kLocalTolerance;
     const auto place = loads_.better_on_its_node(replica, group.bytes, tolerance);
@@ -262,12 +274,12 @@ class ReplicaPlanner {
   void balance() {
     std::vector<ShardLoads::Replica> movable;
     for (uint32_t number = 0; number < groups_.size(); ++number) {
-      if (!is_at_rest(number)) continue;
+      if (!is_planned(number) || !is_at_rest(number)) continue;
       for (const ReplicaCondition& replica : groups_[number].replicas) movable.push_back(held(number, replica.slot));
     }
     loads_.offer(movable, [this](ShardLoads::Replica replica) { return move_to_another_node(replica); });
     for (uint32_t number = 0; number < groups_.size(); ++number) {
-      if (groups_[number].leader && !is_at_rest(number)) return;
+      if (is_planned(number) && groups_[number].leader && !is_at_rest(number)) return;
     }
     loads_.offer(std::move(movable), [this](ShardLoads::Replica replica) { return move_within_its_node(replica); });
   }
@@ -280,14 +292,15 @@ class ReplicaPlanner {
       return !one.leaving && one.votes && (one.absent || one.in_sync) && successor_of(number, one) == nullptr;
     };
     return survey_.map.format >= control::kRecoveryFormat && local_copies_ < kLocalMoves && group.stable &&
-           !changed(number) && replica.is_whole() && std::ranges::all_of(group.replicas, is_steady) &&
-           (group.whole_replicas() < 3 || !is_at_rest(number));
+           !spans_devices(number) && !changed(number) && replica.is_whole() &&
+           std::ranges::all_of(group.replicas, is_steady) && (group.whole_replicas() < 3 || !is_at_rest(number));
   }
 
   void copy_locally(uint32_t number, const ReplicaCondition& replica, control::Slot place) {
     if (place.device == replica.slot.device) return;  // The map allows a group one replica on a device.
     loads_.remove(held(number, replica.slot));
     assign(number, place);
+    edit(number).replaced = replica.member;
     ++local_copies_;
   }
 
@@ -304,7 +317,7 @@ class ReplicaPlanner {
     std::vector<ShardLoads::Replica> movable;
     for (uint32_t number = 0; number < groups_.size(); ++number) {
       for (const ReplicaCondition& replica : groups_[number].replicas) {
-        if (is_full[topology_.index_of(replica.slot)] && !replica.leaving)
+        if (is_full[topology_.index_of(replica.slot)] && !replica.leaving && is_planned(number))
           movable.push_back(held(number, replica.slot));
       }
     }
@@ -333,7 +346,8 @@ class ReplicaPlanner {
     if (!group.stable || changed(number) || !plan_.groups[number].leaving.empty()) return;
     if (others < 2 || others + 1 < group.replicas.size() || group.replicas.size() != group.wanted) return;
     const Exclusion excluded = exclusion_of(number, replica.slot);
-    auto place = loads_.better_on_its_node(replica, group.bytes, kLocalTolerance);
+    std::optional<control::Slot> place;
+    if (!spans_devices(number)) place = loads_.better_on_its_node(replica, group.bytes, kLocalTolerance);
     if (!place) place = loads_.better(replica, group.bytes, excluded.filter());
     if (!place) return;
     loads_.remove(replica);
@@ -357,7 +371,7 @@ class ReplicaPlanner {
     entry.members.push_back(entry.last_member);
     entry.replicas.push_back(topology_.entry_of(place));
     loads_.add(held(number, place), groups_[number].bytes);
-    ++copies_[topology_.node_of(place)];
+    count_copy(place);
   }
 
   void retire(uint32_t number, const ReplicaCondition& replica) {
@@ -373,6 +387,7 @@ class ReplicaPlanner {
       std::erase(entry.replicas, replica.place);
       std::erase(entry.members, replica.member);
       std::erase(entry.leaving, replica.member);
+      if (replica.member >= entry.replaced) entry.replaced = 0;
     }
   }
 
@@ -382,7 +397,8 @@ class ReplicaPlanner {
   const control::Topology topology_;
   ShardLoads loads_;
   std::vector<std::vector<const ReplicaCondition*>> surplus_;  // by group: they go when the others are whole
-  std::vector<uint32_t> copies_;                               // by node
+  std::vector<uint32_t> node_copies_;
+  std::vector<uint32_t> device_copies_;
   uint32_t short_groups_ = 0;
   uint32_t local_copies_ = 0;  // groups with two replicas on one node
   bool balances_ = false;

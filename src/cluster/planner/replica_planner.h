@@ -8,7 +8,7 @@
 // Invariants: a replica is added to a node or failure domain that has one already only to
 // replace that one. A member number is never used twice. A replica leaves the map only after its group has committed a
 // membership without it. A working replica is given up before its replacement exists only to move it between the shards
-// of one node, while all others are in sync.
+// of one host (places.h), while all others are in sync.
 #pragma once
 
 #include <cstdint>
@@ -23,6 +23,7 @@ struct ReplicaPlan {
   uint32_t without_place = 0;               // groups that need a replica which fits nowhere
 };
 
+// Leaves out the positions of coded pools, and the groups that a single node moves by itself.
 ReplicaPlan plan_replicas(const Survey& survey, const std::vector<GroupCondition>& groups);
 
 }  // namespace cairn::cluster

@@ -7,7 +7,8 @@
 
 namespace cairn::cluster {
 
-std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups) {
+std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups,
+                                               SplitsOf which) {
   if (survey.map.format < control::kGrowthFormat) return std::nullopt;
   control::SplitLoad load;
   for (const auto& [id, node] : survey.nodes) {
@@ -19,12 +20,16 @@ std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::
     // Rebuilds go first. A group without a leader may never have one again, and must not hold up the others.
     if (group.leader && std::ranges::any_of(group.replicas, &ReplicaCondition::absent)) return std::nullopt;
     const control::GroupEntry& entry = survey.map.groups[number];
-    const size_t wanted = std::min<size_t>(survey.map.replicas_of(entry.pool), survey.map.nodes.size());
+    const engine::GroupId id(static_cast<uint32_t>(number));
+    const bool spans_devices = survey.map.rule_of(id).domain == control::FailureDomain::device;
+    const size_t wanted =
+        std::min<size_t>(group.wanted, spans_devices ? survey.map.devices.size() : survey.map.nodes.size());
     const auto voters = static_cast<size_t>(std::ranges::count_if(group.replicas, &ReplicaCondition::votes));
     if (group.leader && voters < wanted && group.replicas.size() >= wanted) return std::nullopt;
     load.group_bytes.push_back(group.bytes);
     load.ready.push_back(group.stable && entry.leaving.empty() && group.replicas.size() == wanted &&
-                         group.whole_replicas() == wanted);
+                         group.whole_replicas() == wanted &&
+                         (which == SplitsOf::all_groups || survey.map.is_redundant(id)));
   }
   const std::vector<engine::GroupId> parents = control::groups_to_split(survey.map, load);
   if (parents.empty()) return std::nullopt;

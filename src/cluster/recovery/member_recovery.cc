@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "cluster/member.h"
+#include "cluster/sets/set_planner.h"
 #include "reactor/turn.h"
 
 namespace cairn::cluster {
@@ -16,7 +17,7 @@ constexpr Duration kSurveyPause = milliseconds(250);
 
 Task<Result<Recovery>> Member::prepare_recovery(RecoveryOptions options) {
   for (const Time began = context_.reactor.now();;) {
-    CO_TRY(require_cluster());
+    CO_TRY(require_planner());
     Result<Recovery> recovery = Recovery::prepare(co_await controller_.survey(), options);
     const Duration waited = context_.reactor.now() - began;
     // A replica takes a moment to notice that its leader is gone.
@@ -29,8 +30,7 @@ Task<Result<Recovery>> Member::prepare_recovery(RecoveryOptions options) {
 }
 
 Task<void> Member::wait_for_leaders(RecoveryPlan plan) {
-  for (const Time until = context_.reactor.now() + kElectionTime;
-       plane_ != nullptr && context_.reactor.now() < until;) {
+  for (const Time until = context_.reactor.now() + kElectionTime; !closed_ && context_.reactor.now() < until;) {
     const std::vector<GroupCondition> groups = assess(co_await controller_.survey());
     if (std::ranges::all_of(plan.groups, [&](const GroupRecovery& one) { return groups[one.group.value].stable; }))
       break;
@@ -48,7 +48,7 @@ Task<Result<Recovery>> Member::recover(RecoveryOptions options) {
                     "the state of the cluster is not the one that was confirmed; nothing was changed, run this again");
   }
   if (!recovery.is_needed()) co_return recovery;
-  CO_TRY(require_cluster());
+  CO_TRY(require_planner());
   LOG(warn, "recovering {} groups{} from epoch {} of the cluster map, without {} nodes", recovery.plan.groups.size(),
       recovery.restarts_etcd ? " and etcd" : "", recovery.map.epoch, recovery.plan.lost_nodes.size());
   if (recovery.restarts_etcd) {
@@ -58,12 +58,37 @@ Task<Result<Recovery>> Member::recover(RecoveryOptions options) {
     CO_TRY(co_await change([&recovery](control::ClusterMap& next) { return recovery.apply(next); }));
   }
   co_await wait_for_leaders(recovery.plan);
+  for (const Id128& node : recovery.plan.lost_nodes) CO_TRY(co_await give_up_positions(node));
   co_return recovery;
 }
 
+Task<Result<void>> Member::give_up_positions(Id128 owner) {
+  for (const Time until = context_.reactor.now() + kConclusionTime;;) {
+    CO_TRY(require_planner());
+    const std::optional<control::ClusterMap> next = abandon_positions(co_await controller_.survey(), owner);
+    if (!next) co_return Result<void>();
+    const Result<void> changed = co_await change(replace_map_by(*next));
+    if (changed.code() != Errc::condition_failed || context_.reactor.now() >= until) co_return changed;
+    CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
+  }
+}
+
 Task<Result<uint32_t>> Member::accept_loss(Id128 owner) {
+  CO_TRY(const uint32_t emptied, co_await restart_groups_on(owner));
+  // A device that still works is drained instead.
+  const Survey survey = co_await controller_.survey();
+  const auto works_there = [&](const GroupCondition& group) {
+    return group.position && std::ranges::any_of(group.replicas, [&](const ReplicaCondition& replica) {
+             return replica.place.device == owner && !replica.absent;
+           });
+  };
+  if (std::ranges::none_of(assess(survey), works_there)) CO_TRY(co_await give_up_positions(owner));
+  co_return emptied;
+}
+
+Task<Result<uint32_t>> Member::restart_groups_on(Id128 owner) {
   for (const Time until = context_.reactor.now() + kConclusionTime; context_.reactor.now() < until;) {
-    CO_TRY(require_cluster());
+    CO_TRY(require_planner());
     const Survey survey = co_await controller_.survey();
     const RecoveryRequest request{.groups = unreplicated_groups_on(survey, owner)};
     if (request.groups->empty()) co_return 0;
@@ -73,10 +98,11 @@ Task<Result<uint32_t>> Member::accept_loss(Id128 owner) {
       CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
       continue;
     }
-    CO_TRY(require_cluster());
+    CO_TRY(require_planner());
     CO_TRY(co_await change([&plan](control::ClusterMap& next) { return apply_recovery(next, plan); }));
     const auto emptied = std::ranges::count_if(plan.groups, &loses_chunks, &GroupRecovery::loss);
-    LOG(error, "{} groups had their only replica on {}; their data is discarded", emptied, owner.to_string());
+    if (emptied > 0)
+      LOG(error, "{} groups had their only replica on {}; their data is discarded", emptied, owner.to_string());
     co_await wait_for_leaders(plan);
     co_return static_cast<uint32_t>(emptied);
   }

@@ -85,6 +85,10 @@ class RecoveryPlanner {
   // Parents have lower numbers than their children, and so come first.
   Result<RecoveryPlan> run() && {
     for (engine::GroupId group; group.value < groups_.size(); ++group) {
+      // A single node recreates its unreplicated groups when their device is removed, with their keys.
+      if (groups_[group.value].position ||
+          (survey_.map.is_single_node() && !survey_.map.groups[group.value].replicated()))
+        continue;
       if (!request_.groups || request_.groups->contains(group)) TRY(plan_group(group));
     }
     return std::move(plan_);

@@ -1,0 +1,221 @@
+#include "cluster/sets/set_planner.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cluster/planner/places.h"
+#include "cluster/sets/set_conditions.h"
+#include "cluster/sets/spread.h"
+#include "control/sets.h"
+
+namespace cairn::cluster {
+namespace {
+
+// Working positions that move to one device at a time. Lost ones don't wait: new writes need their owners.
+constexpr uint32_t kMovesPerDevice = 8;
+
+class SetPlanner {
+ public:
+  SetPlanner(const Survey& survey, const std::vector<GroupCondition>& groups, control::ClusterMap& map)
+      : survey_(survey),
+        groups_(groups),
+        map_(map),
+        outage_(is_outage(survey, groups)),
+        topology_(survey.map),
+        loads_(loads_of(survey, topology_, groups)),
+        moves_(survey.map.devices.size()) {
+    for (engine::GroupId id; id.value < groups.size(); ++id) {
+      if (entry_of(id).rebuilding) ++moves_[owner_of(id).slot.device];
+    }
+  }
+
+  uint32_t repair() {
+    for (const Set set : sets_of(survey_.map)) {
+      for (const engine::GroupId id : set) repair(set, id);
+    }
+    if (enough_nodes_are_up(survey_) && !outage_ && !waiting_) balance();
+    return without_place_;
+  }
+
+  void abandon(Id128 owner) {
+    abandoned_ = owner;
+    for (const Set set : sets_of(survey_.map)) {
+      for (const engine::GroupId id : set) {
+        if (is_abandoned(owner_of(id).slot.device)) {
+          replace_lost(set, id, true);
+        } else if (is_abandoned(groups_[id.value].replicas.back().slot.device)) {
+          drop_source(id);
+        }
+      }
+    }
+  }
+
+ private:
+  control::GroupEntry& entry_of(engine::GroupId id) const { return map_.groups[id.value]; }
+  const ReplicaCondition& owner_of(engine::GroupId id) const { return groups_[id.value].replicas.front(); }
+  const ReplicaCondition* source_of(engine::GroupId id) const {
+    return groups_[id.value].replicas.size() > 1 ? &groups_[id.value].replicas.back() : nullptr;
+  }
+  bool is_abandoned(uint32_t device) const {
+    return survey_.map.devices[device].id == abandoned_ || survey_.map.devices[device].node == abandoned_;
+  }
+  bool is_given_up(const ReplicaCondition& replica) const {
+    return is_abandoned(replica.slot.device) || is_written_off(survey_, topology_, replica);
+  }
+  bool may_give_up(Set set, engine::GroupId id) const {
+    const control::PoolEntry& pool = topology_.pool(entry_of(id).pool);
+    return pool.removed || readable_others(groups_, set, id) >= pool.code.data;
+  }
+  // What the position will have when it is whole.
+  uint64_t bytes_of(Set set) const {
+    uint64_t bytes = 0;
+    for (const engine::GroupId id : set) bytes = std::max(bytes, groups_[id.value].bytes);
+    return bytes;
+  }
+
+  // Of the other positions, where they will be. Those that must leave their place still occupy it.
+  Spread spread_without(Set set, engine::GroupId id) const {
+    Spread spread(topology_, entry_of(id).pool);
+    for (const engine::GroupId other : set) {
+      const bool is_replaced = entry_of(other).placed > survey_.map.epoch;
+      if (other == id || (!is_replaced && is_given_up(owner_of(other)))) continue;
+      spread.add(topology_.slot_of(entry_of(other).replicas.front()).device);
+    }
+    return spread;
+  }
+
+  std::optional<control::Slot> find_place(engine::GroupId id, uint64_t bytes, const Spread& spread,
+                                          Spread::Slack slack) {
+    return loads_.best(id, bytes,
+                       [&](uint32_t device) { return !is_abandoned(device) && spread.allows(device, slack); });
+  }
+
+  // The least crowded one. Its rebuild stops before the shard is full.
+  std::optional<control::Slot> find_any_place(Set set, engine::GroupId id, const Spread& spread) {
+    for (Spread::Slack slack; slack.on_device < set.size(); ++slack.on_device) {
+      for (slack.in_domain = 0; slack.in_domain < set.size(); ++slack.in_domain) {
+        for (const uint64_t bytes : {bytes_of(set), uint64_t{0}}) {
+          if (const auto place = find_place(id, bytes, spread, slack)) return place;
+        }
+      }
+    }
+    return std::nullopt;
+  }
+
+  void assign(Set set, engine::GroupId id, control::Slot place, const ReplicaCondition* source) {
+    loads_.remove({id, owner_of(id).slot});
+    loads_.add({id, place}, bytes_of(set));
+    ++moves_[place.device];
+    control::replace_position(map_, id, topology_.entry_of(place),
+                              source == nullptr ? std::nullopt : std::optional(source->place));
+  }
+
+  void drop_source(engine::GroupId id) {
+    entry_of(id).replicas.resize(1);
+    entry_of(id).epoch = map_.epoch + 1;
+  }
+
+  void repair(Set set, engine::GroupId id) {
+    const ReplicaCondition& owner = owner_of(id);
+    const ReplicaCondition* source = source_of(id);
+    if (owner.absent) {
+      const bool given_up = is_given_up(owner);
+      const bool is_lost = owner.absent_for >= survey_.rebuild_after && !outage_;
+      if ((given_up || is_lost) && may_give_up(set, id)) replace_lost(set, id, given_up);
+    } else if (entry_of(id).rebuilding && groups_[id.value].position.value_or(PositionCondition()).rebuilt) {
+      drop_source(id);
+      entry_of(id).rebuilding = false;
+    } else if (source != nullptr) {
+      if (is_given_up(*source) && may_give_up(set, id)) drop_source(id);
+    } else if (owner.misplaced) {
+      move_misplaced(set, id);
+    }
+  }
+
+  void replace_lost(Set set, engine::GroupId id, bool given_up) {
+    const Spread spread = spread_without(set, id);
+    std::optional<control::Slot> place = find_place(id, bytes_of(set), spread, {});
+    if (!place && given_up) place = find_any_place(set, id, spread);
+    if (!place) {
+      ++without_place_;
+      return;
+    }
+    // An owner that returns may have fragments which too few others have.
+    const ReplicaCondition* source = source_of(id);
+    if (source == nullptr || is_given_up(*source)) source = given_up ? nullptr : &owner_of(id);
+    assign(set, id, *place, source);
+  }
+
+  // One working position of a set at a time: a writer discounts each that moves under it.
+  bool has_move(Set set) const {
+    return std::ranges::any_of(set, [this](engine::GroupId id) {
+      const ReplicaCondition* source = entry_of(id).placed > survey_.map.epoch ? &owner_of(id) : source_of(id);
+      return source != nullptr && !source->absent;
+    });
+  }
+
+  void move_misplaced(Set set, engine::GroupId id) {
+    const std::optional<control::Slot> place = find_place(id, bytes_of(set), spread_without(set, id), {});
+    if (!place) {
+      ++without_place_;
+    } else if (has_move(set) || moves_[place->device] >= kMovesPerDevice || !groups_[id.value].stable) {
+      waiting_ = true;
+    } else {
+      assign(set, id, *place, &owner_of(id));
+    }
+  }
+
+  bool is_at_rest(Set set) const {
+    return std::ranges::all_of(set, [this](engine::GroupId id) {
+      return groups_[id.value].stable && owner_of(id).is_whole() && !owner_of(id).misplaced &&
+             entry_of(id).epoch <= survey_.map.epoch;
+    });
+  }
+
+  void balance() {
+    using Verdict = control::ShardLoads::Verdict;
+    std::vector<control::ShardLoads::Replica> movable;
+    for (const Set set : sets_of(survey_.map)) {
+      if (!is_at_rest(set)) continue;
+      for (const engine::GroupId id : set) movable.push_back({id, owner_of(id).slot});
+    }
+    loads_.offer(std::move(movable), [this](control::ShardLoads::Replica position) {
+      const Set set = control::set_of(survey_.map, position.group);
+      if (!is_at_rest(set)) return Verdict::stays;
+      const Spread spread = spread_without(set, position.group);
+      const auto place = loads_.better(position, bytes_of(set), [&](uint32_t device) { return spread.allows(device); });
+      if (!place) return Verdict::stays;
+      if (moves_[place->device] >= kMovesPerDevice) return Verdict::pool_waits;
+      assign(set, position.group, *place, &owner_of(position.group));
+      return Verdict::moved;
+    });
+  }
+
+  const Survey& survey_;
+  const std::vector<GroupCondition>& groups_;
+  control::ClusterMap& map_;
+  const bool outage_;
+  const control::Topology topology_;
+  control::ShardLoads loads_;
+  std::vector<uint32_t> moves_;  // by device
+  Id128 abandoned_{};
+  uint32_t without_place_ = 0;
+  bool waiting_ = false;  // a misplaced position waits for its turn
+};
+
+}  // namespace
+
+uint32_t plan_sets(const Survey& survey, const std::vector<GroupCondition>& groups, control::ClusterMap& map) {
+  return sets_of(survey.map).empty() ? 0 : SetPlanner(survey, groups, map).repair();
+}
+
+std::optional<control::ClusterMap> abandon_positions(const Survey& survey, const Id128& owner) {
+  const std::vector<GroupCondition> groups = assess(survey);
+  control::ClusterMap map = survey.map;
+  SetPlanner(survey, groups, map).abandon(owner);
+  if (map == survey.map) return std::nullopt;
+  ++map.epoch;
+  return map;
+}
+
+}  // namespace cairn::cluster

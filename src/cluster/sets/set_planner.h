@@ -1,0 +1,25 @@
+// The next step toward sets whose positions all have working owners, spread as their pool demands and by capacity.
+//
+//   new owner, with the old one as its source ──▶ the new owner reports all its fragments ──▶ the source is dropped
+//
+// Invariants: fragments are given up only while k other positions of the set can be read, or on the operator's word.
+// Positions share a device, or crowd a failure domain, only after the operator has given up their owner and no other
+// place was left.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "cluster/survey.h"
+
+namespace cairn::cluster {
+
+// Edits the positions of `map`, which has the survey's epoch and positions. Returns how many need a place and get none.
+uint32_t plan_sets(const Survey& survey, const std::vector<GroupCondition>& groups, control::ClusterMap& map);
+
+// The next map, in which no position depends on this node or device any more. None: there is nothing to change, or
+// nowhere to go.
+std::optional<control::ClusterMap> abandon_positions(const Survey& survey, const Id128& owner);
+
+}  // namespace cairn::cluster

@@ -1,0 +1,27 @@
+// How many more failures a pool survives, and advice where a rule protects less than the hardware could.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "cluster/survey.h"
+
+namespace cairn::cluster {
+
+struct Tolerance {
+  enum class Limit : uint8_t { data, index, system_group };
+
+  // Any so many of the pool's failure domains may fail now, and all of it can still be read.
+  uint32_t failures = 0;
+  control::FailureDomain domain = control::FailureDomain::node;
+  Limit limit = Limit::data;  // the weakest part
+};
+
+Tolerance tolerance_of(const control::Topology& topology, const std::vector<GroupCondition>& groups,
+                       control::PoolId pool);
+
+// Each names its command.
+std::vector<std::string> protection_advice(const control::ClusterMap& map);
+
+}  // namespace cairn::cluster
