@@ -1,0 +1,1 @@
+cairn_module(erasure DEPS cairn_client cairn_replica cairn_control dep_isal)

@@ -1,0 +1,70 @@
+#include "erasure/rebuild/list_merge.h"
+
+#include <algorithm>
+#include <bit>
+#include <map>
+
+namespace cairn::erasure {
+namespace {
+
+constexpr uint32_t kListedAtOnce = 4096;
+
+struct ListedHolder {
+  Holder holder;
+  uint32_t position = 0;
+  bool is_owner = false;
+};
+
+std::vector<ListedHolder> holders_of_set(const control::ClusterMap& map, engine::GroupId group) {
+  std::vector<ListedHolder> holders;
+  for (const engine::GroupId other : control::set_of(map, group)) {
+    const uint32_t position = map.groups[other.value].position;
+    holders.push_back({owner_of(map, other), position, true});
+    if (const std::optional<Holder> source = source_of(map, other)) holders.push_back({*source, position, false});
+  }
+  return holders;
+}
+
+}  // namespace
+
+Task<Result<MergedPage>> merge_lists(FragmentClient* client, engine::GroupId group, engine::ChunkId after,
+                                     CancelToken cancel) {
+  const control::GroupEntry entry = client->map().groups[group.value];
+  const auto needed = static_cast<int>(client->map().code_of(entry.pool).data);
+  std::map<engine::ChunkId, Positions> seen;
+  std::vector<engine::ChunkId> own;
+  Positions unknown = 0;
+  MergedPage page;
+  for (const auto& [holder, position, is_owner] : holders_of_set(client->map(), group)) {
+    const bool is_self = is_owner && position == entry.position;
+    Result<std::vector<engine::ChunkId>> listed = Error(Errc::unavailable);
+    if (is_self || !client->is_down(holder))
+      listed = co_await client->list(holder, after, kListedAtOnce, {.cancel = cancel});
+    if (!listed && (is_self || listed.code() == Errc::stale_epoch)) co_return std::move(listed).error();
+    if (!listed) {
+      unknown |= position_bit(position);
+      continue;
+    }
+    if (listed->size() == kListedAtOnce) page.next = std::min(page.next.value_or(listed->back()), listed->back());
+    if (is_self) {
+      own = *std::move(listed);
+    } else {
+      for (const engine::ChunkId& stripe : *listed) seen[stripe] |= position_bit(position);
+    }
+  }
+  if (std::popcount(unknown) >= needed) co_return Error(Errc::unavailable, "too few positions of the set respond");
+  for (const auto& [stripe, positions] : seen) {
+    if (page.next && stripe > *page.next) break;
+    if (std::ranges::binary_search(own, stripe) || !entry.range.contains(engine::chunk_hash(stripe))) continue;
+    // Deletes don't reach a source, so its word alone does not count.
+    const bool can_be_copied = (positions & position_bit(entry.position)) != 0 && !std::has_single_bit(positions);
+    if (can_be_copied || std::popcount(positions) >= needed) {
+      page.repairable.push_back(stripe);
+    } else if (std::popcount(positions | unknown) >= needed) {
+      page.undecided.push_back(stripe);
+    }
+  }
+  co_return page;
+}
+
+}  // namespace cairn::erasure

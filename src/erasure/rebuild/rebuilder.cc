@@ -1,0 +1,286 @@
+#include "erasure/rebuild/rebuilder.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "base/log.h"
+#include "erasure/rebuild/list_merge.h"
+#include "reactor/deadline.h"
+
+namespace cairn::erasure {
+namespace {
+
+constexpr Duration kRebuilderPoll = milliseconds(500);
+constexpr Duration kFirstRetryPause = milliseconds(250);
+constexpr Duration kLongestRetryPause = seconds(8);
+constexpr Duration kTellTimeout = seconds(1);
+constexpr size_t kPositionsAtOnce = 4;
+constexpr size_t kRepairsAtOnce = 4;
+// Between two looks for more urgent work.
+constexpr uint32_t kVerifiedAtOnce = 256;
+
+uint64_t scrubs_of(const replica::GroupHost& host, const control::ReplicaEntry& place) {
+  for (const replica::GroupHost::ShardRef& ref : host.shards()) {
+    if (ref.device == place.device && ref.number == place.shard) return ref.shard->scrub_status().passes;
+  }
+  return 0;
+}
+
+// A full metadata store stops no repair that has room.
+bool is_working(const replica::Group& group) {
+  const Errc health = group.status().health.code();
+  return health == Errc::ok || health == Errc::no_space;
+}
+
+}  // namespace
+
+struct Rebuilder::Batch {
+  Position& position;
+  std::vector<engine::ChunkId> stripes;
+  bool certain;
+  MissingStripes& left;
+  size_t next = 0;
+};
+
+Rebuilder::Rebuilder(replica::GroupHost& host, FragmentClient& client, FragmentRepair& repair, Registry& registry,
+                     Alarms& alarms)
+    : host_(host),
+      client_(client),
+      repair_(repair),
+      alarms_(alarms),
+      mismatches_(registry.counter("erasure_parity_mismatches_total",
+                                   "Parity fragments that a scrub found not to match their stripe")),
+      wanted_(client.loop()),
+      scope_(client.loop()) {}
+
+Task<void> Rebuilder::run() {
+  Loop& loop = client_.loop();
+  while (!scope_.token().cancelled()) {
+    wanted_.reset();
+    const bool has_coded_pools =
+        std::ranges::any_of(host_.map().pools, [](const auto& pool) { return static_cast<bool>(pool.code); });
+    if (has_coded_pools) {
+      follow_groups();
+      start_work();
+    }
+    Deadline next(loop, has_coded_pools ? loop.now() + kRebuilderPoll : Time::never(), scope_.token());
+    (void)co_await wanted_.wait(next.token());
+    co_await loop.yield();  // work that ends at once has set the event again
+  }
+}
+
+bool Rebuilder::is_current(const Position& position, const replica::Group& group) const {
+  return position.opened_at == group.opened_at() && position.placed == host_.map().groups[group.id().value].placed;
+}
+
+Rebuilder::Position& Rebuilder::position_of(const replica::Group& group) {
+  PositionPtr& known = positions_[group.id()];
+  if (known != nullptr && is_current(*known, group)) return *known;
+  if (known != nullptr) known->gone = true;
+  const control::GroupEntry& entry = host_.map().groups[group.id().value];
+  known =
+      std::make_shared<Position>(group.id(), group.opened_at(), entry.placed, scrubs_of(host_, entry.replicas.front()));
+  // What it had to tell them is forgotten.
+  for (uint32_t other = 0; other < host_.map().code_of(entry.pool).width(); ++other) {
+    if (other != entry.position) known->others[other].any_other = true;
+  }
+  return *known;
+}
+
+void Rebuilder::follow_groups() {
+  const control::ClusterMap& map = host_.map();
+  std::map<engine::GroupId, PositionPtr> owned;
+  host_.for_each([&](replica::Group& group, const control::ReplicaEntry& place) {
+    if (!map.is_coded(group.id()) || place != map.groups[group.id().value].replicas.front() || !is_working(group))
+      return;
+    Position& position = position_of(group);
+    owned[group.id()] = positions_[group.id()];
+    const uint64_t scrubs = scrubs_of(host_, place);
+    if (std::exchange(position.scrubs, scrubs) >= scrubs) return;
+    position.compare_due = true;
+    const control::GroupEntry& entry = map.groups[group.id().value];
+    if (entry.position >= map.code_of(entry.pool).data && !position.verify_after) position.verify_after.emplace();
+  });
+  for (const auto& [id, position] : positions_) position->gone = !owned.contains(id);
+  positions_ = std::move(owned);
+}
+
+void Rebuilder::add_own(const replica::Group& group, const MissingStripes& missing) {
+  Position& position = position_of(group);
+  position.own.merge(missing);
+  // A position that has returned may have what the last attempt lacked.
+  if (missing.any_other) position.retry_at = {};
+  wake();
+}
+
+void Rebuilder::add_others(const replica::Group& group, const engine::ChunkId& stripe, Positions lacking) {
+  Position& position = position_of(group);
+  for (uint32_t other = 0; other < host_.map().code_of(control::pool_of(stripe)).width(); ++other) {
+    if ((lacking & position_bit(other)) != 0) position.others[other].merge({.named = {stripe}, .certain = true});
+  }
+}
+
+Rebuilder::Status Rebuilder::status_of(const replica::Group& group) const {
+  const auto found = positions_.find(group.id());
+  if (found == positions_.end() || !is_current(*found->second, group)) return {};
+  const Position& position = *found->second;
+  Status status{.placed = position.placed,
+                .checking = position.is_checking || !position.own.empty(),
+                .behind = position.is_behind || position.own.certain,
+                .obstacle = position.obstacle};
+  for (const auto* untold : {&position.others, &position.telling}) {
+    for (const auto& [other, missing] : *untold)
+      (missing.certain ? status.lacking : status.unchecked) |= position_bit(other);
+  }
+  return status;
+}
+
+Rebuilder::Progress Rebuilder::progress() const {
+  if (!repairs_began_) return {};
+  return {.bytes = repair_.repaired_bytes() - repairs_began_->second,
+          .time = client_.loop().now() - repairs_began_->first};
+}
+
+void Rebuilder::start_work() {
+  const control::ClusterMap& map = host_.map();
+  const Time now = client_.loop().now();
+  // The weakest sets first, and routine checks last.
+  std::vector<std::tuple<bool, ptrdiff_t, PositionPtr>> due;
+  std::vector<PositionPtr> tellers;
+  bool is_repairing = false;
+  for (const auto& [id, position] : positions_) {
+    is_repairing |= position->is_behind || position->own.certain || map.groups[id.value].rebuilding;
+    if (!position->others.empty() && position->telling.empty() && position->tell_at <= now) tellers.push_back(position);
+    const bool has_work = !position->own.empty() || position->compare_due || position->verify_after;
+    if (position->working || !has_work || now < position->retry_at) continue;
+    const auto is_weak = [&](engine::GroupId other) {
+      return map.groups[other.value].rebuilding || client_.is_down(owner_of(map, other));
+    };
+    due.emplace_back(position->own.empty(), -std::ranges::count_if(control::set_of(map, id), is_weak), position);
+  }
+  if (!is_repairing) repairs_began_.reset();
+  if (is_repairing && !repairs_began_) repairs_began_.emplace(now, repair_.repaired_bytes());
+  std::ranges::sort(
+      due, {}, [](const auto& one) { return std::tuple(std::get<0>(one), std::get<1>(one), std::get<2>(one)->group); });
+  for (const PositionPtr& position : tellers) scope_.spawn(&Rebuilder::tell_others, this, position);
+  for (const auto& [is_routine, weakness, position] : due) {
+    if (working_ >= (is_routine ? 1 : kPositionsAtOnce)) break;
+    scope_.spawn(&Rebuilder::work, this, position);
+  }
+}
+
+Task<void> Rebuilder::tell_others(PositionPtr position) {
+  position->telling = std::exchange(position->others, {});
+  for (const auto& [other, missing] : position->telling) {
+    const Holder owner = owner_of(host_.map(), control::set_of(host_.map(), position->group)[other]);
+    const auto doubt = !missing.any_other ? methods::Doubt::none
+                       : missing.certain  ? methods::Doubt::lacks_many
+                                          : methods::Doubt::may_lack_any;
+    const CallContext context{.deadline = client_.loop().now() + kTellTimeout, .cancel = scope_.token()};
+    const bool told =
+        !client_.is_down(owner) &&
+        co_await client_.check(owner, std::vector(missing.named.begin(), missing.named.end()), doubt, context);
+    if (told) continue;
+    position->others[other].merge(missing);
+    position->tell_at = client_.loop().now() + kFirstRetryPause;
+  }
+  position->telling.clear();
+}
+
+Task<void> Rebuilder::work(PositionPtr position) {
+  position->working = true;
+  ++working_;
+  const MissingStripes missing = std::exchange(position->own, {});
+  position->is_checking = !missing.empty();
+  position->is_behind = missing.certain;
+  MissingStripes left;
+  if (std::exchange(position->compare_due, false) || missing.any_other) {
+    co_await compare(position.get(), &left);
+    left.certain |= left.any_other && missing.certain;
+  } else if (missing.empty()) {
+    co_await verify_some(position.get());
+  }
+  co_await repair_all(position.get(), {missing.named.begin(), missing.named.end()}, missing.certain, &left);
+  if (left.empty()) position->obstacle.clear();
+  position->retry_pause =
+      left.empty() ? Duration{} : std::clamp(position->retry_pause * 2, kFirstRetryPause, kLongestRetryPause);
+  position->retry_at = std::max(position->retry_at, client_.loop().now() + position->retry_pause);
+  position->own.merge(left);
+  position->is_checking = position->is_behind = position->working = false;
+  --working_;
+  wake();
+}
+
+Task<void> Rebuilder::compare(Position* position, MissingStripes* left) {
+  for (std::optional<engine::ChunkId> after(std::in_place); after && !position->gone;) {
+    Result<MergedPage> page = co_await merge_lists(&client_, position->group, *after, scope_.token());
+    if (!page) {
+      if (page.code() != Errc::stale_epoch) position->obstacle = page.error().message();
+      left->any_other = true;
+      co_return;
+    }
+    for (const engine::ChunkId& stripe : page->undecided) left->add(stripe);
+    if (!page->undecided.empty())
+      position->obstacle = "positions that do not respond may have the fragments that it needs";
+    position->is_behind |= !page->repairable.empty();
+    co_await repair_all(position, std::move(page->repairable), true, left);
+    after = page->next;
+  }
+}
+
+Task<void> Rebuilder::repair_all(Position* position, std::vector<engine::ChunkId> stripes, bool certain,
+                                 MissingStripes* left) {
+  Batch batch{.position = *position, .stripes = std::move(stripes), .certain = certain, .left = *left};
+  Scope repairs(client_.loop());
+  for (size_t i = 0; i < std::min(kRepairsAtOnce, batch.stripes.size()); ++i)
+    repairs.spawn(&Rebuilder::repair_next, this, &batch);
+  co_await repairs.join();
+}
+
+Task<void> Rebuilder::repair_next(Batch* batch) {
+  Position& position = batch->position;
+  while (batch->next < batch->stripes.size() && !position.gone && !scope_.token().cancelled()) {
+    const engine::ChunkId stripe = batch->stripes[batch->next++];
+    const engine::ChunkId fragment = control::fragment_of(stripe, host_.map().groups[position.group.value].position);
+    // After a split the new group compares its own list.
+    if (!host_.map().holds(position.group, fragment)) continue;
+    const Result<void> repaired = co_await repair_.repair(fragment, FragmentRepair::Pace::as_rebuild, scope_.token());
+    if (repaired || repaired.code() == Errc::not_found) continue;
+    batch->left.add(stripe);
+    batch->left.certain |= batch->certain;
+    position.obstacle = repaired.error().message();
+  }
+}
+
+Task<void> Rebuilder::verify_some(Position* position) {
+  const uint32_t own = host_.map().groups[position->group.value].position;
+  const auto stripes =
+      co_await client_.list(owner_of(host_.map(), position->group), position->verify_after.value_or(engine::ChunkId()),
+                            kVerifiedAtOnce, {.cancel = scope_.token()});
+  if (!stripes) {
+    position->retry_at = client_.loop().now() + kLongestRetryPause;
+    co_return;
+  }
+  for (const engine::ChunkId& stripe : *stripes) {
+    if (position->gone || !position->own.empty() || scope_.token().cancelled()) co_return;
+    position->verify_after = stripe;
+    // A stripe that can't be read is reported by those who hold its other fragments.
+    if ((co_await repair_.verify(control::fragment_of(stripe, own), scope_.token())).value_or(true)) continue;
+    mismatches_.add();
+    const std::string what = fmt::format("the parity of stripe {} does not match its data", stripe.to_string());
+    LOG(error, "{}", what);
+    alarms_.raise(
+        "parity",
+        {.code = "parity_mismatch",
+         .what = what,
+         .danger = "its object may be read wrongly while a device is missing",
+         .cure =
+             "test the machines' memory, then copy the pool's objects anew: cairn bucket convert BUCKET --pool OTHER"});
+  }
+  if (stripes->size() < kVerifiedAtOnce) position->verify_after.reset();
+}
+
+}  // namespace cairn::erasure

@@ -1,0 +1,103 @@
+// Rebuilder: keeps the positions of one reactor complete. docs/decisions/0104-coded-pools.md has the reasons.
+//
+//   a position opens, or gets a new owner  ──▶ it compares its list with the others', and tells them to do the same
+//   a writer could not reach a position    ──▶ the others remember the stripe, and tell that position when it responds
+//   the shard has been scrubbed            ──▶ it compares the lists; a parity position also computes its fragments
+//   anew
+//
+// Invariant: a position that lacks a fragment knows so, or is yet to compare its list, or another is yet to tell it.
+// All that is in memory only, and a restart leads to the comparisons that replace it.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/alarms.h"
+#include "erasure/rebuild/fragment_repair.h"
+#include "erasure/rebuild/missing_stripes.h"
+
+namespace cairn::erasure {
+
+class Rebuilder {
+ public:
+  // All outlive it.
+  Rebuilder(replica::GroupHost& host, FragmentClient& client, FragmentRepair& repair, Registry& registry,
+            Alarms& alarms);
+
+  void start() { scope_.spawn(&Rebuilder::run, this); }
+  // After a change of the map.
+  void wake() { wanted_.set(); }
+  Task<void> close() { return scope_.close(); }
+
+  // For the group of a position that this reactor owns.
+  void add_own(const replica::Group& group, const MissingStripes& missing);
+  void add_others(const replica::Group& group, const engine::ChunkId& stripe, Positions lacking);
+
+  struct Status {
+    uint64_t placed = 0;
+    bool checking = true;
+    bool behind = false;
+    Positions lacking = 0;
+    Positions unchecked = 0;
+    std::string obstacle{};
+  };
+  Status status_of(const replica::Group& group) const;
+  // Since there was last nothing to repair.
+  struct Progress {
+    uint64_t bytes = 0;
+    Duration time{};
+  };
+  Progress progress() const;
+
+ private:
+  struct Position {
+    engine::GroupId group;
+    Time opened_at;
+    uint64_t placed = 0;
+    uint64_t scrubs = 0;  // of its shard
+    bool gone = false;
+
+    MissingStripes own{.any_other = true};
+    bool working = false;
+    bool is_checking = false;  // by the work in flight
+    bool is_behind = false;
+    Time retry_at{};
+    Duration retry_pause{};
+    std::string obstacle{};
+    bool compare_due = false;                       // without a reason for doubt
+    std::optional<engine::ChunkId> verify_after{};  // none: no verification is due
+
+    std::map<uint32_t, MissingStripes> others{};  // by position
+    std::map<uint32_t, MissingStripes> telling{};
+    Time tell_at{};
+  };
+  using PositionPtr = std::shared_ptr<Position>;
+  struct Batch;
+
+  Task<void> run();
+  void follow_groups();
+  Position& position_of(const replica::Group& group);
+  bool is_current(const Position& position, const replica::Group& group) const;
+  void start_work();
+  Task<void> tell_others(PositionPtr position);
+  Task<void> work(PositionPtr position);
+  Task<void> compare(Position* position, MissingStripes* left);
+  Task<void> repair_all(Position* position, std::vector<engine::ChunkId> stripes, bool certain, MissingStripes* left);
+  Task<void> repair_next(Batch* batch);
+  Task<void> verify_some(Position* position);
+
+  replica::GroupHost& host_;
+  FragmentClient& client_;
+  FragmentRepair& repair_;
+  Alarms& alarms_;
+  Counter& mismatches_;
+  std::map<engine::GroupId, PositionPtr> positions_;
+  size_t working_ = 0;
+  std::optional<std::pair<Time, uint64_t>> repairs_began_;  // with the bytes that were repaired before
+  Event wanted_;
+  Scope scope_;
+};
+
+}  // namespace cairn::erasure

@@ -1,0 +1,182 @@
+#include "erasure/service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "erasure/decoding.h"
+#include "reactor/deadline.h"
+#include "replica/small_or_data.h"
+
+namespace cairn::erasure {
+namespace {
+
+// A client's read may wait for it.
+constexpr Duration kPageRepairTimeout = seconds(5);
+constexpr uint32_t kMostListedStripes = 65'536;
+
+using Empty = srpc::Message<srpc::None>;
+
+}  // namespace
+
+Service::Service(const Context& context)
+    : context_(context),
+      repair_(context.host, context.stripes, context.registry),
+      rebuilder_(context.host, context.stripes.fragments(), repair_, context.registry, context.alarms) {}
+
+void Service::register_with(srpc::Server& server) {
+  constexpr srpc::MethodOptions kNoData{.max_data = 0};
+  server.register_method<methods::FragmentWrite>(*this, &Service::write, {.max_data = kFragmentBytes});
+  server.register_method<methods::FragmentRead>(*this, &Service::read, kNoData);
+  server.register_method<methods::FragmentDelete>(*this, &Service::remove, kNoData);
+  server.register_method<methods::FragmentList>(*this, &Service::list, {.max_concurrent = 16, .max_data = 0});
+  server.register_method<methods::FragmentProbe>(*this, &Service::probe, kNoData);
+  server.register_method<methods::FragmentRepair>(*this, &Service::repair, kNoData);
+  server.register_method<methods::FragmentNote>(*this, &Service::note, kNoData);
+  server.register_method<methods::FragmentCheck>(*this, &Service::check,
+                                                 {.max_data = MissingStripes::kMostNamed * sizeof(engine::ChunkId)});
+}
+
+Duration Service::stalled_for(const Id128& device) const {
+  const auto& stalled = context_.host.fitness().stalled_devices;
+  const auto found = stalled.find(device);
+  return found == stalled.end() ? Duration{} : found->second;
+}
+
+Result<replica::Group*> Service::find(srpc::CallContext& context, const methods::FragmentRequest& request, Role role) {
+  replica::GroupHost& host = context_.host;
+  if (request.use > Use::repair || std::ranges::any_of(request.reserved, [](uint8_t byte) { return byte != 0; })) {
+    return Error(Errc::invalid_argument, "a reserved field is not zero");
+  }
+  if (request.use == Use::client) host.client_load().count_request();
+  const engine::GroupId id(request.group);
+  const control::GroupEntry* entry = host.map().find_group(id);
+  if (entry == nullptr || entry->epoch < request.epoch)
+    return Error(Errc::unavailable, "this node has an older cluster map; try again");
+  if (entry->epoch > request.epoch) {
+    (void)context_.replicas.find(context, request.group);  // attaches the newer map
+    return Error(Errc::stale_epoch, "the position has changed");
+  }
+  const control::ReplicaEntry place{.device = request.device, .shard = request.shard};
+  if (!host.map().is_coded(id) || (role == Role::owner && place != entry->replicas.front())) {
+    return Error(Errc::invalid_argument, "this place does not own a position in the group");
+  }
+  if (stalled_for(place.device) >= replica::kDeviceHungAfter) return Error(Errc::device_fenced, "the device hangs");
+  if (replica::Group* group = host.own_at(id, place)) return group;
+  return Error(Errc::unavailable, "the position is not open yet");
+}
+
+Result<replica::Group*> Service::find_for_fragment(srpc::CallContext& context, const methods::FragmentRequest& request,
+                                                   Role role) {
+  TRY(replica::Group * group, find(context, request, role));
+  if (context_.host.map().holds(group->id(), request.chunk)) return group;
+  return Error(Errc::invalid_argument, "the fragment belongs to another group");
+}
+
+Service::Reply Service::write(srpc::CallContext& context, Request request) {
+  CO_TRY(replica::Group * group, find_for_fragment(context, request.meta, Role::owner));
+  // It would hold memory that the other devices need.
+  if (stalled_for(request.meta.device) >= replica::kDeviceStalledAfter)
+    co_return Error(Errc::unavailable, "the device stalls");
+  if (!group->chunk_stat(request.meta.chunk)) {
+    CO_TRY(co_await store_fragment(group, request.meta.chunk, std::move(request.data), context.cancel));
+  }
+  // A rebuild lists this position as soon as it has the new epoch. What that list may lack is not acknowledged.
+  CO_TRY(find(context, request.meta, Role::owner));
+  co_return Empty();
+}
+
+Service::Reply Service::read(srpc::CallContext& context, Request request) {
+  const methods::FragmentRequest& meta = request.meta;
+  CO_TRY(replica::Group * group, find_for_fragment(context, meta, Role::any_holder));
+  // By reference the caller keeps what was read for as long as its own client takes.
+  const auto purpose = context.by_reference && meta.use == Use::client ? mem::Purpose::client : mem::Purpose::request;
+  Deadline own_token(context.loop, Time::never(), context.cancel);
+  if (meta.use == Use::repair) for_repairs_.push_back(own_token.token());
+  auto bytes = co_await group->chunk_read(meta.chunk, meta.offset, std::min<uint32_t>(meta.length, kFragmentBytes),
+                                          own_token.token(), purpose);
+  std::erase(for_repairs_, own_token.token());
+  Empty reply;
+  CO_TRY(reply.data, std::move(bytes));
+  co_return reply;
+}
+
+Service::Reply Service::remove(srpc::CallContext& context, Request request) {
+  CO_TRY(replica::Group * group, find_for_fragment(context, request.meta, Role::owner));
+  repair_.note_delete(request.meta.chunk);
+  // A delete is repeated as long as any position is away, and must not cost the others a write each time.
+  if ((co_await group->read_stat(request.meta.chunk, context.cancel)).code() != Errc::not_found) {
+    CO_TRY(group, find(context, request.meta, Role::owner));
+    CO_TRY(co_await group->chunk_delete(request.meta.chunk, context.cancel));
+  }
+  CO_TRY(find(context, request.meta, Role::owner));
+  co_return Empty();
+}
+
+Service::Reply Service::list(srpc::CallContext& context, Request request) {
+  CO_TRY(replica::Group * group, find(context, request.meta, Role::any_holder));
+  // A damaged shard lists nothing, which must not be taken for having nothing.
+  if (const Result<void> health = group->status().health; health.code() == Errc::corrupt) co_return health.error();
+  const uint32_t position = context_.host.map().groups[group->id().value].position;
+  CO_TRY(auto ids,
+         co_await group->chunk_list(control::fragment_of(request.meta.chunk, position),
+                                    std::min<uint32_t>(request.meta.length, kMostListedStripes), context.cancel));
+  for (engine::ChunkId& id : ids) id = control::fragment_of(id, 0);
+  const std::string_view bytes(reinterpret_cast<const char*>(ids.data()), ids.size() * sizeof(engine::ChunkId));
+  Empty reply;
+  CO_TRY(reply.data, co_await replica::metadata_chain(&context.pool, bytes, mem::Purpose::request, context.cancel));
+  co_return reply;
+}
+
+Service::Reply Service::probe(srpc::CallContext& context, Request request) {
+  CO_TRY(const replica::Group* group, find(context, request.meta, Role::any_holder));
+  if (const Result<void> health = group->status().health; !health && health.code() != Errc::no_space)
+    co_return health.error();
+  co_return Empty();
+}
+
+Service::Reply Service::repair(srpc::CallContext& context, Request request) {
+  CO_TRY(find_for_fragment(context, request.meta, Role::owner));
+  CO_TRY(co_await repair_.repair(request.meta.chunk, FragmentRepair::Pace::at_once, context.cancel));
+  CO_TRY(find(context, request.meta, Role::owner));
+  co_return Empty();
+}
+
+Service::Reply Service::note(srpc::CallContext& context, Request request) {
+  CO_TRY(const replica::Group* group, find_for_fragment(context, request.meta, Role::owner));
+  rebuilder_.add_others(*group, control::fragment_of(request.meta.chunk, 0), request.meta.length);
+  co_return Empty();
+}
+
+Service::Reply Service::check(srpc::CallContext& context, Request request) {
+  CO_TRY(const replica::Group* group, find(context, request.meta, Role::owner));
+  if (const Result<void> health = group->status().health; !health && health.code() != Errc::no_space)
+    co_return health.error();
+  if (request.data.size() % sizeof(engine::ChunkId) != 0)
+    co_return Error(Errc::invalid_argument, "the list of stripes is truncated");
+  std::vector<engine::ChunkId> stripes(request.data.size() / sizeof(engine::ChunkId));
+  request.data.copy_metadata_to(std::as_writable_bytes(std::span(stripes)));
+  const uint32_t doubt = request.meta.length;
+  rebuilder_.add_own(*group, {.named = {stripes.begin(), stripes.end()},
+                              .any_other = doubt != std::to_underlying(methods::Doubt::none),
+                              .certain = !stripes.empty() || doubt == std::to_underlying(methods::Doubt::lacks_many)});
+  co_return Empty();
+}
+
+Task<Result<mem::BufChain>> Service::fetch(engine::ChunkId chunk, uint32_t first_page, std::vector<uint32_t> crcs,
+                                           CancelToken token) {
+  const control::ErasureCode code = context_.host.map().code_of(control::pool_of(chunk));
+  if (!code) co_return co_await context_.replica_repair.fetch(chunk, first_page, std::move(crcs), token);
+  if (std::ranges::find(for_repairs_, token) != for_repairs_.end())
+    co_return Error(Errc::unavailable, "another position needs a repair of the same range");
+  FragmentClient& client = context_.stripes.fragments();
+  Deadline until(client.loop(), client.loop().now() + kPageRepairTimeout, token);
+  const uint32_t position = control::position_of(chunk);
+  const engine::Extent range{first_page * engine::kPageBytes, static_cast<uint32_t>(crcs.size() * engine::kPageBytes)};
+  CO_TRY(const Gathered sources, co_await gather(&client, control::fragment_of(chunk, 0), range, position_bit(position),
+                                                 0, Use::repair, {.cancel = until.token()}));
+  CO_TRY(auto pages, co_await decode(&client.pool(), code, &sources, std::vector(1, position), range.length,
+                                     mem::Purpose::internal, until.token()));
+  co_return std::move(pages.front());
+}
+
+}  // namespace cairn::erasure
