@@ -77,8 +77,10 @@ Task<Result<bool>> Buckets::refresh(std::string name, Ref& ref, CallContext cont
 
 Task<Result<BucketInfo>> Buckets::create(BucketInfo info, BucketConfig config, CallContext context) {
   const std::string name = info.name;
-  CO_TRY(const control::PoolId pool, pool_by_name(core_.client.map(), info.pool));
-  info.pool = control::name_of(core_.client.map(), pool);
+  CO_TRY(control::PoolId pool, pool_by_name(core_.client.map(), info.pool));
+  info.data_pool.reset();
+  if (core_.client.map().code_of(pool))
+    info.data_pool = std::exchange(pool, core_.client.map().pools[pool.value].index_pool);
   CO_TRY(make_bucket({}, info, config));
   CO_TRY(check_config_change({}, config));
   const uint64_t mark = protects_objects(config) ? 1 : 0;  // see mark_protected()
@@ -92,6 +94,7 @@ Task<Result<BucketInfo>> Buckets::create(BucketInfo info, BucketConfig config, C
     CO_TRY(co_await guard_container_name(entry, info, context));
     info.created_unix_ns = core_.wall.unix_ns();
     const Id128 id = control::new_keyed_id(core_.client.map(), pool, Id128::random(core_.loop.rng()));
+    name_pools(core_.client.map(), id, info);
     const BucketRecord record{.id = id, .info = info, .revision = mark};
     const Ref ref = ref_of(record);
     CO_TRY(co_await register_index_group(core_, ref.group, context));
@@ -165,6 +168,7 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
     Commit decide;
     decide.erase(keys::bucket_state(ref.id));
     decide.erase(keys::config(ref.id));
+    decide.erase(keys::space_prefix(keys::kBucketConversions, ref.id));
     decide.erase(keys::space_prefix(keys::kRepairMarks, ref.id));
     freeze.end_with(decide);
     GarbageRecord garbage;
@@ -198,7 +202,7 @@ Task<Result<std::vector<BucketInfo>>> Buckets::list(CallContext context) {
            co_await core_.client.kv_scan(core_.client.system_group(), std::move(options), core_.call(context)));
     for (const kv::KeyValue& item : page.items) {
       CO_TRY(auto record, BucketRecord::decode(item.value));
-      record.info.pool = pool_name_of(core_.client.map(), record.id);
+      name_pools(core_.client.map(), record.id, record.info);
       out.push_back(std::move(record.info));
     }
     more = page.more;

@@ -66,10 +66,17 @@ class Buckets {
   Task<Result<BucketInfo>> create(BucketInfo info, BucketConfig config, CallContext context);
   // See ObjectStore::update_bucket. Errors also: unavailable "uncounted", when versioning is to begin and the usage
   // doesn't cover all keys yet.
-  Task<Result<BucketPtr>> update(std::string name, ObjectStore::BucketEdit edit, CallContext context);
+  Task<Result<BucketPtr>> update(std::string name, ObjectStore::BucketEdit edit, CallContext context) {
+    return change(std::move(name), std::move(edit), false, context);
+  }
+  // See ObjectStore::convert_bucket and conversion_of.
+  Task<Result<BucketPtr>> convert(std::string name, std::string pool, CallContext context);
+  Task<Result<std::optional<ConversionProgress>>> conversion_of(std::string name, CallContext context);
   Task<Result<BucketInfo>> head(std::string name, CallContext context);
   Task<Result<void>> remove(std::string name, CallContext context);
   Task<Result<std::vector<BucketInfo>>> list(CallContext context);
+  // Brings the directory's entry up to date with the bucket's user and data pool.
+  Task<Result<void>> publish(Ref ref, CallContext context);
 
   // In lost_buckets.cc. See ObjectStore::remove_lost_bucket.
   Task<Result<void>> remove_lost(std::string name, CallContext context);
@@ -93,7 +100,7 @@ class Buckets {
   Task<Result<BucketPtr>> load_config(const BucketRecord& record, CallContext context);
   // Adds the condition that keeps a user from having two buckets that Swift would call by one name.
   Task<Result<void>> guard_container_name(Commit& commit, const BucketInfo& info, CallContext context);
-  Task<Result<void>> publish_user(Ref ref, CallContext context);
+  Task<Result<BucketPtr>> change(std::string name, ObjectStore::BucketEdit edit, bool converts, CallContext context);
   static bool protects_objects(const BucketConfig& config);
   // False: the directory has changed meanwhile.
   Task<Result<bool>> mark_protected(Ref ref, CallContext context);

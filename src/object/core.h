@@ -7,11 +7,16 @@
 #include "base/id.h"
 #include "base/time.h"
 #include "client/client.h"
+#include "control/cluster_map.h"
 #include "object/index/index_range.h"
 #include "object/metrics.h"
 #include "object/object_store.h"
 #include "reactor/loop.h"
 #include "reactor/scope.h"
+
+namespace cairn::erasure {
+class Stripes;
+}
 
 namespace cairn::object {
 
@@ -29,8 +34,12 @@ struct Base {
   Scope& background;
   // The groups that a sweep or a check leaves out. Null: none.
   std::function<bool(engine::GroupId)> skipped{};
+  // Null: the map has no coded pools.
+  erasure::Stripes* stripes = nullptr;
 
   bool skips(engine::GroupId group) const { return skipped && skipped(group); }
+  // Also those that have none.
+  bool skips_keys(engine::GroupId group) const { return skips(group) || client.map().is_coded(group); }
 
   client::CallContext call(const CallContext& context) const {
     return {.deadline = context.deadline, .cancel = context.cancel, .trace = context.trace};

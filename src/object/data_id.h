@@ -5,8 +5,8 @@
 //   4    1 byte   pool of the chunks (control::kObjectPoolByte)
 //   5    7 bytes  counter within the session, big-endian
 //
-// Its chunks are named by these 12 bytes and the chunk's number. What a dead session left behind is therefore one range
-// of chunk ids.
+// Its chunks are named by these 12 bytes and the chunk's number, or in a coded pool the position and the stripe's
+// number. What a dead session left behind is therefore one range of chunk ids.
 #pragma once
 
 #include <array>
@@ -14,7 +14,9 @@
 #include <cstdint>
 #include <string_view>
 
+#include "control/placement.h"
 #include "engine/types.h"
+#include "erasure/striping.h"
 
 namespace cairn::object {
 
@@ -58,8 +60,14 @@ static_assert(sizeof(DataId) == 12);
 struct DataRef {
   DataId id{};
   uint64_t size = 0;
+  erasure::Striping striping{};
+  // Of encrypted bytes that were copied to another pool: the id that they were encrypted under. Zero: `id`.
+  DataId first_id{};
 
   bool operator==(const DataRef&) const = default;
+  DataId cipher_id() const { return first_id.is_zero() ? id : first_id; }
+  control::PoolId pool() const { return control::PoolId(id.bytes[control::kObjectPoolByte]); }
+  // Of replicated data.
   uint32_t chunk_count() const { return static_cast<uint32_t>((size + engine::kChunkBytes - 1) / engine::kChunkBytes); }
 };
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "object/placement/coded_data.h"
 #include "object/retry_budget.h"
 
 namespace cairn::object {
@@ -17,9 +18,37 @@ DataSink::~DataSink() {
   background.spawn(&DataSink::delete_all, std::move(state_));
 }
 
-DataRef DataSink::data() const { return {.id = state_->id, .size = state_->size + held_.size()}; }
+Task<Result<bool>> DataSink::move_to(control::PoolId pool, std::optional<uint64_t> size,
+                                     erasure::Durability durability) {
+  ASSERT(data().size == 0 && state_->stripes == nullptr);
+  const Core& core = state_->core;
+  if (pool.value >= core.client.map().pools.size())
+    co_return Error(Errc::unavailable, "this node's cluster map doesn't have the bucket's pool yet");
+  if (!core.client.map().code_of(pool)) {
+    CO_TRY(co_await state_->session.share_pool(pool, context_));
+    CO_TRY(state_->id, co_await state_->session.new_data(pool, context_));
+    co_return true;
+  }
+  CO_TRY(const DataId id, co_await state_->session.new_data(pool, context_));
+  if (!co_await core.stripes->can_store(id.chunk(0), size, durability, context_.cancel)) co_return false;
+  auto stripes =
+      std::make_unique<erasure::StripeWriter>(*core.stripes, id.chunk(0), size, durability, context_.deadline);
+  CO_TRY(co_await stripes->reserve(context_.cancel));
+  state_->id = id;
+  state_->stripes = std::move(stripes);
+  co_return true;
+}
 
-void DataSink::keep() { state_.reset(); }
+DataRef DataSink::data() const {
+  return {.id = state_->id,
+          .size = state_->size + held_.size(),
+          .striping = state_->stripes && state_->size > 0 ? state_->stripes->run().striping : erasure::Striping()};
+}
+
+void DataSink::keep() {
+  if (state_->stripes && state_->stripes->may_leave_fragments()) state_->session.leaked();
+  state_.reset();
+}
 
 void DataSink::abandon() {
   state_->core.metrics.unknown_outcomes.add();
@@ -36,7 +65,14 @@ Task<Result<void>> DataSink::write(mem::BufChain data) {
   co_return co_await send(std::exchange(held_, {}));
 }
 
+Task<Result<void>> DataSink::send_coded(mem::BufChain data) {
+  const Result<void> written = co_await state_->stripes->write(std::move(data), context_.cancel);
+  state_->size = state_->stripes->run().size;
+  co_return written;
+}
+
 Task<Result<void>> DataSink::send(mem::BufChain data) {
+  if (state_->stripes) co_return co_await send_coded(std::move(data));
   while (!data.empty()) {
     const Piece piece = piece_at(state_->id, state_->size, data.size());
     CO_TRY(co_await state_->window.take(piece.length, context_.cancel));
@@ -75,7 +111,8 @@ Task<void> DataSink::write_piece(std::shared_ptr<State> state, Piece piece, mem:
 
 Task<Result<void>> DataSink::flush() {
   ASSERT(state_ != nullptr);
-  CO_TRY(co_await send(std::exchange(held_, {})));
+  if (!held_.empty()) CO_TRY(co_await send(std::exchange(held_, {})));
+  if (state_->stripes) co_return co_await state_->stripes->flush(context_.cancel);
   CO_TRY(co_await state_->window.take(kWindowBytes, context_.cancel));
   state_->window.give(kWindowBytes);
   if (state_->error) co_return *state_->error;
@@ -91,17 +128,24 @@ Task<void> DataSink::delete_all(std::shared_ptr<State> state) {
   // Writes under way first: a write that overtakes its delete would stay forever.
   (void)co_await state->window.take(kWindowBytes);
   state->window.give(kWindowBytes);
-  const bool unsure = state->error && client::outcome_unknown(state->error->code());
-  const Result<void> deleted = co_await delete_chunks(state->core, {.id = state->id, .size = state->size});
+  bool unsure = state->error && client::outcome_unknown(state->error->code());
+  DataRef data{.id = state->id, .size = state->size};
+  if (state->stripes) {
+    co_await state->stripes->close();
+    unsure = state->stripes->may_leave_fragments();
+    data.striping = state->stripes->run().striping;
+  }
+  const Result<void> deleted = co_await delete_chunks(state->core, data);
   if (!deleted || unsure) {
     LOG(debug, "the data of an uncommitted write is left for the next sweep: {}",
-        deleted ? state->error->to_string() : deleted.error().to_string());
+        deleted ? "a write may still arrive" : deleted.error().to_string());
     state->session.leaked();
   }
   state->core.metrics.discarded.add();
 }
 
 Task<Result<void>> delete_chunks(const Base& base, DataRef data) {
+  if (data.striping) co_return co_await delete_stripes(base, data);
   for (uint32_t number = 0; number < data.chunk_count(); ++number) {
     CO_TRY(co_await base.client.chunk_delete(data.id.chunk(number), base.background_call()));
   }

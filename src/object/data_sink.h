@@ -1,4 +1,4 @@
-// DataSink: writes one run of data into chunks, a bounded window ahead of the caller.
+// DataSink: writes one run of data into chunks or stripes, a bounded window ahead of the caller.
 //
 // It may begin by holding the data back: only at its end is it known whether it is so small that it goes elsewhere
 // (small_data.h). What becomes longer, or is flushed, goes into chunks like the rest.
@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 
+#include "erasure/stripe_writer.h"
 #include "object/core.h"
 #include "object/data_id.h"
 #include "object/layout.h"
@@ -29,6 +30,9 @@ class DataSink {
   DataSink& operator=(const DataSink&) = delete;
   ~DataSink();
 
+  // Before the first write: the data goes to this pool instead, under a new id. With a size, no more may be written.
+  // False: the pool is coded and lacks positions, and nothing has changed.
+  Task<Result<bool>> move_to(control::PoolId pool, std::optional<uint64_t> size, erasure::Durability durability);
   // See Writer::write.
   Task<Result<void>> write(mem::BufChain data);
   // Everything that was written is durable, in chunks.
@@ -53,9 +57,11 @@ class DataSink {
     DataId id;
     uint64_t size = 0;  // on its way into chunks, or there
     Semaphore window;
-    std::optional<Error> error;  // the first
+    std::optional<Error> error;                      // the first
+    std::unique_ptr<erasure::StripeWriter> stripes;  // null: the pool is replicated
   };
   Task<Result<void>> send(mem::BufChain data);
+  Task<Result<void>> send_coded(mem::BufChain data);
   static Task<void> write_piece(std::shared_ptr<State> state, Piece piece, mem::BufChain data, Time deadline);
   static Task<void> delete_all(std::shared_ptr<State> state);
 
@@ -65,7 +71,7 @@ class DataSink {
   mem::BufChain held_;
 };
 
-// Deletes all chunks of the data. Errors: of the first that could not be.
+// Deletes all chunks or stripes of the data. Errors: of the first that could not be.
 Task<Result<void>> delete_chunks(const Base& base, DataRef data);
 
 }  // namespace cairn::object

@@ -22,27 +22,28 @@ Result<uint64_t> decode_group_bound(const std::optional<std::string>& bytes) {
 }  // namespace
 
 std::vector<std::string> pool_names(const control::ClusterMap& map) {
-  std::vector<std::string> names{std::string(control::kDefaultPoolName)};
-  for (size_t pool = 1; pool < map.pools.size(); ++pool) {
-    if (!map.pools[pool].removed) names.push_back(map.pools[pool].name);
+  std::vector<std::string> names{std::string(control::name_of(map, map.bucket_pool))};
+  for (size_t pool = 0; pool < map.pools.size(); ++pool) {
+    if (pool != map.bucket_pool.value && !map.pools[pool].removed) names.push_back(map.pools[pool].name);
   }
   return names;
 }
 
 Result<control::PoolId> pool_by_name(const control::ClusterMap& map, std::string_view name) {
-  if (const auto pool = name.empty() ? control::kDefaultPool : control::find_pool(map, name)) return *pool;
+  if (const auto pool = name.empty() ? map.bucket_pool : control::find_pool(map, name)) return *pool;
   return Error(Errc::invalid_argument,
                fmt::format("no pool '{}'; choose one of: {}", name, fmt::join(pool_names(map), ", ")));
 }
 
-std::string pool_name_of(const control::ClusterMap& map, Id128 id) {
-  const std::optional<control::PoolId> pool = control::pool_of_keyed_id(map, id);
-  return pool ? std::string(control::name_of(map, *pool)) : std::string();
+void name_pools(const control::ClusterMap& map, Id128 id, BucketInfo& info) {
+  const std::optional<control::PoolId> index_pool = control::pool_of_keyed_id(map, id);
+  info.index_pool = index_pool ? control::name_of(map, *index_pool) : "";
+  info.pool = info.data_pool ? std::string(control::name_of(map, *info.data_pool)) : info.index_pool;
 }
 
 std::vector<engine::GroupId> led_groups(const client::Client& client, const LocalGroups& local) {
   std::vector<engine::GroupId> groups = local ? local() : client.all_groups();
-  std::erase_if(groups, [&](engine::GroupId group) { return !client.is_near(group); });
+  std::erase_if(groups, [&](engine::GroupId group) { return client.map().is_coded(group) || !client.is_near(group); });
   return groups;
 }
 

@@ -11,14 +11,16 @@
 
 namespace cairn::object {
 
+// The pool for new buckets first.
 std::vector<std::string> pool_names(const control::ClusterMap& map);
-// An empty name is the default pool's. Errors: see is_unknown_pool().
+// An empty name is that of the pool for new buckets. Errors: see is_unknown_pool().
 Result<control::PoolId> pool_by_name(const control::ClusterMap& map, std::string_view name);
-// Of the bucket or index range with this id. Empty if its group is newer than the map.
-std::string pool_name_of(const control::ClusterMap& map, Id128 id);
+// Sets the names of the pools of the bucket with this id. One that is newer than the map stays empty.
+void name_pools(const control::ClusterMap& map, Id128 id, BucketInfo& info);
 
 // The groups that have a replica on this reactor. Null: any group may.
 using LocalGroups = std::function<std::vector<engine::GroupId>()>;
+// Those with keys.
 std::vector<engine::GroupId> led_groups(const client::Client& client, const LocalGroups& local);
 
 // A sweep must see every group that has a bucket's records or a session's fence, and its map may be older than the

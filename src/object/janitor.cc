@@ -18,7 +18,11 @@ Janitor::Janitor(Context context, Options options)
     : metrics_(context.registry),
       options_(std::move(options)),
       scope_(context.loop),
-      base_{.loop = context.loop, .client = context.client, .wall = context.wall, .background = scope_},
+      base_{.loop = context.loop,
+            .client = context.client,
+            .wall = context.wall,
+            .background = scope_,
+            .stripes = context.stripes},
       turns_(context.loop, options_.deletes_at_a_time) {}
 
 void Janitor::start() {

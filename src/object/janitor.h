@@ -35,6 +35,7 @@ class Janitor {
     client::Client& client;
     Registry& registry;
     const WallClock& wall;
+    erasure::Stripes* stripes = nullptr;
   };
   struct Options {
     bool sweeps = false;

@@ -9,6 +9,7 @@
 //     L/unnamed/ bucket                     BucketRecord: it was removed as lost, and may return
 //     M/ name                               named encryption key; the managed key's name is empty
 //     N/                                    the last session number
+//     P/ pool                               an index in another pool may refer to its chunks (sweep_gaps.h)
 //     S/ session                            SessionRecord
 //     U/ name                               User
 //     W/ name                               Webhook
@@ -25,6 +26,8 @@
 //     r/ bucket escaped-key 00 01 ~sequence ObjectRecord: all versions of such a key, the newest first
 //     x/ time bucket key                    the bucket's name: the current version is to be deleted then
 //     w/ webhook 00 time unique             EventRecord: not delivered yet
+//     m/b bucket                            ConversionRecord: the bucket's data is being moved to another pool
+//     m/o unique                            ConversionRecord: this version's data is to be moved
 //     d/ bucket data                        the bytes of a small object, as they are
 //     t/ bucket data                        PartTable
 //     u/ bucket escaped-key 00 01 upload    UploadRecord
@@ -35,7 +38,7 @@
 //     f/ session slot                       the last commit in this slot
 //     q/ time unique                        GarbageRecord: the delete queue
 //
-// Each further range of a split index (index/index_range.h) has all of these but c/, i/ and l/, with its own id in
+// Each further range of a split index (index/index_range.h) has all of these but c/, i/, l/ and m/b, with its own id in
 // place of the bucket's, in the group of that id.
 //
 // A bucket's group may be the system group, in which the block layer has all keys that begin with "v" or "gw/".
@@ -80,6 +83,8 @@ inline constexpr std::string_view kRangeStarts = "i/";
 inline constexpr std::string_view kSplitRequests = "s/";
 inline constexpr std::string_view kExpiries = "x/";
 inline constexpr std::string_view kEvents = "w/";
+inline constexpr std::string_view kBucketConversions = "m/b";
+inline constexpr std::string_view kVersionConversions = "m/o";
 
 // The longest key of an object: with its escaped form and an upload's id it must fit client::Client::kMaxKeyBytes for
 // all keys that hold no zero bytes.
@@ -88,6 +93,7 @@ inline constexpr size_t kMaxObjectKey = 1'800;
 std::string bucket_entry(std::string_view name);
 std::string access_key(std::string_view id);
 std::string session(uint32_t number);
+inline std::string shared_pool(control::PoolId pool) { return std::string("P/") + static_cast<char>(pool.value); }
 std::optional<uint32_t> session_of(std::string_view key);
 
 std::string bucket_state(Id128 bucket);

@@ -1,5 +1,5 @@
 // Layout: where an object's bytes lie: one run of data, or the runs of its parts one after the other, each cut into
-// chunks. No data moves when parts become an object; this table is what a range is looked up in.
+// chunks or stripes. No data moves when parts become an object; this table is what a range is looked up in.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ struct Piece {
   uint32_t length = 0;
 };
 
-// The piece that starts `within` the data, at most `length` long.
+// The piece that starts `within` replicated data, at most `length` long.
 Piece piece_at(DataId data, uint64_t within, uint64_t length);
 
 class Layout {
@@ -28,12 +28,17 @@ class Layout {
   explicit Layout(const PartTable& table);
 
   uint64_t size() const { return size_; }
-  // The piece that starts at `position` and ends at `end` or before; position < end <= size().
-  Piece at(uint64_t position, uint64_t end) const;
+  struct Span {
+    DataRef run;
+    uint64_t offset = 0;  // in the run
+    uint64_t length = 0;
+  };
+  // The bytes of one run that start at `position` and end at `end` or before; position < end <= size().
+  Span at(uint64_t position, uint64_t end) const;
 
  private:
   struct Run {
-    DataId id;
+    DataRef data;
     uint64_t begin;  // Invariant: ascending, each where the one before ends; none is empty
   };
   std::vector<Run> runs_;

@@ -124,7 +124,8 @@ class UploadSpace final : public Space {
                             .initiated_unix_ns = record.initiated_unix_ns,
                             .owner = record.options.attributes.owner,
                             .checksum_algorithm = record.options.checksum_algorithm,
-                            .checksum_type = record.options.checksum_type});
+                            .checksum_type = record.options.checksum_type,
+                            .storage_class = record.options.attributes.storage_class});
     return {};
   }
   void add_prefix(std::string prefix) override {

@@ -4,10 +4,12 @@
 #include <utility>
 
 #include "client/outages.h"
+#include "erasure/stripes.h"
 #include "kv/prefix_store.h"
 #include "object/groups.h"
 #include "object/index/ranges.h"
 #include "object/keys.h"
+#include "object/placement/coded_data.h"
 #include "object/small_data.h"
 
 namespace cairn::object {
@@ -33,6 +35,7 @@ Task<Result<LostReport>> LostObjects::find() {
 Task<Result<void>> LostObjects::look_at_all() {
   std::vector<Id128> chains;
   for (uint32_t group = 0; group < base_.client.group_count(); ++group) {
+    if (base_.client.map().is_coded(engine::GroupId(group))) continue;
     if (base_.skips(engine::GroupId(group))) {
       if (is_first_range()) ++report_.hidden_groups;
       continue;
@@ -130,6 +133,23 @@ Task<Result<bool>> LostObjects::is_small_lost(engine::GroupId group, Id128 bucke
   co_return !bytes || !*bytes || !check_small_data(record, **bytes);
 }
 
+Task<Result<bool>> LostObjects::is_coded_lost(DataRef data) {
+  if (data.id.chunk(0) <= after_ || data.id.chunk(0) > range_.last) co_return false;
+  CO_TRY(const erasure::StripeRun run, stripes_of(base_, data));
+  for (uint32_t number = 0; number < run.count(); ++number) {
+    const engine::ChunkId stripe = run.at(number).id;
+    uint32_t listed = 0;
+    for (uint32_t position = 0; position < run.code.width(); ++position)
+      listed += std::ranges::binary_search(range_.chunks, control::fragment_of(stripe, position)) ? 1 : 0;
+    if (listed >= run.code.data) continue;
+    const Result<void> whole = co_await base_.stripes->check(
+        stripe, {.deadline = base_.loop.now() + client::Outages::kProbeTimeout, .cancel = context_.cancel});
+    if (context_.cancel.cancelled()) co_return Error(context_.cancel.reason());
+    if (!whole) co_return true;
+  }
+  co_return false;
+}
+
 Task<Result<bool>> LostObjects::is_lost(engine::GroupId group, Id128 bucket, const ObjectRecord& record) {
   if (record.beside_crc) {
     if (!is_first_range()) co_return false;
@@ -138,6 +158,11 @@ Task<Result<bool>> LostObjects::is_lost(engine::GroupId group, Id128 bucket, con
   CO_TRY(const auto runs, co_await runs_of(group, bucket, record));
   if (!runs) co_return false;
   for (const DataRef& run : *runs) {
+    if (run.striping) {
+      CO_TRY(const bool lost, co_await is_coded_lost(run));
+      if (lost) co_return true;
+      continue;
+    }
     const auto chunk = missing_chunk(run);
     if (!chunk) continue;
     if (base_.skips(base_.client.group_of_chunk(*chunk))) co_return true;

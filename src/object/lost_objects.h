@@ -55,6 +55,8 @@ class LostObjects {
   Task<Result<void>> look_at_records(engine::GroupId group, std::string prefix);
   Task<Result<void>> look_at(engine::GroupId group, std::string stored_key, std::string value);
   Task<Result<bool>> is_lost(engine::GroupId group, Id128 bucket, const ObjectRecord& record);
+  // Only in the range of its first chunk. A stripe is lost with fewer than k fragments.
+  Task<Result<bool>> is_coded_lost(DataRef data);
   Task<Result<bool>> is_small_lost(engine::GroupId group, Id128 bucket, const ObjectRecord& record);
   // Its runs of bytes. None: it was replaced meanwhile.
   Task<Result<std::optional<std::vector<DataRef>>>> runs_of(engine::GroupId group, Id128 bucket, ObjectRecord record);

@@ -19,7 +19,11 @@ struct Metrics {
                                         "Events dropped after seven days, or because their webhook was removed")),
         webhook_failures(registry.counter("object_webhook_failures_total", "Requests to webhooks that failed")),
         index_splits(registry.counter("object_index_splits_total", "Completed splits of a range of a bucket's index")),
-        index_moved(registry.counter("object_index_moved_total", "Object versions that index splits have moved")) {}
+        index_moved(registry.counter("object_index_moved_total", "Object versions that index splits have moved")),
+        converted(registry.counter("object_converted_total", "Object versions whose data was moved to another pool")),
+        converted_bytes(registry.counter("object_converted_bytes_total", "Bytes of those versions")),
+        diverted(registry.counter("object_diverted_total",
+                                  "Objects and parts stored as replicas because their coded pool lacked positions")) {}
 
   Counter& commits;
   Counter& conflicts;
@@ -32,6 +36,9 @@ struct Metrics {
   Counter& webhook_failures;
   Counter& index_splits;
   Counter& index_moved;
+  Counter& converted;
+  Counter& converted_bytes;
+  Counter& diverted;
 };
 
 struct JanitorMetrics {

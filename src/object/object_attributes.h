@@ -60,6 +60,7 @@ struct Attributes {
   int64_t delete_at_unix_s = 0;  // from then on it is no longer the current version; 0: never
   Link link{};
   uint64_t owner_incarnation = 0;  // see access::Grant
+  std::string storage_class{};     // empty: STANDARD, which is the bucket's pool
 };
 
 struct Encryption {

@@ -130,6 +130,7 @@ struct ObjectEdit {
   std::function<Result<void>(ObjectInfo&)> apply;  // may be called more than once
   bool bypass_governance = false;
   std::optional<EventKind> event{};
+  std::optional<std::string> storage_class{};  // `apply` can't change it. The data follows in the background.
 };
 
 struct ListQuery {
@@ -163,6 +164,7 @@ struct UploadInfo {
   std::string owner{};  // empty: the bucket's
   std::string checksum_algorithm{};
   std::string checksum_type{};
+  std::string storage_class{};
 };
 
 // Receives an object's or a part's bytes. Nothing is visible before commit; destroying without commit discards what was
@@ -170,6 +172,12 @@ struct UploadInfo {
 class Writer {
  public:
   virtual ~Writer() = default;
+  struct Contents {
+    std::optional<uint64_t> size{};  // no more may be written
+    std::string storage_class{};     // a part has its upload's
+  };
+  // Chooses the pool, and may wait for memory to encode with. Before the caller takes buffers for the first write.
+  virtual Task<Result<void>> expect(Contents /*contents*/) { co_return Result<void>(); }
   // Takes the next bytes. Every chain but the last of a writer is a multiple of 4 KiB in size with 4 KiB-aligned
   // slices, so that it goes to the disk without a copy; wait for the result before the next call. Returns once the
   // pipeline has room; errors of earlier writes surface here or at commit.
@@ -221,8 +229,10 @@ class ObjectStore {
  public:
   virtual ~ObjectStore() = default;
 
-  // The names of the pools that a bucket can be in, the default one first.
+  // The names of the pools that a bucket can be in, the one for new buckets first.
   virtual std::vector<std::string> pools() const = 0;
+  // Those that a pool has, besides STANDARD.
+  virtual std::vector<std::string> storage_classes() const = 0;
   // Buckets. create: already_exists, or see is_unknown_pool(); remove: not_found, or condition_failed
   // when it isn't empty (uploads in progress don't count and are aborted).
   virtual Task<Result<BucketInfo>> add_bucket(BucketInfo info, BucketConfig config, CallContext context) = 0;
@@ -236,6 +246,11 @@ class ObjectStore {
   // make_bucket(); condition_failed, for a change that breaks an invariant of BucketConfig.
   using BucketEdit = std::function<Result<void>(BucketInfo&, BucketConfig&)>;
   virtual Task<Result<BucketPtr>> update_bucket(std::string name, BucketEdit edit, CallContext context) = 0;
+  // New data goes to `pool` from now on, and what the bucket has follows in the background. Versions in a storage class
+  // go to that class's pool. Errors: see is_unknown_pool(); condition_failed, before cluster format 3.
+  virtual Task<Result<BucketPtr>> convert_bucket(std::string name, std::string pool, CallContext context) = 0;
+  // Of the last call of convert_bucket, if there was one.
+  virtual Task<Result<std::optional<ConversionProgress>>> conversion_of(std::string name, CallContext context) = 0;
   // Exact. The first call for a bucket of the first release reads its whole index.
   virtual Task<Result<Usage>> usage(std::string name, CallContext context) = 0;
   // Into how many key ranges the bucket's index is split.

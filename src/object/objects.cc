@@ -203,6 +203,7 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
                                 disagreement_of(core_.wall));
     if (ready && replacement.sink != nullptr) ready = co_await replacement.sink->flush();
     if (!ready) co_return fail(ready.error());
+    if (replacement.sink != nullptr) record.data = replacement.sink->data();
     Change change{.data = record.data.id};
     PendingVersion* const pending = replacement.version;
     const VersionId promised = pending != nullptr && pending->promised ? pending->id : kNullVersion;
@@ -216,6 +217,9 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
     if (replacement.table) change.commit.put(keys::table(bucket.id, record.data.id), *replacement.table);
     if (replacement.bytes) change.commit.put_data(keys::small_data(bucket.id, record.data.id), *replacement.bytes);
     if (replacement.add) replacement.add(change.commit);
+    if (const control::ClusterMap& map = core_.client.map();
+        !Destination::of(map, bucket, record.attributes.storage_class).holds(map, record, replacement.parts))
+      request_conversion(change.commit, bucket, name.key, record, core_.loop.rng());
     add_events(change.commit, core_, *bucket.state->bucket,
                {replacement.event, name.key, record.data.size, record.etag, record.version(), &record.attributes},
                context.origin);
@@ -293,14 +297,15 @@ Objects::Replacement Objects::replacement_of(std::string key, DataSink& sink, Wr
   return replacement;
 }
 
-Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, std::string key, DataSink& sink, Writer::Commit commit,
-                                             Encryption encryption, CallContext context) {
+Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, control::PoolId index_pool, std::string key,
+                                             DataSink& sink, Writer::Commit commit, Encryption encryption,
+                                             CallContext context) {
   Replacement replacement = replacement_of(key, sink, std::move(commit));
   replacement.record.encryption = std::move(encryption);
   CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
-    // A sweep looks for references to a chunk only in the chunk's pool.
-    if (ref.state->pool != control::pool_of(sink.data().id.chunk(0)))
+    // A sweep looks for references to a chunk only in the chunk's pool, unless that is shared.
+    if (ref.state->pool != index_pool)
       co_return Error(Errc::unavailable, "the bucket was replaced by one in another pool; try again");
     Outcome outcome = co_await replace(ref, replacement, context);
     if (outcome.error) {

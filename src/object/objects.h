@@ -16,6 +16,7 @@
 #include "object/core.h"
 #include "object/data_sink.h"
 #include "object/index/router.h"
+#include "object/placement/destination.h"
 #include "object/records.h"
 #include "object/session.h"
 #include "object/versions/key_state.h"
@@ -53,6 +54,7 @@ class Objects {
     EventKind event = EventKind::put;
     Usage usage{};  // what `add` changes
     PendingVersion* version = nullptr;
+    const PartTable* parts = nullptr;  // what `table` has
   };
   // Blocked, by anything but the record: clear_way() and try again. Errors: already_exists, condition_failed, not_found
   // "key" (the user's conditions), busy (too many at once), no_space (a quota), the client's. Sets the record's version
@@ -62,11 +64,22 @@ class Objects {
   // Does what is needed before a commit that `guard` stopped can be tried again; an error when it can't.
   Task<Result<void>> clear_way(Guard guard, std::string key, Buckets::Ref& ref, CallContext context);
 
-  // Takes the data's ownership from the sink, or gives it up, as the outcome demands.
-  Task<Result<ObjectInfo>> commit_put(std::string bucket, std::string key, DataSink& sink, Writer::Commit commit,
-                                      Encryption encryption, CallContext context);
+  // Takes the data's ownership from the sink, or gives it up, as the outcome demands. `index_pool`: the bucket's
+  // when the sink was made.
+  Task<Result<ObjectInfo>> commit_put(std::string bucket, control::PoolId index_pool, std::string key, DataSink& sink,
+                                      Writer::Commit commit, Encryption encryption, CallContext context);
   Task<Result<Removed>> remove(std::string bucket, ObjectName name, WriteConditions conditions, CallContext context);
   Task<Result<ObjectInfo>> update(std::string bucket, ObjectName name, ObjectEdit edit, CallContext context);
+  // A copy of a version's data in another pool.
+  struct Copy {
+    DataId original;
+    Destination destination;
+    DataRef data{};
+    std::optional<std::string> table{};  // as in Replacement
+  };
+  // Makes the version refer to the copy, and queues the original for deletion. Blocked by Guard::record: the version,
+  // or its destination, has changed since.
+  Task<Outcome> swap_data(std::string bucket, ObjectName name, Copy copy, CallContext context);
   Task<Result<void>> check_quota(std::string bucket, std::string key, uint64_t size, CallContext context);
   Task<Result<VersionId>> reserve_version(std::string bucket, std::string key, CallContext context);
   // How the bucket's usage would change if an object of this size were written now.

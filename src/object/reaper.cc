@@ -9,6 +9,7 @@
 #include "object/data_sink.h"
 #include "object/index/ranges.h"
 #include "object/keys.h"
+#include "object/placement/coded_data.h"
 #include "object/stored_reader.h"
 
 namespace cairn::object {
@@ -155,7 +156,7 @@ Task<void> Reaper::delete_item(Item* item, Result<void>* first_error) {
 }
 
 Task<Result<void>> Reaper::delete_garbage(const GarbageRecord& garbage) {
-  for (const DataRef& data : garbage.data) CO_TRY(co_await delete_data(data));
+  CO_TRY(co_await delete_all(garbage.data));
   if (garbage.table) CO_TRY(co_await delete_table(garbage.bucket, *garbage.table));
   if (!garbage.upload.is_zero()) CO_TRY(co_await delete_parts(garbage.bucket, garbage.upload, garbage.upload_data));
   if (!garbage.next_range.is_zero()) {
@@ -169,7 +170,24 @@ Task<Result<void>> Reaper::delete_garbage(const GarbageRecord& garbage) {
   co_return Result<void>{};
 }
 
+// A group that is down must not keep the space in all others.
+Task<Result<void>> Reaper::delete_all(std::vector<DataRef> runs) {
+  Result<void> first_error;
+  for (const DataRef& data : runs) {
+    Result<void> deleted = co_await delete_data(data);
+    if (first_error) first_error = std::move(deleted);
+    if (base_.background.token().cancelled()) co_return Error(Errc::cancelled);
+  }
+  co_return first_error;
+}
+
 Task<Result<void>> Reaper::delete_data(DataRef data) {
+  if (data.striping) {
+    CO_TRY(co_await delete_stripes(base_, data));
+    const erasure::StripeRun run = *stripes_of(base_, data);
+    metrics_.reaped_chunks.add(uint64_t{run.count()} * run.code.width());
+    co_return Result<void>{};
+  }
   Result<void> first_error;
   for (uint32_t number = 0; number < data.chunk_count(); ++number) {
     Result<void> deleted = co_await outages_.delete_chunk(data.id.chunk(number), base_.background.token());
@@ -185,7 +203,9 @@ Task<Result<void>> Reaper::delete_table(Id128 bucket, DataId table) {
   CO_TRY(const auto bytes, co_await base_.client.kv_get(group_, key, base_.background_call()));
   if (!bytes) co_return Result<void>{};
   CO_TRY(const auto decoded, PartTable::decode(*bytes));
-  for (const TablePart& part : decoded.parts) CO_TRY(co_await delete_data(part.data));
+  std::vector<DataRef> runs;
+  for (const TablePart& part : decoded.parts) runs.push_back(part.data);
+  CO_TRY(co_await delete_all(std::move(runs)));
   co_return co_await erase({key});
 }
 
@@ -195,13 +215,15 @@ Task<Result<void>> Reaper::delete_parts(Id128 bucket, Id128 upload, bool with_da
     kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
     CO_TRY(const auto page, co_await base_.client.kv_scan(group_, std::move(options), base_.background_call()));
     std::vector<std::string> done;
+    std::vector<DataRef> runs;
     for (const kv::KeyValue& item : page.items) {
       if (with_data) {
         CO_TRY(const auto part, PartRecord::decode(item.value));
-        CO_TRY(co_await delete_data(part.data));
+        runs.push_back(part.data);
       }
       done.push_back(item.key);
     }
+    CO_TRY(co_await delete_all(std::move(runs)));
     CO_TRY(co_await erase(std::move(done)));
     more = page.more;
   }

@@ -53,6 +53,7 @@ class Reaper {
   void report(const Result<void>& result);
   Task<void> delete_item(Item* item, Result<void>* first_error);
   Task<Result<void>> delete_garbage(const GarbageRecord& garbage);
+  Task<Result<void>> delete_all(std::vector<DataRef> runs);
   Task<Result<void>> delete_data(DataRef data);
   Task<Result<void>> delete_table(Id128 bucket, DataId table);
   Task<Result<void>> delete_parts(Id128 bucket, Id128 upload, bool with_data);

@@ -68,6 +68,7 @@ void set_attributes(proto::Attributes& out, const Attributes& attributes) {
   out.set_content_type(attributes.content_type);
   set_pairs(*out.mutable_headers(), attributes.headers);
   set_pairs(*out.mutable_user_metadata(), attributes.user_metadata);
+  out.set_storage_class(attributes.storage_class);
   if (!is_extended(attributes)) return;
   out.set_owner(attributes.owner);
   out.set_owner_incarnation(attributes.owner_incarnation);
@@ -94,7 +95,8 @@ Result<Attributes> get_attributes(const proto::Attributes& in) {
                  .owner = in.owner(),
                  .tags = get_pairs(in.tags()),
                  .delete_at_unix_s = in.delete_at_unix_s(),
-                 .owner_incarnation = in.owner_incarnation()};
+                 .owner_incarnation = in.owner_incarnation(),
+                 .storage_class = in.storage_class()};
   if (in.has_acl()) {
     TRY(out.acl, get_acl(in.acl()));
   }

@@ -28,12 +28,15 @@ enum class RecordType : uint8_t {
   event = 13,
   user = 14,
   secret = 15,
+  conversion = 16,
 };
 inline constexpr uint8_t kRecordVersion = 1;
 // Of a record with fields that the first release would ignore, such as an owner, a lock or an encryption key.
 inline constexpr uint8_t kExtendedVersion = 3;
 // Of a limited user, and of an access key with a policy. Earlier releases would ignore the limit.
 inline constexpr uint8_t kLimitedVersion = 4;
+// Of a record that names a data pool, a storage class, stripes or a first id. Only in cluster format 3.
+inline constexpr uint8_t kPlacedVersion = 5;
 
 inline std::string seal(RecordType type, const google::protobuf::MessageLite& message,
                         uint8_t version = kRecordVersion) {

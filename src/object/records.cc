@@ -37,6 +37,17 @@ Result<Id> parse_id(std::string_view bytes, std::string_view what) {
 void set_data(proto::Data& out, const DataRef& data) {
   out.set_id(std::string(data.id.view()));
   out.set_size(data.size);
+  out.set_fragment_units(data.striping.fragment_bytes / engine::kUnitBytes);
+  out.set_last_fragment_units(data.striping.last_fragment_bytes / engine::kUnitBytes);
+  if (!data.first_id.is_zero()) out.set_first_id(std::string(data.first_id.view()));
+}
+
+bool needs_placed_version(const DataRef& data) { return data.striping || !data.first_id.is_zero(); }
+
+Result<erasure::Striping> get_striping(uint32_t units, uint32_t last_units, std::string_view what) {
+  if (units > erasure::kFragmentBytes / engine::kUnitBytes || last_units > units || (last_units == 0 && units > 0))
+    return Error(Errc::corrupt, fmt::format("{}: invalid fragment size", what));
+  return erasure::Striping{units * engine::kUnitBytes, last_units * engine::kUnitBytes};
 }
 
 // The largest object or part: chunk numbers have 32 bits, which is far beyond anything a protocol allows.
@@ -47,6 +58,8 @@ Result<DataRef> get_data(const proto::Data& in, std::string_view what) {
   TRY(data.id, parse_id<DataId>(in.id(), what));
   if (in.size() > kMaxData) return Error(Errc::corrupt, fmt::format("{}: invalid size", what));
   data.size = in.size();
+  TRY(data.striping, get_striping(in.fragment_units(), in.last_fragment_units(), what));
+  TRY(data.first_id, parse_id<DataId>(in.first_id(), what));
   return data;
 }
 
@@ -121,20 +134,24 @@ std::string BucketRecord::encode() const {
   message.set_revision(revision);
   message.set_counted(counted);
   message.set_counted_below(counted_below);
-  if (range != IndexRange()) {
-    set_range(*message.mutable_range(), range);
-    return seal(Type::bucket, message, kRangeVersion);
+  if (range != IndexRange()) set_range(*message.mutable_range(), range);
+  if (info.data_pool) {
+    message.set_data_pool(info.data_pool->value);
+    return seal(Type::bucket, message, kPlacedVersion);
   }
+  if (message.has_range()) return seal(Type::bucket, message, kRangeVersion);
   const bool extended = !message.user().empty() || revision > 0 || counted || !counted_below.empty();
   return seal(Type::bucket, message, extended ? kExtendedVersion : kRecordVersion);
 }
 
 Result<BucketRecord> BucketRecord::decode(std::string_view bytes) {
-  TRY(const auto message, unseal<proto::Bucket>(Type::bucket, "bucket record", bytes, kRangeVersion));
+  TRY(const auto message, unseal<proto::Bucket>(Type::bucket, "bucket record", bytes, kPlacedVersion));
   BucketRecord record;
   TRY(record.id, parse_id<Id128>(message.id(), "bucket record"));
   record.info = {.name = message.name(), .owner = message.owner(), .created_unix_ns = message.created_unix_ns()};
   if (!message.user().empty()) record.info.user = message.user();
+  if (message.data_pool() >= control::kMaxPools) return Error(Errc::corrupt, "bucket record: invalid pool");
+  if (message.has_data_pool()) record.info.data_pool = control::PoolId(static_cast<uint8_t>(message.data_pool()));
   record.revision = message.revision();
   record.counted = message.counted();
   record.counted_below = message.counted_below();
@@ -169,13 +186,15 @@ std::string ObjectRecord::encode() const {
   message.set_versioned(versioned);
   message.set_delete_marker(delete_marker);
   if (encryption.mode != EncryptionMode::none) set_encryption(*message.mutable_encryption(), encryption);
+  if (needs_placed_version(data) || !attributes.storage_class.empty())
+    return seal(Type::object, message, kPlacedVersion);
   const bool extended = sequence > 0 || message.has_encryption() || is_extended(attributes);
   return seal(Type::object, message, extended ? kExtendedVersion : beside_crc ? kBesideVersion : kRecordVersion);
 }
 
 Result<ObjectRecord> ObjectRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "object record";
-  TRY(const auto message, unseal<proto::Object>(Type::object, kWhat, bytes, kExtendedVersion));
+  TRY(const auto message, unseal<proto::Object>(Type::object, kWhat, bytes, kPlacedVersion));
   ObjectRecord record;
   TRY(record.data, get_data(message.data(), kWhat));
   TRY(record.upload, parse_id<Id128>(message.upload(), kWhat));
@@ -228,20 +247,34 @@ Result<std::string> PartTable::encode() const {
       message.add_checksum_list(part.checksum ? part.checksum->value : std::string());
     }
   }
-  return seal(Type::part_table, message);
+  const bool any_coded = std::ranges::any_of(parts, [](const TablePart& part) { return bool{part.data.striping}; });
+  const bool any_copied =
+      std::ranges::any_of(parts, [](const TablePart& part) { return !part.data.first_id.is_zero(); });
+  for (const TablePart& part : parts) {
+    if (any_copied) message.mutable_first_ids()->append(part.data.first_id.view());
+    if (!any_coded) continue;
+    message.add_fragment_units(part.data.striping.fragment_bytes / engine::kUnitBytes);
+    message.add_last_fragment_units(part.data.striping.last_fragment_bytes / engine::kUnitBytes);
+  }
+  return seal(Type::part_table, message, any_coded || any_copied ? kPlacedVersion : kRecordVersion);
 }
 
 Result<PartTable> PartTable::decode(std::string_view bytes) {
-  TRY(const auto message, unseal<proto::PartTable>(Type::part_table, "part table", bytes));
+  TRY(const auto message, unseal<proto::PartTable>(Type::part_table, "part table", bytes, kPlacedVersion));
   const auto count = static_cast<size_t>(message.numbers_size());
   const bool all_md5 = message.etags_size() == 0;
   const size_t checksum_bytes = message.checksum_bytes();
   const bool listed = message.checksum_list_size() > 0;
+  const bool any_coded = message.fragment_units_size() > 0;
+  const bool any_copied = !message.first_ids().empty();
   if (message.data_ids().size() != count * sizeof(DataId) || static_cast<size_t>(message.sizes_size()) != count ||
       (all_md5 ? message.md5_etags().size() != count * kMd5Bytes
                : static_cast<size_t>(message.etags_size()) != count) ||
       checksum_bytes > message.checksums().size() || message.checksums().size() != count * checksum_bytes ||
-      (listed && static_cast<size_t>(message.checksum_list_size()) != count)) {
+      (listed && static_cast<size_t>(message.checksum_list_size()) != count) ||
+      (any_coded && static_cast<size_t>(message.fragment_units_size()) != count) ||
+      message.last_fragment_units_size() != message.fragment_units_size() ||
+      (any_copied && message.first_ids().size() != count * sizeof(DataId))) {
     return Error(Errc::corrupt, "part table: columns of different lengths");
   }
   PartTable table;
@@ -250,8 +283,16 @@ Result<PartTable> PartTable::decode(std::string_view bytes) {
     const int at = static_cast<int>(i);
     TablePart part;
     part.number = message.numbers(at);
-    TRY(part.data.id, parse_id<DataId>(std::string_view(message.data_ids()).substr(i * sizeof(DataId), sizeof(DataId)),
-                                       "part table"));
+    const auto id_in = [i](std::string_view column) {
+      return parse_id<DataId>(column.substr(i * sizeof(DataId), sizeof(DataId)), "part table");
+    };
+    TRY(part.data.id, id_in(message.data_ids()));
+    if (any_copied) {
+      TRY(part.data.first_id, id_in(message.first_ids()));
+    }
+    if (any_coded) {
+      TRY(part.data.striping, get_striping(message.fragment_units(at), message.last_fragment_units(at), "part table"));
+    }
     part.data.size = message.sizes(at);
     if (part.data.size > kMaxData) return Error(Errc::corrupt, "part table: invalid size");
     if (all_md5) {
@@ -287,12 +328,13 @@ std::string UploadRecord::encode() const {
   if (options.policy_headers) set_pairs(*message.mutable_policy_headers(), *options.policy_headers);
   if (options.encryption.mode != EncryptionMode::none)
     set_encryption(*message.mutable_encryption(), options.encryption);
+  if (!options.attributes.storage_class.empty()) return seal(Type::upload, message, kPlacedVersion);
   const bool extended = message.has_encryption() || is_extended(options.attributes);
   return seal(Type::upload, message, extended ? kExtendedVersion : kRecordVersion);
 }
 
 Result<UploadRecord> UploadRecord::decode(std::string_view bytes) {
-  TRY(const auto message, unseal<proto::Upload>(Type::upload, "upload record", bytes, kExtendedVersion));
+  TRY(const auto message, unseal<proto::Upload>(Type::upload, "upload record", bytes, kPlacedVersion));
   UploadRecord record;
   record.options = {.checksum_algorithm = message.checksum_algorithm(), .checksum_type = message.checksum_type()};
   TRY(record.options.attributes, get_attributes(message.attributes()));
@@ -309,11 +351,11 @@ std::string PartRecord::encode() const {
   message.set_etag(etag);
   message.set_modified_unix_ns(modified_unix_ns);
   if (checksum) set_checksum(*message.mutable_checksum(), *checksum);
-  return seal(Type::part, message);
+  return seal(Type::part, message, needs_placed_version(data) ? kPlacedVersion : kRecordVersion);
 }
 
 Result<PartRecord> PartRecord::decode(std::string_view bytes) {
-  TRY(const auto message, unseal<proto::Part>(Type::part, "part record", bytes));
+  TRY(const auto message, unseal<proto::Part>(Type::part, "part record", bytes, kPlacedVersion));
   PartRecord record;
   TRY(record.data, get_data(message.data(), "part record"));
   record.etag = message.etag();
@@ -332,12 +374,13 @@ std::string GarbageRecord::encode() const {
   message.set_bucket_uploads(bucket_uploads);
   message.set_next_range(id_or_empty(next_range));
   message.set_leased_at(id_or_empty(leased_at));
-  return seal(Type::garbage, message);
+  return seal(Type::garbage, message,
+              std::ranges::any_of(data, needs_placed_version) ? kPlacedVersion : kRecordVersion);
 }
 
 Result<GarbageRecord> GarbageRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "delete queue record";
-  TRY(const auto message, unseal<proto::Garbage>(Type::garbage, kWhat, bytes));
+  TRY(const auto message, unseal<proto::Garbage>(Type::garbage, kWhat, bytes, kPlacedVersion));
   GarbageRecord record;
   for (const proto::Data& item : message.data()) {
     TRY(auto data, get_data(item, kWhat));

@@ -174,7 +174,8 @@ TEST(Layout, PiecesCoverEverything) {
     const uint64_t begin = rng.below(total);
     const uint64_t end = begin + 1 + rng.below(total - begin);
     for (uint64_t at = begin; at < end;) {
-      const Piece piece = layout.at(at, end);
+      const Layout::Span span = layout.at(at, end);
+      const Piece piece = piece_at(span.run.id, span.offset, span.length);
       ASSERT_GT(piece.length, 0u);
       ASSERT_LE(piece.length, kPieceBytes);
       ASSERT_LE(piece.offset + piece.length, engine::kChunkBytes);

@@ -100,7 +100,7 @@ Task<Result<void>> References::confirm_unreferenced(const Base& base, client::Ca
 
 Task<Result<void>> References::mark_group(const Base& base, engine::GroupId group, Pass pass,
                                           client::CallContext context) {
-  if (base.skips(group)) co_return Result<void>{};
+  if (base.skips_keys(group)) co_return Result<void>{};
   CO_TRY(co_await mark_records(base, group, {}, pass, context));
   CO_TRY(const auto split, co_await split_ranges_in(base, group, context));
   for (const BucketRecord& first : split) {

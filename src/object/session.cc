@@ -33,6 +33,7 @@ constexpr uint32_t kLastSession = (uint32_t{engine::kFirstVersionedTag} << 24) -
 
 // Evenly spread over the pool; all of a small one.
 std::vector<engine::GroupId> sample_of_pool(const control::ClusterMap& map, control::PoolId pool) {
+  if (map.code_of(pool)) return {};
   const size_t all = map.pools.empty() ? map.group_count() : map.pools.at(pool.value).groups.size();
   const size_t count = std::min(all, kSampledGroups);
   std::vector<engine::GroupId> sample;
@@ -57,7 +58,7 @@ Task<Result<DataId>> Session::new_data(control::PoolId pool, CallContext context
       if (!opened) co_return std::move(opened).error().with_context("opening a write session");
     }
     const DataId id = next_id(pool);
-    if (avoided_.empty() || round > kProbeRounds) co_return id;
+    if (avoided_.empty() || round > kProbeRounds || core_.client.map().code_of(pool)) co_return id;
     // A failed device or node takes many groups with it, and the session knows only some of them.
     std::vector<engine::GroupId> unknown;
     for (uint32_t number = 0; number < kChunksToProbe; ++number) {
@@ -67,6 +68,15 @@ Task<Result<DataId>> Session::new_data(control::PoolId pool, CallContext context
     co_await probe_new(unknown, context.cancel);
     if (std::ranges::none_of(unknown, [&](engine::GroupId group) { return avoided_.contains(group); })) co_return id;
   }
+}
+
+Task<Result<void>> Session::share_pool(control::PoolId pool, CallContext context) {
+  if (shared_pools_.contains(pool)) co_return Result<void>{};
+  Commit commit;
+  commit.put(keys::shared_pool(pool), "");
+  CO_TRY(co_await commit.run_repeatable(core_, core_.client.system_group(), mem::Purpose::internal, context.deadline));
+  shared_pools_.insert(pool);
+  co_return Result<void>{};
 }
 
 Task<CommitOutcome> Session::commit(Commit commit, DataId data, engine::GroupId group, RetryBudget& budget) {
@@ -81,7 +91,7 @@ DataId Session::next_id(control::PoolId pool) {
   static_assert(control::kObjectPoolByte == sizeof(uint32_t));
   const uint64_t pool_bits = uint64_t{pool.value} << 56;
   const DataId next = DataId::make(fences_->session(), pool_bits | counter_);
-  if (avoided_.empty()) {
+  if (avoided_.empty() || core_.client.map().code_of(pool)) {
     ++counter_;
     return next;
   }
@@ -203,7 +213,7 @@ Task<Result<void>> fence_session(const Base& base, uint32_t number, Id128 owner,
   // After the mark: the session can't place a fence in a group that is registered later.
   CO_TRY(co_await require_index_groups(base, context));
   for (uint32_t group = 0; group < base.client.group_count(); ++group) {
-    if (base.skips(engine::GroupId(group))) continue;
+    if (base.skips_keys(engine::GroupId(group))) continue;
     CO_TRY(co_await remove_fence(base, engine::GroupId(group), number, context));
   }
   co_return Result<void>{};

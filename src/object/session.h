@@ -37,6 +37,8 @@ class Session {
   // For every commit that refers to `data` for the first time; see Fences::commit. Once one finds its session fenced,
   // the next data gets another session.
   Task<CommitOutcome> commit(Commit commit, DataId data, engine::GroupId group, RetryBudget& budget);
+  // Before an index in another pool refers to data in this replicated one: see SweepGaps.
+  Task<Result<void>> share_pool(control::PoolId pool, CallContext context);
   // The group takes no writes.
   void avoid(engine::GroupId group) { avoided_.insert(group); }
   // Something was left behind that only a sweep will find.
@@ -68,7 +70,8 @@ class Session {
   std::set<engine::GroupId> avoided_;
   std::set<engine::GroupId> probing_;
   std::set<engine::GroupId> probed_;  // at least once
-  engine::GroupId last_retried_{};    // avoided groups are probed again in turns
+  std::set<control::PoolId> shared_pools_;
+  engine::GroupId last_retried_{};  // avoided groups are probed again in turns
 };
 
 // Marks the session as dead and removes its fences in all groups. From then on none of its commits succeeds.

@@ -25,7 +25,11 @@ Result<void> check_key(const std::string& key) {
 Store::Store(Context context, Identity identity)
     : metrics_(context.registry),
       background_(context.loop),
-      core_{{.loop = context.loop, .client = context.client, .wall = context.wall, .background = background_},
+      core_{{.loop = context.loop,
+             .client = context.client,
+             .wall = context.wall,
+             .background = background_,
+             .stripes = context.stripes},
             context.pool,
             metrics_,
             identity},
@@ -45,6 +49,12 @@ Task<void> Store::close() {
 }
 
 std::vector<std::string> Store::pools() const { return pool_names(core_.client.map()); }
+std::vector<std::string> Store::storage_classes() const {
+  std::vector<std::string> classes;
+  for (const control::PoolEntry& pool : core_.client.map().pools)
+    classes.insert(classes.end(), pool.storage_classes.begin(), pool.storage_classes.end());
+  return classes;
+}
 Task<Result<BucketInfo>> Store::add_bucket(BucketInfo info, BucketConfig config, CallContext context) {
   return buckets_.create(std::move(info), std::move(config), context);
 }
@@ -83,7 +93,7 @@ Task<Result<std::unique_ptr<Writer>>> Store::put(std::string bucket, std::string
   CO_TRY(check_key(key));
   CO_TRY(const Buckets::Ref ref, co_await buckets_.resolve(bucket, context));
   CO_TRY(const DataId data, co_await session_.new_data(ref.state->pool, context));
-  auto writer = std::make_unique<ObjectWriter>(core_, session_, objects_, directory_, data, std::move(bucket),
+  auto writer = std::make_unique<ObjectWriter>(core_, session_, objects_, directory_, data, ref, std::move(bucket),
                                                std::move(key), context);
   if (ref.config().encryption.mode != EncryptionMode::none) CO_TRY(co_await writer->encrypt(ref.config().encryption));
   co_return writer;

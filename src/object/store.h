@@ -22,6 +22,7 @@
 #include "object/core.h"
 #include "object/object_store.h"
 #include "object/objects.h"
+#include "object/placement/converter.h"
 #include "object/session.h"
 #include "object/uploads.h"
 
@@ -39,6 +40,7 @@ class Store final : public ObjectStore {
     mem::Pool& pool;
     Registry& registry;
     const WallClock& wall;
+    erasure::Stripes* stripes = nullptr;
   };
   Store(Context context, Identity identity);
   Store(const Store&) = delete;
@@ -46,18 +48,26 @@ class Store final : public ObjectStore {
   // Closed before.
   ~Store() override = default;
 
-  // Lifecycle rules, expiry, events and index splits, for the groups that this reactor leads. Once.
+  // Lifecycle rules, expiry, events, index splits and conversions, for the groups that this reactor leads. Once.
   void start_worker(BucketWorker::Options options) {
     core_.index_limits = options.index_limits;
+    converter_.emplace(core_, *this, buckets_, mover_, options.local_groups);
     worker_.emplace(core_, *this, buckets_, usage_, std::move(options));
   }
   // Ends background work (what it had to delete is left to a sweep) and the write session.
   Task<void> close();
 
   std::vector<std::string> pools() const override;
+  std::vector<std::string> storage_classes() const override;
   Task<Result<BucketInfo>> add_bucket(BucketInfo info, BucketConfig config, CallContext context) override;
   Task<Result<BucketPtr>> find_bucket(std::string name, CallContext context) override;
   Task<Result<BucketPtr>> update_bucket(std::string name, BucketEdit edit, CallContext context) override;
+  Task<Result<BucketPtr>> convert_bucket(std::string name, std::string pool, CallContext context) override {
+    return buckets_.convert(std::move(name), std::move(pool), context);
+  }
+  Task<Result<std::optional<ConversionProgress>>> conversion_of(std::string name, CallContext context) override {
+    return buckets_.conversion_of(std::move(name), context);
+  }
   Task<Result<Usage>> usage(std::string name, CallContext context) override;
   Task<Result<uint64_t>> index_ranges(std::string name, CallContext context) override;
   Task<Result<void>> check_quota(std::string bucket, std::string key, uint64_t size, CallContext context) override;
@@ -120,6 +130,8 @@ class Store final : public ObjectStore {
   Objects objects_;
   Uploads uploads_;
   AccessKeys access_keys_;
+  DataMover mover_{core_, session_, objects_};
+  std::optional<Converter> converter_;
   std::optional<BucketWorker> worker_;
 };
 

@@ -1,10 +1,19 @@
 #include "object/stored_reader.h"
+#include "erasure/stripes.h"
+#include "object/placement/coded_data.h"
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace cairn::object {
+namespace {
+
+// For positions that neither respond nor refuse.
+constexpr Duration kCodedReadTimeout = seconds(30);
+
+}  // namespace
 
 StoredReader::StoredReader(Core& core, Objects::Found found, ByteRange range, CallContext context)
     : core_(core),
@@ -16,7 +25,7 @@ StoredReader::StoredReader(Core& core, Objects::Found found, ByteRange range, Ca
   ASSERT(end_ <= layout_.size());
   if (position_ == end_) return;
   start_fetch();
-  if (position_ == end_) return;  // a single piece can't be caught half-way
+  if (position_ == end_) return;  // a single read can't be caught half-way
   lease_ = std::make_shared<Lease>();
   // Not the group of the key's range, which may change while the reader reads.
   lease_->group = core_.client.group_of_key(found.bucket.bucket_id());
@@ -29,10 +38,34 @@ StoredReader::~StoredReader() {
 }
 
 void StoredReader::start_fetch() {
-  const Piece piece = layout_.at(position_, end_);
-  position_ += piece.length;
+  const Layout::Span span = layout_.at(position_, end_);
   ahead_ = std::make_shared<Fetch>(core_.loop);
-  core_.background.spawn(&StoredReader::fetch, &core_, ahead_, piece, context_.deadline);
+  if (!span.run.striping) {
+    const Piece piece = piece_at(span.run.id, span.offset, span.length);
+    position_ += piece.length;
+    core_.background.spawn(&StoredReader::fetch, &core_, ahead_, piece, context_.deadline);
+    return;
+  }
+  const Result<erasure::StripeRun> run = stripes_of(core_, span.run);
+  if (!run) {
+    ahead_->result = run.error();
+    ahead_->done.set();
+    return;
+  }
+  const erasure::Stripe stripe = run->at(static_cast<uint32_t>(span.offset / run->stripe_bytes()));
+  engine::Extent range{.offset = static_cast<uint32_t>(span.offset % run->stripe_bytes())};
+  range.length = static_cast<uint32_t>(std::min<uint64_t>(span.length, stripe.bytes - range.offset));
+  range.length = core_.stripes->read_length(stripe, range);
+  position_ += range.length;
+  core_.background.spawn(&StoredReader::fetch_coded, &core_, ahead_, stripe, range, context_.deadline);
+}
+
+Task<void> StoredReader::fetch_coded(Core* core, std::shared_ptr<Fetch> fetch, erasure::Stripe stripe,
+                                     engine::Extent range, Time deadline) {
+  fetch->result = co_await core->stripes->read(
+      stripe, range,
+      {.deadline = std::min(deadline, core->loop.now() + kCodedReadTimeout), .cancel = core->background.token()});
+  fetch->done.set();
 }
 
 Task<void> StoredReader::fetch(Core* core, std::shared_ptr<Fetch> fetch, Piece piece, Time deadline) {
@@ -71,6 +104,7 @@ Task<Result<mem::BufChain>> StoredReader::next() {
     co_return Error(Errc::unavailable, "the object was deleted while it was being read, or its data is lost");
   }
   if (!ahead_->result) co_return ahead_->result.error();
+  if (ahead_->result->size() > kPieceBytes) co_return ahead_->result->split_front(kPieceBytes);
   mem::BufChain piece = *std::move(ahead_->result);
   ahead_.reset();
   if (position_ < end_) start_fetch();

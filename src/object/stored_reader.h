@@ -13,6 +13,7 @@
 #include <memory>
 #include <string>
 
+#include "erasure/stripe.h"
 #include "object/core.h"
 #include "object/layout.h"
 #include "object/objects.h"
@@ -43,7 +44,7 @@ class StoredReader final : public Reader {
   Task<Result<mem::BufChain>> next() override;
 
  private:
-  // One piece under way. Shared with the read, which may outlive the reader.
+  // One piece under way, or several that are decoded together. Shared with the read, which may outlive the reader.
   struct Fetch {
     explicit Fetch(Loop& loop) : done(loop) {}
     Event done;
@@ -56,6 +57,8 @@ class StoredReader final : public Reader {
     Id128 data;
   };
   static Task<void> fetch(Core* core, std::shared_ptr<Fetch> fetch, Piece piece, Time deadline);
+  static Task<void> fetch_coded(Core* core, std::shared_ptr<Fetch> fetch, erasure::Stripe stripe, engine::Extent range,
+                                Time deadline);
   static Task<void> keep_lease(Core* core, std::shared_ptr<Lease> lease, Time from);
   void start_fetch();
 

@@ -6,6 +6,7 @@
 #include "client/outages.h"
 #include "control/pool_names.h"
 #include "control/pools.h"
+#include "erasure/stripes.h"
 #include "kv/prefix_store.h"
 #include "object/chunk_range.h"
 #include "object/keys.h"
@@ -100,6 +101,30 @@ References Sweep::references_of(const std::vector<engine::ChunkId>& chunks) {
   return References(std::move(ids));
 }
 
+Task<Result<uint64_t>> Sweep::delete_unreferenced(const std::vector<engine::ChunkId>& chunks,
+                                                  const References& references, client::CallContext context) {
+  uint64_t deleted = 0;
+  std::set<engine::ChunkId> stripes;  // of one data id
+  for (const engine::ChunkId& chunk : chunks) {
+    if (references.state(DataId::of_chunk(chunk)) != References::State::none) continue;
+    if (base_.client.map().code_of(control::pool_of(chunk))) {
+      // All of it, or a rebuild could bring the fragment back.
+      if (!stripes.empty() && DataId::of_chunk(*stripes.begin()) != DataId::of_chunk(chunk)) stripes.clear();
+      if (const engine::ChunkId stripe = control::fragment_of(chunk, 0); stripes.insert(stripe).second) {
+        const Result<void> removed = co_await base_.stripes->remove(stripe, context.cancel);
+        const auto is_gap = [this](engine::GroupId group) { return gaps_.groups.contains(group); };
+        if (!removed && std::ranges::none_of(control::set_of_stripe(base_.client.map(), stripe), is_gap))
+          co_return removed.error();
+      }
+    } else {
+      CO_TRY(co_await base_.client.chunk_delete(chunk, context));
+    }
+    ++deleted;
+    metrics_.swept_chunks.add();
+  }
+  co_return deleted;
+}
+
 Task<Result<void>> Sweep::sweep_session(uint32_t session, Id128 owner, client::CallContext context) {
   CO_TRY(co_await fence_session(base_, session, owner, context));
   // Counters start at 1, so the first id names no chunk.
@@ -117,12 +142,8 @@ Task<Result<void>> Sweep::sweep_session(uint32_t session, Id128 owner, client::C
       // Other nodes may reach those groups, and the session isn't fenced there.
       CO_TRY(const SweepGaps now, co_await SweepGaps::around(base_, gaps_.groups, context));
       if (now != gaps_) co_return Error(Errc::unavailable, "the buckets in unavailable groups have changed");
-      for (const engine::ChunkId& chunk : range.chunks) {
-        if (references.state(DataId::of_chunk(chunk)) != References::State::none) continue;
-        CO_TRY(co_await base_.client.chunk_delete(chunk, context));
-        ++deleted;
-        metrics_.swept_chunks.add();
-      }
+      CO_TRY(const uint64_t count, co_await delete_unreferenced(range.chunks, references, context));
+      deleted += count;
     }
     after = range.last;
     more = !range.end;

@@ -57,6 +57,9 @@ class Sweep {
   Task<Result<void>> find_gaps(client::CallContext context);
   Task<Result<void>> sweep_sessions(Sessions sessions, client::CallContext context);
   Task<Result<void>> sweep_session(uint32_t session, Id128 owner, client::CallContext context);
+  // Returns how many. Errors: the client's, except for stripes that only the gaps keep.
+  Task<Result<uint64_t>> delete_unreferenced(const std::vector<engine::ChunkId>& chunks, const References& references,
+                                             client::CallContext context);
   static References references_of(const std::vector<engine::ChunkId>& chunks);
 
   Base base_;

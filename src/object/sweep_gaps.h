@@ -1,7 +1,8 @@
 // SweepGaps: what a sweep must leave out while groups are unavailable.
 //
 // An unavailable group that has no part of an index hides only its own chunks. One that has may refer to any chunk of
-// its pool, so nothing there is known to be unused.
+// its pool and of the shared pools, so nothing there is known to be unused. Coded pools are shared, and so is each pool
+// that has ever had data of a bucket with its index elsewhere (P/).
 #pragma once
 
 #include <set>
@@ -10,6 +11,8 @@
 #include "object/core.h"
 
 namespace cairn::object {
+
+Task<Result<bool>> is_shared_pool(const Base& base, control::PoolId pool, client::CallContext context);
 
 struct SweepGaps {
   std::set<engine::GroupId> groups{};

@@ -328,6 +328,7 @@ Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::stri
   replacement.record.encryption = upload.record.options.encryption;
   replacement.event = EventKind::complete_upload;
   replacement.version = completion.version;
+  replacement.parts = &assembly.table;
   if (upload.record.counted)
     replacement.usage = {.uploads = -1, .upload_bytes = -static_cast<int64_t>(assembly.size + assembly.left_over_size)};
   CO_TRY(replacement.table, assembly.table.encode());

@@ -7,6 +7,7 @@
 #include "gateway/s3/get_operations.h"
 #include "gateway/s3/list_parameters.h"
 #include "gateway/s3/selection.h"
+#include "gateway/s3/xml_response.h"
 #include "gateway/s3/xml_writer.h"
 
 namespace cairn::s3 {
@@ -118,7 +119,7 @@ Answer get_attributes(Call& call) {
     xml.close();
   }
   if (wants("ObjectParts") && !info->parts.empty()) write_parts(xml, *info, page);
-  if (wants("StorageClass")) xml.element("StorageClass", "STANDARD");
+  if (wants("StorageClass")) xml.element("StorageClass", storage_class_name(info->attributes.storage_class));
   if (wants("ObjectSize")) xml.element("ObjectSize", info->size);
   call.response.set_header("Last-Modified", http::format_http_date(info->modified_unix_ns / 1'000'000'000));
   co_return co_await send_xml(call, std::move(xml).finish());

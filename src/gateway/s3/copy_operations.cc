@@ -163,8 +163,9 @@ Task<S3Result<std::string>> run_copy(Copying* work) {
 
 Answer copy_object(Call& call) {
   CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(call.headers(),
-                                   {.acl = true, .encryption = true, .tags_and_lock = true, .source_key = true}));
+  CO_TRY(check_unsupported_headers(
+      call.headers(),
+      {.acl = true, .encryption = true, .tags_and_lock = true, .source_key = true, .storage_class = true}));
   CO_TRY(const bool replace, replaces(call, "x-amz-metadata-directive"));
   CO_TRY(const bool replace_tags, replaces(call, "x-amz-tagging-directive"));
   if (!replace_tags && !call.headers().value("x-amz-tagging").empty()) {
@@ -202,13 +203,13 @@ Answer copy_object(Call& call) {
                                    .attributes = {.tags = commit.attributes.tags},
                                    .encryption = encryption_to_expect(call, encryption)}};
   CO_TRY(co_await expected.reserve_version(call));
-  CO_TRY(const auto writer, co_await open_writer(call, encryption, from.length));
+  CO_TRY(const auto writer, co_await open_writer(call, encryption, {from.length, commit.attributes.storage_class}));
   Copying work{call, from, *writer, kind, std::move(commit), std::move(expected)};
   co_return co_await answer_late(call, &run_copy, &work);
 }
 
 Answer upload_part_copy(Call& call) {
-  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true, .source_key = true}));
+  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true, .source_key = true, .storage_class = true}));
   CO_TRY(const auto number, part_number_of(call.query));
   if (!number) co_return S3Error(Code::InvalidArgument, "UploadPartCopy needs a partNumber.");
   CO_TRY(const auto options, co_await find_upload(call));

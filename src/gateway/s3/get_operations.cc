@@ -38,6 +38,7 @@ void describe_version(Call& call, const objects::Entity& entity, const object::O
   const object::Attributes& attributes = info.attributes;
   const auto may = [&](access::Action action) { return call.requester.may(action, *entity.bucket, info.key, &info); };
   describe_encryption(call, info.encryption);
+  if (!attributes.storage_class.empty()) call.response.set_header("x-amz-storage-class", attributes.storage_class);
   if (entity.account.empty()) {
     set_version_header(call, info.version);
     if (info.latest) describe_expiration(call, info);

@@ -259,7 +259,7 @@ Answer create_upload(Call& call) {
 }
 
 Answer complete_upload(Call& call) {
-  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true}));
+  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true, .storage_class = true}));
   // A repeat finds no upload any more. Only those who may write are told so, and they go on.
   const auto upload = co_await find_upload(call);
   if (!upload && upload.error().code() != Code::NoSuchUpload) co_return upload.error();
@@ -287,6 +287,7 @@ Answer list_parts(Call& call) {
   view.names = co_await display_names(call, {view.owner});
   view.checksum_algorithm = options->checksum_algorithm;
   view.checksum_type = options->checksum_type;
+  view.storage_class = options->attributes.storage_class;
   object::ObjectStore::PartList parts;
   if (view.max_parts > 0) {
     auto page = co_await call.store().list_parts(call.bucket, call.key, view.upload_id, view.after, view.max_parts,

@@ -1,6 +1,7 @@
 #include "gateway/s3/new_object.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "gateway/http/date.h"
 #include "gateway/s3/config/acl_request.h"
@@ -128,7 +129,19 @@ Answer check_room(Call& call, uint64_t size) {
 
 }  // namespace
 
+S3Result<std::string> read_storage_class(Call& call, std::string_view name) {
+  if (name.empty() || name == "STANDARD" || name == "REDUCED_REDUNDANCY") return std::string();
+  std::vector<std::string> classes = call.store().storage_classes();
+  if (std::ranges::count(classes, name) != 0) return std::string(name);
+  classes.insert(classes.begin(), "STANDARD");
+  return S3Error(Code::InvalidStorageClass,
+                 fmt::format("No pool has this storage class. There are: {}. The administrator adds one with: cairn "
+                             "pool set POOL --storage-class NAME",
+                             fmt::join(classes, ", ")));
+}
+
 Task<S3Result<object::EncryptionChoice>> read_new_object(Call& call, object::Attributes& attributes) {
+  CO_TRY(attributes.storage_class, read_storage_class(call, call.headers().value("x-amz-storage-class")));
   CO_TRY(object::EncryptionChoice encryption, encryption_of(call.headers()));
   CO_TRY(check_not_blocked(call, encryption.mode));
   CO_TRY(read_lock_headers(call, attributes));
@@ -162,7 +175,8 @@ S3Result<void> check_locked_upload(const Call& call, const object::Attributes& a
 }
 
 Task<S3Result<std::unique_ptr<object::Writer>>> open_writer(Call& call, object::EncryptionChoice encryption,
-                                                            uint64_t size) {
+                                                            object::Writer::Contents contents) {
+  const uint64_t size = contents.size.value_or(0);
   // A short body costs less than looking twice. Its commit checks the quotas anyway.
   if (size > mem::kClassBytes[2]) CO_TRY(co_await check_room(call, size));
   auto writer = co_await call.store().put(call.bucket, call.key, stream_context(call));
@@ -171,6 +185,8 @@ Task<S3Result<std::unique_ptr<object::Writer>>> open_writer(Call& call, object::
     const auto keyed = co_await (*writer)->encrypt(std::move(encryption));
     if (!keyed) co_return to_s3_error(keyed.error());
   }
+  if (const auto placed = co_await (*writer)->expect(std::move(contents)); !placed)
+    co_return to_s3_error(placed.error());
   co_return *std::move(writer);
 }
 
@@ -186,6 +202,7 @@ Task<S3Result<std::unique_ptr<object::Writer>>> open_part_writer(Call& call, obj
     const auto keyed = co_await (*writer)->encrypt({object::EncryptionMode::customer, *key});
     if (!keyed) co_return to_s3_error(keyed.error());
   }
+  if (const auto placed = co_await (*writer)->expect({.size = size}); !placed) co_return to_s3_error(placed.error());
   co_return *std::move(writer);
 }
 
@@ -226,6 +243,13 @@ Task<S3Result<object::ObjectStore::UploadOptions>> find_upload(Call& call) {
   CO_TRY(const auto asked, encryption_of(call.headers()));
   CO_TRY(check_part_encryption(asked, upload->encryption));
   CO_TRY(check_not_blocked(call, upload->encryption.mode));
+  // Some clients repeat it.
+  if (const std::string_view name = call.headers().value("x-amz-storage-class");
+      name != upload->attributes.storage_class) {
+    CO_TRY(const std::string other, read_storage_class(call, name));
+    if (!other.empty())
+      co_return S3Error(Code::InvalidStorageClass, "The upload was created with another storage class.");
+  }
   co_return *std::move(upload);
 }
 

@@ -15,12 +15,14 @@ namespace cairn::s3 {
 
 // Adds to `attributes` what the call's headers ask for, and checks that the requester may ask for it.
 Task<S3Result<object::EncryptionChoice>> read_new_object(Call& call, object::Attributes& attributes);
+// As an object's attributes have it. Errors: InvalidStorageClass, if no pool has it.
+S3Result<std::string> read_storage_class(Call& call, std::string_view name);
 // What can't be deleted must be known to have arrived whole. Errors: InvalidRequest.
 S3Result<void> check_locked_upload(const Call& call, const object::Attributes& attributes, const Payload& payload);
 
-// `size`: as far as it is known, so that a quota refuses before the body is sent.
+// With the size as far as it is known, so that a quota refuses before the body is sent.
 Task<S3Result<std::unique_ptr<object::Writer>>> open_writer(Call& call, object::EncryptionChoice encryption,
-                                                            uint64_t size);
+                                                            object::Writer::Contents contents);
 Task<S3Result<std::unique_ptr<object::Writer>>> open_part_writer(Call& call, object::Encryption encryption,
                                                                  uint32_t number, uint64_t size);
 // Those of CreateMultipartUpload that policies can ask for, and that its parts and its completion don't repeat.

@@ -150,7 +150,7 @@ Answer store_form(Call& call, http::FormData& form, const FormFields& fields, Si
   CO_TRY(const auto encryption, co_await read_new_object(call, commit.attributes));
   CO_TRY(const auto payload,
          Payload::of_call(call, {.max_bytes = std::min(limits.max, kMaxPutBytes), .source = &form}));
-  CO_TRY(const auto writer, co_await open_writer(call, encryption, 0));
+  CO_TRY(const auto writer, co_await open_writer(call, encryption, {.storage_class = commit.attributes.storage_class}));
   CO_TRY(const auto info, co_await store_payload(call, *payload, *writer, std::move(commit), limits.min));
   describe_new_version(call, info);
   co_return co_await answer_form(call, fields, info);

@@ -66,14 +66,14 @@ Answer put_object(Call& call) {
   CO_TRY(auto payload, Payload::of_call(call, {.max_bytes = kMaxPutBytes}));
   CO_TRY(check_locked_upload(call, commit.attributes, *payload));
   CO_TRY(co_await check_early(call, commit.conditions));
-  CO_TRY(const auto writer, co_await open_writer(call, encryption, payload->size()));
+  CO_TRY(const auto writer, co_await open_writer(call, encryption, {payload->size(), commit.attributes.storage_class}));
   CO_TRY(const auto info, co_await store_payload(call, *payload, *writer, std::move(commit)));
   describe_new_version(call, info);
   co_return co_await send_nothing(call, 200);
 }
 
 Answer upload_part(Call& call) {
-  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true}));
+  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true, .storage_class = true}));
   CO_TRY(const auto number, part_number_of(call.query));
   if (!number) co_return S3Error(Code::InvalidArgument, "UploadPart needs a partNumber.");
   CO_TRY(const auto options, co_await find_upload(call));

@@ -25,8 +25,9 @@ struct Takes {
   bool tags_and_lock = false;
   bool source_key = false;
   bool size_and_time = false;
+  bool storage_class = false;
 };
-inline constexpr Takes kNewObjectTakes{.acl = true, .encryption = true, .tags_and_lock = true};
+inline constexpr Takes kNewObjectTakes{.acl = true, .encryption = true, .tags_and_lock = true, .storage_class = true};
 // NotImplemented for headers that ask for what this server or this operation doesn't do, and InvalidStorageClass:
 // going on without it would break a promise that the client takes for given.
 S3Result<void> check_unsupported_headers(const http::Headers& headers, Takes takes = {});

@@ -8,6 +8,7 @@
 #include "gateway/s3/config/acl_request.h"
 #include "gateway/s3/config/documents.h"
 #include "gateway/s3/list_parameters.h"
+#include "gateway/s3/new_object.h"
 #include "gateway/s3/payload.h"
 #include "gateway/s3/put_operations.h"
 #include "gateway/s3/xml_response.h"
@@ -108,6 +109,10 @@ constexpr std::string_view kVaryingMinimum = "varies_by_storage_class";
 
 EditTask set_lifecycle(Call& call, std::string body) {
   CO_TRY(auto rules, parse_lifecycle(body));
+  for (const object::LifecycleRule& rule : rules) {
+    for (const object::Transition& transition : rule.transitions)
+      CO_TRY(read_storage_class(call, transition.storage_class));
+  }
   const std::string_view minimum = call.headers().value(kTransitionMinimum);
   if (!minimum.empty() && minimum != kSameMinimum && minimum != kVaryingMinimum) {
     co_return S3Error(Code::InvalidArgument,

@@ -49,7 +49,7 @@ void write_object(XmlWriter& xml, const ListView& view, const object::ObjectInfo
     xml.element("ChecksumType", info.checksum->full_object ? "FULL_OBJECT" : "COMPOSITE");
   }
   xml.element("Size", listed_size(info));
-  xml.element("StorageClass", "STANDARD");
+  xml.element("StorageClass", storage_class_name(info.attributes.storage_class));
   xml.close();
 }
 
@@ -207,7 +207,7 @@ std::string render_parts(const PartsView& view, const object::ObjectStore::PartL
   xml.element("UploadId", view.upload_id);
   write_owner(xml, "Initiator", view.owner, view.names);
   write_owner(xml, "Owner", view.owner, view.names);
-  xml.element("StorageClass", "STANDARD");
+  xml.element("StorageClass", storage_class_name(view.storage_class));
   xml.element("PartNumberMarker", uint64_t{view.after});
   if (parts.more) xml.element("NextPartNumberMarker", uint64_t{parts.parts.back().number});
   xml.element("MaxParts", view.max_parts);
@@ -249,7 +249,7 @@ std::string render_uploads(const UploadsView& view, const object::ObjectStore::U
     const std::string& owner = upload.owner.empty() ? view.owner : upload.owner;
     write_owner(xml, "Initiator", owner, view.names);
     write_owner(xml, "Owner", owner, view.names);
-    xml.element("StorageClass", "STANDARD");
+    xml.element("StorageClass", storage_class_name(upload.storage_class));
     xml.element("Initiated", http::format_iso8601_ms(upload.initiated_unix_ns));
     if (!upload.checksum_algorithm.empty()) xml.element("ChecksumAlgorithm", upload.checksum_algorithm);
     if (!upload.checksum_type.empty()) xml.element("ChecksumType", upload.checksum_type);

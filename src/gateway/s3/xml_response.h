@@ -60,6 +60,8 @@ std::string render_complete_upload(std::string_view location, std::string_view b
 std::string render_copy(std::string_view root, std::string_view etag, int64_t modified_unix_ns,
                         const std::optional<object::Checksum>& checksum);
 
+inline std::string_view storage_class_name(std::string_view stored) { return stored.empty() ? "STANDARD" : stored; }
+
 struct PartsView {
   std::string bucket;
   std::string key;
@@ -71,6 +73,7 @@ struct PartsView {
   bool url_encoding = false;
   std::string checksum_algorithm;
   std::string checksum_type;
+  std::string storage_class{};
 };
 std::string render_parts(const PartsView& view, const object::ObjectStore::PartList& parts);
 

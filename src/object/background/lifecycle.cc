@@ -21,6 +21,22 @@ bool rule_covers(const LifecycleRule& rule, const ObjectInfo& object) {
          std::ranges::includes(object.attributes.tags, rule.tags);
 }
 
+constexpr uint64_t kTransitionMinimumBytes = uint64_t{128} << 10;
+
+// In AWS's order, in which objects only go down. 0: it has no such class.
+size_t coldness_of(std::string_view storage_class) {
+  constexpr std::string_view kClasses[] = {"STANDARD_IA", "INTELLIGENT_TIERING", "ONEZONE_IA", "GLACIER_IR",
+                                           "GLACIER",     "DEEP_ARCHIVE"};
+  const auto found = std::ranges::find(kClasses, storage_class);
+  return found == std::end(kClasses) ? 0 : static_cast<size_t>(found - std::begin(kClasses)) + 1;
+}
+
+bool is_large_enough(const BucketConfig& config, const LifecycleRule& rule, const Transition& transition,
+                     uint64_t size) {
+  return size >= kTransitionMinimumBytes || rule.larger_than || rule.smaller_than ||
+         (config.transition_minimum_varies && coldness_of(transition.storage_class) >= coldness_of("GLACIER"));
+}
+
 class LifecyclePass {
  public:
   LifecyclePass(ObjectStore& store, BucketPtr bucket, RangeKeys part, const WallClock& wall, CancelToken cancel)
@@ -33,10 +49,11 @@ class LifecyclePass {
   Task<Result<uint64_t>> run() {
     if (has_rule([](const LifecycleRule& rule) { return rule.abort_upload_days.has_value(); }))
       CO_TRY(co_await abort_uploads());
-    const auto expires = [](const LifecycleRule& rule) {
-      return rule.expire_days || rule.expire_unix_s || rule.noncurrent_days || rule.remove_sole_markers == true;
+    const auto is_about_versions = [](const LifecycleRule& rule) {
+      return rule.expire_days || rule.expire_unix_s || rule.noncurrent_days || rule.remove_sole_markers == true ||
+             !rule.transitions.empty();
     };
-    for (ListQuery query{.within = part_}; has_rule(expires);) {
+    for (ListQuery query{.within = part_}; has_rule(is_about_versions);) {
       CO_TRY(const ListResult page, co_await store_.list_versions(bucket_->info.name, query, context_));
       for (const ObjectInfo& version : page.objects) {
         // A pass can take hours, and a rule that has been deleted must remove nothing more.
@@ -73,10 +90,55 @@ class LifecyclePass {
            });
   }
 
+  // Of the transition that became due last. Empty: none, or the version is in that class or beyond it.
+  std::string next_class(const ObjectInfo& version) const {
+    const std::string& current = version.attributes.storage_class;
+    std::string next;
+    std::pair<int64_t, size_t> latest{INT64_MIN, 0};
+    for (const LifecycleRule& rule : bucket_->config.lifecycle) {
+      if (version.delete_marker || rule.transitions.empty() || !rule_covers(rule, version)) continue;
+      for (const Transition& transition : rule.transitions) {
+        if (transition.noncurrent == version.latest ||
+            !is_large_enough(bucket_->config, rule, transition, version.size))
+          continue;
+        const int64_t due_s = transition.unix_s.value_or(
+            days_after(version.latest ? version.modified_unix_ns : successor_unix_ns_, transition.days));
+        const bool is_due = due_s <= now_s() && newer_noncurrent_ >= transition.noncurrent_kept.value_or(0);
+        if (!is_due && transition.storage_class == current) return {};
+        const std::pair order(due_s, coldness_of(transition.storage_class));
+        if (!is_due || order <= latest) continue;
+        latest = order;
+        next = transition.storage_class;
+      }
+    }
+    return next == current || (coldness_of(next) > 0 && coldness_of(next) < coldness_of(current)) ? std::string()
+                                                                                                  : next;
+  }
+
+  Task<Result<void>> transition(const ObjectInfo& listed) {
+    const std::string storage_class = next_class(listed);
+    if (storage_class.empty()) co_return Result<void>{};
+    // A rule outlives the class that it names.
+    if (std::ranges::count(store_.storage_classes(), storage_class) == 0) co_return Result<void>{};
+    ObjectEdit edit{.apply = nullptr, .storage_class = storage_class};
+    edit.apply = [&](ObjectInfo& now) -> Result<void> {
+      const bool same = now.latest == listed.latest && now.modified_unix_ns == listed.modified_unix_ns;
+      if (same && next_class(now) == storage_class) return {};
+      return Errc::condition_failed;
+    };
+    const auto changed =
+        co_await store_.update_object(bucket_->info.name, {listed.key, listed.version}, edit, context_);
+    if (changed || changed.code() == Errc::condition_failed || changed.code() == Errc::not_found)
+      co_return Result<void>{};
+    co_return changed.error();
+  }
+
   Task<Result<void>> visit(const ObjectInfo& version) {
     if (version.latest) newer_noncurrent_ = 0;
     const bool knows_successor = version.latest || version.key == successor_key_;
+    const uint64_t removed_before = removed_;
     if (knows_successor && is_due(version)) CO_TRY(co_await remove(version));
+    if (knows_successor && removed_ == removed_before) CO_TRY(co_await transition(version));
     if (!version.latest) ++newer_noncurrent_;
     successor_key_ = version.key;
     successor_unix_ns_ = version.modified_unix_ns;

@@ -1,4 +1,5 @@
-// Lifecycle rules: when they make something due, and one pass over a range of a bucket that removes it.
+// Lifecycle rules: when they make something due, and one pass over a range of a bucket that removes it, or
+// changes its storage class.
 #pragma once
 
 #include <cstdint>

@@ -3,12 +3,14 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "access/authorize.h"
 #include "base/id.h"
 #include "base/time.h"
+#include "control/placement.h"
 #include "object/config/bucket_config.h"
 
 namespace cairn::object {
@@ -24,8 +26,12 @@ struct BucketInfo {
   std::string owner{};  // the access key that made it
   int64_t created_unix_ns = 0;
   std::string user{access::kAdministrator};  // who owns it
-  // Of its index and its data. Not stored: the bucket's id names a group of the pool. Empty for a new bucket: default.
+  // Of its data. Empty for a new bucket: the cluster's pool for new buckets.
   std::string pool{};
+  // Of its index and its small objects, for life. Not stored: the bucket's id names a group of the pool.
+  std::string index_pool{};
+  // What is stored of `pool`. None: it is the index pool.
+  std::optional<control::PoolId> data_pool{};
 };
 
 struct Bucket {
@@ -45,6 +51,16 @@ inline std::string qualified_name(std::string_view user, std::string_view contai
   return std::string(user).append(":").append(container);
 }
 inline std::string_view container_name(std::string_view bucket) { return bucket.substr(bucket.find(':') + 1); }
+
+// How far a bucket's versions have been moved to the pools that they belong in.
+struct ConversionProgress {
+  uint64_t visited = 0;  // versions
+  uint64_t moved = 0;
+  uint64_t moved_bytes = 0;
+  uint64_t unreadable = 0;  // they stay where they are
+  bool finished = false;
+  std::string obstacle{};  // why it waits
+};
 
 // What a bucket or a user stores. Delete markers don't count.
 struct Usage {

@@ -58,6 +58,14 @@ struct CorsRule {
   std::optional<uint32_t> max_age_s{};
 };
 
+struct Transition {
+  std::string storage_class{};
+  uint32_t days = 0;
+  std::optional<int64_t> unix_s{};  // in place of the days
+  bool noncurrent = false;
+  std::optional<uint32_t> noncurrent_kept{};
+};
+
 struct LifecycleRule {
   std::string id{};
   bool enabled = false;
@@ -73,6 +81,7 @@ struct LifecycleRule {
   std::optional<uint32_t> noncurrent_days{};
   std::optional<uint32_t> noncurrent_kept{};
   std::optional<uint32_t> abort_upload_days{};
+  std::vector<Transition> transitions{};
 };
 
 enum class EventKind : uint8_t {

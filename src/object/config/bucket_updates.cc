@@ -1,4 +1,4 @@
-// The part of Buckets that reads and changes a bucket's configuration and owner.
+// The part of Buckets that reads and changes a bucket's configuration, owner and data pool.
 #include <fmt/format.h>
 
 #include <utility>
@@ -6,8 +6,10 @@
 #include "control/pools.h"
 #include "object/buckets.h"
 #include "object/config/config_record.h"
+#include "object/groups.h"
 #include "object/index/ranges.h"
 #include "object/keys.h"
+#include "object/placement/destination.h"
 
 namespace cairn::object {
 namespace {
@@ -48,7 +50,9 @@ Task<Result<std::optional<Buckets::Ref>>> Buckets::load(std::string name, Id128 
       const std::optional<control::PoolId> pool = control::pool_of_keyed_id(core_.client.map(), id);
       if (!pool) co_return Error(Errc::unavailable, "this node's cluster map doesn't have the bucket's group yet");
       CO_TRY(BucketRecord record, BucketRecord::decode(*bytes));
-      record.info.pool = control::name_of(core_.client.map(), *pool);
+      name_pools(core_.client.map(), id, record.info);
+      if (record.info.pool.empty())
+        co_return Error(Errc::unavailable, "this node's cluster map doesn't have the bucket's pool yet");
       const uint64_t revision = record.revision;
       // Each step of a split changes the record, and leaves the configuration as it is.
       BucketPtr bucket = ref.state && ref.state->config_revision == revision ? ref.state->bucket : nullptr;
@@ -79,19 +83,20 @@ Task<Result<void>> Buckets::guard_container_name(Commit& commit, const BucketInf
   co_return Result<void>{};
 }
 
-// The directory has the user too, for listings. It follows the bucket's group, where the change is decided; after a
+// The directory has them too, for listings. It follows the bucket's group, where the change is decided; after a
 // crash in between, the next update of the bucket completes it.
-Task<Result<void>> Buckets::publish_user(Ref ref, CallContext context) {
+Task<Result<void>> Buckets::publish(Ref ref, CallContext context) {
   const BucketInfo& info = ref.state->record.info;
   CO_TRY(auto entry, co_await find(info.name, context));
-  if (!entry || entry->record.id != ref.id || entry->record.info.user == info.user) co_return Result<void>{};
+  if (!entry || entry->record.id != ref.id) co_return Result<void>{};
+  if (entry->record.info.user == info.user && entry->record.info.data_pool == info.data_pool) co_return Result<void>{};
   Commit commit;
   commit.require_unchanged(Guard::record, keys::bucket_entry(info.name), std::move(entry->bytes));
   commit.put(keys::bucket_entry(info.name),
              BucketRecord{.id = ref.id, .info = info, .revision = entry->record.revision}.encode());
   CO_TRY(const auto blocked,
          co_await commit.run_repeatable(core_, core_.client.system_group(), mem::Purpose::internal, context.deadline));
-  if (blocked) co_return Error(Errc::busy, "the bucket's owner is being changed by another request; try again");
+  if (blocked) co_return Error(Errc::busy, "the bucket's owner or pool is being changed by another request; try again");
   co_return Result<void>{};
 }
 
@@ -116,7 +121,30 @@ Task<Result<bool>> Buckets::mark_protected(Ref ref, CallContext context) {
   co_return !blocked;
 }
 
-Task<Result<BucketPtr>> Buckets::update(std::string name, ObjectStore::BucketEdit edit, CallContext context) {
+Task<Result<BucketPtr>> Buckets::convert(std::string name, std::string pool, CallContext context) {
+  const control::ClusterMap& map = core_.client.map();
+  if (map.format < control::kRecoveryFormat)
+    co_return Error(Errc::condition_failed, "converting a bucket needs cluster format 3: run 'cairn cluster upgrade'");
+  CO_TRY(const control::PoolId id, pool_by_name(map, pool));
+  const auto edit = [id, pool = std::string(control::name_of(map, id))](BucketInfo& info, BucketConfig& /*config*/) {
+    info.pool = pool;
+    info.data_pool = pool == info.index_pool ? std::nullopt : std::optional(id);
+    return Result<void>();
+  };
+  co_return co_await change(std::move(name), edit, true, context);
+}
+
+Task<Result<std::optional<ConversionProgress>>> Buckets::conversion_of(std::string name, CallContext context) {
+  CO_TRY(const Ref ref, co_await resolve(std::move(name), context));
+  CO_TRY(const auto bytes, co_await core_.client.kv_get(ref.group, keys::space_prefix(keys::kBucketConversions, ref.id),
+                                                        core_.call(context)));
+  if (!bytes) co_return std::optional<ConversionProgress>();
+  CO_TRY(ConversionRecord record, ConversionRecord::decode(*bytes));
+  co_return std::optional(std::move(record.progress));
+}
+
+Task<Result<BucketPtr>> Buckets::change(std::string name, ObjectStore::BucketEdit edit, bool converts,
+                                        CallContext context) {
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     Ref ref;
     CO_TRY(co_await refresh(name, ref, context));
@@ -153,6 +181,10 @@ Task<Result<BucketPtr>> Buckets::update(std::string name, ObjectStore::BucketEdi
     commit.require_unchanged(Guard::bucket, keys::bucket_state(ref.id), ref.state->bytes);
     commit.put(keys::config(ref.id), std::move(config_bytes));
     commit.put(keys::bucket_state(ref.id), state->bytes);
+    if (converts) {
+      commit.put(keys::space_prefix(keys::kBucketConversions, ref.id),
+                 ConversionRecord{.bucket = ref.id, .name = name, .unique = Id128::random(core_.loop.rng())}.encode());
+    }
     // As a delete: the owner of a full store must be able to add a lifecycle rule, or to revoke access.
     CO_TRY(const auto blocked,
            co_await commit.run_repeatable(core_, ref.group, mem::Purpose::internal, context.deadline));
@@ -161,7 +193,7 @@ Task<Result<BucketPtr>> Buckets::update(std::string name, ObjectStore::BucketEdi
       continue;
     }
     ref.state = state;
-    CO_TRY(co_await publish_user(ref, context));
+    CO_TRY(co_await publish(ref, context));
     // Versioning and object lock must not rely on the caches. For the rest, writers update the other ranges.
     for (Id128 id = record.range.next; !id.is_zero() && ref.config().versioning != Versioning::off;) {
       CO_TRY(id, co_await raise_revision(core_, ref.id, id, record.revision, context));

@@ -1,5 +1,6 @@
 #include "object/config/config_record.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "object/record_fields.h"
@@ -41,6 +42,14 @@ void set_rule(proto::Config::Lifecycle& out, const LifecycleRule& rule) {
   if (rule.noncurrent_days) out.set_noncurrent_days(*rule.noncurrent_days);
   if (rule.noncurrent_kept) out.set_noncurrent_kept(*rule.noncurrent_kept);
   if (rule.abort_upload_days) out.set_abort_upload_days(*rule.abort_upload_days);
+  for (const Transition& transition : rule.transitions) {
+    proto::Config::Transition& stored = *out.add_transitions();
+    stored.set_storage_class(transition.storage_class);
+    stored.set_days(transition.days);
+    stored.set_noncurrent(transition.noncurrent);
+    if (transition.unix_s) stored.set_unix_s(*transition.unix_s);
+    if (transition.noncurrent_kept) stored.set_noncurrent_kept(*transition.noncurrent_kept);
+  }
 }
 
 LifecycleRule get_rule(const proto::Config::Lifecycle& in) {
@@ -55,6 +64,12 @@ LifecycleRule get_rule(const proto::Config::Lifecycle& in) {
   if (in.has_noncurrent_days()) rule.noncurrent_days = in.noncurrent_days();
   if (in.has_noncurrent_kept()) rule.noncurrent_kept = in.noncurrent_kept();
   if (in.has_abort_upload_days()) rule.abort_upload_days = in.abort_upload_days();
+  for (const proto::Config::Transition& stored : in.transitions()) {
+    Transition& transition = rule.transitions.emplace_back(
+        Transition{.storage_class = stored.storage_class(), .days = stored.days(), .noncurrent = stored.noncurrent()});
+    if (stored.has_unix_s()) transition.unix_s = stored.unix_s();
+    if (stored.has_noncurrent_kept()) transition.noncurrent_kept = stored.noncurrent_kept();
+  }
   return rule;
 }
 
@@ -109,11 +124,13 @@ Result<std::string> ConfigRecord::encode() const {
   if (message.ByteSizeLong() > kMaxConfigBytes) {
     return Error(Errc::too_large, "the bucket's rules and metadata together would exceed 512 KiB");
   }
-  return seal(RecordType::config, message);
+  const bool has_transitions =
+      std::ranges::any_of(config.lifecycle, [](const LifecycleRule& rule) { return !rule.transitions.empty(); });
+  return seal(RecordType::config, message, has_transitions ? kPlacedVersion : kRecordVersion);
 }
 
 Result<ConfigRecord> ConfigRecord::decode(std::string_view bytes) {
-  TRY(const auto message, unseal<proto::Config>(RecordType::config, "bucket configuration", bytes));
+  TRY(const auto message, unseal<proto::Config>(RecordType::config, "bucket configuration", bytes, kPlacedVersion));
   ConfigRecord record{.revision = message.revision()};
   BucketConfig& config = record.config;
   TRY(config.versioning, get_enum(message.versioning(), Versioning::suspended));

@@ -31,11 +31,10 @@ class DecryptingReader final : public Reader {
     if (!cipher_) co_return Error(Errc::permission_denied, "customer key");
     CO_TRY(mem::BufChain stored, co_await inner_->next());
     if (stored.empty()) co_return stored;
-    const Piece piece = layout_.at(position_, position_ + stored.size());
-    ASSERT(piece.length == stored.size());
+    const Layout::Span span = layout_.at(position_, position_ + stored.size());
+    ASSERT(span.length == stored.size());
     position_ += stored.size();
-    const uint64_t offset = uint64_t{DataId::chunk_number(piece.chunk)} * engine::kChunkBytes + piece.offset;
-    co_return co_await cipher_->apply(pool_, DataId::of_chunk(piece.chunk), offset, std::move(stored), cancel_);
+    co_return co_await cipher_->apply(pool_, span.run.cipher_id(), span.offset, std::move(stored), cancel_);
   }
 
  private:

@@ -18,6 +18,13 @@ class PartialStore : public ObjectStore {
     co_return std::make_shared<Bucket>(std::move(bucket));
   }
   std::vector<std::string> pools() const override { return {"default"}; }
+  std::vector<std::string> storage_classes() const override { return {}; }
+  Task<Result<BucketPtr>> convert_bucket(std::string, std::string, CallContext) override {
+    co_return Errc::unsupported;
+  }
+  Task<Result<std::optional<ConversionProgress>>> conversion_of(std::string, CallContext) override {
+    co_return std::optional<ConversionProgress>();
+  }
   Task<Result<uint64_t>> index_ranges(std::string, CallContext) override { co_return 1; }
   Task<Result<void>> check_quota(std::string, std::string, uint64_t, CallContext) override { co_return Result<void>(); }
   Task<Result<ListResult>> list_versions(std::string bucket, ListQuery query, CallContext context) override {

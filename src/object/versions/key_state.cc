@@ -223,7 +223,7 @@ Usage KeyState::erase_target(Commit& commit) const {
 }
 
 Usage KeyState::rewrite_target(Commit& commit, const ObjectRecord& record) const {
-  ASSERT(target_ && record.sequence == target_->sequence && record.data == target_->data);
+  ASSERT(target_ && record.sequence == target_->sequence && record.data.size == target_->data.size);
   require_unchanged(commit);
   if (target_is_newest()) (void)set_current(commit, &record);
   if (history_) {
@@ -231,6 +231,12 @@ Usage KeyState::rewrite_target(Commit& commit, const ObjectRecord& record) const
     set_history(commit, *history_);
   }
   return {};
+}
+
+Usage KeyState::move_target(Commit& commit, const ObjectRecord& record) const {
+  const Usage change = rewrite_target(commit, record);
+  (void)discard(commit, *target_);
+  return change;
 }
 
 }  // namespace cairn::object

@@ -52,6 +52,8 @@ class KeyState {
   Usage add(Commit& commit, ObjectRecord& record, VersionId promised = kNullVersion) const;
   Usage erase_target(Commit& commit) const;
   Usage rewrite_target(Commit& commit, const ObjectRecord& record) const;
+  // The same, for a record with a copy of the data.
+  Usage move_target(Commit& commit, const ObjectRecord& record) const;
 
  private:
   KeyState(Core& core, Buckets::Ref bucket, std::string key)

@@ -1,4 +1,4 @@
-// The part of Objects that removes a version or changes its attributes.
+// The part of Objects that removes a version, or changes its attributes or the place of its data.
 #include <utility>
 
 #include "base/bounded_clock.h"
@@ -95,10 +95,13 @@ Task<Result<ObjectInfo>> Objects::update(std::string bucket, ObjectName name, Ob
     CO_TRY(check_retention_change(record.attributes.retention, info.attributes.retention, edit.bypass_governance,
                                   earliest_unix_ns(core_.wall)));
     if (!ref.config().object_lock) CO_TRY(apply_lock_settings(ref.config(), info.attributes, 0));
+    info.attributes.storage_class = edit.storage_class.value_or(record.attributes.storage_class);
     record.attributes = info.attributes;
     record.modified_unix_ns = info.modified_unix_ns;
     Change change;
     change.usage = state.rewrite_target(change.commit, record);
+    if (edit.storage_class && !record.beside_crc && record.data.size > 0)
+      request_conversion(change.commit, ref, name.key, record, core_.loop.rng());
     // A full store must still let its users lock a version, or revoke access to it.
     change.commit.set_frees_space();
     if (edit.event)
@@ -108,6 +111,36 @@ Task<Result<ObjectInfo>> Objects::update(std::string bucket, ObjectName name, Ob
     if (done) co_return info;
   }
   co_return Error(Errc::busy, "too many concurrent changes to the object; try again later");
+}
+
+Task<Objects::Outcome> Objects::swap_data(std::string bucket, ObjectName name, Copy copy, CallContext context) {
+  const auto fail = [](Error error) { return Outcome{.error = std::move(error)}; };
+  Result<Buckets::Ref> ref = co_await router_.locate(std::move(bucket), name.key, context);
+  if (!ref) co_return fail(ref.error());
+  RetryBudget budget(core_.loop, context.deadline);
+  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    context.deadline = budget.deadline();
+    const Result<KeyState> state = co_await read(*ref, name, context);
+    if (!state) co_return fail(state.error());
+    const ObjectRecord* const target = state->target();
+    if (target == nullptr || target->data.id != copy.original ||
+        Destination::of(core_.client.map(), *ref, target->attributes.storage_class) != copy.destination) {
+      co_return Outcome{.blocked = Guard::record};
+    }
+    ObjectRecord record = *target;
+    record.data = copy.data;
+    Change change{.data = copy.data.id};
+    change.usage = state->move_target(change.commit, record);
+    if (copy.table) change.commit.put(keys::table(ref->id, copy.data.id), *copy.table);
+    change.commit.set_frees_space();
+    Outcome outcome = co_await run(*ref, name.key, std::move(change), budget, context);
+    if (!outcome.blocked) co_return outcome;
+    const Result<void> cleared =
+        co_await (outcome.blocked == Guard::record ? core_.pause(attempt, context.cancel)
+                                                   : clear_way(*outcome.blocked, name.key, *ref, context));
+    if (!cleared) co_return fail(cleared.error());
+  }
+  co_return fail(Error(Errc::busy, "too many concurrent changes to the object; try again later"));
 }
 
 }  // namespace cairn::object

@@ -42,16 +42,63 @@ S3Result<void> read_lifecycle_filter(const XmlElement& filter, LifecycleRule& ru
   return {};
 }
 
+S3Result<std::optional<int64_t>> midnight_of(const XmlElement& element) {
+  const auto date = element.word("Date");
+  if (!date) return std::optional<int64_t>();
+  const auto unix_ns = parse_iso8601(*date);
+  if (!unix_ns || *unix_ns % seconds(86'400).ns != 0)
+    return S3Error(Code::InvalidArgument, "<Date> must be at midnight UTC, such as 2030-01-01T00:00:00Z.");
+  return std::optional(*unix_ns / 1'000'000'000);
+}
+
+S3Result<object::Transition> read_transition(const XmlElement& element) {
+  object::Transition transition{.storage_class = element.word("StorageClass").value_or(""),
+                                .noncurrent = element.name != "Transition"};
+  std::optional<uint32_t> days;
+  if (transition.noncurrent) {
+    TRY(element.allow({"NoncurrentDays", "NewerNoncurrentVersions", "StorageClass"}));
+    TRY(days, count_of<uint32_t>(element, "NoncurrentDays", 0));
+    TRY(transition.noncurrent_kept, count_of<uint32_t>(element, "NewerNoncurrentVersions"));
+    if (!days) return malformed_xml("no <NoncurrentDays>");
+  } else {
+    TRY(element.allow({"Days", "Date", "StorageClass"}));
+    TRY(days, count_of<uint32_t>(element, "Days", 0));
+    TRY(transition.unix_s, midnight_of(element));
+    if (days.has_value() == transition.unix_s.has_value())
+      return malformed_xml("<Transition> needs one of <Days> and <Date>");
+  }
+  transition.days = days.value_or(0);
+  if (transition.storage_class.empty()) return malformed_xml("a transition needs a <StorageClass>");
+  if (transition.storage_class == "STANDARD" || transition.storage_class == "REDUCED_REDUNDANCY")
+    return S3Error(Code::InvalidStorageClass, "A transition can't lead to STANDARD or REDUCED_REDUNDANCY.");
+  return transition;
+}
+
+S3Result<void> read_transitions(const XmlElement& element, LifecycleRule& rule) {
+  for (const XmlElement& child : element.children) {
+    if (child.name != "Transition" && child.name != "NoncurrentVersionTransition") continue;
+    TRY(object::Transition next, read_transition(child));
+    for (const object::Transition& other : rule.transitions) {
+      if (other.noncurrent == next.noncurrent &&
+          (other.storage_class == next.storage_class || (other.days == next.days && other.unix_s == next.unix_s)))
+        return S3Error(Code::InvalidRequest,
+                       "The transitions of a rule must differ in their storage class and in their time.");
+    }
+    const std::optional<uint32_t> expire_days = next.noncurrent ? rule.noncurrent_days : rule.expire_days;
+    const bool expires_first = next.unix_s ? rule.expire_unix_s && *rule.expire_unix_s <= *next.unix_s
+                                           : expire_days > 0 && *expire_days <= next.days;
+    if (expires_first)
+      return S3Error(Code::InvalidArgument, "A rule's expiration must come later than its transitions.");
+    rule.transitions.push_back(std::move(next));
+  }
+  return {};
+}
+
 S3Result<void> read_expiration(const XmlElement& expiration, LifecycleRule& rule) {
   TRY(expiration.allow({"Days", "Date", "ExpiredObjectDeleteMarker"}));
   TRY(rule.expire_days, count_of<uint32_t>(expiration, "Days"));
   TRY(rule.remove_sole_markers, flag_of(expiration, "ExpiredObjectDeleteMarker"));
-  if (const auto date = expiration.word("Date")) {
-    const auto unix_ns = parse_iso8601(*date);
-    if (!unix_ns || *unix_ns % seconds(86'400).ns != 0)
-      return S3Error(Code::InvalidArgument, "<Date> must be at midnight UTC, such as 2030-01-01T00:00:00Z.");
-    rule.expire_unix_s = *unix_ns / 1'000'000'000;
-  }
+  TRY(rule.expire_unix_s, midnight_of(expiration));
   if (expiration.children.empty() || (rule.expire_days && rule.expire_unix_s))
     return malformed_xml("<Expiration> needs one of <Days>, <Date> and <ExpiredObjectDeleteMarker>");
   return {};
@@ -72,8 +119,9 @@ S3Result<void> read_lifecycle_actions(const XmlElement& element, LifecycleRule& 
     TRY(rule.abort_upload_days, count_of<uint32_t>(*abort, "DaysAfterInitiation"));
     if (!rule.abort_upload_days) return malformed_xml("no <DaysAfterInitiation>");
   }
+  TRY(read_transitions(element, rule));
   if (!rule.expire_days && !rule.expire_unix_s && !rule.remove_sole_markers && !rule.noncurrent_days &&
-      !rule.abort_upload_days) {
+      !rule.abort_upload_days && rule.transitions.empty()) {
     return S3Error(Code::InvalidRequest, "A lifecycle rule needs at least one action.");
   }
   if ((rule.abort_upload_days || rule.remove_sole_markers == true) &&
@@ -84,12 +132,9 @@ S3Result<void> read_lifecycle_actions(const XmlElement& element, LifecycleRule& 
 }
 
 S3Result<LifecycleRule> read_lifecycle_rule(const XmlElement& element) {
-  if (element.find("Transition") != nullptr || element.find("NoncurrentVersionTransition") != nullptr) {
-    return S3Error(Code::InvalidStorageClass,
-                   "Lifecycle transitions are not implemented by this server: it has one storage class.");
-  }
   TRY(element.allow({"ID", "Status", "Prefix", "Filter", "Expiration", "NoncurrentVersionExpiration",
-                     "AbortIncompleteMultipartUpload"}));
+                     "AbortIncompleteMultipartUpload"},
+                    {"Transition", "NoncurrentVersionTransition"}));
   const auto status = element.word("Status");
   if (status != "Enabled" && status != "Disabled") return malformed_xml("<Status> must be Enabled or Disabled");
   LifecycleRule rule{.id = element.word("ID").value_or(""),
@@ -118,6 +163,18 @@ void write_lifecycle_filter(XmlWriter& xml, const LifecycleRule& rule) {
   if (rule.smaller_than) xml.element("ObjectSizeLessThan", *rule.smaller_than);
   if (several) xml.close();
   if (rule.has_filter) xml.close();
+}
+
+void write_transition(XmlWriter& xml, const object::Transition& transition) {
+  xml.open(transition.noncurrent ? "NoncurrentVersionTransition" : "Transition");
+  if (transition.unix_s) {
+    xml.element("Date", http::format_iso8601_ms(*transition.unix_s * 1'000'000'000));
+  } else {
+    xml.element(transition.noncurrent ? "NoncurrentDays" : "Days", uint64_t{transition.days});
+  }
+  if (transition.noncurrent_kept) xml.element("NewerNoncurrentVersions", uint64_t{*transition.noncurrent_kept});
+  xml.element("StorageClass", transition.storage_class);
+  xml.close();
 }
 
 }  // namespace
@@ -151,6 +208,7 @@ std::string render_lifecycle(const std::vector<LifecycleRule>& rules) {
     xml.element("ID", rule.id);
     write_lifecycle_filter(xml, rule);
     xml.element("Status", rule.enabled ? "Enabled" : "Disabled");
+    for (const object::Transition& transition : rule.transitions) write_transition(xml, transition);
     if (rule.expire_days || rule.expire_unix_s || rule.remove_sole_markers) {
       xml.open("Expiration");
       if (rule.expire_days) xml.element("Days", uint64_t{*rule.expire_days});

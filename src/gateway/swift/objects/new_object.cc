@@ -18,7 +18,8 @@ namespace {
 
 using WriterPtr = std::unique_ptr<object::Writer>;
 
-Task<Outcome<WriterPtr>> begin_write(Call& call, const NewObject& object, uint64_t size) {
+Task<Outcome<WriterPtr>> begin_write(Call& call, const NewObject& object, std::optional<uint64_t> known_size) {
+  const uint64_t size = known_size.value_or(0);
   const objects::Requester& requester = object.requester != nullptr ? *object.requester : call.requester;
   const object::Bucket& bucket = *object.bucket;
   if (!requester.may(access::Action::put_object, bucket, object.key)) co_return call.denied();
@@ -43,6 +44,8 @@ Task<Outcome<WriterPtr>> begin_write(Call& call, const NewObject& object, uint64
     if (const auto keyed = co_await (*writer)->encrypt(object.encryption); !keyed)
       co_return call.failure(keyed.error());
   }
+  const auto placed = co_await (*writer)->expect({known_size, object.commit.attributes.storage_class});
+  if (!placed) co_return call.failure(placed.error());
   co_return *std::move(writer);
 }
 
@@ -87,7 +90,7 @@ Answer authorize_link(Call& call, const object::Bucket& bucket, const object::Li
 
 Task<Outcome<object::ObjectInfo>> write_stream(Call& call, NewObject object, http::ByteSource& source,
                                                std::optional<uint64_t> size, uint64_t max_bytes) {
-  CO_TRY(const WriterPtr writer, co_await begin_write(call, object, size.value_or(0)));
+  CO_TRY(const WriterPtr writer, co_await begin_write(call, object, size));
   const auto payload = s3::Payload::of_source(call.request, source, size, max_bytes);
   if (const auto pumped = co_await s3::pump_payload(*payload, *writer); !pumped) co_return failure_of(pumped.error());
   co_return co_await finish_write(call, std::move(object), *writer, s3::hex_of(payload->md5()));
