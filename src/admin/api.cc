@@ -60,6 +60,7 @@ const Api::Route Api::kRoutes[] = {
     {"GET", "/v1/buckets/{}", Access::token, &Api::show_bucket},
     {"POST", "/v1/buckets/{}/accept-loss", Access::token, &Api::with_json<accept_bucket_loss>},
     {"DELETE", "/v1/buckets/{}", Access::token, &Api::delete_bucket, Input::query},
+    {"POST", "/v1/buckets/{}/convert", Access::token, &Api::with_json<convert_bucket>, Input::body},
     {"POST", "/v1/buckets/{}/owner", Access::token, &Api::with_json<set_bucket_owner>, Input::body},
     {"POST", "/v1/buckets/{}/quota", Access::token, &Api::with_json<set_bucket_quota>, Input::body},
     {"POST", "/v1/buckets/{}/versioning", Access::token, &Api::with_json<set_bucket_versioning>, Input::body},

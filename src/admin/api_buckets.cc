@@ -14,11 +14,8 @@ using nlohmann::json;
 constexpr Duration kFirstCountTimeout = seconds(3600);
 
 json bucket_json(const object::BucketInfo& bucket) {
-  return {{"name", bucket.name},
-          {"owner", bucket.owner},
-          {"user", bucket.user},
-          {"pool", bucket.pool},
-          {"created_unix_ns", bucket.created_unix_ns}};
+  return {{"name", bucket.name}, {"owner", bucket.owner},           {"user", bucket.user},
+          {"pool", bucket.pool}, {"index_pool", bucket.index_pool}, {"created_unix_ns", bucket.created_unix_ns}};
 }
 
 Error no_bucket(std::string_view name) { return Error(Errc::not_found, fmt::format("no bucket '{}'", name)); }
@@ -73,6 +70,7 @@ Task<Response> Api::show_bucket(const Call& call) {
   answer["incomplete_uploads"] = usage ? uploads_json(*usage) : json();
   const auto ranges = co_await context_.objects.index_ranges(name, {.deadline = context_.clock.now() + kUsageTimeout});
   answer["index_ranges"] = ranges ? json(*ranges) : json();
+  answer["conversion"] = (co_await conversion_json({context_, call.request, name})).value_or(json());
   if (*count) {
     if (!usage) co_return error_response(naming("bucket", name, usage.error()));
     answer["objects"] = usage->objects;

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "admin/api_routes.h"
+#include "admin/pool_routes.h"
 #include "base/units.h"
 
 namespace cairn::admin {
@@ -83,6 +84,8 @@ json health_json(const cluster::Health& health) {
             {"eta_seconds", whole_seconds(health.eta)},
             {"bytes_per_second_limit", health.rebuild_rate}}},
           {"problems", std::move(problems)},
+          {"advice", health.advice},
+          {"pools", pools_json(health)},
           {"nodes", nodes_of(health)}};
 }
 

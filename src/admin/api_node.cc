@@ -44,7 +44,7 @@ bool directory_has_metadata(const NodeStatus& status) {
 
 json problems_of(const NodeStatus& status) {
   json problems = json::array();
-  if (status.cluster.is_cluster) {
+  if (status.cluster.is_redundant) {
     for (const auto& problem : status.cluster.problems) problems.push_back(problem.what + "; see cairn health");
   } else {
     for (const std::string& problem : status.store.corruption) problems.push_back(problem);
@@ -59,7 +59,7 @@ json problems_of(const NodeStatus& status) {
     return device != status.devices.end() && !device->missing.empty();
   };
   for (const auto& device : status.devices) {
-    if (!device.missing.empty() && status.cluster.is_cluster) continue;
+    if (!device.missing.empty() && status.cluster.is_redundant) continue;
     if (!device.missing.empty()) {
       // Once, and not for each of its shards and groups.
       problems.push_back(
@@ -167,6 +167,7 @@ json to_json(const NodeStatus& status) {
           {"health", problems.empty() ? "ok" : "degraded"},
           {"problems", std::move(problems)},
           {"warnings", warnings_of(status)},
+          {"advice", status.cluster.advice},
           {"pools", pools_json(status.cluster)},
           {"store",
            {{"disk_bytes", status.store.disk_bytes},

@@ -2,15 +2,18 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <utility>
 
 #include <fmt/ranges.h>
 #include "admin/pool_contents.h"
 #include "admin/pool_routes.h"
+#include "base/decimal.h"
 #include "base/printable.h"
 #include "control/pools.h"
 #include "file/catalog.h"
+#include "object/placement/pool_use.h"
 
 namespace cairn::admin {
 namespace {
@@ -22,7 +25,22 @@ constexpr std::string_view kTwoReplicasWarning =
     "use 3";
 
 json pool_json(const cluster::PoolSummary& pool) {
+  constexpr std::array kLimitNames = {"data", "index", "system_group"};
+  json erasure;
+  if (pool.code) {
+    erasure = {{"data", pool.code.data},
+               {"parity", pool.code.parity},
+               {"fragments_per_domain", pool.fragments_per_domain},
+               {"index_pool", pool.index_pool}};
+  }
   return {{"name", pool.name},
+          {"erasure", std::move(erasure)},
+          {"storage_classes", pool.storage_classes},
+          {"default_for_buckets", pool.for_new_buckets},
+          {"tolerance",
+           {{"failures", pool.tolerance.failures},
+            {"domain", name_of(pool.tolerance.domain)},
+            {"limited_by", kLimitNames.at(std::to_underlying(pool.tolerance.limit))}}},
           {"replicas", pool.replicas},
           {"failure_domain", name_of(pool.domain)},
           {"class", pool.device_class},
@@ -42,9 +60,21 @@ json pool_json(const cluster::PoolSummary& pool) {
 json warnings_for(const cluster::PoolSummary& pool, const std::vector<cluster::PoolSummary>& pools) {
   json warnings = json::array();
   if (pool.replicas == 2) warnings.push_back(kTwoReplicasWarning);
+  if (pool.code.parity == 1)
+    warnings.push_back(
+        "with one parity fragment, new objects are stored as replicas while anything has failed, and converted later");
+  const auto index = std::ranges::find(pools, pool.index_pool, &cluster::PoolSummary::name);
+  if (pool.code && index != pools.end() && (index->replicas - 1) / 2 < pool.code.parity / pool.fragments_per_domain) {
+    warnings.push_back(
+        fmt::format("its index in pool '{0}' has {1} replicas, and so stops before its data does; with enough failure "
+                    "domains: cairn pool set {0} --replicas {2}",
+                    index->name, index->replicas, std::min(2 * pool.code.parity + 1, cluster::kMaxReplicas)));
+  }
   const cluster::PoolSummary& base = pools.front();
   for (const cluster::PoolSummary& other : pools) {
     if (&pool != &base && &pool != &other) continue;
+    // The system group follows the index pools by itself.
+    if (std::ranges::count(pools, other.name, &cluster::PoolSummary::index_pool) > 0) continue;
     if (other.replicas <= base.replicas && (other.replicas == 1 || other.domain <= base.domain)) continue;
     warnings.push_back(fmt::format(
         "pool '{}' also needs pool 'default', which holds its names and tolerates fewer failures; to match it: cairn "
@@ -79,18 +109,55 @@ Result<std::optional<std::string>> label_member(const json& body, const char* na
   return std::optional(std::move(label));
 }
 
+// "4+2", perhaps with spaces.
+Result<control::ErasureCode> parse_code(std::string text) {
+  std::erase(text, ' ');
+  const size_t plus = text.find('+');
+  const auto data = parse_decimal<uint32_t>(std::string_view(text).substr(0, plus));
+  const auto parity =
+      plus == std::string::npos ? std::nullopt : parse_decimal<uint32_t>(std::string_view(text).substr(plus + 1));
+  if (data && parity) return control::ErasureCode{.data = *data, .parity = *parity};
+  return Error(
+      Errc::invalid_argument,
+      fmt::format("'{}' is not an erasure code; give data and parity fragments, such as 4+2", printable(text)));
+}
+
+Result<std::vector<std::string>> storage_classes_member(const json& list) {
+  if (!list.is_array() || !std::ranges::all_of(list, [](const json& name) { return name.is_string(); }))
+    return Error(Errc::invalid_argument, "'storage_classes' must be a list of names");
+  std::vector<std::string> classes = list;
+  std::ranges::sort(classes);
+  classes.erase(std::ranges::unique(classes).begin(), classes.end());
+  return classes;
+}
+
 Result<cluster::PoolRule> rule_members(const json& body) {
   using control::FailureDomain;
   cluster::PoolRule rule;
   if (body.contains("replicas")) {
     TRY(rule.replicas, number_member(body, "replicas", 0));
   }
+  if (body.contains("erasure")) {
+    TRY(std::string code, text_member(body, "erasure", kMaxNameBytes));
+    TRY(rule.code, parse_code(std::move(code)));
+  }
+  if (body.contains("fragments_per_domain")) {
+    TRY(rule.fragments_per_domain, number_member(body, "fragments_per_domain", 0));
+  }
+  if (body.contains("storage_classes")) {
+    TRY(rule.storage_classes, storage_classes_member(body["storage_classes"]));
+  }
+  if (body.contains("default_for_buckets")) {
+    TRY(rule.for_new_buckets, flag_member(body, "default_for_buckets"));
+  }
   TRY(rule.device_class, label_member(body, "class"));
   TRY(const std::optional<std::string> domain, label_member(body, "failure_domain"));
-  for (const FailureDomain known : {FailureDomain::node, FailureDomain::rack, FailureDomain::zone}) {
+  for (const FailureDomain known :
+       {FailureDomain::device, FailureDomain::node, FailureDomain::rack, FailureDomain::zone}) {
     if (domain == name_of(known)) rule.domain = known;
   }
-  if (domain && !rule.domain) return Error(Errc::invalid_argument, "the failure domain must be node, rack or zone");
+  if (domain && !rule.domain)
+    return Error(Errc::invalid_argument, "the failure domain must be device, node, rack or zone");
   return rule;
 }
 
@@ -98,7 +165,7 @@ Task<Result<std::vector<std::string>>> users_of_pool(const ObjectCall& call) {
   std::vector<std::string> users;
   CO_TRY(const auto buckets, co_await call.store().list_buckets(call.within()));
   for (const auto& bucket : buckets) {
-    if (bucket.pool == call.name) users.push_back("bucket " + bucket.name);
+    if (bucket.pool == call.name || bucket.index_pool == call.name) users.push_back("bucket " + bucket.name);
   }
   CO_TRY(const auto file_systems,
          co_await file::Catalog(*call.context.files).list({.deadline = call.within().deadline}));
@@ -110,6 +177,21 @@ Task<Result<std::vector<std::string>>> users_of_pool(const ObjectCall& call) {
     if (volumes.pool_of(volume) == call.name) users.push_back("volume " + name);
   }
   co_return users;
+}
+
+Task<Result<void>> check_has_no_objects(const ObjectCall& call, control::PoolId pool) {
+  Scope unused(call.context.files->loop());
+  const object::Base base{.loop = call.context.files->loop(),
+                          .client = call.context.files->client(),
+                          .wall = call.context.wall_clock,
+                          .background = unused};
+  CO_TRY(const bool used, co_await object::has_referenced_chunks(base, pool, {}));
+  if (!used) co_return Result<void>();
+  co_return Error(
+      Errc::condition_failed,
+      fmt::format("pool '{0}' still holds objects, or parts of uploads. Take its storage classes away: cairn pool set "
+                  "{0} --storage-class ''; then move the objects of each bucket: cairn bucket convert BUCKET --wait",
+                  call.name));
 }
 
 Result<void> check_nothing_returns(const PoolContents& contents, control::ClusterMap map,
@@ -147,7 +229,8 @@ JsonTask list_pools(const ObjectCall& call) {
 JsonTask show_pool(const ObjectCall& call) { return describe_pool(call, call.name); }
 
 JsonTask create_pool(const ObjectCall& call) {
-  CO_TRY(const json body, parse_body(call.request, {"name", "replicas", "failure_domain", "class"}));
+  CO_TRY(const json body, parse_body(call.request, {"name", "replicas", "failure_domain", "class", "erasure",
+                                                    "fragments_per_domain", "storage_classes", "default_for_buckets"}));
   CO_TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(const cluster::PoolRule rule, rule_members(body));
   CO_TRY(co_await call.context.node.cluster().reconfigure(
@@ -156,8 +239,12 @@ JsonTask create_pool(const ObjectCall& call) {
 }
 
 JsonTask update_pool(const ObjectCall& call) {
-  CO_TRY(const json body, parse_body(call.request, {"replicas", "failure_domain", "class"}));
-  if (body.empty()) co_return Error(Errc::invalid_argument, "give 'replicas', 'failure_domain' or 'class'");
+  CO_TRY(const json body, parse_body(call.request, {"replicas", "failure_domain", "class", "erasure",
+                                                    "fragments_per_domain", "storage_classes", "default_for_buckets"}));
+  if (body.empty())
+    co_return Error(Errc::invalid_argument,
+                    "give 'replicas', 'failure_domain', 'class', 'fragments_per_domain', 'storage_classes' or "
+                    "'default_for_buckets'");
   CO_TRY(const cluster::PoolRule rule, rule_members(body));
   CO_TRY(co_await call.context.node.cluster().reconfigure(
       [&](const cluster::Survey& survey) { return cluster::change_pool(survey, call.name, rule); }));
@@ -171,6 +258,7 @@ JsonTask remove_pool(const ObjectCall& call) {
   const auto pool = control::find_pool(call.context.files->client().map(), call.name);
   if (users.empty() && pool && *pool != control::kDefaultPool) {
     CO_TRY(contents, co_await PoolContents::find(*call.context.files, *pool));
+    if (contents.users.empty()) CO_TRY(co_await check_has_no_objects(call, *pool));
   }
   CO_TRY(co_await call.context.node.cluster().reconfigure(
       [&](const cluster::Survey& survey) -> Result<cluster::MapChange> {

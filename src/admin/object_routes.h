@@ -54,6 +54,11 @@ JsonTask set_bucket_policy(const ObjectCall& call);
 JsonTask delete_bucket_policy(const ObjectCall& call);
 nlohmann::json settings_json(const object::BucketConfig& config);
 
+// api_conversions.cc
+JsonTask convert_bucket(const ObjectCall& call);
+// Null: the bucket has never been converted.
+JsonTask conversion_json(const ObjectCall& call);
+
 // api_encryption_keys.cc
 JsonTask list_encryption_keys(const ObjectCall& call);
 JsonTask create_encryption_key(const ObjectCall& call);

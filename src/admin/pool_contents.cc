@@ -53,7 +53,7 @@ Task<Result<PoolContents>> PoolContents::find(file::FileClient& files, control::
   co_await outages.probe(groups, {});
   PoolContents contents{.unavailable = outages.groups()};
   for (const engine::GroupId group : groups) {
-    if (outages.has(group)) continue;
+    if (outages.has(group) || client.map().is_coded(group)) continue;
     CO_TRY(co_await add_stored_buckets(client, group, contents));
     CO_TRY(const auto ids, co_await file::file_systems_in(client, group));
     for (const Id128& id : ids) {

@@ -1,9 +1,10 @@
-// bucket list, create, remove, show, owner, versioning, quota, policy.
+// bucket list, create, remove, show, owner, versioning, quota, policy; for convert, see conversion.h.
 #include <fmt/format.h>
 
 #include <memory>
 
 #include "cli/commands.h"
+#include "cli/conversion.h"
 #include "cli/object_settings.h"
 
 namespace cairn::cli {
@@ -23,6 +24,12 @@ std::string object_lock_text(const json& lock) {
 std::string encryption_text(const json& encryption) {
   const std::string key = text_of(encryption, "key");
   return text_of(encryption, "mode") + (key.empty() ? "" : " with key " + key);
+}
+
+std::string pool_text(const json& bucket) {
+  const std::string pool = text_of(bucket, "pool");
+  const std::string index_pool = text_or(bucket, "index_pool", pool.c_str());
+  return pool == index_pool ? pool : fmt::format("{}; its index and small objects are in {}", pool, index_pool);
 }
 
 std::string index_text(const json& bucket) {
@@ -48,8 +55,9 @@ std::string render_bucket(const json& answer, const Style& style) {
   const std::string name = text_of(answer, "name");
   return labelled("bucket", style(Tone::strong, name)) + labelled("owner", text_of(answer, "user")) +
          labelled("created", created_of(answer)) + labelled("created by", text_of(answer, "owner")) +
-         labelled("pool", text_of(answer, "pool")) + usage_lines(answer) + labelled("index", index_text(answer)) +
-         labelled("quota", quota_text(answer)) + labelled("versioning", text_of(answer, "versioning")) +
+         labelled("pool", pool_text(answer)) + conversion_line(answer) + usage_lines(answer) +
+         labelled("index", index_text(answer)) + labelled("quota", quota_text(answer)) +
+         labelled("versioning", text_of(answer, "versioning")) +
          labelled("object lock", object_lock_text(part_of(answer, "object_lock"))) +
          labelled("encryption", encryption_text(part_of(answer, "encryption"))) +
          labelled("policy", is_set(answer, "has_policy") ? "yes; see cairn bucket policy show " + name : "none");
@@ -79,7 +87,7 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
   const auto body = std::make_shared<json>(json::object());
   auto* create = add_named("create", "create a bucket");
   add_member_option(*create, "--user", *body, "user", "its owner; default: the administrator")->type_name("NAME");
-  add_member_option(*create, "--pool", *body, "pool", "the pool that stores it; default: the default pool")
+  add_member_option(*create, "--pool", *body, "pool", "the pool that stores it; default: the pool for new buckets")
       ->type_name("NAME");
   create->callback([&chosen, name, body] {
     (*body)["name"] = *name;
@@ -145,6 +153,7 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
                   });
     };
   });
+  add_convert_command(*bucket, chosen);
   add_quota_command(*bucket, chosen);
   add_policy_commands(*bucket, chosen,
                       "No policy applies to these commands, so they also undo one that locks everybody out.\n\n"

@@ -9,6 +9,7 @@
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/input.h"
+#include "cli/pools.h"
 #include "cli/progress_line.h"
 #include "cli/recovery.h"
 
@@ -159,6 +160,7 @@ std::string render_health(const json& answer, const Style& style) {
   std::string out = fmt::format("{}: {} of {} nodes up, {} groups, {} {} by default\n", verdict, up, nodes.size(),
                                 number_of(groups, "total"), replicas, replicas == 1 ? "replica" : "replicas");
   if (number_of(groups, "copying") > 0) out += copying_text(answer) + "\n";
+  out += tolerance_lines(answer, style);
   out += format_note(part_of(answer, "format"));
   for (const auto& problem : list_of(answer, "problems")) {
     out += "\n" + style(Tone::strong, text_of(problem, "what")) + "\n";

@@ -4,6 +4,7 @@
 #include "base/printable.h"
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/pools.h"
 
 namespace cairn::cli {
 namespace {
@@ -58,13 +59,16 @@ std::string render_status(const json& answer, const Style& style) {
   for (const auto& warning : list_of(answer, "warnings")) {
     if (warning.is_string()) out += style(Tone::warning, "warning  " + warning.get<std::string>()) + "\n";
   }
+  for (const auto& advice : list_of(answer, "advice")) {
+    if (advice.is_string()) out += style(Tone::warning, "advice   " + printable(advice.get<std::string>())) + "\n";
+  }
   out += '\n';
   for (const auto& pool : list_of(answer, "pools")) {
     const uint64_t used = number_of(pool, "used_bytes");
     const uint64_t total = number_of(pool, "total_bytes");
-    out += fmt::format("pool {}  {}  {} used of {}, {} available, {} {}\n", text_of(pool, "name"), bar(used, total, 30),
+    out += fmt::format("pool {}  {}  {} used of {}, {} available, {}\n", text_of(pool, "name"), bar(used, total, 30),
                        format_size(used), format_size(total), format_size(number_of(pool, "available_bytes")),
-                       number_of(pool, "replicas"), number_of(pool, "replicas") == 1 ? "replica" : "replicas");
+                       protection_text(pool));
   }
   if (answer.contains("store")) {
     out += fmt::format("store         {} of indexes and small objects\n",

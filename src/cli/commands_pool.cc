@@ -30,6 +30,34 @@ Table::Cell pool_state(const json& pool) {
   return {text, number_of(groups, "unavailable") > 0 ? Tone::bad : Tone::warning};
 }
 
+// Empty for a replicated pool.
+std::string code_text(const json& pool) {
+  const json& erasure = part_of(pool, "erasure");
+  return erasure.empty() ? "" : fmt::format("{}+{}", number_of(erasure, "data"), number_of(erasure, "parity"));
+}
+
+std::string failures_text(const json& pool) {
+  const json& tolerance = part_of(pool, "tolerance");
+  const uint64_t failures = number_of(tolerance, "failures");
+  return fmt::format("{} {}{}", failures, text_of(tolerance, "domain"), failures == 1 ? "" : "s");
+}
+
+std::string pool_details(const json& pool) {
+  std::string text;
+  if (const json& erasure = part_of(pool, "erasure"); !erasure.empty()) {
+    text += fmt::format("Indexes and small objects are in pool {}.\n", text_of(erasure, "index_pool"));
+    if (const uint64_t most = number_of(erasure, "fragments_per_domain"); most > 1)
+      text += fmt::format("A {} holds up to {} fragments of a stripe.\n", text_of(pool, "failure_domain"), most);
+  }
+  for (const json& name : list_of(pool, "storage_classes")) {
+    if (name.is_string())
+      text += fmt::format("It holds the objects of storage class {}.\n", printable(name.get<std::string>()));
+  }
+  if (is_set(pool, "default_for_buckets") && text_of(pool, "name") != "default")
+    text += "New buckets use it unless they name another pool.\n";
+  return text;
+}
+
 std::string render_pools(const json& answer, const Style& style) {
   constexpr auto kRight = Table::Align::right;
   Table table({{"POOL"},
@@ -39,22 +67,24 @@ std::string render_pools(const json& answer, const Style& style) {
                {"STORED", kRight},
                {"AVAILABLE", kRight},
                {"GROUPS", kRight},
+               {"SURVIVES"},
                {"STATE"}});
   for (const json& pool : list_of(answer, "pools")) {
     table.add({{text_of(pool, "name"), Tone::strong},
-               std::to_string(number_of(pool, "replicas")),
+               code_text(pool).empty() ? std::to_string(number_of(pool, "replicas")) : code_text(pool),
                text_of(pool, "failure_domain"),
                text_or(pool, "class", "any"),
                format_size(number_of(pool, "stored_bytes")),
                format_size(number_of(pool, "available_bytes")),
                std::to_string(number_of(part_of(pool, "groups"), "total")),
+               pool.contains("tolerance") ? failures_text(pool) : "-",
                pool_state(pool)});
   }
   return table.render(style);
 }
 
 std::string render_pool_row(const json& pool, const Style& style) {
-  std::string text = render_pools({{"pools", json::array({pool})}}, style);
+  std::string text = render_pools({{"pools", json::array({pool})}}, style) + pool_details(pool);
   for (const json& warning : list_of(pool, "warnings")) {
     if (warning.is_string()) text += style(Tone::warning, "warning  " + printable(warning.get<std::string>())) + "\n";
   }
@@ -105,10 +135,32 @@ void add_rule_options(CLI::App& command, PoolOptions& given) {
           "number of copies of the pool's data, 1 to 7")
       ->type_name("N");
   add_member_option(command, "--failure-domain", given.body, "failure_domain",
-                    "node, rack or zone: each copy is in a different one")
+                    "device, node, rack or zone: each copy or fragment is in a different one")
       ->type_name("DOMAIN");
   add_member_option(command, "--class", given.body, "class", "use only devices of this class; any: all devices")
       ->type_name("CLASS");
+  add_member_option(command, "--erasure", given.body, "erasure",
+                    "for a new pool of objects: K data and M parity fragments in place of copies, such as 4+2")
+      ->type_name("K+M");
+  command
+      .add_option_function<uint64_t>(
+          "--fragments-per-domain", [&given](const uint64_t& count) { given.body["fragments_per_domain"] = count; },
+          "how many fragments of a stripe may share a failure domain; at first the fewest that fit")
+      ->type_name("N");
+  const auto set_classes = [&given](std::vector<std::string> names) {
+    std::erase(names, "");
+    given.body["storage_classes"] = names;
+  };
+  command
+      .add_option_function<std::vector<std::string>>(
+          "--storage-class", set_classes,
+          "all S3 storage classes whose objects it holds, such as STANDARD_IA,GLACIER; '': none")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->type_name("NAMES");
+  command.add_flag_callback(
+      "--default-for-buckets", [&given] { given.body["default_for_buckets"] = true; },
+      "use it for new buckets that name no pool, as those made over S3");
 }
 
 void add_label_commands(CLI::App& app, Action& chosen, const PoolOptionsPtr& given) {
@@ -137,6 +189,33 @@ void add_label_commands(CLI::App& app, Action& chosen, const PoolOptionsPtr& giv
 
 }  // namespace
 
+std::string protection_text(const json& pool) {
+  const uint64_t replicas = number_of(pool, "replicas");
+  if (const std::string code = code_text(pool); !code.empty()) return "erasure code " + code;
+  return fmt::format("{} {}", replicas, replicas == 1 ? "replica" : "replicas");
+}
+
+std::string tolerance_lines(const json& answer, const Style& style) {
+  std::string out;
+  for (const json& pool : list_of(answer, "pools")) {
+    const json& tolerance = part_of(pool, "tolerance");
+    if (tolerance.empty()) continue;
+    const std::string limit = text_of(tolerance, "limited_by");
+    const std::string verdict =
+        number_of(part_of(pool, "groups"), "unavailable") > 0 ? style(Tone::bad, "is partly unavailable")
+        : number_of(tolerance, "failures") == 0               ? "survives no further failure"
+                                                              : "survives the failure of any " + failures_text(pool);
+    out += fmt::format("pool {} ({}) {}{}\n", text_of(pool, "name"), protection_text(pool), verdict,
+                       limit == "index"          ? ", limited by its index"
+                       : limit == "system_group" ? ", limited by the names in pool default"
+                                                 : "");
+  }
+  for (const json& advice : list_of(answer, "advice")) {
+    if (advice.is_string()) out += style(Tone::warning, "advice   " + printable(advice.get<std::string>())) + "\n";
+  }
+  return out;
+}
+
 void add_pool_commands(CLI::App& app, Action& chosen) {
   const auto given = std::make_shared<PoolOptions>();
   auto* pool = app.add_subcommand("pool", "manage pools: how many copies data has, and on which devices");
@@ -146,7 +225,8 @@ void add_pool_commands(CLI::App& app, Action& chosen) {
       "  cairn device set /dev/nvme1n1 --class nvme\n"
       "  cairn pool create fast --class nvme\n"
       "  cairn volume create db 100GiB --pool fast\n"
-      "  cairn pool set default --replicas 3 --failure-domain rack");
+      "  cairn pool set default --replicas 3 --failure-domain rack\n"
+      "  cairn pool create archive --erasure 4+2 --default-for-buckets");
   pool->add_subcommand("list", "list the pools with their rules and space")->callback([&chosen] {
     chosen = [](Session& s) { return show(s, s.client.get("/v1/pools"), &render_pools); };
   });
@@ -164,7 +244,11 @@ void add_pool_commands(CLI::App& app, Action& chosen) {
   set->footer("A rule that can't be met is refused before anything moves.");
   set->callback([&chosen, given] {
     chosen = [given](Session& s) {
-      return show(s, post_update(s, "pools", *given, "--replicas, --failure-domain or --class"), &render_changed_pool);
+      return show(s,
+                  post_update(s, "pools", *given,
+                              "--replicas, --failure-domain, --class, --fragments-per-domain, --storage-class or "
+                              "--default-for-buckets"),
+                  &render_changed_pool);
     };
   });
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "cluster/tolerance.h"
 #include "engine/uring_device.h"
 #include "node/complete_keys.h"
 #include "node/device_file.h"
@@ -50,12 +51,18 @@ Task<Result<void>> DeviceKeeper::start() {
           gone->device.id.to_string(), gone->device.why.message());
       continue;
     }
+    if (replicas_on(gone->device.id) > 0) {
+      LOG(error, "device {} ({}) is missing: {}. See cairn health", gone->device.path, gone->device.id.to_string(),
+          gone->device.why.message());
+      continue;
+    }
     LOG(error,
         "device {} ({}) is missing: {}; its {} groups are unavailable until it returns. To discard its data: cairn "
         "device remove {} --lost",
         gone->device.path, gone->device.id.to_string(), gone->device.why.message(), groups_on(gone->device.id),
         gone->device.id.to_string());
   }
+  for (const std::string& advice : cluster::protection_advice(map())) LOG(info, "{}", advice);
   scope_.spawn(&DeviceKeeper::watch, this);
   scope_.spawn(&StoreKeeper::run, &stores_, scope_.token());
   scope_.spawn(&DeviceKeeper::look_for_missing, this);
@@ -108,9 +115,17 @@ Task<Result<void>> DeviceKeeper::change_map(std::function<void(control::ClusterM
 }
 
 Task<Result<void>> DeviceKeeper::change_rules(std::function<void(control::ClusterMap&)> change) {
-  CO_TRY(co_await mover_.change_map(std::move(change), scope_.token()));
-  rebalancer_.wake();
-  co_return Result<void>{};
+  const auto own_groups = [](const control::ClusterMap& of) { return of.group_count() - of.redundant_groups(); };
+  control::ClusterMap trial = map();
+  ++trial.epoch;
+  change(trial);
+  // A group that passes to the planner must not be on its way to another device.
+  const bool hands_over = own_groups(trial) != own_groups(map());
+  if (hands_over) co_await rebalancer_.rest();
+  const Result<void> changed = co_await mover_.change_map(std::move(change), scope_.token());
+  if (hands_over) rebalancer_.go_on();
+  if (own_groups(map()) > 0) rebalancer_.wake();
+  co_return changed;
 }
 
 Task<Result<void>> DeviceKeeper::set_draining(Id128 device, bool on) {
@@ -261,10 +276,15 @@ Task<Result<admin::DeviceRemoved>> DeviceKeeper::remove(Id128 device, bool lost)
   Missing* gone = find_missing(device);
   OwnDevice* own = gone == nullptr ? find(device).value_or(nullptr) : nullptr;
   if (found == nullptr || (gone == nullptr && own == nullptr)) co_return find(device).error();
-  const control::DeviceEntry entry = *found;
+  control::DeviceEntry entry = *found;
   const std::string path = gone == nullptr ? own->disk.path() : gone->device.path;
   if (map().is_cluster()) CO_TRY(co_await give_up_replicas(device, path));
   if (!map().is_cluster() && lost && own != nullptr && entry.draining) CO_TRY(co_await drain_with_loss(own));
+  if (!map().is_cluster() && replicas_on(device) > 0) {
+    if (groups_on(device) > replicas_on(device)) CO_TRY(co_await check_loss(device, path, lost));
+    CO_TRY(co_await give_up_replicas(device, path));
+    entry.draining = true;
+  }
   const uint32_t groups = groups_on(device);
   if (!map().is_cluster() && (groups > 0 || (own != nullptr && !entry.draining))) {
     CO_TRY(co_await check_loss(device, path, lost));

@@ -7,7 +7,7 @@
 //            dead, and its data given up? ─► its groups begin anew elsewhere (lost_groups.h) ─► the same
 //   move     an add of another node's device: device_keeper_move.cc
 //   grow     an add of an own device that has been enlarged: device_keeper_grow.cc
-//   rebuild  of a corrupt device, in a cluster: device_keeper_rebuild.cc
+//   rebuild  of a corrupt device, from other replicas: device_keeper_rebuild.cc
 //   missing  its groups answer with the reason ─► looked for where it was ─► back: shards open, as if never gone
 //
 // The cluster map says which devices the node has. A crash before the map has a new one leaves a formatted device that
@@ -176,7 +176,7 @@ class DeviceKeeper final : private Reactors {
   Task<Result<void>> give_up_groups(Id128 device);
   // With the keys that `own` has, or without it those in the data directory.
   Task<Result<void>> recreate_groups(Id128 device, const OwnDevice* own, std::vector<control::Move> homes);
-  // In a cluster: until the groups do without the replicas on a device that has failed.
+  // Until the groups do without the replicas on a device that has failed.
   Task<Result<void>> give_up_replicas(Id128 device, std::string path);
 
   // device_keeper_move.cc
@@ -205,6 +205,8 @@ class DeviceKeeper final : private Reactors {
   Task<bool> is_corrupt(Id128 device);
   Task<Result<void>> advance_rebuild(Id128 device, Rebuild* rebuild);
   Task<Result<void>> begin_rebuild(Id128 device, Rebuild* rebuild);
+  // With changing_ held.
+  Task<void> close_for_rebuild(Id128 device);
   Task<Result<void>> reformat(Id128 device);
 
   // device_keeper_grow.cc, with changing_ held. They destroy `device`.
@@ -215,6 +217,12 @@ class DeviceKeeper final : private Reactors {
   Task<Result<void>> reopen(OwnDevice* device);
 
   uint32_t groups_on(Id128 device) const;
+  // Those that the planner can give up: all in a cluster, else those with Raft or an erasure code.
+  uint32_t replicas_on(Id128 device) const;
+  // What it holds can be rebuilt from other devices, as far as the rules go.
+  bool is_protected(Id128 device) const {
+    return map().is_cluster() || (map().redundant_groups() > 0 && replicas_on(device) == groups_on(device));
+  }
   admin::DrainStatus drain_status(Id128 device) const;
 
   Context context_;

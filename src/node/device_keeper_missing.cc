@@ -220,7 +220,8 @@ Task<Result<void>> DeviceKeeper::check_loss(Id128 device, std::string path, bool
         fmt::format("{} of the {} groups on device {} are still working: drain it first, then remove it with --lost",
                     condition.working_groups, groups, path));
   }
-  if (lost || groups == 0) co_return Result<void>{};
+  const uint32_t sole_copies = map().is_cluster() ? groups : groups - replicas_on(device);
+  if (lost || sole_copies == 0) co_return Result<void>{};
   const std::string bytes = condition.used_bytes ? "about " + format_size(*condition.used_bytes) : "an unknown amount";
   const std::string_view cure = find_missing(device) != nullptr
                                     ? "reattach the device"
@@ -229,7 +230,7 @@ Task<Result<void>> DeviceKeeper::check_loss(Id128 device, std::string path, bool
                   fmt::format("device {} holds {} groups with {} of data that has no other copy: {}. cairn check lost "
                               "names the objects and volumes. To discard the "
                               "data permanently: cairn device remove {} --lost",
-                              path, groups, bytes, cure, device.to_string().substr(0, 8)));
+                              path, sole_copies, bytes, cure, device.to_string().substr(0, 8)));
 }
 
 Task<Result<void>> DeviceKeeper::give_up_replicas(Id128 device, std::string path) {
@@ -241,12 +242,12 @@ Task<Result<void>> DeviceKeeper::give_up_replicas(Id128 device, std::string path
   // A device that works is refused as on a single node.
   if (!(co_await condition_of(device)).trouble) co_return co_await check_loss(device, path, false);
   CO_TRY(co_await set_draining(device, true));
-  for (const Time until = reactor().now() + kGiveUpReplicasTime; groups_on(device) > 0;) {
+  for (const Time until = reactor().now() + kGiveUpReplicasTime; replicas_on(device) > 0;) {
     if (reactor().now() >= until) {
       co_return Error(Errc::unavailable,
                       fmt::format("{} groups still have a replica on {}; it is being drained. See cairn health, and "
                                   "run this again",
-                                  groups_on(device), path));
+                                  replicas_on(device), path));
     }
     CO_TRY(co_await reactor().sleep(milliseconds(100), scope_.token()));
   }

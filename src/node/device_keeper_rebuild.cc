@@ -1,4 +1,4 @@
-// In a cluster, a device whose journal or metadata store is corrupt beyond repair is rebuilt in place.
+// With redundancy, a device whose journal or metadata store is corrupt beyond repair is rebuilt in place.
 //
 //   the other replicas have everything ──► marked, draining, its replicas leaving ──► no group lists it
 //     ──► shards and store formatted ──► not draining: the controller gives it new replicas
@@ -39,10 +39,10 @@ Task<Result<void>> look_at_shards(StorageNode* node, Id128 device, bool* corrupt
 
 Task<void> DeviceKeeper::rebuild_corrupt_devices() {
   while (co_await reactor().sleep(kRebuildPoll, scope_.token())) {
-    if (!map().is_cluster() || map().format < control::kGrowthFormat || !survey_) continue;
+    if (map().format < control::kGrowthFormat || !survey_) continue;
     for (const control::DeviceEntry& entry : devices_of(map(), context_.directory.identity().node_id)) {
       Rebuild& rebuild = rebuilds_[entry.id];
-      if (reactor().now() < rebuild.next_try) continue;
+      if (reactor().now() < rebuild.next_try || !is_protected(entry.id)) continue;
       const Result<void> done = co_await advance_rebuild(entry.id, &rebuild);
       if (done) continue;
       if (std::exchange(rebuild.obstacle, done.error().message()) != done.error().message()) {
@@ -89,7 +89,7 @@ Task<Result<void>> DeviceKeeper::advance_rebuild(Id128 device, Rebuild* rebuild)
   rebuild->next_try = reactor().now() + kRebuildRetry;
   CO_TRY(co_await reformat(device));
   CO_TRY(co_await set_draining(device, false));
-  LOG(info, "device {} is empty and intact; its replicas are copied from the other nodes", device.to_string());
+  LOG(info, "device {} is empty and intact; its replicas are copied from the other devices", device.to_string());
   *rebuild = {.next_try = reactor().now() + kLeastTimeBetweenRebuilds,
               .obstacle = "it was rebuilt less than an hour ago"};
   co_return co_await marks.withdraw({device});
@@ -111,14 +111,17 @@ Task<Result<void>> DeviceKeeper::begin_rebuild(Id128 device, Rebuild* rebuild) {
       if (!header || header->device != device) co_return Error(Errc::corrupt, "its header has been overwritten");
     }
   }
+  bool has_positions = false;
   for (uint32_t number = 0; number < before.map.group_count(); ++number) {
     for (const control::ReplicaEntry& replica : before.map.groups[number].replicas) {
       if (replica.device != device) continue;
+      has_positions |= before.map.is_coded(engine::GroupId(number));
+      if (before.map.is_coded(engine::GroupId(number))) continue;
       const uint16_t poll_group = before.map.locate(replica)->poll_group % count();
       Loop* loop = &context_.parts[poll_group]->worker().reactor();
       const engine::GroupId group(number);
       Result<void> read =
-          co_await on(poll_group, [&](StorageNode& node) { return read_keys_elsewhere(&node, loop, group); });
+          co_await on(poll_group, [&](StorageNode& node) { return read_keys_elsewhere(&node, loop, group, replica); });
       if (read) continue;
       // At random, because nodes that check at the same time take the leadership from each other.
       rebuild->next_try = reactor().now() + nanoseconds(static_cast<int64_t>(context_.rng.below(2 * kRebuildRetry.ns)));
@@ -140,7 +143,21 @@ Task<Result<void>> DeviceKeeper::begin_rebuild(Id128 device, Rebuild* rebuild) {
   Result<void> changed =
       co_await change_map([&](control::ClusterMap& next) { retire_replicas(next, before.map, device); });
   if (!changed) rebuild->next_try = reactor().now() + kRebuildRetry;
+  if (!changed || !has_positions) co_return changed;
+  // A position that works would wait for a free device, which there may never be.
+  CO_TRY(co_await changing_.take(1, scope_.token()));
+  const Turn turn(changing_);
+  const control::DeviceEntry* entry = map().find_device(device);
+  if (entry != nullptr && entry->draining) co_await close_for_rebuild(device);
   co_return changed;
+}
+
+Task<void> DeviceKeeper::close_for_rebuild(Id128 device) {
+  const Result<OwnDevice*> open = find(device);
+  if (!open) co_return;
+  co_await take_offline(*open, Error(Errc::corrupt, "it is being rebuilt"));
+  find_missing(device)->next_look = reactor().now() + kLeastTimeBetweenRebuilds;
+  co_await stand_in_for(find_missing(device)->device);
 }
 
 Task<Result<void>> DeviceKeeper::reformat(Id128 device) {
@@ -149,12 +166,10 @@ Task<Result<void>> DeviceKeeper::reformat(Id128 device) {
   const control::DeviceEntry* entry = map().find_device(device);
   if (entry == nullptr || !entry->draining || groups_on(device) > 0)
     co_return Error(Errc::busy, "its drain was stopped");
-  if (const auto open = find(device)) {
-    co_await take_offline(*open, Error(Errc::corrupt, "it is being rebuilt"));
-    co_await stand_in_for(find_missing(device)->device);
-  }
-  const Missing* gone = find_missing(device);
+  co_await close_for_rebuild(device);
+  Missing* gone = find_missing(device);
   if (gone == nullptr) co_return find(device).error();
+  gone->next_look = {};
   CO_TRY(co_await wait_until_released(gone->device.path));
   CO_TRY(auto own, co_await open_without_store(setup(), context_.helpers, gone->device));
   CO_TRY(co_await format_shards(setup(), own->disk, own->info, 0));

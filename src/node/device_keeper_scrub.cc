@@ -70,7 +70,7 @@ void DeviceKeeper::scrub_metadata(bool start, admin::ScrubReport& report) {
     // As with fsck, one run fails for what was corrected, and the next one is clean.
     auto& seen = own->store->repairs_seen;
     if (start) seen.acknowledged = std::max(seen.acknowledged, seen.reported);
-    if (report.asked || repaired == seen.acknowledged || map().is_cluster()) continue;
+    if (report.asked || repaired == seen.acknowledged || is_protected(own->info.device)) continue;
     seen.reported = repaired;
     report.damaged_metadata.push_back(fmt::format(
         "{}: {} pages were corrupt, and are repaired; the device may be failing", place, repaired - seen.acknowledged));
@@ -85,7 +85,7 @@ std::optional<Alarm> DeviceKeeper::corruption_alarm(const OwnDevice& device) con
   if (status.damage.empty()) {
     // Without replicas, the next bad pages may be a loss, so the operator must hear of the first ones.
     const uint64_t repaired = device.store->files().repaired_pages() - device.store->repairs_seen.acknowledged;
-    if (repaired == 0 || map().is_cluster()) return std::nullopt;
+    if (repaired == 0 || is_protected(device.info.device)) return std::nullopt;
     return Alarm{.code = "metadata_repaired",
                  .what = fmt::format("device {} had {} corrupt pages of metadata, which are repaired", id, repaired),
                  .danger = "nothing is lost, but the device may be failing",
@@ -98,7 +98,7 @@ std::optional<Alarm> DeviceKeeper::corruption_alarm(const OwnDevice& device) con
               .cure = fmt::format(
                   "add a device if there is no other, then: cairn device drain {0}; cairn device remove {0}", id)};
   if (!status.has_loss()) return alarm;
-  if (!map().is_cluster()) {
+  if (!is_protected(device.info.device)) {
     alarm.danger = "reads of the affected keys fail; cairn check lost names the objects";
     alarm.cure += " --lost";
     return alarm;
@@ -143,14 +143,15 @@ std::vector<std::string> DeviceKeeper::corruption() const {
   return lines;
 }
 
-// Never in a cluster, where a copy would take the gaps to a replica that could have been whole. The loss needs no
+// Never with replicas, where a copy would take the gaps to a replica that could have been whole. The loss needs no
 // confirmation by the scrubber, because a scan reads a block again before it skips it.
 void DeviceKeeper::allow_salvage() {
   for (const auto& own : devices_) {
     if (!own->is_self_contained()) continue;
     const control::DeviceEntry* entry = map().find_device(own->info.device);
     kv::RocksStore::GapFilter may_skip;
-    if (!map().is_cluster() && entry != nullptr && entry->draining && own->store->scrubber().status().has_loss()) {
+    if (!map().is_cluster() && entry != nullptr && entry->draining && replicas_on(entry->id) == 0 &&
+        own->store->scrubber().status().has_loss()) {
       may_skip = &are_small_objects;
       const auto accepted = accepted_losses_.find(entry->id);
       if (accepted != accepted_losses_.end()) may_skip = std::bind_front(&SkippedKeys::skip, accepted->second);

@@ -105,6 +105,13 @@ uint32_t DeviceKeeper::groups_on(Id128 device) const {
   return static_cast<uint32_t>(here) + (current && current->move.to.device == device ? 1 : 0);
 }
 
+uint32_t DeviceKeeper::replicas_on(Id128 device) const {
+  return static_cast<uint32_t>(std::ranges::count_if(map().groups, [&](const control::GroupEntry& group) {
+    return (map().is_cluster() || group.replicated() || map().code_of(group.pool)) &&
+           std::ranges::count(group.replicas, device, &control::ReplicaEntry::device) > 0;
+  }));
+}
+
 admin::DrainStatus DeviceKeeper::drain_status(Id128 device) const {
   admin::DrainStatus status;
   const control::ClusterMap& map = mover_.map();

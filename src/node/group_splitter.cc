@@ -15,7 +15,8 @@ Task<Result<void>> measure_for_splits(StorageNode* node, control::SplitLoad* loa
   }
   replica::GroupHost& host = node->groups();
   for (const replica::Group* group : host.groups()) {
-    if (group->id().value >= load->ready.size() || !group->status().health) continue;
+    if (group->id().value >= load->ready.size() || !group->status().health || host.map().is_redundant(group->id()))
+      continue;
     const auto child = control::latest_child(host.map(), group->id());
     const bool is_opening = child && host.own(*child) == nullptr &&
                             host.map().find_group(*child)->replicas == host.map().find_group(group->id())->replicas;

@@ -18,6 +18,7 @@ namespace {
 // Reading all indexes of a full node takes its time.
 constexpr Duration kOrphanTime = seconds(3600);
 constexpr Duration kClusterKeyCheckTime = seconds(1);
+constexpr Duration kLocalElectionTime = seconds(5);
 constexpr Duration kLeaderTransferTime = seconds(2);
 constexpr Duration kHealthInterval = milliseconds(500);
 
@@ -294,9 +295,11 @@ void Part::set_peers(const std::vector<std::unique_ptr<Part>>& parts) {
 
 Task<Result<bool>> Part::ensure_access_key() {
   const Credentials& credentials = shared_.directory.credentials();
-  const bool clustered = shared_.map.is_cluster();
-  const object::CallContext context{.deadline = reactor().now() + (clustered ? kClusterKeyCheckTime : seconds(30)),
-                                    .cancel = {}};
+  const bool clustered = shared_.map.is_cluster() || shared_.map.groups.front().replicated();
+  const Duration patience = shared_.map.is_cluster() ? kClusterKeyCheckTime
+                            : clustered              ? kLocalElectionTime
+                                                     : seconds(30);
+  const object::CallContext context{.deadline = reactor().now() + patience, .cancel = {}};
   auto keys = co_await storage_.objects().list_access_keys(context);
   // The node must start without a quorum: it may be the one that is missing.
   if (clustered && !keys) co_return true;
@@ -467,24 +470,19 @@ Task<Part::Status> Part::status() {
                               .damaged_pages = own.shard->scrub_status().damaged_pages,
                               .health = health ? "ok" : health.error().to_string()}});
   }
-  for (const replica::Group* group : storage_.groups().groups()) {
-    const auto of_group = group->status();
-    const control::ClusterMap& map = storage_.groups().map();
-    std::optional<control::ClusterMap::Location> location;
-    for (const control::ReplicaEntry& replica : map.find_group(of_group.group)->replicas) {
-      if (const auto at = map.locate(replica); at->node == shared_.directory.identity().node_id) location = at;
-    }
-    const bool follows = group->raft() != nullptr && of_group.health;
+  storage_.groups().for_each([&status](const replica::Group& group, const control::ReplicaEntry& place) {
+    const auto of_group = group.status();
+    const bool follows = group.raft() != nullptr && of_group.health;
     status.groups.push_back({.id = of_group.group.value,
-                             .device = location ? location->device : Id128{},
-                             .shard = location ? location->shard : 0,
+                             .device = place.device,
+                             .shard = place.shard,
                              .last_index = of_group.last_index.value,
                              .applied_index = of_group.applied_index.value,
                              .role = of_group.leads ? "leader"
                                      : follows      ? "follower"
                                                     : "stopped",
                              .health = of_group.health ? "ok" : of_group.health.error().to_string()});
-  }
+  });
   co_return status;
 }
 

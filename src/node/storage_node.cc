@@ -89,8 +89,12 @@ StorageNode::StorageNode(const Context& context, Options options)
       server_(context.loop, context.registry, context.pool, server_options(options_)),
       client_({context.loop, context.registry, context.pool, routes_, options_.life, &host_}, options_.map,
               {.keys = options_.keys, .bug = options_.bug}),
-      objects_({context.loop, client_, context.pool, context.registry, context.wall_clock}, identity_of(options_)),
-      janitor_({context.loop, client_, context.registry, context.wall_clock}, janitor_options(options_, host_)),
+      stripes_({context.loop, context.registry, context.pool, client_}, options_.fragment_bytes),
+      fragments_({context.registry, alarms_, host_, service_, repair_, stripes_}),
+      objects_({context.loop, client_, context.pool, context.registry, context.wall_clock, &stripes_},
+               identity_of(options_)),
+      janitor_({context.loop, client_, context.registry, context.wall_clock, &stripes_},
+               janitor_options(options_, host_)),
       file_service_({context.loop, context.registry, context.wall_clock, host_, service_, client_, context.file_cache}),
       files_({context.loop, context.pool, client_, &file_service_}) {
   host_.set_map(options_.map);
@@ -99,7 +103,8 @@ StorageNode::StorageNode(const Context& context, Options options)
   raft_service_.register_with(server_);
   repair_.register_with(server_);
   file_service_.register_with(server_);
-  options_.shard.repair = &repair_;
+  fragments_.register_with(server_);
+  options_.shard.repair = &fragments_;
   if (options_.poll_group == 0) {
     faults_ =
         std::make_unique<FaultDetector>(*this, cluster::LinkWatch::Context{context.loop, context.registry, routes_,
@@ -185,6 +190,7 @@ void StorageNode::set_map(control::ClusterMap map) {
   server_.set_map_epoch(map.epoch);
   janitor_.set_removed_nodes(map.removed_nodes);
   client_.set_map(std::move(map));
+  fragments_.rebuilder().wake();
   if (on_map_) on_map_(host_.map());
 }
 
@@ -204,6 +210,8 @@ Task<void> StorageNode::close_clients() {
   co_await janitor_.close();
   co_await objects_.close();
   co_await file_service_.close();
+  co_await fragments_.rebuilder().close();
+  co_await stripes_.close();
   co_await client_.close();
 }
 

@@ -26,6 +26,7 @@
 #include "engine/block_device.h"
 #include "engine/shard.h"
 #include "engine/unit_loan.h"
+#include "erasure/service.h"
 #include "file/file_client.h"
 #include "file/leader/service.h"
 #include "kv/ordered_store.h"
@@ -68,6 +69,7 @@ class StorageNode {
     const srpc::KeyRing* keys = nullptr;
     raft::PlantedBug bug = raft::PlantedBug::none;  // set by the simulator alone
     std::optional<uid_t> owner{};                   // see srpc::ServerOptions
+    uint32_t fragment_bytes = erasure::kFragmentBytes;
   };
   // A shard of this reactor with its own part of a store. Both outlive the node.
   struct Seat {
@@ -96,8 +98,11 @@ class StorageNode {
   // Their groups answer with `why`, until leave(). With `keys_complete` the stores have every key, and keys can be
   // read.
   Task<void> stand_in(Id128 device, std::vector<EmptySeat> seats, bool keys_complete, Error why);
-  // Removes what is left of deleted and unfinished objects, for the groups of this reactor.
-  void start_background() { janitor_.start(); }
+  // Removes what is left of deleted and unfinished objects, and rebuilds fragments, for the groups of this reactor.
+  void start_background() {
+    janitor_.start();
+    fragments_.rebuilder().start();
+  }
   // Lifecycle rules, expiry and event delivery, likewise.
   void start_bucket_worker(object::BucketWorker::Options options);
   // What is left to do in the file systems that this reactor leads, likewise.
@@ -142,6 +147,7 @@ class StorageNode {
   object::Janitor& janitor() { return janitor_; }
   srpc::Server& server() { return server_; }
   replica::GroupHost& groups() { return host_; }
+  const erasure::Rebuilder& rebuilder() { return fragments_.rebuilder(); }
   replica::OldClients& old_clients() { return service_.old_clients(); }
   struct OwnShard {
     Id128 device;
@@ -184,6 +190,8 @@ class StorageNode {
   replica::PeerRepair repair_;
   srpc::Server server_;
   client::SrpcClient client_;
+  erasure::Stripes stripes_;
+  erasure::Service fragments_;
   object::Store objects_;
   object::Janitor janitor_;
   file::Service file_service_;

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "block/pool_losses.h"
+#include "client/outages.h"
 #include "node/faults/fault_detector.h"
 #include "node/part.h"
 
@@ -78,9 +79,10 @@ Task<Result<void>> VolumeKeeper::start(Ports ports) {
 
 Task<Result<void>> VolumeKeeper::start_alone() {
   parts_.front()->gateways()->open(*manager_);
-  auto started = co_await manager_->start({.deadline = storage_->loop().now() + seconds(30)});
+  const bool needs_quorum = map().groups.front().replicated();
+  auto started = co_await manager_->start({.deadline = storage_->loop().now() + seconds(needs_quorum ? 5 : 30)});
   // What works must not wait for a missing device. The manager goes on trying.
-  if (client::out_of_service(started.code())) {
+  if (client::out_of_service(started.code()) || (needs_quorum && client::is_unreachable(started.code()))) {
     LOG(error, "can't serve volumes yet: can't read the volume catalog: {}", started.error().message());
     co_return Result<void>();
   }

@@ -79,7 +79,8 @@ Task<Result<void>> ClusterAgent::stop() {
 Task<Result<admin::DeviceRemoved>> ClusterAgent::remove_device(Id128 device, bool lost) {
   const std::vector<control::DeviceEntry> own = devices_of(map(), context_.directory.identity().node_id);
   uint32_t emptied = 0;
-  if (lost && map().is_cluster() && own.size() > 1 && std::ranges::count(own, device, &control::DeviceEntry::id) > 0) {
+  if (lost && (map().is_cluster() || map().redundant_groups() > 0) && own.size() > 1 &&
+      std::ranges::count(own, device, &control::DeviceEntry::id) > 0) {
     CO_TRY(emptied, co_await member_.accept_loss(device));
   }
   CO_TRY(admin::DeviceRemoved removed, co_await devices_->remove(device, lost));
@@ -142,7 +143,7 @@ Task<cluster::NodeReport> ClusterAgent::report() {
 void ClusterAgent::add_failure_times(cluster::NodeReport& report) {
   const Time now = reactor().now();
   const auto before = std::exchange(failed_since_, {});
-  const auto failed_for = [&](std::pair<Id128, uint32_t> what) {
+  const auto failed_for = [&](std::pair<Id128, uint64_t> what) {
     const auto known = before.find(what);
     return now - (failed_since_[what] = known == before.end() ? now : known->second);
   };
@@ -150,7 +151,8 @@ void ClusterAgent::add_failure_times(cluster::NodeReport& report) {
     if (!shard.problem.empty()) shard.failed_for = failed_for({shard.place.device, shard.place.shard});
   }
   for (cluster::ReplicaReport& replica : report.replicas) {
-    if (!replica.problem.empty()) replica.failed_for = failed_for({Id128{}, replica.group});
+    if (!replica.problem.empty())
+      replica.failed_for = failed_for({Id128{}, uint64_t{replica.member} << 32 | replica.group});
   }
 }
 

@@ -39,7 +39,7 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder,
   Task<Result<void>> stop();
   cluster::Operations& operations() { return member_; }
   ClockMonitor& clock() { return clock_; }
-  // DeviceKeeper::remove(). In a cluster, `lost` first gives up the groups that have no other replica.
+  // DeviceKeeper::remove(). With redundancy, `lost` first gives up the groups that have no other replica.
   Task<Result<admin::DeviceRemoved>> remove_device(Id128 device, bool lost);
 
  private:
@@ -66,8 +66,8 @@ class ClusterAgent final : private cluster::LocalNode, private cluster::Founder,
   cluster::Member member_;
   std::optional<OffloadPool> marks_thread_;  // the control thread may wait for etcd for many seconds
   DeviceKeeper* devices_ = nullptr;
-  // By device and shard; for a replica, by zero and group.
-  std::map<std::pair<Id128, uint32_t>, Time> failed_since_;
+  // By device and shard; for a replica, by zero, and member and group.
+  std::map<std::pair<Id128, uint64_t>, Time> failed_since_;
   bool removed_ = false;
 };
 

@@ -8,6 +8,18 @@
 #include "replica/catch_ups.h"
 
 namespace cairn::node {
+namespace {
+
+cluster::FragmentReport report_of_position(erasure::Rebuilder::Status status) {
+  return {.placed = status.placed,
+          .checking = status.checking,
+          .behind = status.behind,
+          .lacking_positions = status.lacking,
+          .unchecked_positions = status.unchecked,
+          .obstacle = std::move(status.obstacle)};
+}
+
+}  // namespace
 
 Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report) {
   for (const auto& own : node->shards()) {
@@ -22,13 +34,17 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
          .problem = health ? "" : health.error().to_string(),
          .hangs = !node->device_watch().health(own.device)});
   }
-  for (const replica::Group* group : node->groups().groups()) {
-    cluster::ReplicaReport& replica = report->replicas.emplace_back(cluster::report_of(*group));
+  node->groups().for_each([&](const replica::Group& group, const control::ReplicaEntry& place) {
+    const control::ClusterMap& map = node->groups().map();
+    const control::GroupEntry& entry = *map.find_group(group.id());
+    // The source of a rebuild shows only in its shard's report.
+    if (map.is_coded(group.id()) && place != entry.replicas.front()) return;
+    cluster::ReplicaReport& replica = report->replicas.emplace_back(cluster::report_of(group));
     // Until the log has the entry's epoch, a leader with an older map could still add a member that is to leave.
-    const uint64_t epoch = node->groups().map().find_group(group->id())->epoch;
-    if (group->raft() != nullptr)
-      replica.membership_committed &= group->raft()->raft().log().members().map_epoch >= epoch;
-  }
+    if (group.raft() != nullptr)
+      replica.membership_committed &= group.raft()->raft().log().members().map_epoch >= entry.epoch;
+    if (map.is_coded(group.id())) replica.fragments = report_of_position(node->rebuilder().status_of(group));
+  });
   for (Alarm& alarm : node->alarms().list()) report->alarms.push_back(std::move(alarm));
   if (has_met_lost_data(node->client(), node->groups()) &&
       std::ranges::count(report->alarms, "data_lost", &Alarm::code) == 0) {
@@ -41,6 +57,10 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
   if (const replica::CopyStatus copies = node->groups().copies(); copies.groups > 0 && copies.began != Time{}) {
     report->copied_bytes += copies.done_bytes;
     report->copying_for = std::max(report->copying_for, node->loop().now() - copies.began);
+  }
+  if (const erasure::Rebuilder::Progress repairs = node->rebuilder().progress(); repairs.bytes > 0) {
+    report->copied_bytes += repairs.bytes;
+    report->copying_for = std::max(report->copying_for, repairs.time);
   }
   co_return Result<void>();
 }

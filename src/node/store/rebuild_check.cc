@@ -1,4 +1,5 @@
 #include "node/store/rebuild_check.h"
+#include "control/sets.h"
 
 #include <fmt/format.h>
 
@@ -17,14 +18,14 @@ bool has_corrupt_pages(const cluster::Survey& survey, const cluster::ReplicaCond
 }
 
 // Null unless it takes part in its group.
-replica::Group* working_replica(StorageNode& node, engine::GroupId id) {
-  replica::Group* group = node.groups().own(id);
+replica::Group* working_replica(StorageNode& node, engine::GroupId id, const control::ReplicaEntry& place) {
+  replica::Group* group = node.groups().own_at(id, place);
   return group != nullptr && group->raft() != nullptr && group->raft()->health() ? group : nullptr;
 }
 
 // None while the local replica leads. If it is the same before and after a read, another replica has served that.
-std::optional<uint64_t> term_as_follower(StorageNode& node, engine::GroupId id) {
-  const replica::Group* group = working_replica(node, id);
+std::optional<uint64_t> term_as_follower(StorageNode& node, engine::GroupId id, const control::ReplicaEntry& place) {
+  const replica::Group* group = working_replica(node, id, place);
   if (group == nullptr) return 0;
   if (group->raft()->raft().role() != raft::Role::follower) return std::nullopt;
   return group->raft()->term().value;
@@ -38,10 +39,18 @@ Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device) {
   for (size_t number = 0; number < groups.size(); ++number) {
     const cluster::GroupCondition& group = groups[number];
     if (std::ranges::none_of(group.replicas, is_here)) continue;
-    const auto intact = std::ranges::count_if(group.replicas, [&](const cluster::ReplicaCondition& replica) {
+    const auto is_intact = [&](const cluster::ReplicaCondition& replica) {
       return !is_here(replica) && replica.is_whole() && !has_corrupt_pages(survey, replica);
-    });
-    if (intact < 2)
+    };
+    if (const control::ErasureCode code = survey.map.code_of(survey.map.groups[number].pool)) {
+      const auto set = control::set_of(survey.map, engine::GroupId(static_cast<uint32_t>(number)));
+      if (std::ranges::count_if(set, [&](engine::GroupId id) { return is_intact(groups[id.value].replicas.front()); }) <
+          code.data)
+        return Error(Errc::condition_failed,
+                     fmt::format("group {} lacks {} other intact positions", number, code.data));
+      continue;
+    }
+    if (std::ranges::count_if(group.replicas, is_intact) < 2)
       return Error(Errc::condition_failed, fmt::format("group {} lacks two other intact replicas", number));
     if (!group.stable || !survey.map.groups[number].leaving.empty()) {
       return Error(Errc::condition_failed, fmt::format("group {} is changing its members", number));
@@ -50,18 +59,19 @@ Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device) {
   return {};
 }
 
-Task<Result<void>> read_keys_elsewhere(StorageNode* node, Loop* loop, engine::GroupId group) {
+Task<Result<void>> read_keys_elsewhere(StorageNode* node, Loop* loop, engine::GroupId group,
+                                       control::ReplicaEntry place) {
   kv::ScanOptions range{.keys_only = true};
   for (Time until = loop->now() + kKeyPageTime; loop->now() < until;) {
-    const std::optional<uint64_t> term = term_as_follower(*node, group);
+    const std::optional<uint64_t> term = term_as_follower(*node, group, place);
     if (!term) {
-      working_replica(*node, group)->pass_leadership_on();
+      working_replica(*node, group, place)->pass_leadership_on();
       CO_TRY(co_await loop->sleep(kKeyPagePause, node->stopping()));
       continue;
     }
     const auto page = co_await node->client().kv_scan(group, range, {.deadline = until, .cancel = node->stopping()});
     if (!page) break;
-    if (term_as_follower(*node, group) != term) continue;
+    if (term_as_follower(*node, group, place) != term) continue;
     if (!page->more) co_return Result<void>{};
     range.begin = page->items.back().key + '\0';
     until = loop->now() + kKeyPageTime;
@@ -79,6 +89,7 @@ void retire_replicas(control::ClusterMap& map, const control::ClusterMap& checke
     const auto replica = std::ranges::find(group.replicas, device, &control::ReplicaEntry::device);
     if (replica == group.replicas.end()) continue;
     if (number >= checked.groups.size() || group != checked.groups[number]) return;
+    if (map.code_of(group.pool)) continue;
     group.leaving.push_back(group.members[static_cast<size_t>(replica - group.replicas.begin())]);
     group.epoch = map.epoch;
   }

@@ -7,11 +7,12 @@
 namespace cairn::node {
 
 // Each group on the device has two more replicas that are in sync and have no known corrupt page, and is not changing
-// its members. Errors: condition_failed, with a clause that says why not.
+// its members. A position has k such others. Errors: condition_failed, with a clause that says why not.
 Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device);
 
-// Reads all keys of the group from its other replicas. On the reactor of this node's replica.
-Task<Result<void>> read_keys_elsewhere(StorageNode* node, Loop* loop, engine::GroupId group);
+// Reads all keys of the group from its other replicas. On the reactor of the one at `place`.
+Task<Result<void>> read_keys_elsewhere(StorageNode* node, Loop* loop, engine::GroupId group,
+                                       control::ReplicaEntry place);
 
 // Marks the device as draining and its replicas as leaving, unless one of their groups has changed since `checked`. So
 // of two devices that share a group, one waits until the other is rebuilt.

@@ -62,6 +62,14 @@ Task<bool> StoreKeeper::tend(OwnDevice* device) {
   co_return state.problem.empty() && (state.stage == Stage::migrating || state.stage == Stage::copying_keys);
 }
 
+bool StoreKeeper::wants_key_copy() const {
+  const control::ClusterMap& map = context_.map;
+  const auto has_sole_keys = [&map](const control::GroupEntry& group) {
+    return !map.code_of(group.pool) && !group.replicated();
+  };
+  return !map.is_cluster() && map.devices.size() > 1 && std::ranges::any_of(map.groups, has_sole_keys);
+}
+
 Task<Result<void>> StoreKeeper::step(OwnDevice* device, State* state) {
   if (state->stage > Stage::switching) {
     if (!wants_key_copy()) co_return co_await clear_directory(device, state);

@@ -76,7 +76,8 @@ class StoreKeeper {
   Task<Result<void>> clear_directory(OwnDevice* device, State* state);
   Task<Result<void>> for_each_prefix(const OwnDevice* device,
                                      Result<void> (kv::RocksStore::*action)(const std::string&) const);
-  bool wants_key_copy() const { return !context_.map.is_cluster() && context_.map.devices.size() > 1; }
+  // While a single node with several devices has keys without replicas.
+  bool wants_key_copy() const;
 
   const Context context_;
   NoKeyCopy no_key_copy_;

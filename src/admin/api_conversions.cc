@@ -1,0 +1,62 @@
+// Moving a bucket's data to another pool.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "admin/object_routes.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+
+// The index stays where it is, and may be the weakest part.
+json conversion_warnings(const object::BucketInfo& bucket, const std::vector<cluster::PoolSummary>& pools) {
+  json warnings = json::array();
+  const auto data = std::ranges::find(pools, bucket.pool, &cluster::PoolSummary::name);
+  const auto index = std::ranges::find(pools, bucket.index_pool, &cluster::PoolSummary::name);
+  if (data == pools.end() || index == pools.end()) return warnings;
+  const auto model = data->code ? std::ranges::find(pools, data->index_pool, &cluster::PoolSummary::name) : data;
+  if (model == pools.end() || index->replicas >= model->replicas) return warnings;
+  warnings.push_back(
+      fmt::format("the bucket's index and small objects stay in pool '{0}', which survives fewer failures; when the "
+                  "conversion has ended: cairn pool set {0} --replicas {1} --failure-domain {2}",
+                  index->name, model->replicas, name_of(model->domain)));
+  return warnings;
+}
+
+}  // namespace
+
+JsonTask conversion_json(const ObjectCall& call) {
+  const auto found = co_await call.store().conversion_of(call.name, call.within());
+  if (!found) co_return naming("bucket", call.name, found.error());
+  const std::optional<object::ConversionProgress>& progress = *found;
+  if (!progress) co_return json();
+  co_return json{{"finished", progress->finished},
+                 {"visited_versions", progress->visited},
+                 {"moved_versions", progress->moved},
+                 {"moved_bytes", progress->moved_bytes},
+                 {"unreadable_versions", progress->unreadable},
+                 {"obstacle", progress->obstacle}};
+}
+
+JsonTask convert_bucket(const ObjectCall& call) {
+  CO_TRY(const json body, parse_body(call.request, {"pool"}));
+  CO_TRY(std::string pool, text_member(body, "pool", kMaxNameBytes));
+  if (body.contains("pool") && pool.empty()) co_return Error(Errc::invalid_argument, "the pool's name is empty");
+  auto bucket = co_await call.store().find_bucket(call.name, call.within());
+  if (bucket)
+    bucket = co_await call.store().convert_bucket(call.name, pool.empty() ? (*bucket)->info.pool : pool, call.within());
+  if (!bucket && object::is_unknown_pool(bucket.error())) co_return Error(Errc::not_found, bucket.error().message());
+  if (!bucket) co_return naming("bucket", call.name, bucket.error());
+  const object::BucketInfo& info = (*bucket)->info;
+  const cluster::Health health = co_await call.context.node.cluster().health();
+  CO_TRY(json conversion, co_await conversion_json(call));
+  co_return json{{"name", info.name},
+                 {"pool", info.pool},
+                 {"index_pool", info.index_pool},
+                 {"conversion", std::move(conversion)},
+                 {"warnings", conversion_warnings(info, health.pools)}};
+}
+
+}  // namespace cairn::admin
