@@ -190,6 +190,10 @@ Result<void> RaftLog::taking_part() const {
 
 void RaftLog::tick() {
   if (has_state() && !applying_ && shard_.pins_journal(group_)) scope_.spawn(&RaftLog::unpin_journal, this);
+  if (failed_ && !applying_) {
+    // A failed replica stays open until its device is removed, and must not keep the payloads for so long.
+    for (raft::Index at = window_.base() + 1; window_.has(at); ++at) window_.leave_on_device(at);
+  }
   // One whose state is being copied votes, and waits.
   if (!raft_ || failed_ || stopping_ || restoring_ || diverged_) return;
   const Time now = clock_.now();
@@ -246,6 +250,8 @@ Task<void> RaftLog::act_later() {
 void RaftLog::write(KeptEntry&& kept, mem::BufChain&& payload, engine::Permit&& permit) {
   Entry entry = kept.entry;
   entry.payload = std::move(payload);
+  // Also a follower's, if its leader is on another reactor of this node.
+  kept.borrowed = !kept.pages.empty() && !shard_.pool().owns(kept.pages.slices().front());
   window_.push(std::move(kept));
   writer_.append(std::move(entry), std::move(permit));
 }

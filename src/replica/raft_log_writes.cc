@@ -25,9 +25,8 @@ Task<Result<void>> RaftLog::propose(engine::Entry&& entry, engine::Permit&& perm
   entry.index = state_.local(index);
   mem::BufChain payload = std::exchange(entry.payload, {});
   mem::BufChain pages = engine::whole_pages(payload);
-  const bool borrowed = !pages.empty() && !shard_.pool().owns(pages.slices().front());
-  this->write({.entry = std::move(entry), .pages = std::move(pages), .id = write.tag.id, .borrowed = borrowed},
-              std::move(payload), std::move(permit));
+  this->write({.entry = std::move(entry), .pages = std::move(pages), .id = write.tag.id}, std::move(payload),
+              std::move(permit));
   if (!std::exchange(acting_, true)) scope_.spawn(&RaftLog::act_later, this);
 
   const Errc result = co_await mine;
