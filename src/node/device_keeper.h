@@ -202,6 +202,10 @@ class DeviceKeeper final : private Reactors {
     std::string obstacle{};
   };
   Task<void> rebuild_corrupt_devices();
+  // A device that has been wiped or deleted still takes writes, and would go on counting as redundancy. With changing_
+  // held.
+  Task<void> close_wiped_devices();
+  Task<Result<void>> check_not_wiped(const OwnDevice* device);
   Task<bool> is_corrupt(Id128 device);
   Task<Result<void>> advance_rebuild(Id128 device, Rebuild* rebuild);
   Task<Result<void>> begin_rebuild(Id128 device, Rebuild* rebuild);
@@ -241,6 +245,7 @@ class DeviceKeeper final : private Reactors {
   std::map<std::string, Alarm> corruption_alarms_;                 // that are raised
   std::map<Id128, std::shared_ptr<SkippedKeys>> accepted_losses_;  // by device
   std::map<Id128, Rebuild> rebuilds_;
+  std::map<Id128, uint64_t> bad_pages_seen_;  // when the header was last looked at
   Time next_growth_{};
   Semaphore changing_;  // one add or remove at a time
   StoreKeeper stores_;

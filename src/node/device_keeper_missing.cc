@@ -58,6 +58,7 @@ Task<void> DeviceKeeper::look_for_missing() {
     if (!co_await changing_.take(1, scope_.token())) co_return;
     const Turn turn(changing_);
     co_await follow_moves();
+    co_await close_wiped_devices();
     co_await grow_enlarged_devices();
     // By number: what is taken back leaves the list.
     for (size_t i = 0; i < missing_.size(); ++i) {

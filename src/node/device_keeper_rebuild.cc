@@ -4,6 +4,8 @@
 //     ──► shards and store formatted ──► not draining: the controller gives it new replicas
 //
 // Nothing is erased while a group lists the device. The mark tells this drain from an operator's, also after a restart.
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -35,7 +37,48 @@ Task<Result<void>> look_at_shards(StorageNode* node, Id128 device, bool* corrupt
   co_return Result<void>{};
 }
 
+Task<Result<void>> count_bad_pages(StorageNode* node, Id128 device, uint64_t* pages) {
+  for (const StorageNode::OwnShard& own : node->shards()) {
+    if (own.device == device)
+      *pages += own.shard->scrub_status().damaged_pages + own.shard->scrub_status().repaired_pages;
+  }
+  co_return Result<void>{};
+}
+
 }  // namespace
+
+Task<Result<void>> DeviceKeeper::check_not_wiped(const OwnDevice* device) {
+  const Id128 id = device->info.device;
+  if (struct stat file{}; !device->disk.is_block_device() && ::fstat(device->disk.fd(), &file) == 0) {
+    if (file.st_nlink == 0) co_return Error(Errc::io_error, "its file has been deleted");
+    if (std::cmp_less(file.st_size, device->disk.size_bytes()))
+      co_return Error(Errc::io_error, "its file has been truncated");
+  }
+  uint64_t pages = 0;
+  for (uint16_t poll_group = 0; poll_group < count(); ++poll_group) {
+    (void)co_await on(poll_group, [&](StorageNode& node) { return count_bad_pages(&node, id, &pages); });
+  }
+  if (std::exchange(bad_pages_seen_[id], pages) == pages || (co_await condition_of(id)).trouble)
+    co_return Result<void>{};
+  const auto header = co_await recognise_device(setup(), device->disk);
+  const bool is_gone = header ? !*header || (*header)->device != id : header.code() == Errc::corrupt;
+  co_return is_gone ? Error(Errc::io_error, "it has been overwritten") : Result<void>{};
+}
+
+Task<void> DeviceKeeper::close_wiped_devices() {
+  if (map().is_cluster() ? map().nodes.size() == 1 : map().redundant_groups() == 0) co_return;
+  for (size_t i = devices_.size(); i-- > 0;) {
+    OwnDevice* own = devices_[i].get();
+    const Id128 id = own->info.device;
+    if (map().find_device(id) == nullptr) continue;
+    const Result<void> whole = co_await check_not_wiped(own);
+    // What has no other copy stays readable for a drain.
+    if (whole || !is_protected(id)) continue;
+    LOG(error, "device {} has failed: {}. See cairn health", own->disk.path(), whole.error().message());
+    co_await take_offline(own, whole.error());
+    co_await stand_in_for(find_missing(id)->device);
+  }
+}
 
 Task<void> DeviceKeeper::rebuild_corrupt_devices() {
   while (co_await reactor().sleep(kRebuildPoll, scope_.token())) {
