@@ -81,15 +81,44 @@ void Coder::add(uint32_t source, const mem::BufChain& bytes, size_t offset, std:
   }
 }
 
-Task<Result<std::vector<mem::BufChain>>> zeroed_fragments(mem::Pool* pool, size_t count, uint32_t bytes,
-                                                          mem::Purpose purpose, CancelToken cancel) {
+void Coder::compute(std::span<const mem::BufChain> sources, std::span<const mem::BufChain> targets) {
+  ASSERT(sources.size() == sources_);
+  ASSERT(targets.size() == targets_);
+  std::array<uint8_t*, control::ErasureCode::kMaxData> from{};
+  std::array<uint8_t*, control::ErasureCode::kMaxParity> to{};
+  std::array<uint8_t, engine::kPageBytes> zeroes{};
+  for (size_t done = 0; done < targets.front().size();) {
+    size_t length = SIZE_MAX;
+    const auto start_of = [&](const mem::BufChain& chain) {
+      const iovec part = done < chain.size() ? contiguous_at(chain, done) : iovec{zeroes.data(), zeroes.size()};
+      length = std::min(length, part.iov_len);
+      return static_cast<uint8_t*>(part.iov_base);
+    };
+    std::ranges::transform(sources, from.begin(), start_of);
+    std::ranges::transform(targets, to.begin(), start_of);
+    ec_encode_data(static_cast<int>(length), static_cast<int>(sources_), static_cast<int>(targets_), tables_.data(),
+                   from.data(), to.data());
+    done += length;
+  }
+}
+
+Task<Result<std::vector<mem::BufChain>>> alloc_fragments(mem::Pool* pool, size_t count, uint32_t bytes,
+                                                         mem::Purpose purpose, CancelToken cancel) {
   // All at once, so that nobody holds one while waiting for the next.
   const size_t stride = engine::round_up(bytes, engine::kPageBytes);
   CO_TRY(mem::BufChain all, co_await pool->alloc_blocks(count * stride, mem::kClassBytes[3], purpose, cancel));
-  for (mem::Buf slice : all.slices()) std::memset(slice.writable(), 0, slice.size());
   std::vector<mem::BufChain> fragments;
   fragments.reserve(count);
   for (size_t i = 0; i < count; ++i) fragments.push_back(all.slice(i * stride, bytes));
+  co_return fragments;
+}
+
+Task<Result<std::vector<mem::BufChain>>> zeroed_fragments(mem::Pool* pool, size_t count, uint32_t bytes,
+                                                          mem::Purpose purpose, CancelToken cancel) {
+  CO_TRY(auto fragments, co_await alloc_fragments(pool, count, bytes, purpose, cancel));
+  for (const mem::BufChain& fragment : fragments) {
+    for (mem::Buf slice : fragment.slices()) std::memset(slice.writable(), 0, slice.size());
+  }
   co_return fragments;
 }
 

@@ -25,6 +25,8 @@ class Coder {
 
   // Adds what `bytes`, which lie at `offset` of source number `source`, contribute to each target.
   void add(uint32_t source, const mem::BufChain& bytes, size_t offset, std::span<const mem::BufChain> targets);
+  // Overwrites the targets, in one pass over all k sources. A shorter source counts as padded with zeroes.
+  void compute(std::span<const mem::BufChain> sources, std::span<const mem::BufChain> targets);
 
  private:
   // `rows`: k coefficients for each target.
@@ -36,6 +38,8 @@ class Coder {
 };
 
 // Memory for `count` targets of `bytes` each.
+Task<Result<std::vector<mem::BufChain>>> alloc_fragments(mem::Pool* pool, size_t count, uint32_t bytes,
+                                                         mem::Purpose purpose, CancelToken cancel);
 Task<Result<std::vector<mem::BufChain>>> zeroed_fragments(mem::Pool* pool, size_t count, uint32_t bytes,
                                                           mem::Purpose purpose, CancelToken cancel);
 

@@ -121,12 +121,8 @@ Task<Result<Gathered>> gather(FragmentClient* client, engine::ChunkId stripe, en
 Task<Result<std::vector<mem::BufChain>>> decode(mem::Pool* pool, control::ErasureCode code, const Gathered* sources,
                                                 std::vector<uint32_t> targets, uint32_t length, mem::Purpose purpose,
                                                 CancelToken cancel) {
-  CO_TRY(auto fragments, co_await zeroed_fragments(pool, targets.size(), length, purpose, cancel));
-  Coder coder = Coder::between(code, sources->positions, targets);
-  for (uint32_t source = 0; source < code.data; ++source) {
-    const mem::BufChain& bytes = sources->bytes[source];
-    coder.add(source, bytes.slice(0, std::min<size_t>(bytes.size(), length)), 0, fragments);
-  }
+  CO_TRY(auto fragments, co_await alloc_fragments(pool, targets.size(), length, purpose, cancel));
+  Coder::between(code, sources->positions, targets).compute(sources->bytes, fragments);
   co_return fragments;
 }
 

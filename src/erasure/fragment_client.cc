@@ -217,7 +217,11 @@ bool FragmentClient::is_down(const Holder& holder) {
 
 bool FragmentClient::is_doubtful(engine::GroupId group) {
   const Holder owner = owner_of(map(), group);
-  if (is_down(owner) || loop_.now() < health_of(owner.place).slow_until) return true;
+  if (is_down(owner)) return true;
+  if (Health& health = health_of(owner.place); loop_.now() < health.slow_until) {
+    probe_if_stale(owner, health);  // A failed device takes long over each read, and refuses a probe at once.
+    return true;
+  }
   if (!map().groups[group.value].rebuilding) return false;
   const std::optional<Holder> source = source_of(map(), group);
   return !source || is_down(*source);
