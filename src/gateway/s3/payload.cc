@@ -60,7 +60,7 @@ std::vector<std::string> announced_trailers(const http::Headers& headers) {
 }  // namespace
 
 S3Result<std::unique_ptr<Payload>> Payload::of_call(Call& call, Wants wants) {
-  std::unique_ptr<Payload> payload(new Payload(call.request, wants));
+  std::unique_ptr<Payload> payload(new Payload(call.request, call.environment.md5_batch, wants));
   payload->sized_ = wants.source == nullptr;
   if (wants.source == nullptr) TRY(payload->choose_coding(call));
   TRY(payload->choose_checks(call.headers()));
@@ -68,12 +68,12 @@ S3Result<std::unique_ptr<Payload>> Payload::of_call(Call& call, Wants wants) {
   return payload;
 }
 
-std::unique_ptr<Payload> Payload::of_source(http::Request& request, http::ByteSource& source,
+std::unique_ptr<Payload> Payload::of_source(http::Request& request, Md5Batch& md5_batch, http::ByteSource& source,
                                             std::optional<uint64_t> size, uint64_t max_bytes) {
-  std::unique_ptr<Payload> payload(new Payload(request, {.max_bytes = max_bytes, .source = &source}));
+  std::unique_ptr<Payload> payload(new Payload(request, md5_batch, {.max_bytes = max_bytes, .source = &source}));
   payload->sized_ = size.has_value();
   payload->size_ = size.value_or(0);
-  payload->md5_digest_.emplace(DigestKind::md5);
+  payload->md5_digest_.emplace();
   return payload;
 }
 
@@ -183,7 +183,7 @@ S3Result<void> Payload::choose_checks(const http::Headers& headers) {
   if (wants_.needs_integrity && !has_integrity_check()) {
     return Code::MissingContentMD5;
   }
-  if (wants_.etag || expected_md5_) md5_digest_.emplace(DigestKind::md5);
+  if (wants_.etag || expected_md5_) md5_digest_.emplace();
   if (expected_sha256_) sha256_digest_.emplace(DigestKind::sha256);
   if (kind_) checksum_stream_ = ChecksumStream::create(*kind_);
   return {};
@@ -209,9 +209,8 @@ S3Error Payload::from_source(const Error& error) const {
   }
 }
 
-void Payload::update(std::span<const std::byte> bytes) {
+void Payload::update_checks(std::span<const std::byte> bytes) {
   received_ += bytes.size();
-  if (md5_digest_) md5_digest_->update(bytes);
   if (sha256_digest_) sha256_digest_->update(bytes);
   if (checksum_stream_) checksum_stream_->update(bytes);
 }
@@ -245,7 +244,12 @@ Task<S3Result<mem::BufChain>> Payload::read(size_t want) {
       const auto n = co_await http::receive_full(source(), step);
       if (!n) co_return from_source(n.error());
       if (*n < step.size() && sized_) co_return Code::IncompleteBody;
-      update(step.first(*n));
+      update_checks(step.first(*n));
+      if (md5_digest_ && *n >= Md5Stream::kMinBatched) {
+        co_await md5_digest_->update(md5_batch_, step.first(*n));
+      } else if (md5_digest_) {
+        md5_digest_->update(step.first(*n));
+      }
       if (received_ > wants_.max_bytes) co_return Code::EntityTooLarge;
       at += *n;
       if (*n == step.size()) continue;
@@ -274,7 +278,8 @@ Task<S3Result<std::string>> Payload::read_text(size_t limit) {
     if (text.error().code() == Errc::too_large) co_return Code::MaxMessageLengthExceeded;
     co_return from_source(text.error());
   }
-  update(std::as_bytes(std::span(*text)));
+  update_checks(std::as_bytes(std::span(*text)));
+  if (md5_digest_) md5_digest_->update(std::as_bytes(std::span(*text)));
   if (!sized_) size_ = received_;
   CO_TRY(finish());
   co_return *text;

@@ -17,6 +17,7 @@
 #include "gateway/s3/call.h"
 #include "gateway/s3/checksum.h"
 #include "gateway/s3/digest.h"
+#include "gateway/s3/md5/md5_stream.h"
 #include "mem/buf_chain.h"
 
 namespace cairn::s3 {
@@ -37,7 +38,7 @@ class Payload {
   static S3Result<std::unique_ptr<Payload>> of_call(Call& call, Wants wants);
 
   // For another protocol: no header is looked at. `size`: none if it is unknown.
-  static std::unique_ptr<Payload> of_source(http::Request& request, http::ByteSource& source,
+  static std::unique_ptr<Payload> of_source(http::Request& request, Md5Batch& md5_batch, http::ByteSource& source,
                                             std::optional<uint64_t> size, uint64_t max_bytes);
 
   // Before the end, 0 if the request doesn't announce it.
@@ -56,17 +57,19 @@ class Payload {
   const std::optional<object::Checksum>& checksum() const { return checksum_; }
 
  private:
-  Payload(http::Request& request, Wants wants) : request_(request), wants_(wants) {}
+  Payload(http::Request& request, Md5Batch& md5_batch, Wants wants)
+      : request_(request), md5_batch_(md5_batch), wants_(wants) {}
   S3Result<void> choose_coding(const Call& call);
   S3Result<void> choose_checks(const http::Headers& headers);
   S3Result<void> expect_checksum(std::string_view header, std::string_view value);
   http::ByteSource& source();
   size_t next_block() const;
-  void update(std::span<const std::byte> bytes);
+  void update_checks(std::span<const std::byte> bytes);  // all but the MD5
   S3Result<void> finish();
   S3Error from_source(const Error& error) const;
 
   http::Request& request_;
+  Md5Batch& md5_batch_;
   Wants wants_;
   bool sized_ = true;
   uint64_t size_ = 0;
@@ -79,7 +82,7 @@ class Payload {
   std::optional<std::string> expected_checksum_;
   std::string checksum_trailer_;  // the header that the trailer will bring
 
-  std::optional<Digest> md5_digest_;
+  std::optional<Md5Stream> md5_digest_;
   std::optional<Digest> sha256_digest_;
   std::unique_ptr<ChecksumStream> checksum_stream_;
   std::string md5_;

@@ -13,6 +13,7 @@
 #include "gateway/objects/request_facts.h"
 #include "gateway/objects/requester.h"
 #include "gateway/s3/error.h"
+#include "gateway/s3/md5/md5_stream.h"
 #include "gateway/s3/uri.h"
 
 namespace cairn::swift {
@@ -47,6 +48,7 @@ struct Environment {
   const WallClock& wall_clock;
   object::ObjectStore& store;
   const Settings& settings;
+  s3::Md5Batch md5_batch{loop};
 };
 
 struct Call;

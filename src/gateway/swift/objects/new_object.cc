@@ -91,7 +91,7 @@ Answer authorize_link(Call& call, const object::Bucket& bucket, const object::Li
 Task<Outcome<object::ObjectInfo>> write_stream(Call& call, NewObject object, http::ByteSource& source,
                                                std::optional<uint64_t> size, uint64_t max_bytes) {
   CO_TRY(const WriterPtr writer, co_await begin_write(call, object, size));
-  const auto payload = s3::Payload::of_source(call.request, source, size, max_bytes);
+  const auto payload = s3::Payload::of_source(call.request, call.environment.md5_batch, source, size, max_bytes);
   if (const auto pumped = co_await s3::pump_payload(*payload, *writer); !pumped) co_return failure_of(pumped.error());
   co_return co_await finish_write(call, std::move(object), *writer, s3::hex_of(payload->md5()));
 }
