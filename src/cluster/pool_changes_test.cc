@@ -229,7 +229,7 @@ TEST(Pools, AnySequenceOfAcceptedChangesIsMet) {
       const auto node = static_cast<uint32_t>(rng.below(model.map.nodes.size()));
       const std::string pool = model.map.pools[rng.below(model.map.pools.size())].name;
       const PoolRule rule{.replicas = 2 + rng.below(3),
-                          .domain = static_cast<FailureDomain>(rng.below(2)),
+                          .domain = rng.below(2) == 0 ? FailureDomain::node : FailureDomain::rack,
                           .device_class = rng.chance(1, 3) ? "ssd" : ""};
       const uint64_t kind = rng.below(6);
       if (kind == 0) model.add_node(1 + static_cast<uint32_t>(rng.below(2)), (1 + rng.below(2)) * kGiB);

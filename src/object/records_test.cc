@@ -124,6 +124,20 @@ TEST(Records, TenThousandPartsFitOneBatch) {
   EXPECT_EQ(GarbageRecord::decode(garbage.encode())->data.size(), 10'000u);
 }
 
+TEST(Records, TenThousandCodedAndConvertedPartsFitOneBatch) {
+  PartTable table = many_parts(10'000, true);
+  for (TablePart& part : table.parts) {
+    if (part.number % 100 != 0)
+      part.data.striping = {erasure::kFragmentBytes, (1 + part.number % 16) * engine::kUnitBytes};
+    part.data.first_id = DataId::make(7, part.number);
+  }
+  const std::string bytes = table.encode().value();
+  // The version's record stands in the batch three times.
+  EXPECT_LT(bytes.size() + 3 * 20'000, kv::kMaxBatchBytes);
+  const PartTable again = PartTable::decode(bytes).value();
+  EXPECT_TRUE(std::ranges::equal(table.parts, again.parts, {}, &TablePart::data, &TablePart::data));
+}
+
 TEST(Records, GarbageSurvives) {
   GarbageRecord garbage{.data = {{DataId::make(1, 1), 5}},
                         .bucket = Id128{{1}},

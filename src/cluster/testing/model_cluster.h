@@ -178,7 +178,22 @@ class ModelCluster {
       report->shards.push_back(shard);
     }
   }
+  void add_position(uint32_t group, Survey& seen) const {
+    const control::GroupEntry& entry = map.groups[group];
+    const control::ReplicaEntry& owner = entry.replicas.front();
+    if (down.contains(node_of(owner)) || failed.contains(owner.device)) return;
+    const FragmentReport fragments{
+        .placed = entry.placed, .checking = false, .behind = entry.rebuilding && !copies_finish};
+    seen.nodes[node_of(owner)].report->replicas.push_back({.group = group,
+                                                           .bytes = bytes_of(group),
+                                                           .leads = true,
+                                                           .membership_committed = true,
+                                                           .voters = {0},
+                                                           .in_sync = {0},
+                                                           .fragments = fragments});
+  }
   void add_leader(uint32_t group, Survey& seen) const {
+    if (map.is_coded(engine::GroupId(group))) return add_position(group, seen);
     if (!has_quorum(group, voters_[group])) return;
     const control::GroupEntry& entry = map.groups[group];
     const std::set<uint32_t> alive = working(group);
@@ -217,7 +232,9 @@ class ModelCluster {
       std::set<Id128> nodes;
       for (size_t i = 0; i < entry.replicas.size(); ++i) {
         const bool is_second = !nodes.insert(next.find_device(entry.replicas[i].device)->node).second;
-        EXPECT_TRUE(!is_second || copies_locally) << "twice on a node";
+        EXPECT_TRUE(!is_second || copies_locally ||
+                    next.rule_of(engine::GroupId(group)).domain == control::FailureDomain::device)
+            << "twice on a node";
         const uint32_t member = entry.members[i];
         if (member == 1 || std::ranges::count(map.groups[group].members, member) > 0) continue;
         EXPECT_TRUE(used_[group].insert(member).second) << "a member number is used again";

@@ -1,0 +1,144 @@
+// Coded pools in the model cluster: where their positions go, and what health says.
+#include "cluster/sets/set_planner.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "base/rng.h"
+#include "cluster/health.h"
+#include "cluster/sets/set_conditions.h"
+#include "cluster/testing/model_cluster.h"
+
+namespace cairn::cluster {
+namespace {
+
+constexpr control::ErasureCode kFourPlusTwo{.data = 4, .parity = 2};
+
+ModelCluster coded_cluster(uint32_t nodes, uint32_t devices_each = 1) {
+  ModelCluster model = cluster_of(nodes, 4);
+  control::upgrade_format(model.map);
+  for (uint32_t number = 0; number < nodes * (devices_each - 1); ++number) model.add_device(number % nodes);
+  model.pool_bytes = 64 * kMiB;
+  model.settle();
+  EXPECT_EQ(model.apply(create_pool(model.survey(), "ec", {.code = kFourPlusTwo})), Errc::ok);
+  model.settle();
+  return model;
+}
+
+Tolerance tolerance_of_coded(const ModelCluster& model) {
+  const Health health = health_of(model.survey());
+  return std::ranges::find(health.pools, "ec", &PoolSummary::name)->tolerance;
+}
+
+uint32_t positions_on(const ModelCluster& model, const Id128& node) {
+  uint32_t count = 0;
+  for (const Set set : sets_of(model.map)) {
+    for (const engine::GroupId id : set) count += model.map.locate(id)->node == node ? 1 : 0;
+  }
+  return count;
+}
+
+void expect_spread(const ModelCluster& model, uint32_t most_on_node) {
+  for (const Set set : sets_of(model.map)) {
+    std::map<Id128, uint32_t> held;
+    for (const engine::GroupId id : set) {
+      EXPECT_EQ(model.map.groups[id.value].replicas.size(), 1U);
+      EXPECT_LE(++held[model.map.locate(id)->node], most_on_node);
+      EXPECT_EQ(++held[model.map.locate(id)->device], 1U);
+    }
+  }
+  EXPECT_TRUE(health_of(model.survey()).settled);
+}
+
+TEST(CodedPools, ARuleThatCannotBeMetIsRefusedWithTheReason) {
+  ModelCluster model = cluster_of(5, 4);
+  control::upgrade_format(model.map);
+  const Result<MapChange> refused = create_pool(model.survey(), "ec", {.code = kFourPlusTwo});
+  ASSERT_FALSE(refused);
+  EXPECT_THAT(refused.error().message(), testing::HasSubstr("pool 'ec'"));
+  model.map.format = control::kGrowthFormat;
+  EXPECT_THAT(create_pool(model.survey(), "ec", {.code = control::ErasureCode{2, 1}}).error().message(),
+              testing::HasSubstr("cairn cluster upgrade"));
+}
+
+TEST(CodedPools, TheIndexAndTheSystemGroupSurviveAsMuchAsTheData) {
+  ModelCluster model = coded_cluster(6);
+  expect_spread(model, 1);
+  EXPECT_EQ(model.map.groups.front().replicas.size(), 5U);
+  for (uint32_t lost = 0; lost <= 2; ++lost) {
+    EXPECT_EQ(tolerance_of_coded(model).failures, 2 - lost);
+    model.down[ModelCluster::node_id(lost)] = seconds(20);
+  }
+  EXPECT_THAT(health_of(model.survey()).problems,
+              testing::Contains(testing::Field(&Problem::code, "sets_unavailable")));
+}
+
+TEST(CodedPools, AWeakerIndexLimitsTheTolerance) {
+  ModelCluster model = coded_cluster(6);
+  ASSERT_EQ(model.apply(change_pool(model.survey(), "ec.index", {.replicas = 3})), Errc::ok);
+  model.settle();
+  EXPECT_EQ(tolerance_of_coded(model).failures, 1U);
+  EXPECT_EQ(tolerance_of_coded(model).limit, Tolerance::Limit::index);
+}
+
+TEST(CodedPools, ThreeNodesHoldTwoFragmentsEach) {
+  const ModelCluster model = coded_cluster(3, 2);
+  expect_spread(model, 2);
+  EXPECT_EQ(tolerance_of_coded(model).failures, 1U);
+}
+
+TEST(CodedPools, ANodeThatIsOutLosesItsPositionsAndRaisesTheEpochsOfTheirSets) {
+  ModelCluster model = coded_cluster(7);
+  const Id128 lost = ModelCluster::node_id(3);
+  model.down[lost] = seconds(20);
+  model.settle();
+  ASSERT_GT(positions_on(model, lost), 0U);
+  model.down[lost] = seconds(7200);
+  model.copies_finish = false;
+  model.settle();
+  EXPECT_EQ(positions_on(model, lost), 0U);
+  for (const Set set : sets_of(model.map)) {
+    for (const engine::GroupId one : set) {
+      for (const engine::GroupId other : set)
+        EXPECT_GE(model.map.groups[other.value].epoch, model.map.groups[one.value].placed);
+    }
+  }
+  EXPECT_EQ(tolerance_of_coded(model).failures, 1U);
+}
+
+TEST(CodedPools, NoPositionIsReplacedWhileFewerThanKAreReadable) {
+  ModelCluster model = coded_cluster(9);
+  const Set set = sets_of(model.map).front();
+  const std::vector<engine::GroupId> ids(set.begin(), set.end());
+  for (size_t i = 0; i < 3; ++i) model.failed[model.map.locate(ids[i])->device] = seconds(7200);
+  const control::ClusterMap before = model.map;
+  model.settle();
+  for (const engine::GroupId id : ids) EXPECT_EQ(model.map.groups[id.value].replicas, before.groups[id.value].replicas);
+
+  const Id128 given_up = model.map.locate(ids.front())->device;
+  const control::ClusterMap next = abandon_positions(model.survey(), given_up).value_or(model.map);
+  EXPECT_NE(next.locate(ids.front())->device, given_up);
+}
+
+TEST(CodedPools, AnySequenceOfGrowthAndDrainsEndsWithSpreadSets) {
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    SCOPED_TRACE(seed);
+    SeededRng rng(seed);
+    ModelCluster model = coded_cluster(6);
+    for (int event = 0; event < 6; ++event) {
+      const auto node = static_cast<uint32_t>(rng.below(model.map.nodes.size()));
+      const uint64_t kind = rng.below(3);
+      if (kind == 0) model.add_node(1 + static_cast<uint32_t>(rng.below(3)), (1 + rng.below(3)) * kGiB);
+      if (kind == 1) model.add_device(node, 1);
+      if (kind == 2 && check_departure(model.survey(), ModelCluster::node_id(node), Departure::drain))
+        model.map.nodes[node].draining = true;
+      for (uint64_t steps = rng.below(4); steps > 0; --steps) model.step();
+    }
+    model.settle();
+    expect_spread(model, 1);
+    for (const control::NodeEntry& node : model.map.nodes) EXPECT_EQ(positions_on(model, node.id) == 0, node.draining);
+  }
+}
+
+}  // namespace
+}  // namespace cairn::cluster
