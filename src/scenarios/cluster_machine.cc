@@ -97,6 +97,7 @@ void ClusterMachine::start(Disk disk) {
   options.life = Id128::random(world_.sim.rng());
   options.map = map_;
   options.bug = world_.input.bug;
+  options.fragment_bytes = world_.shape.fragment_bytes;
   options.shard.cache_bytes = options.shard.dirty_bytes = pool_.total_bytes() / 8;
   options.shard.checkpoint_interval = world_.shape.checkpoint_interval;
   // A node keeps it in its data directory.
@@ -126,6 +127,13 @@ Task<Result<void>> ClusterMachine::open(Disk disk) {
   } else {
     std::vector<node::StorageNode::EmptySeat> seats{{.shard = 0, .store = store_.get()}};
     co_await node_->stand_in(device(), std::move(seats), end_ == End::stop, Error(Errc::device_fenced, "missing"));
+  }
+  empty_stores_.clear();
+  for (const control::DeviceEntry& old : std::vector(map_.devices)) {
+    if (old.node != id() || old.id == device() || !old.draining) continue;
+    std::vector<node::StorageNode::EmptySeat> seats{
+        {.shard = 0, .store = &empty_stores_.emplace_back(loop_, kv::MemoryStore::Latency{})}};
+    co_await node_->stand_in(old.id, std::move(seats), false, Error(Errc::device_fenced, "missing"));
   }
   world_.net.listen(address_, &node_->server());
   if (witness_) witness_->start(marks_);

@@ -2,6 +2,7 @@
 // with a disk, a metadata store, a clock and a stored cluster map of its own.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <span>
 #include <string>
@@ -118,6 +119,7 @@ class ClusterMachine final : private cluster::Witness::Node {
   uint32_t disks_ = 0;  // it has had
   std::unique_ptr<SimDisk> disk_;
   std::unique_ptr<kv::MemoryStore> store_;
+  std::deque<kv::MemoryStore> empty_stores_;  // of replaced disks that the map is draining
   control::ClusterMap map_;
   End end_ = End::stop;
   std::string marks_;

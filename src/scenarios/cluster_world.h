@@ -24,6 +24,7 @@ class ClusterWorld {
     uint32_t format = control::kFirstFormat;
     bool witnesses = false;      // each machine runs a cluster::Witness, which rollbacks and recoveries need
     bool quorum_clocks = false;  // services go by ClusterMachine::calendar(), which the scenario must update
+    uint32_t fragment_bytes = engine::kUnitBytes;
   };
 
   ClusterWorld(const RunInput& run_input, const Shape& world_shape);

@@ -2,6 +2,7 @@
 #include <array>
 
 #include "scenarios/cluster_scenario.h"
+#include "scenarios/coded/coded_scenario.h"
 #include "scenarios/combined/combined_scenario.h"
 #include "scenarios/engine_scenario.h"
 #include "scenarios/file_scenario.h"
@@ -37,6 +38,8 @@ constexpr std::array kScenarios = {
              &run_volume_scenario},
     Scenario{"combined", "all services, pools and splits at once, under partial faults; checks progress too",
              &run_combined_scenario},
+    Scenario{"coded", "erasure-coded pools and conversions that lose two disks or nodes at any moment",
+             &run_coded_scenario},
     Scenario{"kv", "the key-value machine over a store that forgets what was not flushed", &run_kv_scenario},
 };
 

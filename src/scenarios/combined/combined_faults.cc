@@ -259,10 +259,12 @@ void CombinedFaults::replace_disk(ClusterMachine& victim) {
     const uint32_t member = world_.cluster.member_of(group, victim);
     if (member != 0 && !map.groups[group.value].is_leaving(member)) world_.cluster.mark_leaving(group, victim);
   }
+  std::ranges::find(map.devices, victim.device(), &control::DeviceEntry::id)->draining = true;
   victim.replace_disk(world_.cluster.shape.data_bytes);
   map.devices.push_back(
       {.id = victim.device(), .node = victim.id(), .shards = 1, .first_shard = map.next_shard(victim.id())});
   ++map.epoch;
+  victim.give_map(map);
   world_.start(victim.number());
 }
 

@@ -4,8 +4,10 @@
 #include <deque>
 #include <set>
 
+#include "base/units.h"
 #include "file/catalog.h"
 #include "scenarios/cluster_recovery.h"
+#include "scenarios/coded/coded_workload.h"
 #include "scenarios/combined/combined_faults.h"
 #include "scenarios/combined/disk_filler.h"
 #include "scenarios/combined/progress_probe.h"
@@ -50,6 +52,8 @@ class CombinedScenario {
   CombinedFaults faults_{world_};
   ProgressProbe probe_{world_};
   VersionWorkload versions_{cluster_};
+  CodedWorkload coded_{
+      cluster_, {CombinedWorld::kCodedPool, CombinedWorld::kSecondPool, CombinedWorld::kCodedPool}, 200 * kKiB};
   FileUser::Shared files_{cluster_, {}};
   std::deque<FileUser> file_users_;
   Time control_at_{};
@@ -81,12 +85,14 @@ bool CombinedScenario::prepare() {
                     sim_.run(loop, &CombinedScenario::make_file_system, this, access.machine);
   if (!check_.that(made, "the bucket or the file system can't be made")) return false;
   for (uint32_t number = 0; number < 2; ++number) file_users_.emplace_back(files_, number);
+  coded_.make_bucket();
   probe_.prepare(files_.file_system);
   return check_.ok();
 }
 
 void CombinedScenario::fire(uint64_t object_requests, bool new_file_work) {
   versions_.fire(object_requests);
+  if (object_requests > 0 && rng_.chance(object_requests, 12)) coded_.fire(1);
   for (FileUser& user : file_users_) {
     if (new_file_work && !user.has_steps()) user.plan_something();
     if (ClusterMachine& machine = world_.any_machine(); machine.running()) user.proceed(machine);
@@ -111,6 +117,7 @@ void CombinedScenario::stir() {
     (void)world_.control();
     faults_.run_for(up_to(150));
   }
+  if (rng_.chance(1, 3)) coded_.start_conversion();
   fire(4 + rng_.below(6), true);
   faults_.run_for(microseconds(static_cast<int64_t>(rng_.below(1500))));
 }
@@ -187,7 +194,7 @@ void CombinedScenario::recover_scratch_pool() {
   if (!faults_.has_rolled_back()) return;
   std::set<engine::GroupId> groups;
   for (engine::GroupId group; group.value < cluster_.map.group_count(); ++group) {
-    if (cluster_.map.replicas_of(cluster_.map.groups[group.value].pool) > 1) continue;
+    if (cluster_.map.groups[group.value].pool.value != CombinedWorld::kScratchPoolNumber) continue;
     if (!cluster_.wait_until([&] { return cluster_.leader_of(group) != nullptr; }, seconds(5))) groups.insert(group);
   }
   if (groups.empty() || !recover_groups(cluster_, {.groups = std::move(groups)})) return;
@@ -230,16 +237,19 @@ void CombinedScenario::verify() {
   // Again and again, because the bucket's worker goes on meanwhile.
   for (const Time end = sim_.now() + seconds(150); check_.ok(); sim_.run_for(milliseconds(500))) {
     const VersionWorkload::Access access = any_access();
-    const Result<void> same = sim_.run(access.machine->loop(), &VersionWorkload::usage_matches, &versions_, access);
+    Result<void> same = sim_.run(access.machine->loop(), &VersionWorkload::usage_matches, &versions_, access);
+    if (same) same = coded_.check_converted(*access.machine);
+    if (same) same = coded_.read_all(*access.machine);
     if (same) return versions_.model().check_markers();
-    check_.that(sim_.now() < end, "nothing is broken, and the bucket is wrong: {}", same.error().to_string());
+    check_.that(sim_.now() < end, "nothing is broken, and a bucket is wrong: {}", same.error().to_string());
   }
 }
 
 RunOutcome CombinedScenario::run() {
   for (const char* const name :
        {"fault.full_disk", "volumes.no_space", "combined.group_split", "combined.replica_moved", "versions.index_split",
-        "versions.protected", "volumes.snapshot", "volumes.preempted", "files.read snapshot"}) {
+        "versions.protected", "volumes.snapshot", "volumes.preempted", "files.read snapshot", "coded.conversion",
+        "coded.set_split", "coded.position_replaced"}) {
     cluster_.coverage.expect(name);
   }
   if (prepare()) {

@@ -3,15 +3,14 @@
 #include <algorithm>
 #include <utility>
 
-#include "cluster/planner/replica_planner.h"
 #include "control/pools.h"
-#include "node/cluster/reactor_report.h"
 #include "node/faults/fault_detector.h"
+#include "scenarios/coded/coded_workload.h"
 
 namespace cairn::scenarios {
 namespace {
 
-constexpr uint32_t kMostCombinedGroups = 6;
+constexpr uint32_t kMostCombinedGroups = 5;  // with replicas
 
 ClusterWorld::Shape draw_combined_shape(uint64_t seed) {
   SeededRng rng(seed);
@@ -35,7 +34,6 @@ void start_fault_detection(const RunInput& input, node::StorageNode& node) {
 
 CombinedWorld::CombinedWorld(const RunInput& input)
     : volumes(input, draw_combined_shape(input.seed)),
-      reported_at_(size()),
       mount_links_(
           {cluster.gateway_loop(), mount_registry_, cluster.gateway_connectors(), nullptr, cluster.gateway().map(),
            Id128{{7}}, [this](control::ClusterMap map) { cluster.gateway().set_map(std::move(map)); }},
@@ -44,8 +42,11 @@ CombinedWorld::CombinedWorld(const RunInput& input)
     return control::ReplicaEntry{.device = machine(size() - from_end).device(), .shard = 0};
   };
   cluster.map.replicas = 3;
-  control::add_pool(cluster.map, {.name = kSecondPool, .replicas = 3}, {{place(1), place(2), place(3)}});
+  control::add_pool(cluster.map,
+                    {.name = kSecondPool, .replicas = 3, .storage_classes = {CodedWorkload::kStorageClass}},
+                    {{place(1), place(2), place(3)}});
   control::add_pool(cluster.map, {.name = kScratchPool, .replicas = 1}, {{place(1)}});
+  controller_.add_coded_pool({.name = kCodedPool, .code = {.data = 2, .parity = 1}}, 0);
   ++cluster.map.epoch;
   cluster.publish_map();
   mount_links_.start();
@@ -78,23 +79,6 @@ void CombinedWorld::start(uint32_t number) {
   start_fault_detection(cluster.input, machine(number).node());
 }
 
-cluster::Survey CombinedWorld::survey() {
-  cluster::Survey survey{.map = cluster.map, .rebuild_after = seconds(cluster.input.seed % 2 == 0 ? 600 : 5)};
-  for (const auto& one : cluster.machines) {
-    Time& reported_at = reported_at_[one->number()];
-    if (!one->running() || one->loop().frozen()) {
-      survey.nodes[one->id()] = {.state = cluster::NodeState::down, .silent_for = cluster.sim.now() - reported_at};
-      continue;
-    }
-    reported_at = cluster.sim.now();
-    cluster::NodeReport report{.epoch = one->map().epoch, .format = control::kLatestFormat};
-    (void)cluster.sim.run(one->loop(), &node::add_to_report, &one->node(), &report);
-    one->node().faults().add_to(report);
-    survey.nodes[one->id()] = {.state = cluster::NodeState::up, .report = std::move(report)};
-  }
-  return survey;
-}
-
 // As the pings between nodes do.
 void CombinedWorld::exchange_clocks() {
   const auto runs = [](const auto& one) { return one->running() && !one->loop().frozen(); };
@@ -110,26 +94,19 @@ void CombinedWorld::exchange_clocks() {
 
 bool CombinedWorld::control() {
   exchange_clocks();
-  const cluster::Survey seen = survey();
-  cluster::ReplicaPlan plan = cluster::plan_replicas(seen, cluster::assess(seen));
-  const bool changed = plan.groups != cluster.map.groups;
-  if (changed) {
-    cluster.map.groups = std::move(plan.groups);
-    ++cluster.map.epoch;
-    cluster.coverage.hit("combined.replica_moved");
-  }
-  for (const auto& one : cluster.machines) {
-    if (seen.is_up(one->id()) && one->map().epoch < cluster.map.epoch) one->give_map(cluster.map);
-  }
+  const bool changed = controller_.control();
+  if (changed) cluster.coverage.hit("combined.replica_moved");
   return changed;
 }
 
 bool CombinedWorld::split() {
+  if (cluster.map.pools[kCodedPoolNumber].groups.size() == 3 && cluster.rng.chance(1, 4))
+    return controller_.split_set(control::PoolId(kCodedPoolNumber));
   const std::vector<engine::GroupId> groups = redundant_groups();
   const engine::GroupId group = groups[cluster.rng.below(groups.size())];
-  const cluster::GroupCondition condition = cluster::assess(survey())[group.value];
+  const cluster::GroupCondition condition = cluster::assess(controller_.survey())[group.value];
   if (!condition.stable || condition.whole_replicas() != 3 || condition.replicas.size() != 3) return false;
-  return cluster.map.group_count() < kMostCombinedGroups && cluster.split(group);
+  return groups.size() < kMostCombinedGroups && cluster.split(group);
 }
 
 }  // namespace cairn::scenarios

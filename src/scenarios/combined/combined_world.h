@@ -1,11 +1,10 @@
-// CombinedWorld: a cluster with three pools, whose nodes run every service and the fault detector. The real replica
-// planner and health report work on the nodes' real reports; etcd and the way of reports and maps are left out.
+// CombinedWorld: a cluster with four pools, whose nodes run every service and the fault detector.
 #pragma once
 
 #include <vector>
 
-#include "cluster/health.h"
 #include "cluster/links/client_watch.h"
+#include "scenarios/sim_controller.h"
 #include "scenarios/volume_world.h"
 
 namespace cairn::scenarios {
@@ -16,6 +15,8 @@ class CombinedWorld {
   // It has one replica, and no data to keep. Work that goes through all groups must not stop at it.
   static constexpr const char* kScratchPool = "scratch";
   static constexpr uint8_t kScratchPoolNumber = 2;
+  static constexpr const char* kCodedPool = "coded";
+  static constexpr uint8_t kCodedPoolNumber = 3;
 
   explicit CombinedWorld(const RunInput& input);
   CombinedWorld(const CombinedWorld&) = delete;
@@ -33,18 +34,17 @@ class CombinedWorld {
 
   // One round of the controller. False: it had nothing to do.
   bool control();
-  // Splits a group, if the controller would now.
+  // Splits a group or a set, if the controller would now.
   bool split();
-  cluster::Health health() { return cluster::health_of(survey()); }
+  cluster::Health health() { return controller_.health(); }
 
   VolumeWorld volumes;
   ClusterWorld& cluster = volumes.cluster;
 
  private:
-  cluster::Survey survey();
   void exchange_clocks();
 
-  std::vector<Time> reported_at_;  // by machine
+  SimController controller_{cluster, seconds(cluster.input.seed % 2 == 0 ? 600 : 5)};
   // The cluster's gateway stands for a mount: nobody sends it maps.
   Registry mount_registry_;
   cluster::ClientWatch mount_links_;
