@@ -2,7 +2,7 @@
 """Each kind of structure on a device and in the data directory gets a flipped bit, a zeroed block and a failing read.
 
     CAIRN_TEST_FULL=1       all cases; otherwise a sample
-    CAIRN_SWEEP_CASES=N     the size of the sample, for each of the two tests
+    CAIRN_SWEEP_CASES=N     the size of the sample, for each test
     CAIRN_SWEEP_ONLY=REGEX  only cases with such a name
     CAIRN_SWEEP_SEED=N      repeats the choice of cases; the layout of the files differs between runs
 """
@@ -25,7 +25,7 @@ import unittest
 import warnings
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import corruption, payload, suite  # noqa: E402
+from cairntest import coded, corruption, payload, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import FULL, Cluster, Member, eventually  # noqa: E402
 from cairntest.corruption import Places  # noqa: E402
@@ -227,6 +227,69 @@ class OneNode(Sweep):
         if failures or not kind.after_crash:
             eventually(lambda: node.cli("health").returncode != 0, "health reports it", 10)
         node.kill()
+
+
+class CodedPool(Sweep):
+    """Six disks at 4+2. The first is damaged while a conversion to 2+2 is due, which reads and writes all objects."""
+
+    def test_no_client_sees_an_error_and_the_disk_is_repaired(self):
+        node = Member("256MiB", SETTINGS)
+        self.node = self.enterContext(node)
+        for number in range(5):
+            node.answer("device", "add", str(node.folder / f"disk{number}"))
+        self.pools = ["wide", "narrow"]
+        for pool, code in zip(self.pools, ("4+2", "2+2")):
+            node.answer("pool", "create", pool, "--erasure", code)
+        node.answer("pool", "set", "wide", "--default-for-buckets")
+        coded.settle(node)
+        self.objects = Objects(node.s3(), lambda: node.answer("checkpoint"))
+        self.fragments = coded.Objects("traffic")
+        node.s3().create_bucket("traffic")
+        self.fragments.fill(node.s3())
+        fragment = Kind("fragment", self.page_of_a_fragment)
+        kinds = [kind for kind in KINDS if kind.name not in ("data page", "journal page")]
+        self.run_cases([*cases([fragment], 2, 3), *cases(kinds, 1, 5)], self.run_case)
+
+    def page_of_a_fragment(self, places):
+        """Of the largest object, whose stripes begin on different disks."""
+        body = payload.make("parts", self.fragments.sizes["parts"])[:5 * coded.MIB]
+        for offset in places.chance.sample(range(0, len(body), 128 << 10), 40):
+            try:
+                return places.page_with(body[offset:], in_journal=False)
+            except AssertionError:
+                continue
+        raise IndexError("the disk has only its parity")
+
+    def run_case(self, kind, damage, chance):
+        node = self.node
+        lengthen_manifest(node) if kind.name.startswith("MANIFEST") else node.answer("checkpoint")
+        if kind.after_crash:
+            self.objects.add_recent(node.s3())
+            time.sleep(0.3)  # so that the entries are in its journal, with a marker behind them
+        self.pools.reverse()
+        node.answer("bucket", "convert", "traffic", "--pool", self.pools[0])
+        node.kill() if kind.after_crash else node.stop()
+        try:
+            place = kind.find(Places(node, chance))
+        except IndexError:
+            node.start()
+            self.skipTest("the disk has no such structure")
+        damaged = damage(node, *place)
+        try:
+            self.assertEqual(self.objects.failures(node.start().s3()), [])
+            self.fragments.check(node.s3())
+            eventually(lambda: node.cli("check", "scrub").returncode == 0, "a scrub finds nothing")
+            coded.settle(node)
+            converted = node.answer("bucket", "convert", "traffic", "--wait")["conversion"]
+            self.assertEqual(converted["unreadable_versions"], 0)
+            self.fragments.check(node.s3())
+            self.assertEqual(node.stop(), 0)
+            self.assert_intact(node)
+        finally:
+            if node.process:
+                node.kill()
+            damaged.release()
+            coded.settle(node.start())
 
 
 def etcd_serves(node):

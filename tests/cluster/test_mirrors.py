@@ -1,0 +1,91 @@
+#!/usr/bin/env python3
+"""Replicas across the disks of one node, for objects, volumes and files."""
+
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import coded, pools, suite  # noqa: E402
+from cairntest.cluster import Cluster, eventually  # noqa: E402
+
+
+class Mirrors(unittest.TestCase):
+    def fill(self, disks, replicas, **more):
+        """The data is there before the rule."""
+        self.node = node = self.enterContext(coded.Disks(disks, **more))
+        node.s3().create_bucket("data")
+        self.objects = coded.Objects("data").fill(node.s3())
+        self.data = pools.Data(node, "default")
+        with coded.Load(self.objects, [node]):
+            node.answer("pool", "set", "default", "--replicas", str(replicas), "--failure-domain", "device")
+            coded.settle(node)
+        return node
+
+    def check(self, node=None):
+        self.objects.check((node or self.node).s3())
+        self.data.check(node or self.node)
+
+    def test_three_replicas_survive_each_disk_in_turn(self):
+        node = self.fill(3, 3, loop=True, settings={"reactors": 2, "device.shards": 2})
+        for disk in list(node.disks):
+            self.assertEqual(coded.tolerance(node, "default"), 1)
+            with coded.Load(self.objects, [node]) as load:
+                node.destroy(disk)
+                load.wait_for_progress()
+            coded.await_tolerance(node, "default", 0)
+            self.check()
+            node.replace(disk)
+            coded.settle(node)
+        node.kill()
+        self.check(node.start())
+
+    def test_a_mirror_of_two_goes_on_from_its_last_replica(self):
+        node = self.fill(2, 2)
+        node.stop()
+        lost = node.disks[0]
+        node.destroy(lost)
+        node.start()
+        eventually(lambda: "cairn cluster recover" in node.cli("health").stdout, "health names the cure")
+        node.answer("cluster", "recover", "--yes")
+        self.check()
+        node.replace(lost)
+        coded.settle(node)
+        node.stop()
+        node.destroy(node.disks[0])
+        node.start().answer("device", "remove", node.disks[0], "--lost")
+        self.check()
+
+    def test_a_disk_is_drained_and_a_pool_with_one_copy_stays_usable(self):
+        node = self.fill(4, 3)
+        node.answer("pool", "create", "scratch", "--replicas", "1")
+        node.answer("bucket", "create", "scratch", "--pool", "scratch")
+        scratch = coded.Objects("scratch").fill(node.s3())
+        node.answer("device", "drain", node.disks[0])
+        node.answer("device", "remove", node.disks[0])
+        scratch.check(node.s3())
+        self.assertIn("needs 3 working devices", node.cli("device", "drain", node.disks[1]).stderr)
+        node.stop()
+        node.destroy(node.disks[1])
+        self.check(node.start())
+        node.answer("device", "add", node.new_disk())
+        self.assertIn("--lost", node.cli("device", "remove", node.disks[1]).stderr)
+        node.answer("device", "remove", node.disks[1], "--lost")
+        coded.settle(node)
+        self.check()
+
+    def test_the_node_becomes_the_first_of_a_cluster(self):
+        first = self.fill(3, 3)
+        cluster = Cluster(3, "1GiB", first=first)
+        self.addCleanup(lambda: [node.close() for node in cluster.nodes[1:]])
+        cluster.start()
+        self.assertEqual(first.answer("pool", "show", "default")["tolerance"],
+                         {"failures": 1, "domain": "node", "limited_by": "data"})
+        first.kill()
+        eventually(lambda: cluster.nodes[1].cli("volume", "list").returncode == 0, "another node manages the volumes")
+        self.check(cluster.nodes[1])
+        first.start()
+
+
+if __name__ == "__main__":
+    suite.main()
