@@ -64,9 +64,8 @@ Task<bool> Stripes::can_store(engine::ChunkId first, std::optional<uint64_t> siz
   const control::ErasureCode code = fragments_.map().code_of(pool);
   const uint32_t needed = fragments_needed(code, durability);
   const uint64_t count = size ? StripeRun{first, code, {fragment_bytes_}, *size}.count() : UINT64_MAX;
-  std::vector<engine::ChunkId> stripes;
-  for (uint32_t number = 0; number < std::min(count, kProbedStripes); ++number)
-    stripes.push_back(stripe_id(first, number));
+  std::vector<engine::ChunkId> stripes(std::min(count, kProbedStripes));
+  for (uint32_t number = 0; number < stripes.size(); ++number) stripes[number] = stripe_id(first, number);
   if (!co_await fragments_.have_writable(std::move(stripes), needed, cancel)) co_return false;
   co_return count <= kProbedStripes || fragments_.all_have_writable(pool, needed);
 }

@@ -69,6 +69,7 @@ bool SimController::control() {
 control::PoolId SimController::add_coded_pool(control::PoolEntry pool, uint32_t first) {
   pool.replicas = pool.fragments_per_domain = 1;
   std::vector<std::vector<control::ReplicaEntry>> places;
+  places.reserve(pool.code.width());
   for (uint32_t position = 0; position < pool.code.width(); ++position) {
     places.push_back({{.device = world_.machines[(first + position) % world_.machines.size()]->device(), .shard = 0}});
   }

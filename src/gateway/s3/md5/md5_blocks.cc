@@ -68,7 +68,7 @@ template <class Word, size_t... Steps>
       mixed[2 * row] = __builtin_shufflevector(rows[row], rows[row + 4], 0, 8, 1, 9, 2, 10, 3, 11);
       mixed[(2 * row) + 1] = __builtin_shufflevector(rows[row], rows[row + 4], 4, 12, 5, 13, 6, 14, 7, 15);
     }
-    std::memcpy(rows.data(), mixed.data(), sizeof(mixed));
+    std::memcpy(rows.data(), mixed.data(), sizeof(mixed));  // cairn-allow(memcpy): between registers
   }
 }
 
@@ -84,7 +84,9 @@ template <class Word, size_t... Steps>
     std::array<Vector, 16> words{};
 #pragma GCC unroll 8
     for (size_t lane = 0; lane < kMd5Lanes; ++lane) {
+      // cairn-allow(memcpy): an unaligned load
       std::memcpy(&words[lane], sources[lane] + at, sizeof(Vector));
+      // cairn-allow(memcpy): an unaligned load
       std::memcpy(&words[kMd5Lanes + lane], sources[lane] + at + sizeof(Vector), sizeof(Vector));
     }
     transpose(std::span(words).first<kMd5Lanes>());
@@ -116,7 +118,7 @@ void md5_blocks(Md5State& state, std::span<const std::byte> blocks) {
   Md5State local = state;
   for (size_t at = 0; at < blocks.size(); at += kMd5Block) {
     std::array<uint32_t, 16> words{};
-    std::memcpy(words.data(), &blocks[at], kMd5Block);
+    std::memcpy(words.data(), &blocks[at], kMd5Block);  // cairn-allow(memcpy): an unaligned load
     compress(local, words, std::make_index_sequence<kSines.size()>());
   }
   state = local;

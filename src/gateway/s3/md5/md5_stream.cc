@@ -25,12 +25,13 @@ std::span<const std::byte> Md5Stream::whole_blocks(std::span<const std::byte> by
   length_ += bytes.size();
   if (held > 0) {
     const size_t taken = std::min(bytes.size(), kMd5Block - held);
+    // cairn-allow(memcpy): less than a block
     std::ranges::copy(bytes.first(taken), std::span(partial_).subspan(held).begin());
     bytes = bytes.subspan(taken);
     if (held + taken == kMd5Block) md5_blocks(state_, partial_);
   }
   const size_t rest = bytes.size() % kMd5Block;
-  std::ranges::copy(bytes.last(rest), partial_.begin());
+  std::ranges::copy(bytes.last(rest), partial_.begin());  // cairn-allow(memcpy): less than a block
   return bytes.first(bytes.size() - rest);
 }
 
@@ -46,7 +47,7 @@ std::string Md5Stream::finish() {
   update(std::span(padding).first(kMd5Block - ((length_ + sizeof(bits)) % kMd5Block)));
   update(std::as_bytes(std::span(&bits, 1)));
   std::string digest(sizeof(state_), '\0');
-  std::memcpy(digest.data(), state_.data(), sizeof(state_));
+  std::memcpy(digest.data(), state_.data(), sizeof(state_));  // cairn-allow(memcpy): the digest
   return digest;
 }
 
