@@ -68,7 +68,8 @@ S3Result<object::Transition> read_transition(const XmlElement& element) {
       return malformed_xml("<Transition> needs one of <Days> and <Date>");
   }
   transition.days = days.value_or(0);
-  if (transition.storage_class.empty()) return malformed_xml("a transition needs a <StorageClass>");
+  if (transition.storage_class.empty())
+    return S3Error(Code::InvalidStorageClass, "A transition needs a <StorageClass>.");
   if (transition.storage_class == "STANDARD" || transition.storage_class == "REDUCED_REDUNDANCY")
     return S3Error(Code::InvalidStorageClass, "A transition can't lead to STANDARD or REDUCED_REDUNDANCY.");
   return transition;
