@@ -223,7 +223,9 @@ Task<Result<void>> DeviceKeeper::check_loss(Id128 device, std::string path, bool
   }
   const uint32_t sole_copies = map().is_cluster() ? groups : groups - replicas_on(device);
   if (lost || sole_copies == 0) co_return Result<void>{};
-  const std::string bytes = condition.used_bytes ? "about " + format_size(*condition.used_bytes) : "an unknown amount";
+  const std::string bytes = condition.used_bytes && sole_copies == groups
+                                ? "about " + format_size(*condition.used_bytes)
+                                : "an unknown amount";
   const std::string_view cure = find_missing(device) != nullptr
                                     ? "reattach the device"
                                     : "drain it first, to save the data that is still readable";
@@ -241,7 +243,7 @@ Task<Result<void>> DeviceKeeper::give_up_replicas(Id128 device, std::string path
   }
   if (groups_on(device) == 0 && map().find_device(device)->draining) co_return Result<void>{};
   // A device that works is refused as on a single node.
-  if (!(co_await condition_of(device)).trouble) co_return co_await check_loss(device, path, false);
+  if (!(co_await condition_of(device)).trouble) CO_TRY(co_await check_loss(device, path, false));
   CO_TRY(co_await set_draining(device, true));
   for (const Time until = reactor().now() + kGiveUpReplicasTime; replicas_on(device) > 0;) {
     if (reactor().now() >= until) {
