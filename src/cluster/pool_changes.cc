@@ -234,11 +234,12 @@ uint32_t places_for(const Survey& survey, const control::PoolEntry& pool) {
   return usable_places(topology, loads_of(survey, topology, {}), id);
 }
 
+// A group that is being split or moved may not report. Chunks are spread by hash, so the others speak for it.
 bool stores_no_chunks(const Survey& survey, control::PoolId pool) {
   const std::vector<GroupCondition> groups = assess(survey);
-  return std::ranges::all_of(survey.map.pools[pool.value].groups, [&](engine::GroupId group) {
-    return groups[group.value].leader && groups[group.value].bytes == 0;
-  });
+  const std::vector<engine::GroupId>& own = survey.map.pools[pool.value].groups;
+  return std::ranges::any_of(own, [&](engine::GroupId group) { return groups[group.value].leader.has_value(); }) &&
+         std::ranges::all_of(own, [&](engine::GroupId group) { return groups[group.value].bytes == 0; });
 }
 
 struct IndexPool {

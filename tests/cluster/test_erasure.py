@@ -47,6 +47,14 @@ class SixDisks(unittest.TestCase):
         self.assertEqual(sorted(objects.unreadable(node.restart().s3())), sorted(objects.sizes))
         self.assertIn("sets_unavailable", [problem["code"] for problem in node.health()["problems"]])
 
+    def test_an_empty_default_pool_holds_the_index_even_while_it_splits(self):
+        for _ in range(4):
+            with coded.Disks(6, settings={"reactors": 2, "device.shards": 2}) as node:
+                created = node.answer("pool", "create", "ec", "--erasure", "4+2")
+                self.assertEqual(created["erasure"]["index_pool"], "default")
+                coded.settle(node)
+                self.assertEqual(coded.tolerance(node, "default"), 2)
+
     def test_any_two_files_are_emptied(self):
         self.survive_two(self.enterContext(coded.Disks(6)))
 
