@@ -215,6 +215,11 @@ bool FragmentClient::is_down(const Holder& holder) {
   return health.down;
 }
 
+bool FragmentClient::fails_probes(const Holder& holder) {
+  probe_if_stale(holder, health_of(holder.place));
+  return is_down(holder);
+}
+
 bool FragmentClient::is_doubtful(engine::GroupId group) {
   const Holder owner = owner_of(map(), group);
   if (is_down(owner)) return true;

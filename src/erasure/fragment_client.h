@@ -68,6 +68,8 @@ class FragmentClient {
 
   // Its last call has failed. It is probed now and then, as long as somebody asks.
   bool is_down(const Holder& holder);
+  // The same, but it also probes a place that counts as up, for the next call.
+  bool fails_probes(const Holder& holder);
   void mark_down(const control::ReplicaEntry& place);
   // A read of this position is likely to fail, or to be slow.
   bool is_doubtful(engine::GroupId group);

@@ -77,6 +77,7 @@ Service::Reply Service::write(srpc::CallContext& context, Request request) {
   // It would hold memory that the other devices need.
   if (stalled_for(request.meta.device) >= replica::kDeviceStalledAfter)
     co_return Error(Errc::unavailable, "the device stalls");
+  if (repair_.was_deleted(request.meta.chunk)) co_return Error(Errc::not_found, "the stripe has been deleted");
   if (!group->chunk_stat(request.meta.chunk)) {
     CO_TRY(co_await store_fragment(group, request.meta.chunk, std::move(request.data), context.cancel));
   }
@@ -102,9 +103,11 @@ Service::Reply Service::read(srpc::CallContext& context, Request request) {
 
 Service::Reply Service::remove(srpc::CallContext& context, Request request) {
   CO_TRY(replica::Group * group, find_for_fragment(context, request.meta, Role::owner));
+  // The first delete goes into the journal in any case, behind a write that may be in flight.
+  const bool is_repeat = repair_.was_deleted(request.meta.chunk) && stalled_for(request.meta.device) == Duration{};
   repair_.note_delete(request.meta.chunk);
   // A delete is repeated as long as any position is away, and must not cost the others a write each time.
-  if ((co_await group->read_stat(request.meta.chunk, context.cancel)).code() != Errc::not_found) {
+  if (!is_repeat || (co_await group->read_stat(request.meta.chunk, context.cancel)).code() != Errc::not_found) {
     CO_TRY(group, find(context, request.meta, Role::owner));
     CO_TRY(co_await group->chunk_delete(request.meta.chunk, context.cancel));
   }

@@ -15,6 +15,9 @@ namespace {
 constexpr uint64_t kStripesInFlight = 2;
 // For the last positions of a stripe, once enough others have it. A repair costs k reads, so this is not very short.
 constexpr Duration kStragglerTimeout = seconds(2);
+// A stripe that needs a hung device would otherwise wait for the whole deadline of its upload.
+constexpr Duration kHungTimeout = seconds(10);
+constexpr Duration kHungProbeInterval = seconds(1);
 constexpr Duration kNoteTimeout = seconds(5);
 
 uint32_t count_of(Positions positions) { return static_cast<uint32_t>(std::popcount(positions)); }
@@ -129,12 +132,26 @@ Task<void> StripeWriter::store(std::shared_ptr<Flight> flight, uint32_t position
   flight->changed.set();
 }
 
+bool StripeWriter::can_succeed(const Flight& flight) {
+  Positions possible = flight.stored;
+  for (const engine::GroupId group : control::set_of_stripe(client_.map(), flight.id)) {
+    const Positions own = position_bit(client_.map().groups[group.value].position);
+    if ((flight.pending & own) != 0 && !client_.fails_probes(owner_of(client_.map(), group))) possible |= own;
+  }
+  return count_of(possible) >= needed_;
+}
+
 Task<void> StripeWriter::await_fragments(Flight* flight) {
-  for (Time until = Time::never(); flight->pending != 0;) {
-    if (count_of(flight->stored) >= needed_) until = std::min(until, client_.loop().now() + kStragglerTimeout);
+  for (Time until = client_.loop().now() + kHungTimeout; flight->pending != 0;) {
+    const bool has_enough = count_of(flight->stored) >= needed_;
+    if (has_enough) until = std::min(until, client_.loop().now() + kStragglerTimeout);
     flight->changed.reset();
     Deadline timeout(client_.loop(), flight->give_up.cancelled() ? Time::never() : until);
     if (co_await flight->changed.wait(timeout.token())) continue;
+    if (!has_enough && can_succeed(*flight)) {
+      until = client_.loop().now() + kHungProbeInterval;
+      continue;
+    }
     for (const engine::GroupId group : control::set_of_stripe(client_.map(), flight->id)) {
       const control::GroupEntry& entry = client_.map().groups[group.value];
       if ((flight->pending & position_bit(entry.position)) != 0) client_.mark_down(entry.replicas.front());

@@ -59,6 +59,7 @@ class StripeWriter {
   Task<void> store(std::shared_ptr<Flight> flight, uint32_t position, mem::BufChain bytes);
   Task<void> conclude(std::shared_ptr<Flight> flight);
   Task<void> await_fragments(Flight* flight);
+  bool can_succeed(const Flight& flight);
   Task<Result<void>> secure(Flight* flight);
   void release();
 

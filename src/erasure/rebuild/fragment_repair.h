@@ -30,6 +30,7 @@ class FragmentRepair {
   Task<Result<bool>> verify(engine::ChunkId fragment, CancelToken cancel);
   // So that a repair which races with the delete of its stripe leaves nothing behind.
   void note_delete(const engine::ChunkId& fragment);
+  bool was_deleted(const engine::ChunkId& fragment) const { return deleted_.contains(fragment); }
 
   uint64_t repaired_bytes() const { return repaired_bytes_.value(); }
 
