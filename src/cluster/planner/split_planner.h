@@ -8,10 +8,11 @@
 
 namespace cairn::cluster {
 
-// The next map. None: no group is to be split now. Repairs come first, so there is none while a replica is absent
-// or being rebuilt.
 // A single node splits the groups that are not redundant by itself.
 enum class SplitsOf : uint8_t { all_groups, redundant_groups };
+
+// The next map. None: no group is to be split now. Repairs come first, so there is none while a replica is absent
+// or being rebuilt.
 std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups,
                                                SplitsOf which = SplitsOf::all_groups);
 

@@ -34,7 +34,7 @@ class Converter {
   Task<Result<void>> convert_page(ConversionRecord* record);
   // So that every later commit knows the bucket's new pool.
   Task<Result<void>> announce_pool(const ConversionRecord* record);
-  // A few at a time. With `in_order`, none begins after one has failed for now.
+  // A few at a time. With `in_order`, none begins after a transient error.
   Task<void> run_jobs(std::vector<Job>* jobs, bool in_order);
   Task<void> take_jobs(std::vector<Job>* jobs, size_t* next, bool in_order);
   CallContext context(Id128 bucket = {}) const { return {.cancel = core_.background.token(), .bucket = bucket}; }
