@@ -43,7 +43,7 @@ object::Base object_base(const ObjectCall& call, Scope& scope) {
 JsonTask handle_orphans(const ObjectCall& call, VersionedOrphans::Action action) {
   const bool deletes = action == VersionedOrphans::Action::remove;
   if (deletes && call.context.files == nullptr) co_return no_storage_client();
-  CO_TRY(const object::OrphanReport report, co_await call.context.node.check_orphans());
+  CO_TRY(const object::OrphanReport report, co_await call.context.node.check_orphans(deletes));
   json answer = {{"chunks", report.chunks},
                  {"referenced", report.referenced},
                  {"queued", report.queued},
@@ -55,12 +55,6 @@ JsonTask handle_orphans(const ObjectCall& call, VersionedOrphans::Action action)
   if (call.context.files == nullptr) co_return answer;
   Scope scope(call.context.files->loop());
   const object::Base base = object_base(call, scope);
-  if (deletes) {
-    Registry registry;
-    object::JanitorMetrics metrics(registry);
-    object::Sweep sweep(base, metrics);
-    CO_TRY(co_await sweep.delete_orphans(report, {}));
-  }
   CO_TRY(const auto others, co_await VersionedOrphans::find(base, report.unavailable_groups, action));
   answer["volumes_and_files"] = {{"chunks", others.chunks}, {"orphans", others.orphans}};
   // These include the pools whose objects were left out.

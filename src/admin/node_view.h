@@ -174,7 +174,7 @@ class NodeView {
   virtual Task<Result<void>> checkpoint() = 0;
   // Resumes expiry after a jump of the clock. Returns the jump; zero if there was none.
   virtual Task<Result<Duration>> accept_clock() = 0;
-  virtual Task<Result<object::OrphanReport>> check_orphans() = 0;
+  virtual Task<Result<object::OrphanReport>> check_orphans(bool deletes) = 0;
   virtual Task<Result<object::LostReport>> find_lost() = 0;
   // Where the scrub is; `start`: from now on at the beginning, unless a pass that was asked for is under way.
   virtual Task<Result<ScrubReport>> scrub(bool start) = 0;

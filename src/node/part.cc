@@ -418,8 +418,10 @@ Task<Result<void>> Part::checkpoint() {
   co_return result;
 }
 
-Task<Result<object::OrphanReport>> Part::check_orphans() {
-  co_return co_await storage_.janitor().check_orphans({.deadline = reactor().now() + kOrphanTime, .cancel = {}});
+Task<Result<object::OrphanReport>> Part::check_orphans(bool deletes) {
+  const object::CallContext context{.deadline = reactor().now() + kOrphanTime, .cancel = {}};
+  object::Janitor& janitor = storage_.janitor();
+  co_return co_await (deletes ? janitor.delete_orphans(context) : janitor.check_orphans(context));
 }
 
 Task<Result<object::LostReport>> Part::find_lost() {

@@ -128,7 +128,7 @@ class Part final : private block::CatalogKeeper {
   Task<Result<void>> close();
 
   Task<Result<void>> checkpoint();
-  Task<Result<object::OrphanReport>> check_orphans();
+  Task<Result<object::OrphanReport>> check_orphans(bool deletes);
   Task<Result<object::LostReport>> find_lost();
   // Of this part's shards.
   Task<admin::ScrubReport> scrub(bool start);

@@ -99,7 +99,7 @@ class Process final : private admin::NodeView {
   Result<void> ready() const override;
   Task<Result<void>> checkpoint() override;
   Task<Result<Duration>> accept_clock() override { return agent_->clock().accept(); }
-  Task<Result<object::OrphanReport>> check_orphans() override;
+  Task<Result<object::OrphanReport>> check_orphans(bool deletes) override;
   Task<Result<object::LostReport>> find_lost() override;
   Task<Result<admin::ScrubReport>> scrub(bool start) override;
   Task<Result<admin::DeviceAdded>> add_device(std::string path) override;

@@ -106,9 +106,9 @@ Task<Result<admin::ScrubReport>> Process::scrub(bool start) {
   co_return all;
 }
 
-Task<Result<object::OrphanReport>> Process::check_orphans() {
+Task<Result<object::OrphanReport>> Process::check_orphans(bool deletes) {
   Part& first = *parts_.front();
-  co_return co_await first.worker().ask(first.worker().reactor(), &Part::check_orphans, &first);
+  co_return co_await first.worker().ask(first.worker().reactor(), &Part::check_orphans, &first, deletes);
 }
 
 Task<Result<object::LostReport>> Process::find_lost() {

@@ -81,6 +81,13 @@ Task<Result<OrphanReport>> Janitor::check_orphans(CallContext context) {
   co_return co_await sweep.check(options_.identity, options_.removed_nodes, base_.call(context));
 }
 
+Task<Result<OrphanReport>> Janitor::delete_orphans(CallContext context) {
+  CO_TRY(OrphanReport report, co_await check_orphans(context));
+  Sweep sweep(base_, metrics_);
+  CO_TRY(co_await sweep.delete_orphans(report, {.cancel = scope_.token()}));
+  co_return report;
+}
+
 Task<Result<LostReport>> Janitor::find_lost(CallContext context) {
   LostObjects lost(base_, base_.call(context));
   co_return co_await lost.find();

@@ -57,6 +57,8 @@ class Janitor {
   bool swept() const { return swept_; }
 
   Task<Result<OrphanReport>> check_orphans(CallContext context);
+  // Returns what it has found before.
+  Task<Result<OrphanReport>> delete_orphans(CallContext context);
   Task<Result<LostReport>> find_lost(CallContext context);
 
  private:

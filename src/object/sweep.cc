@@ -108,8 +108,6 @@ Task<Result<uint64_t>> Sweep::delete_unreferenced(const std::vector<engine::Chun
   for (const engine::ChunkId& chunk : chunks) {
     if (references.state(DataId::of_chunk(chunk)) != References::State::none) continue;
     if (base_.client.map().code_of(control::pool_of(chunk))) {
-      if (base_.stripes == nullptr)
-        co_return Error(Errc::unsupported, "this command can't delete orphaned fragments of an erasure-coded pool");
       // All of it, or a rebuild could bring the fragment back.
       if (!stripes.empty() && DataId::of_chunk(*stripes.begin()) != DataId::of_chunk(chunk)) stripes.clear();
       if (const engine::ChunkId stripe = control::fragment_of(chunk, 0); stripes.insert(stripe).second) {

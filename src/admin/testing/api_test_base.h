@@ -154,7 +154,7 @@ class FakeNode final : public NodeView {
     if (state != Errc::ok) co_return Error(state, "device d0 is fenced");
     co_return Result<void>();
   }
-  Task<Result<object::OrphanReport>> check_orphans() override {
+  Task<Result<object::OrphanReport>> check_orphans(bool /*deletes*/) override {
     object::OrphanReport report;
     report.chunks = 10;
     report.orphans = 1;

@@ -293,6 +293,14 @@ RunOutcome CodedScenario::run() {
     machine->stop(ClusterMachine::End::kill);
     start(*machine);
   }
+  if (world_.input.seed % 2 == 0) {
+    reach("nothing is broken, and orphans can't be deleted", seconds(60), [this]() -> Result<void> {
+      ClusterMachine& machine = intact_machine();
+      TRY(sim_.run(machine.loop(), &object::Janitor::delete_orphans, &machine.node().janitor(),
+                   object::CallContext{.deadline = sim_.now() + seconds(20)}));
+      return {};
+    });
+  }
   settle();
   reach("the positions of a set differ", seconds(90), [this] { return compare_positions(false); });
   reach("nothing is broken, and objects can't be deleted", seconds(10),
