@@ -140,6 +140,8 @@ Task<void> DataSink::delete_all(std::shared_ptr<State> state) {
     LOG(debug, "the data of an uncommitted write is left for the next sweep: {}",
         deleted ? "a write may still arrive" : deleted.error().to_string());
     state->session.leaked();
+    // Too few fragments can't be repaired, so health would report their corruption until that sweep.
+    if (data.striping && !state->core.background.token().cancelled()) (void)co_await queue_delete(state->core, data);
   }
   state->core.metrics.discarded.add();
 }

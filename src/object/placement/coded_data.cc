@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "erasure/stripes.h"
+#include "object/commit.h"
+#include "object/keys.h"
 
 namespace cairn::object {
 
@@ -29,6 +31,15 @@ Task<Result<void>> delete_stripes(const Base& base, DataRef data) {
     if (first_error) first_error = std::move(deleted);
   }
   co_return first_error;
+}
+
+Task<Result<void>> queue_delete(const Base& base, DataRef data) {
+  CO_TRY(stripes_of(base, data));
+  Commit commit;
+  commit.put(keys::garbage(base.wall.unix_ns(), data.id.lease()), GarbageRecord{.data = {data}}.encode());
+  CO_TRY(co_await commit.run(base.client, base.client.system_group(), mem::Purpose::internal,
+                             base.background_call().deadline));
+  co_return Result<void>();
 }
 
 }  // namespace cairn::object

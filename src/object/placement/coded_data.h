@@ -11,5 +11,7 @@ namespace cairn::object {
 Result<erasure::StripeRun> stripes_of(const Base& base, const DataRef& data);
 // Deletes all that it can. Errors: of the first stripe that keeps a fragment.
 Task<Result<void>> delete_stripes(const Base& base, DataRef data);
+// For stripes that nothing refers to: a reaper deletes them when their positions are back.
+Task<Result<void>> queue_delete(const Base& base, DataRef data);
 
 }  // namespace cairn::object
