@@ -47,9 +47,12 @@ StripeWriter::StripeWriter(Stripes& stripes, engine::ChunkId first, std::optiona
 
 Task<Result<void>> StripeWriter::reserve(CancelToken cancel) {
   ASSERT(reserved_bytes_ == 0);
-  // Fragments in flight free their memory by themselves.
-  const uint64_t bytes =
-      std::min(uint64_t{run_.code.parity + 1} * fragment_bytes_for(run_, expected_size_), stripes_.write_budget_bytes_);
+  // The parity, and the caller's block of data, which it holds while it waits for that. Fragments in flight free their
+  // memory by themselves.
+  const uint64_t left = std::min<uint64_t>(expected_size_.value_or(UINT64_MAX) - run_.size, mem::kMaxBlock);
+  const uint64_t block_bytes = *std::ranges::lower_bound(mem::kClassBytes, left);
+  const uint64_t bytes = std::min(uint64_t{run_.code.parity} * fragment_bytes_for(run_, expected_size_) + block_bytes,
+                                  stripes_.write_budget_bytes_);
   Deadline until(client_.loop(), deadline_, cancel);
   CO_TRY(co_await stripes_.write_budget_.take(bytes, until.token()));
   reserved_bytes_ = bytes;

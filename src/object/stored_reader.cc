@@ -12,6 +12,7 @@ namespace {
 
 // For positions that neither respond nor refuse.
 constexpr Duration kCodedReadTimeout = seconds(30);
+constexpr Duration kReaderIdleTime = milliseconds(500);
 
 }  // namespace
 
@@ -25,6 +26,8 @@ StoredReader::StoredReader(Core& core, Objects::Found found, ByteRange range, Ca
   ASSERT(end_ <= layout_.size());
   if (position_ == end_) return;
   start_fetch();
+  idle_since_ = core_.loop.now();
+  core_.loop.arm_in(idle_timer_, kReaderIdleTime);
   if (position_ == end_) return;  // a single read can't be caught half-way
   lease_ = std::make_shared<Lease>();
   // Not the group of the key's range, which may change while the reader reads.
@@ -34,7 +37,28 @@ StoredReader::StoredReader(Core& core, Objects::Found found, ByteRange range, Ca
 }
 
 StoredReader::~StoredReader() {
+  core_.loop.disarm(idle_timer_);
   if (lease_ != nullptr) lease_->cancel.cancel();
+}
+
+// A copy waits for its turn to write while the writers before it wait for memory, so it must not keep any from them.
+void StoredReader::check_idle(void* self) {
+  StoredReader& reader = *static_cast<StoredReader*>(self);
+  Loop& loop = reader.core_.loop;
+  loop.arm_in(reader.idle_timer_, kReaderIdleTime);
+  const Fetch* const ahead = reader.ahead_.get();
+  if (ahead == nullptr || !ahead->done.is_set() || !ahead->result) return;
+  if (loop.now() - reader.idle_since_ < kReaderIdleTime || !reader.core_.pool.has_waiters()) return;
+  reader.position_ -= ahead->result->size();
+  reader.ahead_.reset();
+}
+
+Task<Result<void>> StoredReader::await_fetch() {
+  if (ahead_ == nullptr) start_fetch();
+  idle_since_ = Time::never();
+  const Result<void> waited = co_await ahead_->done.wait(context_.cancel);
+  idle_since_ = core_.loop.now();
+  co_return waited;
 }
 
 void StoredReader::start_fetch() {
@@ -91,15 +115,15 @@ Task<void> StoredReader::keep_lease(Core* core, std::shared_ptr<Lease> lease, Ti
 }
 
 Task<Result<void>> StoredReader::begin() {
-  if (ahead_ == nullptr) co_return Result<void>{};
-  CO_TRY(co_await ahead_->done.wait(context_.cancel));
+  if (ahead_ == nullptr && position_ == end_) co_return Result<void>{};
+  CO_TRY(co_await await_fetch());
   if (!ahead_->result) co_return ahead_->result.error();
   co_return Result<void>{};
 }
 
 Task<Result<mem::BufChain>> StoredReader::next() {
-  if (ahead_ == nullptr) co_return mem::BufChain();
-  CO_TRY(co_await ahead_->done.wait(context_.cancel));
+  if (ahead_ == nullptr && position_ == end_) co_return mem::BufChain();
+  CO_TRY(co_await await_fetch());
   if (ahead_->result.code() == Errc::not_found) {
     co_return Error(Errc::unavailable, "the object was deleted while it was being read, or its data is lost");
   }

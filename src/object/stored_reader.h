@@ -60,7 +60,10 @@ class StoredReader final : public Reader {
   static Task<void> fetch_coded(Core* core, std::shared_ptr<Fetch> fetch, erasure::Stripe stripe, engine::Extent range,
                                 Time deadline);
   static Task<void> keep_lease(Core* core, std::shared_ptr<Lease> lease, Time from);
+  static void check_idle(void* self);
   void start_fetch();
+  // Fetches again what check_idle() has dropped.
+  Task<Result<void>> await_fetch();
 
   Core& core_;
   CallContext context_;
@@ -70,6 +73,8 @@ class StoredReader final : public Reader {
   uint64_t end_;
   std::shared_ptr<Fetch> ahead_;
   std::shared_ptr<Lease> lease_;
+  Time idle_since_ = Time::never();  // never: the caller waits for a piece
+  Timer idle_timer_{&check_idle, this};
 };
 
 }  // namespace cairn::object

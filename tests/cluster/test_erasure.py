@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A 4+2 pool on six disks, on six nodes and on three, whose parts are destroyed under load."""
 
+import concurrent.futures
 import os
 import pathlib
 import random
@@ -8,7 +9,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import coded, suite  # noqa: E402
+from cairntest import coded, payload, suite  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 
 
@@ -86,6 +87,49 @@ class SixDisks(unittest.TestCase):
         coded.settle(node)
         self.assertEqual(coded.tolerance(node, "ec"), 2)
         objects.check(node.s3())
+
+    def test_more_copies_than_fit_into_memory_all_end(self):
+        node = self.enterContext(coded.Disks(6, 512, {"memory.arena": "32MiB"}))
+        objects = make_pool(node)
+        source = f"size-{4 * coded.MIB + 1}"
+
+        def copy(number):
+            reply = node.s3(timeout=60).ok("PUT", "data", f"copy-{number}",
+                                           headers={"x-amz-copy-source": f"/data/{source}"})
+            return reply.xml.findtext("ETag")
+
+        with concurrent.futures.ThreadPoolExecutor(64) as threads:
+            self.assertEqual(set(threads.map(copy, range(64))), {node.s3().head("data", source).headers["etag"]})
+        self.assertEqual(node.s3().get("data", "copy-63").body, payload.make(source, objects.sizes[source]))
+
+    def test_ten_times_the_objects_stay_within_the_memory_budget(self):
+        """The smallest coded objects have the most fragments for each byte. The budget is that of limits.md."""
+        budgets = {"memory.arena": 64, "store.cache": 16, "engine.map": 8}
+        settings = {name: f"{size}MiB" for name, size in budgets.items()} | {"store.write_buffer": "16MiB"}
+        budget = (sum(budgets.values()) + 32) * coded.MIB
+        node = self.enterContext(coded.Disks(6, 1024, settings))
+        objects = make_pool(node)
+        resident = {}
+
+        def put(number):
+            node.s3().put("data", f"many-{number}", payload.make(f"many-{number}", 256 * coded.KIB))
+            objects.sizes[f"many-{number}"] = 256 * coded.KIB
+
+        for first, count in ((0, 1000), (1000, 10_000)):
+            with concurrent.futures.ThreadPoolExecutor(4) as threads:
+                list(threads.map(put, range(first, count)))
+            resident[f"{count} objects"] = node.heap_and_arena()
+        lost = node.disks[:2]
+        node.kill()
+        for disk in lost:
+            node.destroy(disk)
+        node.start().replace(*lost)
+        coded.settle(node)
+        resident["after a rebuild"] = node.heap_and_arena()
+        print({when: f"{size / coded.MIB:.0f} MiB" for when, size in resident.items()}, file=sys.stderr)
+        self.assertLess(max(resident.values()), budget)
+        for key in random.sample(sorted(objects.sizes), 200):
+            self.assertTrue(objects.read(node.s3(), key), objects.last_failure)
 
 
 class Nodes(unittest.TestCase):

@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 
 #include <span>
+#include <utility>
 
 #include "reactor/deadline.h"
 
@@ -14,6 +15,8 @@ constexpr size_t kAesBlock = 16;
 constexpr size_t kWrapOverhead = 8;
 // Whoever waits here holds buffers that others may be waiting for.
 constexpr Duration kCipherMemoryTimeout = seconds(10);
+// One larger block could take four times the bytes, and may not be free while memory is fragmented.
+constexpr size_t kCipherBlockBytes = mem::kClassBytes[3];
 
 const unsigned char* as_openssl(const void* bytes) { return static_cast<const unsigned char*>(bytes); }
 
@@ -82,15 +85,19 @@ Task<Result<mem::BufChain>> Cipher::apply(mem::Pool& pool, DataId data, uint64_t
   mem::BufChain out;
   seek(data, offset);
   for (const mem::Buf& from : bytes.slices()) {
-    Result<mem::Buf> to = from.unique() && pool.owns(from) ? Result<mem::Buf>(from) : pool.try_alloc(from.size());
-    if (!to) {
+    mem::BufChain to = from.unique() && pool.owns(from)
+                           ? mem::BufChain(from)
+                           : pool.try_alloc_blocks(from.size(), kCipherBlockBytes, mem::Purpose::client);
+    if (to.empty()) {
       Deadline timeout(pool.loop(), pool.loop().now() + kCipherMemoryTimeout, cancel);
-      to = co_await pool.alloc(from.size(), mem::Purpose::client, timeout.token());
+      auto memory = co_await pool.alloc_blocks(from.size(), kCipherBlockBytes, mem::Purpose::client, timeout.token());
+      if (memory.code() == Errc::timed_out)
+        co_return Error(Errc::busy, "not enough buffer memory for encryption: try again");
+      CO_TRY(to, std::move(memory));
     }
-    if (to.code() == Errc::timed_out) co_return Error(Errc::busy, "not enough buffer memory for encryption: try again");
-    if (!to) co_return to.error();
-    update(from.data(), to->writable(), from.size());
-    out.append(*std::move(to));
+    const std::byte* next = from.data();
+    for (mem::Buf block : to.slices()) update(std::exchange(next, next + block.size()), block.writable(), block.size());
+    out.append(std::move(to));
   }
   co_return out;
 }

@@ -56,6 +56,11 @@ class Disks(Member):
             self.answer("device", "remove", disk)
             self.disks.remove(disk)
 
+    def heap_and_arena(self) -> int:
+        """Resident bytes, without the code of the program and its libraries."""
+        with open(f"/proc/{self.process.pid}/status") as status:
+            return sum(int(line.split()[1]) * KIB for line in status if line.startswith(("RssAnon", "RssShmem")))
+
     def close(self) -> None:
         if self.alive():
             self.kill()
