@@ -1,5 +1,6 @@
 #include "cluster/local_controller.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -14,6 +15,8 @@ namespace {
 
 constexpr Duration kIdleLocalRound = seconds(1);
 constexpr Duration kBusyLocalRound = milliseconds(100);
+// Most steps of a plan take a few journal writes, so the rounds after a change of the map are shorter.
+constexpr Duration kFirstLocalRound = milliseconds(5);
 
 }  // namespace
 
@@ -21,12 +24,16 @@ LocalController::LocalController(Context context)
     : context_(std::move(context)), wanted_(context_.reactor), turn_(context_.reactor, 1), scope_(context_.reactor) {}
 
 Task<void> LocalController::run() {
+  uint64_t epoch = 0;
+  Duration pause = kFirstLocalRound;
   while (!scope_.token().cancelled() && !context_.local.map().is_cluster()) {
     wanted_.reset();
     Time next = Time::never();
     if (context_.local.map().redundant_groups() > 0) {
       const bool busy = co_await steer();
-      next = context_.reactor.now() + (busy ? kBusyLocalRound : kIdleLocalRound);
+      const bool changed = std::exchange(epoch, context_.local.map().epoch) != context_.local.map().epoch;
+      pause = changed ? kFirstLocalRound : std::min(pause + kFirstLocalRound, kBusyLocalRound);
+      next = context_.reactor.now() + (busy ? pause : kIdleLocalRound);
     }
     Deadline until(context_.reactor, next, scope_.token());
     (void)co_await wanted_.wait(until.token());

@@ -111,6 +111,7 @@ Task<Result<void>> Member::change(MapChange change) {
   if (!local_.map().is_cluster()) {
     Result<void> applied;
     CO_TRY(co_await context_.founder.change_alone([&](control::ClusterMap& map) { applied = change(map); }));
+    local_controller_.wake();
     co_return applied;
   }
   for (const Time until = context_.reactor.now() + kEtcdGraceTime;;) {
@@ -129,7 +130,6 @@ Task<Result<void>> Member::reconfigure(std::function<Result<MapChange>(const Sur
   CO_TRY(const MapChange prepared, prepare(before));
   if (before.map.is_cluster()) CO_TRY(require_cluster());
   CO_TRY(co_await change(prepared));
-  local_controller_.wake();
   // The next command may go to another node.
   const uint64_t epoch = local_.map().epoch;
   for (const Time until = context_.reactor.now() + kSpreadTime; context_.reactor.now() < until;) {

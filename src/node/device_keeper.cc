@@ -107,7 +107,9 @@ Result<OwnDevice*> DeviceKeeper::find(Id128 device) const {
 }
 
 Task<Result<void>> DeviceKeeper::change_map(std::function<void(control::ClusterMap&)> change) {
-  if (!map().is_cluster()) co_return co_await mover_.change_map(std::move(change), scope_.token());
+  // A planner must hear of the change at once.
+  const bool has_planner = map().is_cluster() || (map().redundant_groups() > 0 && shared_change_);
+  if (!has_planner) co_return co_await mover_.change_map(std::move(change), scope_.token());
   co_return co_await shared_change_([&change](control::ClusterMap& next) {
     change(next);
     return Result<void>();

@@ -252,7 +252,7 @@ Task<Result<void>> DeviceKeeper::give_up_replicas(Id128 device, std::string path
                                   "run this again",
                                   replicas_on(device), path));
     }
-    CO_TRY(co_await reactor().sleep(milliseconds(100), scope_.token()));
+    CO_TRY(co_await reactor().sleep(milliseconds(10), scope_.token()));
   }
   co_return Result<void>{};
 }

@@ -5,18 +5,17 @@
 #include <utility>
 
 #include "base/log.h"
+#include "reactor/deadline.h"
 
 namespace cairn::replica {
 namespace {
 
 constexpr size_t kAtOnce = 2;
+// The groups of a new disk hear from their leaders one after the other, and the most urgent one isn't always the first.
+// So a copy waits only for those that are as urgent, up to this total.
+constexpr size_t kMostAtOnce = 2 * kAtOnce;
 constexpr Duration kPoll = milliseconds(20);
 constexpr Duration kShortestPause = milliseconds(50);  // after a copy that was cut short
-// The groups of a new disk hear from their leaders one after the other, and the most urgent one isn't always the first.
-// So copies begin when no other group has come for a while and all know how urgent they are. A group that nobody leads
-// doesn't keep the others waiting for ever.
-constexpr Duration kGather = milliseconds(500);
-constexpr Duration kGatherAtMost = seconds(3);
 
 }  // namespace
 
@@ -33,8 +32,6 @@ CatchUps::Attempt* CatchUps::attempt_of(const Group* group) const {
 void CatchUps::begin(Group& group) {
   if (attempt_of(&group) != nullptr) return;
   const auto& attempt = attempts_.emplace(group.id(), std::make_unique<Attempt>())->second;
-  last_begun_ = loop_.now();
-  if (attempts_.size() == 1) first_begun_ = last_begun_;
   attempt->group = &group;
   scope_.spawn(&CatchUps::run, this, attempt.get());
 }
@@ -73,16 +70,15 @@ CopyStatus CatchUps::status() const {
   return status;
 }
 
-size_t CatchUps::count(Attempt::State state) const {
-  return static_cast<size_t>(std::ranges::count_if(attempts_, [state](const auto& item) {
-    return item.second->state == state && !item.second->stopping.cancelled();
-  }));
-}
-
-bool CatchUps::knows_all() const {
-  const Time now = loop_.now();
-  if (now >= first_begun_ + kGatherAtMost) return true;
-  return now >= last_begun_ + kGather && count(Attempt::State::prepares) == 0;
+bool CatchUps::has_room_for(const Attempt& attempt) const {
+  size_t copying = 0;
+  size_t as_urgent = 0;
+  for (const auto& [group, other] : attempts_) {
+    if (other->state != Attempt::State::copies || other->stopping.cancelled()) continue;
+    ++copying;
+    as_urgent += other->group->raft()->raft().whole_members() <= attempt.group->raft()->raft().whole_members() ? 1 : 0;
+  }
+  return copying < kMostAtOnce && as_urgent < kAtOnce;
 }
 
 bool CatchUps::is_next(const Attempt& attempt) const {
@@ -94,12 +90,14 @@ bool CatchUps::is_next(const Attempt& attempt) const {
   });
 }
 
-// By looking now and then: how urgent it is changes with what the leaders say.
+// Also by looking now and then: how urgent it is changes with what the leaders say.
 Task<Result<void>> CatchUps::wait_for_turn(Attempt* attempt) {
   attempt->state = Attempt::State::waits;
   Result<void> result;
-  while (result && (count(Attempt::State::copies) >= kAtOnce || !knows_all() || !is_next(*attempt))) {
-    result = co_await loop_.sleep(kPoll, attempt->stopping);
+  while (result && (!has_room_for(*attempt) || !is_next(*attempt))) {
+    Deadline next_look(loop_, loop_.now() + kPoll, attempt->stopping);
+    (void)co_await changed_.wait(next_look.token());
+    if (attempt->stopping.cancelled()) result = Error(attempt->stopping.reason());
   }
   attempt->state = Attempt::State::copies;
   if (result && status().done_bytes == 0) began_ = loop_.now();

@@ -61,8 +61,7 @@ class CatchUps {
   Task<void> run(Attempt* attempt);
   Task<Result<void>> copy(Attempt* attempt);
   Task<Result<void>> wait_for_turn(Attempt* attempt);
-  size_t count(Attempt::State state) const;
-  bool knows_all() const;
+  bool has_room_for(const Attempt& attempt) const;
   bool is_next(const Attempt& attempt) const;
   static void cancel(Attempt& attempt);
 
@@ -73,8 +72,6 @@ class CatchUps {
   // A replica that hangs on its device must not hold up the one that replaces it.
   std::multimap<engine::GroupId, std::unique_ptr<Attempt>> attempts_;
   // Since there was nothing to copy.
-  Time first_begun_{};
-  Time last_begun_{};
   uint64_t copied_bytes_ = 0;  // of groups that are ready
   Time began_{};               // to copy; zero: not yet
   Event changed_;              // set and reset

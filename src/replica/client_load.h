@@ -19,7 +19,7 @@ class ClientLoad {
 
  private:
   static constexpr uint64_t kRequestsPerSample = 10;
-  static constexpr Duration kHoldTime = seconds(2);
+  static constexpr Duration kHoldTime = milliseconds(250);
 
   uint64_t requests_ = 0;
   Time busy_until_{};

@@ -47,7 +47,7 @@ class CopyRate {
   }
 
  private:
-  static constexpr Duration kYieldTime = seconds(1);
+  static constexpr Duration kYieldTime = milliseconds(150);
   static constexpr int64_t kGapPerLatency = 16;
   // 32 MiB/s: clients that saturate a node must not starve its rebuild.
   static constexpr Duration kLongestGap = microseconds(3900);

@@ -247,6 +247,7 @@ Task<void> GroupHost::settle() {
   }
   settling_ = false;
   settled_.set();
+  loop_.disarm(ticker_);  // Leaders and new replicas follow the map now, and not at the next tick.
   keep_ticking();
 }
 
