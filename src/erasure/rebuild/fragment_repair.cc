@@ -17,6 +17,11 @@ constexpr size_t kMostRememberedDeletes = 1 << 17;
 constexpr uint64_t kKeptFreeDivisor = 32;
 constexpr engine::Extent kWholeFragment{0, kFragmentBytes};
 
+bool has_room_for_rebuild(const replica::Group& group) {
+  const engine::SpaceUsage usage = group.status().usage;
+  return usage.free_bytes + usage.freeing_bytes >= usage.reserve_bytes + usage.total_bytes / kKeptFreeDivisor;
+}
+
 }  // namespace
 
 Task<Result<void>> store_fragment(replica::Group* group, engine::ChunkId fragment, mem::BufChain bytes,
@@ -40,9 +45,9 @@ Result<replica::Group*> FragmentRepair::owner_here(const engine::ChunkId& fragme
   return Error(Errc::stale_epoch, "the fragment's position is not open here");
 }
 
-uint64_t FragmentRepair::budget_for(const engine::ChunkId& fragment) const {
+uint64_t FragmentRepair::budget_for(const engine::ChunkId& fragment, size_t computed) const {
   return std::min(budget_bytes_,
-                  uint64_t{host_.map().code_of(control::pool_of(fragment)).data + 1} * stripes_.fragment_bytes());
+                  (host_.map().code_of(control::pool_of(fragment)).data + computed) * stripes_.fragment_bytes());
 }
 
 void FragmentRepair::note_delete(const engine::ChunkId& fragment) {
@@ -81,15 +86,46 @@ Task<Result<mem::BufChain>> FragmentRepair::copy(engine::ChunkId fragment, Cance
 }
 
 // As long as the stripe's parity, since only the object's record knows better.
-Task<Result<mem::BufChain>> FragmentRepair::compute(engine::ChunkId fragment, CancelToken cancel) {
-  const uint32_t position = control::position_of(fragment);
-  const control::ErasureCode code = host_.map().code_of(control::pool_of(fragment));
-  CO_TRY(const Gathered sources, co_await gather(&client_, control::fragment_of(fragment, 0), kWholeFragment,
-                                                 position_bit(position), 0, Use::rebuild, {.cancel = cancel}));
-  if (sources.longest() == 0) co_return mem::BufChain();
-  CO_TRY(auto decoded, co_await decode(&client_.pool(), code, &sources, std::vector(1, position), sources.longest(),
-                                       mem::Purpose::request, cancel));
-  co_return std::move(decoded.front());
+Task<Result<std::vector<mem::BufChain>>> FragmentRepair::compute(std::vector<engine::ChunkId> fragments,
+                                                                 CancelToken cancel) {
+  const control::ErasureCode code = host_.map().code_of(control::pool_of(fragments.front()));
+  std::vector<uint32_t> targets(fragments.size());
+  std::ranges::transform(fragments, targets.begin(), &control::position_of);
+  Positions excluded = 0;
+  for (const uint32_t position : targets) excluded |= position_bit(position);
+  CO_TRY(const Gathered sources, co_await gather(&client_, control::fragment_of(fragments.front(), 0), kWholeFragment,
+                                                 excluded, 0, Use::rebuild, {.cancel = cancel}));
+  if (sources.longest() == 0) co_return std::vector<mem::BufChain>(fragments.size());
+  co_return co_await decode(&client_.pool(), code, &sources, std::move(targets), sources.longest(),
+                            mem::Purpose::request, cancel);
+}
+
+std::vector<engine::ChunkId> FragmentRepair::with_companions(const engine::ChunkId& fragment) const {
+  const control::ClusterMap& map = host_.map();
+  const control::ErasureCode code = map.code_of(control::pool_of(fragment));
+  std::vector<engine::ChunkId> fragments{fragment};
+  for (uint32_t position = 0; position < code.width() && fragments.size() < code.parity; ++position) {
+    const engine::ChunkId other = control::fragment_of(fragment, position);
+    const engine::GroupId id = map.group_of_chunk(other);
+    if (other == fragment || !map.groups[id.value].rebuilding || source_of(map, id)) continue;
+    if (budget_for(fragment, fragments.size() + 1) == budget_bytes_) break;
+    const Result<replica::Group*> group = owner_here(other);
+    const bool can_store = group && (*group)->status().health && has_room_for_rebuild(**group) &&
+                           !host_.fitness().stalled_devices.contains(owner_of(map, id).place.device);
+    if (can_store && !(*group)->chunk_stat(other)) fragments.push_back(other);
+  }
+  return fragments;
+}
+
+Task<Result<void>> FragmentRepair::store(engine::ChunkId fragment, mem::BufChain bytes, CancelToken cancel) {
+  const uint64_t size = bytes.size();
+  CO_TRY(replica::Group * group, owner_here(fragment));
+  if (group->chunk_stat(fragment) || deleted_.contains(fragment)) co_return Result<void>();
+  CO_TRY(co_await store_fragment(group, fragment, std::move(bytes), cancel));
+  repaired_bytes_.add(size);
+  if (!deleted_.contains(fragment)) co_return Result<void>();
+  CO_TRY(group, owner_here(fragment));
+  co_return co_await group->chunk_delete(fragment, cancel);
 }
 
 Task<Result<void>> FragmentRepair::pay(uint64_t read_bytes, uint64_t written_bytes, CancelToken cancel) {
@@ -101,37 +137,40 @@ Task<Result<void>> FragmentRepair::pay(uint64_t read_bytes, uint64_t written_byt
 }
 
 Task<Result<void>> FragmentRepair::repair(engine::ChunkId fragment, Pace pace, CancelToken cancel) {
-  const uint64_t budget = budget_for(fragment);
+  const std::vector<engine::ChunkId> fragments =
+      pace == Pace::as_rebuild ? with_companions(fragment) : std::vector{fragment};
+  const uint64_t budget = budget_for(fragment, fragments.size());
   CO_TRY(co_await budget_.take(budget, cancel));
   std::optional<Turn> turn(std::in_place, budget_, budget);
-  CO_TRY(replica::Group * group, owner_here(fragment));
+  CO_TRY(const replica::Group* group, owner_here(fragment));
   if (group->chunk_stat(fragment) || deleted_.contains(fragment)) co_return Result<void>();
-  const engine::SpaceUsage usage = group->status().usage;
-  if (pace == Pace::as_rebuild && host_.map().find_group(group->id())->rebuilding &&
-      usage.free_bytes + usage.freeing_bytes < usage.reserve_bytes + usage.total_bytes / kKeptFreeDivisor) {
+  if (pace == Pace::as_rebuild && host_.map().find_group(group->id())->rebuilding && !has_room_for_rebuild(*group))
     co_return Error(Errc::no_space, "the position's new device is nearly full; add a device, or delete data");
+  Result<mem::BufChain> copied = co_await copy(fragment, cancel);
+  const Errc of_source = copied.code();
+  Result<std::vector<mem::BufChain>> bytes = std::vector<mem::BufChain>();
+  if (copied) {
+    bytes->push_back(*std::move(copied));
+  } else {
+    bytes = co_await compute(fragments, cancel);
   }
-  Result<mem::BufChain> bytes = co_await copy(fragment, cancel);
-  const Errc of_source = bytes.code();
-  if (!bytes) bytes = co_await compute(fragment, cancel);
   // With the source's fragment the stripe may have enough.
   if (bytes.code() == Errc::not_found && of_source != Errc::not_found && of_source != Errc::corrupt &&
       co_await may_still_exist(fragment, cancel)) {
     co_return Error(Errc::unavailable, "only the source of the rebuild may have a fragment, and it does not respond");
   }
   if (!bytes) co_return std::move(bytes).error();
-  const uint64_t size = bytes->size();
-  CO_TRY(group, owner_here(fragment));
-  CO_TRY(co_await store_fragment(group, fragment, *std::move(bytes), cancel));
+  const uint64_t size = bytes->front().size();
+  const uint64_t written_bytes = size * bytes->size();
+  // A companion that fails here is left to the rebuild of its own position.
+  const FragmentClient::Results stored =
+      co_await client_.for_each(position_bit(static_cast<uint32_t>(bytes->size())) - 1,
+                                [&](uint32_t i) { return store(fragments[i], std::move((*bytes)[i]), cancel); });
+  CO_TRY(stored.front());
   turn.reset();
-  repaired_bytes_.add(size);
-  if (deleted_.contains(fragment)) {
-    CO_TRY(group, owner_here(fragment));
-    CO_TRY(co_await group->chunk_delete(fragment, cancel));
-  }
   if (pace == Pace::at_once) co_return Result<void>();
   co_return co_await pay(of_source == Errc::ok ? size : size * host_.map().code_of(control::pool_of(fragment)).data,
-                         size, cancel);
+                         written_bytes, cancel);
 }
 
 Task<Result<bool>> FragmentRepair::verify(engine::ChunkId fragment, CancelToken cancel) {
@@ -141,12 +180,12 @@ Task<Result<bool>> FragmentRepair::verify(engine::ChunkId fragment, CancelToken 
     const uint64_t budget = budget_for(fragment);
     CO_TRY(co_await budget_.take(budget, cancel));
     const Turn turn(budget_, budget);
-    CO_TRY(const mem::BufChain computed, co_await compute(fragment, cancel));
+    CO_TRY(const auto computed, co_await compute(std::vector(1, fragment), cancel));
     CO_TRY(replica::Group * group, owner_here(fragment));
     CO_TRY(const mem::BufChain stored,
            co_await group->chunk_read(fragment, 0, kFragmentBytes, cancel, mem::Purpose::request));
     size = stored.size();
-    is_same = !mem::first_difference(computed, stored);
+    is_same = !mem::first_difference(computed.front(), stored);
   }
   const uint64_t read_bytes = size * host_.map().code_of(control::pool_of(fragment)).data;
   CO_TRY(co_await pay(read_bytes, read_bytes, cancel));

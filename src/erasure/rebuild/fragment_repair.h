@@ -5,6 +5,7 @@
 #include <deque>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "base/metrics.h"
 #include "erasure/stripes.h"
@@ -38,9 +39,13 @@ class FragmentRepair {
   Result<replica::Group*> owner_here(const engine::ChunkId& fragment) const;
   Task<bool> may_still_exist(engine::ChunkId fragment, CancelToken cancel);
   Task<Result<mem::BufChain>> copy(engine::ChunkId fragment, CancelToken cancel);
-  Task<Result<mem::BufChain>> compute(engine::ChunkId fragment, CancelToken cancel);
+  // Of one stripe, from one reading.
+  Task<Result<std::vector<mem::BufChain>>> compute(std::vector<engine::ChunkId> fragments, CancelToken cancel);
+  // The fragment, and the others of its stripe that rebuilds on this reactor would have to decode too.
+  std::vector<engine::ChunkId> with_companions(const engine::ChunkId& fragment) const;
+  Task<Result<void>> store(engine::ChunkId fragment, mem::BufChain bytes, CancelToken cancel);
   Task<Result<void>> pay(uint64_t read_bytes, uint64_t written_bytes, CancelToken cancel);
-  uint64_t budget_for(const engine::ChunkId& fragment) const;
+  uint64_t budget_for(const engine::ChunkId& fragment, size_t computed = 1) const;
 
   replica::GroupHost& host_;
   Stripes& stripes_;

@@ -14,6 +14,8 @@ namespace cairn::erasure {
 namespace {
 
 constexpr Duration kRebuilderPoll = milliseconds(500);
+// The groups of a new map open a moment after it has arrived.
+constexpr Duration kFirstRebuilderPoll = milliseconds(5);
 constexpr Duration kFirstRetryPause = milliseconds(250);
 constexpr Duration kLongestRetryPause = seconds(8);
 constexpr Duration kTellTimeout = seconds(1);
@@ -58,16 +60,19 @@ Rebuilder::Rebuilder(replica::GroupHost& host, FragmentClient& client, FragmentR
 
 Task<void> Rebuilder::run() {
   Loop& loop = client_.loop();
-  while (!scope_.token().cancelled()) {
+  uint64_t epoch = 0;
+  for (Duration poll; !scope_.token().cancelled();) {
     wanted_.reset();
+    const bool is_new_map = std::exchange(epoch, host_.map().epoch) != host_.map().epoch;
+    if (is_new_map) poll = kFirstRebuilderPoll;
     const bool has_coded_pools =
         std::ranges::any_of(host_.map().pools, [](const auto& pool) { return static_cast<bool>(pool.code); });
     if (has_coded_pools) {
       follow_groups();
       start_work();
     }
-    Deadline next(loop, has_coded_pools ? loop.now() + kRebuilderPoll : Time::never(), scope_.token());
-    (void)co_await wanted_.wait(next.token());
+    Deadline next(loop, has_coded_pools ? loop.now() + poll : Time::never(), scope_.token());
+    if (!co_await wanted_.wait(next.token())) poll = std::min(poll * 2, kRebuilderPoll);
     co_await loop.yield();  // work that ends at once has set the event again
   }
 }
@@ -233,6 +238,15 @@ Task<void> Rebuilder::compare(Position* position, MissingStripes* left) {
 
 Task<void> Rebuilder::repair_all(Position* position, std::vector<engine::ChunkId> stripes, bool certain,
                                  MissingStripes* left) {
+  // A repair also serves the other rebuilding positions of its reactor. From opposite ends, two of them don't decode
+  // the same stripes at the same time.
+  const control::ClusterMap& map = host_.map();
+  const auto rebuilds_before = [&](engine::GroupId other) {
+    return map.groups[other.value].rebuilding &&
+           map.groups[other.value].position < map.groups[position->group.value].position;
+  };
+  if (std::ranges::count_if(control::set_of(map, position->group), rebuilds_before) % 2 == 1)
+    std::ranges::reverse(stripes);
   Batch batch{.position = *position, .stripes = std::move(stripes), .certain = certain, .left = *left};
   Scope repairs(client_.loop());
   for (size_t i = 0; i < std::min(kRepairsAtOnce, batch.stripes.size()); ++i)
