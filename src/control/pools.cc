@@ -14,8 +14,6 @@ namespace {
 
 Error invalid_map(std::string_view what) { return {Errc::invalid_argument, fmt::format("cluster map: {}", what)}; }
 
-uint32_t groups_per_range(const PoolEntry& pool) { return std::max(pool.code.width(), 1U); }
-
 bool covers_all_hashes(const ClusterMap& map, PoolId pool) {
   const std::vector<engine::GroupId>& groups = map.pools[pool.value].groups;
   const uint32_t width = groups_per_range(map.pools[pool.value]);
@@ -126,7 +124,7 @@ std::optional<PoolId> pool_of_storage_class(const ClusterMap& map, std::string_v
   return std::nullopt;
 }
 
-std::string name_of(ErasureCode code) { return fmt::format("{}+{}", code.data, code.parity); }
+uint32_t groups_per_range(const PoolEntry& pool) { return std::max(pool.code.width(), 1U); }
 
 Id128 new_keyed_id(const ClusterMap& map, PoolId pool, Id128 random) {
   if (map.pools.empty()) return random;

@@ -32,8 +32,8 @@ engine::GroupId split_group(ClusterMap& map, engine::GroupId parent);
 std::optional<PoolId> find_pool(const ClusterMap& map, std::string_view name);
 std::string_view name_of(const ClusterMap& map, PoolId pool);
 std::optional<PoolId> pool_of_storage_class(const ClusterMap& map, std::string_view storage_class);
-// "4+2".
-std::string name_of(ErasureCode code);
+// One, or the positions of a set.
+uint32_t groups_per_range(const PoolEntry& pool);
 
 // An id for a new bucket or file system, with its keys in a group of the pool that `random` chooses.
 Id128 new_keyed_id(const ClusterMap& map, PoolId pool, Id128 random);

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/units.h"
+#include "control/pools.h"
 #include "control/sets.h"
 
 namespace cairn::control {
@@ -53,7 +54,7 @@ std::vector<PoolLimits> limits_of_pools(const ClusterMap& map, const SplitLoad& 
       smallest = std::min(smallest, shard.total_bytes);
     }
     if (shards == 0 || map.pools[number].removed) continue;
-    const uint64_t width = std::max(map.pools[number].code.width(), 1U);
+    const uint64_t width = groups_per_range(map.pools[number]);
     const uint64_t replicas = width * map.replicas_of(PoolId(static_cast<uint8_t>(number)));
     const uint64_t for_shards = kReplicasPerShard * shards / replicas;
     const uint64_t for_nodes = nodes.size() > replicas ? kGroupsPerNode * nodes.size() / width : 0;
