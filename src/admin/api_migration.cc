@@ -116,14 +116,16 @@ JsonTask migrate_minio_user(const ObjectCall& call) {
     co_return step.skip(valid.error().message());
   if (const auto valid = check_minio_credentials(key); !valid) co_return step.skip(valid.error().message());
   const auto policy = migration::user_policy_of_minio(policies, former_name, step.findings);
-  if (!policy) co_return step.skip(policy.error().message());
-  wanted.policy = *policy;
+  wanted.policy = policy.value_or("");
   if (!former_name.empty()) step.findings.note(fmt::format("it is called '{}' here, with the same key", wanted.name));
-  if (wanted.policy.empty()) step.findings.note("no policy allows it anything");
+  if (policy && policy->empty()) step.findings.note("no policy allows it anything");
 
   CO_TRY(const object::UserPtr old, co_await user_if_any(call, wanted.name));
   CO_TRY(const auto old_key, co_await key_if_any(call, key.access_key));
   if (old_key && old_key->user != wanted.name) co_return step.skip(taken_by(*old_key));
+  if (!policy && !(old && old_key)) co_return step.skip(policy.error().message());
+  // Its earlier rights may have been taken away in MinIO.
+  if (!policy) step.findings = {.omissions = {policy.error().message() + ", so it loses all its rights"}, .notes = {}};
   if (old && !old_key) {
     CO_TRY(const bool is_same, co_await awaits_its_key(call, old));
     if (!is_same) co_return step.skip(fmt::format("Cairn already has a user '{}', with other keys", wanted.name));
@@ -167,7 +169,12 @@ JsonTask migrate_minio_key(const ObjectCall& call) {
   }
   const auto policy =
       migration::key_policy_of_minio(minio_policy, expires, key.user == parent ? "" : parent, step.findings);
-  if (!policy) co_return step.skip(policy.error().message());
+  if (!policy && !old) co_return step.skip(policy.error().message());
+  if (!policy) {
+    step.findings = {.omissions = {policy.error().message() + ", so its earlier key is removed"}, .notes = {}};
+    if (!step.dry_run) CO_TRY(co_await call.store().remove_access_key(key.access_key, call.within()));
+    co_return step.outcome("remove");
+  }
   key.policy = *policy;
   if (parent_is_root && minio_policy.empty())
     step.findings.note("as a key of the administrator, it has access to every bucket");

@@ -149,6 +149,10 @@ std::vector<std::string> adopt_settings(BucketConfig& config, const BucketConfig
     adopt("object lock", config.object_lock, true, itself);
     adopt("default retention", config.default_retention, wanted.default_retention, &s3::render_lock_configuration);
   }
+  if (!config.public_access_block) {
+    changed.emplace_back("public access block");
+    config.public_access_block = wanted.public_access_block;
+  }
   adopt("policy", config.policy, wanted.policy, itself);
   adopt("encryption", config.encryption, wanted.encryption,
         [](const object::EncryptionChoice& choice) { return std::pair(choice.mode, choice.key); });

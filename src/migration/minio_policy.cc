@@ -50,6 +50,24 @@ std::optional<std::string> buckets_matched_by(const std::string& path, bool wide
   return has_key || slash == 0 ? std::nullopt : std::optional(path.substr(0, slash));
 }
 
+// MinIO gives these an empty value when the request lacks the header.
+bool is_never_missing(std::string_view key) {
+  const std::string name = access::ascii_lower(key);
+  return name == "aws:referer" || name == "aws:useragent";
+}
+
+// AWS's operator for what `test` means in MinIO. There a negation applies after the quantifier, and no comparison holds
+// for a missing number or date.
+std::string operator_of_minio(const std::string& test, std::string_view key) {
+  const size_t colon = test.find(':');
+  const std::string bare = test.substr(colon + 1);
+  if (is_never_missing(key)) return bare;
+  if (test == "NumericNotEquals" || test == "DateNotEquals") return "ForAnyValue:" + test;
+  if (test.starts_with("ForAllValues:StringNot")) return "ForAnyValue:" + bare;
+  if (test.starts_with("ForAnyValue:StringNot")) return "ForAllValues:" + bare;
+  return test;
+}
+
 class PolicyTranslator {
  public:
   PolicyTranslator(Policy::Kind kind, std::string_view former_name, Findings& findings)
@@ -62,6 +80,9 @@ class PolicyTranslator {
     if (!document->is_object()) return not_a_policy(fmt::format("{} is not a JSON object", title));
     json list = document->value("Statement", json());
     if (!list.is_array()) list = list.is_null() ? json::array() : json::array({list});
+    has_deny_ = std::ranges::any_of(list, [](const json& statement) {
+      return statement.is_object() && statement.value("Effect", json()) == "Deny";
+    });
     for (size_t i = 0; i < list.size(); ++i) {
       place_ = fmt::format("{}, statement {}", title, i + 1);
       if (auto added = add_statement(list[i]); !added) return std::move(added).error().with_context(place_);
@@ -135,10 +156,11 @@ class PolicyTranslator {
       return false;
     }
     head["Principal"] = {{"AWS", json::array({"*"})}};
+    // An Allow that nothing narrows may stay open to all, since anybody can leave out the signature.
     const std::string text = access::ascii_lower(source.dump());
     const auto mentions = [&](std::string_view key) { return text.contains(key); };
     constexpr std::string_view kKeysOfSigner[] = {"aws:user", "aws:principaltype", "s3:authtype", "s3:signature"};
-    if (!allows_ || std::ranges::any_of(kKeysOfSigner, mentions))
+    if (has_deny_ || std::ranges::any_of(kKeysOfSigner, mentions))
       head["Condition"]["StringEquals"]["aws:PrincipalType"] = json::array({"Anonymous"});
     return true;
   }
@@ -164,6 +186,11 @@ class PolicyTranslator {
                          ((name == "aws:username" || name == "aws:userid") && !former_name_.empty());
     if (differs) return not_a_policy(fmt::format("the condition key '{}' has other values in Cairn", key));
     if (values.empty()) return not_a_policy(fmt::format("the condition on '{}' has no values", key));
+    const auto matches_empty = [](const std::string& value) {
+      return value.find_first_not_of('*') == std::string::npos;
+    };
+    if (is_never_missing(key) && (test == "Null" || std::ranges::any_of(values, matches_empty)))
+      return not_a_policy(fmt::format("MinIO takes a missing '{}' for an empty one, and Cairn does not", key));
     std::string unknown;
     for (std::string& value : values) {
       value = with_known_variables(value, unknown);
@@ -185,9 +212,12 @@ class PolicyTranslator {
       if (!keys.is_object()) return not_a_policy(fmt::format("{} is not a JSON object", test));
       for (const auto& [key, unused] : keys.items()) {
         TRY(auto written, list_member(keys, key));
-        const auto values = condition_values(test, key, std::move(written));
+        const std::string name = operator_of_minio(test, key);
+        auto values = condition_values(name, key, std::move(written));
+        if (values && head.contains(json::json_pointer("/Condition") / name / key))
+          values = not_a_policy(fmt::format("two conditions on '{}' mean the same test", key));
         if (values) {
-          head["Condition"][test][key] = *values;
+          head["Condition"][name][key] = *values;
           continue;
         }
         findings_.omit(fmt::format("{}: {}, so {}", place_, values.error().message(),
@@ -265,6 +295,7 @@ class PolicyTranslator {
   json statements_ = json::array();
   std::set<std::string> seen_;
   bool lists_buckets_ = false;
+  bool has_deny_ = false;  // in the document that is being read
   // Of the statement that is being read.
   std::string place_;
   bool allows_ = false;

@@ -74,6 +74,36 @@ class Migrate(tenants.TenantTest):
         self.assertEqual([self.status("admin", "PUT", key) for key in ("admin/k", "minio-admin/k")], [200, 403])
         self.assertEqual([name.text for name in self.key("star").ok("GET").xml.iter("Name")], [self.bucket])
 
+    def test_negated_conditions_keep_their_meaning(self):
+        only_a = {"ForAllValues:StringNotEquals": {"s3:RequestObjectTagKeys": ["a"]}}
+        self.migrate(iam_files({
+            "tagger": [statement("Allow", "s3:*", "*"), statement("Deny", "s3:PutObject", "*", Condition=only_a)],
+            "pager": [statement("Allow", "s3:ListBucket", "*", Condition={"NumericNotEquals": {"s3:max-keys": 1000}})],
+            "linked": [statement("Allow", "s3:ListBucket", "*",
+                                 Condition={"ForAllValues:StringLike": {"aws:Referer": ["https://site.example/*"]}})]}))
+        self.assertEqual([self.key("tagger").request("PUT", self.bucket, "k", headers={"x-amz-tagging": tags}).status
+                          for tags in ("a=1", "a=1&b=2")], [200, 403])
+        self.assertEqual([self.status("pager", "GET", **query) for query in ({"max-keys": "5"}, {})], [200, 403])
+        self.assertEqual([self.key("linked").request("GET", self.bucket, headers=headers).status
+                          for headers in ({"referer": "https://site.example/a"}, {})], [200, 403])
+
+    def test_a_policy_that_outgrows_the_limit_leaves_no_old_rights(self):
+        accounts = {"narrowed": account("grown")}
+        self.migrate(iam_files({"grown": [statement("Allow", "s3:*", "*")]}, accounts))
+        self.assertEqual([self.status(name, "PUT", "k") for name in ("grown", "narrowed")], [200, 200])
+        long = [statement("Allow", "s3:GetObject", f"bucket-{number}/*") for number in range(250)]
+        accounts["narrowed"] = account("grown", document(*long))
+        items = self.migrate(iam_files({"grown": long}, accounts), "--yes")
+        self.assertEqual([items[name]["change"] for name in ("grown", "narrowed")], ["update", "remove"])
+        self.assertEqual([self.status(name, "PUT", "k") for name in ("grown", "narrowed")], [403, 403])
+
+    def test_an_existing_bucket_ignores_public_acls_too(self):
+        self.admin.create_bucket("early")
+        self.assertEqual(self.migrate({"early/quota.json": "{}"}, "--yes")["early"]["replaced"],
+                         ["public access block"])
+        self.admin.put("early", "k", b"x", {"x-amz-acl": "public-read"})
+        self.assertEqual(self.anonymous.request("GET", "early", "k").status, 403)
+
     def test_what_cannot_be_taken_never_widens_access_and_needs_consent(self):
         in_group = {"StringEquals": {"aws:groups": ["g"]}}
         files = iam_files(
@@ -145,6 +175,7 @@ class Migrate(tenants.TenantTest):
         self.assertEqual([user.request("GET", "moved", key).status
                           for user in (self.anonymous, self.admin) for key in ("public", "private")],
                          [200, 403, 200, 200])
+        self.assertEqual(self.owner.request("GET", "moved", "private").status, 403)
 
         del files["moved/policy.json"]
         self.assertEqual(self.migrate(files, "--yes")["moved"]["replaced"], ["policy"])

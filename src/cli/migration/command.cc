@@ -51,7 +51,9 @@ std::expected<ExportItems, Failure> read_exports(const MigrateOptions& options) 
                        fmt::format("the {} '{}' is in another archive too", item.kind, item.name));
       if (item.request.dump().size() > kMaxMigrationRequestBytes) {
         item.omissions = {
-            fmt::format("its policies or settings have more than {} bytes together", kMaxMigrationRequestBytes)};
+            fmt::format("its policies or settings have more than {} bytes together; if it was migrated "
+                        "before, it keeps the earlier ones",
+                        kMaxMigrationRequestBytes)};
         item.request = nullptr;
       }
       if (item.kind == "bucket" && !item.request.is_null()) item.request.update(options.pool);
