@@ -90,7 +90,7 @@ class LifecyclePass {
            });
   }
 
-  // Of the transition that became due last. Empty: none, or the version is in that class or beyond it.
+  // Of the transitions that are due. Empty: none, or the version is in that class or beyond it.
   std::string next_class(const ObjectInfo& version) const {
     const std::string& current = version.attributes.storage_class;
     std::string next;
@@ -106,7 +106,9 @@ class LifecyclePass {
         const bool is_due = due_s <= now_s() && newer_noncurrent_ >= transition.noncurrent_kept.value_or(0);
         if (!is_due && transition.storage_class == current) return {};
         const std::pair order(due_s, coldness_of(transition.storage_class));
-        if (!is_due || order <= latest) continue;
+        // Of AWS's classes the coldest wins. Others have only the order of their times.
+        const bool by_coldness = order.second > 0 && latest.second > 0 && order.second != latest.second;
+        if (!is_due || (by_coldness ? order.second < latest.second : order <= latest)) continue;
         latest = order;
         next = transition.storage_class;
       }

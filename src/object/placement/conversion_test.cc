@@ -154,6 +154,15 @@ TEST_F(ConversionTest, TransitionsGoForwardOnlyAndSpareSmallObjects) {
   EXPECT_EQ(read("large").value(), large);
 }
 
+TEST_F(ConversionTest, OfOverlappingTransitionsTheColdestApplies) {
+  write("large", large);
+  const LifecycleRule cold{.id = "cold", .enabled = true, .transitions = {{.storage_class = "GLACIER", .days = 10}}};
+  const LifecycleRule warm{
+      .id = "warm", .enabled = true, .transitions = {{.storage_class = "STANDARD_IA", .days = 30}}};
+  ASSERT_TRUE(configure([&](BucketConfig& config) { config.lifecycle = {cold, warm}; }));
+  EXPECT_EQ(class_on_day(40, "large"), "GLACIER");
+}
+
 TEST_F(ConversionTest, ANoncurrentVersionChangesItsClassDespiteItsLock) {
   enable_object_lock();
   const VersionId oldest = write("key", large, {.legal_hold = true});
