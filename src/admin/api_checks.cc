@@ -1,5 +1,6 @@
 // The checks for leaked and lost data, and the confirmation of the clock.
 #include <algorithm>
+#include <iterator>
 
 #include "admin/check_routes.h"
 #include "admin/versioned_orphans.h"
@@ -22,14 +23,17 @@ json lost_files_json(const file::LostFileReport& report) {
           {"unchecked_file_systems", report.unchecked}};
 }
 
-// Also those of a missing device whose keys can still be read.
+// Also those that are only on a missing device, and whose keys can still be read.
 Task<Result<std::set<engine::GroupId>>> groups_without_chunks(NodeView& node, std::set<engine::GroupId> unavailable) {
   CO_TRY(const NodeStatus status, co_await node.status());
   if (status.cluster.is_cluster) co_return unavailable;
+  std::set<engine::GroupId> missing;
+  std::set<engine::GroupId> present;
   for (const GroupStatus& group : status.groups) {
     const auto device = std::ranges::find(status.devices, group.device, &DeviceStatus::id);
-    if (device != status.devices.end() && !device->missing.empty()) unavailable.emplace(group.id);
+    (device != status.devices.end() && !device->missing.empty() ? missing : present).emplace(group.id);
   }
+  std::ranges::set_difference(missing, present, std::inserter(unavailable, unavailable.end()));
   co_return unavailable;
 }
 
