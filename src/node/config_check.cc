@@ -8,6 +8,7 @@
 #include "base/units.h"
 #include "engine/geometry.h"
 #include "node/cluster/cluster_file.h"
+#include "node/device_file.h"
 #include "node/files.h"
 #include "node/ports.h"
 #include "node/srpc_transports.h"
@@ -23,6 +24,7 @@ Result<void> check_devices(const NodeSettings& settings) {
   }
   std::set<std::filesystem::path> seen;
   for (const std::string& path : settings.device_paths) {
+    TRY(check_device_path(path));
     std::error_code failed;
     const auto resolved = std::filesystem::weakly_canonical(std::filesystem::absolute(path, failed), failed);
     if (!failed && !seen.insert(resolved).second) {

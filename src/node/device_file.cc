@@ -39,7 +39,16 @@ Result<void> create(const std::string& path, const NodeSettings& settings) {
 
 }  // namespace
 
+Result<void> check_device_path(const std::string& path) {
+  const size_t open = path.find('{');
+  if (open == std::string::npos || path.find("..", open) > path.rfind('}') || !path.contains('}') || exists(path))
+    return {};
+  return Error(Errc::invalid_argument,
+               fmt::format("device.path={}: ranges are not expanded; list the devices with commas", path));
+}
+
 Result<engine::DiskFile> find_or_create_device(const std::string& path, const NodeSettings& settings) {
+  TRY(check_device_path(path));
   if (!exists(path)) TRY(create(path, settings));
   return while_busy(seconds(5), [&] { return engine::DiskFile::open(path); });
 }

@@ -14,5 +14,7 @@ namespace cairn::node {
 // because somebody else filled the file system. A crash leaves no half-made device. Errors, besides DiskFile's:
 // not_found (the folder, or a path in /dev that isn't there), no_space.
 Result<engine::DiskFile> find_or_create_device(const std::string& path, const NodeSettings& settings);
+// Refuses a range such as "/dev/sd{b...g}", for which a single file would be created.
+Result<void> check_device_path(const std::string& path);
 
 }  // namespace cairn::node
