@@ -10,12 +10,22 @@ namespace {
 
 using nlohmann::json;
 
-// The index stays where it is, and may be the weakest part.
-json conversion_warnings(const object::BucketInfo& bucket, const std::vector<cluster::PoolSummary>& pools) {
+uint32_t failures_by_rule(const cluster::PoolSummary& pool) {
+  return pool.code ? pool.code.parity / pool.fragments_per_domain : (pool.replicas - 1) / 2;
+}
+
+json conversion_warnings(const object::BucketInfo& bucket, const std::string& former_pool,
+                         const std::vector<cluster::PoolSummary>& pools) {
   json warnings = json::array();
   const auto data = std::ranges::find(pools, bucket.pool, &cluster::PoolSummary::name);
   const auto index = std::ranges::find(pools, bucket.index_pool, &cluster::PoolSummary::name);
   if (data == pools.end() || index == pools.end()) return warnings;
+  const auto former = std::ranges::find(pools, former_pool, &cluster::PoolSummary::name);
+  if (former != pools.end() && failures_by_rule(*data) < failures_by_rule(*former)) {
+    warnings.push_back(fmt::format("pool '{}' survives fewer failures than '{}': {} instead of {}", data->name,
+                                   former->name, failures_by_rule(*data), failures_by_rule(*former)));
+  }
+  // The index stays where it is, and may be the weakest part.
   const auto model = data->code ? std::ranges::find(pools, data->index_pool, &cluster::PoolSummary::name) : data;
   if (model == pools.end() || index->replicas >= model->replicas) return warnings;
   warnings.push_back(
@@ -45,8 +55,9 @@ JsonTask convert_bucket(const ObjectCall& call) {
   CO_TRY(std::string pool, text_member(body, "pool", kMaxNameBytes));
   if (body.contains("pool") && pool.empty()) co_return Error(Errc::invalid_argument, "the pool's name is empty");
   auto bucket = co_await call.store().find_bucket(call.name, call.within());
+  const std::string former_pool = bucket ? (*bucket)->info.pool : "";
   if (bucket)
-    bucket = co_await call.store().convert_bucket(call.name, pool.empty() ? (*bucket)->info.pool : pool, call.within());
+    bucket = co_await call.store().convert_bucket(call.name, pool.empty() ? former_pool : pool, call.within());
   if (!bucket && object::is_unknown_pool(bucket.error())) co_return Error(Errc::not_found, bucket.error().message());
   if (!bucket) co_return naming("bucket", call.name, bucket.error());
   const object::BucketInfo& info = (*bucket)->info;
@@ -56,7 +67,7 @@ JsonTask convert_bucket(const ObjectCall& call) {
                  {"pool", info.pool},
                  {"index_pool", info.index_pool},
                  {"conversion", std::move(conversion)},
-                 {"warnings", conversion_warnings(info, health.pools)}};
+                 {"warnings", conversion_warnings(info, former_pool, health.pools)}};
 }
 
 }  // namespace cairn::admin

@@ -235,7 +235,22 @@ JsonTask create_pool(const ObjectCall& call) {
   CO_TRY(const cluster::PoolRule rule, rule_members(body));
   CO_TRY(co_await call.context.node.cluster().reconfigure(
       [&](const cluster::Survey& survey) { return cluster::create_pool(survey, name, rule); }));
-  co_return co_await describe_pool(call, name);
+  CO_TRY(json pool, co_await describe_pool(call, name));
+  json& notices = pool["notices"] = json::array();
+  if (rule.code && !rule.for_new_buckets && !rule.storage_classes) {
+    notices.push_back(
+        fmt::format("no bucket uses it yet; for new ones: cairn pool set {0} --default-for-buckets; for "
+                    "an existing one: cairn bucket convert BUCKET --pool {0}",
+                    name));
+  }
+  if (rule.code && pool["erasure"]["index_pool"] == control::kDefaultPoolName) {
+    CO_TRY(const json index, co_await describe_pool(call, std::string(control::kDefaultPoolName)));
+    notices.push_back(
+        fmt::format("its index is in pool 'default', where volumes and files take {} copies too; for "
+                    "fewer: cairn pool create NAME --replicas N",
+                    index["replicas"].dump()));
+  }
+  co_return pool;
 }
 
 JsonTask update_pool(const ObjectCall& call) {

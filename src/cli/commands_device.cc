@@ -234,8 +234,8 @@ std::string render_devices(const json& answer, const Style& style) {
       notes += fmt::format("{}  {}\n", path, progress_line(device, 0));
     notes += store_note(device, style);
     if (state == "missing") {
-      notes += style(Tone::bad, fmt::format("{} is missing: {}. It is used again when it returns; to discard its data: "
-                                            "cairn device remove {} --lost",
+      notes += style(Tone::bad, fmt::format("{} is missing: {}. It is used again when it returns; to replace it: "
+                                            "cairn device add PATH, then cairn device remove {}",
                                             path, text_of(device, "health"), id)) +
                "\n";
     }

@@ -5,6 +5,7 @@
 
 #include "base/printable.h"
 #include "base/units.h"
+#include "cli/object_settings.h"
 #include "cli/pools.h"
 
 namespace cairn::cli {
@@ -84,11 +85,7 @@ std::string render_pools(const json& answer, const Style& style) {
 }
 
 std::string render_pool_row(const json& pool, const Style& style) {
-  std::string text = render_pools({{"pools", json::array({pool})}}, style) + pool_details(pool);
-  for (const json& warning : list_of(pool, "warnings")) {
-    if (warning.is_string()) text += style(Tone::warning, "warning  " + printable(warning.get<std::string>())) + "\n";
-  }
-  return text;
+  return render_pools({{"pools", json::array({pool})}}, style) + pool_details(pool) + warning_lines(pool, style);
 }
 
 std::string render_pool(const json& pool, const Style& style) {

@@ -40,15 +40,12 @@ std::string conversion_text(const json& bucket) {
 
 std::string render_conversion(const json& bucket, const Style& style) {
   const std::string name = text_of(bucket, "name");
-  std::string out =
+  const std::string out =
       is_set(part_of(bucket, "conversion"), "finished")
           ? fmt::format("bucket {} is in pool {}: {}\n", name, text_of(bucket, "pool"), conversion_text(bucket))
           : fmt::format("bucket {0} is moving to pool {1}, and stays in use; for the progress: cairn bucket show {0}\n",
                         name, text_of(bucket, "pool"));
-  for (const json& warning : list_of(bucket, "warnings")) {
-    if (warning.is_string()) out += style(Tone::warning, "warning  " + printable(warning.get<std::string>())) + "\n";
-  }
-  return out;
+  return out + warning_lines(bucket, style);
 }
 
 std::expected<std::string, Failure> convert_bucket(Session& session, const ConvertOptions& given) {

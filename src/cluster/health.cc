@@ -190,6 +190,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
   uint32_t degraded = 0;
   uint32_t unavailable = 0;
   bool lacks_quorum = false;
+  bool lacks_replicas = false;  // for a quorum
   std::set<std::string> needed;
   Duration unavailable_for{};
   Duration degraded_for{};
@@ -200,6 +201,8 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
     if (group.position) continue;
     unavailable += group.leader ? 0 : 1;
     lacks_quorum |= !group.leader && survey.map.groups[id.value].replicated();
+    const auto absent = static_cast<size_t>(std::ranges::count(group.replicas, true, &ReplicaCondition::absent));
+    lacks_replicas |= !group.leader && 2 * absent >= group.replicas.size();
     if (group.is_degraded()) {
       ++degraded;
       if (survey.map.rule_of(id).domain != control::FailureDomain::device)
@@ -224,6 +227,8 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
         "groups_unavailable", fmt::format("{} of {} groups have no quorum", unavailable, health.groups),
         unavailable_for, "reads and writes of their data fail",
         needed.empty() ? "wait for the election; if this persists, check the network between the nodes"
+        : !health.is_cluster && !lacks_replicas ? "wait for the election; if this lasts a minute, reattach the devices "
+                                                  "listed here, or: cairn cluster recover"
         : !health.is_cluster
             ? "reattach the devices listed here; if they are lost: cairn cluster recover"
             : fmt::format("bring back these nodes or their devices: {}; if they are lost: cairn cluster recover",
@@ -247,7 +252,9 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
         "groups_degraded",
         fmt::format("{} of {} groups have fewer than {} replicas in sync", degraded, health.groups, wanted),
         degraded_for,
-        fewest <= 1 ? "some data has a single copy: one more failure loses it" : "one more failure can stop their I/O",
+        fewest <= 1                 ? "some data has a single copy: one more failure loses it"
+        : 2 * (fewest - 1) > wanted ? "they survive fewer failures"
+                                    : "one more failure can stop their I/O",
         cure);
   }
   const bool rule_unmet = explain_pools(survey, topology, health);
@@ -265,7 +272,7 @@ std::string cure_of_failed(const ShardReport& shard, const control::NodeEntry& n
   const std::string replace =
       is_redundant ? fmt::format("cairn device add PATH --node {}, then cairn device remove {}", node.name, device)
                    : fmt::format("cairn device remove {} --lost, which discards its data", device);
-  if (!shard.hangs) return "reattach or repair it, and restart that node; if it is lost: " + replace;
+  if (!shard.hangs) return "reattach or repair it, and restart that node if it stays unused; if it is lost: " + replace;
   return "reset it, and it is used again; if it is lost, detach it so that its requests fail: " + replace;
 }
 

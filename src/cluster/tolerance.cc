@@ -7,6 +7,7 @@
 #include <map>
 #include <span>
 
+#include "cluster/map_changes.h"
 #include "cluster/planner/places.h"
 #include "control/pools.h"
 
@@ -57,15 +58,21 @@ uint32_t failures_of_pool(const control::Topology& topology, const std::vector<G
   return fewest;
 }
 
-std::string advice_for_one_copy(const std::string& pool, uint32_t devices) {
+std::string advice_for_one_copy(const control::ClusterMap& map, const std::string& pool, uint32_t devices) {
+  // A converted bucket leaves its index here, which must survive as much as the data.
+  uint32_t most_parity = 0;
+  for (const control::PoolEntry& other : map.pools)
+    most_parity = std::max(most_parity, other.removed ? 0 : other.code.parity);
   std::string advice = fmt::format(
       "pool '{0}' keeps one copy, so the loss of any of its {1} devices loses data; for {2} copies: cairn pool set {0} "
       "--replicas {2} --failure-domain device",
-      pool, devices, std::min(devices, 3U));
-  if (devices < 3 || pool != control::kDefaultPoolName) return advice;
+      pool, devices, std::min(devices, std::clamp(2 * most_parity + 1, 3U, kMaxReplicas)));
+  if (devices < 3 || pool != control::kDefaultPoolName || most_parity > 0) return advice;
   const uint32_t parity = devices >= 6 ? 2 : 1;
-  return advice + fmt::format("; for objects in less space: cairn pool create NAME --erasure {}+{}",
-                              std::min(devices - parity, 8U), parity);
+  return advice + fmt::format(
+                      "; for objects in less space: cairn pool create NAME --erasure {}+{} --default-for-buckets, and "
+                      "for each existing bucket: cairn bucket convert BUCKET --pool NAME",
+                      std::min(devices - parity, 8U), parity);
 }
 
 }  // namespace
@@ -98,7 +105,7 @@ std::vector<std::string> protection_advice(const control::ClusterMap& map) {
     const uint32_t wanted = wanted_places(map, id);
     // A count of one that the operator has chosen needs no advice.
     if (map.is_single_node() && wanted == 1 && pool.replicas == 0 && devices > 1)
-      advice.push_back(advice_for_one_copy(pool.name, devices));
+      advice.push_back(advice_for_one_copy(map, pool.name, devices));
     if (wanted > 1 && map.nodes.size() >= wanted) {
       advice.push_back(
           fmt::format("pool '{0}' survives the loss of devices, but perhaps not that of a node; to spread it: cairn "

@@ -249,7 +249,7 @@ Task<Result<void>> DeviceKeeper::give_up_replicas(Id128 device, std::string path
     if (reactor().now() >= until) {
       co_return Error(Errc::unavailable,
                       fmt::format("{} groups still have a replica on {}; it is being drained. See cairn health, and "
-                                  "run this again",
+                                  "run this again; if too few copies or fragments are left, --lost discards that data",
                                   replicas_on(device), path));
     }
     CO_TRY(co_await reactor().sleep(milliseconds(10), scope_.token()));

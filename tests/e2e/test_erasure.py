@@ -45,7 +45,8 @@ class SixDisks(unittest.TestCase):
 
     def test_objects_survive_two_disks_in_little_space(self):
         node = self.node
-        self.assertIn("--failure-domain device", node.cli("health").stdout)
+        self.assertRegex(node.cli("health").stdout, r"(?s)--failure-domain device.*--default-for-buckets")
+        self.refused("ranges are not expanded", "device", "add", str(node.folder / "disk{7...9}"))
         self.refused("needs 7 working devices", "pool", "create", "ec", "--erasure", "5+2")
         self.refused("such as 4+2", "pool", "create", "ec", "--erasure", "4")
         self.refused("2 to 12 data", "pool", "create", "ec", "--erasure", "1+2")
@@ -65,6 +66,7 @@ class SixDisks(unittest.TestCase):
             objects.put(self.s3, f"space-{size}", size)
             self.assertLessEqual(coded.raw_bytes(node) - before, 1.6 * size)
         objects.fill(self.s3).check(self.s3)
+        node.answer("volume", "create", "intact", "64MiB")
 
         node.kill()
         lost = node.disks[1:3]
@@ -72,7 +74,8 @@ class SixDisks(unittest.TestCase):
             node.destroy(disk)
         objects.check(node.start().s3())
         coded.await_tolerance(node, "ec", 0)
-        self.assertEqual(node.answer("check", "lost")["lost"], 0)
+        lost_data = node.answer("check", "lost")
+        self.assertEqual((lost_data["lost"], lost_data["volumes"]), (0, []))
         objects.fill(node.s3(), "degraded-")
         self.assertGreater(node.metric("object_diverted_total"), 0)
         node.replace(*lost)
@@ -105,13 +108,15 @@ class SixDisks(unittest.TestCase):
 
         self.assertEqual(node.answer("pool", "create", "wide", "--erasure", "4+2")["erasure"]["index_pool"],
                          "wide.index")
-        node.answer("pool", "create", "narrow", "--erasure", "2+1")
+        self.assertIn("no bucket uses it yet", node.cli("pool", "create", "narrow", "--erasure", "2+1").stdout)
+        self.assertIn("pool set default --replicas 5", node.cli("health").stdout)
         coded.settle(node)
         self.refused("no pool 'other'", "bucket", "convert", "data", "--pool", "other")
         for pool in ("wide", "narrow"):
             converted = node.answer("bucket", "convert", "data", "--pool", pool, "--wait")
             self.assertGreater(converted["conversion"]["moved_bytes"], 37 * MIB)
-            self.assertIn("cairn pool set default", converted["warnings"][0])
+            self.assertIn("cairn pool set default", converted["warnings"][-1])
+            self.assertEqual("1 instead of 2" in converted["warnings"][0], pool == "narrow")
             check_unchanged()
         self.assertIn("finished", node.cli("bucket", "show", "data").stdout)
         self.refused("bucket data", "pool", "remove", "narrow")

@@ -185,7 +185,7 @@ std::expected<std::string, Failure> migrate_minio(Session& session, const Migrat
   return render_findings(surprises, "omissions", session.style(Tone::warning, "Different from the plan:")) +
          fmt::format(
              "Created {}, updated {}, removed {}, skipped {}. Objects are not part of an export: copy them with "
-             "rclone.\n",
+             "rclone, with a key of this cluster (cairn key create).\n",
              count_changes(*steps, "create"), count_changes(*steps, "update"), count_changes(*steps, "remove"),
              count_changes(*steps, "skip"));
 }
