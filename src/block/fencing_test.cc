@@ -38,6 +38,31 @@ TEST_F(Fencing, FailsWhileAWriteThatTimedOutMayStillBeMade) {
   EXPECT_TRUE(reset());
 }
 
+// Whoever repeats a request takes not_found for success, and lets the next host write.
+TEST_F(Fencing, ARepeatedDetachWaitsForTheWritesThatTheFirstLeftInFlight) {
+  const auto detach = [&] { return world_.run(&VolumeManager::detach, std::string("default"), std::string("v")); };
+  let_devices_hang();
+  EXPECT_EQ(detach().code(), Errc::timed_out);
+  EXPECT_EQ(detach().code(), Errc::timed_out);
+  world_.client.set_fault_hook({});
+  ASSERT_TRUE(world_.write("v", 0, std::string(512, 'b'), 1));
+  EXPECT_EQ(detach().code(), Errc::not_found);
+}
+
+TEST_F(Fencing, ARepeatedExpelWaitsForTheWritesThatTheFirstLeftInFlight) {
+  const VolumeManager::Revise<HostEntry> unchanged = [](HostEntry host) -> Result<HostEntry> { return host; };
+  ASSERT_TRUE(world_.run(&VolumeManager::admit_host, std::string("default"), std::string("iqn.old"), unchanged));
+  const auto expel = [&] {
+    return world_.run(&VolumeManager::expel_host, std::string("default"), std::string("iqn.old"));
+  };
+  let_devices_hang();
+  EXPECT_EQ(expel().code(), Errc::timed_out);
+  EXPECT_EQ(expel().code(), Errc::timed_out);
+  world_.client.set_fault_hook({});
+  ASSERT_TRUE(world_.write("v", 0, std::string(512, 'b'), 1));
+  EXPECT_EQ(expel().code(), Errc::not_found);
+}
+
 TEST_F(Fencing, DoesNotWaitForADeviceThatHasFailedSince) {
   let_devices_hang();
   world_.client.set_fault_hook({});

@@ -95,6 +95,19 @@ Result<void> add_member(CatalogEdit& edit, const std::string& name, Id128 volume
   return {};
 }
 
+// Drains the volume also if it is not a member.
+Result<void> remove_member(CatalogEdit& edit, const std::string& target, const std::string& volume) {
+  const Result<VolumeRecord> member = find_volume(edit.next(), volume);
+  if (member) edit.drains.insert(member->id);
+  TRY(TargetRecord from, find_target(edit.next(), target));
+  if (!member) return member.error();
+  if (!detach_member(from, member->id)) {
+    return Error(Errc::not_found, fmt::format("volume '{1}' is not attached to target '{0}'", target, volume));
+  }
+  edit.put(std::move(from));
+  return {};
+}
+
 void drain_members(CatalogEdit& edit, const TargetRecord& target) {
   for (const auto& [number, volume] : target.members) edit.drains.insert(volume);
 }
@@ -416,18 +429,14 @@ Task<Result<void>> VolumeManager::attach(std::string target, std::string volume,
 }
 
 Task<Result<void>> VolumeManager::detach(std::string target, std::string volume, CallContext context) {
-  return change(
-      [=](CatalogEdit& edit) -> Result<void> {
-        TRY(TargetRecord from, find_target(edit.next(), target));
-        TRY(const VolumeRecord member, find_volume(edit.next(), volume));
-        if (!detach_member(from, member.id)) {
-          return Error(Errc::not_found, fmt::format("volume '{1}' is not attached to target '{0}'", target, volume));
-        }
-        edit.drains.insert(member.id);
-        edit.put(std::move(from));
+  Result<void> found;
+  CO_TRY(co_await change(
+      [&](CatalogEdit& edit) -> Result<void> {
+        found = remove_member(edit, target, volume);
         return {};
       },
-      context);
+      context));
+  co_return found;
 }
 
 Task<Result<void>> VolumeManager::admit_host(std::string target, std::string name, Revise<HostEntry> revise,
@@ -460,18 +469,18 @@ Task<Result<void>> VolumeManager::admit_host(std::string target, std::string nam
 }
 
 Task<Result<void>> VolumeManager::expel_host(std::string target, std::string host, CallContext context) {
-  return change(
-      [=](CatalogEdit& edit) -> Result<void> {
+  bool found = false;
+  CO_TRY(co_await change(
+      [&](CatalogEdit& edit) -> Result<void> {
         TRY(TargetRecord of, find_target(edit.next(), target));
-        if (std::erase_if(of.hosts, [&](const HostEntry& entry) { return is_same_name(entry.name, host); }) == 0) {
-          return Error(Errc::not_found,
-                       fmt::format("host '{1}' is not on the access list of target '{0}'", target, host));
-        }
+        found = std::erase_if(of.hosts, [&](const HostEntry& entry) { return is_same_name(entry.name, host); }) > 0;
         drain_members(edit, of);
         edit.put(std::move(of));
         return {};
       },
-      context);
+      context));
+  if (found) co_return Result<void>{};
+  co_return Error(Errc::not_found, fmt::format("host '{1}' is not on the access list of target '{0}'", target, host));
 }
 
 }  // namespace cairn::block

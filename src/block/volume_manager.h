@@ -144,6 +144,8 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   Task<Result<void>> remove_target(std::string name, CallContext context);
   // With the lowest free number unless one is named.
   Task<Result<void>> attach(std::string target, std::string volume, uint32_t number, CallContext context);
+  // This and expel_host() return when the writes in flight have ended. They wait before they return not_found, too,
+  // since an earlier attempt may have made the change and then timed out.
   Task<Result<void>> detach(std::string target, std::string volume, CallContext context);
   // Adds the host or replaces what is known of it; and back. The first one closes the target to all others.
   Task<Result<void>> admit_host(std::string target, std::string name, Revise<HostEntry> revise, CallContext context);
