@@ -11,7 +11,8 @@
 #include "client/losses.h"
 #include "client/outages.h"
 #include "control/pool_names.h"
-#include "control/sealed_message.h"
+#include "control/sealed.h"
+#include "file/codec.h"
 #include "file/exports.h"
 #include "kv/prefix_store.h"
 
@@ -21,13 +22,37 @@ namespace {
 constexpr std::string_view kCatalogPrefix = "F/";
 constexpr uint8_t kEntryType = 75;
 constexpr uint8_t kEntryVersion = 1;
+constexpr uint8_t kLabeledEntryVersion = 2;
 constexpr size_t kMaxCatalogNameBytes = 63;
 
 std::string catalog_key(const std::string& name) { return std::string(kCatalogPrefix).append(name); }
 
-Result<Id128> id_in_entry(std::string_view entry) {
-  TRY(const std::string_view bytes, control::unseal(kEntryType, kEntryVersion, "file system name", entry));
-  return control::parse_id(bytes, "file system name");
+struct CatalogEntry {
+  Id128 id{};
+  ResourceLabels labels{};
+};
+
+// The id; with labels, a list of their names and values in turn follows.
+std::string seal_entry(const CatalogEntry& entry) {
+  if (entry.labels.empty()) return control::seal(kEntryType, kEntryVersion, encode(entry.id));
+  std::vector<std::string> texts;
+  for (const auto& [name, value] : entry.labels) texts.insert(texts.end(), {name, value});
+  return control::seal(kEntryType, kLabeledEntryVersion, encode(entry.id, texts));
+}
+
+Result<CatalogEntry> unseal_entry(std::string_view sealed) {
+  TRY(const std::string_view bytes, control::unseal(kEntryType, kLabeledEntryVersion, "file system name", sealed));
+  CatalogEntry entry;
+  std::vector<std::string> texts;
+  if (!decode(bytes, entry.id) && (!decode(bytes, entry.id, texts) || texts.size() % 2 != 0))
+    return Error(Errc::corrupt, "file system name: can't be parsed");
+  for (size_t i = 0; i < texts.size(); i += 2) entry.labels.emplace(texts[i], texts[i + 1]);
+  return entry;
+}
+
+Result<Id128> id_in_entry(std::string_view sealed) {
+  TRY(const CatalogEntry entry, unseal_entry(sealed));
+  return entry.id;
 }
 
 std::string pool_of_file_system(const control::ClusterMap& map, Id128 id) {
@@ -89,15 +114,28 @@ Task<Result<void>> Catalog::replace_entry(const std::string& name, std::optional
 Task<Result<FileSystem>> Catalog::describe(const std::string& name, std::optional<std::string> entry,
                                            CallContext context) {
   if (!entry) co_return no_file_system(name);
-  CO_TRY(const Id128 id, id_in_entry(*entry));
+  CO_TRY(CatalogEntry stored, unseal_entry(*entry));
+  const Id128 id = stored.id;
   Reply reply = co_await files_.call({.file_system = id, .operation = op::Describe()}, context);
   CO_TRY(as_result(reply.status, name));
-  co_return FileSystem{id, *std::move(reply.config), reply.usage, pool_of_file_system(files_.client().map(), id)};
+  co_return FileSystem{.id = id,
+                       .config = *std::move(reply.config),
+                       .usage = reply.usage,
+                       .pool = pool_of_file_system(files_.client().map(), id),
+                       .labels = std::move(stored.labels)};
 }
 
-FileSystem Catalog::unavailable(const std::string& name, Id128 id) const {
-  return {
-      .id = id, .config = {.name = name}, .pool = pool_of_file_system(files_.client().map(), id), .available = false};
+FileSystem Catalog::unavailable(const std::string& name, Id128 id, ResourceLabels labels) const {
+  return {.id = id,
+          .config = {.name = name},
+          .pool = pool_of_file_system(files_.client().map(), id),
+          .available = false,
+          .labels = std::move(labels)};
+}
+
+Result<void> Catalog::check_can_store(const ResourceLabels& labels) const {
+  if (labels.empty() || files_.has_recovery_format()) return {};
+  return Error(Errc::condition_failed, "a label needs cluster format 3; run 'cairn cluster upgrade'");
 }
 
 Task<Status> Catalog::change(Id128 id, Operation operation, CallContext context) {
@@ -110,7 +148,8 @@ Task<Result<FileSystem>> Catalog::find(std::string name, CallContext context) {
 }
 
 Task<Result<FileSystem>> Catalog::create(std::string name, op::SetQuota quota, Rng& secrets, CallContext context,
-                                         std::string pool) {
+                                         std::string pool, ResourceLabels labels) {
+  CO_TRY(check_can_store(labels));
   CO_TRY(check_catalog_name("a file system", name, "._-"));
   CO_TRY(const control::PoolId pool_id, control::replicated_pool_named(files_.client().map(), pool));
   const Error taken(Errc::already_exists, fmt::format("file system '{}' exists already", name));
@@ -125,33 +164,37 @@ Task<Result<FileSystem>> Catalog::create(std::string name, op::SetQuota quota, R
                       .quota_files = quota.files.value_or(0),
                       .exports = {{.network = "127.0.0.0/8"}, {.network = "::1/128"}}};
   CO_TRY(as_result(co_await change(id, op::Format{config, secrets.next() >> 9}, context), name));
-  const std::string entry = control::seal(kEntryType, kEntryVersion, control::id_bytes(id));
+  const std::string entry = seal_entry({.id = id, .labels = std::move(labels)});
   const Result<void> named = co_await replace_entry(name, std::move(old), entry, context);
   if (named) co_return co_await describe(name, entry, context);
   if (!client::outcome_unknown(named.code())) (void)co_await change(id, op::Destroy(), context);
   co_return named.code() == Errc::condition_failed ? taken : named.error();
 }
 
-Task<Result<std::vector<FileSystem>>> Catalog::list(CallContext context) {
+Task<Result<std::vector<FileSystem>>> Catalog::list(CallContext context, Selector selects) {
   std::vector<FileSystem> all;
   for (kv::ScanOptions next{.begin = std::string(kCatalogPrefix), .end = kv::prefix_end(kCatalogPrefix)};;) {
     CO_TRY(const auto page, co_await files_.client().kv_scan(files_.client().system_group(), next, context));
     std::vector<engine::GroupId> groups;
+    std::vector<kv::KeyValue> selected;
     for (const kv::KeyValue& item : page.items) {
-      CO_TRY(const Id128 id, id_in_entry(item.value));
-      groups.push_back(files_.client().group_of_key(id));
+      CO_TRY(const CatalogEntry entry, unseal_entry(item.value));
+      if (selects && !selects(item.key.substr(kCatalogPrefix.size()), entry.labels)) continue;
+      groups.push_back(files_.client().group_of_key(entry.id));
+      selected.push_back(item);
     }
     client::Outages outages(files_.loop(), files_.client());
     co_await outages.probe(std::move(groups), context.cancel);
-    for (const kv::KeyValue& item : page.items) {
+    for (const kv::KeyValue& item : selected) {
       const std::string name = item.key.substr(kCatalogPrefix.size());
-      CO_TRY(const Id128 id, id_in_entry(item.value));
+      CO_TRY(const CatalogEntry entry, unseal_entry(item.value));
+      const Id128 id = entry.id;
       Result<FileSystem> one = Errc::unavailable;
       if (!outages.has(files_.client().group_of_key(id))) one = co_await describe(name, item.value, context);
       // A name that has outlived its group's records is listed until it is removed or used again.
       const bool is_removed =
           one.code() == Errc::not_found && client::last_loss(files_.client(), files_.client().group_of_key(id)) == 0;
-      if (!is_removed) all.push_back(one ? *std::move(one) : unavailable(name, id));
+      if (!is_removed) all.push_back(one ? *std::move(one) : unavailable(name, id, entry.labels));
     }
     if (!page.more) co_return all;
     next.begin = page.items.back().key + '\0';
@@ -184,6 +227,21 @@ Task<Result<FileSystem>> Catalog::set_quota(std::string name, op::SetQuota quota
   CO_TRY(const FileSystem found, co_await find(name, context));
   CO_TRY(as_result(co_await change(found.id, quota, context), name));
   co_return co_await find(name, context);
+}
+
+Task<Result<FileSystem>> Catalog::set_labels(std::string name,
+                                             std::function<Result<ResourceLabels>(ResourceLabels)> revise,
+                                             CallContext context) {
+  for (;;) {
+    CO_TRY(const auto old, co_await read_entry(name, context));
+    CO_TRY(FileSystem found, co_await describe(name, old, context));
+    CO_TRY(found.labels, revise(found.labels));
+    CO_TRY(check_can_store(found.labels));
+    const std::string entry = seal_entry({.id = found.id, .labels = found.labels});
+    const Result<void> replaced = co_await replace_entry(name, old, entry, context);
+    if (replaced) co_return found;
+    if (replaced.code() != Errc::condition_failed) co_return replaced.error();
+  }
 }
 
 Task<Result<FileSystem>> Catalog::set_export(std::string name, op::SetExport wanted, CallContext context,
@@ -233,9 +291,9 @@ Task<Result<FileSystem>> Catalog::remove_snapshot(std::string name, std::string 
 
 Task<Result<void>> restore_catalog_entry(client::Client& client, std::string name, Id128 id,
                                          client::CallContext context) {
-  const std::string entry = control::seal(kEntryType, kEntryVersion, control::id_bytes(id));
+  const std::string entry = seal_entry({.id = id});
   CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), catalog_key(name), context));
-  if (stored) co_return stored == entry ? Result<void>() : Errc::already_exists;
+  if (stored) co_return id_in_entry(*stored).value_or(Id128()) == id ? Result<void>() : Errc::already_exists;
   kv::Batch batch{.conditions = {{catalog_key(name), kv::Condition::Kind::absent}},
                   .mutations = {{catalog_key(name), entry}}};
   CO_TRY(co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context));

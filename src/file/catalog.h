@@ -1,13 +1,15 @@
 // Catalog: the names of file systems, and what administrators do with them. Its errors are meant for people.
 //
-// The system group maps "F/" name to the file system's id; all else is in the file system's own group. A file system
+// The system group maps "F/" name to the file system's id and labels; all else is in its own group. A file system
 // is formatted before it gets its name and destroyed before it loses it, so an entry without one counts as absent.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/resource_labels.h"
 #include "file/file_client.h"
 
 namespace cairn::file {
@@ -18,6 +20,7 @@ struct FileSystem {
   Usage usage{};
   std::string pool{};
   bool available = true;  // false: its group doesn't respond or has lost it, and only its name and pool are known
+  ResourceLabels labels{};
 };
 
 class Catalog {
@@ -28,16 +31,21 @@ class Catalog {
 
   // Exported to this machine only. `secrets`: fit for keys. An empty `pool` is the default pool.
   Task<Result<FileSystem>> create(std::string name, op::SetQuota quota, Rng& secrets, CallContext context,
-                                  std::string pool = {});
+                                  std::string pool = {}, ResourceLabels labels = {});
   // Errors: not_found.
   Task<Result<FileSystem>> find(std::string name, CallContext context);
-  Task<Result<std::vector<FileSystem>>> list(CallContext context);
+  // `selects` is asked in the order of the names, before a file system's own group is. Empty: all.
+  using Selector = std::function<bool(const std::string& name, const ResourceLabels& labels)>;
+  Task<Result<std::vector<FileSystem>>> list(CallContext context, Selector selects = {});
   // Errors: condition_failed, if it has files or snapshots and `with_content` is not set. With that, an unavailable one
   // loses only its name.
   Task<Result<void>> remove(std::string name, bool with_content, CallContext context);
 
   // These return the file system as it is afterwards.
   Task<Result<FileSystem>> set_quota(std::string name, op::SetQuota quota, CallContext context);
+  // `revise` may be called more than once. Labels need cluster format 3.
+  Task<Result<FileSystem>> set_labels(std::string name, std::function<Result<ResourceLabels>(ResourceLabels)> revise,
+                                      CallContext context);
   Task<Result<FileSystem>> set_export(std::string name, op::SetExport change, CallContext context,
                                       std::optional<bool> server_groups = {});
   Task<Result<FileSystem>> create_snapshot(std::string name, std::string snapshot, CallContext context);
@@ -48,7 +56,8 @@ class Catalog {
   Task<Result<void>> replace_entry(const std::string& name, std::optional<std::string> old,
                                    std::optional<std::string> entry, CallContext context);
   Task<Result<FileSystem>> describe(const std::string& name, std::optional<std::string> entry, CallContext context);
-  FileSystem unavailable(const std::string& name, Id128 id) const;
+  FileSystem unavailable(const std::string& name, Id128 id, ResourceLabels labels) const;
+  Result<void> check_can_store(const ResourceLabels& labels) const;
   Task<Status> change(Id128 id, Operation operation, CallContext context);
 
   FileClient& files_;
