@@ -178,7 +178,7 @@ Task<Response> Api::create_target(const Call& call) {
   const auto name = text_member(*body, "name", kMaxNameBytes);
   if (!name) co_return error_response(name.error());
   block::VolumeManager& volumes = context_.node.volumes();
-  const auto created = co_await volumes.create_target(*name, volume_context());
+  const auto created = co_await volumes.create_target(*name, {}, volume_context());
   co_return respond_with_target(created, volumes.catalog(), *name, 201);
 }
 
@@ -199,7 +199,7 @@ Task<Response> Api::attach_volume(const Call& call) {
   block::VolumeManager& volumes = context_.node.volumes();
   const auto attached =
       co_await volumes.attach(std::string(call.argument), *volume,
-                              static_cast<uint32_t>(std::min<uint64_t>(*number, UINT32_MAX)), volume_context());
+                              {static_cast<uint32_t>(std::min<uint64_t>(*number, UINT32_MAX))}, volume_context());
   co_return respond_with_target(attached, volumes.catalog(), call.argument);
 }
 

@@ -37,7 +37,7 @@ bool Target::admits(std::string_view host, Origin from) const {
   if (needs_tls(host) || from == Origin::keyed) return needs_tls(host) && from == Origin::keyed;
   const HostEntry* entry = find_host(host);
   if (from == Origin::foreign) return entry != nullptr && !entry->secret.empty();
-  return hosts.empty() || entry != nullptr;
+  return (hosts.empty() && !closed) || entry != nullptr;
 }
 
 bool Target::keeps(std::string_view host, Origin from, const Target& before) const {

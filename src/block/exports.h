@@ -39,6 +39,7 @@ struct Target {
   std::map<uint32_t, std::shared_ptr<Volume>> volumes{};  // by number, from 1
   std::vector<HostEntry> hosts{};                         // empty: every host that is trusted
   std::string name_tag{};
+  bool closed = false;  // an empty list admits no host
 
   // `host` as it calls itself. Foreign ones must have a secret, whatever the list says.
   bool admits(std::string_view host, Origin from) const;

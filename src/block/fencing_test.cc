@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "block/testing/block_world.h"
+#include "control/pools.h"
 
 namespace cairn::block {
 namespace {
@@ -61,6 +62,24 @@ TEST_F(Fencing, ARepeatedExpelWaitsForTheWritesThatTheFirstLeftInFlight) {
   world_.client.set_fault_hook({});
   ASSERT_TRUE(world_.write("v", 0, std::string(512, 'b'), 1));
   EXPECT_EQ(expel().code(), Errc::not_found);
+}
+
+TEST_F(Fencing, AnExclusiveAttachWaitsForTheWritesOfARemovedTarget) {
+  control::ClusterMap map = world_.client.map();
+  control::upgrade_format(map);
+  ++map.epoch;
+  world_.client.set_map(std::move(map));
+  ASSERT_TRUE(world_.run(&VolumeManager::create_target, std::string("next"), VolumeManager::TargetSettings{}));
+  const auto attach = [&] {
+    return world_.run(&VolumeManager::attach, std::string("next"), std::string("v"),
+                      VolumeManager::Attachment{.exclusive = true});
+  };
+  let_devices_hang();
+  EXPECT_EQ(world_.run(&VolumeManager::remove_target, std::string("default")).code(), Errc::timed_out);
+  EXPECT_EQ(attach().code(), Errc::timed_out);
+  EXPECT_TRUE(world_.hosts[0]->targets().at("next")->volumes.empty());
+  world_.client.set_fault_hook({});
+  EXPECT_TRUE(attach());
 }
 
 TEST_F(Fencing, DoesNotWaitForADeviceThatHasFailedSince) {

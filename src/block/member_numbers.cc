@@ -58,6 +58,7 @@ bool detach_member(TargetRecord& target, Id128 volume) {
   if (target.retired.size() >= kMaxRetired) target.retired.erase(target.retired.begin());
   target.retired.push_back({.number = at->first, .volume = volume});
   target.members.erase(at);
+  target.exclusive.erase(volume);
   return true;
 }
 

@@ -17,6 +17,8 @@ enum class RecordType : uint8_t { volume = 32, snapshot = 33, layer = 34, target
 constexpr uint8_t kRecordVersion = 1;
 // Of volumes and layers outside the default pool, whose family is too large for a release that has no pools.
 constexpr uint8_t kPooledRecordVersion = 2;
+// Of closed targets, which a gateway that ignored the field would open.
+constexpr uint8_t kClosedTargetVersion = 2;
 
 std::string seal(RecordType type, const google::protobuf::MessageLite& message,
                  control::PoolId pool = control::kDefaultPool) {
@@ -26,7 +28,24 @@ std::string seal(RecordType type, const google::protobuf::MessageLite& message,
 template <typename Message>
 Result<Message> unseal(RecordType type, std::string_view what, std::string_view bytes) {
   const bool has_pool = type == RecordType::volume || type == RecordType::layer;
-  return control::unseal_message<Message>(type, has_pool ? kPooledRecordVersion : kRecordVersion, what, bytes);
+  const uint8_t otherwise = type == RecordType::target ? kClosedTargetVersion : kRecordVersion;
+  return control::unseal_message<Message>(type, has_pool ? kPooledRecordVersion : otherwise, what, bytes);
+}
+
+template <typename Message>
+void encode_labels(const ResourceLabels& labels, Message& out) {
+  for (const auto& [name, value] : labels) {
+    proto::Label& label = *out.add_labels();
+    label.set_name(name);
+    label.set_value(value);
+  }
+}
+
+template <typename Message>
+ResourceLabels decode_labels(const Message& in) {
+  ResourceLabels labels;
+  for (const proto::Label& label : in.labels()) labels.emplace(label.name(), label.value());
+  return labels;
 }
 
 bool is_size(uint64_t bytes, uint32_t block_bytes) {
@@ -50,6 +69,7 @@ std::string VolumeRecord::encode() const {
   out.set_burst_iops(limits.burst_iops);
   out.set_bytes_per_second(limits.bytes_per_second);
   out.set_burst_bytes_per_second(limits.burst_bytes_per_second);
+  encode_labels(labels, out);
   return seal(RecordType::volume, out, layer.pool());
 }
 
@@ -65,7 +85,8 @@ Result<VolumeRecord> VolumeRecord::decode(std::string_view bytes) {
                    .limits = {.iops = in.iops(),
                               .burst_iops = in.burst_iops(),
                               .bytes_per_second = in.bytes_per_second(),
-                              .burst_bytes_per_second = in.burst_bytes_per_second()}};
+                              .burst_bytes_per_second = in.burst_bytes_per_second()},
+                   .labels = decode_labels(in)};
   TRY(out.id, parse_id(in.id(), kWhat));
   if (!is_size(out.bytes, out.block_bytes) || out.layer.family > kMaxFamily || out.layer.number == 0 ||
       !check(out.limits)) {
@@ -83,14 +104,18 @@ std::string SnapshotRecord::encode() const {
   out.set_layer(layer);
   out.set_bytes(bytes);
   out.set_created_unix_ns(created_unix_ns);
+  encode_labels(labels, out);
   return seal(RecordType::snapshot, out);
 }
 
 Result<SnapshotRecord> SnapshotRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "a snapshot's record";
   TRY(const auto in, unseal<proto::Snapshot>(RecordType::snapshot, kWhat, bytes));
-  SnapshotRecord out{
-      .name = in.name(), .layer = in.layer(), .bytes = in.bytes(), .created_unix_ns = in.created_unix_ns()};
+  SnapshotRecord out{.name = in.name(),
+                     .layer = in.layer(),
+                     .bytes = in.bytes(),
+                     .created_unix_ns = in.created_unix_ns(),
+                     .labels = decode_labels(in)};
   TRY(out.volume, parse_id(in.volume(), kWhat));
   if (out.layer == 0 || out.bytes == 0 || out.bytes > kMaxVolumeBytes) {
     return Error(Errc::corrupt, fmt::format("{}: invalid field values", kWhat));
@@ -134,6 +159,7 @@ std::string TargetRecord::encode() const {
     proto::Member& member = *out.add_members();
     member.set_number(number);
     member.set_volume(id_bytes(volume));
+    member.set_exclusive(exclusive.contains(volume));
   }
   for (const HostEntry& entry : hosts) {
     proto::Host& host = *out.add_hosts();
@@ -148,18 +174,20 @@ std::string TargetRecord::encode() const {
     member.set_number(one.number);
     member.set_volume(id_bytes(one.volume));
   }
-  return seal(RecordType::target, out);
+  out.set_closed(closed);
+  encode_labels(labels, out);
+  return control::seal_message(RecordType::target, closed ? kClosedTargetVersion : kRecordVersion, out);
 }
 
 Result<TargetRecord> TargetRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "a target's record";
   TRY(const auto in, unseal<proto::Target>(RecordType::target, kWhat, bytes));
-  TargetRecord out{.name = in.name()};
+  TargetRecord out{.name = in.name(), .closed = in.closed(), .labels = decode_labels(in)};
   TRY(out.id, parse_id(in.id(), kWhat));
   for (const proto::Member& member : in.members()) {
     TRY(const Id128 volume, parse_id(member.volume(), kWhat));
     if (member.number() == 0) return Error(Errc::corrupt, fmt::format("{}: a volume has no namespace number", kWhat));
-    out.members.emplace(member.number(), volume);
+    if (out.members.emplace(member.number(), volume).second && member.exclusive()) out.exclusive.insert(volume);
   }
   for (const proto::Host& host : in.hosts()) {
     out.hosts.push_back({host.name(), host.secret(), host.target_secret(), host.tls_key()});

@@ -14,12 +14,14 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <variant>
 #include <vector>
 
 #include "base/id.h"
+#include "base/resource_labels.h"
 #include "base/status.h"
 #include "block/exports.h"
 #include "block/layer.h"
@@ -37,6 +39,7 @@ struct VolumeRecord {
   int64_t created_unix_ns = 0;
   std::string source{};
   Limits limits{};
+  ResourceLabels labels{};
 
   bool operator==(const VolumeRecord&) const = default;
   std::string key() const { return "vv/" + name; }
@@ -50,6 +53,7 @@ struct SnapshotRecord {
   uint32_t layer = 0;  // of the volume's family
   uint64_t bytes = 0;
   int64_t created_unix_ns = 0;
+  ResourceLabels labels{};
 
   bool operator==(const SnapshotRecord&) const = default;
   std::string key() const;
@@ -85,6 +89,9 @@ struct TargetRecord {
   std::vector<HostEntry> hosts{};
   std::string name_tag{};                // see target_names.h
   std::vector<RetiredNumber> retired{};  // oldest first; none of them is a member's
+  bool closed = false;                   // see Target
+  std::set<Id128> exclusive{};           // members that are on no other target, and can't be attached to one
+  ResourceLabels labels{};
 
   bool operator==(const TargetRecord&) const = default;
   std::string key() const { return "vt/" + name; }

@@ -1,48 +1,22 @@
-// What users do to volumes, snapshots and targets, as edits of the catalog.
+// What users do to volumes and snapshots, as edits of the catalog.
 #include <fmt/core.h>
 
 #include <algorithm>
 #include <utility>
 
-#include "base/typed_text.h"
+#include "block/edit_steps.h"
 #include "block/mapped_chunks.h"
 #include "block/member_numbers.h"
 #include "block/pool_losses.h"
-#include "block/target_names.h"
 #include "block/volume_manager.h"
+#include "control/cluster_map.h"
 #include "control/pool_names.h"
 
 namespace cairn::block {
 namespace {
 
-constexpr size_t kMaxName = 64;
 // Each lengthens the way to what was written before them all.
 constexpr size_t kMaxLayers = 1000;
-
-Result<void> check_name(std::string_view what, std::string_view name) {
-  const auto fits = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '.' ||
-           c == '_';
-  };
-  if (name.empty() || name.size() > kMaxName || !std::ranges::all_of(name, fits) || name.front() == '-' ||
-      name.front() == '.') {
-    return Error(Errc::invalid_argument, fmt::format("'{}' is not a valid {} name: use 1 to {} of A-Z, a-z, 0-9, '-', "
-                                                     "'.' and '_', and don't begin with '-' or '.'",
-                                                     name, what, kMaxName));
-  }
-  return {};
-}
-
-// It becomes part of an NQN and an IQN, which are compared without regard to case.
-Result<void> check_target_name(std::string_view name) {
-  TRY(check_name("target", name));
-  const auto fits = [](char c) { return (c < 'A' || c > 'Z') && c != '_'; };
-  if (!std::ranges::all_of(name, fits)) {
-    return Error(Errc::invalid_argument,
-                 fmt::format("'{}' is not a valid target name: upper-case letters and '_' are not allowed", name));
-  }
-  return {};
-}
 
 Result<void> check_size(uint64_t bytes, uint32_t block_bytes) {
   if (block_bytes != 512 && block_bytes != 4096) {
@@ -56,18 +30,6 @@ Result<void> check_size(uint64_t bytes, uint32_t block_bytes) {
                              block_bytes, bytes, (bytes / block_bytes + 1) * block_bytes));
   }
   return {};
-}
-
-Result<VolumeRecord> find_volume(const Catalog& catalog, std::string_view name) {
-  const auto at = catalog.volumes.find(name);
-  if (at == catalog.volumes.end()) return Error(Errc::not_found, fmt::format("there is no volume '{}'", name));
-  return at->second;
-}
-
-Result<TargetRecord> find_target(const Catalog& catalog, std::string_view name) {
-  const auto at = catalog.targets.find(name);
-  if (at == catalog.targets.end()) return Error(Errc::not_found, fmt::format("there is no target '{}'", name));
-  return at->second;
 }
 
 Result<SnapshotRecord> find_snapshot(const Catalog& catalog, const VolumeRecord& volume, const std::string& name) {
@@ -87,54 +49,42 @@ Result<LayerId> add_layer(CatalogEdit& edit, uint64_t family, uint32_t parent) {
   return id;
 }
 
-Result<void> add_member(CatalogEdit& edit, const std::string& name, Id128 volume, uint32_t number,
-                        const std::set<uint32_t>& stale) {
-  TRY(TargetRecord target, find_target(edit.next(), name));
-  TRY(attach_member(target, volume, number, stale));
-  edit.put(std::move(target));
+// What the volume has now stays in its present layer, and it goes on in a new one.
+Result<void> freeze_layer(CatalogEdit& edit, VolumeRecord volume) {
+  edit.pauses.insert(volume.id);
+  TRY(volume.layer, add_layer(edit, volume.layer.family, volume.layer.number));
+  edit.put(std::move(volume));
   return {};
 }
 
-// Drains the volume also if it is not a member.
-Result<void> remove_member(CatalogEdit& edit, const std::string& target, const std::string& volume) {
-  const Result<VolumeRecord> member = find_volume(edit.next(), volume);
-  if (member) edit.drains.insert(member->id);
-  TRY(TargetRecord from, find_target(edit.next(), target));
-  if (!member) return member.error();
-  if (!detach_member(from, member->id)) {
-    return Error(Errc::not_found, fmt::format("volume '{1}' is not attached to target '{0}'", target, volume));
+Result<void> make_clone(CatalogEdit& edit, const VolumeManager::NewVolume& wanted, VolumeRecord& clone) {
+  TRY(const VolumeRecord source, find_volume(edit.next(), wanted.source_volume));
+  SnapshotRecord state{.layer = source.layer.number, .bytes = source.bytes};
+  clone.source = source.name;
+  if (wanted.source_snapshot.empty()) {
+    TRY(freeze_layer(edit, source));
+  } else {
+    TRY(state, find_snapshot(edit.next(), source, wanted.source_snapshot));
+    clone.source += "@" + state.name;
   }
-  edit.put(std::move(from));
-  return {};
-}
-
-void drain_members(CatalogEdit& edit, const TargetRecord& target) {
-  for (const auto& [number, volume] : target.members) edit.drains.insert(volume);
-}
-
-Result<void> add_target(CatalogEdit& edit, Id128 id, const std::string& name) {
-  TRY(check_target_name(name));
-  if (edit.next().targets.contains(name)) {
-    return Error(Errc::already_exists, fmt::format("target '{}' already exists", name));
+  if (wanted.bytes != 0 && wanted.bytes != state.bytes) {
+    return Error(Errc::invalid_argument, "a clone is created with the size of its source: resize it afterwards");
   }
-  edit.put(TargetRecord{.id = id, .name = name, .name_tag = name_tag_of(id)});
+  clone.bytes = state.bytes;
+  clone.block_bytes = source.block_bytes;
+  TRY(clone.layer, add_layer(edit, source.layer.family, state.layer));
   return {};
 }
 
 }  // namespace
 
-Task<std::set<uint32_t>> VolumeManager::stale_numbers(std::string target) {
-  std::set<uint32_t> stale;
-  const auto found = catalog_.targets.find(target);
-  if (found == catalog_.targets.end() || !may_reuse_numbers(found->second)) co_return stale;
-  const Activities activities = co_await activity();
-  for (const HostSession& session : activities.sessions) {
-    if (session.target == target) stale.insert(session.stale_numbers.begin(), session.stale_numbers.end());
-  }
-  co_return stale;
+Result<void> VolumeManager::require_format_3(std::string_view what) const {
+  if (context_.client.map().format >= control::kRecoveryFormat) return {};
+  return Error(Errc::condition_failed, fmt::format("{} needs cluster format 3; run 'cairn cluster upgrade'", what));
 }
 
 Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) {
+  if (!wanted.labels.empty()) CO_TRY(require_format_3("a label"));
   co_await limit_forgettable_numbers(context.cancel);
   const std::set<uint32_t> stale = co_await stale_numbers(wanted.target.value_or(""));
   const Id128 id = Id128::random(context_.loop.rng());
@@ -152,25 +102,17 @@ Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) 
                             .name = wanted.name,
                             .bytes = wanted.bytes,
                             .block_bytes = wanted.block_bytes,
-                            .created_unix_ns = now};
+                            .created_unix_ns = now,
+                            .labels = wanted.labels};
         if (wanted.source_volume.empty()) {
           TRY(volume.layer, add_layer(edit, family, 0));
         } else {
-          TRY(const VolumeRecord source, find_volume(edit.next(), wanted.source_volume));
-          TRY(const SnapshotRecord snapshot, find_snapshot(edit.next(), source, wanted.source_snapshot));
-          if (!wanted.pool.empty() && pool != source.layer.pool()) {
+          TRY(make_clone(edit, wanted, volume));
+          if (!wanted.pool.empty() && pool != volume.layer.pool()) {
             return Error(Errc::invalid_argument,
                          "a clone shares its source's data, and stays in that pool; to copy a "
                          "volume to another pool, use cairn volume export and import");
           }
-          if (volume.bytes == 0) volume.bytes = snapshot.bytes;
-          if (volume.bytes != snapshot.bytes) {
-            return Error(Errc::invalid_argument,
-                         "a clone is created with the size of its source: resize it afterwards");
-          }
-          volume.block_bytes = source.block_bytes;
-          volume.source = wanted.source_volume + "@" + wanted.source_snapshot;
-          TRY(volume.layer, add_layer(edit, source.layer.family, snapshot.layer));
         }
         TRY(check_size(volume.bytes, volume.block_bytes));
         edit.put(std::move(volume));
@@ -297,6 +239,18 @@ Task<Result<void>> VolumeManager::limit(std::string name, Revise<Limits> revise,
       context);
 }
 
+Task<Result<void>> VolumeManager::label(std::string name, Revise<ResourceLabels> revise, CallContext context) {
+  CO_TRY(require_format_3("a label"));
+  co_return co_await change(
+      [&](CatalogEdit& edit) -> Result<void> {
+        TRY(VolumeRecord volume, find_volume(edit.next(), name));
+        TRY(volume.labels, revise(volume.labels));
+        edit.put(std::move(volume));
+        return {};
+      },
+      context);
+}
+
 Task<Result<void>> VolumeManager::remove(std::string name, bool with_snapshots, CallContext context) {
   return change(
       [name = std::move(name), with_snapshots](CatalogEdit& edit) -> Result<void> {
@@ -324,30 +278,45 @@ Task<Result<void>> VolumeManager::remove(std::string name, bool with_snapshots, 
       context);
 }
 
-Task<Result<void>> VolumeManager::snapshot(std::vector<std::string> volumes, std::string snapshot,
+Task<Result<void>> VolumeManager::snapshot(std::vector<std::string> volumes, NewSnapshot snapshot,
                                            CallContext context) {
+  if (!snapshot.labels.empty()) CO_TRY(require_format_3("a label"));
   const int64_t now = context_.wall.unix_ns();
-  return change(
-      [=](CatalogEdit& edit) -> Result<void> {
-        TRY(check_name("snapshot", snapshot));
+  co_return co_await change(
+      [&](CatalogEdit& edit) -> Result<void> {
+        TRY(check_name("snapshot", snapshot.name));
         if (volumes.empty()) return Error(Errc::invalid_argument, "a snapshot needs at least one volume");
         for (const std::string& name : volumes) {
           TRY(VolumeRecord volume, find_volume(edit.next(), name));
-          if (std::ranges::count(volumes, name) > 1) {
+          if (edit.pauses.contains(volume.id) || std::ranges::count(volumes, name) > 1) {
             return Error(Errc::invalid_argument, fmt::format("volume '{}' is named twice", name));
           }
-          if (edit.next().snapshots.contains({volume.id, snapshot})) {
-            return Error(Errc::already_exists, fmt::format("volume '{}' already has a snapshot '{}'", name, snapshot));
+          if (edit.next().snapshots.contains({volume.id, snapshot.name})) {
+            return Error(Errc::already_exists,
+                         fmt::format("volume '{}' already has a snapshot '{}'", name, snapshot.name));
           }
           edit.put(SnapshotRecord{.volume = volume.id,
-                                  .name = snapshot,
+                                  .name = snapshot.name,
                                   .layer = volume.layer.number,
                                   .bytes = volume.bytes,
-                                  .created_unix_ns = now});
-          edit.pauses.insert(volume.id);
-          TRY(volume.layer, add_layer(edit, volume.layer.family, volume.layer.number));
-          edit.put(std::move(volume));
+                                  .created_unix_ns = now,
+                                  .labels = snapshot.labels});
+          TRY(freeze_layer(edit, std::move(volume)));
         }
+        return {};
+      },
+      context);
+}
+
+Task<Result<void>> VolumeManager::label_snapshot(std::string volume, std::string snapshot,
+                                                 Revise<ResourceLabels> revise, CallContext context) {
+  CO_TRY(require_format_3("a label"));
+  co_return co_await change(
+      [&](CatalogEdit& edit) -> Result<void> {
+        TRY(const VolumeRecord of, find_volume(edit.next(), volume));
+        TRY(SnapshotRecord record, find_snapshot(edit.next(), of, snapshot));
+        TRY(record.labels, revise(record.labels));
+        edit.put(std::move(record));
         return {};
       },
       context);
@@ -399,88 +368,6 @@ Task<Result<void>> VolumeManager::join_family(Id128 volume, Id128 relative, Call
         return {};
       },
       context);
-}
-
-Task<Result<void>> VolumeManager::create_target(std::string name, CallContext context) {
-  const Id128 id = Id128::random(context_.loop.rng());
-  return change([=](CatalogEdit& edit) { return add_target(edit, id, name); }, context);
-}
-
-Task<Result<void>> VolumeManager::remove_target(std::string name, CallContext context) {
-  return change(
-      [=](CatalogEdit& edit) -> Result<void> {
-        TRY(const TargetRecord target, find_target(edit.next(), name));
-        drain_members(edit, target);
-        edit.erase(target);
-        return {};
-      },
-      context);
-}
-
-Task<Result<void>> VolumeManager::attach(std::string target, std::string volume, uint32_t number, CallContext context) {
-  co_await limit_forgettable_numbers(context.cancel);
-  const std::set<uint32_t> stale = co_await stale_numbers(target);
-  co_return co_await change(
-      [=](CatalogEdit& edit) -> Result<void> {
-        TRY(const VolumeRecord member, find_volume(edit.next(), volume));
-        return add_member(edit, target, member.id, number, stale);
-      },
-      context);
-}
-
-Task<Result<void>> VolumeManager::detach(std::string target, std::string volume, CallContext context) {
-  Result<void> found;
-  CO_TRY(co_await change(
-      [&](CatalogEdit& edit) -> Result<void> {
-        found = remove_member(edit, target, volume);
-        return {};
-      },
-      context));
-  co_return found;
-}
-
-Task<Result<void>> VolumeManager::admit_host(std::string target, std::string name, Revise<HostEntry> revise,
-                                             CallContext context) {
-  return change(
-      [=](CatalogEdit& edit) -> Result<void> {
-        TRY(TargetRecord of, find_target(edit.next(), target));
-        const auto known =
-            std::ranges::find_if(of.hosts, [&](const HostEntry& one) { return is_same_name(one.name, name); });
-        HostEntry before = known == of.hosts.end() ? HostEntry{} : *known;
-        before.name = name;
-        TRY(const HostEntry host, revise(std::move(before)));
-        const auto is_printable = [](char c) { return c > ' ' && c < 0x7f; };
-        if (!std::ranges::all_of(host.name, is_printable)) {
-          return Error(Errc::invalid_argument, "a host name must not contain spaces or special characters");
-        }
-        const std::string kind = lower_case(host.name.substr(0, 4));
-        if (!host.name.starts_with("nqn.") && kind != "iqn." && kind != "eui." && kind != "naa.") {
-          return Error(Errc::invalid_argument,
-                       "the host name must be an NQN (/etc/nvme/hostnqn) or an IQN (/etc/iscsi/initiatorname.iscsi)");
-        }
-        const std::vector<HostEntry> earlier = of.hosts;
-        std::erase_if(of.hosts, [&](const HostEntry& entry) { return is_same_name(entry.name, host.name); });
-        of.hosts.push_back(host);
-        if (may_shut_out_hosts(earlier, of.hosts)) drain_members(edit, of);
-        edit.put(std::move(of));
-        return {};
-      },
-      context);
-}
-
-Task<Result<void>> VolumeManager::expel_host(std::string target, std::string host, CallContext context) {
-  bool found = false;
-  CO_TRY(co_await change(
-      [&](CatalogEdit& edit) -> Result<void> {
-        TRY(TargetRecord of, find_target(edit.next(), target));
-        found = std::erase_if(of.hosts, [&](const HostEntry& entry) { return is_same_name(entry.name, host); }) > 0;
-        drain_members(edit, of);
-        edit.put(std::move(of));
-        return {};
-      },
-      context));
-  if (found) co_return Result<void>{};
-  co_return Error(Errc::not_found, fmt::format("host '{1}' is not on the access list of target '{0}'", target, host));
 }
 
 }  // namespace cairn::block

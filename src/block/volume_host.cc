@@ -93,7 +93,11 @@ void VolumeHost::set(const HostUpdate::OneVolume& volume) {
 }
 
 void VolumeHost::set(const TargetRecord& target) {
-  Target next{.id = target.id, .name = target.name, .hosts = target.hosts, .name_tag = target.name_tag};
+  Target next{.id = target.id,
+              .name = target.name,
+              .hosts = target.hosts,
+              .name_tag = target.name_tag,
+              .closed = target.closed};
   for (const auto& [number, id] : target.members) {
     if (const auto volume = volumes_.find(id); volume != volumes_.end()) next.volumes.emplace(number, volume->second);
   }
@@ -103,7 +107,8 @@ void VolumeHost::set(const TargetRecord& target) {
 void VolumeHost::note_revocations(const std::string& target, const TargetRecord* next) {
   const auto before = targets_.find(target);
   if (before == targets_.end()) return;
-  const bool all = next == nullptr || may_shut_out_hosts(before->second->hosts, next->hosts);
+  const bool all = next == nullptr || (next->closed && !before->second->closed) ||
+                   may_shut_out_hosts(before->second->hosts, next->hosts);
   for (const auto& [number, volume] : before->second->volumes) {
     const Id128 id = volume->info().id;
     if (!all && next->members.contains(number) && next->members.at(number) == id) continue;

@@ -6,6 +6,9 @@
 // So a snapshot of one or many volumes holds one moment: no write is under way in it, and what was answered before is
 // in it. What nobody can see any more is removed in the background (LayerCleaner).
 //
+// A call names an existing volume as find_volume() does. Labels, closed targets and exclusive attachments need cluster
+// format 3.
+//
 // Errors of all calls: invalid_argument (with what would be right), not_found, already_exists, condition_failed (still
 // in use), no_space, and the client's. After an error that leaves it open whether the change was made, the catalog is
 // read again before anything goes on, so that all reactors agree with what is stored. If that can't be found out within
@@ -104,10 +107,11 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
     std::string name{};
     uint64_t bytes = 0;  // 0: as the source
     uint32_t block_bytes = 512;
-    std::string source_volume{};  // with a snapshot: the volume begins as a clone of it
-    std::string source_snapshot{};
+    std::string source_volume{};                    // the volume begins as a clone of it
+    std::string source_snapshot{};                  // empty: as that volume is now
     std::optional<std::string> target = "default";  // made if it doesn't exist; none: served by nobody yet
     std::string pool{};                             // empty: the default pool, or the source's
+    ResourceLabels labels{};
   };
   Task<Result<void>> create(NewVolume wanted, CallContext context);
   std::string_view pool_of(const VolumeRecord& volume) const;
@@ -122,6 +126,7 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   using Revise = std::function<Result<T>(T)>;
   // What all its users together may do from now on.
   Task<Result<void>> limit(std::string name, Revise<Limits> revise, CallContext context);
+  Task<Result<void>> label(std::string name, Revise<ResourceLabels> revise, CallContext context);
   // What has been done with each volume since the node started, on all reactors together.
   Task<Activities> activity();
   // The same for Prometheus: see volume_metrics.h.
@@ -134,16 +139,35 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   // What is lost reads as zeroes from now on, also in the snapshots and clones that share it.
   Task<Result<void>> accept_loss(std::string name, CallContext context);
 
+  struct NewSnapshot {
+    // NOLINTNEXTLINE(google-explicit-constructor): most snapshots have only a name
+    NewSnapshot(std::string text) : name(std::move(text)) {}
+    // NOLINTNEXTLINE(google-explicit-constructor)
+    NewSnapshot(const char* text) : name(text) {}
+    std::string name;
+    ResourceLabels labels;
+  };
   // Of all these volumes at one moment.
-  Task<Result<void>> snapshot(std::vector<std::string> volumes, std::string snapshot, CallContext context);
+  Task<Result<void>> snapshot(std::vector<std::string> volumes, NewSnapshot snapshot, CallContext context);
+  Task<Result<void>> label_snapshot(std::string volume, std::string snapshot, Revise<ResourceLabels> revise,
+                                    CallContext context);
   Task<Result<void>> remove_snapshot(std::string volume, std::string snapshot, CallContext context);
   // The volume becomes what it was; what was written since is lost unless there is another snapshot of it.
   Task<Result<void>> roll_back(std::string volume, std::string snapshot, CallContext context);
 
-  Task<Result<void>> create_target(std::string name, CallContext context);
+  struct TargetSettings {
+    bool closed = false;
+    ResourceLabels labels{};
+  };
+  Task<Result<void>> create_target(std::string name, TargetSettings settings, CallContext context);
+  Task<Result<void>> update_target(std::string name, Revise<TargetSettings> revise, CallContext context);
   Task<Result<void>> remove_target(std::string name, CallContext context);
-  // With the lowest free number unless one is named.
-  Task<Result<void>> attach(std::string target, std::string volume, uint32_t number, CallContext context);
+  struct Attachment {
+    uint32_t number = 0;  // 0: the lowest free one
+    // The volume must be on no other target, and stays so. All earlier writes end before it is attached.
+    bool exclusive = false;
+  };
+  Task<Result<void>> attach(std::string target, std::string volume, Attachment how, CallContext context);
   // This and expel_host() return when the writes in flight have ended. They wait before they return not_found, too,
   // since an earlier attempt may have made the change and then timed out.
   Task<Result<void>> detach(std::string target, std::string volume, CallContext context);
@@ -172,6 +196,8 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   Task<Result<void>> forget_gateway(uint16_t number, CallContext context);
 
  private:
+  // `what` needs cluster format 3. Errors: condition_failed.
+  Result<void> require_format_3(std::string_view what) const;
   // Of the hosts that are connected to the target, if that matters: see member_numbers.h.
   Task<std::set<uint32_t>> stale_numbers(std::string target);
   Task<Result<void>> try_to_start(CallContext context);

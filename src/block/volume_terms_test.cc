@@ -75,11 +75,12 @@ TEST_F(VolumeTerms, ManagerDeposedDuringAChangeStoresNothing) {
 
 TEST_F(VolumeTerms, ChangesWaitUntilTheTermIsOpen) {
   begin_term(2);
-  const auto refused = world.loop.run(&VolumeManager::create_target, world.manager.get(), std::string("t"),
-                                      client::CallContext{.deadline = world.loop.now() + seconds(5)});
+  const auto refused =
+      world.loop.run(&VolumeManager::create_target, world.manager.get(), std::string("t"),
+                     VolumeManager::TargetSettings{}, client::CallContext{.deadline = world.loop.now() + seconds(5)});
   EXPECT_EQ(refused.code(), Errc::unavailable);
   open_term();
-  EXPECT_TRUE(world.run(&VolumeManager::create_target, std::string("t")));
+  EXPECT_TRUE(world.run(&VolumeManager::create_target, std::string("t"), VolumeManager::TargetSettings{}));
 }
 
 TEST_F(VolumeTerms, SnapshotOfUnknownOutcomeKeepsTheVolumePausedForTheNextManager) {

@@ -227,8 +227,11 @@ TEST(Targets, HaveVolumesByNumber) {
   ASSERT_TRUE(world.run(&VolumeManager::rename, std::string("b"), std::string("d")));
   ASSERT_TRUE(world.create("c", 1 << 20));
   EXPECT_THAT(numbers(), ::testing::ElementsAre(Pair(2, "d"), Pair(3, "c")));
-  EXPECT_EQ(world.run(&VolumeManager::attach, std::string("default"), std::string("c"), 5u).code(),
-            Errc::already_exists);
+  EXPECT_EQ(
+      world
+          .run(&VolumeManager::attach, std::string("default"), std::string("c"), VolumeManager::Attachment{.number = 5})
+          .code(),
+      Errc::already_exists);
   world.stop();
   world.start();
   EXPECT_THAT(numbers(), ::testing::ElementsAre(Pair(2, "d"), Pair(3, "c")));

@@ -133,7 +133,7 @@ Task<std::string> VolumeNode::answer_admin(std::string command) {
   if (verb == "snapshot") {
     done = co_await manager_.snapshot(std::vector<std::string>(1, volume), snapshot, call);
   } else if (verb == "attach") {
-    done = co_await manager_.attach("default", volume, 0, call);
+    done = co_await manager_.attach("default", volume, {}, call);
   } else if (verb == "detach") {
     done = co_await manager_.detach("default", volume, call);
   } else if (verb == "admit") {
