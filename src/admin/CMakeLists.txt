@@ -1,3 +1,12 @@
+set(description "${PROJECT_BINARY_DIR}/generated/admin/openapi_description.cc")
+add_custom_command(OUTPUT ${description}
+  COMMAND ${CMAKE_COMMAND} -DINPUT=${CMAKE_CURRENT_SOURCE_DIR}/openapi/openapi.json -DOUTPUT=${description}
+          -DHEADER=admin/openapi/description.h -DFUNCTION=cairn::admin::openapi_description
+          -P ${PROJECT_SOURCE_DIR}/cmake/embed_text.cmake
+  DEPENDS openapi/openapi.json ${PROJECT_SOURCE_DIR}/cmake/embed_text.cmake VERBATIM)
+set_source_files_properties(${description} PROPERTIES COMPILE_OPTIONS -Wno-overlength-strings SKIP_PRECOMPILE_HEADERS ON)
+
 cairn_module(admin DEPS cairn_base cairn_reactor cairn_mem cairn_block cairn_cluster cairn_object cairn_file cairn_gateway_http cairn_gateway_s3 cairn_gateway_nvmf cairn_gateway_smb cairn_migration fmt::fmt nlohmann_json::nlohmann_json
   OpenSSL::Crypto
+  EXTRA_SOURCES ${description}
   TEST_DEPS cairn_replica)

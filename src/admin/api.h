@@ -4,7 +4,9 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
+#include <span>
 #include <string>
 
 #include "admin/message.h"
@@ -13,7 +15,9 @@
 #include "admin/volume_forwarder.h"
 #include "base/rng.h"
 #include "base/time.h"
+#include "client/client.h"
 #include "object/object_store.h"
+#include "reactor/loop.h"
 #include "reactor/task.h"
 
 namespace cairn::file {
@@ -21,6 +25,8 @@ class FileClient;
 }
 
 namespace cairn::admin {
+
+class Authenticator;
 
 class Api {
  public:
@@ -30,9 +36,10 @@ class Api {
   struct Context {
     NodeView& node;
     object::ObjectStore& objects;
-    Clock& clock;
+    Loop& clock;
     const WallClock& wall_clock;
     Rng& rng;
+    client::Client& client;
     VolumeForwarder* forwarder = nullptr;  // null: a single node
     file::FileClient* files = nullptr;
     std::function<std::string()> nfs_address{};  // empty: this node serves no NFS
@@ -41,26 +48,34 @@ class Api {
     NodeForwarder* nodes = nullptr;
   };
 
-  // Every path under /v1 asks for `token` as bearer.
-  Api(Context context, std::string token) : context_(std::move(context)), token_(std::move(token)) {}
+  // Every path under /v1 asks for a bearer token: `admin_token`, or a named one whose role the route allows.
+  Api(Context context, std::string admin_token);
+  ~Api();
 
   Task<Response> handle(Request request);
   // The other end of VolumeForwarder::forward() and NodeForwarder::forward().
   Task<std::string> answer_forwarded(std::string bytes);
 
+  struct Route;
+  static std::span<const Route> routes();
+
  private:
   struct Call;
-  struct Route;
   static const Route kRoutes[];
 
-  bool authorized(const Request& request) const;
   object::CallContext call_context() const;
   client::CallContext volume_context() const;
-  // An authorized request.
-  Task<Response> serve(const Route* route, const Request* request, std::string_view argument);
-  Task<Response> forward(const Request* request);
-  // None: this node is to serve it, under the path that it has now.
-  Task<std::optional<Response>> serve_on_its_node(Request* request);
+  // A request whose principal may use the route. `node`: as its path named one.
+  Task<Response> serve(const Route* route, const Request* request, std::string_view argument,
+                       std::optional<std::string> node);
+  Task<Response> serve_keyed(const Route* route, const Request* request);
+  // For the way to another node.
+  std::string pack_request(const Request& request) const;
+  Task<Response> forward(const Route* route, const Request* request);
+  // None: this node is to serve it.
+  Task<std::optional<Response>> serve_on_its_node(const Request* request, std::optional<std::string> named);
+  Task<Response> ask_all_nodes(const Call& call, std::string path);
+  Task<void> ask_node(control::NodeEntry node, const Request* request, Response* response);
 
   // Makes a route's handler of one from object_routes.h.
   template <auto handler, int success_status = 200>
@@ -69,6 +84,7 @@ class Api {
   Task<Response> healthz(const Call& call);
   Task<Response> readyz(const Call& call);
   Task<Response> metrics(const Call& call);
+  Task<Response> openapi(const Call& call);
   Task<Response> status(const Call& call);
   Task<Response> config(const Call& call);
   Task<Response> checkpoint(const Call& call);
@@ -80,6 +96,9 @@ class Api {
   Task<Response> check_device(const Call& call);
   Task<Response> remove_device(const Call& call);
   Task<Response> health(const Call& call);
+  Task<Response> cluster_status(const Call& call);
+  Task<Response> cluster_devices(const Call& call);
+  Task<Response> cluster_scrub(const Call& call);
   Task<Response> init_cluster(const Call& call);
   Task<Response> issue_token(const Call& call);
   Task<Response> restore_cluster(const Call& call);
@@ -120,7 +139,7 @@ class Api {
   Task<Response> delete_gateway(const Call& call);
 
   Context context_;
-  std::string token_;
+  std::unique_ptr<Authenticator> authenticator_;
 };
 
 }  // namespace cairn::admin

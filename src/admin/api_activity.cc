@@ -4,6 +4,7 @@
 
 #include "admin/api_routes.h"
 #include "admin/volume_figures.h"
+#include "admin/volume_routes.h"
 
 namespace cairn::admin {
 
@@ -54,21 +55,24 @@ json describe(const block::Activity& activity) {
 }
 
 Task<Response> Api::volume_activity(const Call& call) {
-  const auto only = text_parameter(call.request, "volume");
-  if (!only) co_return error_response(only.error());
+  auto page = Page::parse(call.request, {"volume"}, Page::OtherQuery::check);
+  if (!page) co_return error_response(page.error());
   const block::Activities activities = co_await context_.node.volumes().activity();
   const block::Catalog& catalog = context_.node.volumes().catalog();
-  if (!only->empty() && !catalog.volumes.contains(*only)) co_return error_response(no_volume(*only));
+  const auto only = volume_filter(call.request, *page, catalog);
+  if (!only) co_return error_response(only.error());
   json list = json::array();
   for (const auto& [name, volume] : catalog.volumes) {
-    if (!only->empty() && name != *only) continue;
+    if (only->value_or(volume.id) != volume.id) continue;
     const auto at = activities.volumes.find(volume.id);
-    if (at == activities.volumes.end() && only->empty()) continue;
+    if ((at == activities.volumes.end() && !*only) || !page->take(name)) continue;
     json one = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
     one["name"] = name;
     list.push_back(std::move(one));
   }
-  co_return json_response({{"time_us", context_.clock.now().ns / 1000}, {"volumes", std::move(list)}});
+  json answer = page->answer("volumes", std::move(list));
+  answer["time_us"] = context_.clock.now().ns / 1000;
+  co_return json_response(answer);
 }
 
 Task<Response> Api::limit_volume(const Call& call) {
@@ -83,7 +87,8 @@ Task<Response> Api::limit_volume(const Call& call) {
   };
   const auto limited = co_await context_.node.volumes().limit(name, revise, volume_context());
   if (!limited) co_return error_response(limited.error());
-  co_return json_response({{"name", name}, {"limits", describe(limits)}});
+  co_return json_response(
+      {{"name", volume_name(context_.node.volumes().catalog(), name)}, {"limits", describe(limits)}});
 }
 
 }  // namespace cairn::admin

@@ -3,6 +3,7 @@
 
 #include "admin/api_routes.h"
 #include "admin/object_routes.h"
+#include "admin/requests/page.h"
 #include "client/outages.h"
 #include "gateway/s3/names.h"
 
@@ -22,17 +23,25 @@ Error no_bucket(std::string_view name) { return Error(Errc::not_found, fmt::form
 
 }  // namespace
 
-Task<Response> Api::list_buckets(const Call&) {
-  const auto buckets = co_await context_.objects.list_buckets(call_context());
+Task<Response> Api::list_buckets(const Call& call) {
+  auto page = Page::parse(call.request, {"user", "pool"});
+  if (!page) co_return error_response(page.error());
+  auto buckets = co_await context_.objects.list_buckets(call_context());
   if (!buckets) co_return error_response(buckets.error());
   json list = json::array();
-  for (const auto& bucket : *buckets) list.push_back(bucket_json(bucket));
-  co_return json_response({{"buckets", std::move(list)}});
+  page->order(*buckets, &object::BucketInfo::name);
+  for (const auto& bucket : *buckets) {
+    if (page->passes("user", bucket.user) && page->passes("pool", bucket.pool) && page->take(bucket.name))
+      list.push_back(bucket_json(bucket));
+  }
+  co_return json_response(page->answer("buckets", std::move(list)));
 }
 
 Task<Response> Api::create_bucket(const Call& call) {
-  const auto body = parse_body(call.request, {"name", "user", "pool"});
+  const auto body = parse_body(call.request, {"name", "user", "pool", "idempotent"});
   if (!body) co_return error_response(body.error());
+  const auto idempotent = flag_member(*body, "idempotent");
+  if (!idempotent) co_return error_response(idempotent.error());
   const auto name = text_member(*body, "name", 255);
   if (!name) co_return error_response(name.error());
   if (const auto valid = s3::check_bucket_name(*name); !valid) {
@@ -45,6 +54,13 @@ Task<Response> Api::create_bucket(const Call& call) {
   if (!user) co_return error_response(user.error());
   object::BucketInfo info{.name = *name, .user = (*user)->name, .pool = *pool};
   const auto created = co_await context_.objects.add_bucket(std::move(info), {}, call_context());
+  if (created.code() == Errc::already_exists && *idempotent) {
+    const auto found = co_await context_.objects.head_bucket(*name, call_context());
+    if (!found) co_return error_response(naming("bucket", *name, found.error()));
+    if (found->user != (*user)->name) co_return error_response(exists_with("bucket", *name, "another owner"));
+    if (!pool->empty() && found->pool != *pool) co_return error_response(exists_with("bucket", *name, "another pool"));
+    co_return json_response(bucket_json(*found));
+  }
   if (created.code() == Errc::already_exists) {
     co_return error_response(Error(Errc::already_exists, fmt::format("bucket '{}' already exists", *name)));
   }

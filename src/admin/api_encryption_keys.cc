@@ -2,19 +2,22 @@
 #include <utility>
 
 #include "admin/object_routes.h"
+#include "admin/requests/page.h"
 #include "base/assert.h"
 #include "object/encryption/cipher.h"
 
 namespace cairn::admin {
 
 JsonTask list_encryption_keys(const ObjectCall& call) {
+  CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(const auto keys, co_await call.directory().list_secrets(object::SecretKind::encryption_key, call.within()));
   nlohmann::json list = nlohmann::json::array();
   for (const object::Secret& key : keys) {
     // The key of SSE-S3 has no name, so that nobody can remove it.
-    if (!key.name.empty()) list.push_back({{"name", key.name}, {"created_unix_ns", key.created_unix_ns}});
+    if (!key.name.empty() && page.take(key.name))
+      list.push_back({{"name", key.name}, {"created_unix_ns", key.created_unix_ns}});
   }
-  co_return nlohmann::json{{"keys", std::move(list)}};
+  co_return page.answer("keys", std::move(list));
 }
 
 JsonTask create_encryption_key(const ObjectCall& call) {

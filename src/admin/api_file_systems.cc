@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "admin/file_routes.h"
+#include "admin/requests/labels.h"
+#include "admin/requests/page.h"
 #include "admin/share_routes.h"
 #include "file/catalog.h"
 
@@ -29,16 +31,19 @@ json file_system_json(const file::FileSystem& file_system) {
   for (const file::Snapshot& snapshot : config.snapshots)
     snapshots.push_back({{"name", snapshot.name}, {"created_unix_ns", snapshot.created_unix_ns}});
   const file::Usage& usage = file_system.usage;
-  return {{"name", config.name},
-          {"id", file_system.id.to_string()},
-          {"pool", file_system.pool},
-          {"available", file_system.available},
-          {"created_unix_ns", config.created_unix_ns},
-          {"usage", {{"bytes", usage.bytes}, {"files", usage.files}, {"available_bytes", usage.available_bytes}}},
-          {"quota", {{"bytes", limit(config.quota_bytes)}, {"files", limit(config.quota_files)}}},
-          {"smb_only", config.smb_only},
-          {"exports", std::move(exports)},
-          {"snapshots", std::move(snapshots)}};
+  json answer = {
+      {"name", config.name},
+      {"id", file_system.id.to_string()},
+      {"pool", file_system.pool},
+      {"available", file_system.available},
+      {"created_unix_ns", config.created_unix_ns},
+      {"usage", {{"bytes", usage.bytes}, {"files", usage.files}, {"available_bytes", usage.available_bytes}}},
+      {"quota", {{"bytes", limit(config.quota_bytes)}, {"files", limit(config.quota_files)}}},
+      {"smb_only", config.smb_only},
+      {"exports", std::move(exports)},
+      {"snapshots", std::move(snapshots)}};
+  add_labels(answer, file_system.labels);
+  return answer;
 }
 
 // With this node's NFS address, or null if it serves none.
@@ -67,22 +72,51 @@ Result<std::optional<bool>> optional_flag_member(const json& body, const char* n
   return std::optional(flag);
 }
 
+// Empty: the file system is as a create asks for it.
+std::string_view file_system_difference(const file::FileSystem& found, const file::op::SetQuota& quota,
+                                        std::string_view pool, const ResourceLabels& labels) {
+  if (!pool.empty() && found.pool != pool) return "another pool";
+  if (found.config.quota_bytes != quota.bytes.value_or(0) || found.config.quota_files != quota.files.value_or(0))
+    return "another quota";
+  return includes_labels(found.labels, labels) ? "" : "other labels";
+}
+
 }  // namespace
 
 JsonTask list_file_systems(const ObjectCall& call) {
-  CO_TRY(const auto all, co_await catalog_of(call).list(catalog_context(call)));
+  CO_TRY(Page page, Page::parse(call.request, {"label"}));
+  const auto selects = [&page](const std::string& name, const ResourceLabels& labels) {
+    return page.has_labels(labels) && page.take(name);
+  };
+  CO_TRY(const auto all, co_await catalog_of(call).list(catalog_context(call), selects));
   json list = json::array();
   for (const file::FileSystem& file_system : all) list.push_back(file_system_json(file_system));
-  co_return json{{"file_systems", std::move(list)}};
+  co_return page.answer("file_systems", std::move(list));
 }
 
 JsonTask create_file_system(const ObjectCall& call) {
-  CO_TRY(const json body, parse_body(call.request, {"name", "bytes", "files", "pool"}));
-  CO_TRY(std::string pool, text_member(body, "pool", kMaxNameBytes));
-  CO_TRY(std::string name, text_member(body, "name", kMaxNameBytes));
+  CO_TRY(const json body, parse_body(call.request, {"name", "bytes", "files", "pool", "labels", "idempotent"}));
+  CO_TRY(const std::string pool, text_member(body, "pool", kMaxNameBytes));
+  CO_TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(const file::op::SetQuota quota, quota_members(body));
-  co_return co_await with_nfs_address(call, co_await catalog_of(call).create(std::move(name), quota, call.context.rng,
-                                                                             catalog_context(call), std::move(pool)));
+  CO_TRY(const ResourceLabels labels, revise_labels({}, body));
+  CO_TRY(const bool idempotent, flag_member(body, "idempotent"));
+  auto created = co_await catalog_of(call).create(name, quota, call.context.rng, catalog_context(call), pool, labels);
+  if (idempotent && created.code() == Errc::already_exists) {
+    CO_TRY(created, co_await catalog_of(call).find(name, catalog_context(call)));
+    if (const auto difference = file_system_difference(*created, quota, pool, labels); !difference.empty())
+      co_return exists_with("file system", name, difference);
+    call.found_existing = true;
+  }
+  co_return co_await with_nfs_address(call, std::move(created));
+}
+
+JsonTask update_file_system(const ObjectCall& call) {
+  CO_TRY(const json body, parse_body(call.request, {"labels"}));
+  if (body.empty()) co_return Error(Errc::invalid_argument, "give 'labels'");
+  const auto revise = [&body](ResourceLabels labels) { return revise_labels(std::move(labels), body); };
+  co_return co_await with_nfs_address(call,
+                                      co_await catalog_of(call).set_labels(call.name, revise, catalog_context(call)));
 }
 
 JsonTask show_file_system(const ObjectCall& call) {

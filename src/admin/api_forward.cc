@@ -4,7 +4,9 @@
 #include <vector>
 
 #include "admin/api_routes.h"
+#include "admin/auth/authenticator.h"
 #include "admin/packed_fields.h"
+#include "admin/requests/page.h"
 
 namespace cairn::admin {
 namespace {
@@ -22,8 +24,9 @@ Result<Response> decode_response(const Result<std::string>& bytes) {
 
 }  // namespace
 
-std::string pack_request(const Request& request) {
-  return pack_fields({request.method, request.path, request.query, request.authorization, request.body});
+std::string Api::pack_request(const Request& request) const {
+  return pack_fields(
+      {request.method, request.path, request.query, authenticator_->delegate(*request.principal), request.body});
 }
 
 Response unpack_response(const Result<std::string>& bytes) {
@@ -31,24 +34,34 @@ Response unpack_response(const Result<std::string>& bytes) {
   return response ? *std::move(response) : error_response(response.error());
 }
 
-Task<Response> Api::forward(const Request* request) {
-  co_return unpack_response(co_await context_.forwarder->forward(pack_request(*request), request->method == "GET"));
+Task<Response> Api::forward(const Route* route, const Request* request) {
+  Response response =
+      unpack_response(co_await context_.forwarder->forward(pack_request(*request), request->method == "GET"));
+  if (route->input == Input::page && response.status == 200 && Page::is_requested(*request) &&
+      !response.body.contains("\"next_cursor\":")) {
+    co_return error_response(
+        Error(Errc::unsupported,
+              "the volume manager runs an older release, which has no pages or filters; upgrade all nodes"));
+  }
+  co_return response;
 }
 
 Task<std::string> Api::answer_forwarded(std::string bytes) {
   const auto fields = unpack_fields(bytes, 5);
+  auto principal = fields ? authenticator_->accept_delegation((*fields)[3]) : fields.error();
   Response response;
-  if (fields) {
+  if (principal) {
     const std::vector<std::string>& field = *fields;
     Request request{.method = field[0],
                     .path = field[1],
                     .query = field[2],
-                    .authorization = field[3],
+                    .authorization = "",
                     .body = field[4],
-                    .forwarded = true};
+                    .forwarded = true,
+                    .principal = *std::move(principal)};
     response = co_await handle(std::move(request));
   } else {
-    response = error_response(fields.error());
+    response = error_response(principal.error());
   }
   co_return pack_fields({std::to_string(response.status), response.content_type, response.body});
 }

@@ -28,7 +28,7 @@ class ForwardingApiTest : public ApiTest, private VolumeForwarder {
   std::string node_name(Id128 /*gateway*/) const override { return {}; }
   Id128 own_node() const override { return {}; }
 
-  Api other_api_{{node_, objects_, world_.loop, wall_clock_, rng_, this}, "token"};
+  Api other_api_{{node_, objects_, world_.loop, wall_clock_, rng_, world_.client, this}, "token"};
 };
 
 TEST_F(ForwardingApiTest, OnlyAuthorizedVolumeRequestsAreForwarded) {

@@ -3,6 +3,7 @@
 
 #include "admin/api_routes.h"
 #include "admin/object_routes.h"
+#include "admin/requests/page.h"
 #include "admin/secrets.h"
 #include "object/accounts/policy_warnings.h"
 
@@ -41,6 +42,10 @@ Result<void> check_secret_key(std::string_view secret) {
   return {};
 }
 
+Result<json> parse_new_key(const Request& request) {
+  return parse_body(request, {"access_key", "secret_key", "note", "user", "restricted", "policy"});
+}
+
 }  // namespace
 
 // S3 clients put the access key between slashes in the Authorization header, so it holds none of its separators.
@@ -52,35 +57,64 @@ Result<void> check_access_key(std::string_view key) {
   return {};
 }
 
-Result<object::ObjectStore::AccessKey> new_access_key(const Api::Context& context, const json& body) {
+Result<object::ObjectStore::AccessKey> new_access_key(const ObjectCall& call, const json& body) {
   TRY(const std::string access_key, text_member(body, "access_key", 128));
   TRY(const std::string secret_key, text_member(body, "secret_key", 128));
   TRY(const std::string note, text_member(body, "note", kMaxNoteBytes));
-  object::ObjectStore::AccessKey key{.access_key = access_key.empty() ? random_access_key(context.rng) : access_key,
-                                     .secret_key = secret_key.empty() ? random_secret_key(context.rng) : secret_key,
-                                     .created_unix_ns = context.wall_clock.unix_ns(),
+  object::ObjectStore::AccessKey key{.access_key = access_key.empty() ? random_access_key(call.secrets) : access_key,
+                                     .secret_key = secret_key.empty() ? random_secret_key(call.secrets) : secret_key,
+                                     .created_unix_ns = call.context.wall_clock.unix_ns(),
                                      .note = note};
   TRY(check_access_key(key.access_key));
   TRY(check_secret_key(key.secret_key));
   return key;
 }
 
-Task<Response> Api::list_keys(const Call&) {
-  const auto keys = co_await context_.objects.list_access_keys(call_context());
+Task<Result<object::ObjectStore::AccessKey>> find_same_key(const ObjectCall& call, object::ObjectStore::AccessKey key) {
+  CO_TRY(auto stored, co_await call.store().get_access_key(key.access_key, call.within()));
+  if (!equal_in_constant_time(stored.secret_key, key.secret_key)) co_return Errc::not_found;
+  co_return stored;
+}
+
+JsonTask recall_key(const ObjectCall& call) {
+  CO_TRY(const json body, parse_new_key(call.request));
+  CO_TRY(auto wanted, new_access_key(call, body));
+  CO_TRY(const auto key, co_await find_same_key(call, std::move(wanted)));
+  CO_TRY(const object::UserPtr user, co_await user_member(call, body));
+  CO_TRY(const bool restricted, flag_member(body, "restricted"));
+  CO_TRY(const std::string policy, text_member(body, "policy", access::kMaxPolicyBytes));
+  // A body may give the name and the secret of a key that it has not created.
+  if (key.user != user->name || key.restricted != restricted || key.policy != policy) co_return Errc::not_found;
+  json answer = key_json(key);
+  answer["secret_key"] = key.secret_key;
+  answer["warnings"] = json::array();
+  if (!policy.empty()) {
+    CO_TRY(answer["warnings"], co_await object::policy_warnings(call.store(), policy, "", call.within()));
+  }
+  co_return answer;
+}
+
+Task<Response> Api::list_keys(const Call& call) {
+  auto page = Page::parse(call.request, {"user"});
+  if (!page) co_return error_response(page.error());
+  auto keys = co_await context_.objects.list_access_keys(call_context());
   if (!keys) co_return error_response(keys.error());
   json list = json::array();
-  for (const auto& key : *keys) list.push_back(key_json(key));
-  co_return json_response({{"keys", std::move(list)}});
+  page->order(*keys, &object::ObjectStore::AccessKey::access_key);
+  for (const auto& key : *keys) {
+    if (page->passes("user", key.user) && page->take(key.access_key)) list.push_back(key_json(key));
+  }
+  co_return json_response(page->answer("keys", std::move(list)));
 }
 
 Task<Response> Api::create_key(const Call& call) {
-  const auto body = parse_body(call.request, {"access_key", "secret_key", "note", "user", "restricted", "policy"});
+  const auto body = parse_new_key(call.request);
   if (!body) co_return error_response(body.error());
-  auto made = new_access_key(context_, *body);
+  const ObjectCall object_call{context_, call.request, "", call.secrets};
+  auto made = new_access_key(object_call, *body);
   if (!made) co_return error_response(made.error());
   const auto restricted = flag_member(*body, "restricted");
   if (!restricted) co_return error_response(restricted.error());
-  const ObjectCall object_call{context_, call.request, ""};
   const auto user = co_await user_member(object_call, *body);
   if (!user) co_return error_response(user.error());
   object::ObjectStore::AccessKey& key = *made;

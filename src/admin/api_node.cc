@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "admin/api_routes.h"
+#include "admin/openapi/description.h"
 #include "admin/pool_routes.h"
 #include "admin/share_routes.h"
 #include "base/units.h"
@@ -198,6 +199,8 @@ Task<Response> Api::metrics(const Call&) {
   co_return Response{.content_type = "text/plain; version=0.0.4; charset=utf-8",
                      .body = context_.node.metrics() + std::move(text)};
 }
+
+Task<Response> Api::openapi(const Call&) { co_return Response{.body = std::string(openapi_description())}; }
 
 Task<Response> Api::status(const Call&) {
   const auto status = co_await context_.node.status();

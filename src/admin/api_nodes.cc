@@ -4,8 +4,6 @@
 #include <utility>
 
 #include "admin/api_routes.h"
-#include "admin/audit.h"
-#include "base/log.h"
 #include "gateway/s3/uri.h"
 
 namespace cairn::admin {
@@ -27,14 +25,13 @@ std::optional<NamedPath> split_after(std::string_view prefix, std::string_view p
   return NamedPath{.name = path.substr(0, end), .rest = path.substr(end)};
 }
 
-// Null: any node can serve it. Takes the node's name out of the path.
-Result<const control::NodeEntry*> addressee_of(const control::ClusterMap& map, std::string& path) {
-  if (const auto of_node = split_after("/v1/nodes/", path);
-      of_node && std::ranges::count(kPathsOfOneNode, of_node->rest) > 0) {
-    const auto name = s3::uri_decode(of_node->name, false);
+// Null: any node can serve it.
+Result<const control::NodeEntry*> addressee_of(const control::ClusterMap& map, const std::string& path,
+                                               const std::optional<std::string>& named) {
+  if (named) {
+    const auto name = s3::uri_decode(*named, false);
     if (!name) return Error(Errc::invalid_argument, "the path contains a malformed percent-encoding");
     TRY(const control::NodeEntry node, cluster::find_node(map, *name));
-    path = "/v1" + std::string(of_node->rest);
     return map.find_node(node.id);
   }
   // A device's class is only in the map, and can be set while its node is down.
@@ -46,15 +43,21 @@ Result<const control::NodeEntry*> addressee_of(const control::ClusterMap& map, s
 
 }  // namespace
 
-Task<std::optional<Response>> Api::serve_on_its_node(Request* request) {
-  if (context_.nodes == nullptr || request->forwarded || !authorized(*request)) co_return std::nullopt;
-  const Request as_sent = *request;
-  const auto node = addressee_of(context_.nodes->map(), request->path);
+std::optional<std::string> take_node_from_path(std::string& path) {
+  const auto of_node = split_after("/v1/nodes/", path);
+  if (!of_node || std::ranges::count(kPathsOfOneNode, of_node->rest) == 0) return std::nullopt;
+  std::string node(of_node->name);
+  path = "/v1" + std::string(of_node->rest);
+  return node;
+}
+
+Task<std::optional<Response>> Api::serve_on_its_node(const Request* request, std::optional<std::string> named) {
+  if (context_.nodes == nullptr || request->forwarded) co_return std::nullopt;
+  const auto node = addressee_of(context_.nodes->map(), request->path, named);
   if (!node) co_return error_response(node.error());
   if (*node == nullptr || (*node)->id == context_.nodes->own_node()) co_return std::nullopt;
-  Response response = unpack_response(co_await context_.nodes->forward(**node, pack_request(*request)));
-  if (as_sent.method != "GET") LOG(info, "admin: {}", describe_change(as_sent, response));
-  co_return response;
+  co_return unpack_response(
+      co_await context_.nodes->forward(**node, pack_request(*request), NodeForwarder::kMaxTimeout));
 }
 
 }  // namespace cairn::admin

@@ -11,28 +11,34 @@
 
 namespace cairn::admin {
 
-enum class Access {
-  open,      // says nothing secret
-  loopback,  // open for callers on this machine, with the token for others
-  token,
-  volumes,  // the token; and there is no answer until it is known which volumes there are
-};
+enum class Input { none, body, query, page };
 
-enum class Input { none, body, query };
+enum class Trait {
+  none,
+  open,     // needs no token, and says nothing secret
+  monitor,  // takes a remembered token while the system group is unavailable
+  metrics,  // the same, and open for callers on this machine
+  volumes,  // served by the volume manager, once it knows which volumes there are
+};
 
 // A routed request.
 struct Api::Call {
   const Request& request;
   std::string_view argument;  // what "{}" in the route's path matched, decoded
+  Rng& secrets;               // for those that the response reveals
 };
 
 struct Api::Route {
   std::string_view method;
   std::string_view path;  // may have "{}", which matches one segment
-  Access access;
+  Roles roles;
   Task<Response> (Api::*handler)(const Call& call);
   // Of a route that changes something: what its handler reads. Anything else is refused rather than ignored.
   Input input = Input::none;
+  Trait trait = Trait::none;
+  // Of a route that takes an Idempotency-Key: the response of `handler` for what it has created with these secrets, or
+  // 404. It changes nothing.
+  Task<Response> (Api::*recall)(const Call& call) = nullptr;
 };
 
 inline Response json_response(const nlohmann::json& body, int status = 200) {
@@ -40,9 +46,10 @@ inline Response json_response(const nlohmann::json& body, int status = 200) {
   return {.status = status, .body = body.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"};
 }
 
-// For the way to another node and back.
-std::string pack_request(const Request& request);
+// What another node has responded.
 Response unpack_response(const Result<std::string>& bytes);
+// Turns /v1/nodes/NODE/PATH into /v1/PATH and returns NODE, for the paths that are about one node.
+std::optional<std::string> take_node_from_path(std::string& path);
 
 nlohmann::json to_json(const ShardStatus& shard);
 nlohmann::json to_json(const DeviceStatus& device);
@@ -61,7 +68,7 @@ inline constexpr size_t kMaxNameBytes = 223;
 Result<nlohmann::json> parse_body(const Request& request, std::initializer_list<std::string_view> known);
 // A text member: empty when missing; invalid_argument when it isn't a text or longer than `limit` bytes.
 Result<std::string> text_member(const nlohmann::json& body, const char* name, size_t limit);
-// A whole number from 0, or `missing`.
+// A whole number from 0, also in the form 1.0 or 1e6, or `missing`.
 Result<uint64_t> number_member(const nlohmann::json& body, const char* name, uint64_t missing);
 // The same, or a text such as "500MB".
 Result<uint64_t> size_member(const nlohmann::json& body, const char* name, uint64_t missing);
@@ -71,6 +78,8 @@ Result<uint64_t> rate_member(const nlohmann::json& body, const char* name, uint6
 Result<bool> flag_member(const nlohmann::json& body, const char* name);
 // "true"/"1" or absent for the one query parameter `name`; everything else is invalid_argument.
 Result<bool> flag_parameter(const Request& request, std::string_view name);
+// For a create with "idempotent" that finds a resource other than it asks for. `difference`: "another size".
+Error exists_with(std::string_view kind, std::string_view name, std::string_view difference);
 // The one query parameter `name`, decoded, or "".
 Result<std::string> text_parameter(const Request& request, std::string_view name);
 

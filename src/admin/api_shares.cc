@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "admin/requests/page.h"
 #include "admin/share_routes.h"
 #include "base/printable.h"
 #include "file/catalog.h"
@@ -125,10 +126,16 @@ json smb_status_json(NodeView& node) {
 }
 
 JsonTask list_shares(const ObjectCall& call) {
-  CO_TRY(const smb::Shares all, co_await shares_of(call).read());
+  CO_TRY(Page page, Page::parse(call.request));
+  CO_TRY(smb::Shares all, co_await shares_of(call).read());
   json list = json::array();
-  for (const smb::Share& share : all.shares) list.push_back(share_json(all, share));
-  co_return json{{"shares", std::move(list)}, {"smb", smb_status_json(call.context.node)}};
+  page.order(all.shares, &smb::Share::name);
+  for (const smb::Share& share : all.shares) {
+    if (page.take(share.name)) list.push_back(share_json(all, share));
+  }
+  json answer = page.answer("shares", std::move(list));
+  answer["smb"] = smb_status_json(call.context.node);
+  co_return answer;
 }
 
 JsonTask show_share(const ObjectCall& call) {

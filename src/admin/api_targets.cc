@@ -5,7 +5,10 @@
 #include <set>
 
 #include "admin/api_routes.h"
+#include "admin/requests/labels.h"
+#include "admin/volume_routes.h"
 #include "base/typed_text.h"
+#include "block/edit_steps.h"
 #include "gateway/nvmf/dhchap.h"
 #include "gateway/nvmf/tls_key.h"
 
@@ -42,14 +45,16 @@ namespace {
 constexpr size_t kMinChapBytes = 12;
 constexpr size_t kMaxSecretBytes = 255;
 
+bool is_open(const block::TargetRecord& target) { return target.hosts.empty() && !target.closed; }
+
 // Whoever restricts a target believes that its volumes are protected.
 json open_elsewhere(const block::TargetRecord& target, const block::Catalog& catalog) {
   json list = json::array();
-  if (target.hosts.empty()) return list;
+  if (is_open(target)) return list;
   std::set<Id128> members;
   for (const auto& [number, volume] : target.members) members.insert(volume);
   for (const auto& [name, other] : catalog.targets) {
-    if (!other.hosts.empty()) continue;
+    if (!is_open(other)) continue;
     for (const auto& [number, volume] : other.members) {
       const block::VolumeRecord* record = members.contains(volume) ? catalog.find(volume) : nullptr;
       if (record != nullptr) list.push_back({{"volume", record->name}, {"target", name}});
@@ -65,6 +70,7 @@ json target_json(const block::TargetRecord& target, const block::Catalog& catalo
     if (record == nullptr) continue;
     json member = numbers_of(number);
     member["name"] = record->name;
+    if (target.exclusive.contains(volume)) member["exclusive"] = true;
     volumes.push_back(std::move(member));
   }
   json hosts = json::array();
@@ -78,6 +84,8 @@ json target_json(const block::TargetRecord& target, const block::Catalog& catalo
   out["id"] = target.id.to_string();
   out["volumes"] = std::move(volumes);
   out["hosts"] = std::move(hosts);
+  if (target.closed) out["closed"] = true;
+  add_labels(out, target.labels);
   if (json open = open_elsewhere(target, catalog); !open.empty()) out["open_elsewhere"] = std::move(open);
   return out;
 }
@@ -91,6 +99,41 @@ Response respond_with_target(const Result<void>& changed, const block::Catalog& 
     return error_response(Error(Errc::not_found, fmt::format("target '{}' was removed during the request", name)));
   }
   return json_response(target_json(target->second, catalog), status);
+}
+
+// With "idempotent", there is no error if the target lacks what was to be taken from it.
+Response respond_to_removal(const Result<void>& removed, bool idempotent, const block::Catalog& catalog,
+                            std::string_view name) {
+  const bool is_repeated = idempotent && removed.code() == Errc::not_found && catalog.targets.contains(name);
+  return respond_with_target(is_repeated ? Result<void>() : removed, catalog, name);
+}
+
+using TargetSettings = block::VolumeManager::TargetSettings;
+
+Result<TargetSettings> change_settings(TargetSettings settings, const json& body) {
+  if (body.contains("closed") && !body["closed"].is_null()) {
+    TRY(settings.closed, flag_member(body, "closed"));
+  }
+  TRY(settings.labels, revise_labels(settings.labels, body));
+  return settings;
+}
+
+// For an idempotent create that has found the target.
+Result<void> check_same_target(const block::Catalog& catalog, std::string_view name, const TargetSettings& wanted) {
+  TRY(const block::TargetRecord found, block::find_target(catalog, name));
+  if (found.closed != wanted.closed) return exists_with("target", name, "another value of 'closed'");
+  if (!includes_labels(found.labels, wanted.labels)) return exists_with("target", name, "other labels");
+  return {};
+}
+
+bool is_attached(const block::Catalog& catalog, std::string_view target, std::string_view volume,
+                 const block::VolumeManager::Attachment& how) {
+  const auto to = block::find_target(catalog, target);
+  const auto member = block::find_volume(catalog, volume);
+  if (!to || !member || to->exclusive.contains(member->id) != how.exclusive) return false;
+  return std::ranges::any_of(to->members, [&](const auto& place) {
+    return place.second == member->id && (how.number == 0 || how.number == place.first);
+  });
 }
 
 // What no login could pass with is refused now, and not days later at the host. Empty: none.
@@ -165,21 +208,41 @@ Task<Response> Api::show_target(const Call& call) {
   co_return json_response(answer);
 }
 
-Task<Response> Api::list_targets(const Call&) {
+Task<Response> Api::list_targets(const Call& call) {
+  auto page = Page::parse(call.request, {"label"});
+  if (!page) co_return error_response(page.error());
   const block::Catalog& catalog = context_.node.volumes().catalog();
   json list = json::array();
-  for (const auto& [name, target] : catalog.targets) list.push_back(target_json(target, catalog));
-  co_return json_response({{"targets", std::move(list)}});
+  for (const auto& [name, target] : catalog.targets) {
+    if (page->has_labels(target.labels) && page->take(name)) list.push_back(target_json(target, catalog));
+  }
+  co_return json_response(page->answer("targets", std::move(list)));
 }
 
 Task<Response> Api::create_target(const Call& call) {
-  const auto body = parse_body(call.request, {"name"});
+  const auto body = parse_body(call.request, {"name", "closed", "labels", "idempotent"});
   if (!body) co_return error_response(body.error());
   const auto name = text_member(*body, "name", kMaxNameBytes);
   if (!name) co_return error_response(name.error());
+  const auto settings = change_settings({}, *body);
+  if (!settings) co_return error_response(settings.error());
+  const auto idempotent = flag_member(*body, "idempotent");
+  if (!idempotent) co_return error_response(idempotent.error());
   block::VolumeManager& volumes = context_.node.volumes();
-  const auto created = co_await volumes.create_target(*name, {}, volume_context());
+  const auto created = co_await volumes.create_target(*name, *settings, volume_context());
+  if (*idempotent && created.code() == Errc::already_exists)
+    co_return respond_with_target(check_same_target(volumes.catalog(), *name, *settings), volumes.catalog(), *name);
   co_return respond_with_target(created, volumes.catalog(), *name, 201);
+}
+
+JsonTask update_target(const ObjectCall& call) {
+  CO_TRY(const json body, parse_body(call.request, {"closed", "labels"}));
+  if (body.empty()) co_return Error(Errc::invalid_argument, "give 'closed', 'labels' or both");
+  block::VolumeManager& volumes = call.context.node.volumes();
+  const auto revise = [&body](TargetSettings before) { return change_settings(std::move(before), body); };
+  CO_TRY(co_await volumes.update_target(call.name, revise, {.deadline = call.within().deadline}));
+  CO_TRY(const block::TargetRecord target, block::find_target(volumes.catalog(), call.name));
+  co_return target_json(target, volumes.catalog());
 }
 
 Task<Response> Api::delete_target(const Call& call) {
@@ -190,27 +253,37 @@ Task<Response> Api::delete_target(const Call& call) {
 }
 
 Task<Response> Api::attach_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"volume", "number"});
+  const auto body = parse_body(call.request, {"volume", "number", "exclusive", "idempotent"});
   if (!body) co_return error_response(body.error());
   const auto volume = text_member(*body, "volume", kMaxNameBytes);
   if (!volume) co_return error_response(volume.error());
   const auto number = number_member(*body, "number", 0);
   if (!number) co_return error_response(number.error());
+  const auto exclusive = flag_member(*body, "exclusive");
+  if (!exclusive) co_return error_response(exclusive.error());
+  const auto idempotent = flag_member(*body, "idempotent");
+  if (!idempotent) co_return error_response(idempotent.error());
   block::VolumeManager& volumes = context_.node.volumes();
-  const auto attached =
-      co_await volumes.attach(std::string(call.argument), *volume,
-                              {static_cast<uint32_t>(std::min<uint64_t>(*number, UINT32_MAX))}, volume_context());
+  const block::VolumeManager::Attachment how{.number = static_cast<uint32_t>(std::min<uint64_t>(*number, UINT32_MAX)),
+                                             .exclusive = *exclusive};
+  auto attached = co_await volumes.attach(std::string(call.argument), *volume, how, volume_context());
+  if (*idempotent && attached.code() == Errc::already_exists &&
+      is_attached(volumes.catalog(), call.argument, *volume, how))
+    attached = {};
   co_return respond_with_target(attached, volumes.catalog(), call.argument);
 }
 
 Task<Response> Api::detach_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"volume"});
+  const auto body = parse_body(call.request, {"volume", "idempotent"});
   if (!body) co_return error_response(body.error());
+  const auto idempotent = flag_member(*body, "idempotent");
+  if (!idempotent) co_return error_response(idempotent.error());
   const auto volume = text_member(*body, "volume", kMaxNameBytes);
   if (!volume) co_return error_response(volume.error());
+  if (*idempotent && volume->empty()) co_return error_response(Error(Errc::invalid_argument, "give 'volume'"));
   block::VolumeManager& volumes = context_.node.volumes();
   const auto detached = co_await volumes.detach(std::string(call.argument), *volume, volume_context());
-  co_return respond_with_target(detached, volumes.catalog(), call.argument);
+  co_return respond_to_removal(detached, *idempotent, volumes.catalog(), call.argument);
 }
 
 Task<Response> Api::admit_host(const Call& call) {
@@ -225,13 +298,16 @@ Task<Response> Api::admit_host(const Call& call) {
 }
 
 Task<Response> Api::expel_host(const Call& call) {
-  const auto body = parse_body(call.request, {"host"});
+  const auto body = parse_body(call.request, {"host", "idempotent"});
   if (!body) co_return error_response(body.error());
+  const auto idempotent = flag_member(*body, "idempotent");
+  if (!idempotent) co_return error_response(idempotent.error());
   const auto host = host_member(*body);
   if (!host) co_return error_response(host.error());
+  if (*idempotent && host->empty()) co_return error_response(Error(Errc::invalid_argument, "give 'host'"));
   block::VolumeManager& volumes = context_.node.volumes();
   const auto expelled = co_await volumes.expel_host(std::string(call.argument), *host, volume_context());
-  co_return respond_with_target(expelled, volumes.catalog(), call.argument);
+  co_return respond_to_removal(expelled, *idempotent, volumes.catalog(), call.argument);
 }
 
 }  // namespace cairn::admin

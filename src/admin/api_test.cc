@@ -12,7 +12,7 @@ using testing::HasSubstr;
 TEST_F(ApiTest, EverythingUnderV1AsksForTheToken) {
   for (const char* path : {"/v1/status", "/v1/config", "/v1/buckets", "/v1/keys", "/v1/nonsense"}) {
     for (const char* authorization :
-         {"", "token", "Bearer ", "Bearer toke", "Bearer tokenn", "Basic token", "bearer token"}) {
+         {"", "token", "Bearer ", "Bearer toke", "Bearer tokenn", "Basic token", "bearertoken", "Bearer TOKEN"}) {
       EXPECT_EQ(outcome(call("GET", path, "", authorization, true)), "401 unauthenticated") << path << authorization;
     }
   }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "admin/object_routes.h"
+#include "admin/requests/page.h"
 #include "admin/share_routes.h"
 #include "base/printable.h"
 #include "base/typed_text.h"
@@ -144,6 +145,18 @@ Task<std::vector<std::string>> warnings_about_name(const ObjectCall& call, std::
   co_return warnings;
 }
 
+Result<json> parse_new_user(const Request& request) {
+  return parse_body(request, {"name", "display_name", "email", "access_key", "secret_key", "limited"});
+}
+
+Task<json> new_user_json(const ObjectCall& call, User user, object::ObjectStore::AccessKey key) {
+  json answer = user_json(user);
+  answer["access_key"] = key.access_key;
+  answer["secret_key"] = key.secret_key;
+  answer["warnings"] = co_await warnings_about_name(call, user.name);
+  co_return answer;
+}
+
 }  // namespace
 
 Task<Result<object::UserPtr>> user_member(const ObjectCall& call, const json& body) {
@@ -155,12 +168,16 @@ Task<Result<object::UserPtr>> user_member(const ObjectCall& call, const json& bo
 }
 
 JsonTask list_users(const ObjectCall& call) {
-  CO_TRY(const auto users, co_await call.directory().list_users(call.within()));
+  CO_TRY(Page page, Page::parse(call.request));
+  CO_TRY(auto users, co_await call.directory().list_users(call.within()));
   CO_TRY(const auto buckets, co_await call.store().list_buckets(call.within()));
   const object::CallContext counting = call.within(kUsageTimeout);
   json list = json::array();
-  for (const User& user : users) list.push_back(co_await user_with_usage(call.store(), user, buckets, counting));
-  co_return json{{"users", std::move(list)}};
+  page.order(users, &User::name);
+  for (const User& user : users) {
+    if (page.take(user.name)) list.push_back(co_await user_with_usage(call.store(), user, buckets, counting));
+  }
+  co_return page.answer("users", std::move(list));
 }
 
 JsonTask show_user(const ObjectCall& call) {
@@ -177,13 +194,12 @@ JsonTask show_user(const ObjectCall& call) {
 }
 
 JsonTask create_user(const ObjectCall& call) {
-  CO_TRY(const json body,
-         parse_body(call.request, {"name", "display_name", "email", "access_key", "secret_key", "limited"}));
+  CO_TRY(const json body, parse_new_user(call.request));
   User wanted;
   CO_TRY(wanted.name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(object::check_directory_name("a user", wanted.name));
   CO_TRY(wanted.limited, flag_member(body, "limited"));
-  CO_TRY(auto key, new_access_key(call.context, body));
+  CO_TRY(auto key, new_access_key(call, body));
   CO_TRY(co_await check_name_is_free(call, wanted.name));
   CO_TRY(const Contact contact, co_await contact_of(call, body, wanted.name));
   contact.apply_to(wanted);
@@ -199,11 +215,17 @@ JsonTask create_user(const ObjectCall& call) {
                                             "--user {0}'",
                                             user->name, why.message()));
   }
-  json answer = user_json(*user);
-  answer["access_key"] = key.access_key;
-  answer["secret_key"] = key.secret_key;
-  answer["warnings"] = co_await warnings_about_name(call, user->name);
-  co_return answer;
+  co_return co_await new_user_json(call, *user, key);
+}
+
+JsonTask recall_user(const ObjectCall& call) {
+  CO_TRY(const json body, parse_new_user(call.request));
+  CO_TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
+  CO_TRY(auto wanted, new_access_key(call, body));
+  CO_TRY(const auto key, co_await find_same_key(call, std::move(wanted)));
+  CO_TRY(const object::UserPtr user, co_await find_named_user(call, name));
+  if (key.user != name || key.user_id != user->id) co_return Errc::not_found;
+  co_return co_await new_user_json(call, *user, key);
 }
 
 JsonTask delete_user(const ObjectCall& call) {

@@ -235,7 +235,7 @@ TEST_F(VolumeApiTest, BadBodiesAreRefused) {
   for (const auto& [path, body] :
        std::initializer_list<Case>{{"/v1/volumes", "{}"},
                                    {"/v1/volumes", R"({"name": "x", "bytes": -512})"},
-                                   {"/v1/volumes", R"({"name": "x", "bytes": 512.0})"},
+                                   {"/v1/volumes", R"({"name": "x", "bytes": 512.5})"},
                                    {"/v1/volumes", R"({"name": "x", "bytes": 18446744073709551616})"},
                                    {"/v1/volumes", R"({"name": "x", "bytes": 512, "block_bytes": 4294967808})"},
                                    {"/v1/volumes", R"({"name": "x", "bytes": 512, "target": 7})"},

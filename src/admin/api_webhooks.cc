@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "admin/object_routes.h"
+#include "admin/requests/page.h"
 
 namespace cairn::admin {
 namespace {
@@ -45,13 +46,15 @@ Result<void> check_webhook_url(std::string_view url) {
 }  // namespace
 
 JsonTask list_webhooks(const ObjectCall& call) {
+  CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(const auto webhooks, co_await call.directory().list_secrets(object::SecretKind::webhook, call.within()));
   json list = json::array();
   for (const object::Secret& webhook : webhooks) {
+    if (!page.take(webhook.name)) continue;
     list.push_back(webhook_json(webhook));
     list.back()["created_unix_ns"] = webhook.created_unix_ns;
   }
-  co_return json{{"webhooks", std::move(list)}};
+  co_return page.answer("webhooks", std::move(list));
 }
 
 JsonTask create_webhook(const ObjectCall& call) {

@@ -35,6 +35,13 @@ std::string loggable_body(const Request& request, const Response& response) {
   return body.empty() ? "" : " " + body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
+std::string sender_of(const Request& request) {
+  if (request.principal && !request.principal->name.empty()) return "token " + request.principal->name;
+  if (request.user.empty()) return "a client";
+  // What a client claims must not read like the name of a token.
+  return (request.user.starts_with("token") ? "user " : "") + request.user.substr(0, kMaxLoggedUserBytes);
+}
+
 }  // namespace
 
 std::string describe_change(const Request& request, const Response& response) {
@@ -42,9 +49,8 @@ std::string describe_change(const Request& request, const Response& response) {
   std::string what = fmt::format("{} {}{}{}{}", request.method, request.path, request.query.empty() ? "" : "?",
                                  request.query, done ? loggable_body(request, response) : "");
   if (what.size() > kMaxLoggedBytes) what = what.substr(0, kMaxLoggedBytes) + "...";
-  return fmt::format("{} at {}: {}: {} ({})",
-                     request.user.empty() ? "a client" : request.user.substr(0, kMaxLoggedUserBytes), request.peer,
-                     what, done ? "done" : "failed", response.status);
+  return fmt::format("{} at {}: {}: {} ({})", sender_of(request), request.peer, what, done ? "done" : "failed",
+                     response.status);
 }
 
 }  // namespace cairn::admin

@@ -12,6 +12,7 @@ JsonTask remove_address(const ObjectCall& call);
 JsonTask list_file_systems(const ObjectCall& call);
 JsonTask create_file_system(const ObjectCall& call);
 JsonTask show_file_system(const ObjectCall& call);
+JsonTask update_file_system(const ObjectCall& call);
 JsonTask delete_file_system(const ObjectCall& call);
 JsonTask set_file_system_quota(const ObjectCall& call);
 JsonTask allow_network(const ObjectCall& call);

@@ -30,7 +30,8 @@ Task<void> HttpHandler::handle(http::Request& request, http::ResponseWriter& res
                .body = "",
                .from_loopback = is_loopback(request.peer()),
                .peer = std::string(request.peer()),
-               .user = std::string(request.headers().value("X-Cairn-User"))};
+               .user = std::string(request.headers().value("X-Cairn-User")),
+               .idempotency_key = std::string(request.headers().value("Idempotency-Key"))};
   if (request.has_body()) {
     auto body = co_await request.read_all(Api::kMaxBodyBytes);
     if (!body) {

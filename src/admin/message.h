@@ -1,9 +1,11 @@
 // A request to the admin API and its answer, free of HTTP's wire format.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "admin/auth/principal.h"
 #include "base/status.h"
 
 namespace cairn::admin {
@@ -18,6 +20,9 @@ struct Request {
   bool forwarded = false;  // by another node, to the one that manages volumes
   std::string peer = "";   // address
   std::string user = "";   // as the client says, for the log; the token is what authenticates
+  std::string idempotency_key = "";
+  // Set once the request is authenticated, here or on the node that has forwarded it. Never taken from HTTP.
+  std::optional<Principal> principal{};
 };
 
 struct Response {

@@ -14,7 +14,9 @@ namespace cairn::admin {
 struct ObjectCall {
   const Api::Context& context;
   const Request& request;
-  std::string name;  // from the path
+  std::string name;                     // from the path
+  Rng& secrets = context.rng;           // as in Api::Call
+  mutable bool found_existing = false;  // set by an idempotent create, whose status is then 200
 
   object::ObjectStore& store() const { return context.objects; }
   object::Directory& directory() const { return context.objects.directory(); }
@@ -27,14 +29,16 @@ using JsonTask = Task<Result<nlohmann::json>>;
 
 template <auto handler, int success_status>
 Task<Response> Api::with_json(const Call& call) {
-  const ObjectCall object_call{context_, call.request, std::string(call.argument)};
+  const ObjectCall object_call{context_, call.request, std::string(call.argument), call.secrets};
   const Result<nlohmann::json> answer = co_await handler(object_call);
-  co_return answer ? json_response(*answer, success_status) : error_response(answer.error());
+  co_return answer ? json_response(*answer, object_call.found_existing ? 200 : success_status)
+                   : error_response(answer.error());
 }
 
 // api_users.cc
 JsonTask list_users(const ObjectCall& call);
 JsonTask create_user(const ObjectCall& call);
+JsonTask recall_user(const ObjectCall& call);
 JsonTask show_user(const ObjectCall& call);
 JsonTask delete_user(const ObjectCall& call);
 JsonTask update_user(const ObjectCall& call);
@@ -77,9 +81,12 @@ JsonTask migrate_minio_key(const ObjectCall& call);
 JsonTask migrate_minio_bucket(const ObjectCall& call);
 
 // api_keys.cc
+JsonTask recall_key(const ObjectCall& call);
+// The stored key, if it has this name and secret. Errors: not_found.
+Task<Result<object::ObjectStore::AccessKey>> find_same_key(const ObjectCall& call, object::ObjectStore::AccessKey key);
 Result<void> check_access_key(std::string_view key);
 // The administrator's, from the members "access_key", "secret_key" and "note". It is checked, and not yet stored.
-Result<object::ObjectStore::AccessKey> new_access_key(const Api::Context& context, const nlohmann::json& body);
+Result<object::ObjectStore::AccessKey> new_access_key(const ObjectCall& call, const nlohmann::json& body);
 
 // object_members.cc
 // A bucket of the first release is counted on the first request for its usage, which goes on where the last one ended.

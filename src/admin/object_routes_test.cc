@@ -52,7 +52,7 @@ class ObjectRoutesTest : public ApiTest {
 
   object::Store store_{{world_.loop, world_.client, world_.pool, world_.registry, world_.wall},
                        {.owner = Id128{{1}}, .life = Id128{{2}}}};
-  Api store_api_{{node_, store_, world_.loop, wall_clock_, rng_}, "token"};
+  Api store_api_{{node_, store_, world_.loop, wall_clock_, rng_, world_.client}, "token"};
 };
 
 TEST_F(ObjectRoutesTest, AUserIsCreatedWithAKeyOrNotAtAll) {

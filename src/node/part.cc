@@ -74,8 +74,8 @@ nfs::v4::DelegationPolicy delegation_policy_of(const NodeSettings& settings) {
 
 Part::Admin::Admin(Part& part, const Shared& shared)
     : relay(part.storage_, part.registry_, part.keys_, shared.directory.identity().node_id),
-      api({shared.node, part.storage_.objects(), part.reactor(), shared.wall_clock, *part.rng_, &shared.volumes,
-           &part.storage_.files(), [&part] { return part.nfs_address_; },
+      api({shared.node, part.storage_.objects(), part.reactor(), shared.wall_clock, *part.rng_, part.storage_.client(),
+           &shared.volumes, &part.storage_.files(), [&part] { return part.nfs_address_; },
            [&part](Address address) { return part.check_floating_address(address); }, &relay},
           shared.directory.admin_token()),
       handler(api),

@@ -11,6 +11,7 @@
 
 #include "admin/api.h"
 #include "block/testing/block_world.h"
+#include "control/pools.h"
 #include "object/testing/partial_store.h"
 
 namespace cairn::admin {
@@ -209,7 +210,8 @@ class ApiTest : public testing::Test {
  protected:
   class FixedClock final : public WallClock {
    public:
-    int64_t unix_ns() const override { return 42; }
+    int64_t unix_ns() const override { return now_unix_ns; }
+    int64_t now_unix_ns = 42;
   };
 
   Response call(std::string method, std::string path, std::string body = "", std::string authorization = "Bearer token",
@@ -223,6 +225,18 @@ class ApiTest : public testing::Test {
                            Request{std::move(method), std::move(path), std::move(query), std::move(authorization),
                                    std::move(body), from_loopback});
   }
+  void upgrade_format() {
+    control::ClusterMap map = world_.client.map();
+    control::upgrade_format(map);
+    ++map.epoch;
+    world_.client.set_map(std::move(map));
+  }
+  // The value of an Authorization header.
+  std::string new_token(const nlohmann::json& body) {
+    const Response response = call("POST", "/v1/tokens", body.dump());
+    EXPECT_EQ(response.status, 201) << response.body;
+    return "Bearer " + nlohmann::json::parse(response.body).value("token", "");
+  }
   // The status and the error's code, "200 " without one.
   std::string outcome(const Response& response) {
     const auto body = nlohmann::json::parse(response.body, nullptr, false);
@@ -235,7 +249,7 @@ class ApiTest : public testing::Test {
   FakeNode node_{world_};
   FixedClock wall_clock_;
   SeededRng rng_{1};
-  Api api_{{node_, objects_, world_.loop, wall_clock_, rng_}, "token"};
+  Api api_{{node_, objects_, world_.loop, wall_clock_, rng_, world_.client}, "token"};
   Api* called_ = &api_;
 };
 

@@ -23,7 +23,7 @@ class AdminRelay final : public admin::NodeForwarder {
 
   const control::ClusterMap& map() const override { return storage_.groups().map(); }
   Id128 own_node() const override { return node_; }
-  Task<Result<std::string>> forward(control::NodeEntry node, std::string request) override;
+  Task<Result<std::string>> forward(control::NodeEntry node, std::string request, Duration timeout) override;
 
  private:
   struct Method {
@@ -33,7 +33,7 @@ class AdminRelay final : public admin::NodeForwarder {
     using Reply = srpc::None;
   };
 
-  Task<Result<std::string>> call(srpc::Channel* channel, Id128 node, std::string request);
+  Task<Result<std::string>> call(srpc::Channel* channel, Id128 node, std::string request, Duration timeout);
   Task<Result<srpc::Message<srpc::None>>> on_request(srpc::CallContext& context, srpc::Message<Id128> request);
 
   StorageNode& storage_;

@@ -1,0 +1,119 @@
+#include "admin/auth/token_store.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "admin/secrets.h"
+#include "base/hex.h"
+#include "base/sha256.h"
+#include "control/cluster_map.h"
+#include "control/sealed.h"
+#include "file/codec.h"
+#include "kv/prefix_store.h"
+
+namespace cairn::admin {
+namespace {
+
+constexpr std::string_view kTokenKeyPrefix = "T/token/";
+constexpr std::string_view kTokenTextPrefix = "cairn_";
+constexpr uint8_t kTokenType = 97;
+constexpr uint8_t kTokenVersion = 1;
+constexpr size_t kMaxTokenNameBytes = 64;
+
+std::string token_key(std::string_view name) { return std::string(kTokenKeyPrefix).append(name); }
+
+Error no_token(std::string_view name) {
+  return {Errc::not_found, fmt::format("there is no token '{}'; 'cairn token list' shows all", name)};
+}
+
+}  // namespace
+
+bool TokenRecord::matches(std::string_view text) const { return equal_secret(hash, hash_of_token(text)); }
+
+std::string TokenRecord::seal() const { return control::seal(kTokenType, kTokenVersion, file::encode(*this)); }
+
+Result<TokenRecord> TokenRecord::unseal(std::string_view sealed) {
+  TRY(const std::string_view bytes, control::unseal(kTokenType, kTokenVersion, "a token's record", sealed));
+  TokenRecord record;
+  if (!file::decode(bytes, record)) return Error(Errc::corrupt, "a token's record: can't be parsed");
+  return record;
+}
+
+Result<void> check_token_name(std::string_view name) {
+  const auto is_alphanumeric = [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+  };
+  const auto fits = [&](char c) { return is_alphanumeric(c) || c == '-' || c == '.' || c == '_'; };
+  if (!name.empty() && name.size() <= kMaxTokenNameBytes && is_alphanumeric(name.front()) &&
+      std::ranges::all_of(name, fits)) {
+    return {};
+  }
+  return Error(
+      Errc::invalid_argument,
+      fmt::format("a token's name must have 1 to {} letters, digits, '-', '.' and '_', and begin with a letter "
+                  "or a digit",
+                  kMaxTokenNameBytes));
+}
+
+std::string new_token_text(std::string_view name, Rng& secrets) {
+  return fmt::format("{}{}_{}", kTokenTextPrefix, name, random_token(secrets));
+}
+
+std::optional<std::string_view> name_in_token(std::string_view text) {
+  if (!text.starts_with(kTokenTextPrefix)) return std::nullopt;
+  text.remove_prefix(kTokenTextPrefix.size());
+  const size_t end = text.rfind('_');
+  if (end == std::string_view::npos || !check_token_name(text.substr(0, end))) return std::nullopt;
+  return text.substr(0, end);
+}
+
+std::string hash_of_token(std::string_view text) { return to_hex(sha256(text)); }
+
+Task<Result<TokenRecord>> TokenStore::find(std::string name) {
+  if (!check_token_name(name)) co_return no_token(name);
+  CO_TRY(const auto sealed, co_await client_.kv_get(client_.system_group(), token_key(name), context_));
+  if (!sealed) co_return no_token(name);
+  co_return TokenRecord::unseal(*sealed);
+}
+
+Task<Result<std::vector<TokenRecord>>> TokenStore::list() {
+  std::vector<TokenRecord> all;
+  for (kv::ScanOptions next{.begin = token_key(""), .end = kv::prefix_end(kTokenKeyPrefix)};;) {
+    CO_TRY(const kv::ScanResult page, co_await client_.kv_scan(client_.system_group(), next, context_));
+    for (const kv::KeyValue& item : page.items) {
+      CO_TRY(all.emplace_back(), TokenRecord::unseal(item.value));
+    }
+    if (!page.more) co_return all;
+    next.begin = page.items.back().key + '\0';
+  }
+}
+
+Task<Result<void>> TokenStore::add(TokenRecord record) {
+  if (client_.map().format < control::kRecoveryFormat) {
+    co_return Error(Errc::condition_failed, "a named token needs cluster format 3; run 'cairn cluster upgrade'");
+  }
+  CO_TRY(const std::vector<TokenRecord> all, co_await list());
+  if (all.size() >= kMaxTokens) {
+    co_return Error(Errc::condition_failed,
+                    fmt::format("there are {} tokens, which is the limit; remove those that have expired", all.size()));
+  }
+  const std::string key = token_key(record.principal.name);
+  kv::Batch batch{.conditions = {{key, kv::Condition::Kind::absent}}, .mutations = {{key, record.seal()}}};
+  // As internal, like a removal: a leaked token must be replaceable in a full pool.
+  auto stored = co_await client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::internal, context_);
+  if (stored.code() != Errc::condition_failed) co_return stored;
+  co_return Error(Errc::already_exists, fmt::format("token '{}' already exists", record.principal.name));
+}
+
+Task<Result<void>> TokenStore::remove(std::string name) {
+  if (!check_token_name(name)) co_return no_token(name);
+  const std::string key = token_key(name);
+  kv::Batch batch{.conditions = {{key, kv::Condition::Kind::present}}, .mutations = {{key, std::nullopt}}};
+  auto stored = co_await client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::internal, context_);
+  if (stored.code() != Errc::condition_failed) co_return stored;
+  co_return no_token(name);
+}
+
+}  // namespace cairn::admin

@@ -1,0 +1,59 @@
+// TokenStore: the named tokens of the admin API, under "T/token/" name in the system group.
+//
+// A token's text is "cairn_" NAME "_" SECRET. Only its SHA-256 is stored: with 256 random bits, a slow hash would add
+// nothing.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "admin/auth/principal.h"
+#include "base/rng.h"
+#include "client/client.h"
+
+namespace cairn::admin {
+
+struct TokenRecord {
+  Principal principal{};
+  std::string hash{};
+  int64_t created_unix_ns = 0;
+  std::string created_by{};  // a token's name; empty: the admin token
+
+  auto fields(this auto& self) { return std::tie(self.principal, self.hash, self.created_unix_ns, self.created_by); }
+  bool matches(std::string_view text) const;
+  std::string seal() const;
+  // Errors: corrupt, unsupported.
+  static Result<TokenRecord> unseal(std::string_view sealed);
+};
+
+Result<void> check_token_name(std::string_view name);
+std::string new_token_text(std::string_view name, Rng& secrets);
+// None: the text is not that of a named token.
+std::optional<std::string_view> name_in_token(std::string_view text);
+std::string hash_of_token(std::string_view text);
+
+// Nothing is cached: each call sees all changes that were acknowledged before it, on any node.
+class TokenStore {
+ public:
+  static constexpr size_t kMaxTokens = 1000;
+
+  TokenStore(client::Client& client, Time deadline) : client_(client), context_{.deadline = deadline} {}
+
+  // Errors: not_found.
+  Task<Result<TokenRecord>> find(std::string name);
+  // By name, with those that have expired.
+  Task<Result<std::vector<TokenRecord>>> list();
+  // Errors: already_exists; condition_failed, before cluster format 3 and at the limit.
+  Task<Result<void>> add(TokenRecord record);
+  // Errors: not_found.
+  Task<Result<void>> remove(std::string name);
+
+ private:
+  client::Client& client_;
+  client::CallContext context_;
+};
+
+}  // namespace cairn::admin
