@@ -74,8 +74,8 @@ AdminClient::Answer AdminClient::call(std::string_view method, std::string_view 
                 fmt::format("the node requires TLS: use the endpoint https://{}", target->endpoint.substr(7))});
   }
   auto answer = interpret(response->status, response->body);
-  // 403 is what the node itself was refused, such as a device.
-  if (!answer && response->status == 401) {
+  // The node says best what is wrong with a named token, and why it responds with 403.
+  if (!answer && response->status == 401 && !target->token.starts_with("cairn_")) {
     answer.error().message = target->token.empty()
                                  ? "no admin token: set CAIRN_TOKEN, or name the node's data directory with --data"
                                  : "the node refused the admin token: does CAIRN_TOKEN or --data belong to this node?";

@@ -18,6 +18,7 @@
 #include "cli/node_program.h"
 #include "cli/pools.h"
 #include "cli/shares.h"
+#include "cli/tokens.h"
 
 namespace cairn::cli {
 namespace {
@@ -41,7 +42,7 @@ comes from CAIRN_TOKEN or the data directory. With TLS, the node of a data direc
 settings; any other is verified against the system's CAs, or --ca-file.
 
 Exit codes: 0 ok, 1 error, 2 wrong usage, 3 no node reachable, 4 not found, 5 already exists or not empty, 6 token
-missing or wrong.)text";
+missing, wrong or not allowed to do this.)text";
 
 std::string environment(const char* name) {
   const char* value = std::getenv(name);
@@ -93,6 +94,7 @@ int run(int argc, char** argv) {
   add_bucket_commands(app, chosen);
   add_user_commands(app, chosen);
   add_key_commands(app, chosen);
+  add_token_commands(app, chosen);
   add_kms_commands(app, chosen);
   add_webhook_commands(app, chosen);
   add_migrate_commands(app, chosen);

@@ -66,6 +66,14 @@ const nlohmann::json& part_of(const nlohmann::json& object, const char* name) {
   return found != object.end() && found->is_object() ? *found : kEmpty;
 }
 
+std::string render_labels(const nlohmann::json& resource, size_t width) {
+  const nlohmann::json& labels = part_of(resource, "labels");
+  std::string out;
+  for (const auto& [name, value] : labels.items())
+    out += fmt::format("{:<{}}{}={}\n", "label", width, printable(name), text_of(labels, name.c_str()));
+  return out;
+}
+
 std::string volume_path(std::string_view name) { return "/v1/volumes/" + percent_encode(name); }
 
 std::expected<uint64_t, Failure> size_of(std::string_view text) {

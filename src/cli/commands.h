@@ -69,6 +69,9 @@ const nlohmann::json& list_of(const nlohmann::json& object, const char* name);
 // The object under `name`, or an empty one.
 const nlohmann::json& part_of(const nlohmann::json& object, const char* name);
 
+// A line "label NAME=VALUE" for each label, with the word padded to `width`.
+std::string render_labels(const nlohmann::json& resource, size_t width);
+
 // Where the API has a volume.
 std::string volume_path(std::string_view name);
 // A size that somebody has typed; else a failure that says what one looks like.

@@ -1,4 +1,4 @@
-// target create, list, show, remove, attach, detach, admit, expel.
+// target create, list, show, update, remove, attach, detach, admit, expel.
 #include <fmt/format.h>
 
 #include <memory>
@@ -19,7 +19,8 @@ std::string path_of(const std::string& target) { return "/v1/targets/" + percent
 std::string volumes_of(const json& target) {
   std::string out;
   for (const auto& volume : list_of(target, "volumes")) {
-    out += fmt::format("{}{} ({})", out.empty() ? "" : ", ", text_of(volume, "name"), number_of(volume, "number"));
+    out += fmt::format("{}{} ({}{})", out.empty() ? "" : ", ", text_of(volume, "name"), number_of(volume, "number"),
+                       is_set(volume, "exclusive") ? ", exclusive" : "");
   }
   return out.empty() ? "-" : out;
 }
@@ -28,9 +29,11 @@ std::string render_target(const json& target, const Style& style) {
   std::string out =
       fmt::format("target   {}\nNVMe     {}\niSCSI    {}\nvolumes  {}\n", style(Tone::strong, text_of(target, "name")),
                   text_of(target, "nqn"), text_of(target, "iqn"), volumes_of(target));
-  out += render_connected(target, "session  ");
+  out += render_labels(target, 9) + render_connected(target, "session  ");
   const json& hosts = list_of(target, "hosts");
-  if (hosts.empty()) {
+  if (is_set(target, "closed")) {
+    out += "closed   only listed hosts may connect, also while the list is empty\n";
+  } else if (hosts.empty()) {
     return out + fmt::format(
                      "hosts    any host on the node's machine; remote hosts need a secret:\n"
                      "         cairn target admit {} HOST --new-secret\n",
@@ -58,6 +61,8 @@ struct Options {
   std::string target;
   std::string volume;
   uint32_t number = 0;
+  bool exclusive = false;
+  bool closed = false;
   std::string host;
   // Not given: it stays as it is.
   std::optional<std::string> secret;
@@ -115,7 +120,7 @@ std::string render_targets(const json& answer, const Style& style) {
   for (const auto& target : list_of(answer, "targets")) {
     const size_t hosts = list_of(target, "hosts").size();
     table.add({{text_of(target, "name"), Tone::strong},
-               hosts == 0 ? std::string("any local") : std::to_string(hosts),
+               hosts == 0 && !is_set(target, "closed") ? std::string("any local") : std::to_string(hosts),
                volumes_of(target)});
   }
   return table.render(style);
@@ -161,11 +166,21 @@ void add_target_commands(CLI::App& app, Action& chosen) {
     chosen = [](Session& s) { return show(s, s.client.get("/v1/targets"), &render_targets); };
   });
 
-  add_named("create", "create a target")->callback([&chosen, options] {
+  constexpr const char* kClosedHelp = "refuse all hosts while the access list is empty";
+  auto* create = add_named("create", "create a target");
+  create->add_flag("--closed", options->closed, kClosedHelp);
+  create->callback([&chosen, options] {
     chosen = [options](Session& s) {
-      return show(s, s.client.post("/v1/targets", {{"name", options->target}}), &render_target);
+      json body = {{"name", options->target}};
+      if (options->closed) body["closed"] = true;
+      return show(s, s.client.post("/v1/targets", body), &render_target);
     };
   });
+
+  auto* update = add_named("update", "close a target, or open it");
+  update->add_flag("--closed,!--open", options->closed, fmt::format("{}, or allow local ones", kClosedHelp))
+      ->required();
+  change(update, "/update", [](const Options& o) { return json{{"closed", o.closed}}; });
 
   add_named("show", "show a target, its access list and the connected hosts")->callback([&chosen, options] {
     chosen = [options](Session& s) { return show(s, s.client.get(path_of(options->target)), &render_target); };
@@ -188,7 +203,13 @@ void add_target_commands(CLI::App& app, Action& chosen) {
       ->add_option("--number", options->number,
                    "the NVMe namespace ID, from 1 (LUN 0) to 1024; default: the lowest that no volume has had recently")
       ->type_name("N");
-  change(attach, "/attach", [](const Options& o) { return json{{"volume", o.volume}, {"number", o.number}}; });
+  attach->add_flag("--exclusive", options->exclusive,
+                   "fail if the volume is on another target, and keep it off all others");
+  change(attach, "/attach", [](const Options& o) {
+    json body = {{"volume", o.volume}, {"number", o.number}};
+    if (o.exclusive) body["exclusive"] = true;
+    return body;
+  });
 
   auto* detach = add_named("detach", "stop exporting a volume on a target; hosts lose access at once");
   add_volume(detach);
@@ -226,7 +247,8 @@ void add_target_commands(CLI::App& app, Action& chosen) {
       ->excludes(tls_key);
   admit->callback([&chosen, options] { chosen = [options](Session& s) { return admit_host(s, *options); }; });
 
-  auto* expel = add_named("expel", "revoke a host's access; a target with an empty access list is open again");
+  auto* expel = add_named(
+      "expel", "revoke a host's access; a target with an empty access list is open again, unless it is closed");
   add_host(expel);
   change(expel, "/expel", [](const Options& o) { return json{{"host", o.host}}; });
 }

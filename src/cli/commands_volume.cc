@@ -30,6 +30,8 @@ std::string targets_of(const json& volume) {
 Outcome show_with_connection(const Session& session, const AdminClient::Answer& volume) {
   if (!volume || session.json) return show(session, volume, &render_volume);
   const auto status = session.client.get("/v1/status");
+  // A provisioner may not read the status.
+  if (!status && status.error().code == "permission_denied") return show(session, volume, &render_volume);
   if (!status) return std::unexpected(status.error());
   std::string out = render_volume(*volume, session.style) + how_to_connect(*volume, *status, session.client.endpoint());
   if (list_of(*volume, "targets").empty()) {
@@ -111,7 +113,7 @@ Outcome make_volume(const Session& session, const NewVolume& wanted) {
     // No block has 4000 bytes, so "4KB" means 4096.
     if (*bytes != 0) body["block_bytes"] = lower_case(wanted.block).contains("kb") ? *bytes / 1000 * kKiB : *bytes;
   }
-  if (!wanted.source.empty()) body["source"] = wanted.source;
+  if (!wanted.source.empty()) body[wanted.source.contains('@') ? "source" : "clone_of"] = wanted.source;
   if (!wanted.target.empty()) body["target"] = wanted.target;
   if (!wanted.pool.empty()) body["pool"] = wanted.pool;
   if (wanted.no_target) body["target"] = nullptr;
@@ -159,8 +161,9 @@ void add_create(CLI::App& volume, Action& chosen) {
   auto* block =
       create_volume->add_option("--block", wanted->block, "block size: 512 (default) or 4k")->type_name("SIZE");
   create_volume
-      ->add_option("--from", wanted->source, "create the volume as a clone of this snapshot; no data is copied")
-      ->type_name("VOLUME@SNAPSHOT")
+      ->add_option("--from", wanted->source,
+                   "create the volume as a clone of this snapshot or volume; no data is copied")
+      ->type_name("VOLUME[@SNAPSHOT]")
       ->excludes(block);
   auto* target = create_volume
                      ->add_option("--target", wanted->target,
@@ -214,6 +217,7 @@ std::string render_volume(const json& answer, const Style& style) {
   out += fmt::format("snapshots  {}\ntarget     {}\ncreated    {}\n", number_of(answer, "snapshots"),
                      targets_of(answer), created_of(answer));
   if (const auto limits = limits_of(answer); !limits.empty()) out += fmt::format("limits     {}\n", limits);
+  out += render_labels(answer, 11);
   if (answer.contains("connected") && list_of(answer, "connected").empty()) out += "connected  no hosts\n";
   return out + render_connected(answer, "connected  ") + activity_since_start(answer);
 }

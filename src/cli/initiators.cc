@@ -88,7 +88,7 @@ std::string how_to_connect(const json& volume, const json& status, std::string_v
 std::expected<std::string, Failure> find_iscsi_url(const std::string& volume, const json& targets,
                                                    const HostAndPort& iscsi) {
   for (const auto& target : list_of(targets, "targets")) {
-    if (!list_of(target, "hosts").empty()) continue;
+    if (!list_of(target, "hosts").empty() || is_set(target, "closed")) continue;
     for (const auto& member : list_of(target, "volumes")) {
       if (text_of(member, "name") != volume) continue;
       return fmt::format("iscsi://{}/{}/{}", iscsi.to_string(), text_of(target, "iqn"), number_of(member, "lun"));
