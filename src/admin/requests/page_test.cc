@@ -1,4 +1,5 @@
 // Cursors and filters on lists.
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

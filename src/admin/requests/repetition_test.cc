@@ -1,4 +1,5 @@
 // Requests that are sent again: with an Idempotency-Key, or with "idempotent".
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
