@@ -147,6 +147,13 @@ class Joining(unittest.TestCase):
         single = self.node(cluster_etcd="/bin/false").start()
         self.assertIn("etcd did not start", single.cli("cluster", "init").stderr)
         self.assertFalse(single.restart().answer("health")["cluster"])
+        # This one passes the check of its version, so the failure comes after the node has begun to change.
+        failing = single.folder / "etcd"
+        failing.write_text('#!/bin/sh\n[ "$1" = --version ] && echo etcd Version: 3.5.16\n')
+        failing.chmod(0o755)
+        single.settings["cluster.etcd"] = failing
+        self.assertIn("etcd did not start; see", single.restart().cli("cluster", "init").stderr)
+        self.assertFalse(single.restart().answer("health")["cluster"])
 
     def test_a_cluster_of_one_may_move(self):
         single = self.node(ports_base=0).start()

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <spawn.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
+#include <fstream>
 #include <sstream>
 
 #include "base/assert.h"
@@ -38,6 +40,19 @@ std::optional<std::string> find_program(const std::string& name) {
     if (::access(folder.c_str(), X_OK) == 0) return folder;
   }
   return std::nullopt;
+}
+
+Result<std::optional<std::string>> output_of(std::vector<std::string> command, Duration limit) {
+  // Unlike a pipe, a file in memory never blocks the child, and it works while the disk is full.
+  const Fd output(::memfd_create("output", MFD_CLOEXEC));
+  if (!output) return error_from_errno(errno, "memfd_create");
+  const std::string path = "/proc/self/fd/" + std::to_string(output.get());
+  ChildProcess process;
+  TRY(process.start(std::move(command), path));
+  if (!process.succeeds_within(limit)) return std::optional<std::string>();
+  std::ostringstream text;
+  text << std::ifstream(path).rdbuf();
+  return std::optional(text.str());
 }
 
 Result<void> ChildProcess::start(std::vector<std::string> command, const std::string& log_path) {

@@ -52,7 +52,7 @@ class ControlPlane {
   Result<void> discard_member(const control::ClusterMap& map);
   // That has been begun, perhaps before a restart, or the member has a corrupt map.
   bool must_discard_member(const control::ClusterMap& map) const { return supervisor_.is_distrusted(map); }
-  // Only starts its own member, if that has data. Asks nobody, and so returns at once.
+  // Only starts its own member, if that has data. Waits for no other member.
   void start_member(const control::ClusterMap& map) {
     if (!must_discard_member(map)) (void)supervisor_.restart(map);
   }

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "cluster/etcd/program.h"
 #include "control/pools.h"
 #include "reactor/held_port.h"
 
@@ -23,7 +24,7 @@ class ControlPlaneTest : public ::testing::Test {
                 .node = {{2}},
                 .host = "127.0.0.1",
                 .directory = directory_,
-                .program = *program,
+                .program = program->path,
                 .authority = make_authority().value()};
     plane_ = ControlPlane::create(options_).value();
   }

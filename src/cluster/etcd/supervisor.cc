@@ -7,6 +7,7 @@
 #include <fstream>
 
 #include "base/log.h"
+#include "cluster/etcd/program.h"
 
 namespace cairn::cluster {
 namespace {
@@ -37,14 +38,6 @@ const EtcdMember* member_at(const std::vector<EtcdMember>& members, const std::s
 }
 
 }  // namespace
-
-Result<std::string> find_etcd(const std::string& program) {
-  if (auto path = find_program(program)) return *std::move(path);
-  return Error(Errc::not_found,
-               fmt::format("a cluster needs etcd, and '{}' is not installed: apt-get install etcd-server, or set "
-                           "cluster.etcd to its path",
-                           program));
-}
 
 std::string EtcdSupervisor::data_path() const {
   return fmt::format("{}/{}{}", options_.directory, kGenerationPrefix, generation_);
@@ -164,7 +157,7 @@ Result<void> EtcdSupervisor::start(const control::ClusterMap& map, const std::ve
   next_probe_ = clock_.now() + kEtcdProbeInterval;
   failed_probes_ = 0;
   votes_ = founds;
-  TRY(const std::string program, find_etcd(options_.program));
+  TRY(const EtcdProgram program, find_etcd(options_.program));
   const std::string& folder = options_.directory;
   std::error_code failed;
   fs::create_directories(folder, failed);
@@ -177,7 +170,7 @@ Result<void> EtcdSupervisor::start(const control::ClusterMap& map, const std::ve
   std::string members = fmt::format("{}=https://{}", self.id.to_string(), self.etcd_peer);
   for (const EtcdMember& other : others) members += fmt::format(",{:x}=https://{}", other.id, other.peer);
   std::vector<std::string> command = {
-      program,
+      program.path,
       "--name=" + self.id.to_string(),
       "--data-dir=" + data_path(),
       "--listen-client-urls=https://" + self.etcd_client,
@@ -187,17 +180,15 @@ Result<void> EtcdSupervisor::start(const control::ClusterMap& map, const std::ve
       "--initial-cluster=" + members,
       founds ? "--initial-cluster-state=new" : "--initial-cluster-state=existing",
       fmt::format("--initial-cluster-token={}-{}", map.cluster.to_string(), generation_),
-      // A machine with several addresses may call from another than the one in its certificate.
-      "--experimental-peer-skip-client-san-verification",
       // That check wants five quiet seconds between changes. Members join as learners, and the planner checks removals.
       "--strict-reconfig-check=false",
       "--pre-vote",
       "--auto-compaction-mode=revision",
       "--auto-compaction-retention=100",
-      "--snapshot-count=1000",
       "--logger=zap",
       "--log-level=warn",
   };
+  for (std::string& flag : etcd_flags_for(program.version)) command.push_back(std::move(flag));
   for (const char* side : {"", "peer-"}) {
     command.push_back(fmt::format("--{}client-cert-auth", side));
     command.push_back(fmt::format("--{}trusted-ca-file={}/authority.crt", side, folder));

@@ -20,9 +20,6 @@
 
 namespace cairn::cluster {
 
-// Errors: not_found, naming the package to install.
-Result<std::string> find_etcd(const std::string& program);
-
 class EtcdSupervisor {
  public:
   struct Options {

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "base/log.h"
+#include "cluster/etcd/program.h"
 #include "cluster/join/joiner.h"
 #include "cluster/map_changes.h"
 #include "node/data_directory.h"
