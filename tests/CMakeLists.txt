@@ -59,6 +59,9 @@ if(TARGET cairnd)
     set_tests_properties(${name} PROPERTIES LABELS cluster TIMEOUT 3600 RUN_SERIAL ON ENVIRONMENT "${environment}")
   endforeach()
 
+  add_test(NAME build_version COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/test_version.py)
+  set_tests_properties(build_version PROPERTIES LABELS e2e TIMEOUT 300 ENVIRONMENT "${environment}")
+
   # The Debian package in bare systems under systemd, and its alert rules and dashboard. A sanitizer's programs aren't packaged.
   if(NOT CAIRN_SANITIZE)
     foreach(suite install monitoring)

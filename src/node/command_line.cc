@@ -8,10 +8,10 @@
 
 #include "base/printable.h"
 #include "base/usage_error.h"
-#include "base/version.h"
 #include "node/config_check.h"
 #include "node/config_file.h"
 #include "node/resources.h"
+#include "version/build_version.h"
 
 namespace cairn::node {
 namespace {
@@ -71,7 +71,7 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   CLI::App app("cairnd: one node of a Cairn storage cluster", "cairnd");
   app.footer(kFooter);
   app.failure_message(kUsageError);
-  app.set_version_flag("--version", fmt::format("cairnd {}", kVersion));
+  app.set_version_flag("--version", fmt::format("cairnd {}", build_version()));
   app.add_option("--data", line.data_directory, "data directory; created at the first start")->type_name("DIR");
   app.add_option("--config", config_file, "config file (TOML)")->type_name("FILE");
   app.add_option("--ready-file", line.ready_file,

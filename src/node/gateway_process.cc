@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/version.h"
 #include "node/files.h"
 #include "node/host_checks.h"
 #include "node/listen_error.h"
@@ -17,6 +16,7 @@
 #include "reactor/host_name.h"
 #include "srpc/verbs/system_connection_manager.h"
 #include "srpc/verbs/system_verbs.h"
+#include "version/build_version.h"
 
 namespace cairn::node {
 namespace {
@@ -144,7 +144,7 @@ Result<void> GatewayProcess::find_place() {
 }
 
 Result<void> GatewayProcess::make_parts() {
-  metrics_.emplace(fmt::format("version=\"{}\",cluster=\"{}\"", kVersion, place_.map.cluster.to_string()));
+  metrics_.emplace(fmt::format("version=\"{}\",cluster=\"{}\"", build_version(), place_.map.cluster.to_string()));
   TRY(const Resources resources, resolve_resources(settings(), machine_));
   const uint32_t count = resources.reactors;
   TRY(arena_, mem::Arena::create(resources.arena_bytes));
@@ -328,7 +328,7 @@ Result<void> GatewayProcess::announce() {
   for (const auto& [service, address] : endpoints_) LOG(info, "{} at {}", service, address);
   if (!line_.ready_file.empty()) TRY(write_ready_file(line_.ready_file, endpoints_, *directory_, false));
   serving_.store(true);
-  LOG(info, "cairnd {} is up as gateway {}", kVersion, place_.number);
+  LOG(info, "cairnd {} is up as gateway {}", build_version(), place_.number);
   return {};
 }
 

@@ -4,7 +4,6 @@
 
 #include "base/log.h"
 #include "base/units.h"
-#include "base/version.h"
 #include "control/map_store.h"
 #include "node/cluster_setup.h"
 #include "node/complete_keys.h"
@@ -18,6 +17,7 @@
 #include "node/waiting.h"
 #include "srpc/verbs/system_connection_manager.h"
 #include "srpc/verbs/system_verbs.h"
+#include "version/build_version.h"
 
 namespace cairn::node {
 namespace {
@@ -209,7 +209,7 @@ uint32_t Process::shard_count() const {
 
 Result<void> Process::make_parts() {
   metrics_.emplace(
-      fmt::format("version=\"{}\",cluster=\"{}\"", kVersion, directory_->identity().cluster_id.to_string()));
+      fmt::format("version=\"{}\",cluster=\"{}\"", build_version(), directory_->identity().cluster_id.to_string()));
   const uint32_t count = resources_.reactors;
   TRY(arena_, mem::Arena::create(resources_.arena_bytes));
   const auto numa = NumaPlacement::of_machine(line_.settings.values(), count);
@@ -398,7 +398,7 @@ Result<void> Process::announce(bool access_key_valid) {
   }
   store_->finish_start();
   serving_.store(true);
-  LOG(info, "cairnd {} is up, cluster {}", kVersion, directory_->identity().cluster_id.to_string());
+  LOG(info, "cairnd {} is up, cluster {}", build_version(), directory_->identity().cluster_id.to_string());
   return {};
 }
 

@@ -6,13 +6,13 @@
 
 #include "base/hex.h"
 #include "base/log.h"
-#include "base/version.h"
 #include "node/cluster/reactor_report.h"
 #include "node/cluster_setup.h"
 #include "node/device_keeper.h"
 #include "node/faults/fault_detector.h"
 #include "node/files.h"
 #include "node/part.h"
+#include "version/build_version.h"
 
 namespace cairn::node {
 namespace {
@@ -117,7 +117,8 @@ Task<Result<void>> ClusterAgent::change_alone(std::function<void(control::Cluste
 }
 
 Task<cluster::NodeReport> ClusterAgent::report() {
-  cluster::NodeReport report{.epoch = map().epoch, .version = std::string(kVersion), .format = control::kLatestFormat};
+  cluster::NodeReport report{
+      .epoch = map().epoch, .version = std::string(build_version()), .format = control::kLatestFormat};
   const Reactors::Step step = [&report](StorageNode& node) { return add_to_report(&node, &report); };
   StorageNode& first = context_.parts.front()->storage();
   (void)co_await step(first);

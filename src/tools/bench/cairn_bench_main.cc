@@ -9,7 +9,6 @@
 #include "base/log.h"
 #include "base/units.h"
 #include "base/usage_error.h"
-#include "base/version.h"
 #include "tools/bench/command_support.h"
 #include "tools/bench/local_load.h"
 #include "tools/bench/nfs_command.h"
@@ -18,6 +17,7 @@
 #include "tools/bench/nvme_report.h"
 #include "tools/bench/replication_command.h"
 #include "tools/bench/vhost/vhost_command.h"
+#include "version/build_version.h"
 
 namespace cairn::bench {
 namespace {
@@ -146,7 +146,7 @@ int run_nvme(const Words& words) {
   }
   if (words.json) {
     const nlohmann::ordered_json all = {{"program", "cairn-bench"},
-                                        {"version", kVersion},
+                                        {"version", build_version()},
                                         {"target", address->to_string()},
                                         {"nqn", words.nqn},
                                         {"volume_bytes", target->bytes()},
@@ -297,7 +297,7 @@ int run(int argc, char** argv) {
   CLI::App app("cairn-bench: measure the performance of NVMe/TCP targets and NFS servers", "cairn-bench");
   app.footer(kFooter);
   app.failure_message(kUsageError);
-  app.set_version_flag("--version", fmt::format("cairn-bench {}", kVersion));
+  app.set_version_flag("--version", fmt::format("cairn-bench {}", build_version()));
   app.require_subcommand(1);
   Words words;
   add_nvme(app, words);

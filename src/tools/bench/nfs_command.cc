@@ -11,9 +11,9 @@
 
 #include "base/rng.h"
 #include "base/units.h"
-#include "base/version.h"
 #include "tools/bench/command_support.h"
 #include "tools/bench/nfs_workspace.h"
+#include "version/build_version.h"
 
 namespace cairn::bench {
 namespace {
@@ -154,7 +154,7 @@ Result<void> measure_nfs(const NfsOptions& options, const std::vector<NfsWorkloa
     if (!options.json) print_line(nfs_table_row(workload, measured));
   }
   const nlohmann::ordered_json all = {{"program", "cairn-bench"},
-                                      {"version", kVersion},
+                                      {"version", build_version()},
                                       {"target", mount.server().to_string()},
                                       {"export", options.path},
                                       {"runs", runs}};

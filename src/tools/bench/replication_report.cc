@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "base/units.h"
-#include "base/version.h"
 #include "tools/srpc/svg_plot.h"
+#include "version/build_version.h"
 
 namespace cairn::bench {
 namespace {
@@ -60,8 +60,9 @@ std::string ReplicationReport::json() const {
     }
   }
   const Workload& workload = curves[0].points[0].run.workload;
-  const Json all = {{"program", "cairn-bench"},    {"version", kVersion}, {"setup", setup}, {"seed", workload.seed},
-                    {"span_bytes", workload.span}, {"curves", listed},    {"notes", notes}};
+  const Json all = {
+      {"program", "cairn-bench"},    {"version", build_version()}, {"setup", setup}, {"seed", workload.seed},
+      {"span_bytes", workload.span}, {"curves", listed},           {"notes", notes}};
   return all.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 

@@ -12,8 +12,8 @@
 #include "base/time.h"
 #include "base/units.h"
 #include "base/usage_error.h"
-#include "base/version.h"
 #include "tools/inspect/show.h"
+#include "version/build_version.h"
 
 namespace cairn::inspect {
 namespace {
@@ -187,7 +187,7 @@ int run(int argc, char** argv) {
   CLI::App app("cairn-inspect: examine a Cairn device without changing it", "cairn-inspect");
   app.footer(kFooter);
   app.failure_message(kUsageError);
-  app.set_version_flag("--version", fmt::format("cairn-inspect {}", kVersion));
+  app.set_version_flag("--version", fmt::format("cairn-inspect {}", build_version()));
   app.add_option("DEVICE", command.device, "block device or device file")->required();
   app.add_option("--store", command.store, "DATA/store of the node; ignored for a self-contained device");
   app.add_flag("--json", command.json, "print JSON");

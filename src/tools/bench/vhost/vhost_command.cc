@@ -4,10 +4,10 @@
 
 #include <cstdio>
 
-#include "base/version.h"
 #include "tools/bench/command_support.h"
 #include "tools/bench/nvme_report.h"
 #include "tools/bench/vhost/vhost_load.h"
+#include "version/build_version.h"
 
 namespace cairn::bench {
 namespace {
@@ -36,8 +36,8 @@ int run_vhost(const std::string& socket, const std::vector<Workload>& plan, bool
     std::fflush(stdout);
   }
   const nlohmann::ordered_json all = {
-      {"program", "cairn-bench"},         {"version", kVersion}, {"socket", socket}, {"volume_bytes", disk->bytes},
-      {"block_bytes", disk->block_bytes}, {"runs", runs}};
+      {"program", "cairn-bench"},    {"version", build_version()},       {"socket", socket},
+      {"volume_bytes", disk->bytes}, {"block_bytes", disk->block_bytes}, {"runs", runs}};
   if (json) fmt::print("{}\n", all.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
   return static_cast<int>(Exit::ok);
 }
