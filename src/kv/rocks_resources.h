@@ -7,6 +7,10 @@
 
 #include <rocksdb/cache.h>
 #include <rocksdb/write_buffer_manager.h>
+// From RocksDB 8 on, cache.h only declares rocksdb::Cache.
+#if __has_include(<rocksdb/advanced_cache.h>)
+#include <rocksdb/advanced_cache.h>
+#endif
 
 #include <memory>
 #include <mutex>
