@@ -10,7 +10,7 @@ namespace {
 
 namespace beast = boost::beast::http;
 
-constexpr std::string_view view(boost::string_view text) { return {text.data(), text.size()}; }
+constexpr std::string_view view(boost::beast::string_view text) { return {text.data(), text.size()}; }
 
 constexpr struct {
   std::string_view text;
