@@ -17,7 +17,7 @@ PROGRAMS := $(if $(TUNE),build/tuned,$(BUILD))
 
 # Packages are installed before CMake looks for them. Ninja and ctest use all cores by themselves.
 .NOTPARALLEL:
-.PHONY: help setup setup-build setup-deb setup-test setup-bench configure build tuned run cluster test test-full unit asan tsan check format bench sim crash fuzz soak install install-srpc deb clean
+.PHONY: help setup setup-build setup-deb setup-image setup-test setup-bench configure build tuned run cluster test test-full unit asan tsan check format bench sim crash fuzz soak install install-srpc deb image clean
 
 help:
 	@echo "Targets:"
@@ -29,6 +29,8 @@ setup-build:
 	@scripts/setup.sh --build
 setup-deb:
 	@scripts/setup.sh --deb
+setup-image:
+	@scripts/setup.sh --image
 setup-test:
 	@scripts/setup.sh --test
 setup-bench:
@@ -133,6 +135,10 @@ install-srpc: setup-build configure
 deb: setup-deb $(TUNE) configure
 	@cmake --build $(BUILD) --target cairnd cairn cairn-inspect cairn-bench srpc-ping srpc-perf srpc-doctor
 	@packaging/build-deb --bin $(BUILD) --cairnd $(PROGRAMS)/cairnd --out build
+
+## make image               the same, and from that package a container image: the OCI archive build/cairn-image.tar
+image: setup-image deb
+	@packaging/build-image --out build/cairn-image.tar "build/cairn_$$($(PROGRAMS)/cairnd --version | cut -d' ' -f2)_amd64.deb"
 
 ## make clean               remove what was built (not ./run, which holds data)
 clean:

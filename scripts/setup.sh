@@ -4,6 +4,7 @@
 #
 #   scripts/setup.sh --build    what building and running need
 #   scripts/setup.sh --deb      also what `make deb` needs
+#   scripts/setup.sh --image    also what `make deb` and `make image` need
 #   scripts/setup.sh --test     what building, running and `make test` need
 #   scripts/setup.sh            also what `make test-full` needs
 #   scripts/setup.sh --bench    also what the benchmarks compare with
@@ -19,9 +20,11 @@ TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 my
   awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin
   libnfs-utils samba samba-vfs-modules smbclient libfaketime"
 DEB_PACKAGES="debhelper"
+IMAGE_PACKAGES="$DEB_PACKAGES mmdebstrap uidmap"
 FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
   libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs chromium nfs-common rpcbind dbench stress-ng
-  ctdb cifs-utils rsync $DEB_PACKAGES lintian debootstrap prometheus"
+  ctdb cifs-utils rsync $IMAGE_PACKAGES lintian debootstrap prometheus
+  podman runc netavark iptables skopeo podman-compose"
 NODE_PACKAGES="nodejs npm"
 # This has all of Keystone's programs. The package `keystone` would add a system service that runs them.
 FULL_PACKAGES="$FULL_PACKAGES python3-keystone python3-openstackclient"
@@ -38,10 +41,11 @@ kernels="kernel newer-kernel"
 case "${1:-}" in
   --build) wanted="$BUILD_PACKAGES" kernels="" ;;
   --deb) wanted="$BUILD_PACKAGES $DEB_PACKAGES" kernels="" ;;
+  --image) wanted="$BUILD_PACKAGES $IMAGE_PACKAGES" kernels="" ;;
   --test) wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES" kernels="" ;;
   "") wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES $FULL_PACKAGES" ;;
   --bench) wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES $FULL_PACKAGES $BENCH_PACKAGES" ;;
-  *) sed -n '2,11s/^# \{0,1\}//p' "$0"; exit 2 ;;
+  *) sed -n '2,12s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac
 
 missing=""

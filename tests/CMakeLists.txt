@@ -62,9 +62,10 @@ if(TARGET cairnd)
   add_test(NAME build_version COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/test_version.py)
   set_tests_properties(build_version PROPERTIES LABELS e2e TIMEOUT 300 ENVIRONMENT "${environment}")
 
-  # The Debian package in bare systems under systemd, and its alert rules and dashboard. A sanitizer's programs aren't packaged.
+  # The Debian package in bare systems under systemd, its alert rules and dashboard, and the container image.
+  # A sanitizer's programs aren't packaged.
   if(NOT CAIRN_SANITIZE)
-    foreach(suite install monitoring)
+    foreach(suite install monitoring image)
       add_test(NAME package_${suite} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/test_${suite}.py)
       set_tests_properties(package_${suite} PROPERTIES LABELS package TIMEOUT 1800 ENVIRONMENT "${environment}")
     endforeach()
