@@ -1,4 +1,4 @@
-# Every library comes from Debian 12 (scripts/setup.sh). Imported as targets `dep_NAME`, system headers.
+# Every library comes from Debian (scripts/setup.sh). Imported as targets `dep_NAME`, system headers.
 find_package(PkgConfig REQUIRED)
 foreach(pair uring:liburing isal:libisal rocksdb:rocksdb ibverbs:libibverbs rdmacm:librdmacm jemalloc:jemalloc
     fuse3:fuse3 numa:numa zip:libzip)

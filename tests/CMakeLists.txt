@@ -62,13 +62,15 @@ if(TARGET cairnd)
   add_test(NAME build_version COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/test_version.py)
   set_tests_properties(build_version PROPERTIES LABELS e2e TIMEOUT 300 ENVIRONMENT "${environment}")
 
-  # The Debian package in bare systems under systemd, its alert rules and dashboard, and the container image.
+  # The Debian package in bare systems under systemd, its alert rules and dashboard, the container image, and Debian 13.
   # A sanitizer's programs aren't packaged.
   if(NOT CAIRN_SANITIZE)
-    foreach(suite install monitoring image)
+    foreach(suite install monitoring image debian_13)
       add_test(NAME package_${suite} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/test_${suite}.py)
       set_tests_properties(package_${suite} PROPERTIES LABELS package TIMEOUT 1800 ENVIRONMENT "${environment}")
     endforeach()
+    # Its first run is a whole build.
+    set_tests_properties(package_debian_13 PROPERTIES TIMEOUT 10800 RUN_SERIAL ON)
   endif()
 
   add_test(NAME bench_smoke COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/bench/run.py --quick --build ${PROJECT_BINARY_DIR}
