@@ -56,7 +56,9 @@ class Shares(files.FileTest, smb.Assertions):
         handle = self.nfs.lookup(self.nfs.lookup(self.root, "d"), "f")
         self.assertTrue(self.nfs.read(handle, 4 << 20, 4096) == data[4 << 20:][:4096])
         self.fs("snapshot", "create", f"{self.name}@monday")
-        version = eventually(lambda: re.search(r"@GMT-[-.\d]+", self.client("allinfo d/f")), "it is offered")[0]
+        # Until then, smbclient 4.22 reports an error for the empty list.
+        eventually(lambda: "@GMT-" in self.client("allinfo d/f", check=False), "it is offered")
+        version = re.search(r"@GMT-[-.\d]+", self.client("allinfo d/f"))[0]
         self.client(f"lcd {self.tmp}; get d/f:note note; put new d/f; get {version}/d/f back; rm top",
                     "--client-protection=sign", user="bob")
         self.assertEqual((self.tmp / "note").read_bytes(), b"new")
