@@ -25,6 +25,7 @@ class Objects:
         self.size, count = SIZES[name]
         self.keys = [f"{self.size}-{number}" for number in range(max(count // 16, 2) if ctx.quick else count)]
         self.name, self.seconds = name, 0.3 if ctx.quick else 2
+        self.scale: float
         self.unit, self.scale = ("MB/s", self.size / 1e6) if self.size >= MIB else ("objects/s", 1)
 
     def rows(self, *operations: str) -> list[tuple[str, str, str]]:
