@@ -10,7 +10,9 @@ from cairntest.crc32c import crc32c, without_field
 def dump(folder):
     """All keys and values of a store that nobody has open."""
     done = subprocess.run(["ldb", f"--db={folder}", "--hex", "scan"], capture_output=True, text=True, check=True, timeout=120)
-    pairs = (line.split(" : ") for line in done.stdout.splitlines() if " : " in line)
+    # Later versions of ldb have the other separator.
+    lines = done.stdout.replace(" ==> ", " : ").splitlines()
+    pairs = (line.split(" : ") for line in lines if " : " in line)
     return {bytes.fromhex(key[2:]): bytes.fromhex(value[2:]) for key, value in pairs}
 
 
