@@ -1,11 +1,23 @@
 """Earlier versions, built from the repository's history when they are first needed."""
 
+import pathlib
+
 from . import node as nodes
 from . import suite
 
 COMMIT = "1f4f67b"
 FIRST_CLUSTER_COMMIT = "e8927736"  # The first with clusters. It knows only cluster format 1.
 FORMAT_2_COMMIT = "8a4aacd6"  # The release with cluster format 2 and device format 2.
+ADVANCED_CACHE = "#if __has_include(<rocksdb/advanced_cache.h>)\n#include <rocksdb/advanced_cache.h>\n#endif\n"
+
+
+def _port(source: pathlib.Path) -> None:
+    """These commits are older than the RocksDB and the Boost of Debian 13."""
+    for header in source.glob("src/kv/rocks_*.h"):
+        if (include := "#include <rocksdb/cache.h>\n") in (text := header.read_text()):
+            header.write_text(text.replace(include, include + ADVANCED_CACHE))
+    parser = source / "src/gateway/http/head_parser.cc"
+    parser.write_text(parser.read_text().replace("boost::string_view", "boost::beast::string_view"))
 
 
 def cairnd(commit: str = COMMIT) -> str:
@@ -15,6 +27,7 @@ def cairnd(commit: str = COMMIT) -> str:
         source.mkdir(exist_ok=True)
         suite.run(["git", "archive", "--output", source / "source.tar", commit], cwd=nodes.ROOT)
         suite.run(["tar", "xf", "source.tar"], cwd=source)
+        _port(source)
         suite.run(["cmake", "--preset", "release"], cwd=source)
         suite.run(["cmake", "--build", "build/release", "--target", "cairnd"], cwd=source, timeout=3000)
     return str(program)
