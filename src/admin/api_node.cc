@@ -8,7 +8,7 @@
 #include "admin/pool_routes.h"
 #include "admin/share_routes.h"
 #include "base/units.h"
-#include "base/version.h"
+#include "version/build_version.h"
 
 namespace cairn::admin {
 
@@ -161,7 +161,7 @@ json to_json(const NodeStatus& status) {
   json problems = problems_of(status);
   return {{"cluster_id", status.cluster_id.to_string()},
           {"node_id", status.node_id.to_string()},
-          {"version", kVersion},
+          {"version", build_version()},
           {"format", status.cluster.formats.current},
           {"latest_format", control::kLatestFormat},
           {"uptime_seconds", status.uptime_seconds},
@@ -185,7 +185,7 @@ json to_json(const NodeStatus& status) {
 
 Task<Response> Api::healthz(const Call&) {
   // Answering at all is the proof: this reactor runs.
-  co_return json_response({{"alive", true}, {"version", kVersion}});
+  co_return json_response({{"alive", true}, {"version", build_version()}});
 }
 
 Task<Response> Api::readyz(const Call&) {

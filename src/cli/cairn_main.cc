@@ -10,7 +10,6 @@
 #include "base/printable.h"
 #include "base/units.h"
 #include "base/usage_error.h"
-#include "base/version.h"
 #include "cli/command_words.h"
 #include "cli/commands.h"
 #include "cli/file_systems.h"
@@ -19,6 +18,7 @@
 #include "cli/pools.h"
 #include "cli/shares.h"
 #include "cli/tokens.h"
+#include "version/build_version.h"
 
 namespace cairn::cli {
 namespace {
@@ -62,7 +62,7 @@ int run(int argc, char** argv) {
   CLI::App app("cairn: manage a Cairn cluster", "cairn");
   app.footer(kFooter);
   app.failure_message(kUsageError);
-  app.set_version_flag("--version", fmt::format("cairn {}", kVersion));
+  app.set_version_flag("--version", fmt::format("cairn {}", build_version()));
   app.require_subcommand(1);
   // Options of the whole program may stand behind the command, too: cairn status --json.
   app.fallthrough();

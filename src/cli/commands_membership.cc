@@ -27,7 +27,7 @@ struct NodeArguments {
   bool no_wait = false;
 };
 
-// With the highest format that the node knows, since builds between two releases have the same version.
+// With the highest format that the node knows, since that and not the version decides what works together.
 std::string release_of(const json& node) {
   const uint64_t format = number_of(node, "format");
   if (format == 0) return "-";
