@@ -17,7 +17,7 @@ PROGRAMS := $(if $(TUNE),build/tuned,$(BUILD))
 
 # Packages are installed before CMake looks for them. Ninja and ctest use all cores by themselves.
 .NOTPARALLEL:
-.PHONY: help setup setup-build setup-deb setup-image setup-test setup-bench configure build tuned run cluster test test-full unit asan tsan check format bench sim crash fuzz soak install install-srpc deb image clean
+.PHONY: help setup setup-build setup-deb setup-image setup-test setup-bench configure build tuned run cluster test test-full unit asan tsan check tidy format bench sim crash fuzz soak install install-srpc deb image clean
 
 help:
 	@echo "Targets:"
@@ -87,6 +87,11 @@ check: setup-test configure
 	@cmake --build $(BUILD) --target generated
 	@scripts/check --self-test
 	@scripts/check
+
+## make tidy                clang-tidy on the new files, as CI runs it after `make test`; minutes the first time
+tidy: setup-test configure
+	@cmake --build $(BUILD) --target generated
+	@scripts/check-tidy --new
 
 ## make format              format every C++ file
 format: setup-test

@@ -14,7 +14,7 @@ set(full_only
   iscsi_libiscsi crash crash_volumes crash_versions
   srpc_package srpc_perf srpc_syscalls srpc_soak srpc_soak_selftest
   bench_smoke bench_training
-  check_headers check_tidy
+  check_headers check_tidy check_tidy_new
   cluster_.* package_.* vm_.* fuzz)
 
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
@@ -139,7 +139,7 @@ foreach(check format layers names bans hygiene docs sizes python headers tidy)
   set_tests_properties(check_${check}_selftest PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
-# The checks, over the tree. clang-tidy on every file is slow, so `make test` looks at the new files.
+# The checks, over the tree. clang-tidy is slow, so CI runs it apart from `make test`, and only on the new files.
 set(check_environment "CAIRN_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
 foreach(check format layers names bans hygiene docs sizes python headers tidy)
   add_test(NAME check_${check} COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-${check})
