@@ -24,6 +24,7 @@ void Raft::lead(Time now, std::shared_ptr<const Members> members) {
   ordered_at_ = {};
   elections_ = 0;
   transfer_to_ = {};
+  must_copy_ = asked_to_copy_ = false;  // an earlier leader may have ordered it
   progress_.clear();
   meet_members();
   // Entries of earlier terms count as agreed on only with one of this term behind them (figure 8 of the paper).
