@@ -11,11 +11,15 @@ namespace cairn::replica {
 namespace {
 
 constexpr size_t kAtOnce = 2;
-// The groups of a new disk hear from their leaders one after the other, and the most urgent one isn't always the first.
-// So a copy waits only for those that are as urgent, up to this total.
-constexpr size_t kMostAtOnce = 2 * kAtOnce;
 constexpr Duration kPoll = milliseconds(20);
 constexpr Duration kShortestPause = milliseconds(50);  // after a copy that was cut short
+// The groups of a disk hear from their leaders one after the other, and the most urgent one isn't always the first.
+// So copies begin when no other group has come for a while and all know how urgent they are. A group that nobody leads
+// doesn't keep the others waiting for ever.
+constexpr Duration kGather = milliseconds(500);
+// New replicas need no leader to know that they must copy, so they come together.
+constexpr Duration kGatherNew = milliseconds(20);
+constexpr Duration kGatherAtMost = seconds(3);
 
 }  // namespace
 
@@ -32,7 +36,10 @@ CatchUps::Attempt* CatchUps::attempt_of(const Group* group) const {
 void CatchUps::begin(Group& group) {
   if (attempt_of(&group) != nullptr) return;
   const auto& attempt = attempts_.emplace(group.id(), std::make_unique<Attempt>())->second;
+  gathered_at_ = std::max(gathered_at_, loop_.now() + (group.raft()->state().copying ? kGatherNew : kGather));
+  if (attempts_.size() == 1) first_begun_ = loop_.now();
   attempt->group = &group;
+  if (!std::exchange(follows_pace_, true)) scope_.spawn(&CatchUps::follow_pace, this);
   scope_.spawn(&CatchUps::run, this, attempt.get());
 }
 
@@ -67,18 +74,37 @@ CopyStatus CatchUps::status() const {
     status.done_bytes += progress.done_bytes;
     status.total_bytes += progress.total_bytes;
   }
+  // As if all of it had gone at the present pace.
+  if (pace_since_bytes_ > 0 && status.done_bytes > pace_since_bytes_) {
+    const double share =
+        static_cast<double>(status.done_bytes - pace_since_bytes_) / static_cast<double>(status.done_bytes);
+    status.began =
+        Time{loop_.now().ns - static_cast<int64_t>(static_cast<double>((loop_.now() - pace_since_).ns) / share)};
+  }
   return status;
 }
 
-bool CatchUps::has_room_for(const Attempt& attempt) const {
-  size_t copying = 0;
-  size_t as_urgent = 0;
-  for (const auto& [group, other] : attempts_) {
-    if (other->state != Attempt::State::copies || other->stopping.cancelled()) continue;
-    ++copying;
-    as_urgent += other->group->raft()->raft().whole_members() <= attempt.group->raft()->raft().whole_members() ? 1 : 0;
+// The speed from before clients came or left says nothing about the end.
+Task<void> CatchUps::follow_pace() {
+  for (bool yielded = rate_.yields(); !attempts_.empty();) {
+    (void)co_await loop_.sleep(kPoll);
+    if (std::exchange(yielded, rate_.yields()) == rate_.yields()) continue;
+    pace_since_ = loop_.now();
+    pace_since_bytes_ = status().done_bytes;
   }
-  return copying < kMostAtOnce && as_urgent < kAtOnce;
+  follows_pace_ = false;
+}
+
+size_t CatchUps::count(Attempt::State state) const {
+  return static_cast<size_t>(std::ranges::count_if(attempts_, [state](const auto& item) {
+    return item.second->state == state && !item.second->stopping.cancelled();
+  }));
+}
+
+bool CatchUps::knows_all() const {
+  const Time now = loop_.now();
+  if (now >= first_begun_ + kGatherAtMost) return true;
+  return now >= gathered_at_ && count(Attempt::State::prepares) == 0;
 }
 
 bool CatchUps::is_next(const Attempt& attempt) const {
@@ -94,7 +120,7 @@ bool CatchUps::is_next(const Attempt& attempt) const {
 Task<Result<void>> CatchUps::wait_for_turn(Attempt* attempt) {
   attempt->state = Attempt::State::waits;
   Result<void> result;
-  while (result && (!has_room_for(*attempt) || !is_next(*attempt))) {
+  while (result && (count(Attempt::State::copies) >= kAtOnce || !knows_all() || !is_next(*attempt))) {
     Deadline next_look(loop_, loop_.now() + kPoll, attempt->stopping);
     (void)co_await changed_.wait(next_look.token());
     if (attempt->stopping.cancelled()) result = Error(attempt->stopping.reason());
@@ -116,7 +142,7 @@ Task<void> CatchUps::run(Attempt* attempt) {
   }
   std::erase_if(attempts_, [attempt](const auto& item) { return item.second.get() == attempt; });
   if (attempts_.empty()) {
-    copied_bytes_ = 0;
+    copied_bytes_ = pace_since_bytes_ = 0;
     began_ = {};
   }
   changed_.set();

@@ -59,9 +59,11 @@ class CatchUps {
   };
   Attempt* attempt_of(const Group* group) const;
   Task<void> run(Attempt* attempt);
+  Task<void> follow_pace();
   Task<Result<void>> copy(Attempt* attempt);
   Task<Result<void>> wait_for_turn(Attempt* attempt);
-  bool has_room_for(const Attempt& attempt) const;
+  size_t count(Attempt::State state) const;
+  bool knows_all() const;
   bool is_next(const Attempt& attempt) const;
   static void cancel(Attempt& attempt);
 
@@ -72,9 +74,15 @@ class CatchUps {
   // A replica that hangs on its device must not hold up the one that replaces it.
   std::multimap<engine::GroupId, std::unique_ptr<Attempt>> attempts_;
   // Since there was nothing to copy.
+  Time first_begun_{};
+  Time gathered_at_{};
   uint64_t copied_bytes_ = 0;  // of groups that are ready
   Time began_{};               // to copy; zero: not yet
-  Event changed_;              // set and reset
+  // When the copies last began or ceased to yield. No bytes: never.
+  Time pace_since_{};
+  uint64_t pace_since_bytes_ = 0;
+  bool follows_pace_ = false;
+  Event changed_;  // set and reset
   Scope scope_;
 };
 
