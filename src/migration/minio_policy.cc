@@ -60,7 +60,7 @@ bool is_never_missing(std::string_view key) {
 // for a missing number or date.
 std::string operator_of_minio(const std::string& test, std::string_view key) {
   const size_t colon = test.find(':');
-  const std::string bare = test.substr(colon + 1);
+  std::string bare = test.substr(colon + 1);
   if (is_never_missing(key)) return bare;
   if (test == "NumericNotEquals" || test == "DateNotEquals") return "ForAnyValue:" + test;
   if (test.starts_with("ForAllValues:StringNot")) return "ForAnyValue:" + bare;

@@ -5,6 +5,7 @@
 #include "erasure/stripes.h"
 #include "object/commit.h"
 #include "object/keys.h"
+#include "object/records.h"
 
 namespace cairn::object {
 
