@@ -7,6 +7,7 @@
 #include "client/losses.h"
 #include "control/pools.h"
 #include "control/sealed_message.h"
+#include "kv/prefix_store.h"
 #include "object/config/config_record.h"
 #include "object/index/key_mover.h"
 #include "object/index/lost_keys.h"
