@@ -43,6 +43,12 @@ std::set<Id128> would_lose_writes(const CatalogEdit& edit) {
   return found;
 }
 
+Task<void> add_all_volumes(HostControl* host, Activity* sum) {
+  Activities activities;
+  (void)co_await host->add_activity(&activities);
+  for (const auto& [volume, activity] : activities.volumes) *sum += activity;
+}
+
 }  // namespace
 
 VolumeManager::VolumeManager(const Context& context)
@@ -300,7 +306,7 @@ Task<void> VolumeManager::tell_paths() {
   (void)co_await on_all([&update](HostControl& host) { return host.apply(&update); });
 }
 
-Task<Result<void>> VolumeManager::add_gateway(Gateway gateway, HostControl* host, CallContext context) {
+Task<Result<void>> VolumeManager::add_gateway(Gateway gateway, HostControl* host, CallContext context, bool is_node) {
   if (!known_) co_return known_;
   CO_TRY(co_await wait_for_turn(context_.loop, &changing_, context));
   const Turn turn(changing_);
@@ -311,6 +317,8 @@ Task<Result<void>> VolumeManager::add_gateway(Gateway gateway, HostControl* host
   HostUpdate all = update_of(difference({}, catalog_));
   all.complete = true;
   gateways_[gateway.number] = host;
+  node_gateways_.erase(gateway.number);
+  if (is_node) node_gateways_.insert(gateway.number);
   const Paths before = paths_;
   paths_.add(std::move(gateway));
   all.paths = paths_;
@@ -445,6 +453,17 @@ Task<Activities> VolumeManager::activity() {
   Activities sum = past_activities_;
   (void)co_await on_all([&sum](HostControl& host) { return host.add_activity(&sum); });
   co_return sum;
+}
+
+Task<std::map<SessionSlot, Activity>> VolumeManager::external_activity() {
+  std::map<SessionSlot, Activity> sums;
+  Scope asking(context_.loop);
+  for (const auto& [number, host] : gateways_) {
+    if (!node_gateways_.contains(number)) asking.spawn(&add_all_volumes, host, &sums[{number, Id128{}}]);
+  }
+  for (auto& [slot, filter] : direct_) asking.spawn(&add_all_volumes, &filter, &sums[{0, slot}]);
+  co_await asking.join();
+  co_return sums;
 }
 
 Task<std::string> VolumeManager::metrics() {

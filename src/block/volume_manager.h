@@ -129,6 +129,8 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   Task<Result<void>> label(std::string name, Revise<ResourceLabels> revise, CallContext context);
   // What has been done with each volume since the node started, on all reactors together.
   Task<Activities> activity();
+  // That of each gateway process and direct client, over all volumes: the I/O that no node's own metrics count.
+  Task<std::map<SessionSlot, Activity>> external_activity();
   // The same for Prometheus: see volume_metrics.h.
   Task<std::string> metrics();
 
@@ -182,7 +184,7 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
 
   // Another process that serves the volumes: `host` is told all that there is, and from then on takes part in each
   // change. In place of the one of that number, if there is one. `host` stays until remove_gateway() has returned.
-  Task<Result<void>> add_gateway(Gateway gateway, HostControl* host, CallContext context);
+  Task<Result<void>> add_gateway(Gateway gateway, HostControl* host, CallContext context, bool is_node = false);
   Task<void> remove_gateway(uint16_t number, const HostControl* host);
   // In place of that for a direct client, which takes part only in the changes of its volume.
   Task<void> remove_direct(Id128 slot);
@@ -259,6 +261,7 @@ class VolumeManager final : public CatalogKeeper, private CatalogChanger {
   Paths paths_;
   std::map<uint16_t, HostControl*> gateways_;  // other processes
   std::map<Id128, VolumeFilter> direct_;       // by slot
+  std::set<uint16_t> node_gateways_;           // those that are nodes of the cluster
   Activities past_activities_;                 // of those that have gone
   Result<void> known_ = Error(Errc::unavailable, "the volume catalog is being loaded");
   bool settled_ = true;            // whether it is known what became of the last change

@@ -80,6 +80,7 @@ void estimate_rebuild(const Survey& survey, Health& health) {
   double speed = 0;
   for (const auto& [id, node] : survey.nodes) {
     if (!node.report || node.report->copying_for <= Duration{}) continue;
+    health.copied_bytes += node.report->copied_bytes;
     speed += static_cast<double>(node.report->copied_bytes) / node.report->copying_for.seconds();
   }
   if (speed >= 1 && health.bytes_to_copy > 0) {

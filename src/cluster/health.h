@@ -49,7 +49,8 @@ struct Health {
   uint32_t copying_groups = 0;      // a replica is catching up, or is to move
   uint32_t groups_without_place = 0;
   uint64_t bytes_to_copy = 0;
-  Duration eta{};  // zero: unknown
+  uint64_t copied_bytes = 0;  // to the nodes that are still copying
+  Duration eta{};             // zero: unknown
   std::vector<PoolSummary> pools{};
   std::vector<Problem> problems{};
   std::vector<std::string> advice{};

@@ -127,6 +127,7 @@ Error Group::refusal(Error why) const {
 Result<void> Group::begin_write(WriteContext* write) const {
   if (raft_ != nullptr) raft_->prefetch();
   if (write->tenure == 0) write->tenure = tenure();
+  if (context_.metrics.latency.is_active()) write->arrived = std::min(write->arrived, context_.loop.now());
   return may_log(*write);
 }
 
@@ -224,18 +225,24 @@ Task<Result<void>> Group::propose(engine::Entry&& entry, mem::Purpose purpose, c
   const Time start = context_.loop.now();
   context_.metrics.proposals.add();
   if (proposing_++ == 0) settled_.reset();
+  const engine::ChunkId chunk = entry.chunk;
+  const bool is_measured = write.arrived != Time::never() && entry.kind == engine::EntryKind::chunk_write;
   Result<void> done = co_await log_->propose(std::move(entry), std::move(permit), write);
   if (--proposing_ == 0) settled_.set();
   context_.metrics.propose_us.record_us(static_cast<uint64_t>((context_.loop.now() - start).us()));
+  if (is_measured)
+    context_.metrics.latency.add_write(chunk, {write.arrived, start, write.durable, context_.loop.now()});
   co_return done;
 }
 
 Task<Result<mem::BufChain>> Group::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                               CancelToken cancel, mem::Purpose purpose) {
   const UnderWay under_way(*this);
+  LatencyProbe::Read measured(context_.metrics.latency, context_.loop, chunk);
   // As a rule there is nothing to wait for, and that needs no coroutine.
   if (!open_for_calls() || !log_->may_read()) CO_TRY(co_await before_read(cancel));
   CO_TRY(check_owner(chunk));
+  measured.start();
   if (raft_ == nullptr) co_return co_await context_.shard.read(chunk, offset, length, cancel, purpose);
   const uint64_t began = tenure();
   co_return checked(co_await context_.shard.read(chunk, offset, length, cancel, purpose), began);
@@ -256,6 +263,8 @@ Task<Result<mem::BufChain>> Group::read_applied(engine::ChunkId chunk, engine::E
   const UnderWay under_way(*this);
   CO_TRY(open_for_calls());
   CO_TRY(check_owner(chunk));
+  LatencyProbe::Read measured(context_.metrics.latency, context_.loop, chunk);
+  measured.start();
   co_return co_await context_.shard.read(chunk, range.offset, range.length, cancel, purpose);
 }
 

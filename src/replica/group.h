@@ -25,6 +25,7 @@
 #include "kv/kv_machine.h"
 #include "reactor/loop.h"
 #include "reactor/sync.h"
+#include "replica/latency_probe.h"
 #include "replica/lease_table.h"
 #include "replica/log.h"
 #include "replica/page_latches.h"
@@ -43,6 +44,7 @@ struct GroupMetrics {
   Counter& proposals;
   Counter& refused;
   Histogram& propose_us;
+  LatencyProbe latency;
 };
 
 struct GroupStatus {

@@ -117,6 +117,8 @@ class GroupHost {
   // Whether all of them have. The device is trusted again from then on.
   bool has_caught_up(Id128 device);
 
+  LatencyProbe& latency_probe() { return metrics_.latency; }
+
  private:
   struct Copy {
     control::ReplicaEntry place;

@@ -318,6 +318,7 @@ void RaftLog::on_written(engine::Index index, engine::Term term) {
   // What was taken back meanwhile may have been written all the same.
   if (raft_->log().term_at(of_group) != raft::Term(term.value)) return;
   persisted_.raise(of_group.value);
+  proposals_.note_durable(of_group);
   raft_->persisted(of_group, raft::Term(term.value));
   act();
 }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 
+#include "base/time.h"
 #include "raft/types.h"
 #include "reactor/cancel.h"
 
@@ -47,6 +48,9 @@ struct WriteContext {
   CancelToken cancel;
   WriteTag tag;
   uint64_t tenure = 0;  // RaftLog::tenure() before the write looked at any state; set by the group
+  // For the LatencyProbe; never: it doesn't measure this write.
+  Time arrived = Time::never();
+  mutable Time durable = Time::never();  // on the leader's own device
 };
 
 }  // namespace cairn::replica

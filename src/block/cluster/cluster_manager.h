@@ -77,6 +77,7 @@ class ClusterManager {
     std::optional<RemoteGateway> remote;  // none: it hasn't joined this manager
     bool inherited = false;               // from the last manager, and not yet up to date
     bool lease_over = false;              // by its own word
+    bool is_node = false;
     uint32_t silent_ticks = 0;
     uint64_t last_attempt = 0;  // of a reservation
     Event dropped;

@@ -185,8 +185,9 @@ Task<void> ClusterManager::introduce(Term* term, Member* member) {
   while (!term->survivor && !term->open && !member->inherited) {
     if (!co_await term->changed.wait(member->joining.token())) co_return;
   }
-  const auto added = co_await volumes_->add_gateway(member->remote->gateway(), &*member->remote,
-                                                    call_within(kIntroductionTimeout, member->joining.token()));
+  const auto added =
+      co_await volumes_->add_gateway(member->remote->gateway(), &*member->remote,
+                                     call_within(kIntroductionTimeout, member->joining.token()), member->is_node);
   if (!added) member->dropped.set();
   if (member->dropped.is_set()) co_return;
   member->inherited = false;
@@ -236,6 +237,7 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
   if (member->record.direct != gateway.direct) co_return session_revoked();
   member->silent_ticks = 0;
   if (!member->remote) {
+    member->is_node = context_.map().find_node(who.identity) != nullptr;
     member->remote.emplace(context_.loop, std::move(gateway), RemoteGateway::Commands::wait_for_fence);
     member->joining.spawn(&ClusterManager::introduce, this, term.get(), member.get());
   }

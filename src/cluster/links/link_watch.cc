@@ -101,6 +101,7 @@ Task<void> LinkWatch::probe(Id128 node, Link* link, srpc::Channel* channel) {
     reply = co_await channel->call<methods::Probe>(frame_for(node),
                                                    {.deadline = sent + kProbeTimeout, .cancel = scope_.token()});
   }
+  if (channel->connected()) link->transport = channel->transport();
   // An earlier release lacks the method.
   const bool responded = reply ? reply->meta.sender == node : reply.code() == Errc::unsupported;
   if (responded && reply && !is_client()) take(reply->meta);
@@ -208,6 +209,19 @@ std::vector<LinkFault> LinkWatch::faults() const {
     }
   }
   return faults;
+}
+
+std::vector<LinkStatus> LinkWatch::statuses() const {
+  std::vector<LinkStatus> statuses;
+  statuses.reserve(links_.size());
+  for (const auto& [node, link] : links_) {
+    statuses.push_back({.peer = node,
+                        .transport = link.transport,
+                        .round_trip = link.fails() ? std::nullopt : link.round_trips.median(),
+                        .is_down = link.fails(),
+                        .is_slow = link.round_trips.is_slow()});
+  }
+  return statuses;
 }
 
 std::vector<Id128> LinkWatch::heard_from() const {

@@ -24,6 +24,7 @@
 #include "cluster/links/client_complaints.h"
 #include "cluster/links/latency_window.h"
 #include "cluster/links/link_fault.h"
+#include "cluster/links/link_status.h"
 #include "reactor/scope.h"
 #include "reactor/sync.h"
 #include "replica/connectors.h"
@@ -84,6 +85,8 @@ class LinkWatch {
   bool has_reached_a_peer() const { return has_reached_a_peer_; }
   // Those that have lasted long enough to tell an operator.
   std::vector<LinkFault> faults() const;
+  // Of the nodes that this one probes.
+  std::vector<LinkStatus> statuses() const;
   // The nodes whose probes or responses have arrived lately.
   std::vector<Id128> heard_from() const;
   // None: their devices are idle.
@@ -97,6 +100,7 @@ class LinkWatch {
     Time failing_since = Time::never();
     Time slow_since = Time::never();
     LatencyWindow round_trips{};
+    std::string transport{};  // of the last connection
 
     bool fails() const { return failing_since != Time::never(); }
     bool is_faulty() const { return fails() || round_trips.is_slow(); }

@@ -270,9 +270,11 @@ Task<void> Handler::handle(http::Request& request, http::ResponseWriter& respons
   response.set_header("x-amz-id-2", call.host_id);
   const auto done = co_await serve(call);
   if (!done) co_await answer_error(call, done.error());
+  const Duration took = environment_.loop.now() - call.deadline + settings_.request_time;
+  if (call.bucket_state) traffic_.add(call.bucket, request, response, took);
   if (access_log_ == nullptr) co_return;
   const objects::AccessEntry entry{.unix_ns = call.now_unix_ns(),
-                                   .duration = environment_.loop.now() - call.deadline + settings_.request_time,
+                                   .duration = took,
                                    .protocol = "s3",
                                    .request_id = call.request_id,
                                    .user = call.user(),

@@ -12,6 +12,7 @@
 #include "base/rng.h"
 #include "gateway/http/handler.h"
 #include "gateway/objects/access_log.h"
+#include "gateway/objects/bucket_traffic.h"
 #include "gateway/s3/authenticator.h"
 #include "gateway/s3/call.h"
 #include "gateway/s3/operation.h"
@@ -34,6 +35,8 @@ class Handler final : public http::Handler {
   Task<void> refuse(int status, std::string_view reason, http::ResponseWriter& response) override;
   // Whether the request is signed for S3, or names a bucket by its host.
   bool is_addressed(const http::Request& request) const;
+  // Swift's requests count here, too.
+  objects::BucketTraffic& traffic() { return traffic_; }
 
  private:
   static constexpr size_t kOperations = static_cast<size_t>(Operation::object_subresource) + 1;
@@ -48,6 +51,7 @@ class Handler final : public http::Handler {
   SeededRng request_ids_;  // They are no secret, and the loop's generator costs a system call.
   Authenticator authenticator_;
   objects::AccessLog* access_log_;
+  objects::BucketTraffic traffic_;
   std::array<Counter*, kOperations> requests_{};
   std::array<Counter*, kOperations> errors_{};
   Counter& refused_;  // no operation was chosen

@@ -175,6 +175,7 @@ Task<void> Handler::handle_swift(http::Request& request, http::ResponseWriter& r
     errors_.add();
     co_await answer_failure(call, done.error());
   }
+  if (call.bucket) s3_.traffic().add(call.bucket->info.name, request, response, environment_.loop.now() - began);
   if (access_log_ == nullptr) co_return;
   const objects::AccessEntry entry{.unix_ns = call.now_unix_ns(),
                                    .duration = environment_.loop.now() - began,

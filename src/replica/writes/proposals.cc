@@ -5,6 +5,7 @@ namespace cairn::replica {
 Proposals::Proposal::Proposal(Proposals& owner, raft::Index index, const WriteContext& write)
     : owner_(owner), index_(index), term_(owner.raft_->term()), write_(write), cancel_(write.cancel, &on_cancel, this) {
   owner_.undecided_.push_back(*this);
+  if (write.arrived != Time::never()) owner_.last_measured_ = index;
 }
 
 void Proposals::Proposal::decide(Errc result) {
@@ -27,6 +28,13 @@ void Proposals::Proposal::abandon(Errc reason) {
 void Proposals::Proposal::on_cancel(void* self) {
   auto& proposal = *static_cast<Proposal*>(self);
   if (proposal.write_.cancel.reason() == Errc::timed_out) proposal.abandon(Errc::timed_out);
+}
+
+void Proposals::stamp_durable(raft::Index index) {
+  for (const Proposal& proposal : undecided_) {
+    if (proposal.index_ > index) return;
+    proposal.write_.durable = std::min(proposal.write_.durable, loop_.now());
+  }
 }
 
 void Proposals::settle(raft::Index applied) {

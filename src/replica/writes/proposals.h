@@ -50,6 +50,10 @@ class Proposals {
   };
 
   bool empty() const { return undecided_.empty(); }
+  // The log is durable on this replica up to this entry.
+  void note_durable(raft::Index index) {
+    if (index <= last_measured_) stamp_durable(index);
+  }
   // Decides what follows from the log being applied up to this entry.
   void settle(raft::Index applied);
   // At each tick: abandons those that were cancelled, or whose client can ask the next leader.
@@ -64,10 +68,13 @@ class Proposals {
   void truncate(raft::Index last) { abandoned_ = std::min(abandoned_, last); }
 
  private:
+  void stamp_durable(raft::Index index);
+
   Loop& loop_;
   const std::optional<raft::Raft>& raft_;
   boost::intrusive::list<Proposal> undecided_;  // by term and index
   raft::Index abandoned_{};
+  raft::Index last_measured_{};  // by the LatencyProbe
   uint64_t abandonments_ = 0;
 };
 

@@ -39,7 +39,8 @@ Id128 id_of_call(const RpcCall& call) {
 Procedures::Procedures(file::FileClient& files, ExportTable& exports, Registry& registry)
     : files_(files),
       exports_(exports),
-      failures_(registry.counter("nfs_failures_total", "NFS calls that failed with an I/O error or were put off")) {
+      failures_(registry.counter("nfs_failures_total", "NFS calls that failed with an I/O error or were put off")),
+      io_(registry) {
   for (size_t i = 0; i < kProcedures; ++i) {
     calls_[i] = &registry.counter("nfs_calls_total", "NFS calls by procedure",
                                   fmt::format("procedure=\"{}\"", kProcedureNames[i]));
@@ -82,8 +83,8 @@ Task<uint32_t> Procedures::execute(RpcCall& call, const Arguments& arguments) {
   const std::optional<Handle> other = arguments.other_handle.and_then(Handle::parse);
   if (!handle || other.has_value() != arguments.other_handle.has_value()) co_return kBadHandle;
   const uint32_t procedure = call.head.procedure;
-  const client::CallContext context{files_.loop().now() + (procedure == kWrite ? kWriteTime : kProcedureTime),
-                                    call.cancel};
+  const Time began = files_.loop().now();
+  const client::CallContext context{began + (procedure == kWrite ? kWriteTime : kProcedureTime), call.cancel};
   for (std::optional<Grant> grant = exports_.admit_from_cache(handle->file_system, call);; grant.reset()) {
     const bool cached = grant.has_value();
     if (!cached) {
@@ -102,6 +103,8 @@ Task<uint32_t> Procedures::execute(RpcCall& call, const Arguments& arguments) {
             ? co_await files_.write(*std::move(request), arguments.offset, call.data.slice(0, arguments.count), context)
             : co_await files_.call(*std::move(request), context);
     if (reply.status == Status::exports_changed) continue;
+    if (reply.ok() && procedure == kRead) io_.add_read(call.data.size(), files_.loop().now() - began);
+    if (reply.ok() && procedure == kWrite) io_.add_write(arguments.count, files_.loop().now() - began);
     if (procedure != kRead) call.data.clear();
     if (reply.ok())
       write_success(call, {arguments, *grant, handle->node(), other ? other->node() : file::Node(), reply});

@@ -5,6 +5,7 @@
 
 #include "base/metrics.h"
 #include "gateway/nfs/export_table.h"
+#include "gateway/nfs/io_metrics.h"
 #include "gateway/nfs/v3/arguments.h"
 #include "gateway/nfs/v3/wire.h"
 
@@ -27,6 +28,7 @@ class Procedures {
   ExportTable& exports_;
   std::array<Counter*, kProcedures> calls_{};
   Counter& failures_;
+  IoMetrics io_;
 };
 
 }  // namespace cairn::nfs::v3

@@ -8,6 +8,7 @@
 
 #include "base/time.h"
 #include "gateway/nfs/export_table.h"
+#include "gateway/nfs/io_metrics.h"
 #include "gateway/nfs/v4/arguments.h"
 #include "gateway/nfs/v4/attributes.h"
 #include "gateway/nfs/v4/state/client_table.h"
@@ -29,6 +30,7 @@ struct Shared {
   DelegationPolicy delegation_policy;
   ClientTable clients;
   RetryTable retries;
+  IoMetrics io;
 };
 
 // The current or the saved file handle.

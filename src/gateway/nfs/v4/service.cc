@@ -211,7 +211,8 @@ Service::Service(const Context& context)
               context.lease_time,
               context.delegation_policy,
               ClientTable(context.files, context.wall_clock, context.boot_clock, context.registry, context.lease_time),
-              RetryTable(context.files.loop())},
+              RetryTable(context.files.loop()),
+              IoMetrics(context.registry)},
       failures_(context.registry.counter("nfs4_failures_total",
                                          "NFSv4 operations that failed with an I/O error or were put off")) {
   size_t opcode = 0;

@@ -62,7 +62,10 @@ Task<Done> perform(Compound& compound, const args::Read& operation) {
   const auto read = [&](file::Request request) {
     return compound.shared.files.read(std::move(request), operation.offset, length, data, compound.context());
   };
+  const Loop& loop = compound.shared.files.loop();
+  const Time began = loop.now();
   CO_TRY(const file::Reply reply, co_await run_io(compound, operation.state, file::kMayRead, read));
+  compound.shared.io.add_read(data.size(), loop.now() - began);
   const uint64_t size = reply.file.after->size;
   compound.out.flag(operation.offset >= size || data.size() >= size - operation.offset);
   compound.out.u32(static_cast<uint32_t>(data.size()));
@@ -76,7 +79,8 @@ Task<Done> perform(Compound& compound, const args::Write& operation) {
     CO_TRY(data, co_await copy_into_pool(compound, *operation.data));
   }
   file::FileClient& files = compound.shared.files;
-  const client::CallContext context{files.loop().now() + kWriteTime, compound.call.cancel};
+  const Time began = files.loop().now();
+  const client::CallContext context{began + kWriteTime, compound.call.cancel};
   const auto write = [&](file::Request request) {
     if (!data.empty()) return files.write(std::move(request), operation.offset, data, context);
     request.id = {};
@@ -84,6 +88,7 @@ Task<Done> perform(Compound& compound, const args::Write& operation) {
     return files.call(std::move(request), context);
   };
   CO_TRY(co_await run_io(compound, operation.state, file::kMayWrite, write));
+  compound.shared.io.add_write(data.size(), files.loop().now() - began);
   compound.out.u32(static_cast<uint32_t>(data.size())).u32(kFileSync).u64(kWriteVerifier);
   co_return Done();
 }
