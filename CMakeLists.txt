@@ -14,6 +14,8 @@ include(module)
 
 enable_testing()
 
+add_subdirectory(console)
+
 # From the bottom of the map to the top (docs/internals/architecture.md). A module may name only modules above its own line here;
 # scripts/check-layers checks the #includes.
 foreach(module base version reactor mem kv raft engine srpc srpc/verbs tools/srpc tools/doctor tools/inspect control replica client

@@ -82,20 +82,24 @@ asan tsan: setup-test
 	@cmake --build build/$@
 	@ctest --test-dir build/$@ --output-on-failure -j2 -L unit
 
-## make check               format, layers, names, bans, hygiene, docs, sizes, Python, headers, clang-tidy on all files; minutes the first time
+## make check               format, layers, names, bans, hygiene, docs, sizes, Python, the console, headers, clang-tidy on all files; minutes the first time
 check: setup-test configure
 	@cmake --build $(BUILD) --target generated
 	@scripts/check --self-test
+	@scripts/check-console
 	@scripts/check
 
-## make tidy                clang-tidy on the new files, as CI runs it after `make test`; minutes the first time
+## make tidy                ESLint and tsc on the console, and clang-tidy on the new files, as CI runs them after `make test`; minutes the first time
 tidy: setup-test configure
 	@cmake --build $(BUILD) --target generated
+	@scripts/check-console
 	@scripts/check-tidy --new
 
-## make format              format every C++ file
+## make format              format every C++ file, and the console
 format: setup-test
 	@scripts/format
+	@scripts/npm-install console
+	@npm --prefix console run --silent format
 
 ## make bench [ONLY=name]   measure against the peers: build/bench/NAME.json and a table
 bench: setup-bench configure $(TUNE)
@@ -147,4 +151,4 @@ image: setup-image deb
 
 ## make clean               remove what was built (not ./run, which holds data)
 clean:
-	rm -rf build node_modules tests/e2e/js/node_modules
+	rm -rf build console/generated console/node_modules tests/e2e/js/node_modules

@@ -18,13 +18,14 @@ BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build cca
   libjemalloc-dev libnuma-dev libfuse3-dev robin-map-dev libzip-dev python3 etcd-server"
 TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 mypy git python3-swiftclient
   awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin
-  libnfs-utils samba samba-vfs-modules smbclient libfaketime"
+  libnfs-utils samba samba-vfs-modules smbclient libfaketime chromium"
 DEB_PACKAGES="debhelper"
 IMAGE_PACKAGES="$DEB_PACKAGES mmdebstrap uidmap"
 FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
-  libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs chromium nfs-common rpcbind dbench stress-ng
+  libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs fonts-wqy-microhei nfs-common rpcbind dbench stress-ng
   ctdb cifs-utils rsync $IMAGE_PACKAGES lintian debootstrap prometheus
   podman runc netavark iptables skopeo podman-compose"
+# The console is built with these.
 NODE_PACKAGES="nodejs npm"
 # This has all of Keystone's programs. The package `keystone` would add a system service that runs them.
 FULL_PACKAGES="$FULL_PACKAGES python3-keystone python3-openstackclient"
@@ -36,15 +37,16 @@ BENCH_PACKAGES="nginx-light ucx-utils libgrpc++-dev libcapnp-dev capnproto ceph-
 if command -v node >/dev/null && command -v npm >/dev/null; then
   NODE_PACKAGES=""
 fi
+BUILD_PACKAGES="$BUILD_PACKAGES $NODE_PACKAGES"
 
 kernels="kernel newer-kernel"
 case "${1:-}" in
   --build) wanted="$BUILD_PACKAGES" kernels="" ;;
   --deb) wanted="$BUILD_PACKAGES $DEB_PACKAGES" kernels="" ;;
   --image) wanted="$BUILD_PACKAGES $IMAGE_PACKAGES" kernels="" ;;
-  --test) wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES" kernels="" ;;
-  "") wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES $FULL_PACKAGES" ;;
-  --bench) wanted="$BUILD_PACKAGES $TEST_PACKAGES $NODE_PACKAGES $FULL_PACKAGES $BENCH_PACKAGES" ;;
+  --test) wanted="$BUILD_PACKAGES $TEST_PACKAGES" kernels="" ;;
+  "") wanted="$BUILD_PACKAGES $TEST_PACKAGES $FULL_PACKAGES" ;;
+  --bench) wanted="$BUILD_PACKAGES $TEST_PACKAGES $FULL_PACKAGES $BENCH_PACKAGES" ;;
   *) sed -n '2,12s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac
 

@@ -137,9 +137,15 @@ Task<Response> Api::serve(const Route* route, const Request* request, std::strin
   co_return co_await (this->*route->handler)(call);
 }
 
+Task<Result<Principal>> Api::authenticate(std::string token) {
+  const Request request{.method = "GET", .path = "", .query = "", .authorization = "Bearer " + token};
+  co_return co_await authenticator_->authenticate(&request, Authenticator::InOutage::refuse);
+}
+
 Task<Response> Api::handle(Request request) {
   // HEAD is GET without the body, which the HTTP layer leaves out.
   if (request.method == "HEAD") request.method = "GET";
+  if (request.forwarded && request.path.starts_with("/peer/")) co_return co_await serve_peer(&request);
   std::string path_as_sent = request.path;
   // First, so that a route has the same roles on all nodes.
   std::optional<std::string> node;

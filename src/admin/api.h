@@ -8,6 +8,8 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "admin/message.h"
 #include "admin/node_forwarder.h"
@@ -27,6 +29,8 @@ class FileClient;
 namespace cairn::admin {
 
 class Authenticator;
+class Monitor;
+struct NodeResponse;
 
 class Api {
  public:
@@ -46,6 +50,7 @@ class Api {
     // An error says why this node could not serve it.
     std::function<Task<Result<void>>(Address)> check_floating_address{};
     NodeForwarder* nodes = nullptr;
+    Monitor* monitor = nullptr;
   };
 
   // Every path under /v1 asks for a bearer token: `admin_token`, or a named one whose role the route allows.
@@ -53,6 +58,8 @@ class Api {
   ~Api();
 
   Task<Response> handle(Request request);
+  // Errors: as Authenticator::authenticate().
+  Task<Result<Principal>> authenticate(std::string token);
   // The other end of VolumeForwarder::forward() and NodeForwarder::forward().
   Task<std::string> answer_forwarded(std::string bytes);
 
@@ -75,6 +82,11 @@ class Api {
   // None: this node is to serve it.
   Task<std::optional<Response>> serve_on_its_node(const Request* request, std::optional<std::string> named);
   Task<Response> ask_all_nodes(const Call& call, std::string path);
+  // `path` outlives the call.
+  Task<std::vector<NodeResponse>> ask_each_node(const Call& call, std::string_view path, std::string body);
+  // See routing/peers.h.
+  Task<Response> serve_peer(const Request* request);
+  Task<Response> own_support_bundle(const Request* request);
   Task<void> ask_node(control::NodeEntry node, const Request* request, Response* response);
 
   // Makes a route's handler of one from object_routes.h.
@@ -99,6 +111,11 @@ class Api {
   Task<Response> cluster_status(const Call& call);
   Task<Response> cluster_devices(const Call& call);
   Task<Response> cluster_scrub(const Call& call);
+  Task<Response> history(const Call& call);
+  Task<Response> busiest_volumes(const Call& call);
+  Task<Response> busiest_buckets(const Call& call);
+  Task<Response> volume_latency(const Call& call);
+  Task<Response> support_bundle(const Call& call);
   Task<Response> init_cluster(const Call& call);
   Task<Response> issue_token(const Call& call);
   Task<Response> restore_cluster(const Call& call);

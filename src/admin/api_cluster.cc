@@ -81,6 +81,7 @@ json health_json(const cluster::Health& health) {
             {"without_place", health.groups_without_place}}},
           {"rebuild",
            {{"left_bytes", health.bytes_to_copy},
+            {"copied_bytes", health.copied_bytes},
             {"eta_seconds", whole_seconds(health.eta)},
             {"bytes_per_second_limit", health.rebuild_rate}}},
           {"problems", std::move(problems)},

@@ -139,6 +139,14 @@ json to_json(const ScrubReport& report) {
           {"damaged", std::move(damaged)}};
 }
 
+json to_json(const cluster::LinkStatus& link) {
+  const char* const working = link.is_slow ? "slow" : "up";
+  return {{"node_id", link.peer.to_string()},
+          {"state", link.is_down ? "down" : working},
+          {"transport", link.transport},
+          {"round_trip_us", link.round_trip ? json(link.round_trip->us()) : json()}};
+}
+
 json to_json(const NodeStatus& status) {
   json reactors = json::array();
   for (const auto& reactor : status.reactors) reactors.push_back(to_json(reactor));
@@ -158,6 +166,8 @@ json to_json(const NodeStatus& status) {
   for (const auto& gateway : status.gateways) {
     gateways.push_back({{"service", gateway.service}, {"address", gateway.address}});
   }
+  json links = json::array();
+  for (const auto& link : status.links) links.push_back(to_json(link));
   json problems = problems_of(status);
   return {{"cluster_id", status.cluster_id.to_string()},
           {"node_id", status.node_id.to_string()},
@@ -178,7 +188,8 @@ json to_json(const NodeStatus& status) {
           {"devices", std::move(devices)},
           {"reactors", std::move(reactors)},
           {"groups", std::move(groups)},
-          {"gateways", std::move(gateways)}};
+          {"gateways", std::move(gateways)},
+          {"links", std::move(links)}};
 }
 
 }  // namespace

@@ -63,7 +63,7 @@ json open_elsewhere(const block::TargetRecord& target, const block::Catalog& cat
   return list;
 }
 
-json target_json(const block::TargetRecord& target, const block::Catalog& catalog) {
+json volumes_of(const block::TargetRecord& target, const block::Catalog& catalog) {
   json volumes = json::array();
   for (const auto& [number, volume] : target.members) {
     const block::VolumeRecord* record = catalog.find(volume);
@@ -73,6 +73,11 @@ json target_json(const block::TargetRecord& target, const block::Catalog& catalo
     if (target.exclusive.contains(volume)) member["exclusive"] = true;
     volumes.push_back(std::move(member));
   }
+  return volumes;
+}
+
+// `is_brief`: with the number of its volumes in place of their list.
+json target_json(const block::TargetRecord& target, const block::Catalog& catalog, bool is_brief = false) {
   json hosts = json::array();
   for (const auto& host : target.hosts) {
     hosts.push_back({{"name", host.name},
@@ -82,7 +87,11 @@ json target_json(const block::TargetRecord& target, const block::Catalog& catalo
   }
   json out = names_of(target);
   out["id"] = target.id.to_string();
-  out["volumes"] = std::move(volumes);
+  if (is_brief) {
+    out["volume_count"] = target.members.size();
+  } else {
+    out["volumes"] = volumes_of(target, catalog);
+  }
   out["hosts"] = std::move(hosts);
   if (target.closed) out["closed"] = true;
   add_labels(out, target.labels);
@@ -203,18 +212,21 @@ Task<Response> Api::show_target(const Call& call) {
   if (target == catalog.targets.end()) {
     co_return error_response(Error(Errc::not_found, fmt::format("there is no target '{}'", call.argument)));
   }
-  json answer = target_json(target->second, catalog);
+  // Other parameters are ignored, as on most routes that read.
+  json answer = target_json(target->second, catalog, flag_parameter(call.request, "brief").value_or(false));
   add_sessions(answer["connected"] = json::array(), activities.sessions, call.argument, 0);
   co_return json_response(answer);
 }
 
 Task<Response> Api::list_targets(const Call& call) {
-  auto page = Page::parse(call.request, {"label"});
+  auto page = Page::parse(call.request, {"label", "brief"});
   if (!page) co_return error_response(page.error());
+  const auto is_brief = page->flag("brief");
+  if (!is_brief) co_return error_response(is_brief.error());
   const block::Catalog& catalog = context_.node.volumes().catalog();
   json list = json::array();
   for (const auto& [name, target] : catalog.targets) {
-    if (page->has_labels(target.labels) && page->take(name)) list.push_back(target_json(target, catalog));
+    if (page->has_labels(target.labels) && page->take(name)) list.push_back(target_json(target, catalog, *is_brief));
   }
   co_return json_response(page->answer("targets", std::move(list)));
 }

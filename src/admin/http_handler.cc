@@ -1,5 +1,6 @@
 #include "admin/http_handler.h"
 
+#include "admin/console/console.h"
 #include "reactor/address.h"
 
 namespace cairn::admin {
@@ -10,37 +11,39 @@ bool is_loopback(std::string_view peer) {
   return address && address->is_loopback();
 }
 
-Task<void> answer(http::ResponseWriter& writer, Response response) {
-  writer.set_status(response.status);
-  writer.set_header("Content-Type", response.content_type);
-  writer.set_header("Cache-Control", "no-store");
-  if (!response.allow.empty()) writer.set_header("Allow", response.allow);
-  if (response.status == 401) writer.set_header("WWW-Authenticate", "Bearer");
-  // An error here means that the client is gone, which ends the connection anyway.
-  (void)co_await writer.send(std::move(response.body));
-}
-
 }  // namespace
 
-Task<void> HttpHandler::handle(http::Request& request, http::ResponseWriter& response) {
-  Request call{.method = std::string(request.head().method_text),
-               .path = std::string(request.path()),
-               .query = std::string(request.query()),
-               .authorization = std::string(request.headers().value("Authorization")),
+Task<Result<Request>> read_request(http::Request* request) {
+  Request call{.method = std::string(request->head().method_text),
+               .path = std::string(request->path()),
+               .query = std::string(request->query()),
+               .authorization = std::string(request->headers().value("Authorization")),
                .body = "",
-               .from_loopback = is_loopback(request.peer()),
-               .peer = std::string(request.peer()),
-               .user = std::string(request.headers().value("X-Cairn-User")),
-               .idempotency_key = std::string(request.headers().value("Idempotency-Key"))};
-  if (request.has_body()) {
-    auto body = co_await request.read_all(Api::kMaxBodyBytes);
-    if (!body) {
-      co_await answer(response, error_response(body.error()));
-      co_return;
-    }
-    call.body = *std::move(body);
+               .from_loopback = is_loopback(request->peer()),
+               .peer = std::string(request->peer()),
+               .user = std::string(request->headers().value("X-Cairn-User")),
+               .idempotency_key = std::string(request->headers().value("Idempotency-Key"))};
+  if (request->has_body()) {
+    CO_TRY(call.body, co_await request->read_all(Api::kMaxBodyBytes));
   }
-  co_await answer(response, co_await api_.handle(std::move(call)));
+  co_return call;
+}
+
+Task<void> send_response(http::ResponseWriter* writer, Response response) {
+  writer->set_status(response.status);
+  writer->set_header("Content-Type", response.content_type);
+  writer->set_header("Cache-Control", "no-store");
+  if (!response.allow.empty()) writer->set_header("Allow", response.allow);
+  if (response.status == 401) writer->set_header("WWW-Authenticate", "Bearer");
+  // An error here means that the client is gone, which ends the connection anyway.
+  (void)co_await writer->send(std::move(response.body));
+}
+
+Task<void> HttpHandler::handle(http::Request& request, http::ResponseWriter& response) {
+  if (console_.serves(request)) co_return co_await console_.handle(request, response);
+  Result<Request> call = co_await read_request(&request);
+  if (!call) co_return co_await send_response(&response, error_response(call.error()));
+  co_await send_response(&response, co_await api_.handle(*std::move(call)));
 }
 
 }  // namespace cairn::admin

@@ -9,6 +9,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "block/volume_manager.h"
+#include "cluster/links/link_status.h"
 #include "cluster/operations.h"
 #include "object/lost_objects.h"
 #include "object/sweep.h"
@@ -131,6 +132,7 @@ struct NodeStatus {
   std::vector<DeviceStatus> devices;
   std::vector<GroupStatus> groups;
   std::vector<GatewayStatus> gateways;
+  std::vector<cluster::LinkStatus> links;
 };
 
 struct ConfigRow {

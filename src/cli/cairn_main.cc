@@ -12,6 +12,7 @@
 #include "base/usage_error.h"
 #include "cli/command_words.h"
 #include "cli/commands.h"
+#include "cli/console.h"
 #include "cli/file_systems.h"
 #include "cli/migration/command.h"
 #include "cli/node_program.h"
@@ -95,6 +96,7 @@ int run(int argc, char** argv) {
   add_user_commands(app, chosen);
   add_key_commands(app, chosen);
   add_token_commands(app, chosen);
+  add_console_commands(app, chosen);
   add_kms_commands(app, chosen);
   add_webhook_commands(app, chosen);
   add_migrate_commands(app, chosen);

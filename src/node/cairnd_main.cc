@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/printable.h"
+#include "base/recent_log.h"
 #include "gateway/smb/supervisor.h"
 #include "node/command_line.h"
 #include "node/file/mount_command.h"
@@ -29,6 +30,7 @@ void set_up_log(const NodeSettings& settings) {
                       : settings.log_level == "warn" ? Level::warn
                                                      : Level::error;
   log::setup(level, settings.log_format == "json" ? log::Format::json : log::Format::text);
+  log::keep_recent_lines();
 }
 
 void report(const Error& error, const NodeSettings& settings) {

@@ -1,4 +1,5 @@
 #include "node/device_seat.h"
+#include "node/monitoring/gateway_counters.h"
 
 #include <fmt/format.h>
 
@@ -31,6 +32,14 @@ std::vector<StorageNode::Seat> DeviceSeat::shards() {
     seats.push_back({own_.info.extent(own->number), device_, *own->store, &shard_registry_, &own->loan});
   }
   return seats;
+}
+
+admin::Flow DeviceSeat::flow() {
+  const auto traffic = [this](const char* time, const char* bytes) {
+    return traffic_of(device_registry_.histogram(time, ""), &device_registry_.counter(bytes, ""));
+  };
+  return {traffic("engine_device_read_seconds", "engine_device_read_bytes_total"),
+          traffic("engine_device_write_seconds", "engine_device_written_bytes_total")};
 }
 
 DeviceSeat::Figures DeviceSeat::figures() {

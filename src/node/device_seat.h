@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "admin/monitoring/history.h"
 #include "base/metrics.h"
 #include "engine/uring_device.h"
 #include "kv/rocks_store.h"
@@ -48,6 +49,8 @@ class DeviceSeat {
     std::vector<Error> broken_shards{};  // why they couldn't be opened
   };
   Figures figures();
+  // This reactor's requests to the device, since the seat began.
+  admin::Flow flow();
 
   // The part of the data directory's store that belongs to shard `number` of the node.
   static std::string store_prefix(uint32_t number);

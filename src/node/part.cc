@@ -76,9 +76,17 @@ Part::Admin::Admin(Part& part, const Shared& shared)
     : relay(part.storage_, part.registry_, part.keys_, shared.directory.identity().node_id),
       api({shared.node, part.storage_.objects(), part.reactor(), shared.wall_clock, *part.rng_, part.storage_.client(),
            &shared.volumes, &part.storage_.files(), [&part] { return part.nfs_address_; },
-           [&part](Address address) { return part.check_floating_address(address); }, &relay},
+           [&part](Address address) { return part.check_floating_address(address); }, &relay, &shared.monitor},
           shared.directory.admin_token()),
-      handler(api),
+      console(
+          {.api = api,
+           .rng = *part.rng_,
+           .assets = admin::console_assets(),
+           .objects = {part.reactor(), shared.wall_clock, part.storage_.objects(), part.web_front_.s3(),
+                       shared.settings.s3_region},
+           .s3_address = [&part] { return part.s3_address_; },
+           .s3_public_host = shared.settings.s3_public_hosts.empty() ? "" : shared.settings.s3_public_hosts.front()}),
+      handler(api, console),
       front(part.reactor(), http::Server::Context{part.reactor(), part.pool_, part.registry_, shared.wall_clock},
             admin_http_options(), handler) {}
 
@@ -259,6 +267,7 @@ Task<Result<void>> Part::listen(Service service, Address at) {
   const auto open = [&]() -> Result<void> {
     switch (service) {
       case Service::s3:
+        s3_address_ = at.to_string();
         return web_front_.open(at);
       case Service::admin:
         admin_->relay.open([this](std::string bytes) { return admin_->api.answer_forwarded(std::move(bytes)); });
@@ -447,6 +456,34 @@ Task<admin::ScrubReport> Part::scrub(bool start) {
     }
   }
   co_return report;
+}
+
+Task<admin::Load> Part::load() {
+  admin::Load load = gateway_counters_.read();
+  for (const auto& seat : seats_) load.devices += seat->flow();
+  for (const auto& own : storage_.shards()) {
+    const auto usage = own.usage();
+    // What is lent to the metadata store counts as used: small objects are there.
+    const uint64_t lent = usage.total_bytes - own.shard->usage().total_bytes;
+    load.used_bytes += usage.used_bytes + usage.shared_bytes + usage.pending_bytes + lent;
+    load.usable_bytes += usage.total_bytes + lent - std::min(usage.total_bytes, usage.reserve_bytes);
+  }
+  co_return load;
+}
+
+Task<admin::Sample> Part::sample(std::vector<engine::ChunkId> layers) {
+  std::optional<replica::LatencyProbe::Watch> latency;
+  std::optional<objects::BucketTraffic::Watch> traffic;
+  if (layers.empty()) {
+    traffic.emplace(web_front_.s3().traffic());
+  } else {
+    latency.emplace(storage_.groups().latency_probe(), std::move(layers));
+  }
+  (void)co_await reactor().sleep(admin::kSampleTime);
+  if (latency) co_return admin::Sample{.reads = latency->reads(), .writes = latency->writes()};
+  admin::Sample sample;
+  for (const auto& [name, counts] : traffic->buckets()) sample.buckets.push_back({name, counts});
+  co_return sample;
 }
 
 Task<Part::Status> Part::status() {

@@ -15,7 +15,9 @@
 #include <vector>
 
 #include "admin/api.h"
+#include "admin/console/console.h"
 #include "admin/http_handler.h"
+#include "admin/monitoring/monitor.h"
 #include "admin/node_view.h"
 #include "base/boot_clock.h"
 #include "base/metrics.h"
@@ -34,6 +36,7 @@
 #include "node/front.h"
 #include "node/group_mover.h"
 #include "node/missing_device.h"
+#include "node/monitoring/gateway_counters.h"
 #include "node/ports.h"
 #include "node/resources.h"
 #include "node/settings.h"
@@ -67,6 +70,7 @@ class Part final : private block::CatalogKeeper {
     srpc::rdma::ConnectionManager& connection_manager;
     const WallClock& wall_clock;
     admin::NodeView& node;  // for the admin API, which part 0 serves
+    admin::Monitor& monitor;
     VolumeKeeper& volumes;
     VolumeFront::Shared& volume_front;
     const WebFront::Shared& web;
@@ -156,6 +160,9 @@ class Part final : private block::CatalogKeeper {
     std::vector<admin::GroupStatus> groups;
   };
   Task<Status> status();
+  Task<admin::Load> load();
+  // See admin::Monitor.
+  Task<admin::Sample> sample(std::vector<engine::ChunkId> layers);
 
  private:
   // The admin API and its front.
@@ -165,6 +172,7 @@ class Part final : private block::CatalogKeeper {
     Admin(Part& part, const Shared& shared);
     AdminRelay relay;
     admin::Api api;
+    admin::Console console;
     admin::HttpHandler handler;
     Front<http::Server> front;
   };
@@ -214,6 +222,8 @@ class Part final : private block::CatalogKeeper {
   VolumeFront volume_front_;
   Front<nfs::Server> nfs_front_;
   std::string nfs_address_;  // once it listens
+  std::string s3_address_;
+  GatewayCounters gateway_counters_{registry_};
   std::unique_ptr<Admin> admin_;
   std::unique_ptr<FloatingAddresses> floating_;  // on reactor 0, if NFS is served
 };

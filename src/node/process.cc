@@ -80,6 +80,10 @@ Result<void> Process::start() {
   TRY(const bool access_key_valid, wait_for(first.worker().call(&Part::ensure_access_key, &first)));
   TRY(wait_for(first.worker().call(&VolumeKeeper::start, &volumes_,
                                    VolumeKeeper::Ports{volume_access_, nvmf_port_.address(), iscsi_port_.address()})));
+  if (line_.settings.values().admin_history == "on") {
+    monitor_.load(directory_->path());
+    TRY(wait_for(first.worker().call(&LoadMonitor::start, &monitor_)));
+  }
   TRY(start_smb());
   TRY(open_gateways());
   return announce(access_key_valid);
@@ -235,6 +239,7 @@ Result<void> Process::make_parts() {
                    .connection_manager = *connection_manager_,
                    .wall_clock = wall_clock_,
                    .node = *this,
+                   .monitor = monitor_,
                    .volumes = volumes_,
                    .volume_front = *volume_front_,
                    .web = *web_,
@@ -420,6 +425,7 @@ void Process::stop() {
     one.push_back(parts_.front()->worker().call(step, &volumes_));
     finish(std::move(one));
   };
+  if (!parts_.empty()) (void)parts_.front()->worker().call(&LoadMonitor::stop, &monitor_).get();
   // Its mounts need the node to release their locks.
   if (smb_) (void)parts_.front()->worker().call(&smb::Server::stop, &*smb_).get();
   finish_volumes(&VolumeKeeper::cancel);

@@ -30,6 +30,7 @@
 #include "node/device_keeper.h"
 #include "node/file/nfs_port.h"
 #include "node/file/smb_port.h"
+#include "node/monitoring/load_monitor.h"
 #include "node/own_device.h"
 #include "node/part.h"
 #include "node/process_metrics.h"
@@ -149,6 +150,7 @@ class Process final : private admin::NodeView {
   std::optional<Part::Shared> shared_;
   std::vector<std::unique_ptr<Part>> parts_;
   VolumeKeeper volumes_{parts_, wall_clock_};
+  LoadMonitor monitor_{parts_, volumes_, wall_clock_};
   std::optional<Registry> keeper_registry_;
   std::optional<DeviceKeeper> keeper_;
   std::optional<ClusterAgent> agent_;

@@ -43,6 +43,7 @@ Task<Result<admin::NodeStatus>> Process::status() {
   }
   std::ranges::sort(status.groups, {}, &admin::GroupStatus::id);
   for (const auto& [service, address] : endpoints_) status.gateways.push_back({service, address});
+  status.links = parts_.front()->storage().faults().links();
   co_return status;
 }
 

@@ -100,6 +100,7 @@ struct NodeSettings {
 
   std::string gateway_node;  // not empty: this process is a gateway
 
+  std::string admin_history;
   Duration stop_timeout;
   std::string log_level;
   std::string log_format;

@@ -416,6 +416,11 @@ const Setting kTable[] = {
      .help = "SRPC address of a node, such as 192.0.2.1:7400: run as a gateway without storage, which serves that "
              "node's volumes as an additional path; empty: run as a storage node"},
 
+    {.name = "admin.history",
+     .member = &S::admin_history,
+     .default_text = "on",
+     .choices = "on|off",
+     .help = "record the node's load and space for the console's charts, and keep them in the data directory"},
     {.name = "stop.timeout",
      .member = &S::stop_timeout,
      .unit = Unit::duration,

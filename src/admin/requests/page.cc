@@ -8,6 +8,7 @@
 #include <span>
 
 #include "base/hex.h"
+#include "base/typed_text.h"
 #include "gateway/s3/uri.h"
 
 namespace cairn::admin {
@@ -15,7 +16,7 @@ namespace {
 
 constexpr std::array<std::string_view, 4> kPageParameters = {"limit", "cursor", "prefix", "contains"};
 // Of all lists together, without "volume", which is older than pages.
-constexpr std::array<std::string_view, 4> kPageFilters = {"label", "pool", "target", "user"};
+constexpr std::array<std::string_view, 5> kPageFilters = {"label", "pool", "target", "user", "brief"};
 
 }  // namespace
 
@@ -72,6 +73,13 @@ std::optional<std::string_view> Page::filter(std::string_view name) const {
   const auto found = parameters_.find(name);
   if (found == parameters_.end()) return std::nullopt;
   return found->second;
+}
+
+Result<bool> Page::flag(std::string_view name) const {
+  const std::string value = lower_case(filter(name).value_or("false"));
+  if (value == "true" || value == "1" || value.empty()) return true;
+  if (value == "false" || value == "0") return false;
+  return Error(Errc::invalid_argument, fmt::format("'{}' must be true or false", name));
 }
 
 bool Page::has_labels(const ResourceLabels& labels) const {

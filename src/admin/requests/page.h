@@ -37,6 +37,8 @@ class Page {
 
   // None: the query does not have it.
   std::optional<std::string_view> filter(std::string_view name) const;
+  // False if the query does not have it.
+  Result<bool> flag(std::string_view name) const;
   bool passes(std::string_view name, std::string_view value) const { return filter(name).value_or(value) == value; }
   bool has_labels(const ResourceLabels& labels) const;
 

@@ -47,6 +47,12 @@ const Api::Route Api::kRoutes[] = {
     {"GET", "/v1/cluster/devices", kViewers, &Api::cluster_devices},
     {"GET", "/v1/cluster/scrub", kViewers, &Api::cluster_scrub},
     {"POST", "/v1/cluster/scrub", kOperators, &Api::cluster_scrub},
+    {"GET", "/v1/history", kViewers, &Api::history, Input::none, Trait::monitor},
+    {"GET", "/v1/activity/busiest-volumes", kViewers, &Api::busiest_volumes, Input::none, Trait::volumes},
+    {"GET", "/v1/activity/busiest-buckets", kViewers, &Api::busiest_buckets},
+    {"GET", "/v1/volumes/{}/latency", kAllRoles, &Api::volume_latency, Input::none, Trait::volumes},
+    // It has the log and the settings.
+    {"GET", "/v1/support-bundle", kAdministrators, &Api::support_bundle, Input::none, Trait::monitor},
     // A join token leads to all secrets of the cluster.
     {"POST", "/v1/cluster/init", kAdministrators, &Api::init_cluster, Input::body},
     {"POST", "/v1/cluster/token", kAdministrators, &Api::issue_token, Input::body},

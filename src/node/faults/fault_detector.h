@@ -36,6 +36,7 @@ class FaultDetector {
   // Why requests through this node fail.
   Result<void> serves() const;
   void add_to(cluster::NodeReport& report) const;
+  std::vector<cluster::LinkStatus> links() const { return links_.statuses(); }
 
  private:
   struct Device {

@@ -47,6 +47,8 @@ class WebFront {
   // Another server of this reactor that uses the certificate. Before open().
   void share_certificate_with(http::Server& server) { servers_.push_back(&server); }
 
+  s3::Handler& s3() { return s3_; }
+
   // The rest: on the reactor's thread.
   Result<void> open(const Address& at);
   // Fine without open().

@@ -1,0 +1,58 @@
+// S3 requests, which the node signs with the session's key.
+import { ApiError, CSRF_HEADER, csrfToken, failureOf, noResponse } from "./client";
+
+export interface S3Request {
+  method: string;
+  /** `bucket`, `key`, and S3's own parameters. */
+  query: Record<string, string>;
+  body?: Blob | string;
+  headers?: Record<string, string>;
+  signal?: AbortSignal;
+  onProgress?: (sentBytes: number) => void;
+}
+
+export interface S3Response {
+  document: Element | null;
+  etag: string;
+}
+
+export function childrenOf(parent: Element | null | undefined, ...names: string[]): Element[] {
+  return [...(parent?.children ?? [])].filter((child) => names.includes(child.localName));
+}
+
+export function textOf(parent: Element | null, name: string): string {
+  return childrenOf(parent, name)[0]?.textContent ?? "";
+}
+
+function responseOf(request: XMLHttpRequest): S3Response | ApiError {
+  const text = request.responseText.trim();
+  const document = text.startsWith("<")
+    ? new DOMParser().parseFromString(text.replace(/^<\?xml.*?\?>/, ""), "application/xml").documentElement
+    : null;
+  // A completion that takes long has the status 200 also if it fails.
+  if (document?.localName === "Error") return new ApiError(request.status, textOf(document, "Message"));
+  if (request.status >= 300) return failureOf(request.status, text);
+  return { document, etag: request.getResponseHeader("ETag") ?? "" };
+}
+
+/** Not by fetch(), which tells nothing about the progress of an upload. */
+export function s3({ method, query, body, headers, signal, onProgress }: S3Request): Promise<S3Response> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const request = new XMLHttpRequest();
+    const abort = (): void => request.abort();
+    request.open(method, `./console/s3?${new URLSearchParams(query).toString()}`);
+    for (const [name, value] of Object.entries({ ...headers, [CSRF_HEADER]: csrfToken.get() })) {
+      request.setRequestHeader(name, value);
+    }
+    request.upload.onprogress = (event) => onProgress?.(event.loaded);
+    request.onloadend = () => {
+      signal?.removeEventListener("abort", abort);
+      const response = request.status === 0 ? noResponse(method) : responseOf(request);
+      if (response instanceof ApiError) reject(response);
+      else resolve(response);
+    };
+    signal?.addEventListener("abort", abort);
+    request.send(body);
+  });
+}

@@ -1,0 +1,92 @@
+import { ApiError, call, csrfToken, messageOf, sessionEnded } from "../api/client";
+import { queryClient } from "../api/queries";
+import type { Role } from "../api/types";
+import { t } from "../i18n";
+import { redirect } from "./route";
+import { createStore } from "./store";
+
+export interface Session {
+  csrf_token: string;
+  /** Of the token or the user; empty for the admin token. */
+  name: string;
+  role: Role | "user";
+  version: string;
+  s3: { address: string; public_host: string; region: string };
+}
+
+type Credentials = { token: string } | { code: string } | { access_key: string; secret_key: string };
+
+export const login = createStore<{ loading?: true; session?: Session; problem?: string }>({ loading: true });
+
+// These only hide what the node would refuse.
+const RIGHTS = {
+  storage: ["viewer", "provisioner", "operator", "administrator"],
+  view: ["viewer", "operator", "administrator"],
+  provision: ["provisioner", "operator", "administrator"],
+  operate: ["operator", "administrator"],
+  administer: ["administrator"],
+  objects: ["administrator", "user"],
+} satisfies Record<string, Session["role"][]>;
+
+export type Right = keyof typeof RIGHTS;
+
+export function may(right: Right): boolean {
+  return RIGHTS[right].some((role) => role === login.get().session?.role);
+}
+
+/** For the pages, which exist only during a session. */
+export function currentSession(): Session {
+  const { session } = login.get();
+  if (!session) throw new Error("there is no session");
+  return session;
+}
+
+function end(problem?: string): void {
+  login.set({ problem });
+  queryClient.clear();
+}
+
+sessionEnded.subscribe(() => {
+  if (login.get().session) end(t("Your session has ended. Log in again."));
+});
+// Another tab has logged in or out, and replaced the cookie.
+csrfToken.subscribe(() => {
+  const { session, loading } = login.get();
+  if (!loading && session && session.csrf_token !== csrfToken.get()) location.reload();
+});
+
+export async function logIn(credentials: Credentials): Promise<void> {
+  const session = await call<Session>("POST", "/console/session", credentials);
+  queryClient.clear();
+  login.set({ session });
+  csrfToken.set(session.csrf_token);
+}
+
+export async function logOut(): Promise<void> {
+  await call("DELETE", "/console/session").catch(() => undefined);
+  end();
+  // Without it the cookie is useless, also if the node has not responded.
+  csrfToken.set("");
+  redirect();
+}
+
+/** At the start: with a login link, or with the cookie. */
+export async function resumeSession(): Promise<void> {
+  const code = /^#login=(.*)/.exec(location.hash)?.[1];
+  let problem: string | undefined;
+  login.set({ loading: true });
+  if (code !== undefined) {
+    redirect();
+    try {
+      return await logIn({ code });
+    } catch (error) {
+      problem = messageOf(error);
+    }
+  }
+  if (!csrfToken.get()) return end(problem);
+  try {
+    login.set({ session: await call<Session>("GET", "/console/session") });
+  } catch (error) {
+    end(error instanceof ApiError && error.status === 401 ? problem : messageOf(error));
+  }
+}

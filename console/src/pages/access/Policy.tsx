@@ -1,0 +1,64 @@
+import type { ReactNode } from "react";
+import { post, remove } from "../../api/client";
+import { useApi } from "../../api/queries";
+import { t } from "../../i18n";
+import { Action } from "../../ui/Action";
+import { Code } from "../../ui/Code";
+import { ask, warningsOf } from "../../ui/Dialog";
+import { Card } from "../../ui/Page";
+import { Empty, Loaded } from "../../ui/Status";
+
+interface Props {
+  /** Of the user or the bucket. */
+  path: string;
+  exists: boolean;
+  /** The statement with which a new policy begins. */
+  example: object;
+}
+
+function editPolicy(path: string, text: string): void {
+  ask({
+    title: t("Edit policy"),
+    fields: [{ name: "policy", kind: "document", label: t("Policy, in the language of AWS IAM"), initial: text }],
+    submit: t("Save"),
+    run: async (values) => ({
+      done: t("Saved"),
+      warnings: warningsOf(await post(`${path}/policy`, { policy: values.exact("policy") })),
+    }),
+  });
+}
+
+function deletePolicy(path: string): void {
+  ask({
+    title: t("Delete the policy?"),
+    consequences: [t("What it allows and what it denies both end at once.")],
+    submit: t("Delete"),
+    run: async () => ({ done: t("Deleted the policy"), warnings: warningsOf(await remove(`${path}/policy`)) }),
+  });
+}
+
+export function Policy({ path, exists, example }: Props): ReactNode {
+  const query = useApi<{ policy: string }>(exists ? `${path}/policy` : undefined, { everyMs: 30_000 });
+  const text = exists ? query.data?.policy : JSON.stringify({ Version: "2012-10-17", Statement: [example] }, null, 2);
+  const buttons = (
+    <>
+      {text && (
+        <Action
+          label={exists ? t("Edit policy") : t("Add policy")}
+          needs="administer"
+          run={() => editPolicy(path, text)}
+        />
+      )}
+      {exists && <Action label={t("Delete policy")} kind="danger" needs="administer" run={() => deletePolicy(path)} />}
+    </>
+  );
+  return (
+    <Card title={t("Policy")} actions={buttons}>
+      {exists ? (
+        <Loaded query={query}>{({ policy }) => <Code>{policy}</Code>}</Loaded>
+      ) : (
+        <Empty>{t("There is no policy.")}</Empty>
+      )}
+    </Card>
+  );
+}

@@ -1,0 +1,25 @@
+import { post } from "../../api/client";
+import { t } from "../../i18n";
+import { exactBytes } from "../../text/format";
+import { ask } from "../../ui/Dialog";
+
+/** Users, buckets and file systems have a limit on bytes, and one on the number of their `items`. */
+export function askForQuota(
+  path: string,
+  bytes: number | null,
+  items: { name: string; label: string; limit: number | null },
+): void {
+  ask({
+    title: t("Set quota"),
+    about: t("An empty field means no limit."),
+    fields: [
+      { name: "bytes", label: t("Size"), initial: exactBytes(bytes), optional: true, placeholder: "500GiB" },
+      { name: "items", label: items.label, initial: String(items.limit ?? ""), optional: true },
+    ],
+    submit: t("Save"),
+    run: async (values) => {
+      await post(`${path}/quota`, { bytes: values.optional("bytes") ?? 0, [items.name]: values.count("items") });
+      return { done: t("Saved") };
+    },
+  });
+}

@@ -1,0 +1,173 @@
+import { post, remove, url } from "../../api/client";
+import type { Device, Health, JoinToken, Node } from "../../api/types";
+import { navigate } from "../../app/route";
+import { t } from "../../i18n";
+import { shell } from "../../text/addresses";
+import { exactBytes, formatBytes, formatTime } from "../../text/format";
+import { Code } from "../../ui/Code";
+import { ask } from "../../ui/Dialog";
+
+export function addNode(health: Health): void {
+  ask({
+    title: t("Add node"),
+    about: health.cluster
+      ? t("A new node joins with a token, which gives access to all of the cluster. Keep it secret.")
+      : t(
+          "This node first becomes a cluster of one, for good. Its data gets three replicas once there are three nodes.",
+        ),
+    submit: t("Create a join token"),
+    run: async () => {
+      const token = await post<JoinToken>(health.cluster ? "/v1/cluster/token" : "/v1/cluster/init");
+      return {
+        done: t("Run this on the new node"),
+        warnings: token.loopback ? [t("The cluster listens on loopback, so only nodes on this machine can join.")] : [],
+        details: (
+          <Code label={t("Valid until {time}", { time: formatTime(token.expires_unix_s * 1000) })}>
+            {shell`cairnd --data DIR --set cluster.address=ADDRESS --join ${token.join_token}`}
+          </Code>
+        ),
+      };
+    },
+  });
+}
+
+export function placeNode(node: Node): void {
+  ask({
+    title: t("Set rack and zone"),
+    about: t("Pools whose failure domain is the rack or the zone move their data to match."),
+    fields: [
+      { name: "rack", label: t("Rack"), initial: node.rack, optional: true },
+      { name: "zone", label: t("Zone"), initial: node.zone, optional: true },
+    ],
+    submit: t("Save"),
+    run: async (values) => {
+      await post(url`/v1/nodes/${node.id}/update`, { rack: values.text("rack"), zone: values.text("zone") });
+      return { done: t("Saved") };
+    },
+  });
+}
+
+export function drain(path: string, name: string, stop: boolean): void {
+  ask({
+    title: stop ? t("Stop draining {name}?", { name }) : t("Drain {name}?", { name }),
+    about: stop
+      ? t("Data may be placed on it again.")
+      : t("Its data moves elsewhere in the background. Clients go on."),
+    submit: stop ? t("Stop draining") : t("Drain"),
+    run: async () => {
+      await post(path, { stop });
+      return { done: stop ? t("Stopped draining {name}", { name }) : t("Draining {name}", { name }) };
+    },
+  });
+}
+
+function lostGroups(count: number): string[] {
+  return count > 0
+    ? [
+        t(
+          "{count} group has lost its data; “cairn check lost” lists what is affected.|{count} groups have lost their data; “cairn check lost” lists what is affected.",
+          { count },
+        ),
+      ]
+    : [];
+}
+
+export function removeNode(node: Node, health: Health): void {
+  const { name } = node;
+  const isDead = node.state !== "up";
+  const mayLoseData =
+    health.groups.unavailable > 0 || health.pools.some((pool) => !pool.erasure && pool.replicas === 1);
+  ask({
+    title: t("Remove node {name}?", { name }),
+    consequences: isDead
+      ? [
+          t("The node does not respond. Its {size} of data are given up, and it can never return to this cluster.", {
+            size: formatBytes(node.replica_bytes),
+          }),
+          mayLoseData && t("Data that has no copy elsewhere is lost for good."),
+        ]
+      : [t("Its data moves to the other nodes first. Then it leaves the cluster for good.")],
+    confirmWith: name,
+    submit: t("Remove"),
+    run: async () => {
+      const removed = await remove<{ lost_groups: number }>(url`/v1/nodes/${node.id}?dead=${String(isDead)}`);
+      return {
+        done: t("Removing node {name}", { name }),
+        warnings: lostGroups(removed.lost_groups),
+        after: () => navigate("nodes"),
+      };
+    },
+  });
+}
+
+export function addDevice(node: Node): void {
+  ask({
+    title: t("Add a device to {name}", { name: node.name }),
+    about: t("Cairn formats it. A disk that has a file system or partitions is refused."),
+    fields: [
+      {
+        name: "path",
+        label: t("Path"),
+        placeholder: "/dev/disk/by-id/nvme-…",
+        hint: t("A path that does not exist becomes a file that serves as a device."),
+      },
+    ],
+    submit: t("Format and add"),
+    run: async (values) => {
+      const path = values.text("path");
+      const added = await post<{ warning: string }>(url`/v1/nodes/${node.id}/devices`, { path });
+      return { done: t("Added {name}", { name: path }), warnings: added.warning ? [added.warning] : [] };
+    },
+  });
+}
+
+export function setClass(device: Device): void {
+  ask({
+    title: t("Set class"),
+    about: t("A pool with a class uses only the devices of that class."),
+    fields: [{ name: "class", label: t("Class"), initial: device.class, optional: true, placeholder: "nvme" }],
+    submit: t("Save"),
+    run: async (values) => {
+      await post(url`/v1/devices/${device.id}/update`, { class: values.text("class") });
+      return { done: t("Saved") };
+    },
+  });
+}
+
+export function removeDevice(device: Device): void {
+  const name = device.path;
+  const isLost = device.state === "missing" || device.state === "failed";
+  ask({
+    title: t("Remove device {name}?", { name }),
+    consequences: isLost
+      ? [t("Everything on this device is given up."), t("Data that has no copy elsewhere is lost for good.")]
+      : [t("Cairn erases its label and stops using it. The device must be drained first.")],
+    confirmWith: isLost ? name.split("/").at(-1) : undefined,
+    submit: t("Remove"),
+    run: async () => {
+      const removed = await remove<{ lost_groups: number }>(url`/v1/devices/${device.id}?lost=${String(isLost)}`);
+      return { done: t("Removed {name}", { name }), warnings: lostGroups(removed.lost_groups) };
+    },
+  });
+}
+
+export function limitRebuild(bytesPerSecond: number): void {
+  ask({
+    title: t("Limit the rate"),
+    fields: [
+      {
+        name: "rate",
+        label: t("Bytes per second"),
+        initial: exactBytes(bytesPerSecond),
+        optional: true,
+        placeholder: "200MiB",
+        hint: t("Without a limit, copies yield to clients by themselves."),
+      },
+    ],
+    submit: t("Save"),
+    run: async (values) => {
+      await post("/v1/cluster/rebuild-rate", { bytes_per_second: values.optional("rate") ?? 0 });
+      return { done: t("Saved") };
+    },
+  });
+}

@@ -1,0 +1,143 @@
+// The queue of uploads. It outlives the page of the folder, so that a user can go on browsing.
+import { ApiError, messageOf } from "../../api/client";
+import { queryClient } from "../../api/queries";
+import { s3, type S3Request, textOf } from "../../api/s3";
+import { login } from "../../app/session";
+import { createStore } from "../../app/store";
+
+export interface Upload {
+  id: number;
+  bucket: string;
+  key: string;
+  file: File;
+  replaces: boolean;
+  state: "waiting" | "sending" | "done" | "exists" | "failed";
+  sentBytes: number;
+  error?: string;
+  abort: AbortController;
+}
+
+const PART_BYTES = 16 * 2 ** 20;
+const MOST_PARTS = 10_000;
+/** A browser has six connections to a host, and the page needs some. */
+const AT_ONCE = 2;
+const PART_ATTEMPTS = 4;
+
+export const uploads = createStore<Upload[]>([]);
+let lastId = 0;
+
+export const isRunning = (upload: Upload): boolean => upload.state === "waiting" || upload.state === "sending";
+
+function update(id: number, change: Partial<Upload>): void {
+  uploads.set(uploads.get().map((one) => (one.id === id ? { ...one, ...change } : one)));
+}
+
+async function sendPart(request: S3Request): Promise<string> {
+  for (let attempt = 1; ; ++attempt) {
+    try {
+      return (await s3(request)).etag;
+    } catch (error) {
+      const mayPass = error instanceof ApiError && (error.status === 0 || error.status >= 500);
+      if (!mayPass || attempt === PART_ATTEMPTS || request.signal?.aborted) throw error;
+      await new Promise((resolve) => setTimeout(resolve, attempt * 2000));
+    }
+  }
+}
+
+async function sendInParts({ id, bucket, key, file, abort }: Upload, condition: Record<string, string>): Promise<void> {
+  const headers = { "Content-Type": file.type || "application/octet-stream" };
+  const created = await s3({ method: "POST", query: { bucket, key, uploads: "" }, body: new Blob(), headers });
+  const query = { bucket, key, uploadId: textOf(created.document, "UploadId") };
+  const partBytes = Math.max(PART_BYTES, Math.ceil(file.size / MOST_PARTS));
+  try {
+    let parts = "";
+    for (let offset = 0, number = 1; offset < file.size; offset += partBytes, ++number) {
+      const etag = await sendPart({
+        method: "PUT",
+        query: { ...query, partNumber: String(number) },
+        body: file.slice(offset, offset + partBytes),
+        signal: abort.signal,
+        onProgress: (sent) => update(id, { sentBytes: offset + sent }),
+      });
+      parts += `<Part><PartNumber>${number}</PartNumber><ETag>${etag}</ETag></Part>`;
+    }
+    const body = `<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`;
+    await s3({ method: "POST", query, body, headers: condition, signal: abort.signal });
+  } catch (error) {
+    // Parts count against quotas.
+    await s3({ method: "DELETE", query }).catch(() => undefined);
+    throw error;
+  }
+}
+
+async function send(upload: Upload): Promise<Upload["state"]> {
+  const { id, bucket, key, file, replaces, abort } = upload;
+  const exists = (): Promise<boolean> => s3({ method: "HEAD", query: { bucket, key } }).then(Boolean, () => false);
+  // The condition decides; asking first only saves sending the file.
+  if (!replaces && (await exists())) return "exists";
+  const condition: Record<string, string> = replaces ? {} : { "If-None-Match": "*" };
+  if (file.size > PART_BYTES) {
+    await sendInParts(upload, condition);
+  } else {
+    const onProgress = (sentBytes: number): void => update(id, { sentBytes });
+    await s3({
+      method: "PUT",
+      query: { bucket, key },
+      body: file,
+      headers: condition,
+      signal: abort.signal,
+      onProgress,
+    });
+  }
+  return "done";
+}
+
+async function work(): Promise<void> {
+  const next = uploads.get().find((upload) => upload.state === "waiting");
+  if (!next || uploads.get().filter((upload) => upload.state === "sending").length >= AT_ONCE) return;
+  update(next.id, { state: "sending", sentBytes: 0 });
+  try {
+    update(next.id, { state: await send(next) });
+  } catch (error) {
+    const isTaken = error instanceof ApiError && error.status === 412;
+    update(next.id, { state: isTaken ? "exists" : "failed", error: messageOf(error) });
+  }
+  void queryClient.invalidateQueries({ queryKey: ["objects", next.bucket] });
+  void work();
+}
+
+export function upload(bucket: string, folder: string, files: File[]): void {
+  const added = files.map((file): Upload => {
+    const key = folder + (file.webkitRelativePath || file.name);
+    return {
+      id: ++lastId,
+      bucket,
+      key,
+      file,
+      replaces: false,
+      state: "waiting",
+      sentBytes: 0,
+      abort: new AbortController(),
+    };
+  });
+  uploads.set([...uploads.get(), ...added]);
+  for (let started = 0; started < AT_ONCE; ++started) void work();
+}
+
+export function repeat({ id, state, replaces }: Upload): void {
+  update(id, { state: "waiting", replaces: replaces || state === "exists" });
+  void work();
+}
+
+/** Also cancels those that are running. */
+export function dismiss(dismissed: Upload[]): void {
+  const ids = new Set(dismissed.map((one) => one.id));
+  uploads.set(uploads.get().filter((one) => !ids.has(one.id)));
+  for (const one of dismissed) one.abort.abort();
+}
+
+addEventListener("beforeunload", (event) => {
+  if (uploads.get().some(isRunning)) event.preventDefault();
+});
+// They must not go on with the rights of whoever logs in next.
+login.subscribe(() => dismiss(uploads.get()));

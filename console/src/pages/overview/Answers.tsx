@@ -1,0 +1,162 @@
+// The three questions at the top of the overview.
+import { Activity, Database, type LucideIcon, ShieldAlert, ShieldCheck, ShieldQuestion, ShieldX } from "lucide-react";
+import type { ReactNode } from "react";
+import type { Health, History } from "../../api/types";
+import { href } from "../../app/route";
+import { t } from "../../i18n";
+import { formatBytes, formatDuration, formatLatency, formatOperations, formatRate } from "../../text/format";
+import { Meter, type Tone } from "../../ui/Status";
+import { toleranceText } from "../pools/rules";
+import { forecast } from "./forecast";
+import { useHistory } from "./HistoryCharts";
+import type { Problem } from "./Problems";
+
+interface AnswerProps {
+  question: string;
+  tone: Tone;
+  icon: LucideIcon;
+  verdict: string;
+  children: ReactNode;
+}
+
+function Answer({ question, tone, icon: Icon, verdict, children }: AnswerProps): ReactNode {
+  return (
+    <section className={`card answer ${tone}`} aria-label={question}>
+      <h2>{question}</h2>
+      <p className="verdict">
+        <Icon size={24} aria-hidden />
+        {verdict}
+      </p>
+      {children}
+    </section>
+  );
+}
+
+const LOSSES = ["data_lost", "volume_data_lost"];
+const OUTAGES = ["groups_unavailable", "sets_unavailable"];
+
+export function Safety(props: { health: Health; problems: Problem[]; isStale: boolean }): ReactNode {
+  const { health, problems, isStale } = props;
+  const has = (codes: string[]): boolean => health.problems.some((problem) => codes.includes(problem.code));
+  const weakest = health.pools.toSorted((a, b) => a.tolerance.failures - b.tolerance.failures)[0];
+  const isUnavailable = health.groups.unavailable > 0 || has(OUTAGES);
+  const cases: [applies: boolean, tone: Tone, icon: LucideIcon, verdict: string][] = [
+    [isStale, "neutral", ShieldQuestion, t("Unknown")],
+    [isUnavailable, "bad", ShieldX, t("Some is unavailable")],
+    [has(LOSSES), "bad", ShieldX, t("Some may be lost")],
+    [!health.healthy || problems.some((problem) => problem.tone === "bad"), "warning", ShieldAlert, t("At risk")],
+    [weakest?.tolerance.failures === 0, "warning", ShieldAlert, t("No redundancy")],
+  ];
+  const [, tone, icon, verdict] = cases.find(([applies]) => applies) ?? [true, "good", ShieldCheck, t("Protected")];
+  const up = health.nodes.filter((node) => node.state === "up").length;
+  return (
+    <Answer question={t("Is my data safe?")} tone={tone} icon={icon} verdict={verdict}>
+      {isStale ? (
+        <p className="muted">{t("The node does not respond.")}</p>
+      ) : (
+        <>
+          {weakest && !isUnavailable && (
+            <p>
+              {health.pools.length > 1 && `${t("Weakest pool")} ${weakest.name}: `}
+              {toleranceText(weakest)}
+            </p>
+          )}
+          <p className="muted">
+            <a href={href("nodes")}>
+              {t("{up} of {count} node up|{up} of {count} nodes up", { up, count: health.nodes.length })}
+            </a>
+          </p>
+        </>
+      )}
+    </Answer>
+  );
+}
+
+/** Means over the last ten seconds. */
+function latestLoad(history: History): { operations: number; bytes: number; latencyUs: number } {
+  const slots = 5;
+  let operations = 0;
+  let bytes = 0;
+  let totalUs = 0;
+  for (const series of [history.read, history.write]) {
+    for (let at = -slots; at < 0; ++at) {
+      const rate = series.operations_per_second.at(at) ?? 0;
+      operations += rate;
+      bytes += series.bytes_per_second.at(at) ?? 0;
+      totalUs += rate * (series.latency_us.at(at) ?? 0);
+    }
+  }
+  return { operations: operations / slots, bytes: bytes / slots, latencyUs: totalUs / operations };
+}
+
+const SLOWNESS = ["node_slow", "device_slow"];
+
+export function Speed({ health }: { health: Health }): ReactNode {
+  const { data, error } = useHistory("live", "clients");
+  const isKnown = data && !error && data.used_bytes.slice(-5).some((value) => value !== null);
+  const load = isKnown ? latestLoad(data) : undefined;
+  const isSlow = health.problems.some((problem) => SLOWNESS.includes(problem.code));
+  const verdict = !load
+    ? t("Unknown")
+    : load.operations > 0
+      ? t("{latency} per request", { latency: formatLatency(load.latencyUs) })
+      : t("Idle");
+  return (
+    <Answer
+      question={t("Is it fast?")}
+      tone={isSlow ? "warning" : load?.operations ? "good" : "neutral"}
+      icon={Activity}
+      verdict={verdict}
+    >
+      {load && (
+        <p>
+          {load.operations > 0
+            ? t("{operations} IOPS, {rate}", {
+                operations: formatOperations(load.operations),
+                rate: formatRate(load.bytes),
+              })
+            : t("No requests in the last 10 seconds")}
+        </p>
+      )}
+      {isSlow && <p>{t("A node or device is much slower than the others.")}</p>}
+      <p>
+        <a href={href("performance")}>{t("See where the time goes")}</a>
+      </p>
+    </Answer>
+  );
+}
+
+const DAY = 86_400;
+
+export function Capacity({ health }: { health: Health }): ReactNode {
+  const histories = [useHistory("month", "clients"), useHistory("day", "clients"), useHistory("hour", "clients")];
+  const growth = forecast(histories.map((history) => history.data));
+  const share = (pool: Health["pools"][number]): number =>
+    pool.used_bytes / (pool.total_bytes - pool.reserve_bytes) || 0;
+  const fullest = health.pools.toSorted((a, b) => share(b) - share(a))[0];
+  if (!fullest) return null;
+  const isFull = fullest.total_bytes > 0 && fullest.available_bytes === 0;
+  const left = growth?.secondsLeft ?? Infinity;
+  const verdict = isFull
+    ? t("Full now")
+    : left < 5 * 365 * DAY
+      ? t("In about {time}", { time: formatDuration(left) })
+      : t("{size} available", { size: formatBytes(fullest.available_bytes) });
+  const tone = isFull || share(fullest) >= 0.95 ? "bad" : share(fullest) >= 0.8 || left < 14 * DAY ? "warning" : "good";
+  return (
+    <Answer question={t("When is it full?")} tone={tone} icon={Database} verdict={verdict}>
+      <Meter label={t("Space used")} share={share(fullest)} />
+      <p className="muted">
+        {t("Pool {name} is {percent} % full.", { name: fullest.name, percent: Math.round(share(fullest) * 100) })}{" "}
+        {!growth
+          ? t("A forecast needs 10 minutes of history.")
+          : growth.bytesPerDay > 0
+            ? t("Raw use grew by {size} a day over the last {time}.", {
+                size: formatBytes(growth.bytesPerDay),
+                time: formatDuration(growth.basisSeconds),
+              })
+            : t("Use has not grown in the last {time}.", { time: formatDuration(growth.basisSeconds) })}
+      </p>
+    </Answer>
+  );
+}

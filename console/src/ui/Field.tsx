@@ -1,0 +1,123 @@
+import { type ReactNode, useId, useState } from "react";
+import { url } from "../api/client";
+import { useApi } from "../api/queries";
+import { t } from "../i18n";
+import { useSettled } from "./Table";
+
+/** A list of the admin API, from which a field suggests names. */
+export interface Suggestions {
+  path: string;
+  member: string;
+  name?: string;
+}
+
+export interface FieldSpec {
+  name: string;
+  label: string;
+  kind?: "checkbox" | "password" | "document";
+  initial?: string | boolean;
+  optional?: boolean;
+  placeholder?: string;
+  hint?: string;
+  options?: [value: string, label: string][];
+  suggest?: Suggestions;
+  /** A field that is not shown has no value. */
+  shown?: (values: Values) => boolean;
+}
+
+/** What has been entered in a form. */
+export class Values {
+  constructor(private readonly data: FormData) {}
+
+  /** As typed, for passwords, documents and the keys of objects. */
+  exact(name: string): string {
+    const value = this.data.get(name);
+    return typeof value === "string" ? value : "";
+  }
+
+  text(name: string): string {
+    return this.exact(name).trim();
+  }
+
+  /** A member that JSON leaves out if the field is empty. */
+  optional(name: string): string | undefined {
+    return this.text(name) || undefined;
+  }
+
+  flag(name: string): boolean {
+    return this.data.has(name);
+  }
+
+  /** 0 if the field is empty. */
+  count(name: string): number {
+    const text = this.text(name);
+    if (!/^(\d*|\d{1,3}([,_ ]\d{3})+)$/.test(text)) throw new Error(t("“{text}” is not a whole number.", { text }));
+    return Number(text.replace(/\D/g, ""));
+  }
+}
+
+function SuggestionList({ id, from, typed }: { id: string; from: Suggestions; typed: string }): ReactNode {
+  const path = from.path + url`?limit=10&prefix=${useSettled(typed)}` + (from.member === "targets" ? "&brief" : "");
+  const { data } = useApi<Record<string, Record<string, string>[]>>(path, { everyMs: false, keepPrevious: true });
+  const names = data?.[from.member]?.map((item) => item[from.name ?? "name"]) ?? [];
+  return (
+    <datalist id={id}>
+      {names.map((name) => (
+        <option key={name} value={name} />
+      ))}
+    </datalist>
+  );
+}
+
+export function Field({ field }: { field: FieldSpec }): ReactNode {
+  const id = useId();
+  const initial = typeof field.initial === "string" ? field.initial : undefined;
+  const [typed, setTyped] = useState("");
+  const common = { id, name: field.name, "aria-describedby": field.hint ? `${id}-hint` : undefined };
+  const typing = { ...common, required: !field.optional, defaultValue: initial, placeholder: field.placeholder };
+  const hint = field.hint && (
+    <small id={`${id}-hint`} className="muted">
+      {field.hint}
+    </small>
+  );
+  if (field.kind === "checkbox") {
+    return (
+      <div className="field checkbox">
+        <input {...common} type="checkbox" defaultChecked={field.initial === true} />
+        <label htmlFor={id}>{field.label}</label>
+        {hint}
+      </div>
+    );
+  }
+  return (
+    <div className="field">
+      <div>
+        <label htmlFor={id}>{field.label}</label>
+        {field.optional && <span className="muted"> · {t("optional")}</span>}
+      </div>
+      {field.options ? (
+        <select {...common} defaultValue={initial}>
+          {field.options.map(([value, label]) => (
+            <option key={value} value={value}>
+              {label}
+            </option>
+          ))}
+        </select>
+      ) : field.kind === "document" ? (
+        <textarea {...typing} rows={14} spellCheck={false} />
+      ) : (
+        <input
+          {...typing}
+          type={field.kind ?? "text"}
+          list={field.suggest && `${id}-list`}
+          autoComplete={field.kind === "password" ? "new-password" : "off"}
+          autoCapitalize="off"
+          spellCheck={false}
+          onChange={(event) => setTyped(event.target.value)}
+        />
+      )}
+      {field.suggest && <SuggestionList id={`${id}-list`} from={field.suggest} typed={typed} />}
+      {hint}
+    </div>
+  );
+}

@@ -1,0 +1,166 @@
+#include "admin/console/object_browser.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <array>
+#include <vector>
+
+#include "admin/api_routes.h"
+#include "base/sha256.h"
+#include "gateway/objects/requester.h"
+#include "gateway/s3/sigv4.h"
+
+namespace cairn::admin {
+namespace {
+
+constexpr size_t kMaxObjectKeyBytes = 1024;
+constexpr std::string_view kInternalHost = "console";
+// Of the browser's headers only these reach the gateway. Above all, no copy source does.
+constexpr std::array<std::string_view, 4> kBrowserHeaders = {"content-length", "content-type", "if-none-match",
+                                                             "user-agent"};
+
+bool has_all_rights(const object::ObjectStore::AccessKey& key) {
+  return key.user == access::kAdministrator && !key.restricted && key.policy.empty();
+}
+
+s3::Authorization authorization_at(int64_t unix_ns, const std::string& region, std::vector<std::string> headers) {
+  s3::Authorization authorization;
+  authorization.timestamp = s3::format_amz_timestamp(unix_ns / seconds(1).ns);
+  authorization.date = authorization.timestamp.substr(0, 8);
+  authorization.region = region;
+  authorization.service = "s3";
+  authorization.signed_headers = std::move(headers);
+  authorization.payload_hash = "UNSIGNED-PAYLOAD";
+  return authorization;
+}
+
+// Clients would resolve a segment "." or ".." before they send the URL.
+std::string object_path(std::string_view bucket, std::string_view key) {
+  const std::string segments = fmt::format("/{}/", key);
+  const bool keeps_slashes = !segments.contains("/./") && !segments.contains("/../");
+  return fmt::format("/{}{}{}", s3::uri_encode(bucket, false), key.empty() ? "" : "/",
+                     s3::uri_encode(key, keeps_slashes));
+}
+
+// S3's request target for the console's query.
+Result<std::string> s3_target_of(const http::Request& request) {
+  const auto parameters = s3::parse_query(request.query());
+  if (!parameters) return Error(Errc::invalid_argument, "the query contains a malformed percent-encoding");
+  std::string bucket;
+  std::string key;
+  std::vector<std::string> query;
+  for (const auto& [name, value] : *parameters) {
+    if (name == "bucket" || name == "key") {
+      (name == "key" ? key : bucket) = value;
+    } else {
+      query.push_back(s3::uri_encode(name, false) + "=" + s3::uri_encode(value, false));
+    }
+  }
+  // The gateway decodes the path before it looks for the bucket's end.
+  if (bucket.contains('/') || (bucket.empty() && !key.empty()))
+    return Error(Errc::invalid_argument, "'bucket' is not the name of a bucket");
+  if (request.method() == http::Method::get && !key.empty())
+    return Error(Errc::permission_denied, "the console's port serves no objects; download them from the S3 port");
+  if (request.method() == http::Method::post && key.empty())
+    return Error(Errc::invalid_argument, "a POST needs a 'key'");
+  return fmt::format("{}{}{}", object_path(bucket, key), query.empty() ? "" : "?", fmt::join(query, "&"));
+}
+
+}  // namespace
+
+Task<Result<Login>> ObjectBrowser::log_in(std::string access_key, std::string secret_key) {
+  const Error wrong(Errc::unauthenticated, "the access key or its secret is wrong, or the key has been removed");
+  const Error unverified(Errc::unavailable, "the key can't be verified while the metadata store is unavailable");
+  const auto key = co_await context_.store.get_access_key(access_key, call_context());
+  if (!key) co_return key.code() == Errc::not_found ? wrong : unverified;
+  if (!equal_secret(key->secret_key, secret_key)) co_return wrong;
+  const auto principal = co_await objects::principal_of_key(context_.store, *key, call_context());
+  if (principal.code() == Errc::permission_denied) co_return Error(Errc::unauthenticated, "this user is disabled");
+  if (!principal) co_return principal.code() == Errc::unauthenticated ? wrong : unverified;
+  co_return Login{.name = key->user, .access_key = std::move(access_key), .secret_key = std::move(secret_key)};
+}
+
+Task<Result<void>> ObjectBrowser::choose_key(Login* login) {
+  if (!login->access_key.empty()) {
+    const auto key = co_await context_.store.get_access_key(login->access_key, call_context());
+    if (key && has_all_rights(*key) && key->secret_key == login->secret_key) co_return Result<void>();
+  }
+  CO_TRY(auto keys, co_await context_.store.list_access_keys(call_context()));
+  std::erase_if(keys, [](const auto& key) { return !has_all_rights(key); });
+  if (keys.empty()) {
+    co_return Error(Errc::condition_failed,
+                    "the object browser needs an access key of the user admin; create one with 'cairn key create'");
+  }
+  // The oldest is the least likely to be removed, which would end the links that it has signed.
+  const auto& oldest = *std::ranges::min_element(keys, {}, &object::ObjectStore::AccessKey::created_unix_ns);
+  login->access_key = oldest.access_key;
+  login->secret_key = oldest.secret_key;
+  co_return Result<void>();
+}
+
+Task<Result<void>> ObjectBrowser::forward(const Login* login, http::Request* request, http::ResponseWriter* response) {
+  CO_TRY(const std::string target, s3_target_of(*request));
+  const s3::Authorization authorization =
+      authorization_at(context_.wall_clock.unix_ns(), context_.region, {"host", "x-amz-content-sha256", "x-amz-date"});
+  http::RequestHead head = request->head();
+  head.target = target;
+  head.host = kInternalHost;
+  head.headers.clear();
+  const s3::AuthRequest signed_part{head.method_text,
+                                    head.path(),
+                                    head.query(),
+                                    {{"host", kInternalHost},
+                                     {"x-amz-content-sha256", authorization.payload_hash},
+                                     {"x-amz-date", authorization.timestamp}}};
+  const std::string credential =
+      fmt::format("AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={}", login->access_key,
+                  authorization.scope(), fmt::join(authorization.signed_headers, ";"),
+                  s3::compute_signature(s3::signing_key(login->secret_key, authorization), authorization, signed_part));
+  head.headers.add("authorization", credential);
+  for (const auto& [name, value] : signed_part.headers) head.headers.add(name, value);
+  for (const std::string_view name : kBrowserHeaders) {
+    if (const auto value = request->headers().get(name)) head.headers.add(name, *value);
+  }
+  http::Request signed_request({.head = &head,
+                                .peer = request->peer(),
+                                .body = &request->body(),
+                                .pool = &request->pool(),
+                                .cancel = request->cancel(),
+                                .tls = request->is_tls()});
+  co_await context_.s3.handle(signed_request, *response);
+  co_return Result<void>();
+}
+
+Result<nlohmann::json> ObjectBrowser::presign(const Login& login, const Request& request) const {
+  TRY(const nlohmann::json body,
+      parse_body(request, {"host", "bucket", "key", "version", "valid_seconds", "download"}));
+  TRY(const std::string host, text_member(body, "host", kMaxNameBytes));
+  TRY(const std::string bucket, text_member(body, "bucket", kMaxObjectKeyBytes));
+  TRY(const std::string key, text_member(body, "key", kMaxObjectKeyBytes));
+  TRY(const std::string version, text_member(body, "version", kMaxNameBytes));
+  TRY(const uint64_t valid_seconds, number_member(body, "valid_seconds", 0));
+  TRY(const bool is_download, flag_member(body, "download"));
+  if (host.empty() || bucket.empty() || key.empty())
+    return Error(Errc::invalid_argument, "a link needs 'host', 'bucket' and 'key'");
+  if (valid_seconds == 0 || valid_seconds > s3::kMaxExpirySeconds)
+    return Error(Errc::invalid_argument, "a link can be valid for 1 second to 7 days");
+
+  s3::Authorization authorization = authorization_at(context_.wall_clock.unix_ns(), context_.region, {"host"});
+  authorization.presigned = true;
+  std::string query = fmt::format(
+      "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential={}&X-Amz-Date={}&X-Amz-Expires={}&X-Amz-SignedHeaders=host",
+      s3::uri_encode(login.access_key + "/" + authorization.scope(), false), authorization.timestamp, valid_seconds);
+  if (!version.empty()) query += "&versionId=" + s3::uri_encode(version, false);
+  if (is_download) {
+    const std::string name = s3::uri_encode(key.substr(key.rfind('/') + 1), false);
+    query += "&response-content-disposition=" + s3::uri_encode("attachment; filename*=UTF-8''" + name, false);
+  }
+  const std::string path = object_path(bucket, key);
+  const std::string signature = s3::compute_signature(s3::signing_key(login.secret_key, authorization), authorization,
+                                                      {"GET", path, query, {{"host", host}}});
+  return nlohmann::json{{"path", fmt::format("{}?{}&X-Amz-Signature={}", path, query, signature)}};
+}
+
+}  // namespace cairn::admin

@@ -1,0 +1,47 @@
+// ObjectBrowser: the console's way to objects. It signs requests with the session's key and hands them to the S3
+// gateway, so policies, quotas, locks and the access log apply as to any client.
+//
+// It never returns an object's content. Downloads are presigned URLs of the S3 port, which is another origin.
+#pragma once
+
+#include <nlohmann/json.hpp>
+#include <string>
+#include <utility>
+
+#include "admin/console/sessions.h"
+#include "admin/message.h"
+#include "gateway/http/handler.h"
+#include "object/object_store.h"
+
+namespace cairn::admin {
+
+class ObjectBrowser {
+ public:
+  // All outlive it.
+  struct Context {
+    const Clock& clock;
+    const WallClock& wall_clock;
+    object::ObjectStore& store;
+    http::Handler& s3;
+    std::string region;
+  };
+  explicit ObjectBrowser(Context context) : context_(std::move(context)) {}
+
+  // Errors: unauthenticated, permission_denied (the user is disabled).
+  Task<Result<Login>> log_in(std::string access_key, std::string secret_key);
+  // Gives the login of an administrator's token a key. Errors: condition_failed, if there is none.
+  Task<Result<void>> choose_key(Login* login);
+
+  // The query has `bucket` and `key` beside S3's parameters, since a browser would remove ".." from a path.
+  // After an error nothing has been sent.
+  Task<Result<void>> forward(const Login* login, http::Request* request, http::ResponseWriter* response);
+  // {"path"}: the path and query of a presigned URL.
+  Result<nlohmann::json> presign(const Login& login, const Request& request) const;
+
+ private:
+  object::CallContext call_context() const { return {.deadline = context_.clock.now() + seconds(15)}; }
+
+  Context context_;
+};
+
+}  // namespace cairn::admin
