@@ -22,11 +22,19 @@ story("failures", (it) => {
   it("shows each killed node with its cure, also with a named token", async () => {
     const { token } = await api("POST", "tokens", { name: "watcher", role: "operator" });
     await api("POST", "volumes", { name: "busy", bytes: "1GiB" });
-    for (const [victim, watcher] of [[0, 1], [1, 2], [2, 0]]) {
+    for (const [victim, watcher] of [
+      [0, 1],
+      [1, 2],
+      [2, 0],
+    ]) {
       await page?.context().close();
       page = await logIn({ Token: token }, watcher);
       await healthy();
-      await measure("a killed node", () => rig("signal", victim, "kill"), () => sees(page, "2 of 3 nodes up"));
+      await measure(
+        "a killed node",
+        () => rig("signal", victim, "kill"),
+        () => sees(page, "2 of 3 nodes up"),
+      );
       await sees(card(page, "Is my data safe?"), /At risk|Some is unavailable/);
       await sees(card(page, "Problems"), /cairn node remove \w+ --dead/);
       if (victim !== 2) await rig("signal", victim, "start");
@@ -54,7 +62,11 @@ story("failures", (it) => {
   });
 
   it("shows a node that hangs", async () => {
-    await measure("a frozen node", () => rig("signal", 1, "pause"), () => sees(page, "2 of 3 nodes up"));
+    await measure(
+      "a frozen node",
+      () => rig("signal", 1, "pause"),
+      () => sees(page, "2 of 3 nodes up"),
+    );
     await rig("signal", 1, "resume");
     await healthy();
   });
@@ -69,7 +81,7 @@ story("failures", (it) => {
     for (const section of SECTIONS.toReversed()) {
       await go(page, section);
       await page.locator(`nav a[aria-current][href="#/${section}"]`).waitFor();
-      if (["users", "volumes", "objects"].includes(section)) await inspect(page, `outage-${section}`);
+      if (["users", "nodes", "pools"].includes(section)) await inspect(page, `outage-${section}`);
     }
     await sees(card(page, "Is my data safe?"), "1 of 3 nodes up");
     await inspect(page, "outage-overview");

@@ -62,7 +62,10 @@ story("the first steps", (it) => {
     await button(page, "中文").click();
     await page.reload();
     await button(page, "调整大小").waitFor();
-    assert.deepEqual(await page.evaluate(() => [document.documentElement.lang, document.documentElement.dataset.theme]), ["zh-CN", "dark"]);
+    assert.deepEqual(
+      await page.evaluate(() => [document.documentElement.lang, document.documentElement.dataset.theme]),
+      ["zh-CN", "dark"],
+    );
     await button(page, "退出").click();
     await button(page, "登录").waitFor();
     assert.deepEqual(await page.context().cookies(), []);

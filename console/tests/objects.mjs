@@ -1,10 +1,33 @@
 // The object browser as an ordinary user, and what other roles and other origins can't do.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readFileSync } from "node:fs";
-import { adminPage, api, button, card, chooseFiles, go, inspect, logIn, MARKUP, nodes, origin, perform, rig, sees, story } from "./support.mjs";
+import { readFileSync, writeFileSync } from "node:fs";
+import {
+  adminPage,
+  api,
+  button,
+  card,
+  chooseFiles,
+  go,
+  inspect,
+  logIn,
+  MARKUP,
+  nodes,
+  origin,
+  perform,
+  rig,
+  sees,
+  story,
+} from "./support.mjs";
 
 const file = (name, content, mimeType = "text/plain") => ({ name, mimeType, buffer: Buffer.from(content) });
+
+/** On disk: Playwright takes long to pass a large buffer to the browser. */
+function largeFile(name, mib) {
+  const path = `${nodes[0].folder}/${name}`;
+  writeFileSync(path, randomBytes(mib << 20));
+  return path;
+}
 
 async function upload(page, files, outcome = `${files.length} of ${files.length} uploaded`) {
   await chooseFiles(page, files);
@@ -36,7 +59,7 @@ story("objects and rights", (it) => {
     await sees(page, "There are no buckets yet.");
     assert.deepEqual(await page.locator("aside nav a").allTextContents(), ["Object browser"]);
     await go(page, "objects", "private");
-    await sees(page.getByRole("alert"), /Access Denied/i);
+    await sees(page.getByRole("alert"), "no policy or ACL allows it");
     await inspect(page, "objects-denied");
     await go(page, "users");
     await sees(page, "your role may not see it");
@@ -54,7 +77,7 @@ story("objects and rights", (it) => {
     await go(page, "objects");
     await perform(page, "Open by name", { "Bucket or folder": "s3://private/shared" });
     await sees(page, "plan.txt");
-    await upload(page, [file("big", randomBytes(12 << 20))], /Access Denied/i);
+    await upload(page, [largeFile("big", 12)], "no policy or ACL allows it");
     await closeUploads(page);
   });
 
@@ -62,13 +85,18 @@ story("objects and rights", (it) => {
     await go(page, "objects");
     await perform(page, "Create bucket", { Name: "carols" });
     await perform(page, "New folder", { Name: "报告 2026" });
-    const large = randomBytes(40 << 20);
+    const large = largeFile("large.bin", 40);
     const names = [`${MARKUP}.html`, "a+b %20 #?&=é.txt", "empty"];
-    await upload(page, [...names.map((name) => file(name, name === "empty" ? "" : name)), file("large.bin", large)]);
+    await upload(page, [large]);
+    await closeUploads(page);
+    await upload(
+      page,
+      names.map((name) => file(name, name === "empty" ? "" : name)),
+    );
     for (const name of names) await sees(page.getByRole("table"), name);
     await inspect(page, "objects-uploaded");
     await closeUploads(page);
-    assert.ok((await download(page, button(page, "Download large.bin"))).content.equals(large));
+    assert.ok((await download(page, button(page, "Download large.bin"))).content.equals(readFileSync(large)));
     assert.equal((await download(page, button(page, `Download ${names[0]}`))).content.toString(), names[0]);
     assert.equal((await download(page, button(page, `Download ${names[1]}`))).content.toString(), names[1]);
 
@@ -106,7 +134,7 @@ story("objects and rights", (it) => {
 
   it("names a quota that an upload exceeds, and leaves no parts", async () => {
     await api("POST", "users/carol/quota", { bytes: "64MiB" });
-    await upload(page, [file("too-large", randomBytes(45 << 20))], /quota/i);
+    await upload(page, [largeFile("too-large", 45)], /quota/i);
     await closeUploads(page);
     assert.deepEqual((await api("GET", "buckets/carols")).incomplete_uploads, { count: 0, bytes: 0 });
   });
@@ -118,7 +146,7 @@ story("objects and rights", (it) => {
     assert.equal(await (await fetch(link)).text(), "first");
     await api("DELETE", `keys/${carol.access_key}`);
     assert.equal((await fetch(link)).status, 403);
-    await page.getByLabel("Show versions").check();
+    await go(page, "objects");
     await sees(page, "Your session has ended.");
   });
 

@@ -143,8 +143,13 @@ export async function inspect(page, name, { accessibility = true } = {}) {
   assert.equal(await page.getByText("This page can't be shown").count(), 0, name);
   if (!accessibility) return;
   if (await page.evaluate(() => !globalThis.axe)) await page.evaluate(AXE);
-  const { violations } = await page.evaluate(() => globalThis.axe.run({ runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa"] }));
-  assert.deepEqual(violations.map(({ id, nodes: found }) => `${name}: ${id}: ${found[0].html}`), []);
+  const { violations } = await page.evaluate(() =>
+    globalThis.axe.run({ runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa"] }),
+  );
+  assert.deepEqual(
+    violations.map(({ id, nodes: found }) => `${name}: ${id}: ${found[0].html}`),
+    [],
+  );
 }
 
 export const SECTIONS = [

@@ -1,11 +1,27 @@
 // An administrator's tasks on a cluster of three. Each change is read back through the admin API of another node.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { adminPage, api, button, card, go, inspect, MARKUP, nodes, perform, rig, SECTIONS, sees, story, submit } from "./support.mjs";
+import {
+  adminPage,
+  api,
+  button,
+  card,
+  go,
+  inspect,
+  MARKUP,
+  nodes,
+  perform,
+  rig,
+  SECTIONS,
+  sees,
+  story,
+  submit,
+} from "./support.mjs";
 
 const read = (path) => api("GET", path, undefined, 1);
-const confirm = (name) => ({ [`Type ${name} to confirm`]: name });
-const policyOf = (statement) => JSON.stringify({ Version: "2012-10-17", Statement: [{ Effect: "Allow", ...statement }] }, null, 2);
+const confirm = (name) => ({ [`Type “${name}” to confirm`]: name });
+const policyOf = (statement) =>
+  JSON.stringify({ Version: "2012-10-17", Statement: [{ Effect: "Allow", ...statement }] }, null, 2);
 const POLICY = "Policy, in the language of AWS IAM";
 const HOST = "nqn.2026-12.com.example:db-host";
 
@@ -34,7 +50,10 @@ story("an administrator's tasks", (it) => {
 
     await go(page, "nodes");
     await sees(card(page, "Rack r3"), "device0");
-    await card(page, "Links").getByRole("row", { name: /TCP [\d.]+ [µm]s Up/ }).nth(5).waitFor();
+    await card(page, "Links")
+      .getByRole("row", { name: /TCP [\d.]+ [µm]s Up/ })
+      .nth(5)
+      .waitFor();
     assert.match((await perform(page, "Add node"))[0], /^cairnd .* --join \S{40}/);
   });
 
@@ -76,7 +95,7 @@ story("an administrator's tasks", (it) => {
     await button(page, "Delete").click();
     await sees(page, "All data on this volume of 10 GiB is destroyed");
     await sees(page, "Its snapshot is destroyed, too.");
-    await page.getByLabel("Type doomed to confirm").fill("doom");
+    await page.getByLabel("Type “doomed” to confirm").fill("doom");
     await page.keyboard.press("Enter");
     assert.ok(await button(page.getByRole("dialog"), "Delete").isDisabled());
     await inspect(page, "dialog-delete");
@@ -92,7 +111,10 @@ story("an administrator's tasks", (it) => {
     await perform(page, "Attach", { Volume: "staging" });
     assert.match((await perform(page, "Allow host", { "NQN or IQN": HOST }))[0], /--dhchap-secret=DHHC-1:00:/);
     const iqn = "iqn.2026-12.com.example:old";
-    assert.match((await perform(page, "Allow host", { "NQN or IQN": `InitiatorName=${iqn}` }))[0], /password = \w{16}$/);
+    assert.match(
+      (await perform(page, "Allow host", { "NQN or IQN": `InitiatorName=${iqn}` }))[0],
+      /password = \w{16}$/,
+    );
     await sees(page, "also on open targets");
     await inspect(page, "target");
     await perform(page, `Revoke ${iqn}`);
@@ -123,7 +145,10 @@ story("an administrator's tasks", (it) => {
     assert.equal((await read("users/alice/policy")).policy, policy);
     await perform(page, "Delete policy");
     const { quota, keys, has_policy, smb } = await read("users/alice");
-    assert.deepEqual([quota, keys.length, has_policy, smb.has_password], [{ bytes: 2 ** 30, objects: 1000 }, 1, false, true]);
+    assert.deepEqual(
+      [quota, keys.length, has_policy, smb.has_password],
+      [{ bytes: 2 ** 30, objects: 1000 }, 1, false, true],
+    );
 
     await go(page, "users");
     await perform(page, "Create user", { Name: "bob" });
@@ -136,7 +161,10 @@ story("an administrator's tasks", (it) => {
     await perform(page, "Create token", { Name: "kubernetes", Role: "provisioner", Scope: "k8s-" });
     assert.match((await perform(page, "Create token", { Name: "doomed" }))[0], /^cairn_doomed_/);
     await perform(page, "Revoke doomed");
-    assert.deepEqual((await read("tokens")).tokens.map((token) => token.scope), ["k8s-"]);
+    assert.deepEqual(
+      (await read("tokens")).tokens.map((token) => token.scope),
+      ["k8s-"],
+    );
   });
 
   it("manages file systems and shares", async () => {
@@ -153,7 +181,10 @@ story("an administrator's tasks", (it) => {
     await inspect(page, "file-system");
     await perform(page, "Delete monday");
     const { exports, quota, snapshots } = await read("file-systems/projects");
-    assert.deepEqual([exports.at(-1).read_only, quota, snapshots], [true, { bytes: 2 ** 30, files: 5000 }, []]);
+    assert.deepEqual(
+      [exports.at(-1).read_only, exports.at(-1).root_squash, quota, snapshots],
+      [true, true, { bytes: 2 ** 30, files: 5000 }, []],
+    );
 
     for (const name of ["doomed", "projects"]) {
       await go(page, "shares");
@@ -181,7 +212,11 @@ story("an administrator's tasks", (it) => {
     await perform(page, "Versioning");
     await perform(page, "Set quota", { Size: "500GiB" });
     await perform(page, "Add policy", {
-      [POLICY]: policyOf({ Principal: { AWS: "arn:aws:iam:::user/alice" }, Action: "s3:GetObject", Resource: "arn:aws:s3:::photos/*" }),
+      [POLICY]: policyOf({
+        Principal: { AWS: "arn:aws:iam:::user/alice" },
+        Action: "s3:GetObject",
+        Resource: "arn:aws:s3:::photos/*",
+      }),
     });
     await perform(page, "Change owner", { Owner: "alice" });
     await perform(page, "Change pool", { Pool: "archive" });
@@ -189,7 +224,10 @@ story("an administrator's tasks", (it) => {
     await page.keyboard.press("Escape");
     await inspect(page, "bucket");
     const { versioning, quota, has_policy, user, pool } = await read("buckets/photos");
-    assert.deepEqual([versioning, quota.bytes, has_policy, user, pool], ["enabled", 500 * 2 ** 30, true, "alice", "archive"]);
+    assert.deepEqual(
+      [versioning, quota.bytes, has_policy, user, pool],
+      ["enabled", 500 * 2 ** 30, true, "alice", "archive"],
+    );
     await go(page, "buckets", "doomed");
     await page.getByRole("heading", { name: "doomed" }).waitFor();
     await perform(page, "Delete");

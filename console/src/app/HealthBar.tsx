@@ -31,7 +31,7 @@ function OtherConsoles({ health, status }: { health: Health; status: ClusterStat
 
 /** Polls the cluster's health for all pages, and says on each when something is wrong. */
 export function HealthBar({ isOverview }: { isOverview: boolean }): ReactNode {
-  const health = useApi<Health>(HEALTH_PATH, { everyMs: 2000, timeoutMs: 8000 });
+  const health = useApi<Health>(HEALTH_PATH, { everyMs: 1000, timeoutMs: 8000 });
   // Read while this node still responds.
   const { data: status } = useApi<ClusterStatus>(health.data?.cluster ? "/v1/cluster/status" : undefined, {
     everyMs: false,

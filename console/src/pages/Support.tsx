@@ -55,6 +55,9 @@ export function Support(): ReactNode {
         <SilentNodes nodes={silent} />
         <Code label={t("The same from the command line")}>cairn support-bundle</Code>
       </Card>
+      <p>
+        <a href="./licenses.txt">{t("Licenses of the libraries in this console")}</a>
+      </p>
     </Page>
   );
 }

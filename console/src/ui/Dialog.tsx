@@ -86,7 +86,7 @@ function Form({ form, onBusy, onDone, onCancel }: FormProps): ReactNode {
       )}
       {form.fields?.map((field) => (field.shown?.(values) ?? true) && <Field key={field.name} field={field} />)}
       {form.confirmWith !== undefined && (
-        <Field field={{ name: "confirmation", label: t("Type {name} to confirm", { name: form.confirmWith }) }} />
+        <Field field={{ name: "confirmation", label: t("Type “{name}” to confirm", { name: form.confirmWith }) }} />
       )}
       {error && (
         <Notice tone="bad">

@@ -19,7 +19,13 @@ function dismiss(id: number): void {
 /** An error stays until it is dismissed. */
 export function toast(text: string, tone: Toast["tone"] = "good"): void {
   const id = ++lastId;
-  toasts.set([...toasts.get().slice(-2), { id, text, tone }]);
+  toasts.set([
+    ...toasts
+      .get()
+      .filter((one) => one.tone === "bad")
+      .slice(-2),
+    { id, text, tone },
+  ]);
   if (tone === "good") setTimeout(() => dismiss(id), 4000);
 }
 

@@ -67,7 +67,7 @@ export function allowNetwork(system: FileSystem, earlier?: FileSystem["exports"]
         name: "root_squash",
         kind: "checkbox",
         label: t("Root squash"),
-        initial: earlier?.root_squash,
+        initial: earlier?.root_squash ?? true,
         hint: t("Root on these machines has no special rights."),
       },
     ],

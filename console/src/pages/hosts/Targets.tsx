@@ -35,7 +35,7 @@ export function Targets(): ReactNode {
             { title: t("Name"), kind: "name", cell: ({ name }) => <a href={href("hosts", name)}>{name}</a> },
             { title: t("Access"), cell: (target) => <TargetAccess target={target} /> },
             { title: t("Volumes"), kind: "number", cell: (target) => formatNumber(target.volume_count ?? 0) },
-            { title: "NQN", kind: "name", cell: (target) => <code>{target.nqn}</code> },
+            { title: "NQN", cell: (target) => <code>{target.nqn}</code> },
           ]}
         />
       </div>

@@ -103,7 +103,7 @@ export function removeNode(node: Node, health: Health): void {
 export function addDevice(node: Node): void {
   ask({
     title: t("Add a device to {name}", { name: node.name }),
-    about: t("Cairn formats it. A disk that has a file system or partitions is refused."),
+    about: t("Cairn formats it. A disk that is not blank is refused."),
     fields: [
       {
         name: "path",

@@ -43,7 +43,13 @@ function entryOf(element: Element): Entry {
 }
 
 /** One page of a folder, with its subfolders first. */
-export async function list(bucket: string, prefix: string, versions: boolean, page: Listing["next"], signal: AbortSignal): Promise<Listing> {
+export async function list(
+  bucket: string,
+  prefix: string,
+  versions: boolean,
+  page: Listing["next"],
+  signal: AbortSignal,
+): Promise<Listing> {
   const query: Record<string, string> = {
     bucket,
     prefix,

@@ -39,6 +39,7 @@ export function Safety(props: { health: Health; problems: Problem[]; isStale: bo
   const { health, problems, isStale } = props;
   const has = (codes: string[]): boolean => health.problems.some((problem) => codes.includes(problem.code));
   const weakest = health.pools.toSorted((a, b) => a.tolerance.failures - b.tolerance.failures)[0];
+  const isEven = health.pools.every((pool) => pool.tolerance.failures === weakest?.tolerance.failures);
   const isUnavailable = health.groups.unavailable > 0 || has(OUTAGES);
   const cases: [applies: boolean, tone: Tone, icon: LucideIcon, verdict: string][] = [
     [isStale, "neutral", ShieldQuestion, t("Unknown")],
@@ -57,8 +58,13 @@ export function Safety(props: { health: Health; problems: Problem[]; isStale: bo
         <>
           {weakest && !isUnavailable && (
             <p>
-              {health.pools.length > 1 && `${t("Weakest pool")} ${weakest.name}: `}
               {toleranceText(weakest)}
+              {!isEven && (
+                <span className="muted">
+                  {" "}
+                  · {t("Pool")} {weakest.name}
+                </span>
+              )}
             </p>
           )}
           <p className="muted">
@@ -135,6 +141,10 @@ export function Capacity({ health }: { health: Health }): ReactNode {
     pool.used_bytes / (pool.total_bytes - pool.reserve_bytes) || 0;
   const fullest = health.pools.toSorted((a, b) => share(b) - share(a))[0];
   if (!fullest) return null;
+  // A pool's figures count the metadata stores, and so the small objects, as a reserve.
+  const hour = histories.at(-1)?.data;
+  const overall = (hour?.used_bytes.at(-1) ?? 0) / (hour?.usable_bytes.at(-1) ?? 0) || 0;
+  const used = Math.max(share(fullest), overall);
   const isFull = fullest.total_bytes > 0 && fullest.available_bytes === 0;
   const left = growth?.secondsLeft ?? Infinity;
   const verdict = isFull
@@ -142,12 +152,12 @@ export function Capacity({ health }: { health: Health }): ReactNode {
     : left < 5 * 365 * DAY
       ? t("In about {time}", { time: formatDuration(left) })
       : t("{size} available", { size: formatBytes(fullest.available_bytes) });
-  const tone = isFull || share(fullest) >= 0.95 ? "bad" : share(fullest) >= 0.8 || left < 14 * DAY ? "warning" : "good";
+  const tone = isFull || used >= 0.95 ? "bad" : used >= 0.8 || left < 14 * DAY ? "warning" : "good";
   return (
     <Answer question={t("When is it full?")} tone={tone} icon={Database} verdict={verdict}>
-      <Meter label={t("Space used")} share={share(fullest)} />
+      <Meter label={t("Space used")} share={used} />
       <p className="muted">
-        {t("Pool {name} is {percent} % full.", { name: fullest.name, percent: Math.round(share(fullest) * 100) })}{" "}
+        {t("Pool {name} is {percent} % full.", { name: fullest.name, percent: Math.round(used * 100) })}{" "}
         {!growth
           ? t("A forecast needs 10 minutes of history.")
           : growth.bytesPerDay > 0

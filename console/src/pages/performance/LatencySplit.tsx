@@ -48,7 +48,7 @@ function partsOf(parts: NonNullable<Rates["parts"]>, isWrite: boolean): Part[] {
         : t("Most of the time is spent confirming the leader with other replicas. Check the links."),
     },
     {
-      label: t("Device"),
+      label: isWrite ? t("Device") : t("Device or cache"),
       color: "--write",
       us: parts.device_us,
       meaning: t("Most of the time is spent on the device. Compare the devices' latencies on the page Nodes."),

@@ -1,4 +1,4 @@
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 import { useApi } from "../../api/queries";
 import type { BusiestBuckets, BusiestVolumes } from "../../api/types";
 import { href, navigate } from "../../app/route";
@@ -61,7 +61,10 @@ function BusyBuckets({ buckets, silent }: BusiestBuckets): ReactNode {
 export function Performance({ name }: { name?: string }): ReactNode {
   const volumes = useApi<BusiestVolumes>("/v1/activity/busiest-volumes", SAMPLING);
   const buckets = useApi<BusiestBuckets>("/v1/activity/busiest-buckets", SAMPLING);
-  const chosen = name ?? volumes.data?.volumes[0]?.name;
+  // The first that was busiest stays, so that the figures don't jump between two volumes.
+  const [busiest, setBusiest] = useState<string>();
+  if (!busiest && volumes.data?.volumes[0]) setBusiest(volumes.data.volumes[0].name);
+  const chosen = name ?? busiest;
   const chooser = (
     <form
       className="inline-form"
@@ -75,10 +78,7 @@ export function Performance({ name }: { name?: string }): ReactNode {
     </form>
   );
   return (
-    <Page
-      title={t("Performance")}
-      about={t("Why is it slow? This page measures the last two seconds, again and again.")}
-    >
+    <Page title={t("Performance")} about={t("Why is it slow? Each figure here covers the last two seconds.")}>
       <Card title={chosen ? t("Latency of {name}", { name: chosen }) : t("Latency of a volume")} actions={chooser}>
         {chosen ? (
           <LatencySplit name={chosen} />

@@ -22,7 +22,7 @@ function ruleFields(domain: string, pool?: Pool): FieldSpec[] {
       label: t("Failure domain"),
       initial: domain,
       options: DOMAINS.map((one) => [one, domainName(one)]),
-      hint: t("No two copies or fragments of the same data share one."),
+      hint: t("Copies and fragments are spread so that one of these can fail as a whole."),
     },
     { name: "class", label: t("Device class"), initial: pool?.class, optional: true },
     {
@@ -155,15 +155,14 @@ export function Pools(): ReactNode {
               cell: (pool) => (
                 <>
                   <Action label={t("Edit")} of={pool.name} kind="quiet" needs="administer" run={() => editPool(pool)} />
-                  {pool.name !== "default" && (
-                    <Action
-                      label={t("Delete")}
-                      of={pool.name}
-                      kind="quiet danger"
-                      needs="administer"
-                      run={() => removePool(pool)}
-                    />
-                  )}
+                  <Action
+                    label={t("Delete")}
+                    of={pool.name}
+                    kind="quiet danger"
+                    needs="administer"
+                    disabled={pool.name === "default"}
+                    run={() => removePool(pool)}
+                  />
                 </>
               ),
             },
