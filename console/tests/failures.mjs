@@ -35,7 +35,7 @@ story("failures", (it) => {
         () => rig("signal", victim, "kill"),
         () => sees(page, "2 of 3 nodes up"),
       );
-      await sees(card(page, "Is my data safe?"), /At risk|Some is unavailable/);
+      await sees(card(page, "Is my data safe?"), /At risk|navailable/);
       await sees(card(page, "Problems"), /cairn node remove \w+ --dead/);
       if (victim !== 2) await rig("signal", victim, "start");
     }
@@ -76,7 +76,9 @@ story("failures", (it) => {
     page = await adminPage();
     await sees(card(page, "Is my data safe?"), "Protected");
     for (const victim of [1, 2]) await rig("signal", victim, "kill");
-    await sees(card(page, "Is my data safe?"), "Some is unavailable");
+    await sees(card(page, "Is my data safe?"), /^Unavailable/);
+    await sees(card(page, "Is it fast?"), "Stalled");
+    await sees(card(page, "When is it full?"), "Unknown");
     // Each of these leaves a request behind that waits for the quorum. They must not keep the health from its polls.
     for (const section of SECTIONS.toReversed()) {
       await go(page, section);

@@ -10,6 +10,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import payload, release, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
+from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 from cairntest.strict_load import strict_load  # noqa: E402
 
@@ -70,6 +71,10 @@ class FromFormat1(unittest.TestCase):
             self.assertRegex(self.refusal(first, "--force"), f"older release: {third.id[:8]} ")
             self.assertEqual({node["id"]: node["format"] for node in first.answer("node", "list")["nodes"]},
                              {first.id: LATEST, second.id: LATEST, third.id: self.format})
+            api = AdminApi(first)
+            for path in ("history", "activity/busiest-buckets", "support-bundle"):
+                silent, = api.ok("GET", f"/v1/{path}")["silent"]
+                self.assertEqual((silent["node_id"], silent["error"]["code"]), (third.id, "unsupported"))
             restart(third, NEW)
             restart(second, self.old)
             self.assertRegex(self.refusal(third), f"older release: {second.id[:8]} ")

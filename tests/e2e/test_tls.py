@@ -80,6 +80,14 @@ class TlsOnly(TlsTest):
         self.assertEqual(json.loads(self.status(self.client("admin")).body)["cluster_id"],
                          self.node.ready["cluster_id"])
 
+    def test_the_consoles_cookie_stays_on_tls(self):
+        link = json.loads(suite.run([nodes.bin_folder() / "cairn", "--data", self.node.data, "--json", "console"]).stdout)
+        origin, code = link["url"].split("/#login=")
+        self.assertEqual(origin, f"https://{self.node.endpoint('admin')}")
+        connection = self.client("admin").connection()
+        connection.request("POST", "/console/session", json.dumps({"code": code}))
+        self.assertRegex(connection.getresponse().headers["Set-Cookie"], "; Secure$")
+
     def test_bodies_of_any_size_pass_in_both_versions_of_tls(self):
         self.client().create_bucket("sizes")
         for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):

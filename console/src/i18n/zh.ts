@@ -305,6 +305,7 @@ export const zh = {
   Node: "节点",
   Nodes: "节点",
   None: "无",
+  "Not all devices report their space.": "部分设备没有报告其空间。",
   "Not required": "可选",
   "Not responding": "无响应",
   Note: "备注",
@@ -394,6 +395,7 @@ export const zh = {
   Replication: "复制",
   "Requests/s": "请求/秒",
   "Require encryption": "要求加密",
+  "Requests for unavailable data wait or fail.": "对不可用数据的请求会等待或失败。",
   Required: "必须",
   Resize: "调整大小",
   "Resize {name}": "调整 {name} 的大小",
@@ -450,6 +452,7 @@ export const zh = {
   "Some of these volumes are also on open targets, where other hosts can use them: {names}.":
     "其中一些卷也挂接在开放的目标上，其他主机可以通过这些目标使用它们：{names}。",
   "Space used": "已用空间",
+  Stalled: "已停滞",
   State: "状态",
   "Stop draining": "停止排空",
   "Stop draining {name}?": "停止排空 {name}？",
@@ -472,6 +475,7 @@ export const zh = {
   "That includes your own session.": "这包括您当前的会话。",
   "The bucket's policy and the ACLs of its objects stay as they are.": "存储桶的策略和其中对象的 ACL 保持不变。",
   "The clone is a volume of its own at once. No data is copied.": "克隆立即成为独立的卷，不复制数据。",
+  "The cluster can't serve this now.": "集群当前无法处理此请求。",
   "The cluster has no such node.": "集群中没有此节点。",
   "The cluster is not healthy.": "集群不健康。",
   "The cluster listens on loopback, so only nodes on this machine can join.":

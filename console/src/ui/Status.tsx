@@ -1,7 +1,7 @@
 // Small signs of state. None relies on colour alone.
 import { CircleAlert, Info, TriangleAlert } from "lucide-react";
 import type { ReactNode } from "react";
-import { messageOf } from "../api/client";
+import { ApiError, messageOf } from "../api/client";
 import type { Query } from "../api/queries";
 import type { SilentNode } from "../api/types";
 import { t } from "../i18n";
@@ -56,6 +56,9 @@ export function Loaded<T>({ query, children }: { query: Query<T>; children: (dat
     <>
       {query.error && (
         <Notice tone="bad">
+          {query.error instanceof ApiError && query.error.status >= 503 && (
+            <b>{t("The cluster can't serve this now.")} </b>
+          )}
           {messageOf(query.error)} {query.data !== undefined && t("What you see may be out of date.")}{" "}
           <Action label={t("Try again")} kind="quiet" run={query.refetch} />
         </Notice>

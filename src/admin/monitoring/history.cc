@@ -74,6 +74,10 @@ void History::add(int64_t unix_s, Duration covered, const Load& gained) {
 
 std::vector<HistorySlot> History::slots(size_t range, int64_t first) const {
   std::vector<HistorySlot> found;
+  for (const HistorySlot& slot : rings_.at(range)) {
+    const bool is_earlier = slot.covered_ms > 0 && slot.number < first;
+    if (is_earlier && (found.empty() || slot.number > found.front().number)) found = {slot};
+  }
   for (int64_t number = first; number - first < kHistoryRanges.at(range).slots; ++number) {
     const HistorySlot& slot = rings_.at(range)[position(range, number)];
     if (slot.number == number && slot.covered_ms > 0) found.push_back(slot);

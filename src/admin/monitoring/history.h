@@ -80,6 +80,7 @@ class History {
   // `gained` during the time `covered`, whose middle is `unix_s`.
   void add(int64_t unix_s, Duration covered, const Load& gained);
   // The slots of this range that aren't empty, from the number `first` to one turn of the ring later.
+  // In front of them is the latest earlier one, if the ring still has one: it tells the space during a gap.
   std::vector<HistorySlot> slots(size_t range, int64_t first) const;
 
   std::string seal() const;

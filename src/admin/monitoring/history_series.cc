@@ -31,6 +31,7 @@ void add_node_slots(std::vector<ClusterSlot>& sums, const std::vector<HistorySlo
                     std::span<Flow Load::* const> flows) {
   auto next = slots.begin();
   const Load* latest = nullptr;
+  if (next != slots.end() && next->number < first) latest = &(next++)->load;
   for (size_t i = 0; i < sums.size(); ++i) {
     if (next != slots.end() && next->number == first + static_cast<int64_t>(i) && next->covered_ms > 0) {
       latest = &next->load;

@@ -63,6 +63,16 @@ TEST(HistorySeries, AddsRatesWeighsLatenciesAndKeepsTheSpaceOfANodeThatIsDown) {
   EXPECT_EQ(series["used_bytes"].dump(), "[null,27,28,null]");
 }
 
+TEST(HistorySeries, HasTheSpaceOfANodeThatWasDownWhenTheRangeBegan) {
+  History restarted;
+  restarted.add(kMidnight, seconds(2), writes_of(5, 1, 20));
+  restarted.add(kMidnight + 1002, seconds(2), writes_of(0, 0, 21));
+  const int64_t first = (kMidnight + 1000) / 2;
+  const std::array nodes = {restarted.slots(0, first), std::vector<HistorySlot>{{first, 2000, writes_of(0, 0, 7)}}};
+  const std::array flows = {&Load::volumes};
+  EXPECT_EQ(history_series(nodes, first, 2, flows)["used_bytes"].dump(), "[27,28]");
+}
+
 TEST(Redaction, KeepsOnlySchemeAndHost) {
   EXPECT_EQ(redact_urls("at https://h:5000/v3?key=x, and http://h failed"),
             "at https://h:5000/(hidden) and http://h failed");

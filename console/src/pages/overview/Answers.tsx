@@ -43,6 +43,7 @@ export function Safety(props: { health: Health; problems: Problem[]; isStale: bo
   const isUnavailable = health.groups.unavailable > 0 || has(OUTAGES);
   const cases: [applies: boolean, tone: Tone, icon: LucideIcon, verdict: string][] = [
     [isStale, "neutral", ShieldQuestion, t("Unknown")],
+    [health.groups.unavailable === health.groups.total, "bad", ShieldX, t("Unavailable")],
     [isUnavailable, "bad", ShieldX, t("Some is unavailable")],
     [has(LOSSES), "bad", ShieldX, t("Some may be lost")],
     [!health.healthy || problems.some((problem) => problem.tone === "bad"), "warning", ShieldAlert, t("At risk")],
@@ -97,11 +98,19 @@ function latestLoad(history: History): { operations: number; bytes: number; late
 
 const SLOWNESS = ["node_slow", "device_slow"];
 
-export function Speed({ health }: { health: Health }): ReactNode {
+export function Speed({ health, isStale }: { health: Health; isStale: boolean }): ReactNode {
   const { data, error } = useHistory("live", "clients");
-  const isKnown = data && !error && data.used_bytes.slice(-5).some((value) => value !== null);
+  const isKnown = data && !error && !isStale && data.used_bytes.slice(-5).some((value) => value !== null);
   const load = isKnown ? latestLoad(data) : undefined;
   const isSlow = health.problems.some((problem) => SLOWNESS.includes(problem.code));
+  // Requests that hang are not counted, so an outage would look idle.
+  if (health.groups.unavailable > 0 && !isStale) {
+    return (
+      <Answer question={t("Is it fast?")} tone="bad" icon={Activity} verdict={t("Stalled")}>
+        <p>{t("Requests for unavailable data wait or fail.")}</p>
+      </Answer>
+    );
+  }
   const verdict = !load
     ? t("Unknown")
     : load.operations > 0
@@ -134,13 +143,19 @@ export function Speed({ health }: { health: Health }): ReactNode {
 
 const DAY = 86_400;
 
-export function Capacity({ health }: { health: Health }): ReactNode {
+export function Capacity({ health, isStale }: { health: Health; isStale: boolean }): ReactNode {
   const histories = [useHistory("month", "clients"), useHistory("day", "clients"), useHistory("hour", "clients")];
   const growth = forecast(histories.map((history) => history.data));
   const share = (pool: Health["pools"][number]): number =>
     pool.used_bytes / (pool.total_bytes - pool.reserve_bytes) || 0;
   const fullest = health.pools.toSorted((a, b) => share(b) - share(a))[0];
-  if (!fullest) return null;
+  if (!fullest || isStale || health.groups.unavailable > 0) {
+    return (
+      <Answer question={t("When is it full?")} tone="neutral" icon={Database} verdict={t("Unknown")}>
+        <p className="muted">{t("Not all devices report their space.")}</p>
+      </Answer>
+    );
+  }
   // A pool's figures count the metadata stores, and so the small objects, as a reserve.
   const hour = histories.at(-1)?.data;
   const overall = (hour?.used_bytes.at(-1) ?? 0) / (hour?.usable_bytes.at(-1) ?? 0) || 0;

@@ -17,8 +17,8 @@ export function Overview(): ReactNode {
         <>
           <div className="answers">
             <Safety health={health} problems={problems} isStale={error !== null} />
-            <Speed health={health} />
-            <Capacity health={health} />
+            <Speed health={health} isStale={error !== null} />
+            <Capacity health={health} isStale={error !== null} />
           </div>
           <Problems problems={problems} />
           <Rebuild health={health} />

@@ -4,7 +4,7 @@ import { post, remove, url } from "../../api/client";
 import { useHealth } from "../../api/queries";
 import type { Health, Pool } from "../../api/types";
 import { t } from "../../i18n";
-import { formatBytes } from "../../text/format";
+import { formatBytes, NONE } from "../../text/format";
 import { Action } from "../../ui/Action";
 import { ask, warningsOf } from "../../ui/Dialog";
 import type { FieldSpec, Values } from "../../ui/Field";
@@ -144,7 +144,7 @@ export function Pools(): ReactNode {
               title: t("Available"),
               cell: (pool) => (
                 <>
-                  {formatBytes(pool.available_bytes)}
+                  {pool.groups.unavailable > 0 ? NONE : formatBytes(pool.available_bytes)}
                   <Meter label={t("Space used")} share={pool.used_bytes / (pool.total_bytes - pool.reserve_bytes)} />
                 </>
               ),
