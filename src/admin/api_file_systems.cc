@@ -160,10 +160,15 @@ JsonTask revoke_network(const ObjectCall& call) {
 }
 
 JsonTask create_file_snapshot(const ObjectCall& call) {
-  CO_TRY(const json body, parse_body(call.request, {"name"}));
+  CO_TRY(const json body, parse_body(call.request, {"name", "idempotent"}));
   CO_TRY(std::string name, text_member(body, "name", kMaxNameBytes));
-  co_return co_await with_nfs_address(
-      call, co_await catalog_of(call).create_snapshot(call.name, std::move(name), catalog_context(call)));
+  CO_TRY(const bool idempotent, flag_member(body, "idempotent"));
+  auto created = co_await catalog_of(call).create_snapshot(call.name, std::move(name), catalog_context(call));
+  if (idempotent && created.code() == Errc::already_exists) {
+    created = co_await catalog_of(call).find(call.name, catalog_context(call));
+    call.found_existing = true;
+  }
+  co_return co_await with_nfs_address(call, std::move(created));
 }
 
 JsonTask delete_file_snapshot(const ObjectCall& call) {

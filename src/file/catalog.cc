@@ -271,12 +271,13 @@ Task<Result<FileSystem>> Catalog::create_snapshot(std::string name, std::string 
   CO_TRY(check_catalog_name("a snapshot", snapshot, "._-:"));
   CO_TRY(const FileSystem found, co_await find(name, context));
   const Status status = co_await change(found.id, op::CreateSnapshot{snapshot}, context);
-  if (status == Status::exists)
-    co_return Error(Errc::already_exists, fmt::format("snapshot '{}@{}' exists already", name, snapshot));
   if (status == Status::too_many_links)
     co_return Error(Errc::too_large, fmt::format("a file system has at most {} snapshots; remove one", kMaxSnapshots));
-  CO_TRY(as_result(status, name));
+  if (status != Status::exists) CO_TRY(as_result(status, name));
+  // The call that created an existing one may have timed out here, and its repetition relies on a complete snapshot.
   CO_TRY(as_result(co_await change(found.id, op::AwaitSnapshot(), context), name));
+  if (status == Status::exists)
+    co_return Error(Errc::already_exists, fmt::format("snapshot '{}@{}' exists already", name, snapshot));
   co_return co_await find(name, context);
 }
 

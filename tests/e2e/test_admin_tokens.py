@@ -138,7 +138,10 @@ class Tokens(suite.NodeTest):
         self.assertEqual([api.call("POST", "/v1/file-systems", {**wanted, **change}).status for change in changes],
                          [201, 200, 409, 409, 403, 201])
         api.ok("POST", "/v1/file-systems/rwx-b/update", {"labels": {"owner": None, "tier": "1"}})
-        api.ok("POST", "/v1/file-systems/rwx-b/snapshots", {"name": "monday"})
+        snapshots = [api.call("POST", "/v1/file-systems/rwx-b/snapshots", {"name": "monday", "idempotent": idempotent})
+                     for idempotent in (True, True, False)]
+        self.assertEqual([reply.status for reply in snapshots], [201, 200, 409])
+        self.assertEqual(snapshots[0].body["snapshots"], snapshots[1].body["snapshots"])
         first = api.ok("GET", "/v1/file-systems?limit=1")
         second = api.ok("GET", f"/v1/file-systems?limit=1&cursor={first['next_cursor']}")
         self.assertEqual([(one["name"], one["labels"]) for one in first["file_systems"] + second["file_systems"]],
