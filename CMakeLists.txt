@@ -18,7 +18,7 @@ enable_testing()
 # scripts/check-layers checks the #includes.
 foreach(module base version reactor mem kv raft engine srpc srpc/verbs tools/srpc tools/doctor tools/inspect control replica client
         erasure cluster access object block file gateway/http gateway/objects gateway/s3 gateway/swift gateway/nvmf gateway/iscsi
-        gateway/vhost gateway/nfs gateway/fuse gateway/smb tools/bench migration admin sim node cli scenarios)
+        gateway/vhost gateway/nfs gateway/fuse gateway/smb tools/bench migration admin sim node cli csi scenarios)
   if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/src/${module}/CMakeLists.txt")
     add_subdirectory(src/${module})
   endif()

@@ -20,6 +20,9 @@ TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 my
   awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin
   libnfs-utils samba samba-vfs-modules smbclient libfaketime"
 DEB_PACKAGES="debhelper"
+# For cairn-csi, which `make run` does not build.
+TEST_PACKAGES="$TEST_PACKAGES libgrpc++-dev python3-grpcio python3-protobuf"
+DEB_PACKAGES="$DEB_PACKAGES libgrpc++-dev"
 IMAGE_PACKAGES="$DEB_PACKAGES mmdebstrap uidmap"
 FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
   libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs chromium nfs-common rpcbind dbench stress-ng

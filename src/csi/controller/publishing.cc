@@ -1,0 +1,153 @@
+// The controller gives a node access to a volume, and takes it away.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/crc32c.h"
+#include "csi/common/names.h"
+#include "csi/common/text.h"
+#include "csi/controller/controller_service.h"
+#include "csi/controller/parameters.h"
+
+namespace cairn::csi {
+namespace {
+
+std::string network_of(const NodeHandle& node) { return node.address + (node.is_ipv6() ? "/128" : "/32"); }
+
+bool is_host_export(const std::string& network) {
+  return network.ends_with(network.contains(':') ? "/128" : "/32") && !is_loopback_export(network);
+}
+
+}  // namespace
+
+Result<v1::ControllerPublishVolumeResponse> ControllerService::publish_volume(
+    const v1::ControllerPublishVolumeRequest& request) {
+  TRY(require_field(request.volume_id(), "volume_id"));
+  TRY(require_field(request.node_id(), "node_id"));
+  TRY(const Capability capability, Capability::parse(request.volume_capability()));
+  TRY(check_volume_context(request.volume_context()));
+  if (request.readonly())
+    return Error(Errc::invalid_argument, "the controller can't publish read-only: set readonly in NodePublishVolume");
+  TRY(const NodeHandle node, NodeHandle::parse(request.node_id()));
+  TRY(const auto guard, locks_.lock(request.volume_id()));
+  TRY(const Resource volume, find_volume(request.volume_id()));
+  TRY(capability.check_served_by(volume.handle.protocol));
+  TRY(const PublishContext context, volume.handle.protocol == Protocol::nfs ? export_to(node, volume, capability)
+                                                                            : attach_to(node, volume, capability));
+  v1::ControllerPublishVolumeResponse response;
+  context.store(*response.mutable_publish_context());
+  return response;
+}
+
+Result<PublishContext> ControllerService::attach_to(const NodeHandle& node, const Resource& volume,
+                                                    const Capability& capability) {
+  const std::string name = name_of_target(options_.prefix, node.name);
+  // Cairn would refuse it, too, but each repetition would use up a namespace ID.
+  if (!capability.multi_node && !volume.targets.empty() && std::ranges::count(volume.targets, name) == 0) {
+    return Error(Errc::condition_failed,
+                 fmt::format("volume '{}' is attached to target '{}', and its access mode allows one node",
+                             volume.handle.name, volume.targets.front()));
+  }
+  PublishContext context{.may_format = volume.labels.contains(kFormatLabel)};
+  TRY(context.servers, cluster_.nvme_gateways());
+  if (context.servers.empty()) {
+    return Error(Errc::condition_failed,
+                 "no gateway announces an NVMe address: set volumes.public_address on a single node that listens on "
+                 "all addresses");
+  }
+  // A raw device can hold data anywhere, so the node can't tell that it is empty.
+  if (!capability.raw && !context.may_format) {
+    TRY(context.may_format, cluster_.is_unwritten(volume.handle));
+  }
+  std::string secret;
+  if (!options_.nvme_secret_file.empty()) {
+    TRY(secret, read_secret(options_.nvme_secret_file));
+  }
+  TRY(const auto guard, locks_.lock("target " + name));
+  TRY(const NodeTarget target,
+      cluster_.allow_host(name, NvmeIdentity::of(options_.driver_name, node.name).nqn, secret));
+  context.subsystem = target.nqn;
+  TRY(context.namespace_id, choose_namespace_id(target, volume));
+  TRY(cluster_.attach(name, volume.handle, context.namespace_id, !capability.multi_node));
+  return context;
+}
+
+Result<uint32_t> ControllerService::choose_namespace_id(const NodeTarget& target, const Resource& volume) {
+  for (const auto& [id, name] : target.volumes) {
+    if (name == volume.handle.name) return id;
+  }
+  TRY(const uint32_t id, target.next_namespace_id());
+  TRY(cluster_.set_last_namespace_id(target.name, id));
+  return id;
+}
+
+Result<PublishContext> ControllerService::export_to(const NodeHandle& node, const Resource& file_system,
+                                                    const Capability& capability) {
+  const std::string& name = file_system.handle.name;
+  for (const std::string& network : file_system.exports) {
+    if (capability.multi_node || !is_host_export(network) || network == network_of(node)) continue;
+    return Error(
+        Errc::condition_failed,
+        fmt::format("file system '{}' is published to {}, and its access mode allows one node", name, network));
+  }
+  TRY(std::vector<Address> servers, nfs_servers());
+  std::erase_if(servers, [&node](const Address& server) { return server.is_ipv4() == node.is_ipv6(); });
+  if (servers.empty()) {
+    return Error(Errc::condition_failed,
+                 fmt::format("no NFS server has an address of the same IP version as the node's, {}: set the node "
+                             "service's --node-address to another",
+                             node.address));
+  }
+  TRY(cluster_.allow_client(file_system.handle, node.address, capability.read_only));
+  // File systems are spread over the addresses.
+  Address server = servers[crc32c(name.data(), name.size()) % servers.size()];
+  if (!options_.nfs_server && file_system.nfs_port != 0) server.set_port(file_system.nfs_port);
+  return PublishContext{.servers = {server}};
+}
+
+Result<std::vector<Address>> ControllerService::nfs_servers() {
+  if (options_.nfs_server) return std::vector{*options_.nfs_server};
+  TRY(std::vector<Address> floating, cluster_.floating_addresses());
+  if (!floating.empty()) return floating;
+  return Error(Errc::condition_failed,
+               "NFS volumes need a server address: add a floating address with 'cairn address add', or name one with "
+               "the controller's --nfs-server (nfsServer in the chart)");
+}
+
+Result<v1::Empty> ControllerService::unpublish_volume(const v1::ControllerUnpublishVolumeRequest& request) {
+  TRY(require_field(request.volume_id(), "volume_id"));
+  const Result<VolumeHandle> volume = VolumeHandle::parse(request.volume_id());
+  const Result<NodeHandle> node = NodeHandle::parse(request.node_id());
+  // These can never have been published.
+  if (!volume || (!node && !request.node_id().empty())) return v1::Empty();
+  TRY(const auto guard, locks_.lock(request.volume_id()));
+  if (!node) {
+    TRY(unpublish_everywhere(*volume));
+  } else if (volume->protocol == Protocol::nfs) {
+    TRY(cluster_.revoke_network(*volume, network_of(*node)));
+  } else {
+    // Also if it is not attached: an earlier attempt may have timed out with writes in flight.
+    TRY(cluster_.detach(name_of_target(options_.prefix, node->name), *volume));
+  }
+  return v1::Empty();
+}
+
+Result<void> ControllerService::unpublish_everywhere(const VolumeHandle& volume) {
+  const Result<Resource> found = cluster_.find(volume);
+  if (found.code() == Errc::not_found) return {};
+  if (!found) return found.error();
+  for (const std::string& network : found->exports) {
+    if (is_host_export(network)) TRY(cluster_.revoke_network(volume, network));
+  }
+  if (volume.protocol == Protocol::nfs) return {};
+  const std::string prefix = prefix_of_targets(options_.prefix);
+  std::vector<std::string> targets = found->targets;
+  std::erase_if(targets, [&prefix](const std::string& target) { return !target.starts_with(prefix); });
+  // A detach waits for the volume's writes whichever target it names, so one completes an attempt that timed out.
+  if (targets.empty()) targets.push_back(prefix + "none");
+  for (const std::string& target : targets) TRY(cluster_.detach(target, volume));
+  return {};
+}
+
+}  // namespace cairn::csi

@@ -1,0 +1,48 @@
+// A volume or a file system of Cairn, and the labels in which the driver keeps all its state.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/resource_labels.h"
+#include "csi/common/handles.h"
+
+namespace cairn::csi {
+
+// The name in the request that created it.
+inline constexpr const char* kNameLabel = "csi/name";
+// The handle of the volume or snapshot that it was cloned from.
+inline constexpr const char* kSourceLabel = "csi/source";
+// Present on a clone that serves as a snapshot.
+inline constexpr const char* kSnapshotLabel = "csi/snapshot";
+// The size that its creation ends with. A clone starts with that of its source.
+inline constexpr const char* kBytesLabel = "csi/bytes";
+// Present if it and all its sources were created for a file system, and not as a raw device.
+inline constexpr const char* kFormatLabel = "csi/may-format";
+
+struct FileSnapshot {
+  std::string name{};
+  int64_t created_unix_ns = 0;
+};
+
+struct Resource {
+  VolumeHandle handle{};
+  std::string pool{};
+  uint64_t bytes = 0;        // 0: a file system without a quota
+  uint32_t block_bytes = 1;  // 1: a file system
+  int64_t created_unix_ns = 0;
+  ResourceLabels labels{};
+  std::vector<std::string> targets{};
+  std::vector<std::string> exports{};  // networks
+  std::vector<FileSnapshot> snapshots{};
+  uint16_t nfs_port = 0;  // of the node that has described it; 0: unknown
+
+  std::string label(const char* name) const { return labels.contains(name) ? labels.at(name) : ""; }
+  bool is_snapshot() const { return labels.contains(kSnapshotLabel); }
+};
+
+// Cairn exports a new file system to these.
+inline bool is_loopback_export(const std::string& network) { return network == "127.0.0.0/8" || network == "::1/128"; }
+
+}  // namespace cairn::csi

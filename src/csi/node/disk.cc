@@ -1,0 +1,110 @@
+#include "csi/node/disk.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "base/fd.h"
+#include "base/log.h"
+#include "base/units.h"
+#include "csi/common/text.h"
+#include "csi/node/mounts.h"
+#include "csi/node/system.h"
+
+namespace cairn::csi {
+namespace {
+
+Result<void> control_disk(const std::string& device, unsigned long request, void* argument) {
+  const Fd disk(::open(device.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!disk || ::ioctl(disk.get(), request, argument) != 0) return os_error(device);
+  return {};
+}
+
+// The type of a file system or a partition table. Empty: blkid recognizes nothing, or can't read the disk.
+Result<std::string> probe_disk(const std::string& device) {
+  constexpr int kNothingFound = 2;
+  TRY(const ToolResult result, try_tool({"blkid", "--probe", "--output", "export", device}));
+  if (result.exit_code == kNothingFound && result.errors.empty()) return std::string();
+  if (result.exit_code != 0) {
+    return Error(Errc::condition_failed, fmt::format("blkid can't tell what {} holds, and exited with {}: {}", device,
+                                                     result.exit_code, result.errors));
+  }
+  std::string found = "unknown data";
+  for (const std::string_view line : split_text(result.output, '\n')) {
+    if (line.starts_with("TYPE=")) return std::string(line.substr(5));
+    if (line.starts_with("PTTYPE=")) found = "a partition table";
+  }
+  return found;
+}
+
+Result<bool> has_blank_ends(const std::string& device) {
+  const Fd disk(::open(device.c_str(), O_RDONLY | O_CLOEXEC));
+  const off_t size = disk ? ::lseek(disk.get(), 0, SEEK_END) : -1;
+  if (size < 0) return os_error(device);
+  std::string piece(std::min<uint64_t>(size, kMiB), '\0');
+  bool blank = true;
+  for (const off_t offset : {off_t{0}, size - static_cast<off_t>(piece.size())}) {
+    const ssize_t bytes = ::pread(disk.get(), piece.data(), piece.size(), offset);
+    if (bytes <= 0 || static_cast<size_t>(bytes) != piece.size())
+      return os_error("read " + device, bytes < 0 ? errno : EIO);
+    blank = blank && piece.find_first_not_of('\0') == std::string::npos;
+  }
+  return blank;
+}
+
+Result<void> format_disk(const std::string& device, const std::string& type, const std::string& marker) {
+  if (!Fd(::open(marker.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600))) return os_error("create " + marker);
+  LOG(info, "creating {} on {}", type, device);
+  // The volume is empty, so discarding it would only take time.
+  if (type == "xfs") return run_tool({"mkfs.xfs", "-q", "-K", device});
+  return run_tool({"mkfs.ext4", "-q", "-m", "0", "-E", "nodiscard", device});
+}
+
+}  // namespace
+
+Result<uint64_t> disk_bytes(const std::string& device) {
+  uint64_t bytes = 0;
+  TRY(control_disk(device, BLKGETSIZE64, &bytes));
+  return bytes;
+}
+
+Result<bool> is_disk_read_only(const std::string& device) {
+  int flag = 0;
+  TRY(control_disk(device, BLKROGET, &flag));
+  return flag != 0;
+}
+
+Result<void> set_disk_read_only(const std::string& device, bool read_only) {
+  int flag = read_only ? 1 : 0;
+  return control_disk(device, BLKROSET, &flag);
+}
+
+Result<std::string> ensure_file_system(const std::string& device, const FormatOrder& order) {
+  // Before blkid, which takes a read error for an empty disk.
+  TRY(const bool blank, has_blank_ends(device));
+  TRY(std::string type, probe_disk(device));
+  if (type.empty()) {
+    if (!order.may_format || !(blank || ::access(order.marker.c_str(), F_OK) == 0)) {
+      return Error(Errc::condition_failed,
+                   "the volume has no file system, and is not formatted because it may hold data or is read-only: use "
+                   "it with volumeMode Block, or create the file system yourself");
+    }
+    type = order.type.empty() ? "ext4" : order.type;
+    TRY(format_disk(device, type, order.marker));
+  }
+  TRY(remove_mount_point(order.marker));
+  if (order.type.empty() ? type == "ext4" || type == "xfs" : type == order.type) return type;
+  return Error(Errc::condition_failed, fmt::format("the volume holds {}, not {}, and is left as it is", type,
+                                                   order.type.empty() ? "ext4 or xfs" : order.type));
+}
+
+Result<void> grow_file_system(const std::string& device, const std::string& type, const std::string& path) {
+  if (type == "xfs") return run_tool({"xfs_growfs", "-d", path});
+  return run_tool({"resize2fs", device});
+}
+
+}  // namespace cairn::csi

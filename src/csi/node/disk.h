@@ -1,0 +1,29 @@
+// A block device, and the file system on it.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "base/status.h"
+
+namespace cairn::csi {
+
+Result<uint64_t> disk_bytes(const std::string& device);
+// A read-only mount of a device file does not prevent writes, so this is set on the device itself.
+Result<bool> is_disk_read_only(const std::string& device);
+Result<void> set_disk_read_only(const std::string& device, bool read_only);
+
+struct FormatOrder {
+  std::string type{};  // empty: ext4, or what the disk has
+  bool may_format = false;
+  // A file that exists while the disk is being formatted, so that a repetition may overwrite what mkfs has left.
+  std::string marker{};
+};
+
+// Returns the type of the disk's file system. It creates one only if it may, blkid recognizes nothing, and both ends of
+// the disk read as zeroes. Errors: condition_failed, if the disk has or may have something else.
+Result<std::string> ensure_file_system(const std::string& device, const FormatOrder& order);
+// To the size of the disk. It must be mounted writable at `path`.
+Result<void> grow_file_system(const std::string& device, const std::string& type, const std::string& path);
+
+}  // namespace cairn::csi

@@ -1,0 +1,17 @@
+// The settings of the node service. cairn-csi(8) describes them.
+#pragma once
+
+#include <string>
+
+#include "csi/common/handles.h"
+#include "csi/node/nvme_host.h"
+
+namespace cairn::csi {
+
+struct NodeOptions {
+  std::string driver_name{};
+  NodeHandle node{};
+  NvmeHost& nvme;  // outlives the service
+};
+
+}  // namespace cairn::csi

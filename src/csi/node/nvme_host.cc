@@ -1,0 +1,230 @@
+#include "csi/node/nvme_host.h"
+
+#include <fmt/core.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <thread>
+
+#include "base/log.h"
+#include "csi/common/text.h"
+#include "csi/node/disk.h"
+
+namespace cairn::csi {
+namespace {
+
+// Longer than the keep-alive timeout, so a path that is still live afterwards has a gateway that responds.
+constexpr Duration kScanTime = seconds(10);
+// A new session has all numbers again. Another reset so soon would only disturb the other volumes.
+constexpr Duration kResetInterval = seconds(600);
+// The kernel no longer reconnects a dropped path. In a rolling restart, it must be back before the last other one goes.
+constexpr Duration kHurriedInterval = seconds(5);
+constexpr Duration kHurryTime = seconds(3600);
+// Discovery lists no more.
+constexpr size_t kEnoughPaths = 16;
+
+// The gateway announces changes, so `rescan` is only for an event that was missed.
+template <typename Done, typename Rescan>
+void poll_kernel(const Clock& clock, Done done, Rescan rescan) {
+  constexpr int kPollsPerRescan = 20;
+  const Time deadline = clock.now() + kScanTime;
+  for (int polls = 1; !done() && clock.now() < deadline; ++polls) {
+    if (polls % kPollsPerRescan == 0) rescan();
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+}
+
+void rescan_path(const NvmeController& path) { (void)write_text(path.attribute("rescan_controller"), "1"); }
+
+bool is_device_of(const std::string& device, const Id128& volume) {
+  struct stat status{};
+  if (::stat(device.c_str(), &status) != 0 || !S_ISBLK(status.st_mode)) return false;
+  const std::optional<NvmeDisk> disk = NvmeDisk::with_number(status.st_rdev);
+  return disk && disk->uuid == uuid_text(volume);
+}
+
+}  // namespace
+
+NvmeHost::Paths NvmeHost::paths_to(const std::string& subsystem) const {
+  Paths paths = list_nvme_controllers(options_.identity.nqn);
+  std::erase_if(paths, [&subsystem](const NvmeController& path) { return path.subsystem != subsystem; });
+  return paths;
+}
+
+Result<NvmeLogin> NvmeHost::login() const {
+  NvmeLogin login{.identity = options_.identity};
+  if (!options_.secret_file.empty()) {
+    TRY(login.secret, read_secret(options_.secret_file));
+  }
+  return login;
+}
+
+Result<std::string> NvmeHost::open_volume(const PublishContext& context, const Id128& volume) {
+  TRY(check_nvme_kernel());
+  TRY(connect(context.subsystem, context.servers));
+  Sighting seen = await_volume(context, volume);
+  if (!seen.lacking.empty()) {
+    renew_sessions(seen.lacking);
+    seen = await_volume(context, volume);
+  }
+  if (!seen.device.empty()) return seen.device;
+  return Error(Errc::unavailable,
+               fmt::format("the volume does not appear as namespace {} of {}: 'cairn target show' tells "
+                           "whether it is attached, and whether this node is connected",
+                           context.namespace_id, context.subsystem));
+}
+
+Result<void> NvmeHost::connect(const std::string& subsystem, const std::vector<Address>& gateways) {
+  const std::scoped_lock held(changing_);
+  TRY(const NvmeLogin own, login());
+  const Paths paths = paths_to(subsystem);
+  // The controller has just given the target the present secret.
+  for (const NvmeController& path : paths) {
+    const std::string attribute = path.attribute("dhchap_secret");
+    if (own.secret.empty() || read_text(attribute).value_or("") == own.secret) continue;
+    if (const Result<void> changed = write_text(attribute, own.secret); !changed)
+      LOG(warn, "can't change the NVMe secret, so reboot this node: {}", changed.error().message());
+  }
+  const auto is_path = [&paths](const Address& one) {
+    return std::ranges::count(paths, one, &NvmeController::gateway) > 0;
+  };
+  const auto live = static_cast<size_t>(std::ranges::count(paths, true, &NvmeController::live));
+  if (live > 0 && (live >= kEnoughPaths || std::ranges::all_of(gateways, is_path))) return {};
+  Result<void> connected = discover_and_connect(subsystem, gateways);
+  if (connected || std::ranges::none_of(paths_to(subsystem), &NvmeController::live)) return connected;
+  LOG(warn, "a path is missing for now: {}", connected.error().message());
+  return {};
+}
+
+Result<void> NvmeHost::discover_and_connect(const std::string& subsystem, const std::vector<Address>& gateways) {
+  TRY(const NvmeLogin own, login());
+  // A driver that was killed has left these.
+  for (const NvmeController& left : paths_to(kNvmeDiscoverySubsystem))
+    (void)write_text(left.attribute("delete_controller"), "1");
+  const Paths paths = paths_to(subsystem);
+  std::vector<Address> asked;
+  for (const NvmeController& path : paths) {
+    if (path.live) asked.push_back(path.gateway);
+  }
+  asked.insert(asked.end(), gateways.begin(), gateways.end());
+
+  Result<std::vector<Address>> found = Error(Errc::unavailable, "no path is live");
+  for (size_t i = 0; i < asked.size() && !found; ++i) found = discover_nvme_gateways(own, asked[i], subsystem);
+  if (!found) return found.error();
+  if (found->empty()) {
+    return Error(Errc::condition_failed,
+                 fmt::format("Cairn does not offer {} to this node: give the driver an NVMe secret, or add the node's "
+                             "network to volumes.open_networks on all of Cairn's nodes",
+                             subsystem));
+  }
+  Result<void> outcome;
+  for (const Address& gateway : *found) {
+    if (std::ranges::count(paths, gateway, &NvmeController::gateway) > 0) continue;
+    if (Result<void> connected = connect_nvme_path(own, gateway, subsystem); !connected) {
+      outcome = std::move(connected);
+    } else {
+      LOG(info, "connected to {} at {}", subsystem, gateway.to_string());
+    }
+  }
+  return outcome;
+}
+
+NvmeHost::Sighting NvmeHost::await_volume(const PublishContext& context, const Id128& volume) const {
+  Sighting seen;
+  const auto is_complete = [&] {
+    seen = {};
+    for (const NvmeController& path : paths_to(context.subsystem)) {
+      if (!path.live) continue;
+      // Under another ID, it is the disk of an earlier attachment, which is about to be removed.
+      const std::optional<NvmeNamespace> found = path.namespace_of(volume);
+      if (!found || found->id != context.namespace_id) {
+        seen.lacking.push_back(path);
+      } else if (is_device_of(found->device, volume)) {
+        seen.device = found->device;
+      }
+    }
+    return !seen.device.empty() && seen.lacking.empty();
+  };
+  poll_kernel(clock_, is_complete, [&seen] { std::ranges::for_each(seen.lacking, rescan_path); });
+  return seen;
+}
+
+// A session never sees a second volume under one number (decision 0062). A reset begins a new one, and unlike a
+// disconnect it keeps the other volumes' disks even if this is their only path.
+void NvmeHost::renew_sessions(const Paths& paths) {
+  const std::scoped_lock held(changing_);
+  for (const NvmeController& path : paths) {
+    const auto last = last_reset_.find(path.name);
+    if (last != last_reset_.end() && clock_.now() < last->second + kResetInterval) continue;
+    last_reset_[path.name] = clock_.now();
+    LOG(info, "resetting the path through {}, which does not show a volume", path.gateway.to_string());
+    // It returns when the path is live again. If it is not, the others must stay.
+    if (const Result<void> reset = write_text(path.attribute("reset_controller"), "1"); !reset) {
+      LOG(warn, "{}", reset.error().message());
+      return;
+    }
+  }
+}
+
+Result<uint64_t> NvmeHost::await_size(const std::string& device, const Id128& volume, uint64_t bytes) {
+  const auto rescan = [&] {
+    for (const NvmeController& path : list_nvme_controllers(options_.identity.nqn)) {
+      if (path.namespace_of(volume)) rescan_path(path);
+    }
+  };
+  poll_kernel(clock_, [&] { return disk_bytes(device).value_or(bytes) >= bytes; }, rescan);
+  TRY(const uint64_t present, disk_bytes(device));
+  if (present >= bytes) return present;
+  return Error(Errc::unavailable,
+               fmt::format("{} has {} bytes, not {}: the controller must expand it first", device, present, bytes));
+}
+
+bool NvmeHost::has_live_path(const Id128& volume) const {
+  return std::ranges::any_of(list_nvme_controllers(options_.identity.nqn),
+                             [&volume](const NvmeController& path) { return path.live && path.namespace_of(volume); });
+}
+
+// A path that is down does not learn of a detach. Its disk stays, with its I/O waiting, and the kernel refuses the
+// volume's next attachment as a duplicate.
+void NvmeHost::drop_outdated_paths(const std::string& subsystem) {
+  const Paths paths = paths_to(subsystem);
+  const auto live = std::ranges::find_if(paths, &NvmeController::live);
+  if (live == paths.end()) return;
+  for (const NvmeController& path : paths) {
+    if (path.live) continue;
+    std::vector<NvmeNamespace> only_there = path.namespaces();
+    for (const NvmeNamespace& shared : live->namespaces()) std::erase(only_there, shared);
+    if (only_there.empty()) continue;
+    // A new path may just not have scanned them yet, and their disks would be lost with this one.
+    const Result<std::vector<uint32_t>> active = active_nvme_namespaces(live->name);
+    const auto is_active = [&active](const NvmeNamespace& one) { return std::ranges::count(*active, one.id) > 0; };
+    if (!active || std::ranges::any_of(only_there, is_active)) continue;
+    LOG(info, "dropping the path through {}, which is down and holds a detached volume", path.gateway.to_string());
+    if (write_text(path.attribute("delete_controller"), "1")) dropped_[path.gateway.to_string()] = clock_.now();
+  }
+}
+
+void NvmeHost::maintain_paths() {
+  const std::scoped_lock held(changing_);
+  std::set<std::string> subsystems;
+  for (const NvmeController& path : list_nvme_controllers(options_.identity.nqn)) {
+    if (path.live && path.subsystem != kNvmeDiscoverySubsystem) subsystems.insert(path.subsystem);
+    if (path.live) dropped_.erase(path.gateway.to_string());
+  }
+  for (const std::string& subsystem : subsystems) drop_outdated_paths(subsystem);
+
+  const Time now = clock_.now();
+  std::erase_if(dropped_, [now](const auto& entry) { return entry.second + kHurryTime < now; });
+  const Duration interval =
+      dropped_.empty() ? options_.discovery_interval : std::min(options_.discovery_interval, kHurriedInterval);
+  if (last_discovery_ && now < *last_discovery_ + interval) return;
+  last_discovery_ = now;
+  for (const std::string& subsystem : subsystems) {
+    if (const Result<void> connected = discover_and_connect(subsystem, {}); !connected)
+      LOG(warn, "can't add paths to {}: {}", subsystem, connected.error().message());
+  }
+}
+
+}  // namespace cairn::csi
