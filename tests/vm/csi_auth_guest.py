@@ -1,0 +1,41 @@
+#!/usr/bin/env python3
+"""What test_csi.py runs inside a guest whose kernel has NVMe authentication, on a network that Cairn does not trust."""
+
+import kubelet
+from cairntest.csi import MIB, RWX, fails, mounted
+from initiator import run, sh
+from kubelet import FOLDER, Attachment, live_paths, paths
+
+SECRET = FOLDER / "secret"
+OPTION = f"--nvme-secret-file={SECRET}"
+
+
+def new_secret():
+    SECRET.write_text(sh("nvme gen-dhchap-key --hmac=0"))
+
+
+def a_node_without_a_secret_is_told_the_cure():
+    with kubelet.controller() as controller, kubelet.node_service("open") as node:
+        attachment = Attachment(controller, node, controller.create("refused", 32 * MIB))
+        attachment.attach()
+        fails("FAILED_PRECONDITION.*volumes.open_networks", attachment.stage)
+
+
+def a_node_authenticates_and_follows_a_new_secret():
+    new_secret()
+    with kubelet.controller(OPTION) as controller, kubelet.node_service("secret", OPTION) as node:
+        with Attachment(controller, node, controller.create("first", 32 * MIB)) as first:
+            assert live_paths(first.context) == 3
+            new_secret()
+            with Attachment(controller, node, controller.create("second", 32 * MIB)):
+                for path in paths(first.context):
+                    (path / "reset_controller").write_text("1")
+                assert live_paths(first.context) == 3
+                sh(f"echo written | dd of={first.path}/file conv=fsync")
+        with Attachment(controller, node, controller.create("files", MIB, mounted(RWX)), mounted(RWX)) as files:
+            sh(f"echo written | dd of={files.path}/file conv=fsync")
+        assert "DHHC-1" not in controller.log() + node.log() + str(first.context)
+
+
+kubelet.prepare_guest()
+run((a_node_without_a_secret_is_told_the_cure, a_node_authenticates_and_follows_a_new_secret), [])

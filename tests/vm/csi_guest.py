@@ -1,0 +1,206 @@
+#!/usr/bin/env python3
+"""What test_csi.py runs inside a guest, which is two nodes of Kubernetes at once: csi_guest.py [CHECK...]"""
+
+import errno
+import json
+import os
+import sys
+
+import kubelet
+from cairntest.csi import MIB, ROX, RWOP, RWX, fails, mounted, raw
+from initiator import Diary, ask_host, cairn, run, sh, size_of, until
+from kubelet import FOLDER, Attachment, live_paths
+
+DATA = os.urandom(MIB)
+BROKEN_MKFS = FOLDER / "bin/mkfs.ext4"
+
+
+def write(path, data=DATA, offset=0):
+    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_SYNC)
+    try:
+        assert os.pwrite(descriptor, data, offset) == len(data)
+    finally:
+        os.close(descriptor)
+
+
+def read(path, offset=0):
+    with open(path, "rb") as file:
+        file.seek(offset)
+        return file.read(len(DATA))
+
+
+def write_error(path, data=DATA):
+    try:
+        write(path, data)
+    except OSError as error:
+        return error.errno
+    raise AssertionError(f"{path} can be written")
+
+
+def total_bytes(attachment):
+    return attachment.stats().usage[0].total
+
+
+def is_fenced(attachment):
+    condition = attachment.stats().volume_condition
+    return condition.abnormal and "detached" in condition.message
+
+
+def a_volume_moves_while_a_storage_node_dies():
+    volume = CONTROLLER.create("database", 64 * MIB)
+    with Attachment(CONTROLLER, A, volume) as old:
+        assert live_paths(old.context) == 3
+        write(old.path / "data")
+        diary = Diary(old.path / "diary")
+        diary.start()
+        until(lambda: diary.durable > 3, "the first lines")
+        A.crash_and_restart()
+        old.stage()
+        old.publish()
+
+        # It is the volume manager, and the controller's first endpoint.
+        ask_host("kill 0")
+        until(lambda: live_paths(old.context) == 2, "the loss of a path")
+        assert total_bytes(old) < 64 * MIB
+        old.expand(128 * MIB)
+        assert total_bytes(old) > 100 * MIB and not old.stats().volume_condition.abnormal
+        lines = diary.durable
+        until(lambda: diary.durable > lines + 3, "lines after the failure")
+        diary.end()
+        assert diary.begun == diary.durable
+
+        # The old node is taken for dead, and keeps its mount.
+        fails("FAILED_PRECONDITION", CONTROLLER.publish, volume, B.id)
+        old.detach()
+        assert write_error(old.path / "data", bytes(MIB)) in (errno.EIO, errno.EROFS)
+        until(lambda: is_fenced(old), "the old node reports the fence")
+        fails("FAILED_PRECONDITION", old.publish, "another")
+        with Attachment(CONTROLLER, B, volume) as new:
+            assert read(new.path / "data") == DATA and total_bytes(new) > 100 * MIB
+            assert (new.path / "diary").read_text().split() == [str(n + 1) for n in range(diary.durable)]
+            write(new.path / "more")
+            assert live_paths(new.context) == 2
+            ask_host("start 0")
+            until(lambda: live_paths(new.context) == live_paths(old.context) == 3, "the third path of both nodes")
+
+        # The fenced mounts give way when the volume returns.
+        old.attach()
+        old.stage()
+        assert read(old.publish() / "more") == DATA
+    CONTROLLER.delete(volume)
+
+
+def a_snapshot_is_restored_beside_its_source():
+    xfs = mounted(fs_type="xfs", flags=["noatime"])
+    volume = CONTROLLER.create("source", 320 * MIB, xfs, blockSize="4096")
+    with Attachment(CONTROLLER, A, volume, xfs) as source:
+        write(source.path / "data")
+        snapshot = CONTROLLER.snapshot("monday", volume).snapshot_id
+        write(source.path / "later")
+        with Attachment(CONTROLLER, A, CONTROLLER.create("restored", 640 * MIB, snapshot=snapshot)) as restored:
+            assert os.listdir(restored.path) == ["data"] and read(restored.path / "data") == DATA
+            assert total_bytes(restored) > 500 * MIB
+        assert os.statvfs(source.path).f_flag & os.ST_NOATIME
+        assert write_error(source.publish("reader", readonly=True) / "data") == errno.EROFS
+        fails("ALREADY_EXISTS", source.publish, "reader")
+        source.unpublish("reader")
+        fails("ALREADY_EXISTS", source.stage, mounted(fs_type="ext4"))
+        fails("ALREADY_EXISTS", source.stage, raw())
+    source.attach()
+    fails("FAILED_PRECONDITION.*holds xfs", source.stage, mounted(fs_type="ext4"))
+    source.unstage()
+
+
+def a_raw_volume_is_expanded_and_protected():
+    volume = CONTROLLER.create("raw", 16 * MIB, raw(RWOP))
+    with Attachment(CONTROLLER, A, volume, raw(RWOP)) as disk:
+        write(disk.path, offset=8 * MIB)
+        disk.expand(32 * MIB)
+        assert total_bytes(disk) == size_of(disk.path) == 32 * MIB
+        fails("FAILED_PRECONDITION.*one pod", disk.publish, "second")
+        disk.capability = raw()
+        fails("FAILED_PRECONDITION.*read-only for one pod", disk.publish, "second", readonly=True)
+        disk.unpublish()
+        disk.publish(readonly=True)
+        assert write_error(disk.path) in (errno.EPERM, errno.EACCES, errno.EROFS)
+        assert read(disk.path, 8 * MIB) == DATA
+        disk.detach()
+        until(lambda: is_fenced(disk), "the node reports the fence")
+    # Both its ends are blank.
+    as_files = Attachment(CONTROLLER, A, volume)
+    as_files.attach()
+    fails("FAILED_PRECONDITION.*may hold data", as_files.stage)
+    as_files.unstage()
+
+
+def only_its_own_unfinished_format_is_overwritten():
+    volume = CONTROLLER.create("unknown", 32 * MIB)
+    with Attachment(CONTROLLER, A, volume, raw()) as disk:
+        write(disk.path, b"no known signature")
+    disk.capability = mounted()
+    disk.attach()
+    fails("FAILED_PRECONDITION.*may hold data", disk.stage)
+    disk.unstage()
+
+    interrupted = Attachment(CONTROLLER, B, CONTROLLER.create("interrupted", 32 * MIB))
+    interrupted.attach()
+    BROKEN_MKFS.write_text('#!/bin/sh\nfor device; do :; done\necho half >"$device"\necho killed >&2\nexit 1\n')
+    BROKEN_MKFS.chmod(0o755)
+    fails("INTERNAL: mkfs.ext4 exited with 1: killed", interrupted.stage)
+    BROKEN_MKFS.unlink()
+    with interrupted:
+        write(interrupted.path / "data")
+
+
+def a_volume_gets_a_number_that_the_session_has_seen():
+    """As it does after 1,024 volumes."""
+    first, second, busy = (CONTROLLER.create(name, 32 * MIB) for name in ("first", "second", "busy"))
+    with Attachment(CONTROLLER, A, busy) as other:
+        with Attachment(CONTROLLER, A, first, raw()) as disk:
+            write(disk.path)
+            number = json.loads(cairn("--json volume show k8s-first"))["targets"][0]["number"]
+        cairn(f"target attach k8s-node-a k8s-second --number {number} --exclusive")
+        diary = Diary(other.path / "diary")
+        diary.start()
+        with Attachment(CONTROLLER, A, second, raw()) as disk:
+            assert read(disk.path) == bytes(MIB) and live_paths(disk.context) == 3
+        diary.end()
+        assert diary.begun == diary.durable and A.log().count("resetting the path") == 3, A.log()
+
+
+def a_file_system_is_shared_and_fenced():
+    shared = mounted(RWX)
+    volume = CONTROLLER.create("shared", 2 * MIB, shared)
+    with Attachment(CONTROLLER, A, volume, shared) as first:
+        write(first.path / "data")
+        os.chown(first.path / "data", 1000, 2000)
+        assert write_error(first.path / "large", DATA * 3) == errno.EDQUOT and total_bytes(first) == 2 * MIB
+        first.expand(16 * MIB)
+        write(first.path / "large", DATA * 3)
+        assert total_bytes(first) == 16 * MIB
+        CONTROLLER.snapshot("tuesday", volume)
+        assert read(first.path / ".snapshots/csi-tuesday/data") == DATA
+        with Attachment(CONTROLLER, B, volume, shared) as second:
+            assert read(second.path / "data") == DATA and (second.path / "data").stat().st_gid == 2000
+            assert write_error(second.publish("reader", readonly=True) / "data") == errno.EROFS
+            second.unpublish("reader")
+        # Both nodes have one address, so that has fenced the first, too.
+        assert write_error(first.path / "data", bytes(MIB)) in (errno.EACCES, errno.ESTALE)
+        assert first.stats().volume_condition.abnormal
+    with Attachment(CONTROLLER, A, volume, mounted(ROX)) as reader:
+        assert read(reader.path / "data") == DATA and write_error(reader.path / "new") == errno.EROFS
+
+
+def nothing_is_left_mounted():
+    assert "kubelet" not in sh("cat /proc/mounts")
+
+
+kubelet.prepare_guest()
+BROKEN_MKFS.parent.mkdir()
+with (kubelet.controller() as CONTROLLER, kubelet.node_service("a") as A,
+      kubelet.node_service("b", "--discovery-interval=5s",
+                           env={**os.environ, "PATH": f"{BROKEN_MKFS.parent}:{os.environ['PATH']}"}) as B):
+    run((a_volume_moves_while_a_storage_node_dies, a_snapshot_is_restored_beside_its_source,
+         a_raw_volume_is_expanded_and_protected, only_its_own_unfinished_format_is_overwritten,
+         a_volume_gets_a_number_that_the_session_has_seen, a_file_system_is_shared_and_fenced,
+         nothing_is_left_mounted), sys.argv[1:])

@@ -1,0 +1,66 @@
+#!/usr/bin/env python3
+"""The CSI driver with Linux's NVMe and NFS clients, on a cluster of three nodes. The guest plays the kubelet."""
+
+import os
+import pathlib
+import sys
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent / "lib"))
+from cairntest import guest, network, suite  # noqa: E402
+from cairntest import node as nodes  # noqa: E402
+
+SECONDS = 800
+CARD = ["-netdev", "tap,id=lan,ifname=guest,script=no,downscript=no", "-device", "virtio-net-pci,netdev=lan,romfile="]
+
+
+class CsiTest(suite.unittest.TestCase):
+    def kill(self, number):
+        self.cluster.wait_healthy()
+        self.cluster.nodes[int(number)].kill()
+
+    def start(self, number):
+        self.cluster.nodes[int(number)].start()
+
+    def run_guest(self, command, kernel=guest.KERNEL, **settings):
+        for program in ("mkfs.ext4", "mkfs.xfs"):
+            suite.need(program)
+        settings = {"listen.nfs": "0.0.0.0", "nfs.rpcbind_socket": "/nonexistent", "reactors": 1, **settings}
+        self.cluster = self.enterContext(network.NetworkCluster(3, settings=settings))
+        first = self.cluster.nodes[0]
+        first.answer("address", "add", f"{network.SUBNET}.101")
+        # The driver loads the modules that it needs.
+        machine = guest.Guest(qemu=CARD, kernel=kernel)
+        self.addCleanup(machine.close)
+        endpoints = [f"http://{node.endpoint('admin')}" for node in self.cluster.nodes]
+        machine.start(["env", f"CAIRN_ENDPOINT={endpoints[-1]}", f"CAIRN_ENDPOINTS={','.join(endpoints)}",
+                       f"CAIRN_BIN={nodes.bin_folder()}", f"CAIRN_TOKEN={first.ready['admin_token']}",
+                       "PYTHONFAULTHANDLER=1", f"PYTHONPATH={HERE.parent / 'lib'}",
+                       "timeout", "--signal=ABRT", SECONDS, "/usr/bin/python3", *command])
+        said = []
+        for line in machine.output:
+            said.append(line.decode(errors="replace"))
+            print(said[-1], end="", flush=True)
+            if said[-1].startswith("@host "):
+                _, request, number = said[-1].split()
+                {"kill": self.kill, "start": self.start}[request](number)
+        self.assertEqual(machine.wait(60)[0], 0, "".join(said))
+        self.assertEqual(said[-1], "all is well\n")
+        self.assertTrue(all(node.alive() for node in self.cluster.nodes))
+
+    def test_on_a_trusted_network(self):
+        self.run_guest([HERE / "csi_guest.py", *os.environ.get("CAIRN_CHECKS", "").split()])
+
+    def test_with_an_nvme_secret(self):
+        self.run_guest([HERE / "csi_auth_guest.py"], guest.NEWER_KERNEL, **{"volumes.open_networks": ""})
+
+
+def main():
+    network.enter_own_network()
+    for command in ("tuntap add guest mode tap", "link set guest master switch up"):
+        suite.run(["ip", *command.split()])
+    suite.main()
+
+
+if __name__ == "__main__":
+    main()
