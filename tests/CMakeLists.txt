@@ -65,7 +65,7 @@ if(TARGET cairnd)
   # The Debian package in bare systems under systemd, its alert rules and dashboard, the container image, and Debian 13.
   # A sanitizer's programs aren't packaged.
   if(NOT CAIRN_SANITIZE)
-    foreach(suite install monitoring image debian_13)
+    foreach(suite install monitoring image chart debian_13)
       add_test(NAME package_${suite} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/test_${suite}.py)
       set_tests_properties(package_${suite} PROPERTIES LABELS package TIMEOUT 1800 ENVIRONMENT "${environment}")
     endforeach()
