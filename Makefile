@@ -138,7 +138,7 @@ install-srpc: setup-build configure
 
 ## make deb                 install what is missing, build, and make a Debian package in build/
 deb: setup-deb $(TUNE) configure
-	@cmake --build $(BUILD) --target cairnd cairn cairn-inspect cairn-bench srpc-ping srpc-perf srpc-doctor
+	@cmake --build $(BUILD) --target cairnd cairn cairn-csi cairn-inspect cairn-bench srpc-ping srpc-perf srpc-doctor
 	@packaging/build-deb --bin $(BUILD) --cairnd $(PROGRAMS)/cairnd --out build
 
 ## make image               the same, and from that package a container image: the OCI archive build/cairn-image.tar

@@ -113,6 +113,15 @@ class Image(unittest.TestCase):
         self.assertEqual(done.returncode, 1, done.stdout)
         self.assertIn("a seccomp profile that permits io_uring", done.stdout)
 
+    def test_the_csi_driver_has_its_tools(self):
+        def run(program, *arguments, **options):
+            return self.podman("run", "--rm", "--network=none", f"--entrypoint={program}", IMAGE, *arguments, **options)
+
+        self.assertRegex(run("cairn-csi", "--version").stdout, r"^cairn-csi \d")
+        for tool in ("mount", "blkid", "modprobe", "mkfs.ext4", "mkfs.xfs", "xfs_growfs"):
+            run(tool, "-V")
+        self.assertIn("Usage: resize2fs", run("resize2fs", check=False).stdout)
+
     def test_both_formats_of_the_archive_name_the_version(self):
         version = suite.run([nodes.bin_folder() / "cairnd", "--version"]).stdout.split()[1]
         for form in ("oci-archive", "docker-archive"):

@@ -19,7 +19,7 @@ from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 
 OLD, NEW = "1.0", "1.1"
-PROGRAMS = ("cairnd", "cairn", "cairn-inspect", "cairn-bench", "srpc-doctor", "srpc-perf", "srpc-ping")
+PROGRAMS = ("cairnd", "cairn", "cairn-inspect", "cairn-bench", "cairn-csi", "srpc-doctor", "srpc-perf", "srpc-ping")
 OBJECTS = {f"k{size}": payload.make(size, size) for size in (100, 5 << 20)}
 CONFIG = "/etc/cairn/cairn.toml"
 SMALL = "--set reactors=1 --set mode=economy --set memory.arena=96MiB"
