@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+"""The CSI controller on a cluster whose nodes fail, and behind TLS."""
+
+import pathlib
+import struct
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import csi, nvme, suite  # noqa: E402
+from cairntest import node as nodes  # noqa: E402
+from cairntest.cluster import Cluster  # noqa: E402
+from cairntest.csi import MIB  # noqa: E402
+
+OLD, LATE, NEW = (letter * 4096 for letter in (b"o", b"l", b"n"))
+
+
+class CsiTest(suite.unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def test_a_write_in_a_frozen_gateway_does_not_land_after_the_fence(self):
+        cluster = self.enterContext(Cluster(3))
+        first, _, frozen = cluster.nodes
+        controller = self.enterContext(csi.Controller(self.folder, [node.endpoint("admin") for node in cluster.nodes],
+                                                      csi.write_token(self.folder, first)))
+        volume = controller.create("moved", MIB)
+        context = controller.publish(volume, "a@192.0.2.1")
+        old = self.enterContext(csi.nvme_host(first, volume, context, frozen.endpoint("nvmf")))
+        old.write(0, OLD)
+        # The gateway has accepted the command, and finds its data when it wakes.
+        send_data = old.begin_write(0, LATE)
+        frozen.pause()
+        send_data()
+        controller.unpublish(volume, "a@192.0.2.1")
+        context = controller.publish(volume, "b@192.0.2.2")
+        new = self.enterContext(csi.nvme_host(first, volume, context, first.endpoint("nvmf")))
+        self.assertEqual(new.read(0, 4096), OLD)
+        new.write(0, NEW)
+        frozen.resume()
+        self.assertRaises((nvme.NvmeError, OSError, struct.error), old.answer)
+        cluster.wait_healthy()
+        self.assertEqual(new.read(0, 4096), NEW)
+
+    def test_snapshots_that_come_and_go_leave_room_for_more(self):
+        """Each is a layer, and a volume has at most 1,000."""
+        node = self.enterContext(nodes.Node())
+        controller = self.enterContext(csi.Controller(self.folder, [node.endpoint("admin")],
+                                                      csi.write_token(self.folder, node)))
+        volume = controller.create("hourly", MIB)
+        host = self.enterContext(csi.nvme_host(node, volume, controller.publish(volume, "a@192.0.2.1")))
+        previous = None
+        for number in range(1100):
+            host.write(0, b"%4096d" % number)
+            snapshot = controller.snapshot(f"s{number}", volume).snapshot_id
+            if previous:
+                controller.call("DeleteSnapshot", snapshot_id=previous)
+            previous = snapshot
+        host.write(0, NEW)
+        restored = controller.create("restored", MIB, snapshot=previous)
+        with csi.nvme_host(node, restored, controller.publish(restored, "a@192.0.2.1")) as reader:
+            self.assertEqual(int(reader.read(0, 4096)), 1099)
+
+    def test_the_certificate_is_verified(self):
+        suite.run([suite.need("openssl"), "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                   "-nodes", "-subj", "/CN=cairn", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "key.pem",
+                   "-out", "certificate.pem"], cwd=self.folder)
+        certificate, token = self.folder / "certificate.pem", self.folder / "token"
+        settings = {"tls.certificate": certificate, "tls.key": self.folder / "key.pem"}
+        node = self.enterContext(nodes.Node(settings=settings))
+        token.write_text(node.ready["admin_token"])
+        endpoint = node.endpoint("admin")
+        for scheme, problem in (("http", "requires TLS"), ("https", "can't verify the certificate")):
+            with csi.Controller(self.folder, [f"{scheme}://{endpoint}"], token) as controller:
+                csi.fails(problem, controller.create, "secure", MIB)
+        with csi.Controller(self.folder, [endpoint], token, f"--ca-file={certificate}") as controller:
+            self.assertTrue(controller.create("secure", MIB).startswith("nvme/k8s-secure/"))
+
+
+if __name__ == "__main__":
+    suite.main()
