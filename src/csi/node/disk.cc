@@ -88,7 +88,8 @@ Result<std::string> ensure_file_system(const std::string& device, const FormatOr
   TRY(const bool blank, has_blank_ends(device));
   TRY(std::string type, probe_disk(device));
   if (type.empty()) {
-    if (!order.may_format || !(blank || ::access(order.marker.c_str(), F_OK) == 0)) {
+    const bool is_empty = blank || ::access(order.marker.c_str(), F_OK) == 0;
+    if (!order.may_format || !is_empty) {
       return Error(Errc::condition_failed,
                    "the volume has no file system, and is not formatted because it may hold data or is read-only: use "
                    "it with volumeMode Block, or create the file system yourself");
