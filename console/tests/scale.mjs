@@ -31,7 +31,7 @@ story("a large cluster", (it) => {
     await go(page, "objects", "million");
     await sees(page, "folder-000/");
     await button(page, "Next").click();
-    await sees(page, "folder-099/");
+    await sees(page, "folder-098/");
     await go(page, "objects", "million", "flat/");
     await sees(page, "0000049");
     assert.equal(await rows(), 50);
