@@ -3,11 +3,12 @@
 
 import kubelet
 from cairntest.csi import MIB, RWX, fails, mounted
-from initiator import run, sh
+from initiator import run, sh, until
 from kubelet import FOLDER, Attachment, live_paths, paths
 
 SECRET = FOLDER / "secret"
 OPTION = f"--nvme-secret-file={SECRET}"
+SOON = "--discovery-interval=15s"
 
 
 def new_secret():
@@ -23,14 +24,15 @@ def a_node_without_a_secret_is_told_the_cure():
 
 def a_node_authenticates_and_follows_a_new_secret():
     new_secret()
-    with kubelet.controller(OPTION) as controller, kubelet.node_service("secret", OPTION) as node:
+    with kubelet.controller(OPTION) as controller, kubelet.node_service("secret", OPTION, SOON) as node:
         with Attachment(controller, node, controller.create("first", 32 * MIB)) as first:
-            assert live_paths(first.context) == 3
+            # On a busy host, the emulated kernel's first authentication can time out.
+            until(lambda: live_paths(first.context) == 3, "all paths")
             new_secret()
             with Attachment(controller, node, controller.create("second", 32 * MIB)):
                 for path in paths(first.context):
                     (path / "reset_controller").write_text("1")
-                assert live_paths(first.context) == 3
+                until(lambda: live_paths(first.context) == 3, "all paths, with the new secret")
                 sh(f"echo written | dd of={first.path}/file conv=fsync")
         with Attachment(controller, node, controller.create("files", MIB, mounted(RWX)), mounted(RWX)) as files:
             sh(f"echo written | dd of={files.path}/file conv=fsync")

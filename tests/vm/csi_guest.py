@@ -49,7 +49,7 @@ def is_fenced(attachment):
 def a_volume_moves_while_a_storage_node_dies():
     volume = CONTROLLER.create("database", 64 * MIB)
     with Attachment(CONTROLLER, A, volume) as old:
-        assert live_paths(old.context) == 3
+        until(lambda: live_paths(old.context) == 3, "all paths")
         write(old.path / "data")
         diary = Diary(old.path / "diary")
         diary.start()

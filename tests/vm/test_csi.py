@@ -44,7 +44,7 @@ class CsiTest(suite.unittest.TestCase):
             if said[-1].startswith("@host "):
                 _, request, number = said[-1].split()
                 {"kill": self.kill, "start": self.start}[request](number)
-        self.assertEqual(machine.wait(60)[0], 0, "".join(said))
+        self.assertEqual(machine.wait(60)[0], 0, "\n".join(node.log_tail() for node in self.cluster.nodes))
         self.assertEqual(said[-1], "all is well\n")
         self.assertTrue(all(node.alive() for node in self.cluster.nodes))
 
