@@ -186,6 +186,10 @@ class CsiTest(suite.unittest.TestCase):
     def test_a_file_system_is_exported_only_to_its_nodes(self):
         volume = self.csi.create("files", MIB, mounted(RWX))
         self.assertEqual((volume, self.stored(volume)["exports"]), ("nfs/k8s-files", []))
+        self.api.ok("POST", "/v1/file-systems/k8s-files/allow", {"network": "127.0.0.0/24"})
+        with self.refused("FAILED_PRECONDITION.*cairn fs revoke k8s-files 127.0.0.0/24"):
+            self.csi.publish(volume, A, mounted(RWX))
+        self.api.ok("POST", "/v1/file-systems/k8s-files/revoke", {"network": "127.0.0.0/24"})
         self.assertEqual(self.csi.publish(volume, A, mounted(RWX)), {"servers": self.node.endpoint("nfs")})
         with self.refused("FAILED_PRECONDITION.*allows one node"):
             self.csi.publish(volume, B)

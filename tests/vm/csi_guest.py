@@ -147,9 +147,29 @@ def only_its_own_unfinished_format_is_overwritten():
     BROKEN_MKFS.write_text('#!/bin/sh\nfor device; do :; done\necho half >"$device"\necho killed >&2\nexit 1\n')
     BROKEN_MKFS.chmod(0o755)
     fails("INTERNAL: mkfs.ext4 exited with 1: killed", interrupted.stage)
+    moved = Attachment(CONTROLLER, B, CONTROLLER.create("moved", 32 * MIB))
+    moved.attach()
+    fails("INTERNAL: mkfs.ext4 exited with 1: killed", moved.stage)
     BROKEN_MKFS.unlink()
     with interrupted:
         write(interrupted.path / "data")
+    # A kubelet does not unstage after such an error, and another node may have used the volume meanwhile.
+    moved.detach()
+    moved.attach()
+    fails("FAILED_PRECONDITION.*may hold data", moved.stage)
+    moved.unstage()
+
+    xfs = mounted(fs_type="xfs")
+    unfinished = Attachment(CONTROLLER, B, CONTROLLER.create("unfinished", 320 * MIB, xfs), xfs)
+    unfinished.attach()
+    broken = BROKEN_MKFS.with_name("mkfs.xfs")
+    # It leaves sb_inprogress set, as mkfs.xfs does when it is killed.
+    broken.write_text('#!/bin/sh\nrm "$0"\nmkfs.xfs "$@"\nfor device; do :; done\n'
+                      'printf "\\001" | dd of="$device" bs=1 seek=126 conv=notrunc,fsync\nexit 1\n')
+    broken.chmod(0o755)
+    fails("INTERNAL: mkfs.xfs exited with 1", unfinished.stage)
+    with unfinished:
+        write(unfinished.path / "data")
 
 
 def a_volume_gets_a_number_that_the_session_has_seen():

@@ -9,6 +9,7 @@
 #include "csi/common/text.h"
 #include "csi/controller/controller_service.h"
 #include "csi/controller/parameters.h"
+#include "reactor/network.h"
 
 namespace cairn::csi {
 namespace {
@@ -90,6 +91,14 @@ Result<PublishContext> ControllerService::export_to(const NodeHandle& node, cons
     return Error(
         Errc::condition_failed,
         fmt::format("file system '{}' is published to {}, and its access mode allows one node", name, network));
+  }
+  TRY(const Address address, Address::parse(node.address, 0));
+  for (const std::string& network : file_system.exports) {
+    if (network == network_of(node) || !Network::parse(network).value_or(Network()).contains(address)) continue;
+    return Error(Errc::condition_failed,
+                 fmt::format("file system '{0}' is exported to {1}, so unpublishing could not keep the node out: run "
+                             "'cairn fs revoke {0} {1}'",
+                             name, network));
   }
   TRY(std::vector<Address> servers, nfs_servers());
   std::erase_if(servers, [&node](const Address& server) { return server.is_ipv4() == node.is_ipv6(); });

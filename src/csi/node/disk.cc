@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <fstream>
 
 #include "base/fd.h"
 #include "base/log.h"
@@ -56,11 +57,25 @@ Result<bool> has_blank_ends(const std::string& device) {
   return blank;
 }
 
-Result<void> format_disk(const std::string& device, const std::string& type, const std::string& marker) {
-  if (!Fd(::open(marker.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600))) return os_error("create " + marker);
+// mkfs.xfs writes the superblock early, with sb_inprogress set. blkid recognizes that, and the kernel never mounts it.
+bool is_unfinished_xfs(const std::string& device) {
+  constexpr off_t kInProgressOffset = 126;
+  const Fd disk(::open(device.c_str(), O_RDONLY | O_CLOEXEC));
+  uint8_t in_progress = 0;
+  return disk && ::pread(disk.get(), &in_progress, 1, kInProgressOffset) == 1 && in_progress == 1;
+}
+
+bool was_interrupted(const FormatOrder& order) {
+  std::string attachment;
+  std::ifstream marker(order.marker);
+  return std::getline(marker, attachment) && attachment == order.attachment;
+}
+
+Result<void> format_disk(const std::string& device, const std::string& type, const FormatOrder& order) {
+  if (!(std::ofstream(order.marker) << order.attachment << std::flush)) return os_error("create " + order.marker);
   LOG(info, "creating {} on {}", type, device);
-  // The volume is empty, so discarding it would only take time.
-  if (type == "xfs") return run_tool({"mkfs.xfs", "-q", "-K", device});
+  // The volume is empty, so discarding it would only take time. Large extent counts would need Linux 5.19.
+  if (type == "xfs") return run_tool({"mkfs.xfs", "-q", "-f", "-K", "-i", "nrext64=0", device});
   return run_tool({"mkfs.ext4", "-q", "-m", "0", "-E", "nodiscard", device});
 }
 
@@ -87,15 +102,15 @@ Result<std::string> ensure_file_system(const std::string& device, const FormatOr
   // Before blkid, which takes a read error for an empty disk.
   TRY(const bool blank, has_blank_ends(device));
   TRY(std::string type, probe_disk(device));
-  if (type.empty()) {
-    const bool is_empty = blank || ::access(order.marker.c_str(), F_OK) == 0;
+  if (type.empty() || (type == "xfs" && was_interrupted(order) && is_unfinished_xfs(device))) {
+    const bool is_empty = blank || was_interrupted(order);
     if (!order.may_format || !is_empty) {
       return Error(Errc::condition_failed,
                    "the volume has no file system, and is not formatted because it may hold data or is read-only: use "
                    "it with volumeMode Block, or create the file system yourself");
     }
     type = order.type.empty() ? "ext4" : order.type;
-    TRY(format_disk(device, type, order.marker));
+    TRY(format_disk(device, type, order));
   }
   TRY(remove_mount_point(order.marker));
   if (order.type.empty() ? type == "ext4" || type == "xfs" : type == order.type) return type;

@@ -18,6 +18,8 @@ struct FormatOrder {
   bool may_format = false;
   // A file that exists while the disk is being formatted, so that a repetition may overwrite what mkfs has left.
   std::string marker{};
+  // The marker's content. One of an earlier attachment counts for nothing: another node may have used the disk since.
+  std::string attachment{};
 };
 
 // Returns the type of the disk's file system. It creates one only if it may, blkid recognizes nothing, and both ends of

@@ -61,7 +61,8 @@ Result<void> NodeService::stage(const VolumeHandle& volume, const std::string& s
   if (capability.raw) return bind_mount(device, raw_staging_path(staging), true, false);
   TRY(const std::string type, ensure_file_system(device, {.type = capability.fs_type,
                                                           .may_format = context.may_format && !capability.read_only,
-                                                          .marker = format_marker(staging, volume)}));
+                                                          .marker = format_marker(staging, volume),
+                                                          .attachment = std::to_string(context.namespace_id)}));
   TRY(mount_disk(device, type, staging, capability));
   // A clone may be larger than its source, and the volume may have grown while it was not staged.
   return capability.read_only ? Result<void>() : grow_file_system(device, type, staging);
