@@ -61,7 +61,7 @@ story("the first steps", (it) => {
     await button(page, "Dark").click();
     await button(page, "中文").click();
     await page.reload();
-    await button(page, "调整大小").waitFor();
+    await button(page, "扩容").waitFor();
     assert.deepEqual(
       await page.evaluate(() => [document.documentElement.lang, document.documentElement.dataset.theme]),
       ["zh-CN", "dark"],

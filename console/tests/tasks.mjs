@@ -76,8 +76,9 @@ story("an administrator's tasks", (it) => {
     await go(page, "volumes");
     await perform(page, "Create volume", { Name: "db", Size: "100MiB", "Block size": "4096" });
     await sees(card(page, "Connect"), "nvme connect-all -t tcp -a 127.0.0.1");
-    await perform(page, "Resize", { Size: "10 GiB" });
-    await sees((await submit(page, "Resize", { Size: "1GiB" })).getByRole("alert"), /shrink/i);
+    await perform(page, "Grow", { Size: "20 GiB" });
+    await perform(page, "Shrink", { Size: "10GiB", ...confirm("db") }, "All data beyond the new size is destroyed");
+    await sees((await submit(page, "Grow", { Size: "1GiB" })).getByRole("alert"), /shrink/i);
     await page.keyboard.press("Escape");
     await perform(page, "Set limits", { IOPS: "50,000" });
     await perform(page, "Rename", { Name: "postgres" });
@@ -265,6 +266,27 @@ story("an administrator's tasks", (it) => {
     await page.getByLabel("Devices").check();
     assert.ok((await (await past).json()).write.bytes_per_second.at(-1) > 0);
     await sees(page.locator("figure").first(), /Write [1-9]/);
+    await page.reload();
+  });
+
+  it("forecasts from recent growth, and not from one jump", async () => {
+    const GIB = 2 ** 30;
+    const forecastOf = async (usedDaysAgo) => {
+      await page.route(/history\?range=(month|day)/, async (route) => {
+        const json = await (await route.fetch()).json();
+        const slots = json.used_bytes.length;
+        json.used_bytes = json.used_bytes.map(
+          (_, at) => usedDaysAgo(((slots - 1 - at) * json.step_seconds) / 86_400) * GIB,
+        );
+        json.usable_bytes.fill(100 * GIB);
+        await route.fulfill({ json });
+      });
+      await page.reload();
+      return card(page, "When is it full?");
+    };
+    await sees(await forecastOf((days) => Math.max(80 - 20 * days, 20)), "In about 24 hours");
+    await sees(await forecastOf((days) => (days < 0.4 ? 80 : 20)), "no steady growth");
+    await page.unrouteAll({ behavior: "wait" });
     await page.reload();
   });
 

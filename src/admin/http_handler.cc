@@ -34,7 +34,7 @@ Task<void> send_response(http::ResponseWriter* writer, Response response) {
   writer->set_header("Content-Type", response.content_type);
   writer->set_header("Cache-Control", "no-store");
   if (!response.allow.empty()) writer->set_header("Allow", response.allow);
-  if (response.status == 401) writer->set_header("WWW-Authenticate", "Bearer");
+  if (response.status == 401) writer->set_header("WWW-Authenticate", R"(Bearer realm="cairn")");
   // An error here means that the client is gone, which ends the connection anyway.
   (void)co_await writer->send(std::move(response.body));
 }

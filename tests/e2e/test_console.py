@@ -29,7 +29,7 @@ class Visitor:
         self.node, self.source, self.headers = node, source, {}
 
     def send(self, method, path, body=None, **headers):
-        connection = http.client.HTTPConnection(self.node.endpoint("admin"), timeout=60, source_address=(self.source, 0))
+        connection = http.client.HTTPConnection(self.node.endpoint("admin"), None, 60, (self.source, 0))
         with contextlib.closing(connection):
             named = {name.replace("_", "-"): value for name, value in {**self.headers, **headers}.items() if value}
             connection.request(method, path, json.dumps(body) if isinstance(body, dict) else body, named)
@@ -44,7 +44,8 @@ class Visitor:
         response = self.send("POST", "/console/session", credentials)
         assert response.status == 200, response.body
         self.set_cookie = response.headers["Set-Cookie"]
-        self.headers = {"Cookie": self.set_cookie.split(";")[0], "X_Cairn_Csrf": json.loads(response.body)["csrf_token"]}
+        self.headers = {"Cookie": self.set_cookie.split(";")[0],
+                        "X_Cairn_Csrf": json.loads(response.body)["csrf_token"]}
         return self
 
 
@@ -77,7 +78,8 @@ class Sessions(suite.NodeTest):
 
     def test_the_page_loads_nothing_from_elsewhere(self):
         page = Visitor(self.node).send("GET", "/")
-        self.assertRegex(page.headers["Content-Security-Policy"], "^default-src 'none'; script-src 'self';.*frame-ancestors 'none'")
+        self.assertRegex(page.headers["Content-Security-Policy"],
+                         "^default-src 'none'; script-src 'self';.*frame-ancestors 'none'")
         paths = re.findall(r'(?:src|href)="\.(/[^"]+)"', page.body.decode())
         self.assertEqual(len(paths), 3)
         for path in paths:
@@ -150,9 +152,11 @@ class Sessions(suite.NodeTest):
     def test_a_support_bundle_has_no_secrets(self):
         user = self.api.ok("POST", "/v1/users", {"name": "secretive"})
         self.api.ok("POST", "/v1/users/secretive/password", {"password": "smb-password"})
-        self.api.ok("POST", "/v1/webhooks", {"name": "w", "url": "http://127.0.0.1:9/hook-secret", "token": "hook-token"})
+        self.api.ok("POST", "/v1/webhooks",
+                    {"name": "w", "url": "http://127.0.0.1:9/hook-secret", "token": "hook-token"})
         self.api.ok("POST", "/v1/targets", {"name": "guarded"})
-        self.api.ok("POST", "/v1/targets/guarded/admit", {"host": "iqn.2026-12.io.cairn:h", "secret": "chap-secret-1234"})
+        self.api.ok("POST", "/v1/targets/guarded/admit",
+                    {"host": "iqn.2026-12.io.cairn:h", "secret": "chap-secret-1234"})
         token = self.api.new_token("bundled", "viewer")
         self.s3.send("GET", "/v1/AUTH_admin", {"Host": self.node.endpoint(), "X-Auth-Token": "for-keystone"})
         file = self.tmp / "bundle.json"
@@ -162,7 +166,7 @@ class Sessions(suite.NodeTest):
         node, = json.loads(file.read_text())["nodes"]
         self.assertEqual(node["settings"]["swift.keystone_url"], "http://(hidden)")
         self.assertTrue(any("Keystone at" in line for line in node["log"]) and node["status"]["devices"])
-        self.assertTrue(any(line.startswith("node_uptime") or "http_requests_total" in line for line in node["metrics"]))
+        self.assertTrue(any(line.startswith("http_requests_total") for line in node["metrics"]))
         for secret in (self.api.token, self.node.secret_key, user["secret_key"], token, "smb-password", "hook-secret",
                        "hook-token", "chap-secret", "hunter2", (self.node.data / "cluster_key").read_text().split()[-1],
                        *self.admin.headers.values()):
@@ -194,7 +198,8 @@ class Load(vhost.VhostMixin, suite.NodeTest):
 
         self.assertFalse(has("volumes", "read") or has("volumes", "write") or has("files", "write"))
         # No node sees the requests of a hypervisor, so the volume manager has to collect them.
-        with repeatedly(lambda: guest.read(0, 4096), lambda: files.write(file, 0, BLOCK), lambda: self.s3.get(self.bucket, "k")):
+        with repeatedly(lambda: guest.read(0, 4096), lambda: files.write(file, 0, BLOCK),
+                        lambda: self.s3.get(self.bucket, "k")):
             bucket, = api.ok("GET", "/v1/activity/busiest-buckets")["buckets"]
             cluster.eventually(lambda: has("volumes", "read"), "the guest's reads are in the history")
         self.assertEqual((bucket["name"], bucket["received_bytes_per_second"]), (self.bucket, 0))

@@ -81,8 +81,8 @@ class TlsOnly(TlsTest):
                          self.node.ready["cluster_id"])
 
     def test_the_consoles_cookie_stays_on_tls(self):
-        link = json.loads(suite.run([nodes.bin_folder() / "cairn", "--data", self.node.data, "--json", "console"]).stdout)
-        origin, code = link["url"].split("/#login=")
+        link = suite.run([nodes.bin_folder() / "cairn", "--data", self.node.data, "--json", "console"]).stdout
+        origin, code = json.loads(link)["url"].split("/#login=")
         self.assertEqual(origin, f"https://{self.node.endpoint('admin')}")
         connection = self.client("admin").connection()
         connection.request("POST", "/console/session", json.dumps({"code": code}))

@@ -3,6 +3,7 @@ import { Component, type ReactNode, useEffect, useRef, useState } from "react";
 import { messageOf } from "../api/client";
 import { t } from "../i18n";
 import { roleName } from "../pages/access/Tokens";
+import { cancelUploads } from "../pages/objects/upload";
 import { Uploads } from "../pages/objects/Uploads";
 import { Action } from "../ui/Action";
 import { Dialogs } from "../ui/Dialog";
@@ -99,7 +100,7 @@ export function Shell({ session }: { session: Session }): ReactNode {
               <b>{session.name || t("Admin token")}</b>
               <small className="muted">{roleName(session.role)}</small>
             </div>
-            <Action label={t("Log out")} icon={LogOut} kind="quiet" run={logOut} />
+            <Action label={t("Log out")} icon={LogOut} kind="quiet" run={() => cancelUploads().then(logOut)} />
           </div>
         </footer>
       </aside>

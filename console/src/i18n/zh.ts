@@ -33,6 +33,8 @@ export const zh = {
   "Administrator: everything": "管理员：全部权限",
   Advice: "建议",
   "All clients": "所有客户端",
+  "All data beyond the new size is destroyed. Shrink its file system first.":
+    "超出新大小的所有数据都将被销毁。请先缩小其中的文件系统。",
   "All data has one copy. To survive a failed disk, add devices or nodes on the page Nodes.":
     "所有数据只有一份。要承受磁盘故障，请在“节点”页面添加设备或节点。",
   "All data on this volume of {size} is destroyed. This can't be undone.":
@@ -45,7 +47,6 @@ export const zh = {
   Allow: "允许",
   "Allow host": "允许主机",
   "Allow network": "允许网络",
-  "Allow shrinking": "允许缩小",
   "Allow user": "允许用户",
   "Allowed hosts": "允许的主机",
   "Allowed networks": "允许的网络",
@@ -74,6 +75,7 @@ export const zh = {
   "Cairn erases its label and stops using it. The device must be drained first.":
     "Cairn 将擦除其标签并停止使用它。必须先排空此设备。",
   "Cairn formats it. A disk that is not blank is refused.": "Cairn 会将其格式化。非空白的磁盘会被拒绝。",
+  "Bytes per second in a burst": "突发每秒字节数",
   Cancel: "取消",
   "Cancel all": "全部取消",
   "Change owner": "更改所有者",
@@ -205,6 +207,8 @@ export const zh = {
   "FUSE, on a node": "FUSE（在节点上运行）",
   "Give a host and perhaps a port, such as https://s3.example.com.":
     "请输入主机名，可带端口，例如 https://s3.example.com。",
+  Grow: "扩容",
+  "Grow {name}": "扩容 {name}",
   Host: "主机",
   "Host secret (shown only once)": "主机密钥（仅显示一次）",
   "Hosts and targets": "主机与目标",
@@ -214,6 +218,7 @@ export const zh = {
     "如果它是最新版本，上一个版本将重新成为当前对象。",
   "In about {time}": "约 {time}后",
   "Incomplete uploads": "未完成的上传",
+  "IOPS in a burst": "突发 IOPS",
   "Is it fast?": "速度快吗？",
   "Is my data safe?": "数据安全吗？",
   "iSCSI; use the device that “multipath -ll” shows": "iSCSI；请使用“multipath -ll”显示的设备",
@@ -230,6 +235,7 @@ export const zh = {
     "其主机将立即失去磁盘，主机的密钥将被删除。卷会保留。",
   "Its policy and settings are deleted, and anybody can take its name. This is refused unless it is empty.":
     "其策略和设置将被删除，任何人都可以再使用这个名称。只有空存储桶才能删除。",
+  "Its size returns to {size}.": "其大小将恢复为 {size}。",
   "Its SMB clients are disconnected. The file system and its files are kept.":
     "其 SMB 客户端将断开连接。文件系统及其中的文件会保留。",
   "Its snapshot is destroyed, too.|Its {count} snapshots are destroyed, too.": "它的 {count} 个快照也将被销毁。",
@@ -397,8 +403,6 @@ export const zh = {
   "Require encryption": "要求加密",
   "Requests for unavailable data wait or fail.": "对不可用数据的请求会等待或失败。",
   Required: "必须",
-  Resize: "调整大小",
-  "Resize {name}": "调整 {name} 的大小",
   Restore: "恢复",
   Revoke: "撤销",
   "Revoke {name}?": "撤销 {name}？",
@@ -437,8 +441,9 @@ export const zh = {
   "Shared files, over NFS, SMB and FUSE.": "通过 NFS、SMB 和 FUSE 共享的文件。",
   "Shared memory": "共享内存",
   "Show versions": "显示版本",
-  "Shrinking destroys all data beyond the new size.": "缩小会销毁超出新大小的所有数据。",
   "silent for {time}": "已失联 {time}",
+  Shrink: "缩小",
+  "Shrink {name}?": "缩小 {name}？",
   Size: "大小",
   "Skip to content": "跳到正文",
   Slow: "缓慢",
@@ -481,6 +486,7 @@ export const zh = {
   "The cluster listens on loopback, so only nodes on this machine can join.":
     "集群只监听回环地址，因此只有本机上的节点可以加入。",
   "The cluster's state is unknown since {time}.": "自 {time} 起，集群状态未知。",
+  "The devices are {percent} % full.": "设备已用 {percent}%。",
   "The host loses the volumes of this target at once, and its secret is deleted.":
     "该主机将立即失去此目标的卷，其密钥将被删除。",
   "The hosts of this target lose the disk at once. Its data is kept.": "此目标的主机将立即失去该磁盘。数据会保留。",
@@ -554,7 +560,7 @@ export const zh = {
   Uptime: "运行时间",
   Usable: "可用总量",
   "Use for buckets that S3 clients create": "用于 S3 客户端创建的存储桶",
-  "Use has not grown in the last {time}.": "最近 {time}内用量没有增长。",
+  "Use shows no steady growth over the last {time}.": "最近 {time}内用量没有持续增长。",
   Used: "已用",
   User: "用户",
   Users: "用户",

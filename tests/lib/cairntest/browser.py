@@ -45,9 +45,9 @@ class Rig:
 
     def load_volume(self, volume: str, op: str, depth: int) -> None:
         target = self.cli(0, "volume", "show", volume)["targets"][0]
-        self._start([nodes.bin_folder() / "cairn-bench", "nvme", self.members[0].endpoint("nvmf"), "--nqn", target["nqn"],
-                     "--namespace", target["namespace"], "--op", op, "--depth", depth, "--span", "32MiB", "--overwrite",
-                     "--sleep", "--seconds", 900])
+        self._start([nodes.bin_folder() / "cairn-bench", "nvme", self.members[0].endpoint("nvmf"),
+                     "--nqn", target["nqn"], "--namespace", target["namespace"], "--op", op, "--depth", depth,
+                     "--span", "32MiB", "--overwrite", "--sleep", "--seconds", 900])
 
     def load_bucket(self, bucket: str) -> None:
         node = self.members[0]

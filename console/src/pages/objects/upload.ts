@@ -25,6 +25,7 @@ const PART_ATTEMPTS = 4;
 
 export const uploads = createStore<Upload[]>([]);
 let lastId = 0;
+const sending = new Set<Promise<unknown>>();
 
 export const isRunning = (upload: Upload): boolean => upload.state === "waiting" || upload.state === "sending";
 
@@ -96,12 +97,15 @@ async function work(): Promise<void> {
   const next = uploads.get().find((upload) => upload.state === "waiting");
   if (!next || uploads.get().filter((upload) => upload.state === "sending").length >= AT_ONCE) return;
   update(next.id, { state: "sending", sentBytes: 0 });
+  const sent = send(next);
+  sending.add(sent);
   try {
-    update(next.id, { state: await send(next) });
+    update(next.id, { state: await sent });
   } catch (error) {
     const isTaken = error instanceof ApiError && error.status === 412;
     update(next.id, { state: isTaken ? "exists" : "failed", error: messageOf(error) });
   }
+  sending.delete(sent);
   void queryClient.invalidateQueries({ queryKey: ["objects", next.bucket] });
   void work();
 }
@@ -134,6 +138,12 @@ export function dismiss(dismissed: Upload[]): void {
   const ids = new Set(dismissed.map((one) => one.id));
   uploads.set(uploads.get().filter((one) => !ids.has(one.id)));
   for (const one of dismissed) one.abort.abort();
+}
+
+/** Before a logout: removing the parts of a cancelled upload needs the session. */
+export async function cancelUploads(): Promise<void> {
+  dismiss(uploads.get());
+  await Promise.race([Promise.allSettled(sending), new Promise((resolve) => setTimeout(resolve, 10_000))]);
 }
 
 addEventListener("beforeunload", (event) => {

@@ -144,8 +144,10 @@ export function Speed({ health, isStale }: { health: Health; isStale: boolean })
 const DAY = 86_400;
 
 export function Capacity({ health, isStale }: { health: Health; isStale: boolean }): ReactNode {
-  const histories = [useHistory("month", "clients"), useHistory("day", "clients"), useHistory("hour", "clients")];
-  const growth = forecast(histories.map((history) => history.data));
+  const month = useHistory("month", "clients").data;
+  const day = useHistory("day", "clients").data;
+  const hour = useHistory("hour", "clients").data;
+  const growth = forecast(month, day, hour);
   const share = (pool: Health["pools"][number]): number =>
     pool.used_bytes / (pool.total_bytes - pool.reserve_bytes) || 0;
   const fullest = health.pools.toSorted((a, b) => share(b) - share(a))[0];
@@ -157,9 +159,9 @@ export function Capacity({ health, isStale }: { health: Health; isStale: boolean
     );
   }
   // A pool's figures count the metadata stores, and so the small objects, as a reserve.
-  const hour = histories.at(-1)?.data;
   const overall = (hour?.used_bytes.at(-1) ?? 0) / (hour?.usable_bytes.at(-1) ?? 0) || 0;
   const used = Math.max(share(fullest), overall);
+  const percent = Math.round(used * 100);
   const isFull = fullest.total_bytes > 0 && fullest.available_bytes === 0;
   const left = growth?.secondsLeft ?? Infinity;
   const verdict = isFull
@@ -172,7 +174,9 @@ export function Capacity({ health, isStale }: { health: Health; isStale: boolean
     <Answer question={t("When is it full?")} tone={tone} icon={Database} verdict={verdict}>
       <Meter label={t("Space used")} share={used} />
       <p className="muted">
-        {t("Pool {name} is {percent} % full.", { name: fullest.name, percent: Math.round(used * 100) })}{" "}
+        {overall > share(fullest)
+          ? t("The devices are {percent} % full.", { percent })
+          : t("Pool {name} is {percent} % full.", { name: fullest.name, percent })}{" "}
         {!growth
           ? t("A forecast needs 10 minutes of history.")
           : growth.bytesPerDay > 0
@@ -180,7 +184,7 @@ export function Capacity({ health, isStale }: { health: Health; isStale: boolean
                 size: formatBytes(growth.bytesPerDay),
                 time: formatDuration(growth.basisSeconds),
               })
-            : t("Use has not grown in the last {time}.", { time: formatDuration(growth.basisSeconds) })}
+            : t("Use shows no steady growth over the last {time}.", { time: formatDuration(growth.basisSeconds) })}
       </p>
     </Answer>
   );

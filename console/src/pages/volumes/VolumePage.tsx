@@ -110,10 +110,11 @@ export function VolumePage({ name }: { name: string }): ReactNode {
   const volume = query.data;
   const buttons = volume && (
     <>
-      <Action label={t("Resize")} needs="provision" run={() => actions.resizeVolume(volume)} />
+      <Action label={t("Grow")} needs="provision" run={() => actions.growVolume(volume)} />
       <Action label={t("Rename")} needs="provision" run={() => actions.renameVolume(volume)} />
       <Action label={t("Set limits")} needs="provision" run={() => actions.limitVolume(volume)} />
       <Action label={t("Clone")} needs="provision" run={() => actions.clone(name, { clone_of: `id:${volume.id}` })} />
+      <Action label={t("Shrink")} kind="danger" needs="provision" run={() => actions.shrinkVolume(volume)} />
       <Action label={t("Delete")} kind="danger" needs="provision" run={() => actions.deleteVolume(volume)} />
     </>
   );

@@ -85,24 +85,29 @@ export function clone(of: string, origin: { source: string } | { clone_of: strin
   });
 }
 
-export function resizeVolume(volume: Volume): void {
+async function resize(volume: Volume, bytes: string, shrink: boolean): Promise<Outcome> {
+  const resized = await post<Volume>(`${pathOf(volume)}/resize`, { bytes, shrink });
+  return { done: t("{name} now has {size}", { name: volume.name, size: formatBytes(resized.bytes) }) };
+}
+
+export function growVolume(volume: Volume): void {
   ask({
-    title: t("Resize {name}", { name: volume.name }),
-    fields: [
-      { name: "bytes", label: t("Size"), initial: exactBytes(volume.bytes) },
-      {
-        name: "shrink",
-        kind: "checkbox",
-        label: t("Allow shrinking"),
-        hint: t("Shrinking destroys all data beyond the new size."),
-      },
-    ],
-    submit: t("Resize"),
-    run: async (values) => {
-      const body = { bytes: values.text("bytes"), shrink: values.flag("shrink") };
-      const { bytes } = await post<Volume>(`${pathOf(volume)}/resize`, body);
-      return { done: t("{name} now has {size}", { name: volume.name, size: formatBytes(bytes) }) };
-    },
+    title: t("Grow {name}", { name: volume.name }),
+    fields: [{ name: "bytes", label: t("Size"), initial: exactBytes(volume.bytes) }],
+    submit: t("Grow"),
+    run: (values) => resize(volume, values.text("bytes"), false),
+  });
+}
+
+export async function shrinkVolume(shown: Volume): Promise<void> {
+  const volume = await get<Volume>(pathOf(shown));
+  ask({
+    title: t("Shrink {name}?", { name: volume.name }),
+    consequences: [t("All data beyond the new size is destroyed. Shrink its file system first."), inUseBy(volume)],
+    fields: [{ name: "bytes", label: t("Size"), initial: exactBytes(volume.bytes) }],
+    confirmWith: volume.name,
+    submit: t("Shrink"),
+    run: (values) => resize(volume, values.text("bytes"), true),
   });
 }
 
@@ -119,19 +124,34 @@ export function renameVolume(volume: Volume): void {
 }
 
 export function limitVolume(volume: Volume): void {
-  const { iops, bytes_per_second: rate } = volume.limits;
+  const { iops, burst_iops, bytes_per_second, burst_bytes_per_second } = volume.limits;
   ask({
     title: t("Set limits"),
     about: t("An empty field means no limit."),
     fields: [
-      { name: "iops", label: "IOPS", initial: iops ? String(iops) : "", optional: true },
-      { name: "rate", label: t("Bytes per second"), initial: exactBytes(rate), optional: true, placeholder: "200MiB" },
+      { name: "iops", label: "IOPS", initial: String(iops || ""), optional: true },
+      { name: "burst_iops", label: t("IOPS in a burst"), initial: String(burst_iops || ""), optional: true },
+      {
+        name: "rate",
+        label: t("Bytes per second"),
+        initial: exactBytes(bytes_per_second),
+        optional: true,
+        placeholder: "200MiB",
+      },
+      {
+        name: "burst_rate",
+        label: t("Bytes per second in a burst"),
+        initial: exactBytes(burst_bytes_per_second),
+        optional: true,
+      },
     ],
     submit: t("Save"),
     run: async (values) => {
       await post(`${pathOf(volume)}/limit`, {
         iops: values.count("iops"),
+        burst_iops: values.count("burst_iops"),
         bytes_per_second: values.optional("rate") ?? 0,
+        burst_bytes_per_second: values.optional("burst_rate") ?? 0,
       });
       return { done: t("Saved") };
     },
@@ -185,6 +205,7 @@ export async function rollBack(snapshot: Snapshot): Promise<void> {
       t("Everything written to the volume since {time} is destroyed. Unmount it on all hosts first.", {
         time: formatUnixNs(snapshot.created_unix_ns),
       }),
+      snapshot.bytes !== volume.bytes && t("Its size returns to {size}.", { size: formatBytes(snapshot.bytes) }),
       inUseBy(volume),
     ],
     confirmWith: volume.name,
