@@ -7,6 +7,7 @@
 #include "admin/requests/page.h"
 #include "admin/share_routes.h"
 #include "file/catalog.h"
+#include "file/copy/snapshot_copy.h"
 
 namespace cairn::admin {
 namespace {
@@ -169,6 +170,23 @@ JsonTask create_file_snapshot(const ObjectCall& call) {
     call.found_existing = true;
   }
   co_return co_await with_nfs_address(call, std::move(created));
+}
+
+JsonTask copy_file_snapshot(const ObjectCall& call) {
+  constexpr uint64_t kMaxWorkMs = 5000;
+  CO_TRY(const json body, parse_body(call.request, {"source", "work_ms"}));
+  CO_TRY(const std::string source, text_member(body, "source", kMaxNameBytes));
+  CO_TRY(const uint64_t work_ms, number_member(body, "work_ms", kMaxWorkMs));
+  const size_t at = source.find('@');
+  if (at == std::string::npos) co_return Error(Errc::invalid_argument, "give 'source' as FILE_SYSTEM@SNAPSHOT");
+  if (work_ms > kMaxWorkMs) co_return Error(Errc::invalid_argument, "'work_ms' can be at most 5000");
+  const file::SnapshotCopy copy{.source = source.substr(0, at),
+                                .snapshot = source.substr(at + 1),
+                                .destination = call.name,
+                                .work_time = milliseconds(static_cast<int64_t>(work_ms))};
+  CO_TRY(const bool complete, co_await file::continue_copy(*call.context.files, copy, catalog_context(call)));
+  CO_TRY(const file::FileSystem found, co_await catalog_of(call).find(call.name, catalog_context(call)));
+  co_return json{{"complete", complete}, {"bytes", found.usage.bytes}, {"files", found.usage.files}};
 }
 
 JsonTask delete_file_snapshot(const ObjectCall& call) {

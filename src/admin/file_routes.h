@@ -19,6 +19,7 @@ JsonTask allow_network(const ObjectCall& call);
 JsonTask revoke_network(const ObjectCall& call);
 JsonTask delete_file_snapshot(const ObjectCall& call);
 JsonTask create_file_snapshot(const ObjectCall& call);
+JsonTask copy_file_snapshot(const ObjectCall& call);
 
 JsonTask list_nlm_clients(const ObjectCall& call);
 JsonTask release_nlm_client(const ObjectCall& call);

@@ -64,6 +64,9 @@ class FileClient {
   };
   Task<Reply> clone(Request request, CloneRange range, CallContext context);
 
+  // What has been read is not laid out as a write needs it.
+  Task<FsResult<mem::BufChain>> copy_for_write(const mem::BufChain& data, CancelToken cancel);
+
   // For LeaseHolder.
   Task<Result<LeaseRecalls>> renew_leases(LeaseRenewal renewal, CallContext context);
 

@@ -147,6 +147,17 @@ Task<FsResult<bool>> FileClient::share_chunk(Request request, CloneRange piece, 
   co_return installed.ok();
 }
 
+Task<FsResult<mem::BufChain>> FileClient::copy_for_write(const mem::BufChain& data, CancelToken cancel) {
+  Result<mem::BufChain> copy = co_await context_.pool.alloc_chain(data.size(), mem::Purpose::internal, cancel);
+  if (!copy) co_return status_of(copy.error());
+  size_t copied = 0;
+  data.for_each([&](std::span<const std::byte> slice) {
+    mem::copy_payload(context_.pool.copied(), copy->slice(copied, slice.size()), slice);
+    copied += slice.size();
+  });
+  co_return *std::move(copy);
+}
+
 Task<FsResult<uint64_t>> FileClient::copy_bytes(const Request& request, CloneRange piece, uint64_t rest_bytes,
                                                 CallContext context) {
   const Request of_source = about(request, piece.source, op::GetAttributes());
@@ -169,16 +180,9 @@ Task<FsResult<uint64_t>> FileClient::copy_bytes(const Request& request, CloneRan
       bytes = data.size();
       if (!reply.ok()) co_return reply.status;
       if (bytes == 0) co_return done;  // The source has been truncated since.
-      // What has been read is not laid out as a write needs it.
-      Result<mem::BufChain> copy = co_await context_.pool.alloc_chain(bytes, mem::Purpose::internal, context.cancel);
-      if (!copy) co_return status_of(copy.error());
-      size_t copied = 0;
-      data.for_each([&](std::span<const std::byte> slice) {
-        mem::copy_payload(context_.pool.copied(), copy->slice(copied, slice.size()), slice);
-        copied += slice.size();
-      });
+      CO_TRY(mem::BufChain copy, co_await copy_for_write(data, context.cancel));
       reply = co_await write(for_step(request, CloneStep::write, piece.offset + done), piece.offset + done,
-                             *std::move(copy), context);
+                             std::move(copy), context);
     }
     if (!reply.ok()) co_return reply.status;
     done += bytes;

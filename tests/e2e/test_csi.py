@@ -212,13 +212,37 @@ class CsiTest(suite.unittest.TestCase):
         snapshot = self.csi.snapshot("tuesday", volume)
         self.assertEqual(self.csi.snapshot("tuesday", volume), snapshot)
         self.assertEqual(self.listed("ListSnapshots", source_volume_id=volume), [snapshot.snapshot_id])
-        with self.refused("INVALID_ARGUMENT.*only NVMe volumes can be cloned"):
-            self.csi.create("copy", MIB, mounted(RWX), snapshot=snapshot.snapshot_id)
+        with self.refused("INVALID_ARGUMENT.*can't be made from one another"):
+            self.csi.create("copy", MIB, snapshot=snapshot.snapshot_id)
         with self.refused("FAILED_PRECONDITION.*can't outlive"):
             self.csi.delete(volume)
         self.csi.call("DeleteSnapshot", snapshot_id=snapshot.snapshot_id)
         self.csi.delete(volume)
         self.assertNotIn(volume, self.listed("ListVolumes"))
+
+    def test_file_systems_are_cloned_and_restored(self):
+        client = self.enterContext(nfs.Client(self.node.endpoint("nfs"), uid=0, gid=0))
+
+        def root_of(volume):
+            name = volume.removeprefix("nfs/")
+            self.api.ok("POST", f"/v1/file-systems/{name}/allow", {"network": "127.0.0.1", "root_squash": False})
+            return client.mount("/" + name)
+        source = self.csi.create("original", MIB, mounted(RWX))
+        file = client.create(root_of(source), "file")
+        client.write(file, 0, OLD * 64)
+        snapshot = self.csi.snapshot("of-original", source).snapshot_id
+        client.write(file, 0, NEW)
+        for name, origin, content in (("earlier", {"snapshot": snapshot}, OLD), ("later", {"volume": source}, NEW)):
+            volume = self.csi.create(name, 2 * MIB, mounted(RWX), **origin)
+            copy = client.lookup(root_of(volume), "file")
+            self.assertEqual(client.read(copy, 0, 4096), content)
+            client.write(copy, 0, b"mine")
+            self.assertEqual(self.csi.create(name, 2 * MIB, mounted(RWX), **origin), volume)
+            self.assertEqual(client.read(copy, 0, 4), b"mine")
+        self.assertEqual(self.listed("ListSnapshots", source_volume_id=source), [snapshot])
+        with self.refused("RESOURCE_EXHAUSTED.*exceed its quota"):
+            self.csi.create("too-small", 4096, mounted(RWX), snapshot=snapshot)
+        self.assertNotIn("nfs/k8s-too-small", self.listed("ListVolumes"))
 
     def test_queries(self):
         volumes = [self.csi.create(f"listed-{number}", MIB) for number in range(3)]

@@ -22,7 +22,7 @@ struct ScopedMember {
 };
 
 // Every place where a route for provisioners names a resource.
-constexpr std::array<ScopedMember, 12> kScopedMembers = {{
+constexpr std::array<ScopedMember, 13> kScopedMembers = {{
     {"/v1/volumes/", nullptr, NameKind::volume},
     {"/v1/volumes", "name", NameKind::plain},
     {"/v1/volumes", "source", NameKind::volume},
@@ -34,6 +34,7 @@ constexpr std::array<ScopedMember, 12> kScopedMembers = {{
     {"/v1/targets", "name", NameKind::plain},
     {"/v1/targets", "volume", NameKind::volume},
     {"/v1/file-systems/", nullptr, NameKind::plain},
+    {"/v1/file-systems/", "source", NameKind::plain},
     {"/v1/file-systems", "name", NameKind::plain},
 }};
 

@@ -117,6 +117,7 @@ const Api::Route Api::kRoutes[] = {
     {"POST", "/v1/file-systems/{}/revoke", kProvisioners, &Api::with_json<revoke_network>, Input::body},
     {"POST", "/v1/file-systems/{}/snapshots", kProvisioners, &Api::with_json<create_file_snapshot, 201>, Input::body},
     {"DELETE", "/v1/file-systems/{}/snapshots", kProvisioners, &Api::with_json<delete_file_snapshot>, Input::query},
+    {"POST", "/v1/file-systems/{}/copy", kProvisioners, &Api::with_json<copy_file_snapshot>, Input::body},
     {"GET", "/v1/file-systems/{}/nlm-clients", kViewers, &Api::with_json<list_nlm_clients>},
     {"DELETE", "/v1/file-systems/{}/nlm-clients", kOperators, &Api::with_json<release_nlm_client>, Input::query},
     {"GET", "/v1/shares", kViewers, &Api::with_json<list_shares>, Input::page},

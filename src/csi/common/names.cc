@@ -57,6 +57,10 @@ std::string name_of_file_snapshot(std::string_view csi_name) {
   return derive_name("csi-", csi_name, kMaxFileSnapshotBytes);
 }
 
+std::string name_of_copy_snapshot(std::string_view destination) {
+  return derive_name("for-", destination, kMaxFileSnapshotBytes);
+}
+
 std::string name_of_target(std::string_view prefix, std::string_view node_name) {
   return derive_name(prefix_of_targets(prefix), node_name, kMaxResourceNameBytes);
 }

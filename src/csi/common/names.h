@@ -17,6 +17,8 @@ Result<void> check_prefix(std::string_view prefix);
 std::string name_of_volume(std::string_view prefix, std::string_view csi_name);
 std::string name_of_snapshot_clone(std::string_view prefix, std::string_view csi_name);
 std::string name_of_file_snapshot(std::string_view csi_name);
+// Of the snapshot that exists while a file system is copied to this one.
+std::string name_of_copy_snapshot(std::string_view destination);
 std::string name_of_target(std::string_view prefix, std::string_view node_name);
 std::string prefix_of_targets(std::string_view prefix);
 

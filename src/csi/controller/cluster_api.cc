@@ -218,4 +218,10 @@ Result<void> ClusterApi::remove_file_snapshot(const SnapshotHandle& snapshot) {
   return removed(admin_.remove(path_of(snapshot.holder) + "/snapshots?name=" + snapshot.name));
 }
 
+Result<bool> ClusterApi::continue_copy(const SnapshotHandle& source, const VolumeHandle& file_system) {
+  return read_response(
+      admin_.post(path_of(file_system) + "/copy", {{"source", source.holder.name + "@" + source.name}}),
+      [](const json& part) { return part.at("complete").get<bool>(); });
+}
+
 }  // namespace cairn::csi

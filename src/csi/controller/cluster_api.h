@@ -53,6 +53,8 @@ class ClusterApi {
   Result<std::vector<Address>> floating_addresses();
   Result<Resource> create_file_snapshot(const SnapshotHandle& snapshot);
   Result<void> remove_file_snapshot(const SnapshotHandle& snapshot);
+  // Works for some seconds. Returns whether the copy is complete.
+  Result<bool> continue_copy(const SnapshotHandle& source, const VolumeHandle& file_system);
 
  private:
   AdminConnection admin_;

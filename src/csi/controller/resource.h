@@ -40,6 +40,8 @@ struct Resource {
 
   std::string label(const char* name) const { return labels.contains(name) ? labels.at(name) : ""; }
   bool is_snapshot() const { return labels.contains(kSnapshotLabel); }
+  // These two labels are Cairn's.
+  bool is_complete_copy() const { return labels.contains("cairn/copy-of") && !labels.contains("cairn/copy-position"); }
 };
 
 // Cairn exports a new file system to these.

@@ -8,6 +8,7 @@
 #include "csi/common/capacity.h"
 #include "csi/common/names.h"
 #include "csi/controller/controller_service.h"
+#include "csi/controller/file_copy.h"
 #include "csi/controller/parameters.h"
 
 namespace cairn::csi {
@@ -87,11 +88,12 @@ struct ControllerService::VolumeOrder {
   }
 
   Result<void> check_can_clone(const Resource& source) const {
-    if (source.handle.protocol == Protocol::nfs || protocol == Protocol::nfs) {
+    if (source.handle.protocol != protocol) {
       return Error(Errc::invalid_argument,
-                   "only NVMe volumes can be cloned or restored from a snapshot, and only into NVMe volumes: create an "
-                   "empty volume and copy the files; an NFS volume has its snapshots in the directory .snapshots");
+                   "NVMe and NFS volumes can't be made from one another: use the access modes and the StorageClass of "
+                   "the source");
     }
+    if (protocol == Protocol::nfs) return {};  // A copy may be in any pool.
     const Result<void> met = parameters.check_met_by(source, capabilities);
     if (met) return {};
     return Error(Errc::invalid_argument,
@@ -137,8 +139,11 @@ Result<Resource> ControllerService::create_resource(const VolumeOrder& order) {
   } else {
     TRY(const Resource source, find_source(order.request.volume_content_source()));
     TRY(order.check_can_clone(source));
-    TRY(wanted.bytes, order.capacity.choose(source.block_bytes, source.bytes));
-    wanted.source = source.handle;
+    // A file system may have been expanded since its snapshot.
+    const bool restores_files = order.protocol == Protocol::nfs && order.request.volume_content_source().has_snapshot();
+    const bool has_size = order.request.capacity_range().required_bytes() > 0;
+    TRY(wanted.bytes, order.capacity.choose(source.block_bytes, restores_files && has_size ? 0 : source.bytes));
+    if (order.protocol == Protocol::nvme) wanted.source = source.handle;
     wanted.labels[kSourceLabel] = order.source_id;
     may_format = may_format && source.labels.contains(kFormatLabel);
   }
@@ -158,6 +163,8 @@ Result<Resource> ControllerService::complete_creation(Resource resource) {
   for (const std::string& network : resource.exports) {
     if (is_loopback_export(network)) TRY(cluster_.revoke_network(resource.handle, network));
   }
+  if (resource.handle.protocol == Protocol::nfs && resource.labels.contains(kSourceLabel))
+    TRY(copy_from_source(cluster_, resource));
   if (resource.bytes < final_bytes(resource)) return cluster_.grow(resource.handle, final_bytes(resource));
   return resource;
 }

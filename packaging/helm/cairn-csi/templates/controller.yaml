@@ -1,7 +1,7 @@
 {{- if not .Values.endpoints }}
 {{- fail "set endpoints to the admin endpoints of Cairn's nodes, as in --set 'endpoints={https://cairn1:7070,https://cairn2:7070}'" }}
 {{- end }}
-{{- $sidecars := dict "provisioner" (list "--extra-create-metadata") "attacher" (list) "resizer" (list "--handle-volume-inuse-error=false") }}
+{{- $sidecars := dict "provisioner" (list "--extra-create-metadata" "--retry-interval-max=30s") "attacher" (list) "resizer" (list "--handle-volume-inuse-error=false") }}
 {{- if .Values.snapshots.enabled }}
 {{- $_ := set $sidecars "snapshotter" (list "--extra-create-metadata") }}
 {{- end -}}

@@ -1,0 +1,142 @@
+#!/usr/bin/env python3
+"""A snapshot is copied into a new file system, in parts that are interrupted, repeated and overlapped."""
+
+import concurrent.futures
+import os
+import pathlib
+import random
+import stat
+import struct
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import files, suite  # noqa: E402
+from cairntest.admin_api import AdminApi  # noqa: E402
+
+MIB = 1 << 20
+# The owner, user 7, the group, the mask and others.
+ACL = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in (
+    (1, 7, -1), (2, 5, 7), (4, 5, -1), (16, 5, -1), (32, 0, -1)))
+
+
+def populate(root):
+    data = random.Random(1).randbytes(5 * MIB)
+    (root / "a/b/c").mkdir(parents=True)
+    (root / "empty").mkdir()
+    for number in range(70):
+        (root / f"a/small {number}").write_bytes(data[number:number * 500])
+    (root / "a/b/c/large").write_bytes(data)
+    (root / "a/b/after").write_bytes(data[:MIB])
+    with open(root / "sparse", "wb") as sparse:
+        for offset in (MIB, 9 * MIB - 5):
+            sparse.seek(offset)
+            sparse.write(b"between holes")
+        sparse.truncate(20 * MIB)
+    for name in ("first", "a/b/c/second"):
+        os.link(root / "a/b/after", root / name)
+    os.symlink("nowhere", root / "a/link")
+    os.chown(root / "a/link", 5, 6, follow_symlinks=False)
+    os.mkfifo(root / "fifo")
+    os.setxattr(root / "first", "user.note", b"\0binary")
+    os.setxattr(root / "sparse", "system.posix_acl_access", ACL)
+    os.setxattr(root / "a", "system.posix_acl_default", ACL)
+    for name, mode in (("first", 0o6751), ("a/b", 0o3770), (".", 0o751)):
+        os.chown(root / name, 1234, 4321)
+        os.chmod(root / name, mode)
+    os.utime(root / "a/b/c", ns=(1, 2))
+    os.sync()
+
+
+def describe(root):
+    found, first_names = {}, {}
+    for path in sorted([root, *root.rglob("*")]):
+        name, info = str(path.relative_to(root)), path.lstat()
+        xattrs = {one: os.getxattr(path, one, follow_symlinks=False)
+                  for one in os.listxattr(path, follow_symlinks=False)}
+        content = os.readlink(path) if path.is_symlink() else stat.S_ISREG(info.st_mode) and hash(path.read_bytes())
+        found[name] = (info.st_mode, info.st_uid, info.st_gid, info.st_size, info.st_mtime_ns, info.st_nlink,
+                       first_names.setdefault(info.st_ino, name), xattrs, content)
+    return found
+
+
+class FileCopyTest(files.FileTest):
+    maxDiff = None
+
+    def setUp(self):
+        super().setUp()
+        self.source = self.name + "@s"
+        self.api = AdminApi(self.node)
+
+    def send(self, path, body):
+        return self.api.call("POST", "/v1/file-systems" + path, body)
+
+    def new_destination(self, suffix, **quota):
+        name = f"{self.name[:50]}-{suffix}"
+        for network in self.api.ok("POST", "/v1/file-systems", {"name": name, **quota})["exports"]:
+            self.send(f"/{name}/revoke", {"network": network["network"]})
+        return name
+
+    def part(self, name, **more):
+        return self.api.ok("POST", f"/v1/file-systems/{name}/copy", {"source": self.source, **more})
+
+    def test_the_copy_equals_the_snapshot_however_it_is_interrupted(self):
+        with files.mounted(self.node, self.name) as (root, _):
+            populate(root)
+            self.fs("snapshot", "create", self.source)
+            expected = describe(root / ".snapshots/s")
+            used = self.usage()["bytes"]
+            (root / "a/b/c/large").write_bytes(b"later")
+        whole, stepped, raced = (self.new_destination(suffix) for suffix in ("whole", "stepped", "raced"))
+        while not self.part(whole)["complete"]:
+            pass
+
+        # Going back to an earlier position is what a lost response or a crash does.
+        positions = []
+        while not self.part(stepped, work_ms=0)["complete"]:
+            positions.append(self.fs("show", stepped)["labels"] if len(positions) % 20 == 0 else None)
+            if len(positions) == 50:
+                self.crash()
+            if len(positions) == 115:
+                self.assertEqual(self.send(f"/{stepped}/update", {"labels": positions[20]}).status, 200)
+        self.assertGreater(len(positions), 115)
+
+        def race(_):
+            request = {"source": self.source, "work_ms": 20}
+            while not (reply := self.send(f"/{raced}/copy", request)).body.get("complete"):
+                self.assertTrue(reply.status == 200 or "send this one again" in str(reply.body), reply.body)
+        with concurrent.futures.ThreadPoolExecutor(3) as threads:
+            list(threads.map(race, range(3)))
+
+        for name in (whole, stepped, raced):
+            with self.subTest(name), files.mounted(self.node, name) as (root, _):
+                self.assertEqual(describe(root), expected)
+                self.assertLessEqual(self.fs("show", name)["usage"]["bytes"], used + MIB)
+
+    def test_refusals(self):
+        def assert_refused(name, source, pattern):
+            response = self.send(f"/{name}/copy", {"source": source})
+            self.assertGreaterEqual(response.status, 400)
+            self.assertRegex(str(response.body), pattern)
+        self.nfs.write(self.nfs.create(self.root, "file"), 0, bytes(range(256)) * 4096)
+        self.fs("snapshot", "create", self.source)
+        small, other = self.new_destination("small", bytes=4096), self.new_destination("other")
+        assert_refused(small, self.name, "FILE_SYSTEM@SNAPSHOT")
+        assert_refused(small, self.name + "@none", "has no snapshot")
+        assert_refused(self.name, self.source, "cairn fs revoke")
+        token = self.api.new_token("scoped", "provisioner", scope="k8s-")
+        foreign = AdminApi(self.node, token).call("POST", "/v1/file-systems/k8s-a/copy", {"source": self.source})
+        self.assertEqual(foreign.status, 403)
+        assert_refused(small, self.source, "exceed its quota")
+        self.send(f"/{small}/quota", {"bytes": 0})
+        self.assertEqual(self.part(small)["bytes"], MIB)
+        assert_refused(small, self.name + "@none", "is a copy of")
+        self.send(f"/{small}/update", {"labels": {"cairn/copy-of": None}})
+        assert_refused(small, self.source, "has files")
+        self.assertFalse(self.part(other, work_ms=0)["complete"])
+        for verb in ("remove", "create"):
+            self.fs("snapshot", verb, self.source)
+        assert_refused(other, self.source, "has been replaced")
+
+
+if __name__ == "__main__":
+    suite.main()
