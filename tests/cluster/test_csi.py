@@ -1,16 +1,18 @@
 #!/usr/bin/env python3
 """The CSI controller on a cluster whose nodes fail, and behind TLS."""
 
+import concurrent.futures
 import pathlib
 import struct
 import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import csi, nvme, suite  # noqa: E402
+from cairntest import csi, nfs, nvme, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
-from cairntest.cluster import Cluster  # noqa: E402
-from cairntest.csi import MIB  # noqa: E402
+from cairntest.admin_api import AdminApi  # noqa: E402
+from cairntest.cluster import Cluster, eventually  # noqa: E402
+from cairntest.csi import MIB, RWX, mounted  # noqa: E402
 
 OLD, LATE, NEW = (letter * 4096 for letter in (b"o", b"l", b"n"))
 
@@ -41,6 +43,37 @@ class CsiTest(suite.unittest.TestCase):
         self.assertRaises((nvme.NvmeError, OSError, struct.error), old.answer)
         cluster.wait_healthy()
         self.assertEqual(new.read(0, 4096), NEW)
+
+    def test_a_clone_of_files_outlasts_the_node_that_copies_them(self):
+        cluster = self.enterContext(Cluster(3))
+        first, _, frozen = cluster.nodes
+        api = AdminApi(first)
+        controller = self.enterContext(csi.Controller(self.folder, [frozen.endpoint("admin"), first.endpoint("admin")],
+                                                      csi.write_token(self.folder, first),
+                                                      f"--nfs-server={first.endpoint('nfs')}"))
+        client = self.enterContext(nfs.Client(first.endpoint("nfs"), uid=0, gid=0))
+
+        def root_of(name):
+            api.ok("POST", f"/v1/file-systems/{name}/allow", {"network": "127.0.0.1", "root_squash": False})
+            return client.mount("/" + name)
+
+        def copied_files():
+            return api.send("GET", "/v1/file-systems/k8s-clone").body.get("usage", {}).get("files", 0)
+        source = controller.create("source", MIB, mounted(RWX))
+        names = [f"file-{number}" for number in range(3000)]
+        client.create_all(root_of("k8s-source"), names)
+        with concurrent.futures.ThreadPoolExecutor(1) as thread:
+            cloning = thread.submit(controller.create, "clone", MIB, mounted(RWX), volume=source)
+            eventually(lambda: copied_files() > 10, "the copy has begun")
+            frozen.pause()
+            self.assertFalse(cloning.done())
+            cloning.result()
+        root = root_of("k8s-clone")
+        self.assertEqual(client.names(root), sorted(names))
+        client.remove_all(root, names)
+        frozen.resume()
+        cluster.wait_healthy()
+        self.assertEqual(client.names(root), [])
 
     def test_snapshots_that_come_and_go_leave_room_for_more(self):
         """Each is a layer, and a volume has at most 1,000."""

@@ -81,6 +81,9 @@ Task<Result<void>> check_is_empty(FileClient& files, const SnapshotCopy& copy, I
   const Reply listing = co_await files.call({.file_system = id, .operation = op::ReadDirectory()}, context);
   if (!listing.ok()) co_return copy_error(listing.status, copy);
   if (listing.entries.size() <= 2) co_return Result<void>();
+  // Another request may have begun the copy meanwhile.
+  CO_TRY(const FileSystem now, co_await Catalog(files).find(copy.destination, context));
+  if (now.labels.contains(kCopyOfLabel)) co_return copy_error(Status::exists, copy);
   co_return Error(Errc::condition_failed, fmt::format("'{}' has files: copy into a new file system", copy.destination));
 }
 
