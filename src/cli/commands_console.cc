@@ -70,7 +70,7 @@ std::string render_saved_bundle(const json& answer, const Style& style) {
 std::expected<std::string, Failure> save_support_bundle(const Session& session, std::string path) {
   const AdminClient::Answer bundle = session.client.get("/v1/support-bundle");
   if (!bundle) return std::unexpected(bundle.error());
-  const std::string text = bundle->dump(2) + "\n";
+  std::string text = bundle->dump(2) + "\n";
   if (path == "-") return text;
   const auto created = static_cast<std::time_t>(number_of(*bundle, "created_unix_ns") / 1'000'000'000);
   if (path.empty()) path = fmt::format("cairn-support-{:%Y%m%d-%H%M%S}.json", fmt::gmtime(created));

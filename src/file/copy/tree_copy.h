@@ -31,7 +31,7 @@ class TreeCopy {
   };
 
   TreeCopy(FileClient& files, const Plan& plan, CopyPosition position, client::CallContext context)
-      : files_(files), plan_(plan), position_(position), context_(std::move(context)) {}
+      : files_(files), plan_(plan), position_(position), context_(context) {}
 
   // Takes steps until the copy is complete, or `until` has passed. Returns whether it is complete.
   Task<FsResult<bool>> run(Time until);
