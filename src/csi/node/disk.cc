@@ -13,7 +13,6 @@
 #include "base/log.h"
 #include "base/units.h"
 #include "csi/common/text.h"
-#include "csi/node/mounts.h"
 #include "csi/node/system.h"
 
 namespace cairn::csi {
@@ -112,10 +111,15 @@ Result<std::string> ensure_file_system(const std::string& device, const FormatOr
     type = order.type.empty() ? "ext4" : order.type;
     TRY(format_disk(device, type, order));
   }
-  TRY(remove_mount_point(order.marker));
+  TRY(remove_format_marker(order.marker));
   if (order.type.empty() ? type == "ext4" || type == "xfs" : type == order.type) return type;
   return Error(Errc::condition_failed, fmt::format("the volume holds {}, not {}, and is left as it is", type,
                                                    order.type.empty() ? "ext4 or xfs" : order.type));
+}
+
+Result<void> remove_format_marker(const std::string& path) {
+  if (::unlink(path.c_str()) != 0 && errno != ENOENT && errno != ENOTDIR) return os_error("remove " + path);
+  return {};
 }
 
 Result<void> grow_file_system(const std::string& device, const std::string& type, const std::string& path) {

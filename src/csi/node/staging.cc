@@ -84,7 +84,7 @@ Result<v1::Empty> NodeService::unstage_volume(const v1::NodeUnstageVolumeRequest
   TRY(const bool is_raw_free, unmount_volume(raw, volume));
   // The kubelet removes the directory, which must be empty for that.
   if (is_raw_free) TRY(remove_mount_point(raw));
-  TRY(remove_mount_point(format_marker(staging, volume)));
+  TRY(remove_format_marker(format_marker(staging, volume)));
   return v1::Empty();
 }
 
