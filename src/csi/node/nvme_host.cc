@@ -94,7 +94,7 @@ Result<void> NvmeHost::connect(const std::string& subsystem, const std::vector<A
   if (live > 0 && (live >= kEnoughPaths || std::ranges::all_of(gateways, is_path))) return {};
   Result<void> connected = discover_and_connect(subsystem, gateways);
   if (connected || std::ranges::none_of(paths_to(subsystem), &NvmeController::live)) return connected;
-  LOG(warn, "a path is missing for now: {}", connected.error().message());
+  LOG(warn, "can't add an NVMe path, so I/O uses the live ones: {}", connected.error().message());
   return {};
 }
 
