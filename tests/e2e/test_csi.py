@@ -3,10 +3,13 @@
 
 import concurrent.futures
 import contextlib
+import http.server
+import json
 import pathlib
 import socket
 import sys
 import tempfile
+import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import csi, nfs, nvme, suite  # noqa: E402
@@ -16,6 +19,26 @@ from cairntest.csi import MIB, ROX, RWX, mounted, raw  # noqa: E402
 
 A, B = "a@127.0.0.2", "ip-10-0-0-2.example.org@127.0.0.3"
 OLD, NEW = b"o" * 4096, b"n" * 4096
+
+
+@contextlib.contextmanager
+def relay(api, before):
+    """The endpoint of a relay to the admin API, which first calls `before` with each request's path."""
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            before(self.path)
+            reply = api.send(self.command, self.path, json.loads(body) if body else None)
+            self.send_response_only(reply.status)
+            self.end_headers()
+            self.wfile.write(json.dumps(reply.body).encode())
+        do_POST = do_DELETE = do_GET
+    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield f"127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()
 
 
 class CsiTest(suite.unittest.TestCase):
@@ -243,6 +266,18 @@ class CsiTest(suite.unittest.TestCase):
         with self.refused("RESOURCE_EXHAUSTED.*exceed its quota"):
             self.csi.create("too-small", 4096, mounted(RWX), snapshot=snapshot)
         self.assertNotIn("nfs/k8s-too-small", self.listed("ListVolumes"))
+
+    def test_a_stalled_controller_keeps_the_clone_that_another_has_completed(self):
+        source, completed = self.csi.create("short-lived", MIB, mounted(RWX)), []
+
+        def overtake(path):
+            if path.endswith("/snapshots") and not completed:
+                completed.append(self.csi.create("contested", MIB, mounted(RWX), volume=source))
+                self.csi.delete(source)
+        endpoint = self.enterContext(relay(self.api, overtake))
+        with csi.Controller(self.folder, [endpoint], self.token, "--nfs-server=127.0.0.1", name="stalled") as stalled:
+            self.assertEqual([stalled.create("contested", MIB, mounted(RWX), volume=source)], completed)
+        self.assertIn(completed[0], self.listed("ListVolumes"))
 
     def test_queries(self):
         volumes = [self.csi.create(f"listed-{number}", MIB) for number in range(3)]
