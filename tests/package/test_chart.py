@@ -125,7 +125,8 @@ class ChartTest(suite.unittest.TestCase):
 
     def test_wrong_values_are_refused(self):
         for text, values in (("set endpoints", {}), ("endpoint", {"endpoint": "a"}),
-                             ("prefix", {"endpoints": ["a"], "prefix": "K8s_"})):
+                             ("prefix", {"endpoints": ["a"], "prefix": "K8s_"}),
+                             ("nfsServer", {"endpoints": ["a"], "nfsServer": "nas.example.org"})):
             done = self.helm("install", check=False, **values)
             self.assertNotEqual(done.returncode, 0)
             self.assertIn(text, done.stdout)
