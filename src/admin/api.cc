@@ -60,6 +60,7 @@ RouteMatch find_route(const Request& request) {
     if (!argument) continue;
     if (route.method == request.method) return {.route = &route, .argument = *argument};
     found.allow += (found.allow.empty() ? "" : ", ") + std::string(route.method);
+    if (route.method == "GET") found.allow += ", HEAD";
   }
   return found;
 }
@@ -175,7 +176,9 @@ Result<nlohmann::json> parse_body(const Request& request, std::initializer_list<
     return Error(Errc::too_large, fmt::format("the body is larger than {} bytes", Api::kMaxBodyBytes));
   }
   nlohmann::json body = nlohmann::json::parse(request.body, nullptr, false);
-  if (!body.is_object()) return Error(Errc::invalid_argument, "the body is not a JSON object");
+  // The parser takes a NUL for the end.
+  if (!body.is_object() || request.body.contains('\0'))
+    return Error(Errc::invalid_argument, "the body is not a JSON object");
   for (const auto& [name, value] : body.items()) {
     if (std::find(known.begin(), known.end(), name) == known.end()) {
       return Error(Errc::invalid_argument,
@@ -184,6 +187,8 @@ Result<nlohmann::json> parse_body(const Request& request, std::initializer_list<
   }
   return body;
 }
+
+bool has_member(const nlohmann::json& body, const char* name) { return body.contains(name) && !body[name].is_null(); }
 
 Result<std::string> text_member(const nlohmann::json& body, const char* name, size_t limit) {
   const auto found = body.find(name);
@@ -228,6 +233,11 @@ Result<bool> flag_member(const nlohmann::json& body, const char* name) {
   if (found == body.end() || found->is_null()) return false;
   if (!found->is_boolean()) return Error(Errc::invalid_argument, fmt::format("'{}' must be true or false", name));
   return found->get<bool>();
+}
+
+Result<std::optional<bool>> optional_flag_member(const nlohmann::json& body, const char* name) {
+  TRY(const bool flag, flag_member(body, name));
+  return has_member(body, name) ? std::optional(flag) : std::nullopt;
 }
 
 Result<bool> flag_parameter(const Request& request, std::string_view name) {

@@ -53,7 +53,7 @@ JsonTask conversion_json(const ObjectCall& call) {
 JsonTask convert_bucket(const ObjectCall& call) {
   CO_TRY(const json body, parse_body(call.request, {"pool"}));
   CO_TRY(std::string pool, text_member(body, "pool", kMaxNameBytes));
-  if (body.contains("pool") && pool.empty()) co_return Error(Errc::invalid_argument, "the pool's name is empty");
+  if (has_member(body, "pool") && pool.empty()) co_return Error(Errc::invalid_argument, "the pool's name is empty");
   auto bucket = co_await call.store().find_bucket(call.name, call.within());
   const std::string former_pool = bucket ? (*bucket)->info.pool : "";
   if (bucket)

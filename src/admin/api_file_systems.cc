@@ -67,10 +67,13 @@ Result<file::op::SetQuota> quota_members(const json& body) {
   return quota;
 }
 
-Result<std::optional<bool>> optional_flag_member(const json& body, const char* name) {
-  if (!body.contains(name)) return std::optional<bool>();
-  TRY(const bool flag, flag_member(body, name));
-  return std::optional(flag);
+// With the labels of a copy, a file system would pass for a complete one.
+Result<void> check_leaves_copy_labels(const json& body) {
+  for (const char* name : {file::kCopyOfLabel, file::kCopyPositionLabel}) {
+    if (!has_member(body, "labels") || !body["labels"].contains(name)) continue;
+    return Error(Errc::invalid_argument, fmt::format("only a copy changes the label '{}': leave it out", name));
+  }
+  return {};
 }
 
 // Empty: the file system is as a create asks for it.
@@ -100,6 +103,7 @@ JsonTask create_file_system(const ObjectCall& call) {
   CO_TRY(const std::string pool, text_member(body, "pool", kMaxNameBytes));
   CO_TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(const file::op::SetQuota quota, quota_members(body));
+  CO_TRY(check_leaves_copy_labels(body));
   CO_TRY(const ResourceLabels labels, revise_labels({}, body));
   CO_TRY(const bool idempotent, flag_member(body, "idempotent"));
   auto created = co_await catalog_of(call).create(name, quota, call.context.rng, catalog_context(call), pool, labels);
@@ -115,6 +119,7 @@ JsonTask create_file_system(const ObjectCall& call) {
 JsonTask update_file_system(const ObjectCall& call) {
   CO_TRY(const json body, parse_body(call.request, {"labels"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give 'labels'");
+  CO_TRY(check_leaves_copy_labels(body));
   const auto revise = [&body](ResourceLabels labels) { return revise_labels(std::move(labels), body); };
   co_return co_await with_nfs_address(call,
                                       co_await catalog_of(call).set_labels(call.name, revise, catalog_context(call)));

@@ -68,7 +68,7 @@ JsonTask migrate_minio_bucket(const ObjectCall& call) {
   CO_TRY(info.name, text_member(body, "name", Api::kMaxBodyBytes));
   CO_TRY(info.pool, text_member(body, "pool", kMaxNameBytes));
   CO_TRY(const auto files, documents_member(body, "files"));
-  if (body.contains("pool") && std::ranges::count(call.store().pools(), info.pool) == 0)
+  if (has_member(body, "pool") && std::ranges::count(call.store().pools(), info.pool) == 0)
     co_return naming("pool", info.pool, Error(Errc::not_found));
   if (const auto valid = s3::check_bucket_name(info.name); !valid)
     co_return step.skip(std::string(valid.error().message()));

@@ -104,7 +104,7 @@ JsonTask describe_pool(const ObjectCall& call, std::string name) {
 }
 
 Result<std::optional<std::string>> label_member(const json& body, const char* name) {
-  if (!body.contains(name)) return std::optional<std::string>();
+  if (!has_member(body, name)) return std::optional<std::string>();
   TRY(std::string label, text_member(body, name, kMaxNameBytes));
   return std::optional(std::move(label));
 }
@@ -134,22 +134,20 @@ Result<std::vector<std::string>> storage_classes_member(const json& list) {
 Result<cluster::PoolRule> rule_members(const json& body) {
   using control::FailureDomain;
   cluster::PoolRule rule;
-  if (body.contains("replicas")) {
+  if (has_member(body, "replicas")) {
     TRY(rule.replicas, number_member(body, "replicas", 0));
   }
-  if (body.contains("erasure")) {
+  if (has_member(body, "erasure")) {
     TRY(std::string code, text_member(body, "erasure", kMaxNameBytes));
     TRY(rule.code, parse_code(std::move(code)));
   }
-  if (body.contains("fragments_per_domain")) {
+  if (has_member(body, "fragments_per_domain")) {
     TRY(rule.fragments_per_domain, number_member(body, "fragments_per_domain", 0));
   }
-  if (body.contains("storage_classes")) {
+  if (has_member(body, "storage_classes")) {
     TRY(rule.storage_classes, storage_classes_member(body["storage_classes"]));
   }
-  if (body.contains("default_for_buckets")) {
-    TRY(rule.for_new_buckets, flag_member(body, "default_for_buckets"));
-  }
+  TRY(rule.for_new_buckets, optional_flag_member(body, "default_for_buckets"));
   TRY(rule.device_class, label_member(body, "class"));
   TRY(const std::optional<std::string> domain, label_member(body, "failure_domain"));
   for (const FailureDomain known :

@@ -45,7 +45,7 @@ JsonTask recover_cluster(const ObjectCall& call) {
   cluster::RecoveryOptions options;
   CO_TRY(options.keep, text_member(body, "keep", kMaxNameBytes));
   CO_TRY(options.discard_diverged, flag_member(body, "discard_diverged"));
-  if (body.contains("confirm")) {
+  if (has_member(body, "confirm")) {
     CO_TRY(options.confirmed, text_member(body, "confirm", kMaxNameBytes));
   }
   CO_TRY(const cluster::Recovery recovery, co_await call.context.node.cluster().recover(options));

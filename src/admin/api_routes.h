@@ -66,6 +66,8 @@ inline constexpr size_t kMaxNameBytes = 223;
 
 // The body as a JSON object with members of this list only; an empty body is {}.
 Result<nlohmann::json> parse_body(const Request& request, std::initializer_list<std::string_view> known);
+// False also for null, which many serializers write for a member that is not set.
+bool has_member(const nlohmann::json& body, const char* name);
 // A text member: empty when missing; invalid_argument when it isn't a text or longer than `limit` bytes.
 Result<std::string> text_member(const nlohmann::json& body, const char* name, size_t limit);
 // A whole number from 0, also in the form 1.0 or 1e6, or `missing`.
@@ -76,6 +78,7 @@ Result<uint64_t> size_member(const nlohmann::json& body, const char* name, uint6
 Result<uint64_t> rate_member(const nlohmann::json& body, const char* name, uint64_t missing);
 // false when missing.
 Result<bool> flag_member(const nlohmann::json& body, const char* name);
+Result<std::optional<bool>> optional_flag_member(const nlohmann::json& body, const char* name);
 // "true"/"1" or absent for the one query parameter `name`; everything else is invalid_argument.
 Result<bool> flag_parameter(const Request& request, std::string_view name);
 // For a create with "idempotent" that finds a resource other than it asks for. `difference`: "another size".

@@ -216,7 +216,7 @@ JsonTask set_user_password(const ObjectCall& call) {
   CO_TRY(const smb::Shares changed, co_await change_shares(call, [&](smb::Shares& all) -> Result<void> {
            TRY(smb::Account* const account, all.ensure_account(user->name, user->id));
            account->nt_hash = hash;
-           return body.contains("uid") ? all.set_uid(*account, uid) : Result<void>();
+           return has_member(body, "uid") ? all.set_uid(*account, uid) : Result<void>();
          }));
   co_return account_json(*changed.find_account(user->name));
 }

@@ -120,7 +120,7 @@ Response respond_to_removal(const Result<void>& removed, bool idempotent, const 
 using TargetSettings = block::VolumeManager::TargetSettings;
 
 Result<TargetSettings> change_settings(TargetSettings settings, const json& body) {
-  if (body.contains("closed") && !body["closed"].is_null()) {
+  if (has_member(body, "closed")) {
     TRY(settings.closed, flag_member(body, "closed"));
   }
   TRY(settings.labels, revise_labels(settings.labels, body));
@@ -192,12 +192,12 @@ Result<std::string> host_member(const json& body) {
 Result<block::HostEntry> change_host(block::HostEntry host, const json& body) {
   for (const auto& [member, value] :
        {std::pair("secret", &host.secret), {"target_secret", &host.target_secret}, {"tls_key", &host.tls_key}}) {
-    if (!body.contains(member)) continue;
+    if (!has_member(body, member)) continue;
     TRY(*value, text_member(body, member, kMaxSecretBytes));
     // These are base64, often pasted with their line end. A CHAP secret may contain anything.
     if (host.name.starts_with("nqn.")) *value = std::string(trim_blanks(*value));
   }
-  if (host.secret.empty() && !body.contains("target_secret")) host.target_secret.clear();
+  if (host.secret.empty() && !has_member(body, "target_secret")) host.target_secret.clear();
   TRY(check_secrets(host.name, host.secret, host.target_secret));
   TRY(check_tls_key(host.name, host.tls_key));
   return host;

@@ -30,7 +30,7 @@ TEST_F(ApiTest, MetricsAreOpenOnLoopbackOnly) {
 TEST_F(ApiTest, PathsAndMethods) {
   const auto wrong = call("PUT", "/v1/keys");
   EXPECT_EQ(wrong.status, 405);
-  EXPECT_EQ(wrong.allow, "GET, POST");
+  EXPECT_EQ(wrong.allow, "GET, HEAD, POST");
   for (const char* path : {"/", "", "/v1", "/v1/", "/v2/status", "/v1/status/", "/v1/buckets/", "/v1/buckets/a/b"}) {
     EXPECT_EQ(outcome(call("GET", path)), "404 not_found") << path;
   }
@@ -153,6 +153,7 @@ TEST_F(ApiTest, BadBodiesAreRefused) {
                            R"({"name": "abc"} x)"}) {
     EXPECT_EQ(outcome(call("POST", "/v1/buckets", body)), "400 invalid_argument") << body;
   }
+  EXPECT_EQ(call("POST", "/v1/buckets", std::string(R"({"name": "abc"})") + '\0' + "x").status, 400);
   // Nested a thousand deep: the parser must not run out of stack.
   EXPECT_EQ(outcome(call("POST", "/v1/buckets", std::string(30'000, '['))), "400 invalid_argument");
   EXPECT_TRUE(objects_.buckets.empty());

@@ -94,7 +94,7 @@ struct Contact {
 };
 
 Result<std::optional<std::string>> printable_member(const json& body, const char* name, size_t limit) {
-  if (!body.contains(name)) return std::optional<std::string>();
+  if (!has_member(body, name)) return std::optional<std::string>();
   TRY(std::string text, text_member(body, name, limit));
   if (printable(text) != text) {
     return Error(Errc::invalid_argument, fmt::format("'{}' must not contain control characters", name));
@@ -129,11 +129,6 @@ Task<Result<void>> check_name_is_free(const ObjectCall& call, std::string name) 
                   fmt::format("bucket '{}' belongs to a removed user of this name; remove it, or give it to another "
                               "user with 'cairn bucket owner'",
                               left.front()));
-}
-
-Result<std::optional<bool>> switch_member(const json& body, const char* name) {
-  TRY(const bool on, flag_member(body, name));
-  return body.contains(name) && !body[name].is_null() ? std::optional(on) : std::nullopt;
 }
 
 // A policy may name a user before it exists, and earlier releases left the grants of removed users in place.
@@ -275,8 +270,8 @@ JsonTask delete_user(const ObjectCall& call) {
 JsonTask update_user(const ObjectCall& call) {
   CO_TRY(const json body, parse_body(call.request, {"disabled", "limited", "display_name", "email"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give 'disabled', 'limited', 'display_name' or 'email'");
-  CO_TRY(const std::optional<bool> disabled, switch_member(body, "disabled"));
-  CO_TRY(const std::optional<bool> limited, switch_member(body, "limited"));
+  CO_TRY(const std::optional<bool> disabled, optional_flag_member(body, "disabled"));
+  CO_TRY(const std::optional<bool> limited, optional_flag_member(body, "limited"));
   CO_TRY(const Contact contact, co_await contact_of(call, body, call.name));
   auto answer = co_await edit_user(call, [&](User& user) {
     user.disabled = disabled.value_or(user.disabled);
@@ -301,7 +296,7 @@ JsonTask show_user_policy(const ObjectCall& call) {
 JsonTask set_user_policy(const ObjectCall& call) {
   CO_TRY(const json body, parse_body(call.request, {"policy", "limited"}));
   CO_TRY(const std::string text, policy_of(body, access::Policy::Kind::identity));
-  CO_TRY(const std::optional<bool> limited, switch_member(body, "limited"));
+  CO_TRY(const std::optional<bool> limited, optional_flag_member(body, "limited"));
   CO_TRY(auto warnings, co_await object::policy_warnings(call.store(), text, "", call.within()));
   CO_TRY(json answer, co_await edit_user(call, [&](User& user) {
            user.policy = text;

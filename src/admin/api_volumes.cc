@@ -78,7 +78,7 @@ Result<block::VolumeManager::NewVolume> parse_new_volume(const json& body) {
   wanted.block_bytes = static_cast<uint32_t>(std::min<uint64_t>(block_bytes, UINT32_MAX));
   TRY(const std::string source, text_member(body, "source", kMaxNameBytes));
   TRY(wanted.source_volume, text_member(body, "clone_of", kMaxNameBytes));
-  if (!(source + wanted.source_volume).empty() && body.contains("block_bytes")) {
+  if (!(source + wanted.source_volume).empty() && has_member(body, "block_bytes")) {
     return Error(Errc::invalid_argument, "a clone inherits the block size of its source: omit 'block_bytes'");
   }
   if (!source.empty()) {

@@ -29,12 +29,15 @@ Task<Result<Request>> read_request(http::Request* request) {
   co_return call;
 }
 
-Task<void> send_response(http::ResponseWriter* writer, Response response) {
+Task<void> send_response(http::ResponseWriter* writer, Response response, bool token_was_sent) {
   writer->set_status(response.status);
   writer->set_header("Content-Type", response.content_type);
   writer->set_header("Cache-Control", "no-store");
   if (!response.allow.empty()) writer->set_header("Allow", response.allow);
-  if (response.status == 401) writer->set_header("WWW-Authenticate", R"(Bearer realm="cairn")");
+  if (response.status == 401) {
+    writer->set_header("WWW-Authenticate",
+                       token_was_sent ? R"(Bearer realm="cairn", error="invalid_token")" : R"(Bearer realm="cairn")");
+  }
   // An error here means that the client is gone, which ends the connection anyway.
   (void)co_await writer->send(std::move(response.body));
 }
@@ -43,7 +46,8 @@ Task<void> HttpHandler::handle(http::Request& request, http::ResponseWriter& res
   if (console_.serves(request)) co_return co_await console_.handle(request, response);
   Result<Request> call = co_await read_request(&request);
   if (!call) co_return co_await send_response(&response, error_response(call.error()));
-  co_await send_response(&response, co_await api_.handle(*std::move(call)));
+  const bool token_was_sent = !call->authorization.empty();
+  co_await send_response(&response, co_await api_.handle(*std::move(call)), token_was_sent);
 }
 
 }  // namespace cairn::admin

@@ -21,6 +21,6 @@ class HttpHandler final : public http::Handler {
 
 // With its body. Errors: too_large, or the client is gone.
 Task<Result<Request>> read_request(http::Request* request);
-Task<void> send_response(http::ResponseWriter* writer, Response response);
+Task<void> send_response(http::ResponseWriter* writer, Response response, bool token_was_sent = false);
 
 }  // namespace cairn::admin

@@ -246,6 +246,12 @@ TEST_F(ObjectRoutesTest, WebhooksAreChecked) {
   EXPECT_EQ(outcome(call("DELETE", "/v1/webhooks/hook")), "404 not_found");
 }
 
+TEST(AuditLog, LongMembersLeaveRoomForTheName) {
+  const json body = {{"labels", {{"a", std::string(4000, 'x')}}}, {"name", "db"}};
+  EXPECT_THAT(describe_change({"POST", "/v1/volumes", "", "", body.dump()}, {.status = 201}),
+              HasSubstr(R"(xxx...","name":"db"})"));
+}
+
 TEST(AuditLog, HasNoCredentialOfAWebhook) {
   for (const char* url : {"https://example.org/s3cr3t", "https://example.org?s3cr3t"}) {
     const json body = {{"name", "hook"}, {"url", url}, {"token", "s3cr3t"}};

@@ -32,6 +32,16 @@ TEST_F(ProvisioningTest, NumbersMayHaveAFractionOfZero) {
   EXPECT_EQ(call("DELETE", "/v1/volumes/v?snapshots=True").status, 200);
 }
 
+TEST_F(ProvisioningTest, NullKeepsAHostsSecrets) {
+  ASSERT_EQ(post("/v1/targets", {{"name", "default"}}), "201 ");
+  const json host = {{"host", "iqn.h"}, {"secret", "open sesame!"}, {"target_secret", "close sesame"}};
+  ASSERT_EQ(post("/v1/targets/default/admit", host), "200 ");
+  ASSERT_EQ(post("/v1/targets/default/admit", {{"host", "iqn.h"}, {"secret", nullptr}, {"target_secret", nullptr}}),
+            "200 ");
+  EXPECT_EQ(get("/v1/targets/default")["hosts"][0]["has_secret"], true);
+  EXPECT_EQ(get("/v1/targets/default")["hosts"][0]["has_target_secret"], true);
+}
+
 TEST_F(ProvisioningTest, WhatAnEarlierReleaseWouldMisreadWaitsForTheFormatStep) {
   ASSERT_TRUE(world_.create("v", 4096));
   const json labels = {{"a", "b"}};

@@ -147,6 +147,11 @@ class Tokens(suite.NodeTest):
         self.assertEqual([(one["name"], one["labels"]) for one in first["file_systems"] + second["file_systems"]],
                          [("rwx-a", {"owner": "me"}), ("rwx-b", {"tier": "1"})])
         self.assertEqual((second["total"], second["next_cursor"]), (2, None))
+        export = {"network": "192.0.2.0/24", "read_only": True}
+        for change in (export, {**export, "read_only": None, "root_squash": None}):
+            api.ok("POST", "/v1/file-systems/rwx-a/allow", change)
+        kept, = (one for one in api.ok("GET", "/v1/file-systems/rwx-a")["exports"] if one["network"] == "192.0.2.0/24")
+        self.assertEqual((kept["read_only"], kept["root_squash"]), (True, True))
         labeled, = self.admin.ok("GET", "/v1/file-systems?label=tier=1")["file_systems"]
         self.assertEqual(labeled["name"], "rwx-b")
         for method, path, body in (("GET", "", None), ("DELETE", "", None),

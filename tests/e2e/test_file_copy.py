@@ -130,8 +130,12 @@ class FileCopyTest(files.FileTest):
         self.send(f"/{small}/quota", {"bytes": 0})
         self.assertEqual(self.part(small)["bytes"], MIB)
         assert_refused(small, self.name + "@none", "is a copy of")
-        self.send(f"/{small}/update", {"labels": {"cairn/copy-of": None}})
-        assert_refused(small, self.source, "has files")
+        for path, body in ((f"/{small}/update", {"labels": {"cairn/copy-of": None}}),
+                           ("", {"name": "fake", "labels": {"cairn/copy-of": self.source}})):
+            self.assertEqual(self.api.call("POST", "/v1/file-systems" + path, body).status, 400)
+        for export in self.api.ok("GET", f"/v1/file-systems/{self.name}")["exports"]:
+            self.fs("revoke", self.name, export["network"])
+        assert_refused(self.name, self.source, "has files")
         self.assertFalse(self.part(other, work_ms=0)["complete"])
         for verb in ("remove", "create"):
             self.fs("snapshot", verb, self.source)

@@ -105,8 +105,9 @@ Result<void> check_scope(const Request& request, std::string_view argument, cons
       !std::string_view("default").starts_with(principal.scope)) {
     return Error(
         Errc::permission_denied,
-        fmt::format(R"(the target 'default' is outside the scope of token '{}': name another, or send "target": null)",
-                    principal.name));
+        fmt::format(
+            R"(the target 'default' is outside the scope of token '{}': name another, or none (--no-target, or "target": null))",
+            principal.name));
   }
   return {};
 }

@@ -51,7 +51,7 @@ Result<NewToken> make_token(const ObjectCall& call) {
   if (!parsed) return Error(Errc::invalid_argument, fmt::format("'role' must be one of {}", kAllRoles.names()));
   principal.role = *parsed;
   // An empty one is refused: a script's unset variable must not yield a token for everything.
-  if (body.contains("scope") && !body["scope"].is_null()) {
+  if (has_member(body, "scope")) {
     TRY(principal.scope, text_member(body, "scope", kMaxNameBytes));
     TRY(check_scope_prefix(principal.scope));
     if (principal.role != Role::provisioner)

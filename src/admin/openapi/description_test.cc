@@ -81,6 +81,16 @@ TEST_F(DescriptionTest, HasExactlyTheRoutes) {
   EXPECT_EQ(described, routes_on_nodes);
 }
 
+// Generators take an integer without a format for 32 bits.
+TEST_F(DescriptionTest, GivesEachIntegerSixtyFourBits) {
+  const json flat = json::parse(call("GET", "/v1/openapi.json").body).flatten();
+  for (const auto& [pointer, value] : flat.items()) {
+    const size_t type = pointer.rfind("/type");
+    if (value != "integer" || type == std::string::npos || pointer.contains("/Series/")) continue;
+    EXPECT_EQ(flat.value(pointer.substr(0, type) + "/format", ""), "int64") << pointer;
+  }
+}
+
 TEST_F(DescriptionTest, NamesTheRolesThatEachRouteAllows) {
   upgrade_format();
   for (const std::string role : {"viewer", "provisioner", "operator", "administrator"}) {
@@ -88,7 +98,7 @@ TEST_F(DescriptionTest, NamesTheRolesThatEachRouteAllows) {
     for (const Api::Route& route : Api::routes()) {
       SCOPED_TRACE(testing::Message() << role << " " << route.method << " " << route.path);
       const json& operation = operations_.at(name_of(route));
-      ASSERT_EQ(operation.contains("security"), route.trait == Trait::open);
+      ASSERT_EQ(operation.contains("security"), route.trait == Trait::open || route.trait == Trait::metrics);
       if (route.trait == Trait::open) continue;
       const bool is_allowed = std::ranges::count(operation.at("x-roles"), json(role)) > 0;
       EXPECT_EQ(route.roles.has(*parse_role(role)), is_allowed);

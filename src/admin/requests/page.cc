@@ -23,7 +23,9 @@ constexpr std::array<std::string_view, 5> kPageFilters = {"label", "pool", "targ
 bool Page::is_requested(const Request& request) {
   const auto parameters = s3::parse_query(request.query);
   return !parameters || std::ranges::any_of(*parameters, [](const auto& parameter) {
-    return std::ranges::count(kPageParameters, parameter.first) + std::ranges::count(kPageFilters, parameter.first) > 0;
+    // Also "labels" or "label[]", which are then refused: the whole list must not pass for a filtered one.
+    const auto resembles = [&parameter](std::string_view name) { return parameter.first.starts_with(name); };
+    return std::ranges::any_of(kPageParameters, resembles) || std::ranges::any_of(kPageFilters, resembles);
   });
 }
 

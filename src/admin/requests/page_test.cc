@@ -39,6 +39,11 @@ class PageTest : public ApiTest {
   }
 };
 
+TEST_F(PageTest, AMisspelledFilterIsRefused) {
+  EXPECT_EQ(outcome(call("GET", "/v1/volumes?labels=size=1")), "400 invalid_argument");
+  EXPECT_EQ(call("GET", "/v1/volumes?_=17").status, 200);
+}
+
 TEST_F(PageTest, PagesOfAnySizeAddUpToTheList) {
   ASSERT_EQ(call("POST", "/v1/snapshots", R"({"volumes": ["a", "a-b", "b"], "name": "s"})").status, 201);
   ASSERT_EQ(call("POST", "/v1/snapshots", R"({"volumes": ["a"], "name": "t"})").status, 201);

@@ -13,11 +13,6 @@
 namespace cairn::file {
 namespace {
 
-// "FILE_SYSTEM@SNAPSHOT".
-constexpr const char* kCopyOfLabel = "cairn/copy-of";
-// Only while the copy is incomplete: the source's ID, the snapshot's number and a CopyPosition.
-constexpr const char* kCopyPositionLabel = "cairn/copy-position";
-
 std::string label_or_empty(const ResourceLabels& labels, const char* name) {
   return labels.contains(name) ? labels.at(name) : "";
 }

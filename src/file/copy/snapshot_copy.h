@@ -8,6 +8,11 @@
 
 namespace cairn::file {
 
+// "FILE_SYSTEM@SNAPSHOT".
+inline constexpr const char* kCopyOfLabel = "cairn/copy-of";
+// Only while the copy is incomplete: the source's ID, the snapshot's number and a CopyPosition.
+inline constexpr const char* kCopyPositionLabel = "cairn/copy-position";
+
 struct SnapshotCopy {
   std::string source{};
   std::string snapshot{};
