@@ -346,6 +346,18 @@ std::string cure_of_silent(const Survey& survey, const NodeSummary& node, const 
   return fmt::format("{} or repair its network; if it is lost: cairn {}", first, if_lost);
 }
 
+// Whether one of the node's groups could get its replica on another node.
+bool has_spare_node(const Survey& survey, const NodeSummary& node) {
+  return std::ranges::any_of(survey.map.groups, [&](const control::GroupEntry& group) {
+    std::set<Id128> holders;
+    for (const auto& replica : group.replicas) holders.insert(survey.map.locate(replica)->node);
+    const bool is_redundant = group.replicas.size() > 1 || survey.map.code_of(group.pool);
+    const bool may_share_node = survey.map.rule_of(group.pool).domain == control::FailureDomain::device;
+    return is_redundant && holders.contains(node.entry.id) &&
+           (may_share_node || holders.size() < survey.map.nodes.size());
+  });
+}
+
 std::string danger_of_silent(const Survey& survey, const NodeSummary& node, const Outlook& outlook) {
   if (node.replicas == 0) return "none: it holds no replicas";
   size_t replicated = node.replicas;
@@ -360,8 +372,10 @@ std::string danger_of_silent(const Survey& survey, const NodeSummary& node, cons
   std::vector<std::string> dangers;
   if (replicated > 0) dangers.push_back("one replica is missing in " + count_of(replicated, "group"));
   if (replicated > 0 && !outlook.outage && !outlook.needs_recovery) {
-    dangers.push_back(
-        fmt::format("after {} it is rebuilt on another node, if one has room", format_duration(survey.rebuild_after)));
+    dangers.push_back(has_spare_node(survey, node)
+                          ? fmt::format("after {} it is rebuilt on another node, if one has room",
+                                        format_duration(survey.rebuild_after))
+                          : "no other node can take it over until you add one");
   }
   if (!pools.empty()) {
     dangers.push_back(fmt::format(

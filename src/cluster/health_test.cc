@@ -140,6 +140,12 @@ TEST(Health, AdvisesRecoveryIfAQuorumNeedsANodeThatOnlyRespondsToPings) {
   }
 }
 
+TEST(Health, PromisesARebuildIfANodeIsSpare) {
+  ModelCluster model = cluster_of(4);
+  model.down[ModelCluster::node_id(1)] = seconds(90);
+  EXPECT_THAT(problem_in(model.survey(), "node_down").danger, HasSubstr("after 10m it is rebuilt on another node"));
+}
+
 TEST(Health, PromisesNoRebuildOfAnOnlyCopy) {
   ModelCluster unreplicated = cluster_of(3, 16, 1);
   unreplicated.down[ModelCluster::node_id(2)] = seconds(90);
@@ -155,7 +161,7 @@ TEST(Health, PromisesNoRebuildOfAnOnlyCopy) {
   const Problem problem = problem_in(mixed.survey(), "node_down");
   const auto replicated = std::ranges::count(mixed.map.groups, control::kDefaultPool, &control::GroupEntry::pool);
   EXPECT_THAT(problem.danger,
-              HasSubstr("missing in " + std::to_string(replicated) + " groups; after 10m it is rebuilt"));
+              HasSubstr("missing in " + std::to_string(replicated) + " groups; no other node can take it over"));
   EXPECT_THAT(problem.danger, HasSubstr("'scratch', which can't be rebuilt"));
   EXPECT_THAT(problem.cure, HasSubstr("cairn node remove n2 --dead"));
 }
