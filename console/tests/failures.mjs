@@ -42,7 +42,7 @@ story("failures", (it) => {
     await sees(card(page, "Is my data safe?"), "Survives no failure");
     await inspect(page, "failing-overview");
     await go(page, "nodes");
-    await sees(page, "The cluster is not healthy.");
+    await sees(page, /The cluster is not healthy\. Node \w+ at \S+ does not respond/i);
     await card(page, "Links").getByRole("row", { name: /Down/ }).nth(1).waitFor();
     await inspect(page, "failing-nodes");
   });

@@ -132,6 +132,23 @@ story("objects and rights", (it) => {
     await page.getByRole("row", { name: /Current 5 B/ }).waitFor();
   });
 
+  it("deletes a folder, and nothing beside it", async () => {
+    await api("POST", "buckets", { name: "junk", user: "carol" });
+    for (const key of ["a/1", "a/b/2", "a/b/c+ %", "ab/3", "top"]) await rig("put", "junk", key, "x");
+    await api("POST", "buckets/junk/versioning", { versioning: "enabled" });
+    await go(page, "objects", "junk");
+    await perform(page, "Delete a/", { "Type “a” to confirm": "a" }, "Their versions are kept");
+    await sees(page, "Deleted 3 objects.");
+    await button(page, "Delete a/").waitFor({ state: "detached" });
+    await button(page, "Delete ab/").waitFor();
+    await page.getByLabel("Show versions").check();
+    await perform(page, "Delete everything", { "Type “junk” to confirm": "junk" }, "It has 8 objects");
+    await sees(page, "Nothing is here yet.");
+    await api("DELETE", "buckets/junk");
+    await go(page, "objects", "carols", "v/");
+    await page.getByLabel("Show versions").check();
+  });
+
   it("names a quota that an upload exceeds, and leaves no parts", async () => {
     await api("POST", "users/carol/quota", { bytes: "64MiB" });
     await upload(page, [largeFile("too-large", 45)], /quota/i);

@@ -77,6 +77,8 @@ story("an administrator's tasks", (it) => {
     await perform(page, "Create volume", { Name: "db", Size: "100MiB", "Block size": "4096" });
     await sees(card(page, "Connect"), "nvme connect-all -t tcp -a 127.0.0.1");
     await perform(page, "Grow", { Size: "20 GiB" });
+    await sees(await submit(page, "Shrink", { Size: "10", ...confirm("db") }), "Write a number and its unit");
+    await page.keyboard.press("Escape");
     await perform(page, "Shrink", { Size: "10GiB", ...confirm("db") }, "All data beyond the new size is destroyed");
     await sees((await submit(page, "Grow", { Size: "1GiB" })).getByRole("alert"), /shrink/i);
     await page.keyboard.press("Escape");

@@ -3,6 +3,7 @@ import { messageOf } from "../api/client";
 import { HEALTH_PATH, useApi } from "../api/queries";
 import type { ClusterStatus, Health } from "../api/types";
 import { locale, t } from "../i18n";
+import { causesFirst } from "../pages/overview/Problems";
 import { endpointOf } from "../text/addresses";
 import { Sentence } from "../ui/Code";
 import { Notice } from "../ui/Status";
@@ -47,7 +48,7 @@ export function HealthBar({ isOverview }: { isOverview: boolean }): ReactNode {
       </Notice>
     );
   }
-  const problem = health.data?.problems[0];
+  const problem = health.data && causesFirst(health.data)[0];
   if (!health.data || health.data.healthy || isOverview) return null;
   return (
     <Notice tone={health.data.groups.unavailable > 0 ? "bad" : "warning"}>

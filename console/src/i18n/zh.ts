@@ -15,6 +15,7 @@ export const zh = {
   "A pool with a class uses only the devices of that class.": "指定了类别的存储池只使用该类别的设备。",
   "A target is a set of volumes, with the hosts that may use them over NVMe-oF and iSCSI.":
     "目标是一组卷，以及可以通过 NVMe-oF 和 iSCSI 使用它们的主机。",
+  "A token can be valid for 1 to 3,650 days.": "令牌的有效期为 1 到 3,650 天。",
   Access: "访问权限",
   "Access key": "访问密钥",
   "Access keys": "访问密钥",
@@ -122,6 +123,8 @@ export const zh = {
   Day: "天",
   Delete: "删除",
   "Delete bucket {name}?": "删除存储桶 {name}？",
+  "Delete everything": "全部删除",
+  "Delete everything in {name}?": "删除 {name} 中的全部内容？",
   "Delete file system {name}?": "删除文件系统 {name}？",
   "Delete key {name}?": "删除密钥 {name}？",
   "Delete marker": "删除标记",
@@ -135,6 +138,7 @@ export const zh = {
   "Delete volume {name}?": "删除卷 {name}？",
   "Delete {name}?": "删除 {name}？",
   "Deleted the policy": "已删除策略",
+  "Deleted {count} object.|Deleted {count} objects.": "已删除 {count} 个对象。",
   "Deleted {name}": "已删除 {name}",
   Demoted: "已降级",
   Detach: "分离",
@@ -222,8 +226,10 @@ export const zh = {
   "Is it fast?": "速度快吗？",
   "Is my data safe?": "数据安全吗？",
   "iSCSI; use the device that “multipath -ll” shows": "iSCSI；请使用“multipath -ll”显示的设备",
+  "It has more than {count} objects, with more than {size}.": "其中有超过 {count} 个对象，共超过 {size}。",
   "It has no secrets and no stored data. It does have names and addresses, so read it before you publish it.":
     "其中没有密钥，也没有存储的数据，但包含名称和地址，公开前请先查看。",
+  "It has {count} object, with {size}.|It has {count} objects, with {size}.": "其中有 {count} 个对象，共 {size}。",
   "It is the last allowed host, so the target opens to all local hosts.":
     "这是最后一台允许的主机，此目标将对所有本地主机开放。",
   "It may use only names that begin with this.": "只能使用以此开头的名称。",
@@ -396,6 +402,7 @@ export const zh = {
   "Rename {name}": "重命名 {name}",
   "Repeat it": "再次输入",
   Replace: "替换",
+  "Replace BUCKET with the name of a bucket.": "请将 BUCKET 替换为存储桶的名称。",
   Replicas: "副本",
   "Replicas, for all kinds of data": "副本，适用于所有数据",
   Replication: "复制",
@@ -493,14 +500,16 @@ export const zh = {
   "The hosts of this target see the volume. A new name creates a target.":
     "此目标的主机可以看到该卷。输入新名称会创建一个目标。",
   "The node does not respond.": "节点没有响应。",
-  "The node does not respond. Its {size} of data are given up, and it can never return to this cluster.":
-    "该节点没有响应。其上的 {size} 数据将被放弃，它永远不能再回到此集群。",
+  "The node does not respond. Its replicas, with {size}, are given up, and it can never return to this cluster.":
+    "该节点没有响应。其上的副本（{size}）将被放弃，它永远不能再回到此集群。",
   "The node has not responded. Check whether the change was made before you try again.":
     "节点没有响应。重试前请先确认更改是否已经生效。",
   "The object is hidden. Its versions are kept, and you can restore it under “Show versions”.":
     "该对象将被隐藏。其版本会保留，可在“显示版本”中恢复。",
   "The object, with {size}, is destroyed. This can't be undone.": "该对象（{size}）将被销毁。此操作无法撤销。",
   "The objects move in the background, and stay available.": "对象在后台迁移，期间仍可访问。",
+  "The other nodes have all data. They rebuild the replicas, for which you may have to add a node.":
+    "其他节点上有全部数据。它们会重建这些副本，为此可能需要添加节点。",
   "The request has failed with status {status}.": "请求失败，状态码为 {status}。",
   "The same from the command line": "也可以使用命令行",
   "The state of {time} is destroyed. Current data and clones are not affected.":
@@ -524,6 +533,10 @@ export const zh = {
   "There are no volumes yet.": "还没有卷。",
   "There is no policy.": "没有策略。",
   "These figures lack nodes that have not responded: {names}.": "这些数字不包含未响应的节点：{names}。",
+  "They are destroyed with all their versions. This can't be undone.": "这些对象及其所有版本都将被销毁，且无法撤销。",
+  "They are destroyed. This can't be undone.": "这些对象将被销毁，且无法撤销。",
+  "They are hidden. Their versions are kept, and you can restore them under “Show versions”.":
+    "这些对象将被隐藏。其版本会保留，可在“显示版本”中恢复。",
   "This address works only on this machine.": "此地址只在本机有效。",
   "This connection is not encrypted. Set tls.certificate on the node.":
     "此连接未加密。请在节点上设置 tls.certificate。",
@@ -607,5 +620,7 @@ export const zh = {
   "{size} copied": "已复制 {size}",
   "{up} of {count} node up|{up} of {count} nodes up": "{up}/{count} 个节点在线",
   "{used} of {limit}": "{used} / {limit}",
+  "“{text}” is not a size. Write a number and its unit, such as 100MiB or 1.5TB.":
+    "“{text}”不是有效的大小。请写明数字和单位，例如 100MiB 或 1.5TB。",
   "“{text}” is not a whole number.": "“{text}”不是整数。",
 };

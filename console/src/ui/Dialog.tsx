@@ -19,6 +19,12 @@ export interface Outcome {
   after?: () => void;
 }
 
+/** For a step of many requests. Once it has reported, Cancel aborts the signal. */
+export interface Progress {
+  report: (text: string) => void;
+  signal: AbortSignal;
+}
+
 interface FormSpec {
   title: string;
   about?: string;
@@ -28,7 +34,7 @@ interface FormSpec {
   confirmWith?: string;
   fields?: FieldSpec[];
   submit: string;
-  run: (values: Values) => Promise<Outcome>;
+  run: (values: Values, progress: Progress) => Promise<Outcome>;
 }
 
 const openForm = createStore<FormSpec | undefined>(undefined);
@@ -48,20 +54,27 @@ function Form({ form, onBusy, onDone, onCancel }: FormProps): ReactNode {
   const [values, setValues] = useState(new Values(new FormData()));
   const [error, setError] = useState("");
   const [busy, setBusy] = useState(false);
+  const [progress, setProgress] = useState("");
+  const stop = useRef(new AbortController());
   const read = (): Values => new Values(new FormData(element.current ?? undefined));
-  useEffect(() => setValues(read()), []);
+  useEffect(() => {
+    setValues(read());
+    return () => stop.current.abort();
+  }, []);
 
   const submit = async (): Promise<void> => {
     if (busy) return;
     setBusy(true);
     onBusy(true);
     setError("");
+    stop.current = new AbortController();
     try {
-      onDone(await form.run(read()));
+      onDone(await form.run(read(), { report: setProgress, signal: stop.current.signal }));
     } catch (failure) {
       setError(messageOf(failure));
     }
     setBusy(false);
+    setProgress("");
     onBusy(false);
     refresh();
   };
@@ -93,8 +106,14 @@ function Form({ form, onBusy, onDone, onCancel }: FormProps): ReactNode {
           <Sentence>{error}</Sentence>
         </Notice>
       )}
+      {progress && <p role="status">{progress}</p>}
       <footer>
-        <button type="button" className="button" disabled={busy} onClick={onCancel}>
+        <button
+          type="button"
+          className="button"
+          disabled={busy && !progress}
+          onClick={busy ? () => stop.current.abort() : onCancel}
+        >
           {t("Cancel")}
         </button>
         <button className={`button primary ${consequences ? "danger" : ""}`} disabled={!isConfirmed} aria-busy={busy}>
@@ -115,11 +134,19 @@ interface FormProps {
 function Modal({ form }: { form: FormSpec }): ReactNode {
   const dialog = useRef<HTMLDialogElement>(null);
   const busy = useRef(false);
+  const isDone = useRef(false);
   const titleId = useId();
   const [outcome, setOutcome] = useState<Outcome>();
   useEffect(() => dialog.current?.showModal(), []);
   const close = (): void => dialog.current?.close();
+  // A question belongs to the page on which it was asked. An outcome may show a secret, and stays.
+  useEffect(() => {
+    const leave = (): void => void (isDone.current || busy.current || close());
+    addEventListener("hashchange", leave);
+    return () => removeEventListener("hashchange", leave);
+  }, []);
   const finish = (result: Outcome): void => {
+    isDone.current = true;
     result.after?.();
     if (result.details || result.warnings?.length) return setOutcome(result);
     toast(result.done);

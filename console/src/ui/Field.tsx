@@ -48,6 +48,14 @@ export class Values {
     return this.data.has(name);
   }
 
+  /** A size or a rate for the node, or 0 if the field is empty. The node would take a bare number for bytes. */
+  size(name: string): string | 0 {
+    const text = this.text(name);
+    if (/^0*$/.test(text)) return 0;
+    if (/^\d*\.?\d+\s*[a-z/]+$/i.test(text)) return text;
+    throw new Error(t("“{text}” is not a size. Write a number and its unit, such as 100MiB or 1.5TB.", { text }));
+  }
+
   /** 0 if the field is empty. */
   count(name: string): number {
     const text = this.text(name);

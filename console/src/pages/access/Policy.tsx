@@ -21,10 +21,11 @@ function editPolicy(path: string, text: string): void {
     title: t("Edit policy"),
     fields: [{ name: "policy", kind: "document", label: t("Policy, in the language of AWS IAM"), initial: text }],
     submit: t("Save"),
-    run: async (values) => ({
-      done: t("Saved"),
-      warnings: warningsOf(await post(`${path}/policy`, { policy: values.exact("policy") })),
-    }),
+    run: async (values) => {
+      const policy = values.exact("policy");
+      if (/:::BUCKET["/]/.test(policy)) throw new Error(t("Replace BUCKET with the name of a bucket."));
+      return { done: t("Saved"), warnings: warningsOf(await post(`${path}/policy`, { policy })) };
+    },
   });
 }
 

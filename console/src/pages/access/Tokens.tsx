@@ -49,11 +49,13 @@ function createToken(): void {
     ],
     submit: t("Create"),
     run: async (values) => {
+      const days = values.count("days");
+      if (days < 1 || days > 3650) throw new Error(t("A token can be valid for 1 to 3,650 days."));
       const { name, token } = await post<NewToken>("/v1/tokens", {
         name: values.text("name"),
         role: values.text("role"),
         scope: values.optional("scope"),
-        valid_seconds: values.count("days") * 86_400,
+        valid_seconds: days * 86_400,
       });
       return {
         done: t("Created {name}", { name }),

@@ -18,7 +18,7 @@ export function askForQuota(
     ],
     submit: t("Save"),
     run: async (values) => {
-      await post(`${path}/quota`, { bytes: values.optional("bytes") ?? 0, [items.name]: values.count("items") });
+      await post(`${path}/quota`, { bytes: values.size("bytes"), [items.name]: values.count("items") });
       return { done: t("Saved") };
     },
   });

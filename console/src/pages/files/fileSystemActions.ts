@@ -22,7 +22,7 @@ export async function createFileSystem(): Promise<void> {
     submit: t("Create"),
     run: async (values) => {
       const name = values.text("name");
-      await post("/v1/file-systems", { name, pool: values.text("pool"), bytes: values.optional("bytes") });
+      await post("/v1/file-systems", { name, pool: values.text("pool"), bytes: values.size("bytes") });
       return { done: t("Created {name}", { name }), after: () => navigate("file-systems", name) };
     },
   });
@@ -41,7 +41,7 @@ export async function deleteFileSystem(shown: FileSystem): Promise<void> {
     consequences: [
       system.available
         ? t("All its files and folders are destroyed: {files}, with {size}. This can't be undone.", {
-            files: usage.files,
+            files: usage.files - 1, // without its root
             size: formatBytes(usage.bytes),
           })
         : t("All its files and folders are destroyed. This can't be undone."),

@@ -81,10 +81,15 @@ export function removeNode(node: Node, health: Health): void {
     title: t("Remove node {name}?", { name }),
     consequences: isDead
       ? [
-          t("The node does not respond. Its {size} of data are given up, and it can never return to this cluster.", {
-            size: formatBytes(node.replica_bytes),
-          }),
-          mayLoseData && t("Data that has no copy elsewhere is lost for good."),
+          t(
+            "The node does not respond. Its replicas, with {size}, are given up, and it can never return to this cluster.",
+            {
+              size: formatBytes(node.replica_bytes),
+            },
+          ),
+          mayLoseData
+            ? t("Data that has no copy elsewhere is lost for good.")
+            : t("The other nodes have all data. They rebuild the replicas, for which you may have to add a node."),
         ]
       : [t("Its data moves to the other nodes first. Then it leaves the cluster for good.")],
     confirmWith: name,
@@ -166,7 +171,7 @@ export function limitRebuild(bytesPerSecond: number): void {
     ],
     submit: t("Save"),
     run: async (values) => {
-      await post("/v1/cluster/rebuild-rate", { bytes_per_second: values.optional("rate") ?? 0 });
+      await post("/v1/cluster/rebuild-rate", { bytes_per_second: values.size("rate") });
       return { done: t("Saved") };
     },
   });

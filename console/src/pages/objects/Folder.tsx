@@ -10,6 +10,7 @@ import { Badge, Loaded } from "../../ui/Status";
 import { type Column, Pager, SearchField, Table, useCursors, useSettled } from "../../ui/Table";
 import { toast } from "../../ui/Toasts";
 import { createFolder, deleteEntry, removeMarker } from "./actions";
+import { deleteFolder } from "./deleteFolder";
 import { download, share } from "./links";
 import { type Entry, list, type Listing } from "./listing";
 import { upload } from "./upload";
@@ -38,8 +39,11 @@ function Crumbs({ bucket, folder }: { bucket: string; folder: string }): ReactNo
   );
 }
 
-function EntryActions({ bucket, entry }: { bucket: string; entry: Entry }): ReactNode {
-  if (entry.kind === "folder") return null;
+function EntryActions({ bucket, entry, versions }: { bucket: string; entry: Entry; versions: boolean }): ReactNode {
+  if (entry.kind === "folder") {
+    const run = (): Promise<void> => deleteFolder({ bucket, folder: entry.key, versions });
+    return <Action label={t("Delete")} of={entry.key} kind="quiet danger" run={run} />;
+  }
   if (entry.kind === "marker") {
     const label = entry.isLatest ? t("Restore") : t("Remove");
     return <Action label={label} of={entry.key} kind="quiet" run={() => removeMarker(bucket, entry)} />;
@@ -81,7 +85,11 @@ function columnsOf(bucket: string, folder: string, versions: boolean): Column<En
     ...(versions ? [{ title: t("Version"), cell: (entry: Entry) => <VersionState entry={entry} /> }] : []),
     { title: t("Size"), kind: "number", cell: (entry) => entry.kind === "object" && formatBytes(entry.bytes) },
     { title: t("Modified"), cell: (entry) => entry.kind !== "folder" && formatTime(entry.modifiedMs) },
-    { title: t("Actions"), kind: "actions", cell: (entry) => <EntryActions bucket={bucket} entry={entry} /> },
+    {
+      title: t("Actions"),
+      kind: "actions",
+      cell: (entry) => <EntryActions bucket={bucket} entry={entry} versions={versions} />,
+    },
   ];
 }
 
@@ -106,6 +114,9 @@ export function Folder({ name: bucket, rest: folder }: { name: string; rest: str
   };
   const buttons = (
     <>
+      {!folder && !search && Boolean(query.data?.entries.length) && (
+        <Action label={t("Delete everything")} kind="danger" run={() => deleteFolder({ bucket, folder, versions })} />
+      )}
       <Action label={t("New folder")} icon={FolderPlus} run={() => createFolder(bucket, folder)} />
       <Action label={t("Upload folder")} icon={FolderUp} run={() => chooseFiles(bucket, folder, true)} />
       <Action label={t("Upload files")} icon={Upload} kind="primary" run={() => chooseFiles(bucket, folder, false)} />

@@ -18,7 +18,7 @@ export function createFolder(bucket: string, parent: string): void {
 }
 
 /** False also if the user may not read the setting: the question then assumes the worse. */
-async function keepsVersions(bucket: string): Promise<boolean> {
+export async function keepsVersions(bucket: string): Promise<boolean> {
   const response = await s3({ method: "GET", query: { bucket, versioning: "" } }).catch(() => undefined);
   return response !== undefined && textOf(response.document, "Status") === "Enabled";
 }

@@ -16,7 +16,9 @@ export interface Listing {
   next?: Record<string, string>;
 }
 
-export const LISTED_ENTRIES = 50;
+const WITH_FOLDERS = { delimiter: "/", "max-keys": "50" };
+/** For `list`: the objects of all subfolders instead of these. */
+export const RECURSIVE = { "max-keys": "1000" };
 
 const KINDS: Record<string, Entry["kind"]> = {
   CommonPrefixes: "folder",
@@ -48,14 +50,14 @@ export async function list(
   prefix: string,
   versions: boolean,
   page: Listing["next"],
-  signal: AbortSignal,
+  signal?: AbortSignal,
+  extent: Record<string, string> = WITH_FOLDERS,
 ): Promise<Listing> {
   const query: Record<string, string> = {
     bucket,
     prefix,
-    delimiter: "/",
     "encoding-type": "url",
-    "max-keys": String(LISTED_ENTRIES),
+    ...extent,
     ...page,
   };
   if (versions) query["versions"] = "";

@@ -149,5 +149,9 @@ export async function cancelUploads(): Promise<void> {
 addEventListener("beforeunload", (event) => {
   if (uploads.get().some(isRunning)) event.preventDefault();
 });
+// The list would cover parts of the next page.
+addEventListener("hashchange", () => {
+  if (uploads.get().every((one) => one.state === "done")) dismiss(uploads.get());
+});
 // They must not go on with the rights of whoever logs in next.
 login.subscribe(() => dismiss(uploads.get()));

@@ -14,9 +14,14 @@ export interface Problem {
   cure?: string;
 }
 
+/** A node that is down is the likely cause of the others. */
+export function causesFirst({ problems }: Health): Health["problems"] {
+  return problems.toSorted((a, b) => Number(b.code === "node_down") - Number(a.code === "node_down"));
+}
+
 /** The cluster's problems, then those that only a node knows, then advice. */
 export function problemsOf(health: Health, status: ClusterStatus | undefined): Problem[] {
-  const problems: Problem[] = health.problems.map(({ what, since_seconds, danger, cure }) => ({
+  const problems: Problem[] = causesFirst(health).map(({ what, since_seconds, danger, cure }) => ({
     tone: health.healthy ? "warning" : "bad",
     what,
     sinceSeconds: since_seconds,

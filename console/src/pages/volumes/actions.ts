@@ -68,7 +68,7 @@ export async function createVolume(): Promise<void> {
     submit: t("Create"),
     run: (values) =>
       create(values, {
-        bytes: values.text("bytes"),
+        bytes: values.size("bytes"),
         pool: values.text("pool"),
         block_bytes: values.count("block_bytes"),
       }),
@@ -85,7 +85,7 @@ export function clone(of: string, origin: { source: string } | { clone_of: strin
   });
 }
 
-async function resize(volume: Volume, bytes: string, shrink: boolean): Promise<Outcome> {
+async function resize(volume: Volume, bytes: string | 0, shrink: boolean): Promise<Outcome> {
   const resized = await post<Volume>(`${pathOf(volume)}/resize`, { bytes, shrink });
   return { done: t("{name} now has {size}", { name: volume.name, size: formatBytes(resized.bytes) }) };
 }
@@ -95,7 +95,7 @@ export function growVolume(volume: Volume): void {
     title: t("Grow {name}", { name: volume.name }),
     fields: [{ name: "bytes", label: t("Size"), initial: exactBytes(volume.bytes) }],
     submit: t("Grow"),
-    run: (values) => resize(volume, values.text("bytes"), false),
+    run: (values) => resize(volume, values.size("bytes"), false),
   });
 }
 
@@ -107,7 +107,7 @@ export async function shrinkVolume(shown: Volume): Promise<void> {
     fields: [{ name: "bytes", label: t("Size"), initial: exactBytes(volume.bytes) }],
     confirmWith: volume.name,
     submit: t("Shrink"),
-    run: (values) => resize(volume, values.text("bytes"), true),
+    run: (values) => resize(volume, values.size("bytes"), true),
   });
 }
 
@@ -150,8 +150,8 @@ export function limitVolume(volume: Volume): void {
       await post(`${pathOf(volume)}/limit`, {
         iops: values.count("iops"),
         burst_iops: values.count("burst_iops"),
-        bytes_per_second: values.optional("rate") ?? 0,
-        burst_bytes_per_second: values.optional("burst_rate") ?? 0,
+        bytes_per_second: values.size("rate"),
+        burst_bytes_per_second: values.size("burst_rate"),
       });
       return { done: t("Saved") };
     },
