@@ -189,6 +189,7 @@ TEST(Policy, AFaultyStatementIsRefusedByNumberAndReason) {
 TEST(Policy, AFaultyDocumentIsRefused) {
   const std::pair<std::string, const char*> rows[] = {
       {"", "not valid JSON"},
+      {"{\n\"Version\": 1,\n}\n", "in line 3"},
       {policy_with({""}) + "x", "not valid JSON"},
       {policy_with({""}) + '\0' + "x", "zero byte"},
       {"[]", "JSON object"},

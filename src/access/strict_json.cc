@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <set>
 #include <string>
 #include <vector>
@@ -12,7 +13,7 @@ namespace {
 // Looks at the structure before a tree is built, and stops at the first fault.
 class StructureCheck final : public nlohmann::json::json_sax_t {
  public:
-  explicit StructureCheck(size_t max_depth) : max_depth_(max_depth) {}
+  StructureCheck(std::string_view text, size_t max_depth) : text_(text), max_depth_(max_depth) {}
   const std::string& problem() const { return problem_; }
 
   bool null() override { return true; }
@@ -31,7 +32,8 @@ class StructureCheck final : public nlohmann::json::json_sax_t {
     return problem_.empty();
   }
   bool parse_error(size_t position, const std::string& /*token*/, const nlohmann::json::exception& /*why*/) override {
-    problem_ = fmt::format("the text is not valid JSON near byte {}", position);
+    const auto line = std::ranges::count(text_.substr(0, std::max<size_t>(position, 1) - 1), '\n') + 1;
+    problem_ = fmt::format("the text is not valid JSON near byte {}, in line {}", position, line);
     return false;
   }
 
@@ -46,6 +48,7 @@ class StructureCheck final : public nlohmann::json::json_sax_t {
     return true;
   }
 
+  std::string_view text_;
   size_t max_depth_;
   std::vector<std::set<std::string>> members_;  // of each open object or array
   std::string problem_;
@@ -56,7 +59,7 @@ class StructureCheck final : public nlohmann::json::json_sax_t {
 Result<nlohmann::json> parse_strict_json(std::string_view text, size_t max_depth) {
   // The parser takes a zero byte for the end of the text.
   if (text.contains('\0')) return Error(Errc::invalid_argument, "the text has a zero byte; save it as UTF-8");
-  StructureCheck check(max_depth);
+  StructureCheck check(text, max_depth);
   if (!nlohmann::json::sax_parse(text, &check)) return Error(Errc::invalid_argument, check.problem());
   return nlohmann::json::parse(text, nullptr, false);
 }

@@ -191,7 +191,7 @@ Result<Duration> parse_duration(std::string_view text) {
     const auto factor = quantity ? time_factor(is_bare ? "s" : unit) : std::nullopt;
     if (!factor || *factor >= last_factor) {
       return Error(Errc::invalid_argument,
-                   fmt::format("'{}' is not a duration; use for example 250ms, 30s, 5m or 12h", text));
+                   fmt::format("'{}' is not a duration; use for example 250ms, 30s, 5m, 12h or 90d", text));
     }
     const auto value = scale(*quantity, *factor);
     if (!value || *value > INT64_MAX - total)

@@ -143,8 +143,8 @@ Task<Result<void>> VolumeManager::resize_alone(std::string name, uint64_t bytes,
   if (bytes < before.bytes && !may_shrink) {
     co_return Error(
         Errc::condition_failed,
-        fmt::format("shrinking volume '{}' discards all data beyond {} bytes and must be requested explicitly", name,
-                    bytes));
+        fmt::format("shrinking volume '{}' discards all data beyond {} bytes and must be requested explicitly",
+                    before.name, bytes));
   }
   // What an earlier, larger size has left there must not come back.
   if (bytes > before.bytes) CO_TRY(co_await clear(before, layers, {before.bytes, bytes - before.bytes}, context));

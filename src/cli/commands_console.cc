@@ -19,13 +19,23 @@ namespace {
 
 using nlohmann::json;
 
+// Browsers refuse the wildcard addresses, on which the CLI reaches a node of its own machine.
+std::string without_wildcard(std::string endpoint) {
+  for (const auto& [wildcard, loopback] : {std::pair("//0.0.0.0:", "//127.0.0.1:"), {"//[::]:", "//[::1]:"}}) {
+    if (const size_t at = endpoint.find(wildcard); at != std::string::npos)
+      endpoint.replace(at, std::string_view(wildcard).size(), loopback);
+  }
+  return endpoint;
+}
+
 std::expected<std::string, Failure> print_console_link(const Session& session) {
   AdminClient::Answer link = session.client.post("/console/links", json::object());
   if (!link && link.error().exit == Exit::not_found)
     link.error().message = "this node runs a release without the console; upgrade it";
   if (link) {
-    link = json{{"url", fmt::format("{}/#login={}", session.client.endpoint(), text_of(*link, "code"))},
-                {"valid_seconds", number_of(*link, "valid_seconds")}};
+    link =
+        json{{"url", fmt::format("{}/#login={}", without_wildcard(session.client.endpoint()), text_of(*link, "code"))},
+             {"valid_seconds", number_of(*link, "valid_seconds")}};
   }
   return show(session, link, [](const json& answer, const Style& /*style*/) {
     return fmt::format("{}\nThe link logs in once, within {} minutes.\n", text_of(answer, "url"),

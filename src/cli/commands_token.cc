@@ -53,7 +53,11 @@ std::string render_tokens(const json& answer, const Style& style) {
 }
 
 std::expected<std::string, Failure> create_named_token(const Session& session, const TokenOptions& options) {
-  const auto valid = option_value("--valid", parse_duration(options.valid));
+  // Elsewhere a bare number means seconds, which nobody means here.
+  const bool lacks_unit = options.valid.find_first_not_of("0123456789. ") == std::string::npos;
+  const auto valid = option_value(
+      "--valid", lacks_unit ? Result<Duration>(Error(Errc::invalid_argument, "add a unit, as in 12h or 90d"))
+                            : parse_duration(options.valid));
   if (!valid) return std::unexpected(valid.error());
   json body = options.body;
   body["name"] = options.name;

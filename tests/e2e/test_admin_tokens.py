@@ -70,6 +70,8 @@ class Tokens(suite.NodeTest):
 
     def test_the_life_of_a_token_by_the_cli(self):
         root = self.admin.token
+        self.assertIn("add a unit", self.cairn(root, "token", "create", "short", "--role", "viewer", "--valid", "30",
+                                               code=2))
         options = ("--role", "provisioner", "--scope", "ci-", "--valid", "1h")
         token = self.cairn(root, "token", "create", "ci", *options).split()[-1]
         self.assertRegex(self.cairn(root, "token", "list"), r"\nci +provisioner +ci- ")
