@@ -43,7 +43,13 @@ object::Janitor::Options janitor_options(const StorageNode::Options& options, co
   return {.sweeps = options.poll_group == 0,
           .identity = identity_of(options),
           .removed_nodes = options.map.removed_nodes,
-          .local_groups = groups_of(host)};
+          .local_groups = groups_of(host),
+          .key_version = [&host](engine::GroupId id) {
+            const replica::Group* group = host.own(id);
+            // One that has failed to open has no keys.
+            const bool works = group != nullptr && group->status().health;
+            return works ? std::optional(group->last_key_change().value) : std::nullopt;
+          }};
 }
 
 uint64_t shards_of_node(const control::ClusterMap& map, const Id128& node) {

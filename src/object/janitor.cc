@@ -46,7 +46,7 @@ Task<void> Janitor::follow_leadership() {
 }
 
 Task<void> Janitor::reap(engine::GroupId group) {
-  Reaper reaper(base_, metrics_, turns_, outages_, group);
+  Reaper reaper(base_, metrics_, turns_, outages_, group, options_.key_version);
   co_await reaper.run();
   reaping_.erase(group);
 }

@@ -43,6 +43,7 @@ class Janitor {
     std::vector<Id128> removed_nodes{};
     uint64_t deletes_at_a_time = 8;
     LocalGroups local_groups = nullptr;
+    Reaper::KeyVersion key_version = nullptr;
   };
   Janitor(Context context, Options options);
   Janitor(const Janitor&) = delete;

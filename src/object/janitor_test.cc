@@ -28,8 +28,10 @@ class JanitorTest : public StoreTest {
     return world.client.calls(client::MemoryClient::Operation::kv_scan) - before;
   }
 
+  std::optional<uint64_t> key_version;
   Janitor janitor{{.loop = loop, .client = world.client, .registry = world.registry, .wall = world.wall},
-                  {.identity = {.owner = kSurvivor, .life = Id128{{8}}}}};
+                  {.identity = {.owner = kSurvivor, .life = Id128{{8}}},
+                   .key_version = [this](engine::GroupId) { return key_version; }}};
 };
 
 TEST_F(JanitorTest, ReapersFollowLeadership) {
@@ -48,6 +50,21 @@ TEST_F(JanitorTest, ReapersFollowLeadership) {
 TEST_F(JanitorTest, AnIdleGroupCostsOneScanInFourSeconds) {
   loop.run_for(seconds(21));
   EXPECT_EQ(scans_in(seconds(400)), 100 * world.client.all_groups().size());
+}
+
+TEST_F(JanitorTest, AGroupIsRarelyScannedUntilItsKeysChange) {
+  key_version = 1;
+  ASSERT_TRUE(must_put("key", pattern(kChunkedBytes, 1)));
+  loop.run_for(seconds(21));
+  EXPECT_LE(scans_in(seconds(600)), 10 * world.client.all_groups().size());
+  ASSERT_TRUE(remove("key"));
+  key_version = 2;
+  loop.run_for(seconds(20));
+  EXPECT_TRUE(world.client.chunks().empty());
+  ASSERT_TRUE(must_put("key", pattern(kChunkedBytes, 1)));
+  ASSERT_TRUE(remove("key"));
+  loop.run_for(seconds(90));
+  EXPECT_TRUE(world.client.chunks().empty()) << "also if the version has missed the change";
 }
 
 TEST_F(JanitorTest, TheLeaderOfTheSystemGroupSweepsForRemovedNodes) {

@@ -21,6 +21,8 @@ constexpr size_t kWaitingItems = 65536;
 constexpr Duration kPassEvery = seconds(4);
 constexpr Duration kFirstIdle = milliseconds(500);
 constexpr Duration kLongestIdle = seconds(4);
+// Keys that a repair restores leave the version as it is.
+constexpr Duration kTrustVersionFor = seconds(60);
 constexpr Duration kAfterError = seconds(2);
 
 // What readers may hold a lease on; none for what no reader can have found.
@@ -48,11 +50,17 @@ Task<void> Reaper::run() {
 
 Task<Result<Reaper::Look>> Reaper::look(Scope* batches) {
   if (waiting_.size() >= kWaitingItems) co_return Look{};
+  // A scan takes hundreds of microseconds even if it finds nothing, and a node may lead thousands of groups.
+  const std::optional<uint64_t> version = key_version_ ? key_version_(group_) : std::nullopt;
+  if (version && version == empty_at_version_ && base_.loop.now() < trusts_version_until_) co_return Look{};
   const std::string first(keys::kGarbage);
-  if (cursor_.empty()) pass_began_ = base_.loop.now();
+  const bool from_front = cursor_.empty();
+  if (from_front) pass_began_ = base_.loop.now();
   kv::ScanOptions options{
       .begin = std::max(cursor_, first), .end = kv::prefix_end(keys::kGarbage), .max_items = kBatchItems};
   CO_TRY(const auto page, co_await base_.client.kv_scan(group_, std::move(options), base_.background_call()));
+  empty_at_version_ = from_front && page.items.empty() && !page.more ? version : std::nullopt;
+  trusts_version_until_ = base_.loop.now() + kTrustVersionFor;
   std::vector<Item> items;
   items.reserve(page.items.size());
   for (const kv::KeyValue& found : page.items) {

@@ -10,8 +10,11 @@
 // so its "not held" doesn't count.
 #pragma once
 
+#include <functional>
+#include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "client/outages.h"
@@ -24,9 +27,18 @@ namespace cairn::object {
 
 class Reaper {
  public:
+  // A number that changes with the keys of a group on this reactor. None: unknown.
+  using KeyVersion = std::function<std::optional<uint64_t>(engine::GroupId)>;
+
   // `turns`: deletes at a time, shared by the groups of a reactor, so that they stay in the background.
-  Reaper(Base base, JanitorMetrics& metrics, Semaphore& turns, client::Outages& outages, engine::GroupId group)
-      : base_(base), metrics_(metrics), turns_(turns), outages_(outages), group_(group) {}
+  Reaper(Base base, JanitorMetrics& metrics, Semaphore& turns, client::Outages& outages, engine::GroupId group,
+         KeyVersion key_version = nullptr)
+      : base_(base),
+        metrics_(metrics),
+        turns_(turns),
+        outages_(outages),
+        group_(group),
+        key_version_(std::move(key_version)) {}
   Reaper(const Reaper&) = delete;
   Reaper& operator=(const Reaper&) = delete;
 
@@ -66,6 +78,9 @@ class Reaper {
   Semaphore& turns_;
   client::Outages& outages_;
   engine::GroupId group_;
+  KeyVersion key_version_;
+  std::optional<uint64_t> empty_at_version_;  // the whole queue was seen empty
+  Time trusts_version_until_{};
   std::string cursor_;             // where to look next; empty: at the front
   Time pass_began_{};              // when it last was at the front
   std::set<std::string> waiting_;  // the items of the batches under way
