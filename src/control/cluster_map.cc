@@ -75,7 +75,13 @@ engine::GroupId ClusterMap::group_of_chunk(const engine::ChunkId& chunk) const {
   if (pool.value >= pools.size()) return kSystemGroup;
   const auto end_of = [this](engine::GroupId group) { return groups[group.value].range.last; };
   const PoolEntry& entry = pools[pool.value];
-  const auto first = std::ranges::lower_bound(entry.groups, engine::chunk_hash(chunk), {}, end_of);
+  const uint32_t hash = engine::chunk_hash(chunk);
+  if (!entry.code) {
+    // Ranges are usually of equal size, and each step of a search would miss the processor's cache.
+    const engine::GroupId likely = entry.groups[uint64_t{hash} * entry.groups.size() >> 32];
+    if (groups[likely.value].range.contains(hash)) return likely;
+  }
+  const auto first = std::ranges::lower_bound(entry.groups, hash, {}, end_of);
   if (!entry.code) return *first;
   return position_of(chunk) < entry.code.width() ? first[position_of(chunk)] : kSystemGroup;
 }

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "base/crc32c.h"
+#include "base/prefetch.h"
 #include "engine/chunk_record.h"
 #include "engine/entry_rules.h"
 #include "engine/recovery.h"
@@ -200,6 +201,8 @@ Task<Result<void>> ShardImpl::append(Entry entry, Permit permit) {
   if (entry.kind == EntryKind::group_state) co_return co_await append_state(std::move(entry), std::move(permit));
   GroupLog& log = state_.groups[entry.group];
   ASSERT(entry.index == log.last + 1);
+  // A follower learns with an entry that the one before is committed, and applies that next.
+  if (!log.pending.empty()) prefetch(std::as_bytes(std::span(&log.pending.front(), 1)));
   if (appending_++ == 0) appended_.reset();
   const Need need = permit.spend();
   PendingEntry& pending = log.push();

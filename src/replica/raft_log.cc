@@ -426,6 +426,9 @@ Task<Result<raft::HeartbeatReply>> RaftLog::on_request(raft::Heartbeat request) 
 
 Result<raft::AppendReply> RaftLog::take_entries(raft::Append request, std::span<KeptEntry> entries) {
   TRY(taking_part());
+  // The request probably commits this entry, which has left the processor's cache if the group writes rarely.
+  if (const raft::Index next(applied_.level() + 1); window_.has(next))
+    cairn::prefetch(std::as_bytes(std::span(&window_.at(next), 1)));
   request.entries.reserve(entries.size());
   for (const KeptEntry& kept : entries) {
     TRY(raft::EntryInfo info, info_of(kept.entry));
