@@ -65,8 +65,8 @@ class ShardScrubTest : public ::testing::Test {
     return list;
   }
 
+  Copies copies{rig};  // outlives the shard, which may be repairing when it closes
   Rig rig{options()};
-  Copies copies{rig};
 };
 
 TEST_F(ShardScrubTest, FindsWhatNobodyReads) {
