@@ -181,7 +181,7 @@ void add_load_options(CLI::App& command, Words& words) {
       ->check(CLI::Range(0.05, 3600.0));
   command.add_option("--span", words.span, "use only this many bytes at the start of the volume (all of it)")
       ->type_name("SIZE");
-  command.add_option("--seed", words.seed, "of the random offsets; a run that repeats another may hit the cache (1)")
+  command.add_option("--seed", words.seed, "seed of the offsets; a run that repeats another may hit the cache (1)")
       ->type_name("N");
   command.add_flag("--overwrite", words.overwrite, "allow writes, which destroy existing data");
   command.add_flag("--json", words.json, "print JSON instead of a table");
