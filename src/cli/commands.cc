@@ -23,8 +23,9 @@ CLI::Option* add_member_option(CLI::App& command, const char* option, nlohmann::
       option, [&body, member](const std::string& text) { body[member] = text; }, help);
 }
 
-std::expected<std::string, Failure> show(const Session& session, const AdminClient::Answer& answer,
-                                         std::string (*render)(const nlohmann::json&, const Style&)) {
+std::expected<std::string, Failure> show(
+    const Session& session, const AdminClient::Answer& answer,
+    const std::function<std::string(const nlohmann::json&, const Style&)>& render) {
   if (!answer) return std::unexpected(answer.error());
   return session.json ? answer->dump(2) + "\n" : render(with_printable_texts(*answer), session.style);
 }

@@ -55,7 +55,7 @@ CLI::Option* add_member_option(CLI::App& command, const char* option, nlohmann::
 
 // Calls `render(answer, style)` for people, and gives the answer as it is with --json.
 std::expected<std::string, Failure> show(const Session& session, const AdminClient::Answer& answer,
-                                         std::string (*render)(const nlohmann::json&, const Style&));
+                                         const std::function<std::string(const nlohmann::json&, const Style&)>& render);
 
 // Members of an answer; what is missing or of another type (a newer node) reads as "" and 0 and never throws.
 // Texts come as printable() makes them, since users and hosts choose many of them.

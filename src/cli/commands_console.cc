@@ -13,6 +13,7 @@
 #include "base/printable.h"
 #include "base/units.h"
 #include "cli/console.h"
+#include "cli/initiators.h"
 
 namespace cairn::cli {
 namespace {
@@ -20,12 +21,8 @@ namespace {
 using nlohmann::json;
 
 // Browsers refuse the wildcard addresses, on which the CLI reaches a node of its own machine.
-std::string without_wildcard(std::string endpoint) {
-  for (const auto& [wildcard, loopback] : {std::pair("//0.0.0.0:", "//127.0.0.1:"), {"//[::]:", "//[::1]:"}}) {
-    if (const size_t at = endpoint.find(wildcard); at != std::string::npos)
-      endpoint.replace(at, std::string_view(wildcard).size(), loopback);
-  }
-  return endpoint;
+std::string browser_url(const std::string& endpoint) {
+  return endpoint.substr(0, endpoint.find("://") + 3) + reachable_address(endpoint, endpoint).to_string();
 }
 
 std::expected<std::string, Failure> print_console_link(const Session& session) {
@@ -33,9 +30,8 @@ std::expected<std::string, Failure> print_console_link(const Session& session) {
   if (!link && link.error().exit == Exit::not_found)
     link.error().message = "this node runs a release without the console; upgrade it";
   if (link) {
-    link =
-        json{{"url", fmt::format("{}/#login={}", without_wildcard(session.client.endpoint()), text_of(*link, "code"))},
-             {"valid_seconds", number_of(*link, "valid_seconds")}};
+    link = json{{"url", fmt::format("{}/#login={}", browser_url(session.client.endpoint()), text_of(*link, "code"))},
+                {"valid_seconds", number_of(*link, "valid_seconds")}};
   }
   return show(session, link, [](const json& answer, const Style& /*style*/) {
     return fmt::format("{}\nThe link logs in once, within {} minutes.\n", text_of(answer, "url"),

@@ -2,11 +2,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 
 #include "base/typed_text.h"
 #include "base/units.h"
 #include "cli/file_systems.h"
+#include "cli/initiators.h"
 #include "cli/input.h"
 #include "cli/object_settings.h"
 
@@ -52,16 +54,15 @@ std::string loopback_note(const json& file_system) {
   return "NFS listens on loopback only; for other machines, start cairnd with --set listen.nfs=ADDRESS.\n";
 }
 
-std::string render_mount_commands(const json& file_system, const Style& style) {
+std::string render_mount_commands(const Session& session, const json& file_system, const Style& style) {
   const std::string name = text_of(file_system, "name");
   const std::string address = text_of(file_system, "nfs");
   std::string out = "Mount it with NFS or with FUSE:\n";
   if (address.empty()) {
     out += "  (this node serves no NFS; its log says why)\n";
   } else {
-    std::string host = address.substr(0, address.rfind(':'));
-    if (host == "0.0.0.0" || host == "[::]") host = "127.0.0.1";
-    const std::string port = address.substr(address.rfind(':') + 1);
+    auto [host, port] = reachable_address(address, session.client.endpoint());
+    if (host.contains(':')) host = "[" + host + "]";
     out += fmt::format("  {}\n", style(Tone::strong, fmt::format("mount -t nfs -o vers=4.2{} {}:/{} DIR",
                                                                  port == "2049" ? "" : ",port=" + port, host, name)));
     out += fmt::format("  {}\nLet other machines in with: cairn fs allow {} NETWORK\n",
@@ -81,7 +82,7 @@ std::string render_file_snapshots(const json& file_system, const Style& style) {
   return table.render(style);
 }
 
-std::string render_file_system(const json& file_system, const Style& style) {
+std::string render_file_system(const Session& session, const json& file_system, const Style& style) {
   const json& usage = part_of(file_system, "usage");
   return labelled("file system", style(Tone::strong, text_of(file_system, "name"))) +
          labelled("pool", text_of(file_system, "pool")) + labelled("created", created_of(file_system)) +
@@ -91,7 +92,7 @@ std::string render_file_system(const json& file_system, const Style& style) {
          labelled("quota", file_quota_text(file_system)) +
          labelled("writers", is_set(file_system, "smb_only") ? "SMB only" : "") +
          labelled("snapshots", std::to_string(list_of(file_system, "snapshots").size())) + "\n" +
-         render_exports(file_system, style) + "\n" + render_mount_commands(file_system, style);
+         render_exports(file_system, style) + "\n" + render_mount_commands(session, file_system, style);
 }
 
 std::string render_file_systems(const json& answer, const Style& style) {
@@ -136,8 +137,9 @@ std::expected<std::string, Failure> create_file_system(const Session& session, c
   if (!body) return std::unexpected(body.error());
   (*body)["name"] = options.name;
   if (!options.pool.empty()) (*body)["pool"] = options.pool;
-  return show(session, session.client.post("/v1/file-systems", *body), [](const json& answer, const Style& style) {
-    return fmt::format("created file system {}\n{}", text_of(answer, "name"), render_mount_commands(answer, style));
+  return show(session, session.client.post("/v1/file-systems", *body), [&](const json& answer, const Style& style) {
+    return fmt::format("created file system {}\n{}", text_of(answer, "name"),
+                       render_mount_commands(session, answer, style));
   });
 }
 
@@ -275,7 +277,7 @@ void add_file_system_commands(CLI::App& app, Action& chosen, Locate locate) {
   create->add_option("--pool", options->pool, "store it in this pool (default)")->type_name("POOL");
   add("show", "show a file system's usage and exports, and how to mount it",
       [](const Session& s, const FileSystemOptions& its) {
-        return show(s, s.client.get(file_system_path(its.name)), &render_file_system);
+        return show(s, s.client.get(file_system_path(its.name)), std::bind_front(&render_file_system, std::cref(s)));
       });
   add("remove", "remove an empty file system", &remove_file_system)
       ->add_flag("--force", options->flag, "also if it has files or snapshots, which are deleted");

@@ -2,11 +2,13 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <functional>
 #include <iostream>
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "cli/initiators.h"
 #include "cli/object_settings.h"
 #include "cli/shares.h"
 
@@ -49,14 +51,11 @@ std::string render_share_users(const json& share, const Style& style) {
   return table.render(style);
 }
 
-std::string render_share_clients(const json& share, const Style& style) {
+std::string render_share_clients(const Session& session, const json& share, const Style& style) {
   const std::string address = text_of(part_of(share, "smb"), "address");
   if (address.empty()) return smb_state_note(share, style);
-  std::string host = address.substr(0, address.rfind(':'));
-  const bool is_loopback = host.starts_with("127.") || host == "[::1]";
-  if (host == "0.0.0.0" || host == "[::]") host = "127.0.0.1";
-  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
-  const std::string port = address.substr(address.rfind(':') + 1);
+  const bool is_loopback = address.starts_with("127.") || address.starts_with("[::1]");
+  const auto [host, port] = reachable_address(address, session.client.endpoint());
   const std::string path = fmt::format("//{}/{}", host, text_of(share, "name"));
   const json& users = list_of(share, "users");
   const std::string user = users.empty() ? "USER" : text_of(users.front(), "user");
@@ -69,17 +68,17 @@ std::string render_share_clients(const json& share, const Style& style) {
       smb_state_note(share, style));
 }
 
-std::string render_share(const json& share, const Style& style) {
+std::string render_share(const Session& session, const json& share, const Style& style) {
   return labelled("share", style(Tone::strong, text_of(share, "name"))) +
          labelled("file system", text_of(share, "file_system")) + labelled("created", created_of(share)) +
          labelled("profile", text_of(share, "profile")) +
          labelled("encryption", is_set(share, "encrypt") ? "required" : "optional") + "\n" +
-         render_share_users(share, style) + "\n" + render_share_clients(share, style);
+         render_share_users(share, style) + "\n" + render_share_clients(session, share, style);
 }
 
-std::string render_new_share(const json& share, const Style& style) {
+std::string render_new_share(const Session& session, const json& share, const Style& style) {
   return fmt::format("created share {}\n\n{}\n{}", text_of(share, "name"), render_share_users(share, style),
-                     render_share_clients(share, style));
+                     render_share_clients(session, share, style));
 }
 
 std::string render_shares(const json& answer, const Style& style) {
@@ -185,7 +184,7 @@ void add_share_commands(CLI::App& app, Action& chosen) {
   auto* create = add("create", "serve a file system by SMB", [](const Session& s, ShareOptions its) {
     its.body["name"] = its.name;
     its.body["users"] = its.users;
-    return show(s, s.client.post("/v1/shares", its.body), &render_new_share);
+    return show(s, s.client.post("/v1/shares", its.body), std::bind_front(&render_new_share, std::cref(s)));
   });
   add_member_option(*create, "--fs", options->body, "file_system", "the file system")->required()->type_name("FS");
   create->add_option("--user", options->users, "a user who may read and write; can be repeated")
@@ -199,7 +198,7 @@ void add_share_commands(CLI::App& app, Action& chosen) {
       "--encrypt", [options] { options->body["encrypt"] = true; }, "refuse clients that don't encrypt");
 
   add("show", "show a share's users, and how to connect", [](const Session& s, const ShareOptions& its) {
-    return show(s, s.client.get(share_path(its.name)), &render_share);
+    return show(s, s.client.get(share_path(its.name)), std::bind_front(&render_share, std::cref(s)));
   });
   add("remove", "remove a share and disconnect its clients; the files stay",
       [](const Session& s, const ShareOptions& its) {

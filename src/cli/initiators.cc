@@ -12,7 +12,7 @@ using nlohmann::json;
 // "10.0.0.7:4420", "[::1]:4420", and the same behind "http://".
 HostAndPort host_and_port_of(std::string_view endpoint) {
   if (const size_t scheme = endpoint.find("://"); scheme != std::string_view::npos) endpoint.remove_prefix(scheme + 3);
-  const size_t colon = endpoint.rfind(':');
+  const size_t colon = endpoint.ends_with(']') ? std::string_view::npos : endpoint.rfind(':');
   HostAndPort out{std::string(endpoint.substr(0, colon)), ""};
   if (colon != std::string_view::npos) out.port = endpoint.substr(colon + 1);
   if (out.host.starts_with('[') && out.host.ends_with(']')) out.host = out.host.substr(1, out.host.size() - 2);
@@ -33,7 +33,7 @@ std::string uuid_of(std::string id) {
 }  // namespace
 
 std::string HostAndPort::to_string() const {
-  return host.find(':') == std::string::npos ? host + ":" + port : "[" + host + "]:" + port;
+  return (host.contains(':') ? "[" + host + "]" : host) + (port.empty() ? "" : ":" + port);
 }
 
 bool is_on_this_machine(std::string_view endpoint) {
@@ -41,13 +41,19 @@ bool is_on_this_machine(std::string_view endpoint) {
   return is_loopback(host) || is_any(host);
 }
 
+HostAndPort reachable_address(std::string_view address, std::string_view admin_endpoint) {
+  HostAndPort at = host_and_port_of(address);
+  if (!is_any(at.host)) return at;
+  // An IPv6 wildcard accepts no IPv4 connections, so loopback must be of the same family.
+  const char* loopback = at.host == "::" ? "::1" : "127.0.0.1";
+  at.host = is_on_this_machine(admin_endpoint) ? loopback : host_and_port_of(admin_endpoint).host;
+  return at;
+}
+
 std::optional<HostAndPort> find_service(const json& status, std::string_view service, std::string_view admin_endpoint) {
   for (const auto& gateway : list_of(status, "gateways")) {
     if (text_of(gateway, "service") != service) continue;
-    HostAndPort at = host_and_port_of(text_of(gateway, "address"));
-    if (is_any(at.host)) at.host = host_and_port_of(admin_endpoint).host;
-    if (is_any(at.host)) at.host = "127.0.0.1";  // we are on the node itself
-    return at;
+    return reachable_address(text_of(gateway, "address"), admin_endpoint);
   }
   return std::nullopt;
 }

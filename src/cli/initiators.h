@@ -18,6 +18,9 @@ struct HostAndPort {
   std::string to_string() const;  // with them
 };
 
+// Where clients on this machine reach a node's listening address. A wildcard becomes the host of `admin_endpoint`.
+HostAndPort reachable_address(std::string_view address, std::string_view admin_endpoint);
+
 // Where the node serves `service` ("nvmf", "iscsi"), from the answer of /v1/status. An address that stands for all of
 // the node's is replaced by the one under which its admin API answers. None: it doesn't.
 std::optional<HostAndPort> find_service(const nlohmann::json& status, std::string_view service,

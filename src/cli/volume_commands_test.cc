@@ -42,6 +42,19 @@ TEST(Initiators, AreToldToUseAllNodesOfACluster) {
   EXPECT_THAT(text, HasSubstr("  iscsiadm -m node -T iqn.x:db --login\n"));
 }
 
+TEST(ReachableAddress, ReplacesAWildcard) {
+  const auto reached = [](const char* address, const char* admin) {
+    return reachable_address(address, admin).to_string();
+  };
+  EXPECT_EQ(reached("0.0.0.0:2049", "http://10.0.0.7:7070"), "10.0.0.7:2049");
+  EXPECT_EQ(reached("[::]:2049", "https://[fd00::7]"), "[fd00::7]:2049");
+  EXPECT_EQ(reached("0.0.0.0:2049", "http://[::1]:7070"), "127.0.0.1:2049");
+  EXPECT_EQ(reached("[::]:2049", "http://127.0.0.1:7070"), "[::1]:2049");
+  EXPECT_EQ(reached("http://0.0.0.0:7070", "http://0.0.0.0:7070"), "127.0.0.1:7070");
+  EXPECT_EQ(reached("10.0.1.7:2049", "http://10.0.0.7:7070"), "10.0.1.7:2049");
+  EXPECT_EQ(reached("https://storage.example", "https://storage.example"), "storage.example");
+}
+
 TEST(Initiators, AreToldExactCommands) {
   const auto text = how_to_connect(volume(), serving("10.0.0.7:4420", "10.0.0.7:3260"), "http://10.0.0.7:7070");
   for (const char* line : {"  nvme connect -t tcp -a 10.0.0.7 -s 4420 -n nqn.x:db\n",
