@@ -118,6 +118,28 @@ class Leases(files.FileTest):
             (self.here / "parent/moved").rename(self.here / "moved")
         self.assertEqual(sorted(look_at(self.there)), [".", "moved", "parent"])
 
+    def test_a_directory_that_was_in_use_when_another_mount_moved_it_can_be_moved_again(self):
+        (self.here / "top/parent").mkdir(parents=True)
+        (self.here / "top/moved").mkdir()
+        for closes in True, False:
+            held = self.open(self.here / "top/moved/f")
+            (self.there / "top/moved").rename(self.there / "top/parent/moved")
+            if closes:
+                held.close()
+            (self.here / "top/parent/moved").rename(self.here / "top/moved")
+        self.assertEqual(os.readlink(f"/proc/self/fd/{held.fileno()}"), str(self.here / "top/moved/f"))
+
+    def test_a_name_that_was_renamed_back_is_recalled(self):
+        for number, create in enumerate((pathlib.Path.touch, pathlib.Path.mkdir) * 3):
+            first, second, third = (f"{name}{number}" for name in "abc")
+            create(self.here / first)
+            (self.here / first).stat()
+            (self.there / first).rename(self.there / second)
+            (self.here / second).stat()
+            (self.here / second).rename(self.here / first)
+            (self.there / first).rename(self.there / third)
+            self.assertFalse((self.here / first).exists(), first)
+
     def test_a_file_that_was_opened_under_a_lease_outlives_its_name(self):
         for remover in self.here, self.there:
             (self.here / "f").write_bytes(b"kept")

@@ -131,25 +131,26 @@ bool Handlers::may_keep(file::Node node, const file::Attributes& attributes) con
 }
 
 fuse_entry_param Handlers::entry_of(file::Node node, const file::Attributes& attributes, bool is_change,
-                                    KernelCache::Name name) {
+                                    const KernelCache::Name& name) {
   fuse_entry_param entry{};
   entry.ino = node.file_id();
   entry.attr = stat_of(node, attributes);
   if (node.snapshot != 0) ++snapshot_files_.try_emplace(entry.ino, node).first->second.lookups;
   if (!is_change && may_keep(node, attributes) && !kernel_.may_have_acl(entry.ino))
     entry.attr_timeout = kernel_.keep_attributes(entry.ino);
+  if (attributes.is_directory()) kernel_.directories().count_lookup(entry.ino);
   if (name.second.empty()) return entry;
   if (attributes.is_directory()) kernel_.directories().set(name, entry.ino);
   const bool is_stored_name = !smb_ || escape_name(name.second) == name.second;
   if (is_stored_name && client_.is_name_leased(node_of(name.first), name.second, node, KernelCache::kLifetime))
-    entry.entry_timeout = kernel_.keep_name(std::move(name), entry.ino);
+    entry.entry_timeout = kernel_.keep_name(name, entry.ino);
   return entry;
 }
 
 void Handlers::forget(fuse_ino_t id, uint64_t lookups) {
   cache_.forget(id);
   kernel_.forget_acl(id);
-  kernel_.directories().forget(id);
+  kernel_.directories().forget(id, lookups);
   const auto found = snapshot_files_.find(id);
   if (found != snapshot_files_.end() && (found->second.lookups -= lookups) == 0) snapshot_files_.erase(found);
 }
@@ -182,7 +183,7 @@ Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation ope
 }
 
 void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind, bool is_change,
-                      KernelCache::Name name) {
+                      const KernelCache::Name& name) {
   if (!reply.ok() || kind == Answer::nothing) return fail(request, reply.status);
   if (kind == Answer::link_target) {
     ::fuse_reply_readlink(request, reply.data.c_str());
@@ -196,7 +197,7 @@ void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind,
     const bool keeps = !is_change && may_keep(reply.node, *reply.file.after);
     ::fuse_reply_attr(request, &attributes, keeps ? kernel_.keep_attributes(reply.node.inode) : 0);
   } else {
-    const fuse_entry_param entry = entry_of(reply.node, *reply.file.after, is_change, std::move(name));
+    const fuse_entry_param entry = entry_of(reply.node, *reply.file.after, is_change, name);
     if (::fuse_reply_entry(request, &entry) != 0) forget(entry.ino, 1);
   }
   kernel_.note_sent();

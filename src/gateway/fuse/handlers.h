@@ -78,9 +78,10 @@ class Handlers {
   // Before the kernel gets the reply. May replace its attributes with newer ones.
   Task<void> refresh(file::Reply& reply, PageCache::Tick asked, PageCache::Use use);
   // The kernel takes the attributes in the reply to a change even after a notification, so it must not keep those.
-  void answer(fuse_req_t request, const file::Reply& reply, Answer kind, bool is_change, KernelCache::Name name = {});
+  void answer(fuse_req_t request, const file::Reply& reply, Answer kind, bool is_change,
+              const KernelCache::Name& name = {});
   fuse_entry_param entry_of(file::Node node, const file::Attributes& attributes, bool is_change,
-                            KernelCache::Name name);
+                            const KernelCache::Name& name);
   bool may_keep(file::Node node, const file::Attributes& attributes) const;
   void forget(fuse_ino_t id, uint64_t lookups);
   static void fail(fuse_req_t request, file::Status status);

@@ -38,9 +38,9 @@ double KernelCache::keep_attributes(uint64_t inode) {
   return kTimeoutSeconds;
 }
 
-double KernelCache::keep_name(Name name, uint64_t inode) {
-  touch(inode).names[name] = loop_.now();
-  inodes_[std::move(name)] = inode;
+double KernelCache::keep_name(const Name& name, uint64_t inode) {
+  touch(inode);
+  put_name(name, {inode, loop_.now()});
   return kTimeoutSeconds;
 }
 
@@ -62,17 +62,25 @@ void KernelCache::note_sent() {
   unsent_.clear();
 }
 
+std::optional<KernelCache::KeptName> KernelCache::take_name(const Name& name) {
+  const auto entry = inodes_.extract(name);
+  if (entry.empty()) return std::nullopt;
+  const auto kept = files_.at(entry.mapped()).names.extract(name);
+  if (kept.empty()) return std::nullopt;
+  return KeptName{entry.mapped(), kept.mapped()};
+}
+
+void KernelCache::put_name(const Name& name, KeptName kept) {
+  files_.at(kept.inode).names[name] = kept.since;
+  inodes_[name] = kept.inode;
+}
+
 void KernelCache::note_rename(const Name& from, const Name& to) {
-  auto moved = inodes_.extract(from);
-  auto replaced = inodes_.extract(to);
-  const auto rename = [this](const auto& entry, const Name& name) {
-    if (entry.empty()) return;
-    std::map<Name, Time>& names = files_.at(entry.mapped()).names;
-    if (const auto kept = names.extract(entry.key()); !kept.empty()) names[name] = kept.mapped();
-    inodes_[name] = entry.mapped();
-  };
-  rename(moved, to);
-  rename(replaced, from);  // It may be an exchange.
+  // Both are taken first, because an outdated entry for `to` can name the file that moves.
+  const std::optional<KeptName> moved = take_name(from);
+  const std::optional<KeptName> replaced = take_name(to);
+  if (moved) put_name(to, *moved);
+  if (replaced) put_name(from, *replaced);  // It may be an exchange.
   const std::optional<uint64_t> other = directories_.take(to);
   if (const std::optional<uint64_t> directory = directories_.take(from)) directories_.set(to, *directory);
   if (other) directories_.set(from, *other);
@@ -85,17 +93,25 @@ void KernelCache::forget_acl(uint64_t inode) {
   (void)notifier_.expire_attributes(inode);
 }
 
-Task<void> KernelCache::drop_old_name(uint64_t inode, uint64_t parent) {
-  const Name* old = directories_.find(inode);
-  if (old != nullptr && old->first != parent) {
-    old_name_dropped_ = std::make_shared<Event>(loop_);
-    tasks_.spawn(&KernelCache::drop_name, this, *old, old_name_dropped_);
+Task<void> KernelCache::move_directory(Name from, Name to, std::shared_ptr<Event> dropped,
+                                       std::shared_ptr<Event> moved) {
+  co_await drop_name(std::move(from), std::move(dropped));
+  if (std::optional<std::string> path = directories_.path_of(to)) co_await notifier_.resolve(*std::move(path));
+  moved->set();
+}
+
+Task<void> KernelCache::leave_old_name(uint64_t inode, Name name, pid_t caller) {
+  std::shared_ptr<Event> awaited = directory_moved_;
+  if (const Name* old = directories_.find(inode); old != nullptr && old->first != name.first) {
+    // The move needs this lookup's reply, so this one waits only for the drop.
+    awaited = std::make_shared<Event>(loop_);
+    directory_moved_ = std::make_shared<Event>(loop_);
+    tasks_.spawn(&KernelCache::move_directory, this, *old, std::move(name), awaited, directory_moved_);
   }
+  if (!awaited || awaited->is_set() || Notifier::is_own_thread(caller)) co_return;
   // Briefly, because this lookup may hold the lock that the kernel needs. Those of the second try wait again.
-  if (const std::shared_ptr<Event> dropped = old_name_dropped_; dropped && !dropped->is_set()) {
-    Deadline timeout(loop_, loop_.now() + milliseconds(50));
-    (void)co_await dropped->wait(timeout.token());
-  }
+  Deadline timeout(loop_, loop_.now() + milliseconds(50));
+  (void)co_await awaited->wait(timeout.token());
 }
 
 // False: the kernel has no such inode, and may be about to make it from a reply.

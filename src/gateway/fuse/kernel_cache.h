@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <unordered_set>
@@ -31,7 +32,7 @@ class KernelCache final : public file::LeaseHolder::Listener {
 
   // For a reply that is sent at once, and followed by note_sent(). They return the timeout in seconds.
   double keep_attributes(uint64_t inode);
-  double keep_name(Name name, uint64_t inode);
+  double keep_name(const Name& name, uint64_t inode);
   void note_sent();
   // The kernel moves a name with its timeout.
   void note_rename(const Name& from, const Name& to);
@@ -42,7 +43,7 @@ class KernelCache final : public file::LeaseHolder::Listener {
   void forget_acl(uint64_t inode);
   DirectoryNames& directories() { return directories_; }
   // Before a lookup's reply shows a directory.
-  Task<void> drop_old_name(uint64_t inode, uint64_t parent);
+  Task<void> leave_old_name(uint64_t inode, Name name, pid_t caller);
 
   Task<void> release(file::Lease lease, bool is_recall, CancelToken cancel) override;
   Task<void> release_all(CancelToken cancel) override;
@@ -53,13 +54,20 @@ class KernelCache final : public file::LeaseHolder::Listener {
     Time attributes_since{};
     std::map<Name, Time> names;  // since when
   };
+  struct KeptName {
+    uint64_t inode = 0;
+    Time since{};
+  };
 
   File& touch(uint64_t inode);
+  std::optional<KeptName> take_name(const Name& name);
+  void put_name(const Name& name, KeptName kept);
   void forget_expired();
   bool expire_attributes(uint64_t inode);
   Task<void> release_attributes(uint64_t inode, bool is_recall, CancelToken cancel);
   Task<void> release_names(uint64_t inode, bool is_recall, CancelToken cancel);
   Task<void> drop_name(Name name, std::shared_ptr<Event> dropped);
+  Task<void> move_directory(Name from, Name to, std::shared_ptr<Event> dropped, std::shared_ptr<Event> moved);
 
   Loop& loop_;
   Notifier& notifier_;
@@ -68,7 +76,7 @@ class KernelCache final : public file::LeaseHolder::Listener {
   std::map<Name, uint64_t> inodes_;
   DirectoryNames directories_;
   std::unordered_set<uint64_t> with_acl_;
-  std::shared_ptr<Event> old_name_dropped_;
+  std::shared_ptr<Event> directory_moved_;
   std::vector<uint64_t> unsent_;
   Time last_kept_{};
   Time next_sweep_{};

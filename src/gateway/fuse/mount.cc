@@ -11,6 +11,8 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
+#include <system_error>
 
 #include "gateway/fuse/handlers.h"
 #include "reactor/fd_watch.h"
@@ -60,6 +62,9 @@ Mount::~Mount() {
 
 Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   CO_TRY(check_mount_point(options.directory));
+  std::error_code error;
+  const std::string directory = std::filesystem::canonical(options.directory, error);
+  if (error) co_return Error(Errc::not_found, fmt::format("can't mount on {}: {}", options.directory, error.message()));
   notifier_ = std::make_unique<Notifier>(reactor_);
   handlers_ = std::make_unique<Handlers>(pool_, files_, *notifier_, file_system.id, options.smb, options.write_back);
   // Only root may let other users in. A file system's name has no character that means something here.
@@ -85,7 +90,7 @@ Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   }
   const int device = ::fuse_session_fd(session_);
   ::fcntl(device, F_SETFL, ::fcntl(device, F_GETFL) | O_NONBLOCK);
-  notifier_->start(device);
+  notifier_->start(device, directory);
   co_return Result<void>{};
 }
 

@@ -1,6 +1,8 @@
 #include "gateway/fuse/notifier.h"
 
+#include <fcntl.h>
 #include <linux/fuse.h>
+#include <linux/openat2.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -8,6 +10,7 @@
 #include <array>
 
 #include "base/assert.h"
+#include "base/fd.h"
 
 namespace cairn::fuse {
 namespace {
@@ -39,6 +42,20 @@ Task<void> Notifier::drop_name(uint64_t directory, std::string name) {
   const fuse_notify_inval_entry_out entry{directory, static_cast<uint32_t>(name.size()), 0};
   co_await send(name_threads_, FUSE_NOTIFY_INVAL_ENTRY, entry, {name.data(), name.size() + 1});
 }
+
+Task<void> Notifier::resolve(std::string path) {
+  if (device_ < 0) co_return;
+  path.insert(0, directory_);
+  ++in_flight_;
+  co_await offload(name_threads_, reactor_, [&] {
+    // Another client could replace a directory with a link that leads out of the mount.
+    const open_how how{.flags = O_PATH | O_CLOEXEC, .mode = 0, .resolve = RESOLVE_NO_SYMLINKS};
+    const Fd opened(static_cast<int>(::syscall(SYS_openat2, AT_FDCWD, path.c_str(), &how, sizeof how)));
+  });
+  --in_flight_;
+}
+
+bool Notifier::is_own_thread(pid_t thread) { return ::syscall(SYS_tgkill, ::getpid(), thread, 0) == 0; }
 
 Task<void> Notifier::invalidate(uint64_t inode, uint64_t first, uint64_t last) {
   ASSERT(first <= last);

@@ -4,10 +4,12 @@
 // run on helper threads, and the mount serves requests until the last one has ended.
 #pragma once
 
+#include <sys/types.h>
 #include <sys/uio.h>
 
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "reactor/offload.h"
 #include "reactor/task.h"
@@ -19,7 +21,11 @@ class Notifier {
   explicit Notifier(Reactor& reactor)
       : reactor_(reactor), threads_("cairn-notify", kThreads), name_threads_("cairn-names", kThreads) {}
 
-  void start(int device) { device_ = device; }
+  // `directory` is the mount point, absolute and without symbolic links.
+  void start(int device, std::string directory) {
+    device_ = device;
+    directory_ = std::move(directory);
+  }
   // Later notifications do nothing.
   void stop() { device_ = -1; }
   bool is_busy() const { return in_flight_ > 0; }
@@ -35,6 +41,10 @@ class Notifier {
 
   // Waits for the directory's lock.
   Task<void> drop_name(uint64_t directory, std::string name);
+  // Makes the kernel resolve a path below the mount point, as a program would.
+  Task<void> resolve(std::string path);
+  // Whether a request comes from resolve().
+  static bool is_own_thread(pid_t thread);
 
  private:
   static constexpr size_t kThreads = 4;
@@ -46,6 +56,7 @@ class Notifier {
   OffloadPool threads_;
   OffloadPool name_threads_;  // Apart, because a lookup holds the directory's lock while its file's pages are dropped.
   int device_ = -1;
+  std::string directory_;
   size_t in_flight_ = 0;
 };
 

@@ -1,7 +1,6 @@
 """What a directory tree must contain."""
 
 import dataclasses
-import weakref
 
 NAMES = ("f0", "f1")
 
@@ -36,7 +35,6 @@ class Tree:
         self.directories = [top, f"{top}/fixed", f"{top}/moving"]
         self.vacant = f"{top}/fixed/moved"
         self.files = {}  # by path
-        self.created = weakref.WeakSet()  # also the removed files that are still open
 
     def paths(self):
         return [f"{directory}/{name}" for directory in self.directories for name in NAMES]

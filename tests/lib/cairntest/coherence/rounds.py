@@ -118,7 +118,6 @@ class Round:
         client.expect(error, "create", self.path, data)
         if not error:
             self.tree.files[self.path] = File(bytearray(data), 0 if client.protocol.posix else SMB_GID)
-            self.tree.created.add(self.tree.files[self.path])
         self.file = self.tree.files.get(self.path)
 
     def write(self, client):
@@ -195,8 +194,8 @@ class Round:
     def move_directory(self, client):
         self.close_smb_handles(*self.tree.files.values())
         # Within a rename, Linux can't move a directory that it has cached below another parent, and gives ESTALE.
-        # A FUSE mount makes it forget that place, which works unless an open file pins it.
-        if client.protocol.close_to_open or not self.tree.created.isdisjoint(client.handles):
+        # A FUSE mount has it moved before the kernel's second try.
+        if client.protocol.close_to_open:
             client.expect(self.tree.listing(self.tree.directories[-1]), "list", self.tree.directories[-1])
         client.expect(None, "rename", self.tree.directories[-1], self.tree.vacant)
         self.tree.move_directory()
