@@ -79,26 +79,34 @@ class FileCopyTest(files.FileTest):
     def part(self, name, **more):
         return self.api.ok("POST", f"/v1/file-systems/{name}/copy", {"source": self.source, **more})
 
+    def fail_before_last_file(self, name, file_count):
+        """A part that fails stores no position, as after a crash. So the next ones repeat its work."""
+        self.assertEqual(self.send(f"/{name}/quota", {"files": file_count - 1}).status, 200)
+        while (response := self.send(f"/{name}/copy", {"source": self.source})).status == 200:
+            self.assertFalse(response.body["complete"])
+        self.assertIn("exceed its quota", str(response.body))
+        self.assertEqual(self.fs("show", name)["usage"]["files"], file_count - 1)
+        self.send(f"/{name}/quota", {"files": 0})
+
     def test_the_copy_equals_the_snapshot_however_it_is_interrupted(self):
         with files.mounted(self.node, self.name) as (root, _):
             populate(root)
             self.fs("snapshot", "create", self.source)
             expected = describe(root / ".snapshots/s")
-            used = self.usage()["bytes"]
+            used = self.usage()
             (root / "a/b/c/large").write_bytes(b"later")
         whole, stepped, raced = (self.new_destination(suffix) for suffix in ("whole", "stepped", "raced"))
         while not self.part(whole)["complete"]:
             pass
 
-        # Going back to an earlier position is what a lost response or a crash does.
-        positions = []
+        steps = 0
         while not self.part(stepped, work_ms=0)["complete"]:
-            positions.append(self.fs("show", stepped)["labels"] if len(positions) % 20 == 0 else None)
-            if len(positions) == 50:
+            steps += 1
+            if steps == 20:
+                self.fail_before_last_file(stepped, used["files"])
+            if steps == 50:
                 self.crash()
-            if len(positions) == 115:
-                self.assertEqual(self.send(f"/{stepped}/update", {"labels": positions[20]}).status, 200)
-        self.assertGreater(len(positions), 115)
+        self.assertGreater(steps, 115)
 
         def race(_):
             request = {"source": self.source, "work_ms": 20}
@@ -110,7 +118,7 @@ class FileCopyTest(files.FileTest):
         for name in (whole, stepped, raced):
             with self.subTest(name), files.mounted(self.node, name) as (root, _):
                 self.assertEqual(describe(root), expected)
-                self.assertLessEqual(self.fs("show", name)["usage"]["bytes"], used + MIB)
+                self.assertLessEqual(self.fs("show", name)["usage"]["bytes"], used["bytes"] + MIB)
 
     def test_refusals(self):
         def assert_refused(name, source, pattern):
