@@ -100,7 +100,9 @@ class Recalls(DelegationTest):
                    "lock": lambda file: locker.ask(nlm.LOCK, file)}
         for name, options in (("fuse", ()), ("buffered", ("--write-back",))):
             top, _ = self.enterContext(files.mounted(self.node, self.name, *options))
-            changes[name] = lambda _, path=top / name: suite.run(["tee", "--append", path], input=b"new")
+            # fs.protected_regular refuses O_CREAT for another user's file in a sticky directory, even to root.
+            append = ["dd", "oflag=append", "conv=notrunc,nocreat", f"of={top / name}"]
+            changes[name] = lambda _, command=append: suite.run(command, input=b"new")
         for name, change in changes.items():
             with self.subTest(name):
                 file, delegation = self.delegated(name)
