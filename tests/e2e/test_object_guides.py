@@ -10,7 +10,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import guide, node as nodes, payload, suite, tenants  # noqa: E402
+from cairntest import coded, guide, node as nodes, payload, suite, tenants  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.webhook import Receiver  # noqa: E402
 
@@ -31,9 +31,9 @@ def members_of(sample, path=()):
 class Guides(unittest.TestCase):
     """Each test has a node of its own, because the pages use the same names."""
 
-    def open(self, name, user="alice"):
+    def open(self, name, user="alice", node=None):
         self.page = guide.Page(name)
-        self.node = self.enterContext(nodes.Node(device_size="512MiB", settings={"reactors": 1}))
+        self.node = self.enterContext(node or nodes.Node(device_size="512MiB", settings={"reactors": 1}))
         self.tmp = self.node.folder / "home"
         self.tmp.mkdir()
         self.admin = tenants.User(self.node.endpoint(), "admin", self.node.access_key, self.node.secret_key)
@@ -208,7 +208,8 @@ class Guides(unittest.TestCase):
         self.assert_all_taken()
 
     def test_migration(self):
-        self.open("migration", user=None)
+        self.open("migration", user=None, node=coded.Disks(6, 256))
+        self.follow("Migrate from MinIO or Ceph")
         source = self.enterContext(nodes.Node(device_size="256MiB", settings={"reactors": 1}))
         old = client_of(source, tenants.answer(source, "user", "create", "alice"))
         self.values.update({"https://old.example.org": source.url, "OLD_ACCESS_KEY": old.access_key,
@@ -250,6 +251,7 @@ class Guides(unittest.TestCase):
                                   got.headers.get("x-amz-object-lock-mode")), (True, "image/jpeg", "alice", lock), key)
         public = self.user.unsigned("GET", "/photos/small", {"origin": "https://app.example.org"})
         self.assertEqual((public.body, public.headers["access-control-allow-origin"]), (b"x", "*"))
+        self.assertEqual(self.shown("photos")["pool"], "objects")
         self.assertIn("0 differences found", self.shell(self.page.inline("rclone check")))
         self.assertIn(f"Total Objects: {len(objects)}", self.shell(self.page.inline("aws s3 ls")))
 
