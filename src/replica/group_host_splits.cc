@@ -38,8 +38,9 @@ std::optional<engine::GroupId> GroupHost::pending_child(const ShardRef& ref, eng
   // It stays pending on a fenced shard, whose groups a drain can still copy. A missing device shows no group as begun.
   if (!ref.shard->health() && !has_begun(*ref.shard, group)) return std::nullopt;
   if (unflushed_splits_.contains({ref.device, ref.number, *child})) return child;
-  // A child that is open has come here before its parent.
-  return has_begun(*ref.shard, *child) || own_at(*child, place_of(ref)) != nullptr ? std::nullopt : child;
+  if (has_begun(*ref.shard, *child)) return std::nullopt;
+  // A child that is open has come here before its parent, except on a fenced shard: there it opens without the split.
+  return own_at(*child, place_of(ref)) != nullptr && ref.shard->health() ? std::nullopt : child;
 }
 
 void GroupHost::follow_range(const ShardRef& ref, Group& group) const {

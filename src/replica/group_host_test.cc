@@ -172,6 +172,8 @@ TEST_F(GroupHostTest, NeitherHalfIsCopiedFromAShardThatFailedBeforeTheSplit) {
   ++map.epoch;
   host->set_map(map);
   ASSERT_TRUE(loop.run_until([&] { return host->own(child) != nullptr; }));
+  ++map.epoch;  // as by the drain
+  host->set_map(map);
   EXPECT_EQ(copy_list(child).code(), Errc::device_fenced);
   EXPECT_EQ(copy_list(kGroup).code(), Errc::device_fenced);
 
