@@ -120,6 +120,31 @@ TEST_F(VolumeFailover, WritesGoOnWhileThereIsNoManager) {
   EXPECT_LT(world.cluster.sim.now() - failed, seconds(13));
 }
 
+TEST_F(VolumeFailover, ManagerThatWasCutOffLetsGatewaysReconnect) {
+  // Long enough to close its connections, and at times too short for the election of another manager.
+  for (int attempt = 0; attempt < 60; ++attempt) {
+    ClusterMachine& manager = *world.cluster.machines[*world.manager()];
+    world.cluster.prefer(control::kSystemGroup, manager);
+    world.cluster.publish_map();
+    ASSERT_TRUE(world.cluster.wait_until([&] { return manager.leads(control::kSystemGroup); }, seconds(30)));
+    world.cluster.sim.run_for(milliseconds(5000 + 137 * attempt % 1000));
+    const auto drops_of_others = [&] {
+      return world.node((manager.number() + 1) % 3)->drops() + world.node((manager.number() + 2) % 3)->drops();
+    };
+    const auto before = drops_of_others();
+    world.cluster.isolate(manager);
+    world.cluster.sim.run_for(milliseconds(2700 + 10 * attempt));
+    world.heal();
+    // One gateway loses another attempt to connect.
+    world.cluster.net.cut(manager.address(), world.cluster.machines[(manager.number() + 1) % 3]->address());
+    world.cluster.sim.run_for(milliseconds(800));
+    world.heal();
+    world.cluster.sim.run_for(seconds(6));
+    ASSERT_TRUE(world.wait_until_served(seconds(30)));
+    ASSERT_EQ(drops_of_others(), before) << "attempt " << attempt;
+  }
+}
+
 TEST_F(VolumeFailover, SnapshotWaitsForTheLeaseOfAGatewayThatOnlyTheManagerHasLost) {
   const uint32_t manager = *world.manager();
   ClusterMachine& lost = *world.cluster.machines[(manager + 1) % 3];

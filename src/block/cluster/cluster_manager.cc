@@ -19,6 +19,8 @@ constexpr Duration kElectionTimeout = seconds(2);
 constexpr Duration kLoadTimeout = seconds(30);
 // A gateway that is well calls at least every second.
 constexpr uint32_t kMaxSilentTicks = 6;
+// After a longer gap between its renewals, the manager was cut off or stalled, and gateways may have to reconnect.
+constexpr Duration kMaxRenewalGap = kManagerTick * 3;
 // A demoted node stands only when no other has for so long, and then keeps the role for a while.
 constexpr Duration kDemotedCandidateWait = seconds(6);
 constexpr Duration kDemotedTerm = seconds(60);
@@ -117,6 +119,7 @@ Task<bool> ClusterManager::hold_term(ManagerRecord record) {
   LOG(info, "this node is now the volume manager, in epoch {}", record.epoch);
   term->scope.spawn(&ClusterManager::begin_term, this, term.get());
   const Time keeps_until = loop.now() + (context_.is_demoted() ? kDemotedTerm : Duration{});
+  Time renewed_at = loop.now();
   while (co_await loop.sleep(kManagerTick, token) && (!term->loaded || volumes_->known())) {
     const bool may_yield = loop.now() >= keeps_until;
     if (may_yield && context_.is_demoted()) break;
@@ -125,6 +128,10 @@ Task<bool> ClusterManager::hold_term(ManagerRecord record) {
     // Silence counts only while the manager itself runs and is connected, or it would revoke everybody on its return.
     if (co_await client.lease_renew(client.system_group(), record.lease, kManagerLease,
                                     call_within(kManagerTick * 2, token))) {
+      if (loop.now() - renewed_at > kMaxRenewalGap) {
+        for (const auto& [slot, member] : term->members) member->silent_ticks = 0;
+      }
+      renewed_at = loop.now();
       // The gateways may be well, and unable to call this node.
       if (!may_yield || !context_.is_suspect()) count_silence(*term);
     }
