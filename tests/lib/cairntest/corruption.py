@@ -107,7 +107,8 @@ class Places:
 
     def in_directory(self, pattern):
         path = self.chance.choice(sorted(self.data.glob(pattern)))
-        return path, [self.chance.randrange(len(path.read_bytes().rstrip(b"\0")))]
+        # The store accepts any IDENTITY, so that file can still be zeroed from an earlier case.
+        return path, [self.chance.randrange(len(path.read_bytes().rstrip(b"\0")) or 1)]
 
 
 def _read_page(path, offset):
