@@ -121,6 +121,8 @@ if(NOT CAIRN_SANITIZE)
     add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${suite})
     set_tests_properties(${name} PROPERTIES LABELS vm TIMEOUT 1800 PROCESSORS 2 COST 100 RESOURCE_LOCK vm ENVIRONMENT "${environment}")
   endforeach()
+  # As many operations as cluster_coherence, a third of them on an emulated CPU.
+  set_tests_properties(vm_coherence PROPERTIES TIMEOUT 3600)
 endif()
 
 file(GLOB fuzzers "${PROJECT_SOURCE_DIR}/fuzz/*_fuzz.cc")
