@@ -46,6 +46,7 @@ bool finish_recoveries(ClusterWorld& world) {
 
 bool survives_without(const ClusterWorld& world, std::span<ClusterMachine* const> lost) {
   for (engine::GroupId group; group.value < world.map.group_count(); ++group) {
+    if (world.map.is_coded(group)) continue;  // Its fragments stay on the disks of the lost machines.
     const ClusterMachine* leader = world.leader_of(group);
     if (leader == nullptr) return false;
     const raft::Raft& leading = leader->log(group)->raft();

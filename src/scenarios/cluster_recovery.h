@@ -14,7 +14,7 @@ Result<cluster::RecoveryPlan> recover_groups(ClusterWorld& world, const cluster:
 // The controller's step after that. Returns whether no group is left to restart.
 bool finish_recoveries(ClusterWorld& world);
 
-// Whether each group has a replica outside `lost` with all that is committed at this instant.
+// Whether each replicated group has a replica outside `lost` with all that is committed at this instant.
 bool survives_without(const ClusterWorld& world, std::span<ClusterMachine* const> lost);
 // Whether each other machine has stored that the machine's journal has passed `position`.
 bool is_witnessed_beyond(const ClusterWorld& world, const ClusterMachine& machine, uint64_t position);
