@@ -29,7 +29,7 @@ def mount():
     options = "3" if VERSION == "3" else f"{VERSION},nconnect=2"
     for directory, address in zip((FIRST, SECOND), ADDRESSES):
         directory.mkdir()
-        sh(printed.replace("4.2", options).replace("127.0.0.1", address).replace("DIR", str(directory)))
+        sh(re.sub(r"\S+(:/\S+) DIR", rf"{address}\1 {directory}", printed.replace("vers=4.2", f"vers={options}")))
 
 
 def source_tree():
