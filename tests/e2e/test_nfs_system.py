@@ -51,6 +51,9 @@ class Rpcbind(unittest.TestCase):
         self.assertFalse(is_ours())
         statd.terminate()
         eventually(is_ours, "the node has registered again")
+        suite.run([*inside, "rpcinfo", "-d", "status", "1"])  # the first step of a statd that starts
+        eventually(lambda: node.log().count("beside this machine's statd") == 2, "the node leaves statd its entries")
+        eventually(is_ours, "the node has registered, since no statd did")
 
     def test_clients_find_the_node_while_it_runs(self):
         rpcbind = self.enterContext(subprocess.Popen(

@@ -91,7 +91,7 @@ Result<void> RpcbindRegistration::add(const std::vector<Entry>& wanted, const st
   return {};
 }
 
-Result<RpcbindRegistration::Extent> RpcbindRegistration::renew() const {
+Result<RpcbindRegistration::Extent> RpcbindRegistration::renew() {
   TRY(const std::vector<Entry> present, list());
   TRY(add({entry(kNfsProgram, kVersion3, "tcp"), entry(kNfsProgram, kVersion4, "tcp"),
            entry(kMountProgram, kVersion3, "tcp")},
@@ -101,8 +101,15 @@ Result<RpcbindRegistration::Extent> RpcbindRegistration::renew() const {
   const Entry locks = entry(kLockProgram, kVersion4, "tcp");
   if (!add({locks}, present) && !(call(kUnset, locks) && add({locks}, {}))) return Extent::without_locks;
   (void)add({entry(kLockProgram, kVersion4, "udp")}, present);
-  const Result<void> monitors = add(
-      {entry(kStatusProgram, nlm::kStatusVersion, "tcp"), entry(kStatusProgram, nlm::kStatusVersion, "udp")}, present);
+  // A statd that starts erases the entries before it adds its own, and goes without those that we take in between.
+  const Entry status = entry(kStatusProgram, nlm::kStatusVersion, "udp");
+  const bool is_free = std::ranges::none_of(present, [&status](const Entry& other) {
+    return other.program == status.program && other.network == status.network;
+  });
+  const bool was_registered = std::ranges::find(present, entry(kNfsProgram, kVersion3, "tcp")) != present.end();
+  status_was_free_ = is_free && was_registered && !status_was_free_;
+  if (status_was_free_) return Extent::without_status;
+  const Result<void> monitors = add({entry(kStatusProgram, nlm::kStatusVersion, "tcp"), status}, present);
   return monitors ? Extent::all : Extent::without_status;
 }
 

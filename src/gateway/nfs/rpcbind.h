@@ -22,7 +22,7 @@ class RpcbindRegistration {
 
   // Registers what is missing. Errors: not_found (no rpcbind is there), already_exists (another NFS server is
   // registered, and stays so), io_error.
-  Result<Extent> renew() const;
+  Result<Extent> renew();
   // Takes back what points to the listener.
   void remove() const;
 
@@ -43,6 +43,7 @@ class RpcbindRegistration {
 
   std::string socket_path_;
   Address listener_;
+  bool status_was_free_ = false;  // at the last renewal
 };
 
 }  // namespace cairn::nfs
