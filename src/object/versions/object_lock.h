@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "base/status.h"
+#include "base/time.h"
 #include "object/object_attributes.h"
 
 namespace cairn::object {
