@@ -68,7 +68,8 @@ RouteMatch find_route(const Request& request) {
 bool needs_token(const Request& request, const Api::Route* route) {
   // Who has no token learns nothing about which paths exist.
   if (route == nullptr) return request.path.starts_with("/v1/");
-  return route->trait != Trait::open && !(route->trait == Trait::metrics && request.from_loopback);
+  if (route->trait == Trait::metrics) return !request.from_loopback;
+  return route->trait != Trait::open;
 }
 
 Authenticator::InOutage in_outage(const Api::Route* route) {
