@@ -29,7 +29,11 @@ if(CAPNP_FOUND AND CAPNP_COMPILER)
     COMMAND "${CAPNP_COMPILER}" compile "-oc++:${out}" --src-prefix=${CMAKE_CURRENT_SOURCE_DIR}
             "${CMAKE_CURRENT_SOURCE_DIR}/echo.capnp"
     DEPENDS echo.capnp)
+  # scripts/check-tidy needs the header even where the peers aren't built.
+  add_custom_target(capnp_echo_sources ALL DEPENDS "${out}/echo.capnp.h")
+  add_dependencies(generated capnp_echo_sources)
   cairn_peer(capnp_echo "${out}/echo.capnp.c++")
+  add_dependencies(peer_capnp_echo capnp_echo_sources)
   target_link_libraries(peer_capnp_echo PRIVATE PkgConfig::CAPNP)
   # Debian's headers of it don't compile as C++20 or later.
   set_target_properties(peer_capnp_echo PROPERTIES CXX_STANDARD 17)
