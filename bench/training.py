@@ -6,10 +6,12 @@ A branch that is never taken here is compiled as a rare one, so a new gateway or
 import argparse
 import contextlib
 import itertools
+import os
 import pathlib
 
 import block_peers
 import lib
+import replication_sides
 import s3
 import storage
 from storage import KIB, MIB
@@ -37,6 +39,19 @@ def volumes(ctx, seconds):
         serve("after a snapshot", cairn.nvme)
 
 
+def replicated_volumes(ctx: lib.Context, seconds: float) -> None:
+    os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
+    devices = [ctx.scratch / f"replica-{number}" for number in range(3)]
+    for device in devices:
+        storage.write_out(device, DEVICE_MIB)
+    with contextlib.ExitStack() as stack:
+        cluster = replication_sides.Cairn(ctx, devices, stack, SPAN_MIB)
+        print("  volumes: three replicas", flush=True)
+        # Longer: a cluster on one machine serves fewer requests, and the compiler goes by their number.
+        for op, (size, depth) in itertools.product(("write", "read"), SIZES_AND_DEPTHS):
+            cluster.run(op, size, depth, 5 * seconds)
+
+
 def objects(ctx, seconds):
     with contextlib.closing(s3.Cairn(ctx)) as cairn:
         for name, (size, count) in s3.SIZES.items():
@@ -54,6 +69,7 @@ def main():
     with contextlib.closing(lib.Context(args.build)) as ctx:
         volumes(ctx, args.seconds)
         objects(ctx, args.seconds)
+        replicated_volumes(ctx, args.seconds)
 
 
 if __name__ == "__main__":
