@@ -9,7 +9,6 @@ when they are answered. Cairn is also held against a single node of its own, and
 (bare_replication_main.cc)."""
 
 import contextlib
-import os
 from collections.abc import Callable
 from typing import Any
 
@@ -167,7 +166,6 @@ def run(ctx: lib.Context) -> list[Case]:
             return []
     if not ctx.quick and not has_ceph(ctx):
         print("  Ceph is missing: scripts/setup.sh --bench")
-    os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
     shards: dict[str, int] = {}
     with contextlib.ExitStack() as stack:
         cases = steady_cases(ctx, stack, shards)

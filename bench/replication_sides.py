@@ -72,6 +72,7 @@ class Cairn:
 
     def __init__(self, ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack, span_mib: int,
                  settings: dict[str, Any] | None = None, program: str | None = None) -> None:
+        os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
         self.ctx, self.span_mib, self.runs = ctx, span_mib, 0
         defaults = {"reactors": 1, "memory.arena": "auto", "store.cache": "auto", "mode": "automatic",
                     "engine.discard": "off", "nfs.rpcbind_socket": ""}

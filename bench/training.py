@@ -6,7 +6,6 @@ A branch that is never taken here is compiled as a rare one, so a new gateway or
 import argparse
 import contextlib
 import itertools
-import os
 import pathlib
 
 import block_peers
@@ -40,7 +39,6 @@ def volumes(ctx, seconds):
 
 
 def replicated_volumes(ctx: lib.Context, seconds: float) -> None:
-    os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
     devices = [ctx.scratch / f"replica-{number}" for number in range(3)]
     for device in devices:
         storage.write_out(device, DEVICE_MIB)
