@@ -296,5 +296,21 @@ TEST_F(RocksOnDevice, AFullDeviceTakesDeletesAndGetsItsSpaceBack) {
   EXPECT_LT(database.store->disk_bytes(), kMebibyte);
 }
 
+TEST_F(RocksOnDevice, SmallFlushesDoNotUseUpAFullDevice) {
+  FakeShards shards(device_, 12 * kMebibyte);
+  const Database database = open(*shards.files, true).value();
+  shards.fill();
+  // The reserve has room for fewer tables than start a compaction.
+  const auto other = shards.files->create("other").value();
+  while (shards.files->usage().available_bytes > kMebibyte + 2 * kExtentUnitBytes) {
+    ASSERT_TRUE(other->append(std::string(kExtentUnitBytes, 'x')));
+    ASSERT_TRUE(other->sync());
+  }
+  for (int i = 0; i < 40; ++i) {
+    ASSERT_TRUE(write(*database.view, {{std::to_string(i), std::nullopt}}));
+    ASSERT_TRUE(flush(*database.view)) << i;
+  }
+}
+
 }  // namespace
 }  // namespace cairn::kv

@@ -202,6 +202,7 @@ Result<void> RocksStore::compact(const std::string& prefix) const {
   const rocksdb::Slice end(limit);
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
+  database_->guard->make_room(*database_->db);
   if (auto s = database_->db->CompactRange(options, &begin, &end); !s.ok()) return rocks_error(s, database_->path);
   return {};
 }

@@ -192,6 +192,7 @@ Task<Result<void>> RocksView::flush() {
     rocksdb::FlushOptions options;
     options.wait = true;
     options.allow_write_stall = true;  // else it would wait for compactions first
+    database->guard->make_room(*database->db);
     status = database->db->Flush(options);
   });
   if (!status.ok()) co_return rocks_error(status, "key-value store: flush");

@@ -75,12 +75,23 @@ void CompactionGuard::maintain(rocksdb::DB& db) {
     (void)db.SetOptions({{"disable_auto_compactions", pause ? "true" : "false"}});
     paused_ = db.GetOptions().disable_auto_compactions;
   }
-  if (paused_) merge_newest_tables(db);
+  if (paused_) merge_newest_tables(db, kTablesWorthMerging);
+}
+
+// A flush that finds no space fails all writes for seconds. It can't wait for a compaction itself, because it keeps
+// that compaction's inputs from being deleted.
+void CompactionGuard::make_room(rocksdb::DB& db) const {
+  // The pause begins when all scheduled jobs have ended, and have deleted their obsolete files.
+  if (files_ == nullptr || !files_->full() || !db.PauseBackgroundWork().ok()) return;
+  (void)files_->commit();
+  // Even a table of a few deletes takes two units, and a few more might leave no room for the merge.
+  if (files_->full()) merge_newest_tables(db, 2);
+  (void)db.ContinueBackgroundWork();
 }
 
 // A table joins only if it is not much larger than the newer ones together, so each byte is rewritten a logarithmic
 // number of times.
-void CompactionGuard::merge_newest_tables(rocksdb::DB& db) const {
+void CompactionGuard::merge_newest_tables(rocksdb::DB& db, size_t least) const {
   rocksdb::ColumnFamilyMetaData family;
   db.GetColumnFamilyMetaData(&family);
   const std::set<std::string> corrupt = corrupt_tables();
@@ -93,7 +104,7 @@ void CompactionGuard::merge_newest_tables(rocksdb::DB& db) const {
     inputs.push_back(table.name);
     bytes += table.size;
   }
-  if (inputs.size() < kTablesWorthMerging) return;
+  if (inputs.size() < least) return;
   rocksdb::CompactionOptions options;
   options.compression = rocksdb::kDisableCompressionOption;  // that of the database
   if (const auto status = db.CompactFiles(options, inputs, 0); !status.ok()) {

@@ -33,13 +33,15 @@ class CompactionGuard final : public rocksdb::EventListener {
 
   // About once a second, from one thread. Blocks.
   void maintain(rocksdb::DB& db);
+  // Before a flush: on a full device, frees the space that compactions and small tables hold. Blocks.
+  void make_room(rocksdb::DB& db) const;
 
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override;
   void OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& info) override;
 
  private:
   bool waits_for_space();
-  void merge_newest_tables(rocksdb::DB& db) const;
+  void merge_newest_tables(rocksdb::DB& db, size_t least) const;
 
   DeviceFiles* const files_;
   mutable std::mutex mutex_;
