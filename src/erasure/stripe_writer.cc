@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "engine/geometry.h"
+#include "mem/copy.h"
 #include "reactor/deadline.h"
 
 namespace cairn::erasure {
@@ -49,10 +50,13 @@ Task<Result<void>> StripeWriter::reserve(CancelToken cancel) {
   ASSERT(reserved_bytes_ == 0);
   // The parity, and the caller's block of data, which it holds while it waits for that. Fragments in flight free their
   // memory by themselves.
-  const uint64_t left = std::min<uint64_t>(expected_size_.value_or(UINT64_MAX) - run_.size, mem::kMaxBlock);
+  const bool resumes = open_ != nullptr;
+  const uint64_t left =
+      resumes ? mem::kMaxBlock : std::min<uint64_t>(expected_size_.value_or(UINT64_MAX) - run_.size, mem::kMaxBlock);
   const uint64_t block_bytes = *std::ranges::lower_bound(mem::kClassBytes, left);
-  const uint64_t bytes = std::min(uint64_t{run_.code.parity} * fragment_bytes_for(run_, expected_size_) + block_bytes,
-                                  stripes_.write_budget_bytes_);
+  const uint64_t fragment_bytes =
+      resumes ? run_.striping.last_fragment_bytes : fragment_bytes_for(run_, expected_size_);
+  const uint64_t bytes = std::min(run_.code.parity * fragment_bytes + block_bytes, stripes_.write_budget_bytes_);
   Deadline until(client_.loop(), deadline_, cancel);
   CO_TRY(co_await stripes_.write_budget_.take(bytes, until.token()));
   reserved_bytes_ = bytes;
@@ -61,7 +65,41 @@ Task<Result<void>> StripeWriter::reserve(CancelToken cancel) {
 
 void StripeWriter::release() { stripes_.write_budget_.give(std::exchange(reserved_bytes_, 0)); }
 
+mem::BufChain StripeWriter::suspend() {
+  ASSERT(suspended_parity_bytes_ + suspended_data_bytes_ == 0);
+  mem::BufChain state;
+  for (mem::BufChain& parity : std::exchange(parity_, {})) state.append(std::move(parity));
+  suspended_parity_bytes_ = state.size();
+  suspended_data_bytes_ = fragment_.size();
+  state.append(std::exchange(fragment_, {}));
+  release();
+  return state;
+}
+
+Task<Result<void>> StripeWriter::restore(mem::BufChain* data, CancelToken cancel) {
+  const uint32_t fragment_bytes = run_.striping.last_fragment_bytes;
+  if (parity_.empty()) {
+    CO_TRY(parity_,
+           co_await alloc_fragments(&client_.pool(), run_.code.parity, fragment_bytes, mem::Purpose::client, cancel));
+  }
+  // Copied, because the parity changes in place, and a cache may share the caller's blocks.
+  while (suspended_parity_bytes_ > 0 && !data->empty()) {
+    const size_t at = parity_.size() * fragment_bytes - suspended_parity_bytes_;
+    const std::span<const std::byte> bytes = data->slices().front().bytes();
+    const size_t length = std::min(bytes.size(), fragment_bytes - at % fragment_bytes);
+    mem::copy_payload(client_.pool().copied(), parity_[at / fragment_bytes].slice(at % fragment_bytes, length),
+                      bytes.first(length));
+    data->trim_front(length);
+    suspended_parity_bytes_ -= length;
+  }
+  const size_t length = std::min(data->size(), suspended_data_bytes_);
+  fragment_.append(data->split_front(length));
+  suspended_data_bytes_ -= length;
+  co_return Result<void>();
+}
+
 Task<Result<void>> StripeWriter::write(mem::BufChain data, CancelToken cancel) {
+  if (suspended_parity_bytes_ + suspended_data_bytes_ > 0) CO_TRY(co_await restore(&data, cancel));
   if (run_.size + data.size() > expected_size_.value_or(kMaxStripes * run_.stripe_bytes())) {
     co_return Error(Errc::invalid_argument, "the data is longer than was announced");
   }
@@ -118,6 +156,7 @@ void StripeWriter::send(mem::BufChain bytes) {
 }
 
 void StripeWriter::close_stripe() {
+  ASSERT(suspended_parity_bytes_ + suspended_data_bytes_ == 0);
   const size_t parity_bytes = position_ == 0 ? fragment_.size() : run_.striping.last_fragment_bytes;
   while (position_ < run_.code.data) send(std::exchange(fragment_, {}));
   for (const mem::BufChain& parity : std::exchange(parity_, {})) send(parity.slice(0, parity_bytes));

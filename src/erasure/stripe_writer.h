@@ -30,12 +30,16 @@ class StripeWriter {
   // Aligned as for object::Writer::write. Errors of earlier stripes surface here or in flush(): no_space, or else
   // unavailable.
   Task<Result<void>> write(mem::BufChain data, CancelToken cancel);
+  // Ends the reservation, and hands out what it has of the open stripe. To go on, call reserve(), and write these bytes
+  // before any new ones.
+  mem::BufChain suspend();
   // Ends the run. All its stripes are stored when it returns ok. May be repeated.
   Task<Result<void>> flush(CancelToken cancel);
   // Gives the run up, and waits for the writes in flight.
   Task<void> close();
 
   const StripeRun& run() const { return run_; }
+  uint64_t reserved_bytes() const { return reserved_bytes_; }
   // A write was given up, and may arrive after its stripe has been deleted.
   bool may_leave_fragments() const { return may_leave_fragments_; }
 
@@ -54,6 +58,8 @@ class StripeWriter {
   };
 
   Task<Result<void>> open_stripe(CancelToken cancel);
+  // Takes from the front of `data` what suspend() has handed out.
+  Task<Result<void>> restore(mem::BufChain* data, CancelToken cancel);
   void send(mem::BufChain bytes);
   void close_stripe();
   Task<void> store(std::shared_ptr<Flight> flight, uint32_t position, mem::BufChain bytes);
@@ -76,6 +82,9 @@ class StripeWriter {
   uint32_t position_ = 0;
   mem::BufChain fragment_;
   std::vector<mem::BufChain> parity_;
+  // Handed out by suspend(), and not back yet.
+  size_t suspended_parity_bytes_ = 0;
+  size_t suspended_data_bytes_ = 0;
 
   std::optional<Error> error_;  // the first
   bool may_leave_fragments_ = false;

@@ -5,12 +5,16 @@
 
 #include "base/log.h"
 #include "object/placement/coded_data.h"
+#include "object/placement/spool.h"
 #include "object/retry_budget.h"
 
 namespace cairn::object {
 
 DataSink::DataSink(Core& core, Session& session, DataId id, CallContext context, size_t hold_bytes)
-    : state_(std::make_shared<State>(core, session, id)), context_(context), hold_bytes_(hold_bytes) {}
+    : state_(std::make_shared<State>(core, session, id)),
+      context_(context),
+      hold_bytes_(hold_bytes),
+      index_pool_(DataRef{.id = id}.pool()) {}
 
 DataSink::~DataSink() {
   if (state_ == nullptr || state_->size == 0) return;
@@ -41,7 +45,7 @@ Task<Result<bool>> DataSink::move_to(control::PoolId pool, std::optional<uint64_
 
 DataRef DataSink::data() const {
   return {.id = state_->id,
-          .size = state_->size + held_.size(),
+          .size = state_->size + spooled_bytes_ + held_.size(),
           .striping = state_->stripes && state_->size > 0 ? state_->stripes->run().striping : erasure::Striping()};
 }
 
@@ -59,13 +63,37 @@ void DataSink::abandon() {
 Task<Result<void>> DataSink::write(mem::BufChain data) {
   ASSERT(state_ != nullptr);
   // Only the last write may end inside a page: the next one would have to start there.
-  ASSERT((state_->size + held_.size()) % engine::kPageBytes == 0);
+  ASSERT((state_->size + spooled_bytes_ + held_.size()) % engine::kPageBytes == 0);
   held_.append(std::move(data));
-  if (state_->size + held_.size() <= hold_bytes_) co_return Result<void>{};
+  if (state_->size + spooled_bytes_ + held_.size() <= hold_bytes_) co_return Result<void>{};
   co_return co_await send(std::exchange(held_, {}));
 }
 
+Task<Result<void>> DataSink::pause() {
+  if (state_->stripes == nullptr || spool_ != nullptr) co_return Result<void>{};
+  CO_TRY(const DataId id, co_await state_->session.new_data(index_pool_, context_));
+  spool_ = std::make_unique<Spool>(state_->core, state_->session, id, context_);
+  co_return co_await spool_->append(state_->stripes->suspend());
+}
+
+Task<Result<void>> DataSink::resume() {
+  const Result<void> replayed = co_await spool_->replay(*state_->stripes);
+  if (!replayed) state_->error = replayed.error();
+  spool_.reset();
+  spooled_bytes_ = 0;
+  state_->size = state_->stripes->run().size;
+  co_return replayed;
+}
+
 Task<Result<void>> DataSink::send_coded(mem::BufChain data) {
+  if (state_->error) co_return *state_->error;
+  if (spool_ != nullptr) {
+    spooled_bytes_ += data.size();
+    CO_TRY(co_await spool_->append(std::move(data)));
+    const uint64_t stripe_bytes = state_->stripes->run().stripe_bytes();
+    if (state_->size % stripe_bytes + spooled_bytes_ < stripe_bytes) co_return Result<void>{};
+    co_return co_await resume();
+  }
   const Result<void> written = co_await state_->stripes->write(std::move(data), context_.cancel);
   state_->size = state_->stripes->run().size;
   co_return written;
@@ -112,7 +140,8 @@ Task<void> DataSink::write_piece(std::shared_ptr<State> state, Piece piece, mem:
 Task<Result<void>> DataSink::flush() {
   ASSERT(state_ != nullptr);
   if (!held_.empty()) CO_TRY(co_await send(std::exchange(held_, {})));
-  if (state_->stripes) co_return co_await state_->stripes->flush(context_.cancel);
+  if (spool_ != nullptr) CO_TRY(co_await resume());
+  if (state_->stripes && !state_->error) co_return co_await state_->stripes->flush(context_.cancel);
   CO_TRY(co_await state_->window.take(kWindowBytes, context_.cancel));
   state_->window.give(kWindowBytes);
   if (state_->error) co_return *state_->error;
@@ -120,6 +149,7 @@ Task<Result<void>> DataSink::flush() {
 }
 
 Task<void> DataSink::discard() {
+  spool_.reset();
   if (state_ == nullptr || state_->size == 0) co_return;
   co_await delete_all(std::move(state_));
 }

@@ -19,6 +19,8 @@
 
 namespace cairn::object {
 
+class Spool;
+
 class DataSink {
  public:
   // In flight at a time.
@@ -35,6 +37,9 @@ class DataSink {
   Task<Result<bool>> move_to(control::PoolId pool, std::optional<uint64_t> size, erasure::Durability durability);
   // See Writer::write.
   Task<Result<void>> write(mem::BufChain data);
+  // See Writer::pause. Coded data goes to a Spool until its stripe is complete.
+  Task<Result<void>> pause();
+  uint64_t reserved_bytes() const { return state_->stripes ? state_->stripes->reserved_bytes() : 0; }
   // Everything that was written is durable, in chunks.
   Task<Result<void>> flush();
   // What is held back: all that was written, or nothing.
@@ -62,6 +67,7 @@ class DataSink {
   };
   Task<Result<void>> send(mem::BufChain data);
   Task<Result<void>> send_coded(mem::BufChain data);
+  Task<Result<void>> resume();
   static Task<void> write_piece(std::shared_ptr<State> state, Piece piece, mem::BufChain data, Time deadline);
   static Task<void> delete_all(std::shared_ptr<State> state);
 
@@ -69,6 +75,9 @@ class DataSink {
   CallContext context_;
   size_t hold_bytes_;
   mem::BufChain held_;
+  control::PoolId index_pool_;
+  uint64_t spooled_bytes_ = 0;    // new ones, which State::size lacks
+  std::unique_ptr<Spool> spool_;  // while paused
 };
 
 // Deletes all chunks or stripes of the data. Errors: of the first that could not be.

@@ -23,7 +23,9 @@ struct Metrics {
         converted(registry.counter("object_converted_total", "Object versions whose data was moved to another pool")),
         converted_bytes(registry.counter("object_converted_bytes_total", "Bytes of those versions")),
         diverted(registry.counter("object_diverted_total",
-                                  "Objects and parts stored as replicas because their coded pool lacked positions")) {}
+                                  "Objects and parts stored as replicas because their coded pool lacked positions")),
+        spooled_bytes(registry.counter("object_spooled_bytes_total",
+                                       "Bytes of slow uploads to coded pools that waited in replicated chunks")) {}
 
   Counter& commits;
   Counter& conflicts;
@@ -39,6 +41,7 @@ struct Metrics {
   Counter& converted;
   Counter& converted_bytes;
   Counter& diverted;
+  Counter& spooled_bytes;
 };
 
 struct JanitorMetrics {

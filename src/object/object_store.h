@@ -182,6 +182,10 @@ class Writer {
   // slices, so that it goes to the disk without a copy; wait for the result before the next call. Returns once the
   // pipeline has room; errors of earlier writes surface here or at commit.
   virtual Task<Result<void>> write(mem::BufChain data) = 0;
+  // The memory that it keeps between writes.
+  virtual uint64_t reserved_bytes() const { return 0; }
+  // Gives that up, before a long wait. A later write may take it again.
+  virtual Task<Result<void>> pause() { co_return Result<void>(); }
   // Before the first write: in place of the bucket's default. A part needs it only for a customer's key. Errors:
   // not_found "encryption key"; permission_denied "customer key", if that isn't the upload's.
   virtual Task<Result<void>> encrypt(EncryptionChoice choice) = 0;
@@ -210,6 +214,8 @@ class Reader {
   virtual Result<void> unlock(std::string_view /*customer_key*/) { return {}; }
   // The next bytes of the range it was opened on, at most one chunk; empty at the end.
   virtual Task<Result<mem::BufChain>> next() = 0;
+  // Frees all buffers, before a long wait. next() then repeats the last `unused_bytes` of the piece that it gave last.
+  virtual void pause(size_t unused_bytes) = 0;
 };
 
 struct ByteRange {

@@ -1,5 +1,7 @@
 #include "object/small_data.h"
 
+#include <algorithm>
+
 #include "base/crc32c.h"
 #include "mem/copy.h"
 
@@ -22,14 +24,13 @@ Result<void> check_small_data(const ObjectRecord& record, std::string_view bytes
   return Error(Errc::corrupt, "the object's bytes don't match their checksum");
 }
 
-Task<Result<std::unique_ptr<Reader>>> SmallReader::open(mem::Pool* pool, ObjectInfo info, std::string bytes,
-                                                        ByteRange range, CancelToken cancel) {
-  mem::BufChain chain;
-  if (range.length > 0) {
-    CO_TRY(chain, co_await pool->alloc_chain(range.length, mem::Purpose::client, cancel));
-  }
-  mem::copy_payload(pool->copied(), chain, std::as_bytes(std::span(bytes)).subspan(range.offset, range.length));
-  co_return std::make_unique<SmallReader>(std::move(info), std::move(chain));
+Task<Result<mem::BufChain>> SmallReader::next() {
+  const size_t length = std::min(end_ - position_, mem::kMaxBlock);
+  if (length == 0) co_return mem::BufChain();
+  CO_TRY(mem::BufChain chain, co_await pool_.alloc_chain(length, mem::Purpose::client, cancel_));
+  mem::copy_payload(pool_.copied(), chain, std::as_bytes(std::span(bytes_)).subspan(position_, length));
+  position_ += length;
+  co_return chain;
 }
 
 }  // namespace cairn::object

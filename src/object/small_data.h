@@ -26,18 +26,26 @@ Result<void> check_small_data(const ObjectRecord& record, std::string_view bytes
 
 class SmallReader final : public Reader {
  public:
-  SmallReader(ObjectInfo info, mem::BufChain bytes) : info_(std::move(info)), bytes_(std::move(bytes)) {}
-
   // Of the object's bytes those in `range`.
-  static Task<Result<std::unique_ptr<Reader>>> open(mem::Pool* pool, ObjectInfo info, std::string bytes,
-                                                    ByteRange range, CancelToken cancel);
+  SmallReader(mem::Pool& pool, ObjectInfo info, std::string bytes, ByteRange range, CancelToken cancel)
+      : pool_(pool),
+        info_(std::move(info)),
+        bytes_(std::move(bytes)),
+        position_(range.offset),
+        end_(range.offset + range.length),
+        cancel_(cancel) {}
 
   const ObjectInfo& info() const override { return info_; }
-  Task<Result<mem::BufChain>> next() override { co_return std::exchange(bytes_, {}); }
+  Task<Result<mem::BufChain>> next() override;
+  void pause(size_t unused_bytes) override { position_ -= unused_bytes; }
 
  private:
+  mem::Pool& pool_;
   ObjectInfo info_;
-  mem::BufChain bytes_;
+  std::string bytes_;
+  size_t position_;
+  size_t end_;
+  CancelToken cancel_;
 };
 
 }  // namespace cairn::object

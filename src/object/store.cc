@@ -131,8 +131,8 @@ Task<Result<std::unique_ptr<Reader>>> Store::open(std::string bucket, ObjectName
 Task<Result<std::unique_ptr<Reader>>> Store::read_stored(std::string bucket, ObjectName name, Objects::Found& found,
                                                          ByteRange range, CallContext context) {
   if (found.bytes) {
-    co_return co_await SmallReader::open(&core_.pool, std::move(found.info), *std::move(found.bytes), range,
-                                         context.cancel);
+    co_return std::make_unique<SmallReader>(core_.pool, std::move(found.info), *std::move(found.bytes), range,
+                                            context.cancel);
   }
   const DataId data = found.record.data.id;
   auto reader = std::make_unique<StoredReader>(core_, std::move(found), range, context);

@@ -13,6 +13,7 @@ namespace {
 // For positions that neither respond nor refuse.
 constexpr Duration kCodedReadTimeout = seconds(30);
 constexpr Duration kReaderIdleTime = milliseconds(500);
+constexpr uint32_t kPiecesUntilLargerFetch = 8;
 
 }  // namespace
 
@@ -22,18 +23,26 @@ StoredReader::StoredReader(Core& core, Objects::Found found, ByteRange range, Ca
       info_(std::move(found.info)),
       layout_(found.parts ? Layout(*found.parts) : Layout(found.record.data)),
       position_(range.offset),
-      end_(range.offset + range.length) {
+      end_(range.offset + range.length),
+      delivered_(range.offset),
+      bucket_(found.bucket.bucket_id()),
+      data_(found.record.data.id),
+      looked_up_(found.looked_up) {
   ASSERT(end_ <= layout_.size());
   if (position_ == end_) return;
   start_fetch();
   idle_since_ = core_.loop.now();
   core_.loop.arm_in(idle_timer_, kReaderIdleTime);
   if (position_ == end_) return;  // a single read can't be caught half-way
+  start_lease();
+}
+
+void StoredReader::start_lease() {
   lease_ = std::make_shared<Lease>();
   // Not the group of the key's range, which may change while the reader reads.
-  lease_->group = core_.client.group_of_key(found.bucket.bucket_id());
-  lease_->data = found.record.data.id.lease();
-  core_.background.spawn(&StoredReader::keep_lease, &core_, lease_, found.looked_up + kLeaseRenewal);
+  lease_->group = core_.client.group_of_key(bucket_);
+  lease_->data = data_.lease();
+  core_.background.spawn(&StoredReader::keep_lease, &core_, lease_, looked_up_ + kLeaseRenewal);
 }
 
 StoredReader::~StoredReader() {
@@ -62,7 +71,9 @@ Task<Result<void>> StoredReader::await_fetch() {
 }
 
 void StoredReader::start_fetch() {
-  const Layout::Span span = layout_.at(position_, end_);
+  Layout::Span span = layout_.at(position_, end_);
+  if (fetch_bytes_ < kPieceBytes)
+    span.length = std::min<uint64_t>(span.length, fetch_bytes_ - span.offset % fetch_bytes_);
   ahead_ = std::make_shared<Fetch>(core_.loop);
   if (!span.run.striping) {
     const Piece piece = piece_at(span.run.id, span.offset, span.length);
@@ -128,11 +139,23 @@ Task<Result<mem::BufChain>> StoredReader::next() {
     co_return Error(Errc::unavailable, "the object was deleted while it was being read, or its data is lost");
   }
   if (!ahead_->result) co_return ahead_->result.error();
+  delivered_ += std::min<uint64_t>(ahead_->result->size(), kPieceBytes);
   if (ahead_->result->size() > kPieceBytes) co_return ahead_->result->split_front(kPieceBytes);
   mem::BufChain piece = *std::move(ahead_->result);
   ahead_.reset();
-  if (position_ < end_) start_fetch();
+  if (fetch_bytes_ < kPieceBytes && ++pieces_since_pause_ % kPiecesUntilLargerFetch == 0) fetch_bytes_ *= 2;
+  if (position_ < end_ && fetch_bytes_ == kPieceBytes) start_fetch();
   co_return piece;
+}
+
+void StoredReader::pause(size_t unused_bytes) {
+  ASSERT(unused_bytes <= delivered_);
+  delivered_ -= unused_bytes;
+  position_ = delivered_;
+  ahead_.reset();
+  fetch_bytes_ = std::max<uint32_t>(fetch_bytes_ / 4, engine::kUnitBytes);
+  pieces_since_pause_ = 0;
+  if (lease_ == nullptr && position_ < end_) start_lease();
 }
 
 }  // namespace cairn::object

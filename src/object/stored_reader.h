@@ -42,6 +42,7 @@ class StoredReader final : public Reader {
 
   const ObjectInfo& info() const override { return info_; }
   Task<Result<mem::BufChain>> next() override;
+  void pause(size_t unused_bytes) override;
 
  private:
   // One piece under way, or several that are decoded together. Shared with the read, which may outlive the reader.
@@ -62,6 +63,7 @@ class StoredReader final : public Reader {
   static Task<void> keep_lease(Core* core, std::shared_ptr<Lease> lease, Time from);
   static void check_idle(void* self);
   void start_fetch();
+  void start_lease();
   // Fetches again what check_idle() has dropped.
   Task<Result<void>> await_fetch();
 
@@ -71,6 +73,13 @@ class StoredReader final : public Reader {
   Layout layout_;
   uint64_t position_;  // of the next fetch
   uint64_t end_;
+  uint64_t delivered_;  // the end of the last piece
+  // Below kPieceBytes after a pause, and nothing is read ahead then: a slow caller would leave most of it unused.
+  uint32_t fetch_bytes_ = kPieceBytes;
+  uint32_t pieces_since_pause_ = 0;
+  Id128 bucket_;
+  DataId data_;
+  Time looked_up_;
   std::shared_ptr<Fetch> ahead_;
   std::shared_ptr<Lease> lease_;
   Time idle_since_ = Time::never();  // never: the caller waits for a piece

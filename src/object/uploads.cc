@@ -137,6 +137,7 @@ Task<Result<ObjectInfo>> Uploads::commit_part(Found upload, std::string key, uin
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     context.deadline = budget.deadline();
     CO_TRY(co_await sink.flush());
+    record.data = sink.data();  // a spooled stripe has its layout only now
     if (std::exchange(outdated, false)) {
       const Result<void> prepared = co_await router_.prepare_write(key, ref, context);
       if (!prepared) co_return prepared.code() == Errc::not_found ? no_upload() : prepared.error();

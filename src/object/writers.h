@@ -33,6 +33,8 @@ class SinkWriter : public Writer {
     if (!placed_) return place_and_write(std::move(data));
     return sink_.data().size < next_quota_check_ ? store(std::move(data)) : check_and_store(std::move(data));
   }
+  uint64_t reserved_bytes() const override { return sink_.reserved_bytes(); }
+  Task<Result<void>> pause() override { return sink_.pause(); }
   Task<void> abort() override { return sink_.discard(); }
 
  protected:

@@ -127,6 +127,7 @@ Task<Result<void>> ObjectBrowser::forward(const Login* login, http::Request* req
                                 .peer = request->peer(),
                                 .body = &request->body(),
                                 .pool = &request->pool(),
+                                .hold_limits = &request->hold_limits(),
                                 .cancel = request->cancel(),
                                 .tls = request->is_tls()});
   co_await context_.s3.handle(signed_request, *response);

@@ -184,10 +184,13 @@ Task<Connection::Outcome> Connection::serve_one() {
                    .peer = peer_,
                    .body = &body,
                    .pool = &server_.context_.pool,
+                   .hold_limits = &server_.hold_limits_,
                    .cancel = server_.scope_.token(),
                    .tls = tls_ != nullptr});
   metrics_.in_flight.add(1);
+  server_.hold_limits_.begin_request();
   co_await server_.handler_.handle(request, writer);
+  server_.hold_limits_.end_request();
   metrics_.in_flight.add(-1);
   if (!writer.started()) {
     writer.clear_headers();

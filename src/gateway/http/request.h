@@ -9,6 +9,7 @@
 #include "base/status.h"
 #include "gateway/http/byte_source.h"
 #include "gateway/http/headers.h"
+#include "gateway/http/hold_limits.h"
 #include "mem/buf_chain.h"
 #include "mem/pool.h"
 #include "reactor/cancel.h"
@@ -55,6 +56,7 @@ class Request {
     std::string_view peer;  // "127.0.0.1:50123"
     ByteSource* body;
     mem::Pool* pool;
+    HoldLimits* hold_limits;
     CancelToken cancel;
     bool tls = false;
   };
@@ -90,6 +92,7 @@ class Request {
   Task<Result<std::string>> read_all(size_t limit);
 
   mem::Pool& pool() { return *parts_.pool; }
+  HoldLimits& hold_limits() { return *parts_.hold_limits; }
   // Cancelled when the connection must end: pass it down.
   CancelToken cancel() const { return parts_.cancel; }
 

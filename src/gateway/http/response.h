@@ -18,6 +18,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "base/time.h"
 #include "mem/buf_chain.h"
 #include "reactor/task.h"
 
@@ -51,6 +52,8 @@ class ResponseWriter {
   virtual Task<Result<void>> begin_chunked() = 0;
   virtual Task<Result<void>> write(mem::BufChain piece) = 0;
   virtual Task<Result<void>> write(std::string piece) = 0;
+  // After begin(): writes `prefix`, and as much of `piece` as the client takes within `time`. Returns the rest of it.
+  virtual Task<Result<mem::BufChain>> write_within(Duration time, std::string prefix, mem::BufChain piece) = 0;
   virtual Task<Result<void>> finish() = 0;
   // Sends what is held back, e.g. the head before the first piece is there.
   virtual Task<Result<void>> flush() = 0;

@@ -22,6 +22,7 @@ Server::Server(const Context& context, Options options, Handler& handler)
     : context_(context),
       options_(std::move(options)),
       handler_(handler),
+      hold_limits_(context.pool),
       metrics_(std::make_unique<ServerMetrics>(context.registry, options_.metrics_label)),
       date_(std::make_unique<DateCache>(context.wall_clock)),
       scope_(context.loop) {}

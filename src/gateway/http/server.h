@@ -20,6 +20,7 @@
 #include "base/metrics.h"
 #include "base/time.h"
 #include "gateway/http/handler.h"
+#include "gateway/http/hold_limits.h"
 #include "mem/pool.h"
 #include "reactor/loop.h"
 #include "reactor/scope.h"
@@ -113,6 +114,7 @@ class Server {
   Context context_;
   Options options_;
   Handler& handler_;
+  HoldLimits hold_limits_;
   std::unique_ptr<ServerMetrics> metrics_;
   std::unique_ptr<DateCache> date_;
   std::shared_ptr<const Certificate> certificate_;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "reactor/deadline.h"
+
 namespace cairn::http {
 
 void Wire::begin_wait() {
@@ -83,6 +85,26 @@ Task<Result<void>> Wire::send(std::string_view text, const mem::BufChain& chain,
   } while (skip < chain.size());
   write_guard_.clear_limit();
   sent_ += total;
+  interrupted_ = false;
+  co_return Result<void>();
+}
+
+Task<Result<void>> Wire::send_within(Duration time, std::string& text, mem::BufChain& chain) {
+  Deadline until(loop_, loop_.now() + time, write_guard_.token());
+  std::array<iovec, kVectors> vectors;
+  do {
+    vectors[0] = {text.data(), text.size()};
+    const auto payload = std::span(vectors).subspan(1, chain.to_iovecs(std::span(vectors).subspan(1)));
+    size_t taken = 0;
+    for (const iovec& vector : payload) taken += vector.iov_len;
+    const Result<void> sent = co_await stream_->send_all(std::span(vectors).first(1 + payload.size()), until.token());
+    interrupted_ = sent.code() == Errc::timed_out && until.token().cancelled();
+    if (!interrupted_) CO_TRY(sent);
+    for (const iovec& vector : payload) taken -= vector.iov_len;
+    sent_ += text.size() - vectors[0].iov_len + taken;
+    text.erase(0, text.size() - vectors[0].iov_len);
+    chain.trim_front(taken);
+  } while (!interrupted_ && !chain.empty());
   co_return Result<void>();
 }
 

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <memory>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "gateway/http/byte_source.h"
@@ -47,6 +48,10 @@ class Wire final : public ByteSource {
 
   // `text` then `chain`, gathered into as few calls as the kernel takes, then `tail`.
   Task<Result<void>> send(std::string_view text, const mem::BufChain& chain, std::string_view tail = {});
+  // Stops after `time`, and removes from both what was sent.
+  Task<Result<void>> send_within(Duration time, std::string& text, mem::BufChain& chain);
+  // The last send has stopped early, so TLS may still have records for the next one.
+  bool was_interrupted() const { return interrupted_; }
 
   Stream& stream() { return *stream_; }
   std::unique_ptr<Stream>& stream_to_wrap() { return stream_; }
@@ -72,6 +77,7 @@ class Wire final : public ByteSource {
   size_t window_bytes_ = 0;
   uint64_t received_ = 0;
   uint64_t sent_ = 0;
+  bool interrupted_ = false;
 };
 
 }  // namespace cairn::http

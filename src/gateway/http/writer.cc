@@ -49,7 +49,7 @@ void Writer::make_head(Framing framing, uint64_t content_length) {
 
 Task<Result<void>> Writer::put(std::string_view text, const mem::BufChain& chain, std::string_view tail) {
   if (failed_) co_return Error(Errc::closed, "the connection has already failed");
-  if (text.empty() && chain.empty() && tail.empty()) co_return Result<void>();
+  if (text.empty() && chain.empty() && tail.empty() && !setup_.wire->was_interrupted()) co_return Result<void>();
   auto sent = co_await setup_.wire->send(text, chain, tail);
   if (!sent) failed_ = true;
   co_return sent;
@@ -137,6 +137,20 @@ Task<Result<void>> Writer::write(std::string piece) {
   auto sent = co_await put(pending_, {});
   pending_.clear();
   co_return sent;
+}
+
+Task<Result<mem::BufChain>> Writer::write_within(Duration time, std::string prefix, mem::BufChain piece) {
+  ASSERT(state_ == State::body && framing_ == Framing::length && !is_head());
+  const size_t offered = prefix.size() + piece.size();
+  ASSERT(offered <= left_);
+  if (failed_) co_return Error(Errc::closed, "the connection has already failed");
+  pending_ += prefix;
+  const Result<void> sent = co_await setup_.wire->send_within(time, pending_, piece);
+  left_ -= offered - piece.size();
+  body_bytes_ += offered - piece.size();
+  failed_ = !sent;
+  CO_TRY(sent);
+  co_return piece;
 }
 
 Task<Result<void>> Writer::flush() {

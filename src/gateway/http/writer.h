@@ -33,6 +33,7 @@ class Writer final : public ResponseWriter, public BodyGate {
   Task<Result<void>> begin_chunked() override;
   Task<Result<void>> write(mem::BufChain piece) override;
   Task<Result<void>> write(std::string piece) override;
+  Task<Result<mem::BufChain>> write_within(Duration time, std::string prefix, mem::BufChain piece) override;
   Task<Result<void>> finish() override;
   Task<Result<void>> flush() override;
   bool started() const override { return state_ != State::fresh; }

@@ -34,8 +34,8 @@ class SegmentRange final : public object::RangeChooser {
 
 Task<Result<std::unique_ptr<object::Reader>>> SegmentReader::open(const Segment& segment, object::ByteRange range) {
   if (segment.container.empty()) {
-    co_return co_await object::SmallReader::open(&requester_.pool(), {}, segment.data, range,
-                                                 requester_.context().cancel);
+    co_return std::make_unique<object::SmallReader>(requester_.pool(), object::ObjectInfo(), segment.data, range,
+                                                    requester_.context().cancel);
   }
   Result<object::BucketPtr> bucket = co_await requester_.find_container(account_, segment.container);
   if (!bucket) co_return bucket.code() == Errc::not_found ? changed_segment(segment) : bucket.error();

@@ -24,6 +24,7 @@ class SegmentReader final : public object::Reader {
 
   const object::ObjectInfo& info() const override { return info_; }
   Task<Result<mem::BufChain>> next() override;
+  void pause(size_t unused_bytes) override { current_->pause(unused_bytes); }
 
  private:
   Task<Result<std::unique_ptr<object::Reader>>> open(const Segment& segment, object::ByteRange range);

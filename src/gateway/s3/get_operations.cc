@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/log.h"
+#include "gateway/objects/download.h"
 #include "gateway/s3/config/documents.h"
 #include "gateway/s3/encryption.h"
 #include "gateway/s3/new_object.h"
@@ -81,23 +82,14 @@ Answer get_object(Call& call) {
   }
   selection.describe(call.response, reader.info(), call.query);
   describe_version(call, entity, reader.info());
-  if (piece.size() == selection.length()) {
-    (void)co_await call.response.send(std::move(piece));
-    co_return S3Result<void>();
-  }
   (void)co_await call.response.begin(selection.length());
-  while (!piece.empty()) {
-    if (!co_await call.response.write(std::move(piece))) co_return S3Result<void>();
-    auto next = co_await reader.next();
-    if (!next) {
-      LOG(error, "s3: {} GET {}: the response was truncated: {}", call.request_id, call.resource(),
-          next.error().to_string());
-      call.response.abort();
-      co_return S3Result<void>();
-    }
-    piece = *std::move(next);
+  const Result<bool> sent = co_await objects::send_body(call.request, call.response, reader, std::move(piece));
+  if (!sent) {
+    LOG(error, "s3: {} GET {}: the response was truncated: {}", call.request_id, call.resource(),
+        sent.error().to_string());
+  } else if (*sent) {
+    (void)co_await call.response.finish();
   }
-  (void)co_await call.response.finish();
   co_return S3Result<void>();
 }
 

@@ -15,9 +15,6 @@ namespace {
 
 constexpr std::string_view kUnsigned = "UNSIGNED-PAYLOAD";
 constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
-// Received and hashed in steps that stay in the core's cache in between.
-constexpr size_t kStep = size_t{128} << 10;
-constexpr size_t kFirstBlock = mem::kClassBytes[2];
 
 // The values of x-amz-content-sha256 that aren't a hash.
 struct Streaming {
@@ -210,65 +207,34 @@ S3Error Payload::from_source(const Error& error) const {
 }
 
 void Payload::update_checks(std::span<const std::byte> bytes) {
-  received_ += bytes.size();
   if (sha256_digest_) sha256_digest_->update(bytes);
   if (checksum_stream_) checksum_stream_->update(bytes);
 }
 
-// Large blocks only for those who have sent as much already: what a client that drips can pin is in proportion to what
-// it has sent.
-size_t Payload::next_block() const {
-  if (received_ < kFirstBlock) return kFirstBlock;
-  return received_ < kFirstBlock + mem::kClassBytes[3] ? mem::kClassBytes[3] : mem::kMaxBlock;
+Task<S3Result<bool>> Payload::wait() {
+  ASSERT(!finished_);
+  // What follows the content, such as trailers, is read and checked here.
+  const auto next = co_await source().peek(1);
+  if (!next) co_return from_source(next.error());
+  if (!next->empty() && left() == 0) co_return S3Error(Code::IncompleteBody, "The body is longer than announced.");
+  co_return !next->empty();
 }
 
-Task<S3Result<mem::BufChain>> Payload::read(size_t want) {
-  ASSERT(!finished_ && want % mem::kPage == 0);
-  mem::BufChain chain;
-  if (sized_) want = static_cast<size_t>(std::min<uint64_t>(want, size_ - received_));
-  while (chain.size() < want) {
-    const size_t block = std::min(want - chain.size(), next_block());
-    if (block > kFirstBlock) {
-      // Whoever sends nothing holds nothing.
-      const auto next = co_await source().peek(1);
-      if (!next) co_return from_source(next.error());
-      if (next->empty() && sized_) co_return Code::IncompleteBody;
-    }
-    auto buf = request_.pool().try_alloc(block, mem::Purpose::client);
-    // Uploads that wait for each other's memory would wait for ever: what is here goes on its way first.
-    if (!buf && !chain.empty()) break;
-    if (!buf) buf = co_await request_.pool().alloc(block, mem::Purpose::client, request_.cancel());
-    if (!buf) co_return to_s3_error(buf.error());
-    for (size_t at = 0; at < buf->size();) {
-      const auto step = buf->writable_bytes().subspan(at, std::min(kStep, buf->size() - at));
-      const auto n = co_await http::receive_full(source(), step);
-      if (!n) co_return from_source(n.error());
-      if (*n < step.size() && sized_) co_return Code::IncompleteBody;
-      update_checks(step.first(*n));
-      if (md5_digest_ && *n >= Md5Stream::kMinBatched) {
-        co_await md5_digest_->update(md5_batch_, step.first(*n));
-      } else if (md5_digest_) {
-        md5_digest_->update(step.first(*n));
-      }
-      if (received_ > wants_.max_bytes) co_return Code::EntityTooLarge;
-      at += *n;
-      if (*n == step.size()) continue;
-      // A body without a length has ended, and has one now.
-      sized_ = true;
-      size_ = received_;
-      want = 0;
-      buf->truncate(at);
-    }
-    chain.append(*std::move(buf));
+Task<S3Result<size_t>> Payload::receive(std::span<std::byte> out) {
+  const auto n = co_await source().receive(out.first(std::min<uint64_t>(out.size(), left())));
+  if (!n) co_return from_source(n.error());
+  received_ += *n;
+  if (received_ > wants_.max_bytes) co_return Code::EntityTooLarge;
+  co_return *n;
+}
+
+Task<void> Payload::hash(std::span<const std::byte> bytes) {
+  update_checks(bytes);
+  if (md5_digest_ && bytes.size() >= Md5Stream::kMinBatched) {
+    co_await md5_digest_->update(md5_batch_, bytes);
+  } else if (md5_digest_) {
+    md5_digest_->update(bytes);
   }
-  if (chain.empty()) {
-    // What follows the content, such as trailers, is read and checked here.
-    const auto rest = co_await source().peek(1);
-    if (!rest) co_return from_source(rest.error());
-    if (!rest->empty()) co_return S3Error(Code::IncompleteBody, "The body is longer than announced.");
-    CO_TRY(finish());
-  }
-  co_return chain;
 }
 
 Task<S3Result<std::string>> Payload::read_text(size_t limit) {
@@ -278,9 +244,9 @@ Task<S3Result<std::string>> Payload::read_text(size_t limit) {
     if (text.error().code() == Errc::too_large) co_return Code::MaxMessageLengthExceeded;
     co_return from_source(text.error());
   }
+  received_ += text->size();
   update_checks(std::as_bytes(std::span(*text)));
   if (md5_digest_) md5_digest_->update(std::as_bytes(std::span(*text)));
-  if (!sized_) size_ = received_;
   CO_TRY(finish());
   co_return *text;
 }
@@ -292,6 +258,7 @@ Task<S3Result<std::string>> read_document(Call& call, size_t limit, Payload::Wan
 
 S3Result<void> Payload::finish() {
   finished_ = true;
+  if (!sized_) size_ = received_;
   if (received_ != size_) return Code::IncompleteBody;
   if (sha256_digest_ && !equal_secret(hex_of(sha256_digest_->finish()), *expected_sha256_)) {
     return Code::XAmzContentSHA256Mismatch;

@@ -4,8 +4,8 @@
 //                    or Transfer-Encoding: chunked
 //   aws-chunked      x-amz-decoded-content-length      STREAMING-..., signed per chunk or not, with trailers or not
 //
-// Content-MD5, x-amz-checksum-* (header or trailer) and the payload's hash are checked at its end. Until read() has
-// returned an empty chain nothing is proven, so nothing may be committed.
+// Content-MD5, x-amz-checksum-* (header or trailer) and the payload's hash are checked at its end. Until finish() has
+// succeeded nothing is proven, so nothing may be committed.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,6 @@
 #include "gateway/s3/checksum.h"
 #include "gateway/s3/digest.h"
 #include "gateway/s3/md5/md5_stream.h"
-#include "mem/buf_chain.h"
 
 namespace cairn::s3 {
 
@@ -46,9 +45,17 @@ class Payload {
   // Whether the client has sent a Content-MD5 or a checksum to hold the content against.
   bool has_integrity_check() const { return expected_md5_ || expected_checksum_ || !checksum_trailer_.empty(); }
 
-  // The next bytes in 4 KiB-aligned buffers: `want` (a multiple of 4 KiB), or less at the end; or fewer whole pages
-  // when there is no memory for more now; empty when there are no more, and then everything was checked.
-  Task<S3Result<mem::BufChain>> read(size_t want);
+  http::Request& request() { return request_; }
+  // How many bytes may still come.
+  uint64_t left() const { return sized_ ? size_ - received_ : UINT64_MAX; }
+  // Waits for the client. False: the content has ended.
+  Task<S3Result<bool>> wait();
+  // After wait(): at least one of the bytes that have arrived.
+  Task<S3Result<size_t>> receive(std::span<std::byte> out);
+  // For all received bytes, in order. May run beside wait().
+  Task<void> hash(std::span<const std::byte> bytes);
+  // At the end of the content: checks everything.
+  S3Result<void> finish();
   // For documents: checked and whole.
   Task<S3Result<std::string>> read_text(size_t limit);
 
@@ -63,9 +70,7 @@ class Payload {
   S3Result<void> choose_checks(const http::Headers& headers);
   S3Result<void> expect_checksum(std::string_view header, std::string_view value);
   http::ByteSource& source();
-  size_t next_block() const;
   void update_checks(std::span<const std::byte> bytes);  // all but the MD5
-  S3Result<void> finish();
   S3Error from_source(const Error& error) const;
 
   http::Request& request_;

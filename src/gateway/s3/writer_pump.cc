@@ -2,24 +2,15 @@
 
 #include "base/hex.h"
 #include "gateway/s3/chain_aligner.h"
+#include "gateway/s3/upload_pump.h"
 
 namespace cairn::s3 {
-namespace {
-
-// What is received before it is handed on: one block of the arena. The writer keeps its own window beyond.
-constexpr size_t kPiece = mem::kMaxBlock;
-
-}  // namespace
 
 object::CallContext stream_context(const Call& call) { return call.requester.context(call.bucket_state.get()); }
 
 Task<S3Result<void>> pump_payload(Payload& payload, object::Writer& writer) {
-  for (;;) {
-    CO_TRY(mem::BufChain chain, co_await payload.read(kPiece));
-    if (chain.empty()) co_return S3Result<void>();
-    const auto written = co_await writer.write(std::move(chain));
-    if (!written) co_return to_s3_error(written.error());
-  }
+  UploadPump pump(payload, writer);
+  co_return co_await pump.run();
 }
 
 Task<S3Result<Copied>> pump_object(http::Request& request, object::Reader& reader, object::Writer& writer,

@@ -36,6 +36,10 @@ class DecryptingReader final : public Reader {
     position_ += stored.size();
     co_return co_await cipher_->apply(pool_, span.run.cipher_id(), span.offset, std::move(stored), cancel_);
   }
+  void pause(size_t unused_bytes) override {
+    position_ -= unused_bytes;
+    inner_->pause(unused_bytes);
+  }
 
  private:
   std::unique_ptr<Reader> inner_;

@@ -117,6 +117,9 @@ Task<Result<void>> CodedWorkload::write_range(Access access, object::Writer* wri
     const std::span<std::byte> bytes = buf.writable_bytes();
     for (size_t i = 0; i < size; ++i) bytes[i] = coded_byte(number, at + i);
     CO_TRY(co_await writer->write(mem::BufChain(std::move(buf))));
+    if (!world_.rng.chance(1, 40)) continue;
+    CO_TRY(co_await writer->pause());
+    world_.check.that(writer->reserved_bytes() == 0, "the paused write {} keeps its reservation", number);
   }
   co_return Result<void>();
 }
@@ -198,6 +201,10 @@ Task<Result<void>> CodedWorkload::read(Access access, bool whole) {
       for (const std::byte byte : bytes) same &= byte == coded_byte(number, offset++);
     });
     world_.check.that(same, "write {} of {} has other bytes before offset {}", number, access.name(), offset);
+    if (!world_.rng.chance(1, 10)) continue;
+    const size_t unused_bytes = world_.rng.below(data.size());
+    (*reader)->pause(unused_bytes);
+    offset -= unused_bytes;
   }
   world_.check.that(offset == chooser.range.offset + chooser.range.length, "a read of write {} ends at offset {}",
                     number, offset);

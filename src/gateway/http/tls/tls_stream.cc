@@ -66,9 +66,10 @@ TlsStream::~TlsStream() { SSL_free(ssl_); }
 
 Task<Result<void>> TlsStream::flush(CancelToken token) {
   if (output_.empty()) co_return Result<void>();
-  Result<void> sent = co_await lower_->send_all(std::as_bytes(std::span(output_)), token);
-  output_.clear();
-  failed_ = failed_ || !sent;
+  iovec unsent{output_.data(), output_.size()};
+  Result<void> sent = co_await lower_->send_all(std::span(&unsent, 1), token);
+  output_.erase(0, output_.size() - unsent.iov_len);
+  failed_ = failed_ || (!sent && !token.cancelled());
   co_return sent;
 }
 
@@ -110,7 +111,8 @@ Result<void> TlsStream::encrypt(std::span<const std::byte> bytes) {
 }
 
 Task<Result<void>> TlsStream::send_all(std::span<iovec> from, CancelToken token) {
-  for (const iovec& vector : from) {
+  if (!output_.empty()) CO_TRY(co_await flush(token));
+  for (iovec& vector : from) {
     for (std::span rest(static_cast<const std::byte*>(vector.iov_base), vector.iov_len); !rest.empty();) {
       const bool gathers = !gathered_.empty() || rest.size() < kRecordBytes;
       const size_t n = std::min(rest.size(), gathers ? kRecordBytes - gathered_.size() : kRecordBytes);
@@ -121,6 +123,7 @@ Task<Result<void>> TlsStream::send_all(std::span<iovec> from, CancelToken token)
       }
       if (!gathers) CO_TRY(encrypt(rest.first(n)));
       rest = rest.subspan(n);
+      vector = {static_cast<std::byte*>(vector.iov_base) + n, rest.size()};
       if (output_.size() >= kTlsBurstBytes) CO_TRY(co_await flush(token));
     }
   }

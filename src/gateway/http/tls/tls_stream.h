@@ -27,6 +27,7 @@ class TlsStream final : public Stream {
   Task<Result<size_t>> recv(std::span<std::byte> into, CancelToken token) override { return read(into, false, token); }
   Task<Result<size_t>> peek(std::span<std::byte> into, CancelToken token) override { return read(into, true, token); }
   Task<Result<size_t>> recv_vectors(std::span<iovec> into, CancelToken token) override;
+  // If the token ends it, the entries show what is left, as with a socket. The rest goes out with the next call.
   Task<Result<void>> send_all(std::span<iovec> from, CancelToken token) override;
   void shutdown_send() override { lower_->shutdown_send(); }
   void close() override { lower_->close(); }

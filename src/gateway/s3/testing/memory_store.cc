@@ -99,6 +99,10 @@ class MemoryStore::StoreReader final : public object::Reader {
     range_.length -= n;
     co_return piece;
   }
+  void pause(size_t unused_bytes) override {
+    range_.offset -= unused_bytes;
+    range_.length += unused_bytes;
+  }
 
  private:
   MemoryStore& store_;

@@ -108,10 +108,8 @@ Task<Outcome<object::ObjectInfo>> write_copy(Call& call, NewObject object, objec
 
 Task<Outcome<object::ObjectInfo>> write_text(Call& call, NewObject object, std::string text) {
   const uint64_t size = text.size();
-  const auto reader =
-      co_await object::SmallReader::open(&call.request.pool(), {}, std::move(text), {0, size}, call.request.cancel());
-  if (!reader) co_return call.failure(reader.error());
-  co_return co_await write_copy(call, std::move(object), **reader, size);
+  object::SmallReader reader(call.request.pool(), {}, std::move(text), {0, size}, call.request.cancel());
+  co_return co_await write_copy(call, std::move(object), reader, size);
 }
 
 Outcome<object::WriteConditions> conditions_of_write(const http::Headers& headers) {

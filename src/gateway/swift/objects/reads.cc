@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "gateway/http/date.h"
+#include "gateway/objects/download.h"
 #include "gateway/s3/conditions.h"
 #include "gateway/swift/auth/signed_links.h"
 #include "gateway/swift/containers.h"
@@ -128,19 +129,13 @@ Failure read_failure(Call& call, const objects::Entity& entity, const Error& err
 }
 
 // False: the client is gone, or the response was cut short.
-Task<bool> stream_body(Call& call, object::Reader& reader, mem::BufChain piece) {
-  while (!piece.empty()) {
-    if (!co_await call.response.write(std::move(piece))) co_return false;
-    auto next = co_await reader.next();
-    if (!next) {
-      LOG(warn, "swift: {} GET {}: the response was truncated: {}", call.request_id, call.path,
-          next.error().to_string());
-      call.response.abort();
-      co_return false;
-    }
-    piece = *std::move(next);
+Task<bool> stream_body(Call& call, object::Reader& reader, mem::BufChain piece, std::string prefix = {}) {
+  const Result<bool> sent =
+      co_await objects::send_body(call.request, call.response, reader, std::move(piece), std::move(prefix));
+  if (!sent) {
+    LOG(warn, "swift: {} GET {}: the response was truncated: {}", call.request_id, call.path, sent.error().to_string());
   }
-  co_return true;
+  co_return sent.value_or(false);
 }
 
 Answer send_byteranges(Call& call, object::ObjectName name, const std::vector<object::ByteRange>& ranges,
@@ -157,7 +152,7 @@ Answer send_byteranges(Call& call, object::ObjectName name, const std::vector<ob
   }
   call.response.set_header("Content-Type", "multipart/byteranges; boundary=" + boundary);
   (void)co_await call.response.begin(length);
-  bool going = co_await call.response.write(heads.front()) && co_await stream_body(call, first, std::move(piece));
+  bool going = co_await stream_body(call, first, std::move(piece), heads.front());
   for (size_t i = 1; going && i < ranges.size(); ++i) {
     SameObject same(info, ranges[i]);
     objects::Entity entity;
@@ -165,7 +160,7 @@ Answer send_byteranges(Call& call, object::ObjectName name, const std::vector<ob
         co_await objects::open_entity(call.requester, call.bucket, name, follow_of(call), &same, entity);
     Result<mem::BufChain> bytes = reader ? co_await (*reader)->next() : Result<mem::BufChain>(reader.error());
     if (!bytes) co_return call.failure(bytes.error());
-    going = co_await call.response.write(heads[i]) && co_await stream_body(call, **reader, *std::move(bytes));
+    going = co_await stream_body(call, **reader, *std::move(bytes), heads[i]);
   }
   if (going && co_await call.response.write(end)) (void)co_await call.response.finish();
   co_return Outcome<void>();
@@ -249,8 +244,6 @@ Answer get_object(Call& call, std::string key, int status) {
     (void)co_await call.response.send_no_body();
   } else if (head) {
     (void)co_await call.response.send_head_only(length);
-  } else if (piece->size() == length) {
-    (void)co_await call.response.send(*std::move(piece));
   } else if (co_await call.response.begin(length) && co_await stream_body(call, *reader, *std::move(piece))) {
     (void)co_await call.response.finish();
   }

@@ -1,0 +1,38 @@
+// HoldLimits: for how long the requests of one server may hold arena memory while they wait for their clients.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "base/time.h"
+#include "mem/pool.h"
+#include "reactor/sync.h"
+
+namespace cairn::http {
+
+class HoldLimits {
+ public:
+  explicit HoldLimits(mem::Pool& pool)
+      : turns_(std::max<int64_t>(1, static_cast<int64_t>(pool.total_bytes() / kArenaBytesPerTurn))),
+        allowance_(pool.loop(), pool.total_bytes() / 8) {}
+
+  void begin_request() { ++requests_; }
+  void end_request() { --requests_; }
+
+  // For one piece of a body. Even if all clients stall at once, each request has had its turn within about kRound.
+  Duration hold_time() const { return std::min(kLongest, Duration{kRound.ns * turns_ / std::max(requests_, turns_)}); }
+  // Bytes that uploads may hold beyond that time, which spares a few slow ones the copies. Never wait for it.
+  Semaphore& allowance() { return allowance_; }
+
+ private:
+  // The write budget of coded pools admits about one upload for so much of the arena.
+  static constexpr size_t kArenaBytesPerTurn = 8 * mem::kMaxBlock;
+  static constexpr Duration kRound = seconds(1);
+  static constexpr Duration kLongest = milliseconds(250);
+
+  const int64_t turns_;
+  int64_t requests_ = 0;
+  Semaphore allowance_;
+};
+
+}  // namespace cairn::http
