@@ -290,7 +290,11 @@ Task<Result<void>> Checkpointer::write_maps(const Cut& cut) {
   }
   last.push_back({key_prefix(KeySpace::scrub), encode_scrub_mark(state_.scrub)});
   state_.scrub_moved = false;
-  if (state_.damaged.pages() > 0) state_.has_damage_record = true;
+  if (state_.damaged.pages() > 0) {
+    state_.has_damage_record = true;
+    state_.damaged.prune();  // what has been deleted or overwritten since
+    state_.metrics.damaged_pages.set(static_cast<int64_t>(state_.damaged.pages()));
+  }
   if (state_.has_damage_record) last.push_back(damage_record(state_.damaged));
   const StoreIdentity identity{.device = state_.extent.device,
                                .shard = state_.extent.shard,
