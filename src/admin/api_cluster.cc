@@ -172,10 +172,12 @@ Task<Response> Api::drain_node(const Call& call) {
 }
 
 Task<Response> Api::remove_node(const Call& call) {
-  const auto dead = flag_parameter(call.request, "dead");
-  if (!dead) co_return error_response(dead.error());
-  const auto node = co_await context_.node.cluster().depart(
-      std::string(call.argument), *dead ? cluster::Departure::remove_dead : cluster::Departure::remove);
+  const bool names_lost = call.request.query.starts_with("lost");
+  const auto gone = flag_parameter(call.request, names_lost ? "lost" : "dead");
+  if (!gone) co_return error_response(gone.error());
+  using cluster::Departure;
+  const Departure how = !*gone ? Departure::remove : names_lost ? Departure::remove_lost : Departure::remove_dead;
+  const auto node = co_await context_.node.cluster().depart(std::string(call.argument), how);
   if (!node) co_return error_response(node.error());
   co_return json_response({{"id", node->node.to_string()}, {"removing", true}, {"lost_groups", node->lost_groups}},
                           202);

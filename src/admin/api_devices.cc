@@ -62,11 +62,13 @@ Task<Response> Api::list_devices(const Call&) {
 }
 
 Task<Response> Api::add_device(const Call& call) {
-  const auto body = parse_body(call.request, {"path"});
+  const auto body = parse_body(call.request, {"path", "format"});
   if (!body) co_return error_response(body.error());
   auto path = text_member(*body, "path", 4096);
   if (!path) co_return error_response(path.error());
-  const auto added = co_await context_.node.add_device(*std::move(path));
+  const auto format = flag_member(*body, "format");
+  if (!format) co_return error_response(format.error());
+  const auto added = co_await context_.node.add_device(*std::move(path), *format);
   if (!added) co_return error_response(added.error());
   co_return json_response({{"id", added->id.to_string()}, {"shards", added->shards}, {"warning", added->warning}}, 201);
 }

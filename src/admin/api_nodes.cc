@@ -10,8 +10,8 @@ namespace cairn::admin {
 namespace {
 
 // Each is also served as /v1/nodes/NODE/PATH.
-constexpr std::array<std::string_view, 5> kPathsOfOneNode = {"/devices", "/check/scrub", "/checkpoint", "/status",
-                                                             "/config"};
+constexpr std::array<std::string_view, 6> kPathsOfOneNode = {"/devices", "/check/scrub", "/checkpoint",
+                                                             "/status",  "/config",      "/salvage"};
 
 struct NamedPath {
   std::string_view name;

@@ -1,7 +1,7 @@
 // Recovery from lost nodes and devices, and new addresses for all nodes.
 #include <algorithm>
 #include <array>
-#include <map>
+#include <vector>
 
 #include "admin/recovery_routes.h"
 #include "cluster/operations.h"
@@ -18,27 +18,63 @@ json node_address_json(const control::NodeEntry& node) {
   return {{"id", node.id.to_string()}, {"name", node.name}, {"address", node.address}};
 }
 
-json losses_json(const cluster::Recovery& recovery) {
+json losses_json(const control::ClusterMap& map, const cluster::Losses& groups) {
   // In the order of GroupRecovery::Loss.
-  constexpr std::array kLossNames = {"none",       "recent_writes",   "other_history",
-                                     "everything", "unreadable_keys", "partial_copy"};
-  std::map<std::pair<control::PoolId, cluster::GroupRecovery::Loss>, std::vector<uint32_t>> groups;
-  for (const cluster::GroupRecovery& one : recovery.plan.groups) {
-    const bool is_empty =
-        one.entry.pool.value < recovery.map.pools.size() && recovery.map.pools[one.entry.pool.value].removed;
-    groups[{one.entry.pool, is_empty ? cluster::GroupRecovery::Loss::none : one.loss}].push_back(one.group.value);
-  }
+  constexpr std::array kLossNames = {"none",         "recent_writes", "other_history", "everything", "unreadable_keys",
+                                     "partial_copy", "fragments",     "corrupt_pages", "index"};
   json losses = json::array();
-  for (const auto& [kind, numbers] : groups) {
-    losses.push_back({{"pool", control::name_of(recovery.map, kind.first)},
-                      {"pool_groups", std::ranges::count(recovery.map.groups, kind.first, &control::GroupEntry::pool)},
+  for (const auto& [kind, ids] : groups) {
+    std::vector<uint32_t> numbers(ids.size());
+    std::ranges::transform(ids, numbers.begin(), &engine::GroupId::value);
+    losses.push_back({{"pool", control::name_of(map, kind.first)},
+                      {"pool_groups", std::ranges::count(map.groups, kind.first, &control::GroupEntry::pool)},
                       {"loss", kLossNames.at(static_cast<size_t>(kind.second))},
                       {"groups", numbers}});
   }
   return losses;
 }
 
+Result<json> losses_without_json(const cluster::Survey& survey, const Id128& owner) {
+  TRY(const cluster::Losses losses, cluster::losses_without(survey, owner));
+  return json{{"losses", losses_json(survey.map, losses)}};
+}
+
 }  // namespace
+
+JsonTask show_node_losses(const ObjectCall& call) {
+  const cluster::Survey survey = co_await call.context.node.cluster().survey();
+  CO_TRY(const control::NodeEntry node, cluster::find_node(survey.map, call.name));
+  CO_TRY(cluster::check_departure(survey, node.id, cluster::Departure::remove_lost));
+  co_return losses_without_json(survey, node.id);
+}
+
+JsonTask show_device_losses(const ObjectCall& call) {
+  CO_TRY(const Id128 device, parse_device_id(call.name));
+  const cluster::Survey survey = co_await call.context.node.cluster().survey();
+  if (survey.map.find_device(device) == nullptr)
+    co_return Error(Errc::not_found, fmt::format("there is no device {}", device.to_string()));
+  co_return losses_without_json(survey, device);
+}
+
+JsonTask show_salvage(const ObjectCall& call) {
+  const SalvageStatus status = call.context.node.salvage_status();
+  co_return json{{"path", status.path},
+                 {"running", status.running},
+                 {"shards", status.shards},
+                 {"done_shards", status.done_shards},
+                 {"fragments", status.counts.fragments},
+                 {"checked", status.counts.checked},
+                 {"restored", status.counts.restored},
+                 {"unreadable", status.counts.unreadable},
+                 {"problem", status.problem}};
+}
+
+JsonTask start_salvage(const ObjectCall& call) {
+  CO_TRY(const json body, parse_body(call.request, {"path"}));
+  CO_TRY(std::string path, text_member(body, "path", 4096));
+  CO_TRY(co_await call.context.node.salvage_device(std::move(path)));
+  co_return co_await show_salvage(call);
+}
 
 JsonTask recover_cluster(const ObjectCall& call) {
   CO_TRY(const json body, parse_body(call.request, {"keep", "discard_diverged", "confirm"}));
@@ -55,7 +91,7 @@ JsonTask recover_cluster(const ObjectCall& call) {
                  {"recovered", recovery.is_needed() && options.confirmed.has_value()},
                  {"plan", recovery.digest()},
                  {"lost_nodes", std::move(nodes)},
-                 {"losses", losses_json(recovery)},
+                 {"losses", losses_json(recovery.map, recovery.losses)},
                  {"restarts_etcd", recovery.restarts_etcd},
                  {"upgrades_format", recovery.upgrades_format()},
                  {"electing_groups", recovery.plan.electing_groups},

@@ -11,6 +11,7 @@
 #include "block/volume_manager.h"
 #include "cluster/links/link_status.h"
 #include "cluster/operations.h"
+#include "object/losses/fragment_salvage.h"
 #include "object/lost_objects.h"
 #include "object/sweep.h"
 #include "reactor/task.h"
@@ -81,6 +82,15 @@ struct DeviceAdded {
   Id128 id;
   uint32_t shards = 0;
   std::string warning;  // or ""
+};
+
+struct SalvageStatus {
+  std::string path{};  // empty: none has begun since the node started
+  bool running = false;
+  uint32_t shards = 0;
+  uint32_t done_shards = 0;
+  object::SalvageCounts counts{};
+  std::string problem{};  // why it is incomplete, or ""
 };
 
 struct DeviceRemoved {
@@ -181,7 +191,11 @@ class NodeView {
   // Where the scrub is; `start`: from now on at the beginning, unless a pass that was asked for is under way.
   virtual Task<Result<ScrubReport>> scrub(bool start) = 0;
 
-  virtual Task<Result<DeviceAdded>> add_device(std::string path) = 0;
+  // `format`: also a device that has left this cluster with its data.
+  virtual Task<Result<DeviceAdded>> add_device(std::string path, bool format) = 0;
+  // Begins to take fragments back from such a device.
+  virtual Task<Result<void>> salvage_device(std::string path) = 0;
+  virtual SalvageStatus salvage_status() const = 0;
   // `on`: its groups move to other devices; else they may come back.
   virtual Task<Result<void>> drain_device(Id128 device, bool on) = 0;
   // `lost`: gives up what is on it, which nobody can read any more.

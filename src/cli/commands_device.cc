@@ -11,7 +11,10 @@
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/initiators.h"
+#include "cli/input.h"
+#include "cli/losses.h"
 #include "cli/other_nodes.h"
+#include "cli/salvage.h"
 
 namespace cairn::cli {
 namespace {
@@ -141,8 +144,36 @@ std::string render_removed(const json& answer, const Style& style) {
 Outcome remove_device(const Session& session, const DeviceName& name, bool lost) {
   const auto device = find_device(session, name.device, name.node);
   if (!device) return std::unexpected(device.error());
-  return show(session, session.client.remove("/v1/devices/" + text_of(*device, "id") + (lost ? "?lost=true" : "")),
-              &render_removed);
+  const std::string path = "/v1/devices/" + text_of(*device, "id");
+  if (lost) {
+    if (const auto agreed = announce_losses(session, path); !agreed) return std::unexpected(agreed.error());
+  }
+  return show(session, session.client.remove(path + (lost ? "?lost=true" : "")), &render_removed);
+}
+
+std::string device_path_on_node(const Session& session, const DeviceName& name) {
+  return name.node.empty() ? path_on_node(session, name.device) : name.device;
+}
+
+Outcome add_device(const Session& session, const DeviceName& name, bool format) {
+  const std::string path = device_path_on_node(session, name);
+  json body = {{"path", path}};
+  if (format) body["format"] = true;  // an older release refuses the member
+  const auto added = session.client.post(path_at(name.node, "/devices"), body);
+  if (added || format || !added.error().message.contains("cairn device salvage"))
+    return show(session, added, &render_added);
+  // Whoever adds a removed disk again expects its data back, and that destroys nothing.
+  const auto salvaged = salvage_device(session, name.node, path);
+  if (!salvaged) return std::unexpected(salvaged.error().code == "unavailable" ? salvaged.error() : added.error());
+  if (!session.json) fmt::print(stderr, "{}", render_salvage(*salvaged, session.style));
+  const std::string content = fmt::format("{} still has the replicas and fragments from before its removal", path);
+  if (!session.asks) {
+    Failure refusal = added.error();
+    refusal.message = fmt::format("{}; to erase and add it, run this again with --format", content);
+    return std::unexpected(refusal);
+  }
+  if (const auto agreed = confirm(content + ". Erase and add it?"); !agreed) return std::unexpected(agreed.error());
+  return add_device(session, name, true);
 }
 
 Outcome check(const Session& session, const DeviceName& name) {
@@ -264,7 +295,7 @@ std::string render_device_check(const json& answer, const Style& style) {
 }
 
 void add_device_commands(CLI::App& app, Action& chosen) {
-  auto* device = app.add_subcommand("device", "list, add, drain, remove and check devices");
+  auto* device = app.add_subcommand("device", "list, add, drain, remove, salvage and check devices");
   device->require_subcommand(1);
   device->footer(
       "Examples:\n"
@@ -301,10 +332,18 @@ void add_device_commands(CLI::App& app, Action& chosen) {
       ->required()
       ->type_name("PATH");
   add_node_option(*add, name->node, "add it to another node; the path must be absolute");
-  add->callback([&chosen, name] {
+  const auto format = std::make_shared<bool>(false);
+  add->add_flag("--format", *format, "erase it if it was removed from this cluster with its data");
+  add->callback(
+      [&chosen, name, format] { chosen = [name, format](Session& s) { return add_device(s, *name, *format); }; });
+
+  auto* salvage =
+      device->add_subcommand("salvage", "take the fragments that coded pools lack back from a removed device");
+  salvage->add_option("path", name->device, "path on the node")->required()->type_name("PATH");
+  add_node_option(*salvage, name->node, "it is attached to another node; the path must be absolute");
+  salvage->callback([&chosen, name] {
     chosen = [name](Session& s) {
-      const std::string path = name->node.empty() ? path_on_node(s, name->device) : name->device;
-      return show(s, s.client.post(path_at(name->node, "/devices"), {{"path", path}}), &render_added);
+      return show(s, salvage_device(s, name->node, device_path_on_node(s, *name)), &render_salvage);
     };
   });
 

@@ -7,7 +7,7 @@
 
 #include "base/units.h"
 #include "cli/commands.h"
-#include "cli/input.h"
+#include "cli/losses.h"
 #include "cli/progress_line.h"
 
 namespace cairn::cli {
@@ -24,6 +24,7 @@ struct NodeArguments {
   std::string node;
   bool stop = false;
   bool dead = false;
+  bool lost = false;
   bool no_wait = false;
 };
 
@@ -39,7 +40,8 @@ std::string release_of(const json& node) {
 std::string obstacle_of(const json& health) {
   for (const auto& problem : list_of(health, "problems")) {
     const std::string code = text_of(problem, "code");
-    if (code == "no_place" || code == "groups_unavailable" || code == "etcd_unavailable") {
+    if (code == "no_place" || code == "groups_unavailable" || code == "etcd_unavailable" ||
+        code == "sets_unavailable" || code == "sets_incomplete") {
       return text_of(problem, "what") + "; " + text_of(problem, "cure");
     }
   }
@@ -82,29 +84,19 @@ std::expected<void, Failure> follow_departure(const Session& session, const std:
   }
 }
 
-std::expected<void, Failure> confirm_loss_of_pools(const Session& session) {
-  const auto pools = session.client.get("/v1/pools");
-  if (!pools) return std::unexpected(pools.error());
-  std::string names;
-  for (const json& pool : list_of(*pools, "pools")) {
-    if (number_of(pool, "replicas") > 1 || number_of(part_of(pool, "groups"), "unavailable") == 0) continue;
-    names.append(names.empty() ? "" : ", ").append(text_of(pool, "name"));
-  }
-  if (names.empty()) return {};
-  return confirm(
-      fmt::format("What the node holds of these pools has no other copy, and is discarded: {}. Remove it?", names));
-}
-
 Outcome depart(const Session& session, const NodeArguments& given, bool removes) {
   if (given.node.empty()) {
     return std::unexpected(Failure{Exit::usage, "invalid_argument", "specify a node: cairn node list shows them"});
   }
-  if (given.dead && session.asks) {
-    if (const auto agreed = confirm_loss_of_pools(session); !agreed) return std::unexpected(agreed.error());
-  }
   const std::string path = "/v1/nodes/" + percent_encode(given.node);
-  auto answer = removes ? session.client.remove(path + (given.dead ? "?dead=true" : ""))
-                        : session.client.post(path + "/drain", {{"stop", given.stop}});
+  std::string query;
+  if (given.dead || given.lost) {
+    const auto agreed = announce_losses(session, path);
+    if (!agreed) return std::unexpected(agreed.error());
+    query = given.lost || *agreed ? "?lost=true" : "?dead=true";
+  }
+  auto answer =
+      removes ? session.client.remove(path + query) : session.client.post(path + "/drain", {{"stop", given.stop}});
   if (!answer) return std::unexpected(answer.error());
   const std::string id = text_of(*answer, "id");
   const std::string name = id.substr(0, 8);
@@ -114,7 +106,7 @@ Outcome depart(const Session& session, const NodeArguments& given, bool removes)
     if (const auto done = follow_departure(session, id, removes); !done) return std::unexpected(done.error());
     (*answer)[removes ? "removed" : "drained"] = true;
     text = !removes ? fmt::format("node {0} is empty: cairn node remove {0}\n", name)
-           : given.dead
+           : given.dead || given.lost
                ? fmt::format("node {} was removed; cairn health shows the rebuild, and whether it needs another node\n",
                              name)
                : fmt::format("node {} was removed and stops automatically\n", name);
@@ -183,6 +175,7 @@ void add_membership_commands(CLI::App& app, Action& chosen) {
   remove->add_flag(
       "--dead", given->dead,
       "the node is lost: rebuild its replicas from the others, and give up its part of pools with one replica");
+  remove->add_flag("--lost", given->lost, "as --dead, and also give up what coded and replicated pools can't rebuild");
 }
 
 }  // namespace cairn::cli

@@ -6,24 +6,13 @@
 #include <vector>
 
 #include "cli/input.h"
+#include "cli/losses.h"
 #include "cli/recovery.h"
 
 namespace cairn::cli {
 namespace {
 
 using nlohmann::json;
-
-std::string_view describe_group_loss(std::string_view loss) {
-  if (loss == "none") return "restart from a replica that has every acknowledged write";
-  if (loss == "recent_writes")
-    return "restart from their most advanced replica; writes that had not reached it are lost";
-  if (loss == "other_history") return "keep one of two histories; the writes of the other are lost";
-  if (loss == "unreadable_keys")
-    return "give up the corrupt keys of their only current replica; those go back to older values, or are lost";
-  if (loss == "partial_copy")
-    return "restart from a replica in the middle of a copy; it mixes old and new data, and SOME DATA IS LOST";
-  return "have no whole replica and begin empty; ALL THEIR DATA IS LOST";
-}
 
 std::string render_recovery_plan(const json& plan, const Style& style) {
   std::string text =
@@ -32,13 +21,7 @@ std::string render_recovery_plan(const json& plan, const Style& style) {
     text += fmt::format("  node {} at {} is removed for good; make sure that it is off\n", text_of(node, "name"),
                         text_of(node, "address"));
   }
-  for (const json& part : list_of(plan, "losses")) {
-    const std::string loss = text_of(part, "loss");
-    const std::string line =
-        fmt::format("pool '{}': {} of {} groups {}", text_of(part, "pool"), list_of(part, "groups").size(),
-                    number_of(part, "pool_groups"), describe_group_loss(loss));
-    text += fmt::format("  {}\n", loss == "none" ? line : style(Tone::warning, line));
-  }
+  text += render_losses(plan, style);
   if (is_set(plan, "restarts_etcd")) text += "  etcd restarts from this node's cluster map\n";
   if (is_set(plan, "upgrades_format"))
     text += "  the cluster format is upgraded: older releases can no longer be used here\n";

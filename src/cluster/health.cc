@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/units.h"
+#include "cluster/advice.h"
 #include "cluster/links/link_problems.h"
 #include "cluster/planner/feasibility.h"
 #include "cluster/planner/places.h"

@@ -158,10 +158,11 @@ Result<void> check_departure(const Survey& survey, const Id128& id, Departure ho
         Errc::condition_failed,
         fmt::format("node {0} does not respond; start it, or if it is lost: cairn node remove {0} --dead", node->name));
   }
-  if (how != Departure::remove_dead) return check_room(survey, *node);
+  if (how == Departure::drain || how == Departure::remove) return check_room(survey, *node);
   if (up) {
     return Error(Errc::condition_failed,
-                 fmt::format("node {} is up; remove it without --dead, so that its data moves first", node->name));
+                 fmt::format("node {} is up; remove it without --{}, so that its data moves first", node->name,
+                             how == Departure::remove_dead ? "dead" : "lost"));
   }
   const auto unavailable = std::ranges::count_if(assess(survey), [&](const GroupCondition& group) {
     return !group.leader && !group.position &&

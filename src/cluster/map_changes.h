@@ -32,7 +32,8 @@ Result<void> register_node(control::ClusterMap& map, const control::NodeEntry& s
 // The map for a new etcd whose only member is `self`, made from the newest map that is known.
 control::ClusterMap with_new_etcd(control::ClusterMap map, const control::NodeEntry& self);
 
-enum class Departure : uint8_t { stay, drain, remove, remove_dead };
+// A dead node is removed if the pools with redundancy can do without it, and a lost one in any case.
+enum class Departure : uint8_t { stay, drain, remove, remove_dead, remove_lost };
 // The groups of pools with one replica, except the default pool, that are lost with this node or device. Whoever
 // declares it lost gives them up. On a single node: the replicated groups that have no quorum without this device.
 std::set<engine::GroupId> unreplicated_groups_on(const Survey& survey, const Id128& owner);

@@ -232,6 +232,9 @@ Task<Result<Departed>> Member::depart(std::string node, Departure how) {
   CO_TRY(check_departure(survey, entry.id, how));
   Departed departed{.node = entry.id};
   if (how == Departure::remove_dead) {
+    CO_TRY(co_await wait_until_dispensable(entry.id));
+    CO_TRY(departed.lost_groups, co_await restart_groups_on(entry.id));
+  } else if (how == Departure::remove_lost) {
     CO_TRY(departed.lost_groups, co_await accept_loss(entry.id));
   }
   CO_TRY(co_await change([&entry, how](control::ClusterMap& map) { return set_departure(map, entry.id, how); }));

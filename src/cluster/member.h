@@ -7,6 +7,7 @@
 //   co_await member.close();
 #pragma once
 
+#include <set>
 #include <string>
 
 #include "cluster/addresses/address_manager.h"
@@ -74,13 +75,16 @@ class Member final : public Operations {
   // In recovery/member_recovery.cc.
   Task<Result<Recovery>> recover(RecoveryOptions options) override;
   Task<Result<uint32_t>> accept_loss(Id128 owner) override;
+  // Errors: condition_failed, as check_dispensable() after a short wait.
+  Task<Result<void>> wait_until_dispensable(Id128 owner);
   Task<Result<std::vector<control::NodeEntry>>> readdress(std::vector<std::string> addresses) override;
 
  private:
   Result<void> require_cluster() const;
   // A cluster, or a single node with redundant groups.
   Result<void> require_planner() const;
-  Task<Result<void>> give_up_positions(Id128 owner);
+  // The planner gives up those of the other pools, where that loses nothing.
+  Task<Result<void>> give_up_positions(std::set<Id128> owners, std::set<control::PoolId> pools);
   Task<Result<uint32_t>> restart_groups_on(Id128 owner);
   uint64_t now_unix_s() const;
   Task<Result<Recovery>> prepare_recovery(RecoveryOptions options);

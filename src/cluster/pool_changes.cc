@@ -228,7 +228,7 @@ Result<MapChange> create_pool(const Survey& survey, const std::string& name, con
   });
 }
 
-Result<MapChange> change_pool(const Survey& survey, const std::string& name, const PoolRule& rule) {
+Result<MapChange> change_pool(const Survey& survey, const std::string& name, PoolRule rule) {
   TRY(require_pools(survey.map));
   TRY(const control::PoolId pool, control::pool_named(survey.map, name));
   if (rule.code) {
@@ -243,6 +243,10 @@ Result<MapChange> change_pool(const Survey& survey, const std::string& name, con
     control::ClusterMap next = survey.map;
     apply_rule(rule, pool, next);
     TRY(check_labelled(next, pool));
+    if (changed.code && !rule.fragments_per_domain && changed.domain != survey.map.pools[pool.value].domain) {
+      rule.fragments_per_domain =
+          fewest_fragments_per_domain(control::Topology(next), pool, changed.domain).value_or(changed.code.parity);
+    }
   }
   return if_feasible(survey, [rule, pool](control::ClusterMap& map) {
     apply_rule(rule, pool, map);

@@ -24,7 +24,7 @@ struct PoolRule {
   std::optional<control::FailureDomain> domain{};
   std::optional<std::string> device_class{};
   std::optional<control::ErasureCode> code{};  // only for a new pool
-  // Of a new coded pool: the fewest that fit.
+  // Of a coded pool that is new or gets another domain: the fewest that fit.
   std::optional<uint64_t> fragments_per_domain{};
   std::optional<std::vector<std::string>> storage_classes{};
   std::optional<bool> for_new_buckets{};
@@ -42,7 +42,7 @@ void set_cluster_replicas(control::ClusterMap& map, uint32_t replicas);
 // A coded pool gets an index pool that survives as many failures, if the failure domains allow: the default pool if it
 // does so already or stores no chunks yet, or else a new one. Errors: also already_exists, too_large.
 Result<MapChange> create_pool(const Survey& survey, const std::string& name, const PoolRule& rule);
-Result<MapChange> change_pool(const Survey& survey, const std::string& name, const PoolRule& rule);
+Result<MapChange> change_pool(const Survey& survey, const std::string& name, PoolRule rule);
 // The caller has made sure that nothing uses the pool. Its groups stay, with the default pool's rule, so that what is
 // left in them is still deleted; those without a quorum are restarted. Errors: also busy.
 Result<MapChange> remove_pool(const Survey& survey, const std::string& name);

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/printable.h"
+#include "cluster/map_changes.h"
 #include "cluster/planner/places.h"
 #include "control/pool_names.h"
 #include "control/pools.h"

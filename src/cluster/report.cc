@@ -71,10 +71,12 @@ void encode_fragments(const FragmentReport& fragments, proto::Fragments& out) {
   out.set_lacking_positions(fragments.lacking_positions);
   out.set_unchecked_positions(fragments.unchecked_positions);
   out.set_obstacle(fragments.obstacle);
+  out.set_doubts(fragments.doubts);
 }
 
 FragmentReport decode_fragments(const proto::Fragments& in) {
-  return {in.placed(), in.checking(), in.behind(), in.lacking_positions(), in.unchecked_positions(), in.obstacle()};
+  return {in.placed(),   in.checking(), in.behind(), in.lacking_positions(), in.unchecked_positions(),
+          in.obstacle(), in.doubts()};
 }
 
 }  // namespace
@@ -166,6 +168,7 @@ std::string NodeReport::encode() const {
     out.set_leads(replica.leads);
     out.set_term(replica.term);
     if (replica.log) encode_log(*replica.log, *out.mutable_log());
+    out.set_corrupt(replica.corrupt);
     if (replica.fragments) encode_fragments(*replica.fragments, *out.mutable_fragments());
     out.set_membership_committed(replica.membership_committed);
     out.mutable_voters()->Assign(replica.voters.begin(), replica.voters.end());
@@ -225,6 +228,7 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                                .membership_committed = replica.membership_committed(),
                                .voters = {replica.voters().begin(), replica.voters().end()},
                                .in_sync = {replica.in_sync().begin(), replica.in_sync().end()}});
+    report.replicas.back().corrupt = replica.corrupt();
     if (replica.has_fragments()) report.replicas.back().fragments = decode_fragments(replica.fragments());
     if (replica.has_log()) {
       TRY(report.replicas.back().log, decode_log(replica.log()));

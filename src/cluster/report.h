@@ -65,6 +65,8 @@ struct FragmentReport {
   uint32_t lacking_positions = 0;
   uint32_t unchecked_positions = 0;
   std::string obstacle{};  // why its last repair failed, or ""
+  // If not 0, it is checking only because so many other positions have forgotten what they had to tell it.
+  uint32_t doubts = 0;
 
   bool operator==(const FragmentReport&) const = default;
 };
@@ -84,6 +86,7 @@ struct ReplicaReport {
   // None: it has failed, or is a whole replica that leads or hears from its leader.
   std::optional<LogReport> log{};
   std::optional<FragmentReport> fragments{};
+  bool corrupt = false;  // it has pages that are not repaired yet
 
   bool operator==(const ReplicaReport&) const = default;
 };

@@ -81,7 +81,8 @@ GroupCondition assess_group(const control::Topology& topology, const ReportIndex
                               .leaving = is_source || entry.is_leaving(member),
                               .misplaced = !topology.allows(entry.pool, slot.device),
                               .absent = absence.has_value(),
-                              .absent_for = absence.value_or(Duration{})});
+                              .absent_for = absence.value_or(Duration{}),
+                              .corrupt = report != nullptr && report->corrupt});
     if (report == nullptr || report->member != member) continue;
     group.bytes = std::max(group.bytes, report->bytes);
     // A deposed leader may not know it yet.

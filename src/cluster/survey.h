@@ -64,6 +64,7 @@ struct ReplicaCondition {
   bool in_sync = false;    // says the leader; never while it is absent
   bool absent = false;     // its node does not answer, or it has failed
   Duration absent_for{};
+  bool corrupt = false;  // it has pages that are not repaired yet
 
   bool is_whole() const { return votes && in_sync; }
 };
@@ -72,6 +73,7 @@ struct ReplicaCondition {
 struct PositionCondition {
   bool readable = false;  // its owner, or the source of its rebuild, serves the fragments
   bool intact = false;    // and none is known to be missing
+  bool complete = false;  // its owner is known to have every acknowledged fragment, without corruption
   bool rebuilt = false;   // its new owner has them all
   bool crowded = false;   // its device or failure domain has more of the set than the pool allows
   std::string obstacle{};

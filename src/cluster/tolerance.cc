@@ -1,14 +1,9 @@
 #include "cluster/tolerance.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <functional>
-#include <map>
-#include <span>
+#include <utility>
 
-#include "cluster/map_changes.h"
-#include "cluster/planner/places.h"
 #include "control/pools.h"
 
 namespace cairn::cluster {
@@ -32,12 +27,21 @@ uint32_t survivable_failures(std::vector<uint32_t> domains, size_t needed) {
 
 uint32_t failures_of_group(const control::Topology& topology, const GroupCondition& group,
                            control::FailureDomain domain) {
-  std::vector<uint32_t> domains;
-  for (const ReplicaCondition& replica : group.replicas) {
-    if (replica.is_whole()) domains.push_back(topology.domain_of(domain, replica.slot.device));
-  }
-  const auto voters = static_cast<size_t>(std::ranges::count_if(group.replicas, &ReplicaCondition::votes));
-  return survivable_failures(std::move(domains), voters / 2 + 1);
+  const auto domains_of = [&](auto counts) {
+    std::vector<uint32_t> domains;
+    for (const ReplicaCondition& replica : group.replicas) {
+      if (replica.is_whole() && counts(replica)) domains.push_back(topology.domain_of(domain, replica.slot.device));
+    }
+    return domains;
+  };
+  const auto quorum_survives = [&](auto votes) {
+    return survivable_failures(domains_of(votes),
+                               static_cast<size_t>(std::ranges::count_if(group.replicas, votes)) / 2 + 1);
+  };
+  // The leader may drop the leaving members at any moment.
+  return std::min({quorum_survives([](const ReplicaCondition& one) { return one.votes; }),
+                   quorum_survives([](const ReplicaCondition& one) { return one.votes && !one.leaving; }),
+                   survivable_failures(domains_of([](const ReplicaCondition& one) { return !one.corrupt; }), 1)});
 }
 
 uint32_t failures_of_pool(const control::Topology& topology, const std::vector<GroupCondition>& groups,
@@ -50,29 +54,12 @@ uint32_t failures_of_pool(const control::Topology& topology, const std::vector<G
       fewest = std::min(fewest, failures_of_group(topology, group, domain));
       continue;
     }
-    if (group.position->intact) domains.push_back(topology.domain_of(domain, group.replicas.front().slot.device));
+    if (group.position->complete) domains.push_back(topology.domain_of(domain, group.replicas.front().slot.device));
     if (topology.map().groups[id.value].position + 1 == pool.code.width()) {
       fewest = std::min(fewest, survivable_failures(std::exchange(domains, {}), pool.code.data));
     }
   }
   return fewest;
-}
-
-std::string advice_for_one_copy(const control::ClusterMap& map, const std::string& pool, uint32_t devices) {
-  // A converted bucket leaves its index here, which must survive as much as the data.
-  uint32_t most_parity = 0;
-  for (const control::PoolEntry& other : map.pools)
-    most_parity = std::max(most_parity, other.removed ? 0 : other.code.parity);
-  std::string advice = fmt::format(
-      "pool '{0}' keeps one copy, so the loss of any of its {1} devices loses data; for {2} copies: cairn pool set {0} "
-      "--replicas {2} --failure-domain device",
-      pool, devices, std::min(devices, std::clamp(2 * most_parity + 1, 3U, kMaxReplicas)));
-  if (devices < 3 || pool != control::kDefaultPoolName || most_parity > 0) return advice;
-  const uint32_t parity = devices >= 6 ? 2 : 1;
-  return advice + fmt::format(
-                      "; for objects in less space: cairn pool create NAME --erasure {}+{} --default-for-buckets, and "
-                      "for each existing bucket: cairn bucket convert BUCKET --pool NAME",
-                      std::min(devices - parity, 8U), parity);
 }
 
 }  // namespace
@@ -93,27 +80,6 @@ Tolerance tolerance_of(const control::Topology& topology, const std::vector<Grou
   limit_by(Tolerance::Limit::system_group,
            failures_of_group(topology, groups[control::kSystemGroup.value], tolerance.domain));
   return tolerance;
-}
-
-std::vector<std::string> protection_advice(const control::ClusterMap& map) {
-  std::vector<std::string> advice;
-  const control::Topology topology(map);
-  for (const control::PoolId id : topology.pools()) {
-    const control::PoolEntry& pool = topology.pool(id);
-    if (pool.removed || map.rule_of(id).domain != control::FailureDomain::device) continue;
-    const uint32_t devices = count_places(topology, id, [&](uint32_t device) { return topology.allows(id, device); });
-    const uint32_t wanted = wanted_places(map, id);
-    // A count of one that the operator has chosen needs no advice.
-    if (map.is_single_node() && wanted == 1 && pool.replicas == 0 && devices > 1)
-      advice.push_back(advice_for_one_copy(map, pool.name, devices));
-    if (wanted > 1 && map.nodes.size() >= wanted) {
-      advice.push_back(
-          fmt::format("pool '{0}' survives the loss of devices, but perhaps not that of a node; to spread it: cairn "
-                      "pool set {0} --failure-domain node",
-                      pool.name));
-    }
-  }
-  return advice;
 }
 
 }  // namespace cairn::cluster

@@ -1,8 +1,7 @@
-// How many more failures a pool survives, and advice where a rule protects less than the hardware could.
+// How many more failures a pool survives.
 #pragma once
 
 #include <cstdint>
-#include <string>
 #include <vector>
 
 #include "cluster/survey.h"
@@ -20,8 +19,5 @@ struct Tolerance {
 
 Tolerance tolerance_of(const control::Topology& topology, const std::vector<GroupCondition>& groups,
                        control::PoolId pool);
-
-// Each names its command.
-std::vector<std::string> protection_advice(const control::ClusterMap& map);
 
 }  // namespace cairn::cluster

@@ -34,6 +34,13 @@ srpc::Message<methods::FragmentRequest> request_for(engine::ChunkId chunk, engin
   return request;
 }
 
+Result<std::vector<engine::ChunkId>> ids_in(const mem::BufChain& bytes) {
+  if (bytes.size() % sizeof(engine::ChunkId) != 0) return Error(Errc::protocol_error, "a list of chunks is truncated");
+  std::vector<engine::ChunkId> ids(bytes.size() / sizeof(engine::ChunkId));
+  bytes.copy_metadata_to(std::as_writable_bytes(std::span(ids)));
+  return ids;
+}
+
 Task<void> store_result(const std::function<Task<Result<void>>(uint32_t)>* call, uint32_t position,
                         Result<void>* result) {
   *result = co_await (*call)(position);
@@ -139,11 +146,16 @@ Task<Result<std::vector<engine::ChunkId>>> FragmentClient::list(Holder holder, e
                                                                 CallContext context) {
   CO_TRY(const mem::BufChain bytes,
          co_await call_at<methods::FragmentList>(holder, request_for(after, {.length = limit}, Use::rebuild), context));
-  if (bytes.size() % sizeof(engine::ChunkId) != 0)
-    co_return Error(Errc::protocol_error, "fragment_list: the list is truncated");
-  std::vector<engine::ChunkId> stripes(bytes.size() / sizeof(engine::ChunkId));
-  bytes.copy_metadata_to(std::as_writable_bytes(std::span(stripes)));
-  co_return stripes;
+  co_return ids_in(bytes);
+}
+
+Task<Result<std::vector<engine::ChunkId>>> FragmentClient::corrupt_chunks(control::ReplicaEntry place,
+                                                                          CallContext context) {
+  Request request = request_for({}, {}, Use::rebuild);
+  request.meta.device = place.device;
+  request.meta.shard = place.shard;
+  CO_TRY(const auto reply, co_await client_.call_place<methods::CorruptChunks>(place, std::move(request), context, 0));
+  co_return ids_in(reply.data);
 }
 
 Task<Result<void>> FragmentClient::check(Holder holder, std::vector<engine::ChunkId> stripes, methods::Doubt doubt,

@@ -62,6 +62,9 @@ class FragmentClient {
   Task<Result<void>> check(Holder holder, std::vector<engine::ChunkId> stripes, methods::Doubt doubt,
                            CallContext context);
 
+  // The chunks in which this shard has found pages that it could not repair.
+  Task<Result<std::vector<engine::ChunkId>>> corrupt_chunks(control::ReplicaEntry place, CallContext context);
+
   // Side by side, for each of `positions`. The others' results are ok.
   using Results = std::array<Result<void>, control::ErasureCode::kMaxWidth>;
   Task<Results> for_each(Positions positions, std::function<Task<Result<void>>(uint32_t)> call);

@@ -9,8 +9,10 @@
 //   fragment_repair   a fragment
 //   fragment_note     a fragment   -, the positions that lack the stripe
 //   fragment_check                 -, a Doubt              ids of stripes
+//   corrupt_chunks                                                       the ids of the shard's, in any pool
 //
-// Caller and server must have the same epoch of the group. Errors: stale_epoch with the newer map, or unavailable.
+// Except for the last, caller and server must have the same epoch of the group. Errors: stale_epoch with the newer map,
+// or unavailable.
 #pragma once
 
 #include <array>
@@ -77,6 +79,9 @@ struct FragmentNote : FragmentMethod<0x0907> {
 };
 struct FragmentCheck : FragmentMethod<0x0908> {
   static constexpr std::string_view kName = "fragment_check";
+};
+struct CorruptChunks : FragmentMethod<0x0909> {
+  static constexpr std::string_view kName = "corrupt_chunks";
 };
 
 }  // namespace cairn::erasure::methods

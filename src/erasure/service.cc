@@ -16,6 +16,13 @@ constexpr uint32_t kMostListedStripes = 65'536;
 
 using Empty = srpc::Message<srpc::None>;
 
+Task<Result<Empty>> reply_with_ids(srpc::CallContext* context, std::vector<engine::ChunkId> ids) {
+  const std::string_view bytes(reinterpret_cast<const char*>(ids.data()), ids.size() * sizeof(engine::ChunkId));
+  Empty reply;
+  CO_TRY(reply.data, co_await replica::metadata_chain(&context->pool, bytes, mem::Purpose::request, context->cancel));
+  co_return reply;
+}
+
 }  // namespace
 
 Service::Service(const Context& context)
@@ -29,6 +36,7 @@ void Service::register_with(srpc::Server& server) {
   server.register_method<methods::FragmentRead>(*this, &Service::read, kNoData);
   server.register_method<methods::FragmentDelete>(*this, &Service::remove, kNoData);
   server.register_method<methods::FragmentList>(*this, &Service::list, {.max_concurrent = 16, .max_data = 0});
+  server.register_method<methods::CorruptChunks>(*this, &Service::list_corrupt, {.max_concurrent = 16, .max_data = 0});
   server.register_method<methods::FragmentProbe>(*this, &Service::probe, kNoData);
   server.register_method<methods::FragmentRepair>(*this, &Service::repair, kNoData);
   server.register_method<methods::FragmentNote>(*this, &Service::note, kNoData);
@@ -124,10 +132,16 @@ Service::Reply Service::list(srpc::CallContext& context, Request request) {
          co_await group->chunk_list(control::fragment_of(request.meta.chunk, position),
                                     std::min<uint32_t>(request.meta.length, kMostListedStripes), context.cancel));
   for (engine::ChunkId& id : ids) id = control::fragment_of(id, 0);
-  const std::string_view bytes(reinterpret_cast<const char*>(ids.data()), ids.size() * sizeof(engine::ChunkId));
-  Empty reply;
-  CO_TRY(reply.data, co_await replica::metadata_chain(&context.pool, bytes, mem::Purpose::request, context.cancel));
-  co_return reply;
+  co_return co_await reply_with_ids(&context, std::move(ids));
+}
+
+Service::Reply Service::list_corrupt(srpc::CallContext& context, Request request) {
+  std::vector<engine::ChunkId> ids;
+  for (const replica::GroupHost::ShardRef& ref : context_.host.shards()) {
+    if (ref.device != request.meta.device || ref.number != request.meta.shard) continue;
+    for (const engine::DamagedChunk& damaged : ref.shard->damaged(kMostListedStripes)) ids.push_back(damaged.chunk);
+  }
+  return reply_with_ids(&context, std::move(ids));
 }
 
 Service::Reply Service::probe(srpc::CallContext& context, Request request) {

@@ -42,6 +42,7 @@ class Service final : public engine::RepairSource {
   Reply repair(srpc::CallContext& context, Request request);
   Reply note(srpc::CallContext& context, Request request);
   Reply check(srpc::CallContext& context, Request request);
+  Reply list_corrupt(srpc::CallContext& context, Request request);
 
   enum class Role : bool { any_holder, owner };
   Result<replica::Group*> find(srpc::CallContext& context, const methods::FragmentRequest& request, Role role);

@@ -230,8 +230,9 @@ Task<Result<void>> StripeWriter::secure(Flight* flight) {
   const auto results = co_await client_.for_each(
       flight->stored, [&](uint32_t position) { return client_.note(at(position), lacking, context); });
   const auto failed = std::ranges::count_if(results, [](const Result<void>& result) { return !result; });
-  if (failed < count_of(flight->stored)) co_return Result<void>();
-  co_return Error(Errc::unavailable, "no position could be told that a stripe is incomplete");
+  // So that one of any m positions knows.
+  if (count_of(flight->stored) - failed >= needed_) co_return Result<void>();
+  co_return Error(Errc::unavailable, "too few positions could be told that a stripe is incomplete");
 }
 
 Task<void> StripeWriter::conclude(std::shared_ptr<Flight> flight) {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "cluster/tolerance.h"
+#include "cluster/advice.h"
 #include "engine/uring_device.h"
 #include "node/complete_keys.h"
 #include "node/device_file.h"
@@ -73,6 +73,7 @@ Task<Result<void>> DeviceKeeper::start() {
 
 Task<Result<void>> DeviceKeeper::stop() {
   scope_.cancel(Errc::closed);
+  co_await salvager_.close();
   co_await rebalancer_.close();
   co_await scope_.join();
   co_await maps_.close();
@@ -145,15 +146,23 @@ Task<Result<void>> DeviceKeeper::wait_until_released(std::string path) {
 }
 
 // Opened, and formatted when nobody needs what is on it.
-Task<Result<std::unique_ptr<OwnDevice>>> DeviceKeeper::prepare(std::string path) {
+Task<Result<std::unique_ptr<OwnDevice>>> DeviceKeeper::prepare(std::string path, bool format) {
   CO_TRY(auto disk,
          co_await offload(context_.helpers, reactor(), [&] { return find_or_create_device(path, context_.settings); }));
   auto own = std::make_unique<OwnDevice>(std::move(disk), engine::DeviceInfo{});
   const DeviceSetup with = setup();
   CO_TRY(const auto found, co_await recognise_device(with, own->disk));
   if (found && mover_.map().find_device(found->device) != nullptr) {
-    co_return Error(Errc::already_exists, fmt::format("{} is already device {} of this cluster, under another path",
-                                                      path, found->device.to_string()));
+    co_return Error(Errc::already_exists,
+                    fmt::format("{} is already device {} of this cluster{}", path, found->device.to_string(),
+                                format ? "; add it without --format, or remove it first" : ", under another path"));
+  }
+  if (found && !format) {
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format("{0} is the former device {1} of this cluster, and may still hold its data. To take back "
+                    "what coded pools lack: cairn device salvage {0}. To erase it: cairn device add {0} --format",
+                    path, found->device.to_string().substr(0, 8)));
   }
   CO_TRY(own->info, co_await format_device(with, own->disk, found.has_value()));
   own->first_shard = mover_.map().next_shard(context_.directory.identity().node_id);
@@ -197,21 +206,38 @@ Task<Result<void>> DeviceKeeper::open_on_parts(const OwnDevice* device) {
   co_return Result<void>{};
 }
 
-Task<Result<admin::DeviceAdded>> DeviceKeeper::add(std::string path) {
+Task<Result<void>> DeviceKeeper::salvage(std::string path) {
+  CO_TRY(co_await changing_.take(1, scope_.token()));
+  const Turn turn(changing_);
+  if (std::ranges::any_of(devices_, [&](const auto& own) { return engine::same_device(own->disk.path(), path); }))
+    co_return Error(Errc::invalid_argument,
+                    fmt::format("this node is using {}, so there is nothing to take back", path));
+  co_return co_await salvager_.start(setup(), std::move(path));
+}
+
+Task<Result<admin::DeviceAdded>> DeviceKeeper::add(std::string path, bool format) {
   if (path.empty() || path.front() != '/') {
     co_return Error(Errc::invalid_argument, fmt::format("'{}' is not an absolute path: it must begin with /", path));
   }
   CO_TRY(co_await changing_.take(1, scope_.token()));
   const Turn turn(changing_);
   for (const auto& own : devices_) {
-    if (engine::same_device(own->disk.path(), path)) co_return co_await add_again(own.get(), path);
+    if (!engine::same_device(own->disk.path(), path)) continue;
+    if (format)
+      co_return Error(Errc::already_exists, fmt::format("this node is using {}; to format it, remove it first", path));
+    co_return co_await add_again(own.get(), path);
   }
+  if (salvage_status().running && engine::same_device(salvage_status().path, path))
+    co_return Error(Errc::busy,
+                    fmt::format("fragments are being taken back from {0}; to wait: cairn device salvage {0}", path));
   CO_TRY(co_await wait_until_released(path));
-  CO_TRY(auto back, co_await take_back_from(path));
-  if (back) co_return *std::move(back);
-  CO_TRY(const auto movable, co_await find_movable(path));
-  if (movable) co_return co_await move_here(*movable, path);
-  CO_TRY(auto own, co_await prepare(path));
+  if (!format) {
+    CO_TRY(auto back, co_await take_back_from(path));
+    if (back) co_return *std::move(back);
+    CO_TRY(const auto movable, co_await find_movable(path));
+    if (movable) co_return co_await move_here(*movable, path);
+  }
+  CO_TRY(auto own, co_await prepare(path, format));
   CO_TRY(const DeviceProbe measured, co_await probe_device(setup(), own->disk));
   CO_TRY(co_await clear_store(own->first_shard, own->info.geometry.shard_count));
   const Id128 id = own->info.device;
@@ -280,6 +306,10 @@ Task<Result<admin::DeviceRemoved>> DeviceKeeper::remove(Id128 device, bool lost)
   if (found == nullptr || (gone == nullptr && own == nullptr)) co_return find(device).error();
   control::DeviceEntry entry = *found;
   const std::string path = gone == nullptr ? own->disk.path() : gone->device.path;
+  // The fragments of a failed device have not been copied, and a rebuild that meets corruption may still need them.
+  const bool may_have_fragments =
+      std::ranges::any_of(map().pools, [](const auto& pool) { return pool.code && !pool.removed; });
+  const bool erases = own != nullptr && !(may_have_fragments && (co_await condition_of(device)).trouble);
   if (map().is_cluster()) CO_TRY(co_await give_up_replicas(device, path));
   if (!map().is_cluster() && lost && own != nullptr && entry.draining) CO_TRY(co_await drain_with_loss(own));
   if (!map().is_cluster() && replicas_on(device) > 0) {
@@ -305,7 +335,7 @@ Task<Result<admin::DeviceRemoved>> DeviceKeeper::remove(Id128 device, bool lost)
   (void)co_await CompleteKeys(*control_store_).withdraw({device});
   (void)co_await NoKeyCopy(*control_store_).withdraw({device});
   if (own != nullptr) co_await close_store(own);
-  const Result<void> blank = own == nullptr ? Result<void>() : co_await erase(own);
+  const Result<void> blank = erases ? co_await erase(own) : Result<void>();
   if (!blank) LOG(warn, "can't erase device {}: {}", path, blank.error().message());
   const Result<void> forgotten =
       co_await offload(context_.helpers, reactor(), [&] { return context_.directory.forget_device(device); });
@@ -315,7 +345,7 @@ Task<Result<admin::DeviceRemoved>> DeviceKeeper::remove(Id128 device, bool lost)
   LOG(info, "device {} was removed", path);
   raise_corruption_alarms();
   rebalancer_.wake();
-  co_return admin::DeviceRemoved{.blank = own != nullptr && blank.has_value(), .lost_groups = groups};
+  co_return admin::DeviceRemoved{.blank = erases && blank.has_value(), .lost_groups = groups};
 }
 
 Task<void> DeviceKeeper::close_on_parts(Id128 id) {
@@ -336,6 +366,7 @@ Task<void> DeviceKeeper::close_store(OwnDevice* device) {
 Task<void> DeviceKeeper::give_up(OwnDevice* device) {
   co_await close_on_parts(device->info.device);
   co_await close_store(device);
+  if (map().find_device(device->info.device) == nullptr) (void)co_await erase(device);
   (void)co_await offload(context_.helpers, reactor(),
                          [&] { return context_.directory.forget_device(device->info.device); });
   std::erase_if(devices_, [device](const auto& other) { return other.get() == device; });

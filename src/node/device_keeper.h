@@ -11,8 +11,8 @@
 //   missing  its groups answer with the reason ─► looked for where it was ─► back: shards open, as if never gone
 //
 // The cluster map says which devices the node has. A crash before the map has a new one leaves a formatted device that
-// nobody knows, and the next add formats it again; one after the map has lost an old one leaves it to be forgotten by
-// the next start.
+// nobody knows, and the next add formats it on request; one after the map has lost an old one leaves it to be forgotten
+// by the next start.
 #pragma once
 
 #include <map>
@@ -33,6 +33,7 @@
 #include "node/group_mover.h"
 #include "node/part.h"
 #include "node/rebalancer.h"
+#include "node/salvage/device_salvager.h"
 #include "node/store/node_records.h"
 #include "node/store/skipped_keys.h"
 #include "node/store/store_keeper.h"
@@ -92,7 +93,9 @@ class DeviceKeeper final : private Reactors {
   // What is corrupt there, each with its cure.
   std::vector<std::string> corruption() const;
 
-  Task<Result<admin::DeviceAdded>> add(std::string path);
+  Task<Result<admin::DeviceAdded>> add(std::string path, bool format);
+  Task<Result<void>> salvage(std::string path);
+  const admin::SalvageStatus& salvage_status() const { return salvager_.status(); }
   Task<Result<void>> drain(Id128 device, bool on, cluster::Operations* cluster);
   // `lost`: although groups lie there whose data can't be had any more.
   Task<Result<admin::DeviceRemoved>> remove(Id128 device, bool lost);
@@ -145,7 +148,7 @@ class DeviceKeeper final : private Reactors {
   Task<Result<void>> change_map(std::function<void(control::ClusterMap&)> change);
   Task<Result<void>> set_draining(Id128 device, bool on);
   Task<Result<void>> wait_until_released(std::string path);
-  Task<Result<std::unique_ptr<OwnDevice>>> prepare(std::string path);
+  Task<Result<std::unique_ptr<OwnDevice>>> prepare(std::string path, bool format);
   Task<Result<void>> clear_store(uint32_t first_shard, uint32_t shards);
   std::unique_ptr<kv::OrderedStore> store_of(uint32_t shard, Registry& registry) const;
   Task<Result<void>> open_on_parts(const OwnDevice* device);
@@ -249,6 +252,7 @@ class DeviceKeeper final : private Reactors {
   Time next_growth_{};
   Semaphore changing_;  // one add or remove at a time
   StoreKeeper stores_;
+  DeviceSalvager salvager_{context_.parts.front()->storage(), context_.helpers};
   Scope scope_;
 };
 

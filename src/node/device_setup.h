@@ -3,7 +3,7 @@
 //   on the device          first start               later starts             device add
 //   blank, half formatted  format                    not ours                 format
 //   of this cluster        accept (a crash came      open, when the cluster   refuse when the map has it;
-//                          before it was noted)      map has it               else format: a leftover
+//                          before it was noted)      map has it               else format on request
 //   of another cluster     refuse: foreign           not ours                 refuse: foreign
 //   anything else          engine::open_device's error, which says what to do
 //

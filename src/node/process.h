@@ -103,7 +103,9 @@ class Process final : private admin::NodeView {
   Task<Result<object::OrphanReport>> check_orphans(bool deletes) override;
   Task<Result<object::LostReport>> find_lost() override;
   Task<Result<admin::ScrubReport>> scrub(bool start) override;
-  Task<Result<admin::DeviceAdded>> add_device(std::string path) override;
+  Task<Result<admin::DeviceAdded>> add_device(std::string path, bool format) override;
+  Task<Result<void>> salvage_device(std::string path) override;
+  admin::SalvageStatus salvage_status() const override;
   Task<Result<void>> drain_device(Id128 device, bool on) override;
   Task<Result<admin::DeviceRemoved>> remove_device(Id128 device, bool lost) override;
   Task<Result<admin::DeviceCheck>> check_device(Id128 device) override;

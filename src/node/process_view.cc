@@ -117,9 +117,13 @@ Task<Result<object::LostReport>> Process::find_lost() {
   co_return co_await first.worker().ask(first.worker().reactor(), &Part::find_lost, &first);
 }
 
-Task<Result<admin::DeviceAdded>> Process::add_device(std::string path) {
-  co_return co_await keeper_->add(std::move(path));
+Task<Result<admin::DeviceAdded>> Process::add_device(std::string path, bool format) {
+  co_return co_await keeper_->add(std::move(path), format);
 }
+
+Task<Result<void>> Process::salvage_device(std::string path) { return keeper_->salvage(std::move(path)); }
+
+admin::SalvageStatus Process::salvage_status() const { return keeper_->salvage_status(); }
 
 Task<Result<void>> Process::drain_device(Id128 device, bool on) {
   co_return co_await keeper_->drain(device, on, &cluster());

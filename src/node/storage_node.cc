@@ -39,17 +39,27 @@ object::LocalGroups groups_of(const replica::GroupHost& host) {
   };
 }
 
-object::Janitor::Options janitor_options(const StorageNode::Options& options, const replica::GroupHost& host) {
+object::Janitor::Options janitor_options(const StorageNode::Options& options, const replica::GroupHost& host,
+                                         const erasure::Rebuilder& rebuilder) {
   return {.sweeps = options.poll_group == 0,
           .identity = identity_of(options),
           .removed_nodes = options.map.removed_nodes,
           .local_groups = groups_of(host),
-          .key_version = [&host](engine::GroupId id) {
-            const replica::Group* group = host.own(id);
-            // One that has failed to open has no keys.
-            const bool works = group != nullptr && group->status().health;
-            return works ? std::optional(group->last_key_change().value) : std::nullopt;
-          }};
+          .key_version =
+              [&host](engine::GroupId id) {
+                const replica::Group* group = host.own(id);
+                // One that has failed to open has no keys.
+                const bool works = group != nullptr && group->status().health;
+                return works ? std::optional(group->last_key_change().value) : std::nullopt;
+              },
+          .signs_of_loss =
+              [&host, &rebuilder] {
+                uint64_t corrupt_pages = 0;
+                for (const auto& ref : host.shards()) corrupt_pages += ref.shard->scrub_status().damaged_pages;
+                // A new map may have dropped the last intact copy of such a page.
+                return (rebuilder.signs_of_loss() << 48) +
+                       (corrupt_pages > 0 ? (corrupt_pages << 24) + host.map().epoch : 0);
+              }};
 }
 
 uint64_t shards_of_node(const control::ClusterMap& map, const Id128& node) {
@@ -100,7 +110,7 @@ StorageNode::StorageNode(const Context& context, Options options)
       objects_({context.loop, client_, context.pool, context.registry, context.wall_clock, &stripes_},
                identity_of(options_)),
       janitor_({context.loop, client_, context.registry, context.wall_clock, &stripes_},
-               janitor_options(options_, host_)),
+               janitor_options(options_, host_, fragments_.rebuilder())),
       file_service_({context.loop, context.registry, context.wall_clock, host_, service_, client_, context.file_cache}),
       files_({context.loop, context.pool, client_, &file_service_}) {
   host_.set_map(options_.map);

@@ -27,6 +27,7 @@ Janitor::Janitor(Context context, Options options)
 
 void Janitor::start() {
   scope_.spawn(&Janitor::follow_leadership, this);
+  if (options_.signs_of_loss) scope_.spawn(&LossWatch::run, &losses_);
   if (options_.sweeps) scope_.spawn(&Janitor::sweep, this);
 }
 
@@ -90,7 +91,15 @@ Task<Result<OrphanReport>> Janitor::delete_orphans(CallContext context) {
 
 Task<Result<LostReport>> Janitor::find_lost(CallContext context) {
   LostObjects lost(base_, base_.call(context));
-  co_return co_await lost.find();
+  CO_TRY(LostReport report, co_await lost.find());
+  if (report.lost > 0 && !report.has_unavailable) losses_.request_search();
+  co_return report;
+}
+
+Task<Result<void>> Janitor::salvage(engine::Shard* shard, SalvageCounts* counts, CancelToken cancel) {
+  const Result<void> done = co_await salvage_fragments(base_, shard, counts, cancel);
+  if (counts->restored > 0) losses_.request_search();
+  co_return done;
 }
 
 }  // namespace cairn::object

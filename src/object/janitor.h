@@ -3,6 +3,7 @@
 //   a reaper for each group that this reactor leads now
 //   the sweep of the node's earlier lives after a start, on one reactor of the node
 //   the sweep of nodes that have left the cluster, while this reactor leads the system group
+//   the search for lost objects, likewise
 //
 //   object::Janitor janitor({.loop = loop, .client = client, .registry = registry, .wall = wall},
 //                           {.sweeps = reactor == 0, .identity = that of the node's stores});
@@ -20,6 +21,8 @@
 #include "client/outages.h"
 #include "object/core.h"
 #include "object/groups.h"
+#include "object/losses/fragment_salvage.h"
+#include "object/losses/loss_watch.h"
 #include "object/lost_objects.h"
 #include "object/reaper.h"
 #include "object/sweep.h"
@@ -44,6 +47,7 @@ class Janitor {
     uint64_t deletes_at_a_time = 8;
     LocalGroups local_groups = nullptr;
     Reaper::KeyVersion key_version = nullptr;
+    LossWatch::Signs signs_of_loss = nullptr;  // null: losses are not watched
   };
   Janitor(Context context, Options options);
   Janitor(const Janitor&) = delete;
@@ -61,6 +65,9 @@ class Janitor {
   // Returns what it has found before.
   Task<Result<OrphanReport>> delete_orphans(CallContext context);
   Task<Result<LostReport>> find_lost(CallContext context);
+  const LossWatch& losses() const { return losses_; }
+  // See salvage_fragments().
+  Task<Result<void>> salvage(engine::Shard* shard, SalvageCounts* counts, CancelToken cancel);
 
  private:
   Task<void> follow_leadership();
@@ -75,6 +82,7 @@ class Janitor {
   Semaphore turns_;
   client::Outages outages_{base_.loop, base_.client};
   Sweep removed_sweep_{base_, metrics_};
+  LossWatch losses_{base_, options_.signs_of_loss, options_.key_version};
   std::set<engine::GroupId> reaping_;
   Time next_removed_sweep_{};  // never: one is running
   bool swept_ = false;

@@ -5,6 +5,7 @@
 //     G/                                    more than the number of any group with an index, in decimal (groups.h)
 //     K/ access key                         access key
 //     L/lost/ name                          the bucket's index was missing after a loss
+//     L/searched, L/suspected               the last search for lost objects; another is due (losses/loss_watch.h)
 //     L/sessions                            the loss after which session numbers were skipped (client/losses.h)
 //     L/unnamed/ bucket                     BucketRecord: it was removed as lost, and may return
 //     M/ name                               named encryption key; the managed key's name is empty
@@ -62,6 +63,8 @@ inline constexpr std::string_view kGroupBound = "G/";
 inline constexpr std::string_view kAccessKeys = "K/";
 inline constexpr std::string_view kSessionCounter = "N/";
 inline constexpr std::string_view kSessionLoss = "L/sessions";
+inline constexpr std::string_view kLossSearched = "L/searched";
+inline constexpr std::string_view kLossSuspected = "L/suspected";
 inline constexpr std::string_view kLostBuckets = "L/lost/";
 inline constexpr std::string_view kUnnamedBuckets = "L/unnamed/";
 inline constexpr std::string_view kRepairMarks = "l/";

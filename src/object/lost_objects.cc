@@ -20,6 +20,7 @@ Task<Result<LostReport>> LostObjects::find() {
   co_await outages.probe(base_.client.all_groups(), context_.cancel);
   report_.unavailable_groups = outages.groups();
   base_.skipped = [this](engine::GroupId group) { return report_.unavailable_groups.contains(group); };
+  if (base_.stripes != nullptr) co_await list_corrupt_chunks();
   do {
     CO_TRY(range_, co_await ChunkRange::list(base_, after_, last_chunk(), range_chunks_,
                                              ChunkRange::Missing::has_no_chunks, context_));
@@ -30,6 +31,57 @@ Task<Result<LostReport>> LostObjects::find() {
     CO_TRY(report_.buckets, co_await find_lost_buckets(base_, context_));
   }
   co_return std::move(report_);
+}
+
+Task<Result<LostReport>> LostObjects::find_permanent() {
+  counts_unavailable_ = false;
+  return find();
+}
+
+Task<void> LostObjects::list_corrupt_chunks() {
+  std::set<Id128> silent_nodes;
+  for (const std::vector devices = base_.client.map().devices; const control::DeviceEntry& device : devices) {
+    for (uint32_t shard = 0; shard < device.shards && !silent_nodes.contains(device.node); ++shard) {
+      const auto chunks = co_await base_.stripes->fragments().corrupt_chunks(
+          {.device = device.id, .shard = shard},
+          {.deadline = base_.loop.now() + client::Outages::kProbeTimeout, .cancel = context_.cancel});
+      if (!chunks) {
+        silent_nodes.insert(device.node);
+        break;
+      }
+      for (const engine::ChunkId& chunk : *chunks)
+        corrupt_.insert(base_.client.map().code_of(control::pool_of(chunk)) ? control::fragment_of(chunk, 0) : chunk);
+    }
+  }
+}
+
+bool LostObjects::means_lost(Errc outcome) {
+  if (outcome == Errc::ok) return false;
+  if (outcome == Errc::not_found || outcome == Errc::corrupt || outcome == Errc::io_error) return true;
+  report_.has_unavailable = true;
+  return counts_unavailable_;
+}
+
+Task<Errc> LostObjects::read_stripe(erasure::Stripe stripe) {
+  for (engine::Extent range; range.end() < stripe.bytes;) {
+    range = {.offset = range.end(), .length = stripe.bytes - range.end()};
+    range.length = base_.stripes->read_length(stripe, range);
+    const auto bytes = co_await base_.stripes->read(stripe, range, context_);
+    if (!bytes) co_return bytes.code();
+  }
+  co_return Errc::ok;
+}
+
+Task<bool> LostObjects::has_corrupt_chunk(DataRef run) {
+  constexpr uint32_t kStepBytes = 256 * 1024;
+  for (auto at = corrupt_.lower_bound(run.id.chunk(0)); at != corrupt_.end() && DataId::of_chunk(*at) == run.id; ++at) {
+    for (uint32_t offset = 0; offset < engine::kChunkBytes; offset += kStepBytes) {
+      const auto bytes = co_await base_.client.chunk_read(*at, offset, kStepBytes, context_);
+      if (means_lost(bytes.code())) co_return true;
+      if (!bytes || bytes->size() < kStepBytes) break;
+    }
+  }
+  co_return false;
 }
 
 Task<Result<void>> LostObjects::look_at_all() {
@@ -141,11 +193,15 @@ Task<Result<bool>> LostObjects::is_coded_lost(DataRef data) {
     uint32_t listed = 0;
     for (uint32_t position = 0; position < run.code.width(); ++position)
       listed += std::ranges::binary_search(range_.chunks, control::fragment_of(stripe, position)) ? 1 : 0;
-    if (listed >= run.code.data) continue;
-    const Result<void> whole = co_await base_.stripes->check(
-        stripe, {.deadline = base_.loop.now() + client::Outages::kProbeTimeout, .cancel = context_.cancel});
+    Errc outcome = Errc::ok;
+    if (listed < run.code.data) {
+      const Result<void> whole = co_await base_.stripes->check(
+          stripe, {.deadline = base_.loop.now() + client::Outages::kProbeTimeout, .cancel = context_.cancel});
+      outcome = whole.code();
+    }
+    if (outcome == Errc::ok && corrupt_.contains(stripe)) outcome = co_await read_stripe(run.at(number));
     if (context_.cancel.cancelled()) co_return Error(context_.cancel.reason());
-    if (!whole) co_return true;
+    if (outcome != Errc::ok) co_return means_lost(outcome);
   }
   co_return false;
 }
@@ -163,12 +219,13 @@ Task<Result<bool>> LostObjects::is_lost(engine::GroupId group, Id128 bucket, con
       if (lost) co_return true;
       continue;
     }
+    if (is_first_range() && co_await has_corrupt_chunk(run)) co_return true;
     const auto chunk = missing_chunk(run);
     if (!chunk) continue;
-    if (base_.skips(base_.client.group_of_chunk(*chunk))) co_return true;
+    if (base_.skips(base_.client.group_of_chunk(*chunk))) co_return means_lost(Errc::unavailable);
     // Written after the chunks were listed, or gone since the records were.
     const auto read = co_await base_.client.chunk_read(*chunk, 0, 1, context_);
-    if (read.code() == Errc::not_found || client::out_of_service(read.code())) co_return true;
+    if (read.code() == Errc::not_found || client::out_of_service(read.code())) co_return means_lost(read.code());
   }
   co_return false;
 }
@@ -194,12 +251,18 @@ Task<Result<void>> LostObjects::look_at(engine::GroupId group, std::string store
   // A split erases a record's bytes before the record, which the next range has by then.
   if (range && range->record.range.ends_before({key})) co_return Result<void>{};
   ++report_.lost;
+  CO_TRY(const auto runs, co_await runs_of(group, bucket, record));
+  report_.has_coded |=
+      runs && std::ranges::any_of(*runs, [](const DataRef& run) { return static_cast<bool>(run.striping); });
   const bool may_be_seen_again = !range_.end || !is_first_range() || (range && range->record.range != IndexRange());
   if (may_be_seen_again || report_.names.size() < LostReport::kMaxNames) known_.insert(record.data.id);
   if (report_.names.size() < LostReport::kMaxNames) {
     report_.names.push_back({.bucket = range ? range->record.info.name : bucket.to_string(),
                              .key = std::move(key),
-                             .version = version_of ? format_version(record.version()) : ""});
+                             .version = version_of ? format_version(record.version()) : "",
+                             .group = group,
+                             .stored_key = std::move(stored_key),
+                             .data = record.data.id});
   }
   co_return Result<void>{};
 }

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "erasure/stripe.h"
 #include "object/chunk_range.h"
 #include "object/core.h"
 #include "object/index/lost_keys.h"
@@ -25,6 +26,10 @@ struct LostReport {
     std::string bucket;
     std::string key;
     std::string version{};  // empty: the current one
+    // Where its record is, and what that refers to.
+    engine::GroupId group{};
+    std::string stored_key{};
+    DataId data{};
   };
   uint64_t objects = 0;        // looked at
   uint64_t lost = 0;           // of which at least a part can't be read
@@ -33,6 +38,8 @@ struct LostReport {
   std::set<engine::GroupId> unavailable_groups{};
   std::vector<LostKeys> keys{};
   std::set<std::string> buckets{};  // unavailable, or lost whole
+  bool has_coded = false;           // a lost one is in a coded pool
+  bool has_unavailable = false;     // an object can't be read now, but may be when a node or device returns
 
   static constexpr size_t kMaxNames = 10'000;
 };
@@ -44,8 +51,15 @@ class LostObjects {
 
   // Once. Errors: the client's, corrupt.
   Task<Result<LostReport>> find();
+  // The same, but an object that is only unavailable does not count as lost.
+  Task<Result<LostReport>> find_permanent();
 
  private:
+  Task<void> list_corrupt_chunks();
+  // `outcome`: of reading a part of an object.
+  bool means_lost(Errc outcome);
+  Task<Errc> read_stripe(erasure::Stripe stripe);
+  Task<bool> has_corrupt_chunk(DataRef run);
   Task<Result<void>> look_at_all();
   // At the first ranges of its buckets. It notes the others, and adds the second ones to `chains`.
   Task<Result<void>> look_at_group(engine::GroupId group, std::vector<Id128>& chains);
@@ -55,7 +69,7 @@ class LostObjects {
   Task<Result<void>> look_at_records(engine::GroupId group, std::string prefix);
   Task<Result<void>> look_at(engine::GroupId group, std::string stored_key, std::string value);
   Task<Result<bool>> is_lost(engine::GroupId group, Id128 bucket, const ObjectRecord& record);
-  // Only in the range of its first chunk. A stripe is lost with fewer than k fragments.
+  // Only in the range of its first chunk. A stripe is lost with fewer than k intact fragments.
   Task<Result<bool>> is_coded_lost(DataRef data);
   Task<Result<bool>> is_small_lost(engine::GroupId group, Id128 bucket, const ObjectRecord& record);
   // Its runs of bytes. None: it was replaced meanwhile.
@@ -69,8 +83,10 @@ class LostObjects {
   const size_t range_chunks_;
   engine::ChunkId after_;  // the range is (after_, range_.last]
   ChunkRange range_;
-  std::set<DataId> known_;  // lost ones that other ranges may find again
-  std::set<Id128> later_;   // index ranges that are still to be looked at
+  std::set<DataId> known_;             // lost ones that other ranges may find again
+  std::set<Id128> later_;              // index ranges that are still to be looked at
+  std::set<engine::ChunkId> corrupt_;  // chunks and stripes with a corrupt page on some device
+  bool counts_unavailable_ = true;
   LostReport report_;
 };
 

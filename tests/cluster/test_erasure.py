@@ -14,10 +14,7 @@ from cairntest.cluster import Cluster, eventually  # noqa: E402
 
 
 def make_pool(node):
-    node.answer("pool", "create", "ec", "--erasure", "4+2")
-    coded.settle(node)
-    node.answer("bucket", "create", "data", "--pool", "ec")
-    return coded.Objects("data").fill(node.s3())
+    return coded.new_bucket(node).fill(node.s3())
 
 
 class SixDisks(unittest.TestCase):

@@ -131,7 +131,8 @@ TEST_F(DescriptionTest, NamesTheParametersOfEachListAndKeyedRequest) {
     if (route.input == Input::page) {
       EXPECT_EQ(described, listed_in(call("GET", path_of(route) + "?limit=1&wrong")));
     } else if (route.method != "GET") {
-      EXPECT_EQ(described.size(), route.input == Input::query ? 1U : 0U);
+      const size_t flags = route.path == "/v1/nodes/{}" ? 2 : 1;  // "dead" or "lost"
+      EXPECT_EQ(described.size(), route.input == Input::query ? flags : 0U);
     }
   }
 }

@@ -39,6 +39,9 @@ const Api::Route Api::kRoutes[] = {
     // A device gets the admin token and the cluster key, so whoever chooses its path can read them.
     {"POST", "/v1/devices", kAdministrators, &Api::add_device, Input::body},
     {"DELETE", "/v1/devices/{}", kAdministrators, &Api::remove_device, Input::query},
+    {"GET", "/v1/devices/{}/losses", kViewers, &Api::with_json<show_device_losses>},
+    {"GET", "/v1/salvage", kViewers, &Api::with_json<show_salvage>},
+    {"POST", "/v1/salvage", kAdministrators, &Api::with_json<start_salvage>, Input::body},
     {"POST", "/v1/devices/{}/drain", kOperators, &Api::drain_device, Input::body},
     {"POST", "/v1/devices/{}/check", kOperators, &Api::check_device},
     {"POST", "/v1/devices/{}/update", kOperators, &Api::with_json<update_device>, Input::body},
@@ -64,6 +67,7 @@ const Api::Route Api::kRoutes[] = {
     {"GET", "/v1/nodes", kViewers, &Api::list_nodes, Input::none, Trait::monitor},
     {"POST", "/v1/nodes/{}/drain", kOperators, &Api::drain_node, Input::body},
     {"DELETE", "/v1/nodes/{}", kAdministrators, &Api::remove_node, Input::query},
+    {"GET", "/v1/nodes/{}/losses", kViewers, &Api::with_json<show_node_losses>},
     {"POST", "/v1/nodes/{}/update", kOperators, &Api::with_json<update_node>, Input::body},
     {"GET", "/v1/pools", kAllRoles, &Api::with_json<list_pools>},
     {"POST", "/v1/pools", kAdministrators, &Api::with_json<create_pool, 201>, Input::body},

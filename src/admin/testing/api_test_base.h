@@ -177,7 +177,11 @@ class FakeNode final : public NodeView {
         .objects = 9, .lost = 1, .names = {{.bucket = "photos", .key = "cat", .version = "v1"}}};
   }
 
-  Task<Result<DeviceAdded>> add_device(std::string path) override {
+  Task<Result<void>> salvage_device(std::string /*path*/) override {
+    co_return Error(Errc::not_found, "no such device");
+  }
+  SalvageStatus salvage_status() const override { return {}; }
+  Task<Result<DeviceAdded>> add_device(std::string path, bool /*format*/) override {
     if (path != "/dev/new") co_return Error(Errc::not_found, "no such device");
     co_return DeviceAdded{.id = kDevice, .shards = 8, .warning = "it is slow"};
   }

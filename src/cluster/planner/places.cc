@@ -10,6 +10,16 @@ namespace {
 // Copies stop this far before a shard is full, so that clients can still write.
 constexpr uint64_t kKeptFreePercent = 5;
 
+uint32_t places_in_domains(const control::Topology& topology, control::FailureDomain domain, uint32_t most,
+                           const control::ShardLoads::DeviceFilter& usable) {
+  std::map<uint32_t, uint32_t> taken;
+  uint32_t places = 0;
+  for (uint32_t device = 0; device < topology.map().devices.size(); ++device) {
+    if (usable(device) && ++taken[topology.domain_of(domain, device)] <= most) ++places;
+  }
+  return places;
+}
+
 }  // namespace
 
 control::ShardLoads loads_of(const Survey& survey, const control::Topology& topology,
@@ -71,14 +81,23 @@ uint32_t wanted_places(const control::ClusterMap& map, control::PoolId pool) {
 
 uint32_t count_places(const control::Topology& topology, control::PoolId pool,
                       const control::ShardLoads::DeviceFilter& usable) {
-  const control::FailureDomain domain = topology.map().rule_of(pool).domain;
-  const uint32_t most = std::max(topology.pool(pool).fragments_per_domain, 1U);
-  std::map<uint32_t, uint32_t> taken;
-  uint32_t places = 0;
-  for (uint32_t device = 0; device < topology.map().devices.size(); ++device) {
-    if (usable(device) && ++taken[topology.domain_of(domain, device)] <= most) ++places;
+  return places_in_domains(topology, topology.map().rule_of(pool).domain,
+                           std::max(topology.pool(pool).fragments_per_domain, 1U), usable);
+}
+
+uint32_t places_by_rule(const control::Topology& topology, control::PoolId pool, control::FailureDomain domain,
+                        uint32_t per_domain) {
+  return places_in_domains(topology, domain, per_domain,
+                           [&](uint32_t device) { return topology.allows(pool, device); });
+}
+
+std::optional<uint32_t> fewest_fragments_per_domain(const control::Topology& topology, control::PoolId pool,
+                                                    control::FailureDomain domain) {
+  const control::ErasureCode code = topology.pool(pool).code;
+  for (uint32_t fragments = 1; fragments <= code.parity; ++fragments) {
+    if (places_by_rule(topology, pool, domain, fragments) >= code.width()) return fragments;
   }
-  return places;
+  return std::nullopt;
 }
 
 uint32_t usable_places(const control::Topology& topology, const control::ShardLoads& loads, control::PoolId pool) {

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "cluster/survey.h"
@@ -51,5 +52,12 @@ uint32_t count_places(const control::Topology& topology, control::PoolId pool,
                       const control::ShardLoads::DeviceFilter& usable);
 // The same for the devices with a working shard that the pool may use.
 uint32_t usable_places(const control::Topology& topology, const control::ShardLoads& loads, control::PoolId pool);
+
+// How many replicas or fragments the pool's devices could take under another rule.
+uint32_t places_by_rule(const control::Topology& topology, control::PoolId pool, control::FailureDomain domain,
+                        uint32_t per_domain);
+// None: the coded pool does not fit, even with m fragments in each such domain.
+std::optional<uint32_t> fewest_fragments_per_domain(const control::Topology& topology, control::PoolId pool,
+                                                    control::FailureDomain domain);
 
 }  // namespace cairn::cluster

@@ -11,6 +11,8 @@ namespace {
 
 constexpr Duration kConclusionTime = seconds(25);
 constexpr Duration kElectionTime = seconds(10);
+// For positions to compare their fragments after a start, and for those of failed uploads to be deleted.
+constexpr Duration kComparisonTime = seconds(20);
 constexpr Duration kSurveyPause = milliseconds(250);
 
 }  // namespace
@@ -58,14 +60,24 @@ Task<Result<Recovery>> Member::recover(RecoveryOptions options) {
     CO_TRY(co_await change([&recovery](control::ClusterMap& next) { return recovery.apply(next); }));
   }
   co_await wait_for_leaders(recovery.plan);
-  for (const Id128& node : recovery.plan.lost_nodes) CO_TRY(co_await give_up_positions(node));
+  CO_TRY(co_await give_up_positions(recovery.plan.lost_nodes, pools_losing_fragments(recovery.losses)));
   co_return recovery;
 }
 
-Task<Result<void>> Member::give_up_positions(Id128 owner) {
+Task<Result<void>> Member::wait_until_dispensable(Id128 owner) {
+  for (const Time until = context_.reactor.now() + kComparisonTime;;) {
+    CO_TRY(require_planner());
+    const Result<void> checked = check_dispensable(co_await controller_.survey(), owner);
+    if (checked.code() != Errc::busy) co_return checked;
+    if (context_.reactor.now() >= until) co_return Error(Errc::condition_failed, checked.error().message());
+    CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
+  }
+}
+
+Task<Result<void>> Member::give_up_positions(std::set<Id128> owners, std::set<control::PoolId> pools) {
   for (const Time until = context_.reactor.now() + kConclusionTime;;) {
     CO_TRY(require_planner());
-    const std::optional<control::ClusterMap> next = abandon_positions(co_await controller_.survey(), owner);
+    const std::optional<control::ClusterMap> next = abandon_positions(co_await controller_.survey(), owners, pools);
     if (!next) co_return Result<void>();
     const Result<void> changed = co_await change(replace_map_by(*next));
     if (changed.code() != Errc::condition_failed || context_.reactor.now() >= until) co_return changed;
@@ -82,7 +94,9 @@ Task<Result<uint32_t>> Member::accept_loss(Id128 owner) {
              return replica.place.device == owner && !replica.absent;
            });
   };
-  if (std::ranges::none_of(assess(survey), works_there)) CO_TRY(co_await give_up_positions(owner));
+  if (std::ranges::any_of(assess(survey), works_there)) co_return emptied;
+  const std::set<Id128> owners{owner};
+  CO_TRY(co_await give_up_positions(owners, pools_losing_fragments(losses_of(survey, {}, owners))));
   co_return emptied;
 }
 

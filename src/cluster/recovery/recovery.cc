@@ -54,6 +54,7 @@ Result<Recovery> Recovery::prepare(const Survey& survey, const RecoveryOptions& 
   // So many could run an etcd of their own.
   if (recovery.restarts_etcd && 2 * silent.size() >= survey.map.nodes.size())
     recovery.plan.lost_nodes = std::move(silent);
+  recovery.losses = losses_of(survey, recovery.plan, recovery.plan.lost_nodes);
   return recovery;
 }
 
@@ -64,6 +65,8 @@ std::string Recovery::digest() const {
     text += fmt::format(" {}:{}:{}:{}", one.group.value, static_cast<int>(one.loss), one.entry.survivor,
                         one.entry.recovered);
   }
+  for (const auto& [what, groups] : losses)
+    text += fmt::format(" {}:{}", what.first.value, static_cast<int>(what.second));
   return fmt::format("{:08x}", crc32c(text.data(), text.size()));
 }
 

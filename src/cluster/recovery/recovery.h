@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "cluster/recovery/recovery_plan.h"
+#include "cluster/recovery/losses.h"
 
 namespace cairn::cluster {
 
@@ -20,6 +20,7 @@ struct Recovery {
   control::ClusterMap map{};  // before it
   RecoveryPlan plan{};
   bool restarts_etcd = false;
+  Losses losses{};
 
   // Errors: condition_failed (a node runs an older release), busy (the survey is not conclusive), as plan_recovery().
   static Result<Recovery> prepare(const Survey& survey, const RecoveryOptions& options);

@@ -35,6 +35,10 @@ struct GroupRecovery {
     everything,
     unreadable_keys,  // they go back to older values, or are absent
     partial_copy,     // what the survivor has not copied, and the chunks that it was copying
+    // No restart of a group has these; see losses.h.
+    fragments,      // the objects of a set that need the fragments which are given up
+    corrupt_pages,  // pages that are corrupt on the replicas which are left
+    index,          // the objects of a coded pool whose entries its index pool loses
   };
 
   engine::GroupId group{};

@@ -22,4 +22,7 @@ void assess_sets(const control::Topology& topology, std::vector<GroupCondition>&
 // How many of the set's other positions can be read.
 uint32_t readable_others(const std::vector<GroupCondition>& groups, Set set, engine::GroupId group);
 
+// k positions are complete, so no stripe needs a fragment of an absent holder.
+bool can_do_without_absent(const control::ClusterMap& map, const std::vector<GroupCondition>& groups, Set set);
+
 }  // namespace cairn::cluster

@@ -37,15 +37,20 @@ class SetPlanner {
     return without_place_;
   }
 
-  void abandon(Id128 owner) {
-    abandoned_ = owner;
+  void abandon(const std::set<Id128>& owners, const std::set<control::PoolId>& pools) {
+    abandoned_ = owners;
     for (const Set set : sets_of(survey_.map)) {
+      if (!pools.contains(entry_of(set.front()).pool)) continue;
       for (const engine::GroupId id : set) {
-        if (is_abandoned(owner_of(id).slot.device)) {
-          replace_lost(set, id, true);
-        } else if (is_abandoned(groups_[id.value].replicas.back().slot.device)) {
+        if (is_abandoned(owner_of(id))) {
+          replace_lost(set, id);
+        } else if (is_abandoned(groups_[id.value].replicas.back())) {
           drop_source(id);
         }
+        if (is_safe(set) || entry_of(id).replicas == survey_.map.groups[id.value].replicas) continue;
+        // This starts the search for the lost objects.
+        entry_of(id).lost_chunks = entry_of(id).epoch;
+        ++entry_of(id).losses;
       }
     }
   }
@@ -57,14 +62,22 @@ class SetPlanner {
     return groups_[id.value].replicas.size() > 1 ? &groups_[id.value].replicas.back() : nullptr;
   }
   bool is_abandoned(uint32_t device) const {
-    return survey_.map.devices[device].id == abandoned_ || survey_.map.devices[device].node == abandoned_;
+    return abandoned_.contains(survey_.map.devices[device].id) || abandoned_.contains(survey_.map.devices[device].node);
+  }
+  bool is_abandoned(const ReplicaCondition& replica) const {
+    return replica.absent && is_abandoned(replica.slot.device);
   }
   bool is_given_up(const ReplicaCondition& replica) const {
-    return is_abandoned(replica.slot.device) || is_written_off(survey_, topology_, replica);
+    return is_abandoned(replica) || is_written_off(survey_, topology_, replica);
   }
-  bool may_give_up(Set set, engine::GroupId id) const {
-    const control::PoolEntry& pool = topology_.pool(entry_of(id).pool);
-    return pool.removed || readable_others(groups_, set, id) >= pool.code.data;
+  bool is_safe(Set set) const { return can_do_without_absent(survey_.map, groups_, set); }
+  bool may_drop(Set set, const ReplicaCondition& replica) const {
+    return is_abandoned(replica) || (is_given_up(replica) && is_safe(set));
+  }
+  // A position has one source at most, so a second replacement drops a holder.
+  bool may_replace(Set set, engine::GroupId id) const {
+    const uint32_t needed = topology_.pool(entry_of(id).pool).code.data;
+    return is_safe(set) || (source_of(id) == nullptr && readable_others(groups_, set, id) >= needed);
   }
   // What the position will have when it is whole.
   uint64_t bytes_of(Set set) const {
@@ -119,20 +132,20 @@ class SetPlanner {
     const ReplicaCondition& owner = owner_of(id);
     const ReplicaCondition* source = source_of(id);
     if (owner.absent) {
-      const bool given_up = is_given_up(owner);
       const bool is_lost = owner.absent_for >= survey_.rebuild_after && !outage_;
-      if ((given_up || is_lost) && may_give_up(set, id)) replace_lost(set, id, given_up);
+      if ((is_given_up(owner) || is_lost) && may_replace(set, id)) replace_lost(set, id);
     } else if (entry_of(id).rebuilding && groups_[id.value].position.value_or(PositionCondition()).rebuilt) {
       drop_source(id);
       entry_of(id).rebuilding = false;
     } else if (source != nullptr) {
-      if (is_given_up(*source) && may_give_up(set, id)) drop_source(id);
+      if (may_drop(set, *source)) drop_source(id);
     } else if (owner.misplaced) {
       move_misplaced(set, id);
     }
   }
 
-  void replace_lost(Set set, engine::GroupId id, bool given_up) {
+  void replace_lost(Set set, engine::GroupId id) {
+    const bool given_up = may_drop(set, owner_of(id));
     const Spread spread = spread_without(set, id);
     std::optional<control::Slot> place = find_place(id, bytes_of(set), spread, {});
     if (!place && given_up) place = find_any_place(set, id, spread);
@@ -142,7 +155,7 @@ class SetPlanner {
     }
     // An owner that returns may have fragments which too few others have.
     const ReplicaCondition* source = source_of(id);
-    if (source == nullptr || is_given_up(*source)) source = given_up ? nullptr : &owner_of(id);
+    if (source == nullptr || may_drop(set, *source)) source = given_up ? nullptr : &owner_of(id);
     assign(set, id, *place, source);
   }
 
@@ -198,7 +211,7 @@ class SetPlanner {
   const control::Topology topology_;
   control::ShardLoads loads_;
   std::vector<uint32_t> moves_;  // by device
-  Id128 abandoned_{};
+  std::set<Id128> abandoned_;
   uint32_t without_place_ = 0;
   bool waiting_ = false;  // a misplaced position waits for its turn
 };
@@ -209,10 +222,11 @@ uint32_t plan_sets(const Survey& survey, const std::vector<GroupCondition>& grou
   return sets_of(survey.map).empty() ? 0 : SetPlanner(survey, groups, map).repair();
 }
 
-std::optional<control::ClusterMap> abandon_positions(const Survey& survey, const Id128& owner) {
+std::optional<control::ClusterMap> abandon_positions(const Survey& survey, const std::set<Id128>& owners,
+                                                     const std::set<control::PoolId>& pools) {
   const std::vector<GroupCondition> groups = assess(survey);
   control::ClusterMap map = survey.map;
-  SetPlanner(survey, groups, map).abandon(owner);
+  SetPlanner(survey, groups, map).abandon(owners, pools);
   if (map == survey.map) return std::nullopt;
   ++map.epoch;
   return map;

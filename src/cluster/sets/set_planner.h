@@ -2,13 +2,14 @@
 //
 //   new owner, with the old one as its source ──▶ the new owner reports all its fragments ──▶ the source is dropped
 //
-// Invariants: fragments are given up only while k other positions of the set can be read, or on the operator's word.
+// Invariants: fragments are given up only while k positions of the set are complete, or on the operator's word.
 // Positions share a device, or crowd a failure domain, only after the operator has given up their owner and no other
 // place was left.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "cluster/survey.h"
@@ -18,8 +19,9 @@ namespace cairn::cluster {
 // Edits the positions of `map`, which has the survey's epoch and positions. Returns how many need a place and get none.
 uint32_t plan_sets(const Survey& survey, const std::vector<GroupCondition>& groups, control::ClusterMap& map);
 
-// The next map, in which no position depends on this node or device any more. None: there is nothing to change, or
-// nowhere to go.
-std::optional<control::ClusterMap> abandon_positions(const Survey& survey, const Id128& owner);
+// The next map, in which no position of `pools` depends on these nodes or devices any more, whatever that costs. None:
+// there is nothing to change, or nowhere to go.
+std::optional<control::ClusterMap> abandon_positions(const Survey& survey, const std::set<Id128>& owners,
+                                                     const std::set<control::PoolId>& pools);
 
 }  // namespace cairn::cluster

@@ -116,7 +116,8 @@ TEST(CodedPools, NoPositionIsReplacedWhileFewerThanKAreReadable) {
   for (const engine::GroupId id : ids) EXPECT_EQ(model.map.groups[id.value].replicas, before.groups[id.value].replicas);
 
   const Id128 given_up = model.map.locate(ids.front())->device;
-  const control::ClusterMap next = abandon_positions(model.survey(), given_up).value_or(model.map);
+  const control::ClusterMap next =
+      abandon_positions(model.survey(), {given_up}, {model.map.groups[ids.front().value].pool}).value_or(model.map);
   EXPECT_NE(next.locate(ids.front())->device, given_up);
 }
 

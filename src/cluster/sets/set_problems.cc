@@ -15,6 +15,7 @@ namespace {
 struct SetCounts {
   uint32_t all = 0;
   uint32_t unavailable = 0;
+  uint32_t incomplete = 0;
   uint32_t degraded = 0;
   uint32_t checking = 0;
   uint32_t crowded = 0;
@@ -24,10 +25,13 @@ struct SetCounts {
   std::string obstacle{};
 };
 
-void count_set(const std::vector<GroupCondition>& groups, Set set, SetCounts& counts, Health& health) {
+void count_set(const control::ClusterMap& map, const std::vector<GroupCondition>& groups, Set set, SetCounts& counts,
+               Health& health) {
   uint32_t intact = 0;
   uint32_t whole = 0;
   bool crowded = false;
+  bool absences = false;
+  bool waits = false;
   uint64_t bytes = 0;
   for (const engine::GroupId id : set) bytes = std::max(bytes, groups[id.value].bytes);
   for (const engine::GroupId id : set) {
@@ -37,6 +41,8 @@ void count_set(const std::vector<GroupCondition>& groups, Set set, SetCounts& co
     intact += position.intact ? 1 : 0;
     whole += owner.is_whole() || group.replicas.size() > 1 ? 1 : 0;
     crowded |= position.crowded;
+    absences |= std::ranges::any_of(group.replicas, &ReplicaCondition::absent);
+    waits |= !position.obstacle.empty();
     counts.absences |= owner.absent;
     counts.absent_for = std::max(counts.absent_for, owner.absent_for);
     if (!position.obstacle.empty()) counts.obstacle = position.obstacle;
@@ -45,8 +51,11 @@ void count_set(const std::vector<GroupCondition>& groups, Set set, SetCounts& co
     health.bytes_to_copy += owner.is_whole() ? bytes : bytes - group.bytes;
   }
   ++counts.all;
+  const bool can_be_read = groups[set.front().value].leader.has_value();
+  counts.absences |= absences && !can_be_read;
+  if (can_be_read && absences && waits && !can_do_without_absent(map, groups, set)) ++counts.incomplete;
   counts.crowded += crowded ? 1 : 0;
-  if (!groups[set.front().value].leader) {
+  if (!can_be_read) {
     ++counts.unavailable;
   } else if (intact < set.size()) {
     ++counts.degraded;
@@ -62,14 +71,21 @@ void explain_pool(const control::PoolEntry& pool, const SetCounts& counts, Healt
   };
   const std::string wait =
       counts.obstacle.empty() ? "wait: cairn health --wait 1h" : "the repair waits: " + counts.obstacle;
+  const std::string bring_back =
+      "bring back the nodes and devices listed here; to give up one that is lost, with the objects that need it: cairn "
+      "node remove NODE --lost, or cairn device remove DEVICE --lost";
   if (counts.unavailable > 0) {
     health.problems.emplace_back(
         "sets_unavailable",
         fmt::format("{} have fewer than {} readable positions", sets(counts.unavailable), pool.code.data),
-        counts.absent_for, "reads of their objects fail",
-        !counts.absences ? wait
-                         : "bring back the nodes and devices listed here; to give up one that is lost: cairn node "
-                           "remove NODE --dead, or cairn device remove DEVICE --lost");
+        counts.absent_for, "reads of their objects fail", counts.absences ? bring_back : wait);
+  }
+  if (counts.incomplete > 0) {
+    health.problems.emplace_back("sets_incomplete",
+                                 fmt::format("{} have fewer than {} positions with all their fragments",
+                                             sets(counts.incomplete), pool.code.data),
+                                 counts.absent_for, "some objects may be unreadable; cairn check lost names them",
+                                 bring_back);
   }
   if (counts.degraded > 0) {
     health.problems.emplace_back(
@@ -99,7 +115,7 @@ void explain_pool(const control::PoolEntry& pool, const SetCounts& counts, Healt
 void explain_sets(const Survey& survey, const std::vector<GroupCondition>& groups, Health& health) {
   std::map<control::PoolId, SetCounts> pools;
   for (const Set set : sets_of(survey.map))
-    count_set(groups, set, pools[survey.map.groups[set.front().value].pool], health);
+    count_set(survey.map, groups, set, pools[survey.map.groups[set.front().value].pool], health);
   for (const auto& [pool, counts] : pools) explain_pool(survey.map.pools[pool.value], counts, health);
 }
 

@@ -13,14 +13,15 @@ struct ListedHolder {
   Holder holder;
   uint32_t position = 0;
   bool is_owner = false;
+  bool is_witness = false;  // it has every stripe that its position has acknowledged
 };
 
 std::vector<ListedHolder> holders_of_set(const control::ClusterMap& map, engine::GroupId group) {
   std::vector<ListedHolder> holders;
   for (const engine::GroupId other : control::set_of(map, group)) {
     const uint32_t position = map.groups[other.value].position;
-    holders.push_back({owner_of(map, other), position, true});
-    if (const std::optional<Holder> source = source_of(map, other)) holders.push_back({*source, position, false});
+    holders.push_back({owner_of(map, other), position, true, !map.groups[other.value].rebuilding});
+    if (const std::optional<Holder> source = source_of(map, other)) holders.push_back({*source, position});
   }
   return holders;
 }
@@ -30,12 +31,14 @@ std::vector<ListedHolder> holders_of_set(const control::ClusterMap& map, engine:
 Task<Result<MergedPage>> merge_lists(FragmentClient* client, engine::GroupId group, engine::ChunkId after,
                                      CancelToken cancel) {
   const control::GroupEntry entry = client->map().groups[group.value];
-  const auto needed = static_cast<int>(client->map().code_of(entry.pool).data);
+  const control::ErasureCode code = client->map().code_of(entry.pool);
+  const auto needed = static_cast<int>(code.data);
   std::map<engine::ChunkId, Positions> seen;
   std::vector<engine::ChunkId> own;
   Positions unknown = 0;
+  uint32_t witnesses = 0;
   MergedPage page;
-  for (const auto& [holder, position, is_owner] : holders_of_set(client->map(), group)) {
+  for (const auto& [holder, position, is_owner, is_witness] : holders_of_set(client->map(), group)) {
     const bool is_self = is_owner && position == entry.position;
     Result<std::vector<engine::ChunkId>> listed = Error(Errc::unavailable);
     if (is_self || !client->is_down(holder))
@@ -45,6 +48,7 @@ Task<Result<MergedPage>> merge_lists(FragmentClient* client, engine::GroupId gro
       unknown |= position_bit(position);
       continue;
     }
+    witnesses += is_witness ? 1 : 0;
     if (listed->size() == kListedAtOnce) page.next = std::min(page.next.value_or(listed->back()), listed->back());
     if (is_self) {
       own = *std::move(listed);
@@ -52,7 +56,13 @@ Task<Result<MergedPage>> merge_lists(FragmentClient* client, engine::GroupId gro
       for (const engine::ChunkId& stripe : *listed) seen[stripe] |= position_bit(position);
     }
   }
-  if (std::popcount(unknown) >= needed) co_return Error(Errc::unavailable, "too few positions of the set respond");
+  // A write needs k+1 of the k+m positions, so it includes one of any m.
+  page.may_hide_stripes = std::popcount(unknown) >= needed && witnesses < code.parity;
+  for (const engine::ChunkId& stripe : own) {
+    if (page.next && stripe > *page.next) break;
+    if (std::popcount(seen[stripe] | unknown | position_bit(entry.position)) < needed)
+      page.short_of_fragments.push_back(stripe);
+  }
   for (const auto& [stripe, positions] : seen) {
     if (page.next && stripe > *page.next) break;
     if (std::ranges::binary_search(own, stripe) || !entry.range.contains(engine::chunk_hash(stripe))) continue;

@@ -12,11 +12,14 @@ struct MergedPage {
   std::vector<engine::ChunkId> repairable;
   // They have too few fragments, unless the holders that did not respond have some.
   std::vector<engine::ChunkId> undecided;
+  // This position has them, and too few others: they are being written or deleted, or are lost.
+  std::vector<engine::ChunkId> short_of_fragments;
+  // A stripe may have been acknowledged by none of the holders that respond.
+  bool may_hide_stripes = false;
   std::optional<engine::ChunkId> next;  // none: this is the last page
 };
 
-// Of the stripes after `after`. Those with too few fragments anywhere are left out: they are being written or deleted,
-// or are lost. Errors: unavailable (so many holders do not respond that a stripe may be known to none of the rest).
+// Of the stripes after `after`. Errors: stale_epoch, those of listing this position.
 Task<Result<MergedPage>> merge_lists(FragmentClient* client, engine::GroupId group, engine::ChunkId after,
                                      CancelToken cancel);
 

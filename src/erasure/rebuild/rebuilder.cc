@@ -19,6 +19,8 @@ constexpr Duration kFirstRebuilderPoll = milliseconds(5);
 constexpr Duration kFirstRetryPause = milliseconds(250);
 constexpr Duration kLongestRetryPause = seconds(8);
 constexpr Duration kTellTimeout = seconds(1);
+// A survey may get a position's report just before it is told of missed writes, and the teller's just after.
+constexpr Duration kToldReportedFor = seconds(2);
 constexpr size_t kPositionsAtOnce = 4;
 constexpr size_t kRepairsAtOnce = 4;
 // Between two looks for more urgent work.
@@ -70,6 +72,7 @@ Task<void> Rebuilder::run() {
     if (has_coded_pools) {
       follow_groups();
       start_work();
+      if (short_stripes_.is_due()) scope_.spawn(&ShortStripes::confirm, &short_stripes_, scope_.token());
     }
     Deadline next(loop, has_coded_pools ? loop.now() + poll : Time::never(), scope_.token());
     if (!co_await wanted_.wait(next.token())) poll = std::min(poll * 2, kRebuilderPoll);
@@ -116,6 +119,7 @@ void Rebuilder::follow_groups() {
 void Rebuilder::add_own(const replica::Group& group, const MissingStripes& missing) {
   Position& position = position_of(group);
   position.own.merge(missing);
+  position.doubts += missing.any_other ? 1 : 0;
   // A position that has returned may have what the last attempt lacked.
   if (missing.any_other) position.retry_at = {};
   wake();
@@ -130,12 +134,15 @@ void Rebuilder::add_others(const replica::Group& group, const engine::ChunkId& s
 
 Rebuilder::Status Rebuilder::status_of(const replica::Group& group) const {
   const auto found = positions_.find(group.id());
-  if (found == positions_.end() || !is_current(*found->second, group)) return {};
+  if (found == positions_.end() || !is_current(*found->second, group))
+    return {.unchecked = is_working(group) ? ~Positions{0} : 0};
   const Position& position = *found->second;
   Status status{.placed = position.placed,
                 .checking = position.is_checking || !position.own.empty(),
                 .behind = position.is_behind || position.own.certain,
-                .obstacle = position.obstacle};
+                .lacking = client_.loop().now() < position.told_at + kToldReportedFor ? position.told : 0,
+                .obstacle = position.obstacle,
+                .doubts = position.was_complete ? position.doubts : 0};
   for (const auto* untold : {&position.others, &position.telling}) {
     for (const auto& [other, missing] : *untold)
       (missing.certain ? status.lacking : status.unchecked) |= position_bit(other);
@@ -172,9 +179,13 @@ void Rebuilder::start_work() {
       due, {}, [](const auto& one) { return std::tuple(std::get<0>(one), std::get<1>(one), std::get<2>(one)->group); });
   for (const PositionPtr& position : tellers) scope_.spawn(&Rebuilder::tell_others, this, position);
   for (const auto& [is_routine, weakness, position] : due) {
-    if (working_ >= (is_routine ? 1 : kPositionsAtOnce)) break;
-    scope_.spawn(&Rebuilder::work, this, position);
+    if (is_routine ? rebuilds_ + checks_ == 0 : work_like(*position) < kPositionsAtOnce)
+      scope_.spawn(&Rebuilder::work, this, position);
   }
+}
+
+size_t& Rebuilder::work_like(const Position& position) {
+  return host_.map().groups[position.group.value].rebuilding ? rebuilds_ : checks_;
 }
 
 Task<void> Rebuilder::tell_others(PositionPtr position) {
@@ -188,6 +199,11 @@ Task<void> Rebuilder::tell_others(PositionPtr position) {
     const bool told =
         !client_.is_down(owner) &&
         co_await client_.check(owner, std::vector(missing.named.begin(), missing.named.end()), doubt, context);
+    if (told && missing.certain) {
+      const Time now = client_.loop().now();
+      if (std::exchange(position->told_at, now) + kToldReportedFor <= now) position->told = 0;
+      position->told |= position_bit(other);
+    }
     if (told) continue;
     position->others[other].merge(missing);
     position->tell_at = client_.loop().now() + kFirstRetryPause;
@@ -197,7 +213,8 @@ Task<void> Rebuilder::tell_others(PositionPtr position) {
 
 Task<void> Rebuilder::work(PositionPtr position) {
   position->working = true;
-  ++working_;
+  size_t& working = ++work_like(*position);
+  const uint32_t doubts = position->doubts;
   const MissingStripes missing = std::exchange(position->own, {});
   position->is_checking = !missing.empty();
   position->is_behind = missing.certain;
@@ -209,13 +226,21 @@ Task<void> Rebuilder::work(PositionPtr position) {
     co_await verify_some(position.get());
   }
   co_await repair_all(position.get(), {missing.named.begin(), missing.named.end()}, missing.certain, &left);
-  if (left.empty()) position->obstacle.clear();
+  if (left.empty()) {
+    position->obstacle.clear();
+    position->was_complete = true;
+    position->doubts -= doubts;
+  } else if (const control::ErasureCode code = host_.map().code_of(host_.map().groups[position->group.value].pool);
+             code.parity >= code.data) {
+    // k absent holders might have any stripe, so only a comparison can tell that one has been deleted.
+    left.any_other = true;
+  }
   position->retry_pause =
       left.empty() ? Duration{} : std::clamp(position->retry_pause * 2, kFirstRetryPause, kLongestRetryPause);
   position->retry_at = std::max(position->retry_at, client_.loop().now() + position->retry_pause);
   position->own.merge(left);
   position->is_checking = position->is_behind = position->working = false;
-  --working_;
+  --working;
   wake();
 }
 
@@ -228,7 +253,10 @@ Task<void> Rebuilder::compare(Position* position, MissingStripes* left) {
       co_return;
     }
     for (const engine::ChunkId& stripe : page->undecided) left->add(stripe);
-    if (!page->undecided.empty())
+    short_stripes_.add(page->short_of_fragments, host_.map().groups[position->group.value].position);
+    left->any_other |= page->may_hide_stripes;
+    position->was_complete &= page->undecided.empty();
+    if (!page->undecided.empty() || page->may_hide_stripes)
       position->obstacle = "positions that do not respond may have the fragments that it needs";
     position->is_behind |= !page->repairable.empty();
     co_await repair_all(position, std::move(page->repairable), true, left);

@@ -17,6 +17,7 @@
 #include "base/alarms.h"
 #include "erasure/rebuild/fragment_repair.h"
 #include "erasure/rebuild/missing_stripes.h"
+#include "erasure/rebuild/short_stripes.h"
 
 namespace cairn::erasure {
 
@@ -42,7 +43,9 @@ class Rebuilder {
     Positions lacking = 0;
     Positions unchecked = 0;
     std::string obstacle{};
+    uint32_t doubts = 0;
   };
+  // The fields are those of cluster::FragmentReport.
   Status status_of(const replica::Group& group) const;
   // Since there was last nothing to repair.
   struct Progress {
@@ -50,6 +53,8 @@ class Rebuilder {
     Duration time{};
   };
   Progress progress() const;
+  // Grows whenever a stripe is found to stay below k fragments.
+  uint64_t signs_of_loss() const { return short_stripes_.confirmed(); }
 
  private:
   struct Position {
@@ -60,6 +65,8 @@ class Rebuilder {
     bool gone = false;
 
     MissingStripes own{.any_other = true};
+    bool was_complete = false;  // at some time since it opened, and no comparison has put that in doubt
+    uint32_t doubts = 0;        // how often another position has forgotten what to tell it, since then
     bool working = false;
     bool is_checking = false;  // by the work in flight
     bool is_behind = false;
@@ -72,6 +79,8 @@ class Rebuilder {
     std::map<uint32_t, MissingStripes> others{};  // by position
     std::map<uint32_t, MissingStripes> telling{};
     Time tell_at{};
+    Positions told = 0;  // that they have missed writes, lately
+    Time told_at{};
   };
   using PositionPtr = std::shared_ptr<Position>;
   struct Batch;
@@ -81,6 +90,7 @@ class Rebuilder {
   Position& position_of(const replica::Group& group);
   bool is_current(const Position& position, const replica::Group& group) const;
   void start_work();
+  size_t& work_like(const Position& position);
   Task<void> tell_others(PositionPtr position);
   Task<void> work(PositionPtr position);
   Task<void> compare(Position* position, MissingStripes* left);
@@ -94,7 +104,10 @@ class Rebuilder {
   Alarms& alarms_;
   Counter& mismatches_;
   std::map<engine::GroupId, PositionPtr> positions_;
-  size_t working_ = 0;
+  ShortStripes short_stripes_{client_};
+  // Apart, since a rebuild may take hours, and a position counts as incomplete while its comparison waits.
+  size_t rebuilds_ = 0;
+  size_t checks_ = 0;
   std::optional<std::pair<Time, uint64_t>> repairs_began_;  // with the bytes that were repaired before
   Event wanted_;
   Scope scope_;

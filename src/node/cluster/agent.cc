@@ -79,9 +79,13 @@ Task<Result<void>> ClusterAgent::stop() {
 Task<Result<admin::DeviceRemoved>> ClusterAgent::remove_device(Id128 device, bool lost) {
   const std::vector<control::DeviceEntry> own = devices_of(map(), context_.directory.identity().node_id);
   uint32_t emptied = 0;
-  if (lost && (map().is_cluster() || map().redundant_groups() > 0) && own.size() > 1 &&
+  if ((map().is_cluster() || map().redundant_groups() > 0) && own.size() > 1 &&
       std::ranges::count(own, device, &control::DeviceEntry::id) > 0) {
-    CO_TRY(emptied, co_await member_.accept_loss(device));
+    if (lost) {
+      CO_TRY(emptied, co_await member_.accept_loss(device));
+    } else {
+      CO_TRY(co_await member_.wait_until_dispensable(device));
+    }
   }
   CO_TRY(admin::DeviceRemoved removed, co_await devices_->remove(device, lost));
   removed.lost_groups += emptied;

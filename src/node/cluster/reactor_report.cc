@@ -1,6 +1,7 @@
 #include "node/cluster/reactor_report.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "node/faults/lost_data.h"
@@ -16,7 +17,20 @@ cluster::FragmentReport report_of_position(erasure::Rebuilder::Status status) {
           .behind = status.behind,
           .lacking_positions = status.lacking,
           .unchecked_positions = status.unchecked,
-          .obstacle = std::move(status.obstacle)};
+          .obstacle = std::move(status.obstacle),
+          .doubts = status.doubts};
+}
+
+// By device.
+std::set<std::pair<Id128, engine::GroupId>> corrupt_replicas(StorageNode& node) {
+  // Chunks are spread by hash, so this many reach every group of a shard that has more.
+  constexpr size_t kMostChunks = 4096;
+  std::set<std::pair<Id128, engine::GroupId>> found;
+  for (const auto& own : node.shards()) {
+    for (const engine::DamagedChunk& damaged : own.shard->damaged(kMostChunks))
+      found.emplace(own.device, node.groups().map().group_of_chunk(damaged.chunk));
+  }
+  return found;
 }
 
 }  // namespace
@@ -34,18 +48,21 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
          .problem = health ? "" : health.error().to_string(),
          .hangs = !node->device_watch().health(own.device)});
   }
+  const auto corrupt = corrupt_replicas(*node);
   node->groups().for_each([&](const replica::Group& group, const control::ReplicaEntry& place) {
     const control::ClusterMap& map = node->groups().map();
     const control::GroupEntry& entry = *map.find_group(group.id());
     // The source of a rebuild shows only in its shard's report.
     if (map.is_coded(group.id()) && place != entry.replicas.front()) return;
     cluster::ReplicaReport& replica = report->replicas.emplace_back(cluster::report_of(group));
+    replica.corrupt = corrupt.contains({place.device, group.id()});
     // Until the log has the entry's epoch, a leader with an older map could still add a member that is to leave.
     if (group.raft() != nullptr)
       replica.membership_committed &= group.raft()->raft().log().members().map_epoch >= entry.epoch;
     if (map.is_coded(group.id())) replica.fragments = report_of_position(node->rebuilder().status_of(group));
   });
   for (Alarm& alarm : node->alarms().list()) report->alarms.push_back(std::move(alarm));
+  if (std::optional<Alarm> lost = node->janitor().losses().alarm()) report->alarms.push_back(*std::move(lost));
   if (has_met_lost_data(node->client(), node->groups()) &&
       std::ranges::count(report->alarms, "data_lost", &Alarm::code) == 0) {
     report->alarms.push_back({.code = "data_lost",

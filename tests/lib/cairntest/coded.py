@@ -2,8 +2,10 @@
 
 import http.client
 import json
+import mmap
 import os
 import random
+import re
 import threading
 import time
 
@@ -47,6 +49,26 @@ class Disks(Member):
         if self.loop:
             suite.run(["losetup", "--set-capacity", disk])
 
+    def restart_without(self, *numbers: int) -> "Disks":
+        """After a crash. The other disks are plugged in again."""
+        self.kill()
+        for number, disk in enumerate(self.disks):
+            old, new = (disk, disk + ".out") if number in numbers else (disk + ".out", disk)
+            if os.path.exists(old):
+                os.rename(old, new)
+        return self.start()
+
+    def corrupt(self, data: bytes) -> set[str]:
+        """Flips a bit wherever a disk has these bytes, and returns those disks."""
+        hit = set()
+        for disk in self.disks:
+            with open(disk, "r+b") as file, mmap.mmap(file.fileno(), 0) as content:
+                for match in list(re.finditer(re.escape(data), content)):
+                    content[match.start()] ^= 1
+                    hit.add(disk)
+        require(hit, "no disk has the bytes")
+        return hit
+
     def replace(self, *disks: str) -> None:
         """As health advises."""
         for _ in disks:
@@ -83,6 +105,21 @@ def await_tolerance(node: Member, pool: str, failures: int) -> None:
     eventually(lambda: tolerance(node, pool) == failures, f"pool {pool} survives {failures} failures", 60)
 
 
+def await_problem(node: Member, code: str, text: str = "") -> dict:
+    def find():
+        return next((one for one in node.health()["problems"] if one["code"] == code and text in one["what"]), None)
+
+    return eventually(find, f"health reports {code} {text}")
+
+
+def new_bucket(node: Member, code: str = "4+2") -> "Objects":
+    """Bucket "data" in a new pool "ec"."""
+    node.answer("pool", "create", "ec", "--erasure", code)
+    settle(node)
+    node.answer("bucket", "create", "data", "--pool", "ec")
+    return Objects("data")
+
+
 def raw_bytes(*nodes: Member) -> int:
     """In use on all devices, without the metadata stores. A checkpoint first gives all data its final location."""
     used = 0
@@ -105,6 +142,14 @@ class Objects:
         client.put(self.bucket, key, payload.make(key, size), headers)
         self.sizes[key] = size
 
+    def add(self, client, prefix: str, count: int, size: int = MIB) -> "Objects":
+        for number in range(count):
+            self.put(client, f"{prefix}{number}", size)
+        return self
+
+    def body(self, key: str) -> bytes:
+        return payload.make(key, self.sizes[key])
+
     def fill(self, client, prefix: str = "") -> "Objects":
         for size in SIZES:
             self.put(client, f"{prefix}size-{size}", size)
@@ -115,7 +160,7 @@ class Objects:
 
     def read(self, client, key: str) -> bool:
         """False: the request has failed. Wrong bytes are an AssertionError."""
-        body = payload.make(key, self.sizes[key])
+        body = self.body(key)
         first = random.randrange(len(body)) if body and random.random() < 0.3 else None
         try:
             reply = client.request("GET", self.bucket, key,

@@ -1,0 +1,59 @@
+#include "cli/losses.h"
+
+#include <fmt/core.h>
+
+#include <cstdio>
+
+#include "cli/input.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+
+std::string_view describe_group_loss(std::string_view loss) {
+  if (loss == "none") return "restart from a replica that has every acknowledged write";
+  if (loss == "recent_writes")
+    return "restart from their most advanced replica; writes that had not reached it are lost";
+  if (loss == "other_history") return "keep one of two histories; the writes of the other are lost";
+  if (loss == "unreadable_keys")
+    return "give up the corrupt keys of their only current replica; those go back to older values, or are lost";
+  if (loss == "partial_copy")
+    return "restart from a replica in the middle of a copy; it mixes old and new data, and SOME DATA IS LOST";
+  if (loss == "fragments")
+    return "are left with too few fragments, and THEIR OBJECTS ARE LOST, in part or all; keep the disks for cairn "
+           "device salvage";
+  if (loss == "corrupt_pages") return "have corrupt pages on all replicas that are left; those pages may be lost";
+  if (loss == "index") return "lose the objects whose entries the index pool loses";
+  return "have no whole replica and begin empty; ALL THEIR DATA IS LOST";
+}
+
+}  // namespace
+
+std::string render_losses(const json& plan, const Style& style) {
+  std::string text;
+  for (const json& part : list_of(plan, "losses")) {
+    const std::string loss = text_of(part, "loss");
+    const std::string line =
+        fmt::format("pool '{}': {} of {} groups {}", text_of(part, "pool"), list_of(part, "groups").size(),
+                    number_of(part, "pool_groups"), describe_group_loss(loss));
+    text += fmt::format("  {}\n", loss == "none" ? line : style(Tone::warning, line));
+  }
+  return text;
+}
+
+std::expected<bool, Failure> announce_losses(const Session& session, const std::string& path) {
+  if (session.json) return false;  // standard error is JSON too
+  const auto plan = session.client.get(path + "/losses");
+  // An older release has no such route.
+  if (!plan && !plan.error().message.starts_with("no such path")) return std::unexpected(plan.error());
+  if (plan && list_of(*plan, "losses").empty()) return false;
+  fmt::print(stderr, "Giving it up loses data, which cairn check lost names:\n{}",
+             plan ? render_losses(*plan, session.style) : "  whatever has no other copy\n");
+  if (!session.asks) return false;
+  if (const auto agreed = confirm("If it can be brought back, do that instead. Remove it?"); !agreed)
+    return std::unexpected(agreed.error());
+  return plan.has_value();
+}
+
+}  // namespace cairn::cli

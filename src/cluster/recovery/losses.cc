@@ -1,0 +1,118 @@
+#include "cluster/recovery/losses.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <string>
+
+#include "cluster/map_changes.h"
+#include "cluster/sets/set_conditions.h"
+#include "control/pools.h"
+
+namespace cairn::cluster {
+namespace {
+
+using LossKind = GroupRecovery::Loss;
+
+bool is_removed_pool(const control::ClusterMap& map, control::PoolId pool) {
+  return pool.value < map.pools.size() && map.pools[pool.value].removed;
+}
+
+bool has_absent_on(const GroupCondition& group, const std::set<Id128>& owners) {
+  return std::ranges::any_of(group.replicas, [&](const ReplicaCondition& replica) {
+    return replica.absent && (owners.contains(replica.node) || owners.contains(replica.place.device));
+  });
+}
+
+Losses losses_despite_redundancy(const control::ClusterMap& map, const std::vector<GroupCondition>& groups,
+                                 const std::set<Id128>& owners) {
+  Losses losses;
+  const auto is_affected = [&](engine::GroupId id) { return has_absent_on(groups[id.value], owners); };
+  for (const Set set : sets_of(map)) {
+    if (std::ranges::none_of(set, is_affected) || can_do_without_absent(map, groups, set)) continue;
+    std::vector<engine::GroupId>& lost = losses[{map.groups[set.front().value].pool, LossKind::fragments}];
+    lost.insert(lost.end(), set.begin(), set.end());
+  }
+  for (engine::GroupId id; id.value < groups.size(); ++id) {
+    const GroupCondition& group = groups[id.value];
+    const control::PoolId pool = map.groups[id.value].pool;
+    if (!map.groups[id.value].replicated() || !is_affected(id) || is_removed_pool(map, pool)) continue;
+    const auto is_left = [&](const ReplicaCondition& one) { return group.leader ? one.is_whole() : !one.absent; };
+    const auto is_intact = [&](const ReplicaCondition& one) { return is_left(one) && !one.corrupt; };
+    if (std::ranges::any_of(group.replicas, is_left) && std::ranges::none_of(group.replicas, is_intact))
+      losses[{pool, LossKind::corrupt_pages}].push_back(id);
+  }
+  return losses;
+}
+
+void add_index_losses(const control::ClusterMap& map, Losses& losses) {
+  for (size_t number = 0; number < map.pools.size(); ++number) {
+    const control::PoolEntry& pool = map.pools[number];
+    const auto loses_entries = [&](const Losses::value_type& loss) {
+      const auto [of, kind] = loss.first;
+      return of == pool.index_pool && kind != LossKind::none && kind != LossKind::corrupt_pages;
+    };
+    if (pool.code && !pool.removed && std::ranges::any_of(losses, loses_entries))
+      losses[{control::PoolId(static_cast<uint8_t>(number)), LossKind::index}] = pool.groups;
+  }
+}
+
+}  // namespace
+
+Losses losses_of(const Survey& survey, const RecoveryPlan& plan, const std::set<Id128>& owners) {
+  Losses losses = losses_despite_redundancy(survey.map, assess(survey), owners);
+  for (const auto& [group, loss, entry] : plan.groups)
+    losses[{entry.pool, is_removed_pool(survey.map, entry.pool) ? LossKind::none : loss}].push_back(group);
+  add_index_losses(survey.map, losses);
+  return losses;
+}
+
+Result<Losses> losses_without(const Survey& survey, const Id128& owner) {
+  TRY(RecoveryPlan plan, plan_recovery(survey, {.groups = unreplicated_groups_on(survey, owner)}));
+  // A single node recreates such groups without a plan.
+  const std::vector<GroupCondition> groups = assess(survey);
+  for (engine::GroupId id; id.value < groups.size() && survey.map.is_single_node(); ++id) {
+    const control::GroupEntry& entry = survey.map.groups[id.value];
+    if (!entry.replicated() && !survey.map.is_coded(id) && has_absent_on(groups[id.value], {owner}))
+      plan.groups.push_back({.group = id, .loss = LossKind::everything, .entry = entry});
+  }
+  Losses losses = losses_of(survey, plan, {owner});
+  std::erase_if(losses, [](const Losses::value_type& loss) { return loss.first.second == LossKind::none; });
+  return losses;
+}
+
+std::set<control::PoolId> pools_losing_fragments(const Losses& losses) {
+  std::set<control::PoolId> pools;
+  for (const auto& [what, groups] : losses) {
+    if (what.second == LossKind::fragments) pools.insert(what.first);
+  }
+  return pools;
+}
+
+Result<void> check_dispensable(const Survey& survey, const Id128& owner) {
+  const std::vector<GroupCondition> groups = assess(survey);
+  std::vector<std::string> reasons;
+  bool may_change = true;
+  for (const auto& [what, lost] : losses_despite_redundancy(survey.map, groups, {owner})) {
+    const std::string_view pool = control::name_of(survey.map, what.first);
+    const control::ErasureCode code = survey.map.code_of(what.first);
+    reasons.push_back(
+        code ? fmt::format(
+                   "{} sets of pool '{}' have fewer than {} positions that are known to have all their fragments",
+                   lost.size() / code.width(), pool, code.data)
+             : fmt::format("{} groups of pool '{}' have corrupt pages on their other replicas", lost.size(), pool));
+    may_change &= std::ranges::all_of(lost, [&](engine::GroupId id) { return groups[id.value].leader.has_value(); });
+  }
+  if (reasons.empty()) return {};
+  const control::NodeEntry* node = survey.map.find_node(owner);
+  return Error(
+      may_change ? Errc::busy : Errc::condition_failed,
+      fmt::format("{0} {1} may have data that can't be rebuilt: {2}. Bring back what cairn health lists, or wait "
+                  "for the rebuild; cairn check lost names the objects. To give them up: cairn {0} remove {1} "
+                  "--lost",
+                  node != nullptr ? "node" : "device", node != nullptr ? node->name : owner.to_string().substr(0, 8),
+                  fmt::join(reasons, "; ")));
+}
+
+}  // namespace cairn::cluster

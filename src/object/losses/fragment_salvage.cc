@@ -1,0 +1,128 @@
+#include "object/losses/fragment_salvage.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/units.h"
+#include "erasure/stripes.h"
+#include "object/chunk_range.h"
+#include "object/references.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr size_t kSalvageListPage = 4096;
+constexpr size_t kSalvagesAtOnce = 4;
+
+class ShardSalvage {
+ public:
+  ShardSalvage(const Base& base, engine::Shard& shard, SalvageCounts& counts, CancelToken cancel)
+      : base_(base), client_(base.stripes->fragments()), shard_(shard), counts_(counts), context_{.cancel = cancel} {}
+
+  Task<Result<void>> run() {
+    CO_TRY(shard_.health());
+    // A position has no other replica, so what is in its journal is committed.
+    for (const engine::Entry& entry : shard_.recovered()) {
+      if (client_.map().is_coded(entry.group)) shard_.apply(entry);
+    }
+    shard_.forget_recovered();
+    for (co_await list_batch(); !batch_.empty(); co_await list_batch()) {
+      CO_TRY(co_await drop_unreferenced());
+      Scope copies(base_.loop);
+      for (size_t i = 0; i < kSalvagesAtOnce; ++i) copies.spawn(&ShardSalvage::restore_next, this);
+      co_await copies.join();
+      if (context_.cancel.cancelled()) co_return Error(context_.cancel.reason());
+    }
+    co_return first_error_;
+  }
+
+ private:
+  // Each batch costs one walk over the indexes.
+  Task<void> list_batch() {
+    batch_.clear();
+    next_ = 0;
+    while (batch_.size() < ChunkRange::kUsualChunks) {
+      const std::vector<engine::ChunkId> page = shard_.list(after_, kSalvageListPage);
+      if (page.empty()) break;
+      after_ = page.back();
+      for (const engine::ChunkId& chunk : page) {
+        if (chunk <= last_chunk() && client_.map().code_of(control::pool_of(chunk))) batch_.push_back(chunk);
+      }
+      co_await base_.loop.yield();
+    }
+    counts_.fragments += batch_.size();
+  }
+
+  Task<Result<void>> drop_unreferenced() {
+    std::vector<DataId> ids(batch_.size());
+    std::ranges::transform(batch_, ids.begin(), &DataId::of_chunk);
+    References references(std::move(ids));
+    CO_TRY(co_await references.mark(base_, context_));
+    counts_.checked += std::erase_if(batch_, [&](const engine::ChunkId& fragment) {
+      return references.state(DataId::of_chunk(fragment)) != References::State::referenced;
+    });
+    co_return Result<void>();
+  }
+
+  Task<void> restore_next() {
+    while (next_ < batch_.size() && !context_.cancel.cancelled()) {
+      Result<void> restored = co_await restore(batch_[next_++]);
+      if (first_error_) first_error_ = std::move(restored);
+      ++counts_.checked;
+      co_await base_.loop.yield();
+    }
+  }
+
+  Task<Result<void>> restore(engine::ChunkId fragment) {
+    const erasure::Holder owner = erasure::owner_of(client_.map(), client_.map().group_of_chunk(fragment));
+    if (client_.is_down(owner))
+      co_return Error(Errc::unavailable, fmt::format("group {} is unavailable", owner.group.value));
+    // Not from the source of a rebuild, which may be absent.
+    if (co_await client_.read_at(owner, fragment, {}, erasure::Use::rebuild, context_)) co_return Result<void>();
+    auto bytes = co_await shard_.read(fragment, 0, erasure::kFragmentBytes, context_.cancel);
+    if (bytes.code() == Errc::corrupt || bytes.code() == Errc::io_error) {
+      ++counts_.unreadable;
+      co_return Result<void>();
+    }
+    if (!bytes) co_return bytes.error();
+    const Result<void> written = co_await client_.write(fragment, *std::move(bytes), context_);
+    if (written.code() == Errc::not_found) co_return Result<void>();  // it has just been deleted
+    CO_TRY(written);
+    ++counts_.restored;
+    // The other positions may be able to decode theirs now.
+    const erasure::Positions all = erasure::all_positions(client_.map().code_of(control::pool_of(fragment)));
+    co_return co_await client_.note(fragment, all & ~erasure::position_bit(control::position_of(fragment)), context_);
+  }
+
+  const Base& base_;
+  erasure::FragmentClient& client_;
+  engine::Shard& shard_;
+  SalvageCounts& counts_;
+  const client::CallContext context_;
+  engine::ChunkId after_{};
+  std::vector<engine::ChunkId> batch_;
+  size_t next_ = 0;
+  Result<void> first_error_;
+};
+
+}  // namespace
+
+engine::ShardOptions salvage_options() {
+  return {.cache_bytes = kMiB,
+          .read_ahead_bytes = 0,
+          .dirty_bytes = kMiB,
+          .map_bytes = 16 * kMiB,
+          .discard = false,
+          .scrub_interval = {}};
+}
+
+Task<Result<void>> salvage_fragments(const Base& base, engine::Shard* shard, SalvageCounts* counts,
+                                     CancelToken cancel) {
+  ShardSalvage salvage(base, *shard, *counts, cancel);
+  co_return co_await salvage.run();
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,158 @@
+#include "object/losses/loss_watch.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "base/printable.h"
+#include "client/losses.h"
+#include "object/commit.h"
+#include "object/keys.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr Duration kLossWatchInterval = seconds(2);
+// Between searches while objects are lost, and nothing says that this has changed.
+constexpr Duration kLongestSearchPause = seconds(24 * 3600);
+constexpr size_t kNamesInHealth = 10;
+// In L/searched, after the epoch of the last loss.
+constexpr std::string_view kFoundLost = " lost";
+constexpr std::string_view kFoundCoded = " coded";
+
+enum class LossOf : bool { any_pool, coded_pools };
+
+uint64_t latest_loss(const client::Client& client, LossOf which) {
+  uint64_t latest = 0;
+  for (engine::GroupId group; group.value < client.group_count(); ++group) {
+    if (which == LossOf::any_pool || client.map().is_coded(group))
+      latest = std::max(latest, client::last_loss(client, group));
+  }
+  return latest;
+}
+
+std::string names_of_lost(const LostReport& report) {
+  std::string text;
+  for (const LostReport::Name& name : report.names) {
+    text += fmt::format("{}{}/{}", text.empty() ? "" : ", ", printable(name.bucket), printable(name.key));
+    if (!name.version.empty()) text += fmt::format(" (version {})", name.version);
+  }
+  return report.lost > report.names.size() ? fmt::format("{} and {} more", text, report.lost - report.names.size())
+                                           : text;
+}
+
+}  // namespace
+
+LossWatch::LossWatch(const Base& base, Signs signs, Reaper::KeyVersion key_version)
+    : base_(base), signs_(std::move(signs)), key_version_(std::move(key_version)) {}
+
+std::optional<Alarm> LossWatch::alarm() const {
+  if (!base_.client.is_near(base_.client.system_group())) return std::nullopt;
+  if (const LostReport& found = state_.found; found.lost > 0) {
+    return Alarm{
+        .code = "objects_lost",
+        .what = fmt::format("{} lost: {}", found.lost == 1 ? "1 object is" : fmt::format("{} objects are", found.lost),
+                            names_of_lost(found)),
+        .danger = found.has_coded ? "reading them fails, and they can hold up a rebuild" : "reading them fails",
+        .cure = fmt::format(
+            "{}replace or delete what this lists: cairn check lost",
+            found.has_coded ? "if a removed disk is still readable: cairn device salvage PATH; otherwise " : ""),
+        .unhealthy = found.has_coded};
+  }
+  const std::string searched = state_.marks.value_or(Marks()).searched.value_or("");
+  if (latest_loss(base_.client, LossOf::coded_pools) <= client::loss_in_mark(searched) &&
+      !searched.contains(kFoundCoded))
+    return std::nullopt;
+  return Alarm{.code = "objects_unchecked",
+               .what = "a coded pool has lost fragments, and the search for their objects has not ended",
+               .danger = "some objects may be lost",
+               .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h"};
+}
+
+Task<void> LossWatch::run() {
+  // What fails is tried again in the next round.
+  while (co_await base_.loop.sleep_until(base_.next_tick(kLossWatchInterval), base_.background.token())) {
+    co_await announce();
+    if (base_.client.is_near(base_.client.system_group())) {
+      if (const Result<void> done = co_await lead(); !done)
+        LOG(debug, "the search for lost objects waits: {}", done.error().to_string());
+    } else {
+      state_ = {};
+    }
+  }
+}
+
+Task<void> LossWatch::announce() {
+  // Most corrupt pages are repaired within a round.
+  const uint64_t signs = signs_();
+  if (std::exchange(last_signs_, signs) == signs) is_requested_ |= std::exchange(announced_signs_, signs) != signs;
+  if (!std::exchange(is_requested_, false)) co_return;
+  Commit commit;
+  commit.put(std::string(keys::kLossSuspected), Id128::random(base_.loop.rng()).to_string());
+  const auto stored = co_await commit.run(base_.client, base_.client.system_group(), mem::Purpose::internal,
+                                          base_.loop.now() + kLossWatchInterval);
+  is_requested_ |= !stored;
+}
+
+Task<Result<bool>> LossWatch::has_any_changed() {
+  for (const LostReport::Name& name : state_.found.names) {
+    CO_TRY(const auto value, co_await base_.client.kv_get(name.group, name.stored_key, base_.background_call()));
+    if (!value) co_return true;
+    CO_TRY(const ObjectRecord record, ObjectRecord::decode(*value));
+    if (record.data.id != name.data) co_return true;
+  }
+  co_return false;
+}
+
+Task<Result<void>> LossWatch::lead() {
+  const engine::GroupId system = base_.client.system_group();
+  Marks marks = state_.marks.value_or(Marks());
+  // A read would wake a quiet group.
+  if (const std::optional<uint64_t> version = key_version_(system); !version || version != state_.key_version) {
+    CO_TRY(marks.searched,
+           co_await base_.client.kv_get(system, std::string(keys::kLossSearched), base_.background_call()));
+    CO_TRY(marks.suspected,
+           co_await base_.client.kv_get(system, std::string(keys::kLossSuspected), base_.background_call()));
+    state_.marks = marks;
+    state_.key_version = version;
+  }
+  const Time began = base_.loop.now();
+  if (began < state_.earliest_search) co_return Result<void>();
+  const bool has_lost = state_.found.lost > 0 || marks.searched.value_or("").contains(kFoundLost);
+  bool is_due = marks.suspected || latest_loss(base_.client, LossOf::any_pool) > client::loss_in_mark(marks.searched) ||
+                (has_lost && began >= state_.routine_search);
+  if (!is_due) {
+    CO_TRY(is_due, co_await has_any_changed());
+  }
+  if (!is_due) co_return Result<void>();
+  state_.routine_search = {};  // until one is conclusive
+  const Result<void> searched = co_await search(std::move(marks));
+  state_.earliest_search = base_.loop.now() + (base_.loop.now() - began);
+  co_return searched;
+}
+
+Task<Result<void>> LossWatch::search(Marks marks) {
+  const uint64_t loss = latest_loss(base_.client, LossOf::any_pool);
+  LostObjects finder(base_, {.cancel = base_.background.token()});
+  CO_TRY(state_.found, co_await finder.find_permanent());
+  LostReport& found = state_.found;
+  found.names.resize(std::min(found.names.size(), kNamesInHealth));
+  if (found.hidden_groups > 0 || found.has_unavailable) co_return Result<void>();
+  const std::string searched =
+      fmt::format("{}{}{}", loss, found.lost > 0 ? kFoundLost : "", found.has_coded ? kFoundCoded : "");
+  Commit commit;
+  commit.require_unchanged(Guard::record, std::string(keys::kLossSuspected), marks.suspected);
+  commit.put(std::string(keys::kLossSearched), searched);
+  commit.erase(std::string(keys::kLossSuspected));
+  CO_TRY(const auto blocked, co_await commit.run(base_.client, base_.client.system_group(), mem::Purpose::internal,
+                                                 base_.loop.now() + kLossWatchInterval));
+  if (!blocked) state_.marks = Marks{.searched = searched};
+  state_.routine_pause =
+      found.lost == 0 ? Duration{} : std::clamp(state_.routine_pause * 2, kLossWatchInterval * 4, kLongestSearchPause);
+  state_.routine_search = base_.loop.now() + state_.routine_pause;
+  co_return Result<void>();
+}
+
+}  // namespace cairn::object

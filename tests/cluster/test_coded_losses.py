@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+"""Commands that give up devices and nodes of a coded pool name what they lose, and removed disks give it back."""
+
+import json
+import os
+import pathlib
+import re
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import coded, suite  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
+from cairntest.coded import MIB  # noqa: E402
+
+
+class CodedTest(unittest.TestCase):
+    def grow(self, first, count, disks):
+        token = first.answer("cluster", "init")["join_token"]
+        others = [self.enterContext(coded.Disks(disks, 256, token=token)) for _ in range(count)]
+        coded.settle(first)
+        return others
+
+    def follow_advice(self, node):
+        for advice in node.health()["advice"]:
+            node.answer(*re.search("cairn (pool set .*)", advice)[1].split())
+        self.assertEqual(coded.settle(node)["advice"], [])
+
+
+class OneNode(CodedTest):
+    def test_a_disk_is_not_removed_while_a_stale_position_needs_it(self):
+        node = self.enterContext(coded.Disks(6, 256, {"reactors": 2, "device.shards": 2}))
+        objects = coded.new_bucket(node).add(node.s3(), "old", 4)
+        objects.add(node.restart_without(0).s3(), "new", 8)
+        node.restart_without(1, 2).answer("device", "add", node.new_disk())
+        self.assertIn("--lost", coded.await_problem(node, "sets_incomplete")["cure"])
+        refused = node.cli("device", "remove", node.disks[1])
+        self.assertRegex(refused.stderr, "pool 'ec'.*--lost")
+        coded.settle(node.restart_without())
+        self.assertEqual({one["state"] for one in node.answer("device", "list")["devices"]}, {"active"})
+        objects.check(node.s3())
+
+    def test_two_plus_two_rebuilds_from_two_fragments(self):
+        node = self.enterContext(coded.Disks(7, 256, {"cluster.rebuild_after": "5s"}))
+        objects = coded.new_bucket(node, "2+2").add(node.s3(), "o", 30, MIB // 4)
+        coded.settle(node.restart_without(0, 1))
+        self.assertEqual(coded.tolerance(node, "ec"), 2)
+        objects.check(node.restart_without(0, 1, 2, 3).s3())
+
+    def test_four_disks_get_the_advice_that_lets_two_fail(self):
+        node = self.enterContext(coded.Disks(4, 256))
+        objects = coded.new_bucket(node, "2+2").add(node.s3(), "o", 6)
+        self.assertEqual(coded.tolerance(node, "ec"), 1)
+        self.assertIn("grow to 5 devices", node.health()["advice"][0])
+        node.answer("device", "add", node.new_disk())
+        self.follow_advice(node)
+        self.assertEqual(coded.tolerance(node, "ec"), 2)
+        objects.check(node.restart_without(0, 2).s3())
+
+    def test_health_names_the_object_whose_corrupt_page_holds_up_a_rebuild(self):
+        node = self.enterContext(coded.Disks(6, 256))
+        objects = coded.new_bucket(node).add(node.s3(), "o", 5, 4 * MIB)
+        node.stop()
+        hit = node.corrupt(objects.body("o3")[2 * MIB + 8192:][:64])
+        gone = [disk for disk in node.disks if disk not in hit][:2]
+        for disk in gone:
+            os.unlink(disk)
+        node.start()
+        for disk in gone:
+            node.answer("device", "add", node.new_disk())
+            node.answer("device", "remove", disk, "--lost")
+        self.assertRegex(coded.await_problem(node, "objects_lost")["what"], "1 object is lost: data/o3$")
+        self.assertEqual([name["key"] for name in node.answer("check", "lost")["names"]], ["o3"])
+        node.s3().ok("DELETE", "data", "o3")
+        del objects.sizes["o3"]
+        coded.settle(node)
+        objects.check(node.s3())
+
+    def test_health_names_a_corrupt_object_with_one_copy(self):
+        node = self.enterContext(coded.Disks(1, 256))
+        node.answer("bucket", "create", "data")
+        objects = coded.Objects("data").add(node.s3(), "o", 3)
+        node.stop()
+        node.corrupt(objects.body("o1")[-4096:][:64])
+        node.start().cli("check", "scrub")
+        self.assertRegex(coded.await_problem(node, "objects_lost")["what"], "1 object is lost: data/o1$")
+
+
+class Nodes(CodedTest):
+    def test_a_recovery_names_the_coded_pool_whose_disks_bring_it_back(self):
+        first = self.enterContext(coded.Disks(2, 256))
+        others = self.grow(first, 2, 2)
+        objects = coded.new_bucket(first).add(first.s3(), "o", 12)
+        coded.settle(first)
+        for node in others:
+            node.kill()
+        eventually(lambda: re.search("pool 'ec'.*OBJECTS ARE LOST", first.cli("cluster", "recover").stdout), "the plan")
+        plan = json.loads(first.cli("--json", "cluster", "recover").stdout)
+        self.assertIn(("ec", "fragments"), [(loss["pool"], loss["loss"]) for loss in plan["losses"]])
+        first.answer("cluster", "recover", "--yes")
+        coded.await_problem(first, "objects_lost", "12 objects")
+        eventually(lambda: len(first.answer("node", "list")["nodes"]) == 1, "the nodes have left")
+        for disk in others[0].disks:
+            self.assertGreater(first.answer("device", "salvage", disk)["restored"], 0)
+        objects.check(first.s3())
+
+    def test_a_dead_node_with_needed_fragments_is_removed_only_as_lost(self):
+        first = self.enterContext(coded.Disks(6, 256))
+        objects = coded.new_bucket(first).add(first.s3(), "o", 12)
+        second, _ = self.grow(first, 2, 1)
+        first.kill()
+        eventually(lambda: re.search("pool 'ec'.*--lost", second.cli("node", "remove", first.id, "--dead").stderr),
+                   "the refusal names the pool")
+        coded.settle(first.start())
+        objects.check(first.s3())
+        first.kill()
+        eventually(lambda: second.cli("node", "remove", first.id, "--lost").returncode == 0, "the node is removed")
+        coded.await_problem(second, "objects_lost")
+
+    def test_a_node_that_grows_to_three_survives_one_after_the_advice(self):
+        first = self.enterContext(coded.Disks(6, 256))
+        objects = coded.new_bucket(first).add(first.s3(), "o", 20, MIB // 4)
+        second, _ = self.grow(first, 2, 2)
+        self.follow_advice(first)
+        self.assertEqual(first.answer("pool", "show", "ec")["tolerance"],
+                         {"failures": 1, "domain": "node", "limited_by": "data"})
+        first.kill()
+        eventually(lambda: not objects.unreadable(second.s3()), "the other nodes serve all objects")
+
+
+if __name__ == "__main__":
+    suite.main()
