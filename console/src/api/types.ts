@@ -17,6 +17,7 @@ export type HostSession = Schemas["Session"];
 export type JoinToken = Schemas["JoinToken"];
 export type Key = Schemas["Key"];
 export type Link = Schemas["Link"];
+export type Losses = Schemas["Losses"];
 export type NewKey = Schemas["NewKey"];
 export type NewToken = Schemas["NewToken"];
 export type NewUser = Schemas["NewUser"];

@@ -119,7 +119,8 @@ export const zh = {
   Dark: "深色",
   "Data and parity fragments": "数据分片与校验分片",
   "Data may be placed on it again.": "数据可以重新放置到它上面。",
-  "Data that has no copy elsewhere is lost for good.": "在别处没有副本的数据将永久丢失。",
+  "Data of these pools is lost: {pools}. “cairn check lost” lists it.":
+    "这些存储池的数据将丢失：{pools}。“cairn check lost”会列出这些数据。",
   Day: "天",
   Delete: "删除",
   "Delete bucket {name}?": "删除存储桶 {name}？",

@@ -146,7 +146,7 @@ export function NodePage({ name: id }: { name: string }): ReactNode {
             needs="operate"
             run={() => actions.drain(url`/v1/nodes/${node.id}/drain`, node.name, node.draining)}
           />
-          <Action label={t("Remove")} kind="danger" needs="administer" run={() => actions.removeNode(node, health)} />
+          <Action label={t("Remove")} kind="danger" needs="administer" run={() => actions.removeNode(node)} />
         </>
       )}
     </>

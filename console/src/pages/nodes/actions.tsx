@@ -1,5 +1,5 @@
-import { post, remove, url } from "../../api/client";
-import type { Device, Health, JoinToken, Node } from "../../api/types";
+import { get, post, remove, url } from "../../api/client";
+import type { Device, Health, JoinToken, Losses, Node } from "../../api/types";
 import { navigate } from "../../app/route";
 import { t } from "../../i18n";
 import { shell } from "../../text/addresses";
@@ -72,11 +72,18 @@ function lostGroups(count: number): string[] {
     : [];
 }
 
-export function removeNode(node: Node, health: Health): void {
+/** Names the pools that lose data with the node or device at this path. Empty if none does. */
+async function describeLosses(path: string): Promise<string> {
+  const { losses } = await get<Losses>(`${path}/losses`);
+  const pools = [...new Set(losses.map((loss) => loss.pool))].join(", ");
+  return pools && t("Data of these pools is lost: {pools}. “cairn check lost” lists it.", { pools });
+}
+
+export async function removeNode(node: Node): Promise<void> {
   const { name } = node;
+  const path = url`/v1/nodes/${node.id}`;
   const isDead = node.state !== "up";
-  const mayLoseData =
-    health.groups.unavailable > 0 || health.pools.some((pool) => !pool.erasure && pool.replicas === 1);
+  const losses = isDead ? await describeLosses(path) : "";
   ask({
     title: t("Remove node {name}?", { name }),
     consequences: isDead
@@ -87,15 +94,14 @@ export function removeNode(node: Node, health: Health): void {
               size: formatBytes(node.replica_bytes),
             },
           ),
-          mayLoseData
-            ? t("Data that has no copy elsewhere is lost for good.")
-            : t("The other nodes have all data. They rebuild the replicas, for which you may have to add a node."),
+          losses ||
+            t("The other nodes have all data. They rebuild the replicas, for which you may have to add a node."),
         ]
       : [t("Its data moves to the other nodes first. Then it leaves the cluster for good.")],
     confirmWith: name,
     submit: t("Remove"),
     run: async () => {
-      const removed = await remove<{ lost_groups: number }>(url`/v1/nodes/${node.id}?dead=${String(isDead)}`);
+      const removed = await remove<{ lost_groups: number }>(`${path}?${losses ? "lost" : "dead"}=${String(isDead)}`);
       return {
         done: t("Removing node {name}", { name }),
         warnings: lostGroups(removed.lost_groups),
@@ -139,18 +145,20 @@ export function setClass(device: Device): void {
   });
 }
 
-export function removeDevice(device: Device): void {
+export async function removeDevice(device: Device): Promise<void> {
   const name = device.path;
   const isLost = device.state === "missing" || device.state === "failed";
+  const path = url`/v1/devices/${device.id}`;
+  const losses = isLost ? await describeLosses(path) : "";
   ask({
     title: t("Remove device {name}?", { name }),
     consequences: isLost
-      ? [t("Everything on this device is given up."), t("Data that has no copy elsewhere is lost for good.")]
+      ? [t("Everything on this device is given up."), losses !== "" && losses]
       : [t("Cairn erases its label and stops using it. The device must be drained first.")],
     confirmWith: isLost ? name.split("/").at(-1) : undefined,
     submit: t("Remove"),
     run: async () => {
-      const removed = await remove<{ lost_groups: number }>(url`/v1/devices/${device.id}?lost=${String(isLost)}`);
+      const removed = await remove<{ lost_groups: number }>(`${path}?lost=${String(losses !== "")}`);
       return { done: t("Removed {name}", { name }), warnings: lostGroups(removed.lost_groups) };
     },
   });
