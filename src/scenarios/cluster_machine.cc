@@ -1,5 +1,6 @@
 #include "scenarios/cluster_machine.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/units.h"
@@ -23,21 +24,56 @@ ClusterMachine::~ClusterMachine() { ASSERT(!running()); }
 
 int64_t ClusterMachine::SystemCalendar::unix_ns() const { return world.wall_clock().unix_ns() + error.ns; }
 
-engine::ShardExtent ClusterMachine::extent() const {
-  return {.device = device(), .length = disk_->size_bytes(), .journal_bytes = engine::kMinJournalBytes};
+engine::ShardExtent SimDrive::extent() const {
+  return {.device = id, .length = disk->size_bytes(), .journal_bytes = engine::kMinJournalBytes};
 }
 
 void ClusterMachine::replace_disk(uint64_t data_bytes) {
   ASSERT(!running());
-  ++disks_;
-  disk_ =
-      std::make_unique<SimDisk>(loop_, SimDisk::Options{.size_bytes = engine::kMinJournalBytes + kMiB + data_bytes});
-  store_ = std::make_unique<kv::MemoryStore>(
-      loop_, kv::MemoryStore::Latency{.read_max = microseconds(60), .flush_max = milliseconds(1)});
+  drives_.clear();
   registry_ = std::make_unique<Registry>();
-  const engine::Shard::Context context{loop_, *registry_, pool_, *disk_, *store_};
-  const Result<void> formatted = world_.sim.run(loop_, &engine::Shard::format, context, extent());
+  attach(add_drive(data_bytes));
+}
+
+SimDrive& ClusterMachine::add_drive(uint64_t data_bytes) {
+  SimDrive& drive = drives_.emplace_back(
+      SimDrive{.id = Id128{{2, static_cast<uint8_t>(number_), static_cast<uint8_t>(++disks_)}},
+               .disk = std::make_unique<SimDisk>(
+                   loop_, SimDisk::Options{.size_bytes = engine::kMinJournalBytes + kMiB + data_bytes}),
+               .store = std::make_unique<kv::MemoryStore>(
+                   loop_, kv::MemoryStore::Latency{.read_max = microseconds(60), .flush_max = milliseconds(1)}),
+               .attached = false});
+  const engine::Shard::Context context{loop_, *registry_, pool_, *drive.disk, *drive.store};
+  const Result<void> formatted = world_.sim.run(loop_, &engine::Shard::format, context, drive.extent());
   world_.check.that(formatted.has_value(), "formatting failed");
+  return drive;
+}
+
+void ClusterMachine::attach(SimDrive& drive) {
+  if (std::exchange(drive.attached, true) || !running()) return;
+  world_.sim.run(loop_, &node::StorageNode::leave, node_.get(), drive.id);
+  const Result<void> opened = world_.sim.run(loop_, &ClusterMachine::open_drive, this, &drive);
+  if (!opened) world_.check.fail("a drive of machine {} doesn't open: {}", number_, opened.error().to_string());
+}
+
+void ClusterMachine::detach(SimDrive& drive) {
+  if (!std::exchange(drive.attached, false) || !running()) return;
+  drive.disk->faults().crash_style = CrashStyle::mixed;
+  drive.disk->power_off();
+  drive.store->power_off(world_.sim.rng());
+  world_.sim.run(loop_, &node::StorageNode::leave, node_.get(), drive.id);
+  if (map_.find_device(drive.id) != nullptr) world_.sim.run(loop_, &ClusterMachine::stand_in_for, this, drive.id);
+  world_.sim.run_for(milliseconds(1));
+  drive.disk->power_on();
+  drive.store->power_on();
+  drive.disk->reopen();
+}
+
+void ClusterMachine::reinstall() {
+  ASSERT(!running());
+  ++installations_;
+  marks_.clear();
+  for (SimDrive& drive : drives_) detach(drive);
 }
 
 void ClusterMachine::change_address() {
@@ -48,20 +84,22 @@ void ClusterMachine::change_address() {
 
 ClusterMachine::Snapshot ClusterMachine::snapshot() const {
   ASSERT(!running());
-  Snapshot taken{.disk = std::vector<std::byte>(disk_->size_bytes()), .map = map_, .marks = marks_};
-  disk_->peek(0, taken.disk);
-  for (const auto& [key, value] : store_->contents()) taken.store.push_back({key, value});
+  const SimDrive& drive = drives_.front();
+  Snapshot taken{.disk = std::vector<std::byte>(drive.disk->size_bytes()), .map = map_, .marks = marks_};
+  drive.disk->peek(0, taken.disk);
+  for (const auto& [key, value] : drive.store->contents()) taken.store.push_back({key, value});
   return taken;
 }
 
 void ClusterMachine::revert(const Snapshot& snapshot) {
   ASSERT(!running());
-  disk_ = std::make_unique<SimDisk>(loop_, SimDisk::Options{.size_bytes = snapshot.disk.size()});
-  disk_->poke(0, snapshot.disk);
+  SimDrive& drive = drives_.front();
+  drive.disk = std::make_unique<SimDisk>(loop_, SimDisk::Options{.size_bytes = snapshot.disk.size()});
+  drive.disk->poke(0, snapshot.disk);
   std::vector<kv::Mutation> deletes;
-  for (const auto& [key, value] : store_->contents()) deletes.push_back({key, std::nullopt});
-  const bool reverted = store_->write(deletes) && store_->write(snapshot.store) &&
-                        world_.sim.run(loop_, &kv::MemoryStore::flush, store_.get());
+  for (const auto& [key, value] : drive.store->contents()) deletes.push_back({key, std::nullopt});
+  const bool reverted = drive.store->write(deletes) && drive.store->write(snapshot.store) &&
+                        world_.sim.run(loop_, &kv::MemoryStore::flush, drive.store.get());
   world_.check.that(reverted, "the metadata store can't be reverted");
   map_ = snapshot.map;
   marks_ = snapshot.marks;
@@ -98,7 +136,7 @@ void ClusterMachine::start(Disk disk) {
   options.map = map_;
   options.bug = world_.input.bug;
   options.fragment_bytes = world_.shape.fragment_bytes;
-  options.shard.cache_bytes = options.shard.dirty_bytes = pool_.total_bytes() / 8;
+  options.shard.cache_bytes = options.shard.dirty_bytes = pool_.total_bytes() / 8 / drives_.size();
   options.shard.checkpoint_interval = world_.shape.checkpoint_interval;
   // A node keeps it in its data directory.
   const auto last_time = calendar_ ? std::optional(calendar_->state()) : std::nullopt;
@@ -119,21 +157,31 @@ void ClusterMachine::start(Disk disk) {
                     opened ? "" : opened.error().to_string());
 }
 
+Task<Result<void>> ClusterMachine::open_drive(SimDrive* drive) {
+  std::vector<node::StorageNode::Seat> seats;
+  seats.push_back({drive->extent(), *drive->disk, *drive->store});
+  return node_->open(std::move(seats));
+}
+
+Task<void> ClusterMachine::stand_in_for(Id128 device) {
+  std::vector<node::StorageNode::EmptySeat> seats{
+      {.shard = 0, .store = &empty_stores_.emplace_back(loop_, kv::MemoryStore::Latency{})}};
+  return node_->stand_in(device, std::move(seats), false, Error(Errc::device_fenced, "missing"));
+}
+
 Task<Result<void>> ClusterMachine::open(Disk disk) {
   if (disk == Disk::present) {
-    std::vector<node::StorageNode::Seat> seats;
-    seats.push_back({extent(), *disk_, *store_});
-    CO_TRY(co_await node_->open(std::move(seats)));
+    for (SimDrive& drive : drives_) {
+      if (drive.attached) CO_TRY(co_await open_drive(&drive));
+    }
   } else {
-    std::vector<node::StorageNode::EmptySeat> seats{{.shard = 0, .store = store_.get()}};
+    std::vector<node::StorageNode::EmptySeat> seats{{.shard = 0, .store = &store()}};
     co_await node_->stand_in(device(), std::move(seats), end_ == End::stop, Error(Errc::device_fenced, "missing"));
   }
   empty_stores_.clear();
   for (const control::DeviceEntry& old : std::vector(map_.devices)) {
-    if (old.node != id() || old.id == device() || !old.draining) continue;
-    std::vector<node::StorageNode::EmptySeat> seats{
-        {.shard = 0, .store = &empty_stores_.emplace_back(loop_, kv::MemoryStore::Latency{})}};
-    co_await node_->stand_in(old.id, std::move(seats), false, Error(Errc::device_fenced, "missing"));
+    const auto drive = std::ranges::find(drives_, old.id, &SimDrive::id);
+    if (old.node == id() && (drive == drives_.end() ? old.draining : !drive->attached)) co_await stand_in_for(old.id);
   }
   world_.net.listen(address_, &node_->server());
   if (witness_) witness_->start(marks_);
@@ -157,9 +205,11 @@ void ClusterMachine::begin_stop(End how) {
   world_.net.listen(address_, nullptr);
   how == End::kill ? world_.net.break_connections(address_) : world_.net.silence(address_);
   world_.net.set_unplugged(address_, true);
-  disk_->faults().crash_style = how == End::kill ? CrashStyle::keep_completed : CrashStyle::mixed;
-  disk_->power_off();
-  store_->power_off(world_.sim.rng());
+  for (const SimDrive& drive : drives_) {
+    drive.disk->faults().crash_style = how == End::kill ? CrashStyle::keep_completed : CrashStyle::mixed;
+    drive.disk->power_off();
+    drive.store->power_off(world_.sim.rng());
+  }
 }
 
 void ClusterMachine::finish_stop() {
@@ -170,12 +220,14 @@ void ClusterMachine::finish_stop() {
   users_.reset();
   if (end_ != End::stop) {
     world_.sim.run_for(milliseconds(1));
-    disk_->power_on();
-    store_->power_on();
+    for (const SimDrive& drive : drives_) {
+      drive.disk->power_on();
+      drive.store->power_on();
+    }
   }
   // A machine without power doesn't even refuse connections.
   world_.net.set_unplugged(address_, end_ == End::power_loss);
-  disk_->reopen();
+  for (const SimDrive& drive : drives_) drive.disk->reopen();
   world_.check.that(pool_.free_bytes() == pool_.total_bytes(), "machine {}: {} bytes of the pool are still in use",
                     number_, pool_.total_bytes() - pool_.free_bytes());
 }

@@ -1,5 +1,5 @@
 // ClusterMachine: one machine of the cluster scenario through all its incarnations: a whole StorageNode on one reactor,
-// with a disk, a metadata store, a clock and a stored cluster map of its own.
+// with one or more drives, a clock and a stored cluster map of its own.
 #pragma once
 
 #include <deque>
@@ -18,6 +18,16 @@
 namespace cairn::scenarios {
 
 class ClusterWorld;
+
+// A disk with one shard, and its metadata store.
+struct SimDrive {
+  Id128 id;
+  std::unique_ptr<SimDisk> disk;
+  std::unique_ptr<kv::MemoryStore> store;
+  bool attached = true;
+
+  engine::ShardExtent extent() const;
+};
 
 class ClusterMachine final : private cluster::Witness::Node {
  public:
@@ -41,6 +51,15 @@ class ClusterMachine final : private cluster::Witness::Node {
   const control::ClusterMap& map() const override { return map_; }
   // An empty disk under a new id. Not while it runs.
   void replace_disk(uint64_t data_bytes);
+  // The other calls about a disk mean the first of these.
+  std::deque<SimDrive>& drives() { return drives_; }
+  // Formatted, and not attached.
+  SimDrive& add_drive(uint64_t data_bytes);
+  // Also while it runs. A drive loses its power when it is detached, and counts as missing while the map has it.
+  void attach(SimDrive& drive);
+  void detach(SimDrive& drive);
+  // Makes it a new node, without drives. Not while it runs.
+  void reinstall();
   // Not while it runs. The map must be told.
   void change_address();
   // All that it has stored. Neither is for a machine that runs.
@@ -62,7 +81,7 @@ class ClusterMachine final : private cluster::Witness::Node {
 
   void set_calendar_error(Duration error) { system_calendar_.error = error; }
   cluster::QuorumClock& calendar() { return *calendar_; }
-  kv::MemoryStore& store() { return *store_; }
+  kv::MemoryStore& store() { return *drives_.front().store; }
   node::StorageNode& node() { return *node_; }
   client::SrpcClient& client() { return static_cast<client::SrpcClient&>(node_->client()); }
   // Null: it doesn't run, or has no replica of the group that takes part in Raft.
@@ -71,14 +90,14 @@ class ClusterMachine final : private cluster::Witness::Node {
   engine::Shard& shard() { return *node_->shards().front().shard; }
   // For the node's own clients: cancelled and joined when it stops.
   Scope& users() { return *users_; }
-  SimDisk& disk() { return *disk_; }
+  SimDisk& disk() { return *drives_.front().disk; }
   SimLoop& loop() { return loop_; }
   mem::Pool& pool() { return pool_; }
   Registry& registry() { return *registry_; }
   Net::Node address() const { return address_; }
   uint32_t number() const { return number_; }
-  Id128 id() const { return Id128{{1, static_cast<uint8_t>(number_)}}; }
-  Id128 device() const { return Id128{{2, static_cast<uint8_t>(number_), static_cast<uint8_t>(disks_)}}; }
+  Id128 id() const { return Id128{{1, static_cast<uint8_t>(number_), installations_}}; }
+  Id128 device() const { return drives_.front().id; }
 
  private:
   // Far from the loop's time, as CLOCK_BOOTTIME is after a suspend: code that mixes the two up fails.
@@ -100,8 +119,9 @@ class ClusterMachine final : private cluster::Witness::Node {
     Duration error{};
   };
 
-  engine::ShardExtent extent() const;
   Task<Result<void>> open(Disk disk);
+  Task<Result<void>> open_drive(SimDrive* drive);
+  Task<void> stand_in_for(Id128 device);
   Task<void> close();
   Task<void> visit_hosts(std::function<void(replica::GroupHost&)> visit) override;
   Task<Result<void>> store_marks(std::string bytes) override;
@@ -117,9 +137,9 @@ class ClusterMachine final : private cluster::Witness::Node {
   Net::Node address_;
   std::unique_ptr<SimConnectors> connectors_;
   uint32_t disks_ = 0;  // it has had
-  std::unique_ptr<SimDisk> disk_;
-  std::unique_ptr<kv::MemoryStore> store_;
-  std::deque<kv::MemoryStore> empty_stores_;  // of replaced disks that the map is draining
+  uint8_t installations_ = 0;
+  std::deque<SimDrive> drives_;
+  std::deque<kv::MemoryStore> empty_stores_;  // of missing drives
   control::ClusterMap map_;
   End end_ = End::stop;
   std::string marks_;

@@ -29,6 +29,8 @@ enum class Sabotage : uint8_t {
   lives_look_alike,  // a restarted server says that it is the one of before
   bypass_locks,      // clients bypass governance retention, and the model isn't told
   no_fault_detection,
+  stale_positions_count,  // a position that responds is taken to have all its fragments
+  recovery_hides_coded_pools,
 };
 
 // What a scenario may use of the arena.

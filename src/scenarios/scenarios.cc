@@ -10,6 +10,7 @@
 #include "scenarios/group_scenario.h"
 #include "scenarios/kv_scenario.h"
 #include "scenarios/node_scenario.h"
+#include "scenarios/operator/operator_scenario.h"
 #include "scenarios/replica_scenario.h"
 #include "scenarios/scenario.h"
 #include "scenarios/srpc_scenario.h"
@@ -40,6 +41,8 @@ constexpr std::array kScenarios = {
              &run_combined_scenario},
     Scenario{"coded", "erasure-coded pools and conversions that lose two disks or nodes at any moment",
              &run_coded_scenario},
+    Scenario{"operator", "an operator who follows health and types commands during faults, with any code and domain",
+             &run_operator_scenario},
     Scenario{"kv", "the key-value machine over a store that forgets what was not flushed", &run_kv_scenario},
 };
 

@@ -41,13 +41,12 @@ bool SimController::remove_drained_devices() {
   return true;
 }
 
-bool SimController::control() {
-  const cluster::Survey seen = survey();
+bool SimController::plan(const cluster::Survey& seen) {
   const std::vector<cluster::GroupCondition> groups = cluster::assess(seen);
   control::ClusterMap next = seen.map;
   next.groups = cluster::plan_replicas(seen, groups).groups;
   (void)cluster::plan_sets(seen, groups, next);
-  bool changed = next.groups != world_.map.groups;
+  const bool changed = next.groups != world_.map.groups;
   for (engine::GroupId group; group.value < next.group_count(); ++group) {
     if (next.groups[group.value].placed > world_.map.epoch) world_.coverage.hit("coded.position_replaced");
   }
@@ -55,7 +54,12 @@ bool SimController::control() {
     world_.map.groups = std::move(next.groups);
     ++world_.map.epoch;
   }
-  changed = changed || remove_drained_devices();
+  return changed;
+}
+
+bool SimController::control() {
+  const cluster::Survey seen = survey();
+  const bool changed = plan(seen) || remove_drained_devices();
   for (const auto& one : world_.machines) {
     if (!seen.is_up(one->id())) continue;
     if (one->map().epoch < world_.map.epoch) one->give_map(world_.map);

@@ -18,6 +18,8 @@ class SimController {
   cluster::Health health() { return cluster::health_of(survey()); }
   // One round. False: it had nothing to do.
   bool control();
+  // Only its planners, which change the world's map.
+  bool plan(const cluster::Survey& seen);
 
   // With one set, on the machines from `first` on.
   control::PoolId add_coded_pool(control::PoolEntry pool, uint32_t first);
