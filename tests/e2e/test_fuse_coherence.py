@@ -11,6 +11,7 @@ import struct
 import subprocess
 import sys
 import threading
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
@@ -20,6 +21,16 @@ from cairntest.cluster import FULL, eventually  # noqa: E402
 MIB = 1 << 20
 PAGE = mmap.PAGESIZE
 ROUNDS = 3000 if FULL else 150
+# Reads the end of a file until that ends with a full stop, and fails if it finds a zero.
+TAIL_READER = """
+import os, sys
+fd, end, data = os.open(sys.argv[1], os.O_RDONLY), 1, b""
+print(flush=True)
+while not data.endswith(b".") and 0 not in data:
+    data = os.pread(fd, 4096, end - 1)
+    end += len(data) - 1
+os._exit(0 in data)
+"""
 
 
 def together(*work):
@@ -66,7 +77,8 @@ class TwoMounts(files.FileTest):
 
     def setUp(self):
         super().setUp()
-        self.here, self.there = (self.enterContext(files.mounted(self.node, self.name))[0] / "f" for _ in range(2))
+        (here, self.process), (there, _) = (self.enterContext(files.mounted(self.node, self.name)) for _ in range(2))
+        self.here, self.there = here / "f", there / "f"
         self.here.touch()
 
     def open(self, path, flags=os.O_RDWR):
@@ -148,6 +160,42 @@ class TwoMounts(files.FileTest):
             for fd in followers:
                 follow(fd)
                 self.assertTrue(followers[fd] == log, f"{followers[fd].count(0)} zeroes")
+
+    def test_a_file_grows_only_after_its_waiting_reader_has_run(self):
+        writer = self.open(self.here, os.O_WRONLY | os.O_APPEND)
+        os.write(writer, b"first\n")
+        pinned = ["taskset", "--cpu-list", str(max(os.sched_getaffinity(0))), "sh", "-c"]
+        for first in "", f"exec <{self.here}; read line;":  # a rival for the core, then the reader
+            busy = self.enterContext(subprocess.Popen([*pinned, f"{first} echo; while :; do :; done"],
+                                                      stdout=subprocess.PIPE))
+            self.addCleanup(busy.kill)
+            busy.stdout.readline()
+        os.setpriority(os.PRIO_PROCESS, busy.pid, 15)
+        time.sleep(0.05)  # for the rest of its time slice
+        cpu_times = pathlib.Path(f"/proc/{busy.pid}/schedstat")
+        before = cpu_times.read_text()
+        os.write(writer, b"second\n")
+        self.assertNotEqual(cpu_times.read_text(), before)
+
+    def test_preempted_readers_of_a_growing_file_get_no_zeroes(self):
+        writers = [self.open(path, os.O_WRONLY | os.O_APPEND) for path in (self.here, self.there)]
+        os.write(writers[0], b"x")
+        command = [sys.executable, "-c", TAIL_READER, self.here]
+        readers = [self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE)) for _ in range(3)]
+        for reader in readers:
+            self.addCleanup(reader.kill)
+            reader.stdout.readline()
+            os.sched_setscheduler(reader.pid, os.SCHED_IDLE, os.sched_param(0))
+        # The mount then takes a page as soon as a reader unlocks it, and lets the file grow before that runs again.
+        for thread in map(int, os.listdir(f"/proc/{self.process.pid}/task")):
+            with contextlib.suppress(OSError):  # for io_uring's workers, and where real time is not allowed
+                os.sched_setscheduler(thread, os.SCHED_FIFO, os.sched_param(1))
+        with meanwhile(*((os.write, fd, b"x") for fd in writers), (os.stat, self.here)):
+            time.sleep(120 if FULL else 1)
+            for reader in readers:
+                os.sched_setscheduler(reader.pid, os.SCHED_OTHER, os.sched_param(0))
+        os.write(writers[0], b".")
+        self.assertEqual([reader.wait() for reader in readers], [0] * 3)
 
     def test_a_direct_append_that_the_kernel_splits_stays_in_order(self):
         data = payload.make(1, 9 * MIB)

@@ -168,6 +168,7 @@ Task<void> Handlers::refresh(file::Reply& reply, PageCache::Tick asked, PageCach
 Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation operation, Answer kind) {
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
+  if (PageReaders* readers = cache_.readers_of(id)) readers->note_waiting(thread_of(request));
   file::Reply reply = co_await client_.call(request_for(request, id, operation), wait.context());
   if (const auto* rename = std::get_if<file::op::Rename>(&operation); rename != nullptr && reply.ok())
     kernel_.note_rename({id, rename->name}, {rename->to_directory.inode, rename->to_name});
@@ -175,6 +176,7 @@ Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation ope
     kernel_.note_rename({id, swap->name}, {swap->to_directory.inode, swap->to_name});
   if (kind == Answer::attributes_for_read) {
     co_await refresh(reply, asked, PageCache::Use::read);
+    if (PageReaders* readers = cache_.readers_of(id)) readers->note_reading(thread_of(request));
   } else if (kind == Answer::attributes || kind == Answer::entry) {
     co_await refresh(reply, asked, PageCache::Use::attributes);
   }

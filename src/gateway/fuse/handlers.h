@@ -61,6 +61,7 @@ class Handlers {
 
   // operations.cc
   static Handlers& of(fuse_req_t request) { return *static_cast<Handlers*>(::fuse_req_userdata(request)); }
+  static pid_t thread_of(fuse_req_t request) { return ::fuse_req_ctx(request)->pid; }
   template <typename Method, typename... Arguments>
   static void start(fuse_req_t request, Method method, Arguments... arguments) {
     of(request).requests_.spawn(method, &of(request), request, std::move(arguments)...);

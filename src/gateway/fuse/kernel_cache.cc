@@ -35,6 +35,7 @@ KernelCache::File& KernelCache::touch(uint64_t inode) {
 
 double KernelCache::keep_attributes(uint64_t inode) {
   touch(inode).attributes_since = loop_.now();
+  if (PageReaders* readers = pages_.readers_of(inode)) readers->note_cached_attributes();
   return kTimeoutSeconds;
 }
 

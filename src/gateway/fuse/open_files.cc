@@ -37,6 +37,7 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   if (is_cached) {
     const bool are_leased = client_.is_leased(reply.node, *reply.file.after, {});
     info.keep_cache = cache_.open(reply.node.file_id(), *reply.file.after, are_leased) ? 1 : 0;
+    cache_.readers_of(reply.node.file_id())->note_reading(thread_of(request));
   }
   bool delivered = false;
   if (!reply.file.after) {
@@ -77,6 +78,7 @@ Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, uint64_t handle, ui
   mem::BufChain data;
   const file::Reply reply = co_await client_.read(std::move(wanted), offset, size, data, wait.context());
   if (!reply.ok()) co_return fail(request, reply.status);
+  if (PageReaders* readers = cache_.readers_of(id)) readers->note_reading(thread_of(request));
   std::vector<iovec> vectors(data.slices().size());
   ::fuse_reply_iov(request, vectors.data(), static_cast<int>(data.to_iovecs(vectors)));
 }

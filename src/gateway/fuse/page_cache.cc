@@ -9,6 +9,8 @@
 namespace cairn::fuse {
 namespace {
 
+constexpr Duration kGrowingTime = seconds(1);
+
 auto permissions_of(auto& attributes) { return std::tie(attributes.mode, attributes.uid, attributes.gid); }
 
 }  // namespace
@@ -46,7 +48,14 @@ void PageCache::distrust_all() {
 
 bool PageCache::is_current(uint64_t inode, const file::Attributes& attributes) const {
   const std::shared_ptr<File> file = find(inode);
-  return !file || (file->pages_ctime == attributes.ctime && file->shown.size == attributes.size);
+  if (!file) return true;
+  return file->pages_ctime == attributes.ctime && file->shown.size == attributes.size &&
+         file->grows_until < loop_.now();
+}
+
+PageReaders* PageCache::readers_of(uint64_t inode) {
+  const std::shared_ptr<File> file = find(inode);
+  return file ? &file->readers : nullptr;
 }
 
 void PageCache::note_notification(uint64_t inode) {
@@ -88,6 +97,10 @@ Task<void> PageCache::invalidate(uint64_t inode, File& file) {
   const file::Attributes now = file.newest.attributes;
   if (loop_.now() < file.quiet_until) (void)co_await loop_.sleep_until(file.quiet_until);
   co_await notifier_.invalidate(inode);
+  if (now.size > file.shown.size) {
+    file.grows_until = loop_.now() + kGrowingTime;
+    co_await await_progress(loop_, file.readers.take());
+  }
   file.pages_ctime = now.ctime;
   // This mount may have truncated the file meanwhile.
   const uint64_t size = std::min(now.size, file.newest.attributes.size);

@@ -2,7 +2,7 @@
 //
 // Invariants:
 // - A read or a lock goes on only when no page is older than the ctime that the leader has given for it.
-// - The kernel learns of a larger size only after the old last page is gone, whose end is filled with zeroes.
+// - The kernel learns of a larger size only after the old last page is gone, and its readers have moved on.
 // - No request waits here while the kernel holds a page lock for it, or holds back write-back.
 #pragma once
 
@@ -12,6 +12,7 @@
 
 #include "file/types.h"
 #include "gateway/fuse/notifier.h"
+#include "gateway/fuse/page_readers.h"
 #include "reactor/sync.h"
 
 namespace cairn::fuse {
@@ -47,6 +48,8 @@ class PageCache {
   // Whether the kernel may take these attributes without refresh(), and read pages under them without asking.
   bool is_current(uint64_t inode, const file::Attributes& attributes) const;
   void note_notification(uint64_t inode);
+  // Null: the file is not open.
+  PageReaders* readers_of(uint64_t inode);
 
   // Returns the attributes for the reply, which must follow at once.
   Task<file::Attributes> refresh(uint64_t inode, Observation seen, Use use);
@@ -71,6 +74,8 @@ class PageCache {
     bool awaits_drop = false;  // older pages may be left until the kernel has finished an open
     Tick disturbed = 0;        // the kernel may ignore replies to earlier requests
     Time quiet_until{};
+    Time grows_until{};  // till then each read has to ask, so that its thread is known
+    PageReaders readers;
     bool was_write_locked = false;
   };
 

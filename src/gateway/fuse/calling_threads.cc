@@ -1,0 +1,69 @@
+#include "gateway/fuse/calling_threads.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sched.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "base/fd.h"
+
+namespace cairn::fuse {
+namespace {
+
+constexpr Duration kFirstPollPause = microseconds(20);
+constexpr Duration kLongestPollPause = milliseconds(1);
+constexpr Duration kProgressCpuTime = milliseconds(1);
+// The page may belong to another file system, which hangs.
+constexpr Duration kPageWaitTime = seconds(5);
+// The kernel names no function for a thread that is still on a run queue, or that this process may not trace.
+constexpr Duration kUnknownWaitTime = milliseconds(100);
+
+// The start of the file. Empty: the thread has ended, or this process may not inspect it.
+std::string read_proc_file(pid_t thread, std::string_view name) {
+  const Fd file(::open(fmt::format("/proc/{}/{}", thread, name).c_str(), O_RDONLY | O_CLOEXEC));
+  std::string text(256, '\0');
+  text.resize(static_cast<size_t>(std::max<ssize_t>(::read(file.get(), text.data(), text.size()), 0)));
+  return text;
+}
+
+// A reader may wait for the lock of a page that it has just filled, and keeps the page meanwhile.
+bool is_stalled(pid_t thread, Duration waited) {
+  // Not from "stat": reading that waits for a thread in execve(), which may be waiting for this mount.
+  const std::string status = read_proc_file(thread, "status");
+  if (!status.contains("\nState:\tD")) return status.contains("\nState:\tR");
+  const std::string function = read_proc_file(thread, "wchan");
+  return function == "0" ? waited < kUnknownWaitTime : function.starts_with("folio_wait") && waited < kPageWaitTime;
+}
+
+// On a kernel without CONFIG_SCHED_INFO, it assumes that a runnable thread gets 1 % of a core.
+int64_t cpu_time_ns(pid_t thread, Time now) {
+  const std::string text = read_proc_file(thread, "schedstat");
+  return text.empty() || text.starts_with("0 0 0") ? (now - Time()).ns / 100 : std::strtoll(text.c_str(), nullptr, 10);
+}
+
+}  // namespace
+
+bool thread_exists(pid_t thread) { return thread != 0 && ::sched_getscheduler(thread) >= 0; }
+
+Task<void> await_progress(Loop& loop, std::vector<pid_t> threads, CancelToken cancel) {
+  const Time began = loop.now();
+  std::map<pid_t, int64_t> targets_ns;
+  for (const pid_t thread : threads) {
+    if (is_stalled(thread, {})) targets_ns[thread] = cpu_time_ns(thread, loop.now()) + kProgressCpuTime.ns;
+  }
+  for (Duration pause = kFirstPollPause; !targets_ns.empty(); pause = std::min(pause * 2, kLongestPollPause)) {
+    if (!co_await loop.sleep(pause, cancel)) break;
+    std::erase_if(targets_ns, [&](const auto& target) {
+      return !is_stalled(target.first, loop.now() - began) || cpu_time_ns(target.first, loop.now()) >= target.second;
+    });
+  }
+}
+
+}  // namespace cairn::fuse
