@@ -121,9 +121,13 @@ Task<void> CachingUser::raise() {
 
 Task<void> CachingUser::append() {
   const std::string record(1 + rng_.below(3000), 'r');
-  if (const auto buffered = mount_->client.buffer(request(log_, {}), std::nullopt, record)) {
+  const file::Descriptor writer{.inode = log_, .handle = 1};
+  file::WriteErrors& errors = mount_->client.errors();
+  errors.open(writer);
+  if (const auto buffered = mount_->client.buffer(request(log_, {}), writer.handle, std::nullopt, record)) {
     buffered_log_size_ = buffered->size;
-    if (rng_.chance(1, 4) && co_await mount_->client.flush({log_}, context().cancel) == file::Status::ok)
+    if (rng_.chance(1, 4) && co_await mount_->client.flush({log_}, context().cancel) == file::Status::ok &&
+        errors.take_for_sync(writer) == file::Status::ok)
       acknowledged_[kLog] = buffered->size;
   } else if (const file::Reply reply = co_await write(request(log_, {}), std::nullopt, record); reply.ok()) {
     acknowledged_[kLog] = reply.file.after->size;

@@ -2,12 +2,14 @@
 """What FUSE mounts cache and buffer under leases, and what happens to it when others come, or a mount stops."""
 
 import contextlib
+import ctypes
 import errno
 import os
 import pathlib
 import signal
 import subprocess
 import sys
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
@@ -30,6 +32,11 @@ def frozen(process):
 def overwrite(path):
     with open(path, "r+b") as opened:
         opened.write(b"DA")
+
+
+def exchange(first, second):
+    at_cwd, rename_exchange = -100, 2
+    assert ctypes.CDLL(None).renameat2(at_cwd, bytes(first), at_cwd, bytes(second), rename_exchange) == 0
 
 
 def look_at(top):
@@ -66,6 +73,13 @@ class Leases(files.FileTest):
 
     def open(self, path, flags=os.O_RDWR | os.O_CREAT):
         return self.enterContext(os.fdopen(os.open(path, flags), "r+b", buffering=0))
+
+    def open_buffered(self, name, flags=0):
+        """An empty file on which the mount has the write lease."""
+        opened = self.open(self.here / name, os.O_RDWR | os.O_CREAT | flags)
+        eventually(lambda: self.is_local(opened.write, b"x"), "writes are buffered", 30)
+        opened.truncate(opened.seek(0))
+        return opened
 
     def test_an_unchanged_tree_costs_no_request_and_each_change_shows_at_once(self):
         changes = {
@@ -157,14 +171,14 @@ class Leases(files.FileTest):
         eventually(lambda: self.is_local(seen.write, b"x"), "writes are buffered", 30)
         os.fchmod(seen.fileno(), 0o640)
         os.utime(seen.fileno(), (5, 6))
-        for top in self.here, self.there:
+        for top in self.there, self.here:
             found = (top / "seen").stat()
             self.assertEqual((found.st_size, found.st_mode & 0o777, found.st_mtime), (seen.tell(), 0o640, 6))
         saved.write(b"in the snapshot")
         snapshot.communicate(b"\n")
         self.assertEqual((self.there / ".snapshots/now/saved").read_bytes(), b"in the snapshot")
 
-    def test_what_was_synced_or_closed_outlives_the_mount(self):
+    def test_what_was_synced_closed_or_given_a_name_outlives_the_mount(self):
         content = os.urandom(40 * MIB + 1)
         (self.here / "closed").write_bytes(content)
         synced = self.open(self.here / "synced")
@@ -172,12 +186,19 @@ class Leases(files.FileTest):
         for opened in synced, always:
             opened.write(b"durable")
         os.fsync(synced.fileno())
+        moves = {"renamed": os.rename, "linked": os.link, "swapped": exchange, "back": lambda a, b: exchange(b, a)}
+        published = [self.open_buffered(f"{name}.new") for name in moves]
+        for opened, (name, move) in zip(published, moves.items()):
+            if name != "linked":
+                (self.here / name).write_bytes(b"old")
+            opened.write(b"durable")
+            move(self.here / f"{name}.new", self.here / name)
         self.process.kill()
         self.process.wait()
-        for opened in synced, always:
+        for opened in synced, always, *published:
             self.assertRaises(OSError, opened.close)
         self.assertTrue((self.there / "closed").read_bytes() == content)
-        self.assertEqual({(self.there / name).read_bytes() for name in ("synced", "always")}, {b"durable"})
+        self.assertEqual({(self.there / name).read_bytes() for name in ("synced", "always", *moves)}, {b"durable"})
 
     def test_a_program_with_buffered_writes_can_be_killed_while_the_node_is_down(self):
         program = "import os, sys; os.write(os.open(sys.argv[1], os.O_CREAT | os.O_RDWR), b'kept'); print(); input()"
@@ -188,6 +209,18 @@ class Leases(files.FileTest):
                 writer.terminate()
                 self.assertEqual(writer.wait(15), -signal.SIGTERM)
         self.assertEqual((self.here / "f").read_bytes(), b"kept")
+
+    def test_a_program_can_be_started_with_buffered_writes_while_the_node_is_down(self):
+        program = ("import os, sys; os.write(os.open(sys.argv[1], os.O_CREAT | os.O_RDWR), b'kept'); print(); input();"
+                   "os.execlp('true', 'true')")
+        writer = subprocess.Popen([sys.executable, "-c", program, self.here / "f"], stdin=subprocess.PIPE,
+                                  stdout=subprocess.PIPE)
+        writer.stdout.readline()
+        with frozen(self.node.process):
+            os.write(writer.stdin.fileno(), b"\n")
+            time.sleep(1.3)  # After a second, the mount checks whether the program has been killed.
+        writer.communicate(timeout=60)
+        self.assertEqual((self.there / "f").read_bytes(), b"kept")
 
     def test_an_append_drops_privileges(self):
         for top in self.here, self.there:
@@ -206,6 +239,48 @@ class Leases(files.FileTest):
         self.assertEqual((self.here / "f").read_bytes(), (self.there / "f").read_bytes())
         (self.here / "f").write_bytes(b"fits")
         self.assertEqual((self.there / "f").read_bytes(), b"fits")
+
+    def test_a_refused_write_loses_nothing_else_and_fails_no_other_program(self):
+        self.fs("quota", self.name, "--size", "512KiB")
+        path, failing = self.here / "f", self.open_buffered("f", os.O_APPEND)
+        appender, editor, idle = self.open(path, os.O_RDWR | os.O_APPEND), self.open(path), self.open(path)
+        for opened, data in (failing, b"first "), (failing, bytes(600_000)), (appender, b"last"), (editor, b"F"):
+            opened.write(data)
+        os.fchmod(editor.fileno(), 0o640)
+        appender.close()
+        self.assertEqual((path.read_bytes(), path.stat().st_mode & 0o777), (b"First last", 0o640))
+        later = self.open(path)
+        later.write(b"f")
+        os.posix_fallocate(later.fileno(), 0, 1)
+        os.fsync(later.fileno())
+        self.assertEqual(os.lseek(idle.fileno(), 0, os.SEEK_HOLE), 10)
+        self.assertRaisesRegex(OSError, "quota", os.close, os.dup(failing.fileno()))
+        self.assertRaisesRegex(OSError, "quota", failing.write, b"?")
+        for opened in failing, editor:
+            self.assertRaisesRegex(OSError, "quota", os.fsync, opened.fileno())
+            os.fsync(opened.fileno())
+        failing.write(b"!")
+        self.assertEqual((self.there / "f").read_bytes(), b"first last!")
+
+    def test_a_refused_file_has_no_gap_and_replaces_no_other(self):
+        self.fs("quota", self.name, "--size", "512KiB")
+        (self.here / "good").write_bytes(b"old")
+        new = self.open_buffered("new")
+        for data in b"a" * 65536, b"b" * MIB, b"c":
+            new.write(data)
+        self.assertRaisesRegex(OSError, "quota", os.rename, self.here / "new", self.here / "good")
+        self.assertRaisesRegex(OSError, "quota", new.close)
+        self.assertTrue([(self.there / name).read_bytes() for name in ("good", "new")] == [b"old", b"a" * 65536])
+
+    def test_the_times_that_a_program_has_seen_stay(self):
+        changes = (lambda fd: None, lambda fd: os.fchown(fd, 1, 1), lambda fd: os.utime(fd, (5, 6)))
+        for number, change in enumerate(changes):
+            with self.open_buffered(str(number)) as opened:
+                opened.write(bytes(100_000))
+                change(opened.fileno())
+                seen = [os.fstat(opened.fileno())]
+            seen += [(top / str(number)).stat() for top in (self.here, self.there)]
+            self.assertEqual(len({(one.st_mtime_ns, one.st_ctime_ns, one.st_blocks) for one in seen}), 1)
 
     def test_a_frozen_mount_serves_nothing_old_and_replaces_nothing_new(self):
         for name in "read", "removed":

@@ -123,11 +123,39 @@ std::optional<Reply> CachingClient::answer(const Request& request) {
   return Reply{.node = request.node, .file = {.after = file->attributes}};
 }
 
+// A new name publishes a file, so a crash must not leave that name without the data.
+Task<Status> CachingClient::flush_before(const Request& change, CallContext context) {
+  if (const auto* link = std::get_if<op::Link>(&change.operation)) co_return co_await flush(link->file, context.cancel);
+  const auto* rename = std::get_if<op::Rename>(&change.operation);
+  const auto* swap = std::get_if<op::Exchange>(&change.operation);
+  if (rename == nullptr && swap == nullptr) co_return co_await flush(change.node, context.cancel);
+  if (buffer_.is_empty() && !errors().has_failed_writers()) co_return Status::ok;
+  const auto look_up = [&](Node directory, const std::string& name) {
+    return call(
+        {.file_system = change.file_system, .node = directory, .caller = change.caller, .operation = op::Lookup{name}},
+        context);
+  };
+  const Reply from = co_await look_up(change.node, swap != nullptr ? swap->name : rename->name);
+  const Reply to = co_await (swap != nullptr ? look_up(swap->to_directory, swap->to_name)
+                                             : look_up(rename->to_directory, rename->to_name));
+  if (from.status == Status::unavailable || to.status == Status::unavailable) co_return Status::unavailable;
+  for (const Reply* moved : {&from, &to}) {
+    if (!moved->ok() || (moved == &to && swap == nullptr)) continue;
+    Status status = co_await flush(moved->node, context.cancel);
+    // Had its write failed at once, the program would not replace a good file with this one.
+    if (status == Status::ok && to.ok()) status = errors().of_writers(moved->node.inode);
+    if (status != Status::ok) co_return status;
+  }
+  co_return Status::ok;
+}
+
 Task<Reply> CachingClient::call(Request request, CallContext context) {
   std::optional<Reply> reply = answer(request);
   if (!reply) {
-    if (needs_id(request.operation) && !co_await buffer_.flush(request.node.inode, context.cancel))
-      co_return Reply{.status = Status::unavailable};
+    if (context_.write_back && needs_id(request.operation)) {
+      if (const Status status = co_await flush_before(request, context); status != Status::ok)
+        co_return Reply{.status = status};
+    }
     auto* listing = std::get_if<op::ReadDirectory>(&request.operation);
     if (listing != nullptr && find(request.node, kReadLease) != nullptr)
       listing->max_entries = std::max(listing->max_entries, kEntriesReadAhead);
@@ -171,14 +199,13 @@ Task<void> CachingClient::close_file(Node node, CallContext context) {
   if (context_.write_back && node.snapshot == 0 && context_.session.open_count(node.inode) == 1) {
     leases_.give_up(node.inode, kWriteLease);
     co_await buffer_.flush(node.inode, context.cancel);
-    if (context_.session.open_count(node.inode) == 1) buffer_.clear_error(node.inode);
   }
   co_await context_.session.close(node, context);
 }
 
 Task<Status> CachingClient::flush(Node node, CancelToken cancel) {
   if (node.snapshot != 0) co_return Status::ok;
-  co_return co_await buffer_.flush(node.inode, cancel) ? buffer_.error_of(node.inode) : Status::unavailable;
+  co_return co_await buffer_.flush(node.inode, cancel) ? Status::ok : Status::unavailable;
 }
 
 Task<Reply> CachingClient::read(Request request, uint64_t offset, uint32_t length, mem::BufChain& data,
@@ -216,13 +243,13 @@ Task<Reply> CachingClient::send_write(Request request, std::optional<uint64_t> o
   co_return reply;
 }
 
-std::optional<Attributes> CachingClient::buffer(Request request, std::optional<uint64_t> offset,
+std::optional<Attributes> CachingClient::buffer(Request request, uint64_t handle, std::optional<uint64_t> offset,
                                                 std::string_view data) {
   const LeasedFile* file = find(request.node, kWriteLease);
   if (file == nullptr) return std::nullopt;
   // The leader forgets a silent holder only after its session has expired.
   if (request.session.is_zero()) request.session = context_.session.id();
-  if (!buffer_.add_write(request, file->attributes, offset, data)) return std::nullopt;
+  if (!buffer_.add_write(request, handle, file->attributes, offset, data)) return std::nullopt;
   Attributes attributes = file->attributes;
   buffer_.apply_to(file->inode, attributes);
   return attributes;

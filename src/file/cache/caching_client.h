@@ -45,10 +45,12 @@ class CachingClient final : private LeaseHolder::Listener {
   Task<Reply> write(Request request, std::optional<uint64_t> offset, mem::BufChain data, CallContext context);
   // For an open file, with await_room() afterwards. Returns the new attributes, or nothing if it has to be written
   // through.
-  std::optional<Attributes> buffer(Request request, std::optional<uint64_t> offset, std::string_view data);
+  std::optional<Attributes> buffer(Request request, uint64_t handle, std::optional<uint64_t> offset,
+                                   std::string_view data);
   Task<void> await_room(Node node, CancelToken cancel) { return buffer_.await_room(node.inode, cancel); }
-  // Also before any request that bypasses this client. An error stays until the file's last close.
+  // Also before any request that bypasses this client. Changes that fail go to errors().
   Task<Status> flush(Node node, CancelToken cancel);
+  WriteErrors& errors() { return buffer_.errors(); }
   bool is_dirty(Node node) const { return buffer_.is_dirty(node.inode); }
   // For the reply to such a request.
   void add_buffered(Reply& reply) const;
@@ -67,6 +69,7 @@ class CachingClient final : private LeaseHolder::Listener {
 
   const LeasedFile* find(Node node, LeaseKinds kinds) const;
   std::optional<Reply> answer(const Request& request);
+  Task<Status> flush_before(const Request& change, CallContext context);
   Task<Reply> send(Request request, CallContext context);
   Task<Reply> send_write(Request request, std::optional<uint64_t> offset, mem::BufChain data, CallContext context);
   Task<Reply> send_buffered(Request request, const WriteBuffer::Extent* extent, CancelToken cancel);

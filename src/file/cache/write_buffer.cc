@@ -12,30 +12,57 @@ namespace cairn::file {
 namespace {
 
 constexpr size_t kExtentsInFlight = 16;
+constexpr size_t kMaxWritesOfExtent = 8192;
 constexpr Duration kFlushedTime = seconds(10);
+
+bool is_lack_of_space(Status status) { return status == Status::quota_exceeded || status == Status::no_space; }
+
+bool is_in_one_unit(const WriteBuffer::Extent& extent) {
+  return !extent.appends && extent.offset / engine::kUnitBytes == (extent.end() - 1) / engine::kUnitBytes;
+}
+
+// Leaves the first half of its writes in the extent, and returns the others.
+WriteBuffer::Extent split_extent(WriteBuffer::Extent& extent) {
+  std::vector<WriteBuffer::Write>& writes = extent.writes;
+  const auto middle = writes.begin() + std::ssize(writes) / 2;
+  size_t bytes = 0;
+  for (auto write = writes.begin(); write != middle; ++write) bytes += write->bytes;
+  WriteBuffer::Extent rest{.offset = extent.offset + bytes,
+                           .data = extent.data.substr(bytes),
+                           .appends = extent.appends,
+                           .grows_file = extent.grows_file,
+                           .writes = {middle, writes.end()}};
+  extent.data.resize(bytes);
+  writes.erase(middle, writes.end());
+  return rest;
+}
 
 }  // namespace
 
 WriteBuffer::WriteBuffer(Loop& loop, const WallClock& wall_clock, Send send)
     : loop_(loop), wall_clock_(wall_clock), send_(std::move(send)), progress_(loop), senders_(loop) {}
 
-bool WriteBuffer::add_write(const Request& request, Attributes stored, std::optional<uint64_t> offset,
+bool WriteBuffer::add_write(const Request& request, uint64_t handle, Attributes stored, std::optional<uint64_t> offset,
                             std::string_view data) {
   ASSERT(!data.empty() && data.size() <= engine::kChunkBytes);
   const uint64_t inode = request.node.inode;
   apply_to(inode, stored);
   const uint64_t begin = offset.value_or(stored.size);
-  if (errors_.contains(inode) || begin > kMaxFileBytes - data.size()) return false;
+  if (begin > kMaxFileBytes - data.size()) return false;
   std::shared_ptr<File>& file = dirty_[inode];
   if (!file) file = std::make_shared<File>(loop_, request);
   if (file->is_closed || file->changes) return false;
   std::deque<Extent>& extents = file->extents;
-  const bool continues = !extents.empty() && extents.back().end() == begin && extents.back().appends == !offset;
-  const bool is_full = continues && extents.back().data.size() + data.size() > engine::kChunkBytes;
-  if (!continues || is_full) extents.push_back({.offset = begin, .data = {}, .appends = !offset});
-  if (is_full) extents.back().data.reserve(engine::kChunkBytes);
+  const bool grows = begin + data.size() > stored.size;
+  const bool continues = !extents.empty() && extents.back().end() == begin && extents.back().appends == !offset &&
+                         extents.back().grows_file == grows;
+  const bool is_full = continues && (extents.back().data.size() + data.size() > engine::kChunkBytes ||
+                                     extents.back().writes.size() >= kMaxWritesOfExtent);
+  if (!continues || is_full) extents.push_back({.offset = begin, .data = {}, .appends = !offset, .grows_file = grows});
+  if (is_full) extents.back().data.reserve(extents[extents.size() - 2].data.size());
   extents.back().data.append(data);
-  extents.back().grows_file |= begin + data.size() > stored.size;
+  extents.back().writes.push_back({handle, data.size()});
+  file->last_handle = handle;
   bytes_ += data.size();
   file->size = std::max(stored.size, begin + data.size());
   file->mtime = file->ctime = std::max(wall_clock_.unix_ns(), stored.ctime + 1);
@@ -111,13 +138,13 @@ Task<void> WriteBuffer::send_file(std::shared_ptr<File> file) {
   const auto send_changes = [&] {
     file->is_closed = true;
     file->request.operation = op::SetAttributes{*file->changes};
-    in_flight.spawn(&WriteBuffer::send_one, this, file->request, std::nullopt, &changed);
+    in_flight.spawn(&WriteBuffer::send_attributes, this, file.get(), &changed);
   };
   while (!file->extents.empty()) {
     const bool is_small_file =
         file->extents.size() == 1 && file->extents.front().grows_file && file->size <= kInlineBytes;
     for (Extent& extent : take_independent(*file))
-      in_flight.spawn(&WriteBuffer::send_one, this, file->request, std::move(extent), &written);
+      in_flight.spawn(&WriteBuffer::send_extent, this, file.get(), std::move(extent), &written);
     // The two then share a commit. If the changes overtake the write, they are sent again.
     if (is_small_file && file->changes) send_changes();
     co_await in_flight.join();
@@ -130,19 +157,66 @@ Task<void> WriteBuffer::send_file(std::shared_ptr<File> file) {
   file->clean.set();
 }
 
-Task<void> WriteBuffer::send_one(Request request, std::optional<Extent> extent, int64_t* ctime) {
-  const uint64_t inode = request.node.inode;
-  if (!errors_.contains(inode)) {
-    const Reply reply = co_await send_(std::move(request), extent ? &*extent : nullptr, senders_.token());
-    if (!reply.ok() && errors_.emplace(inode, reply.status).second)
-      LOG(warn, "buffered changes of inode {} are lost: {}", inode, std::strerror(errno_of(reply.status)));
-    // A repeated request has no `before`, and may have taken effect earlier than its ctime says.
-    if (reply.file.after && (extent || reply.file.before)) *ctime = std::max(*ctime, reply.file.after->ctime);
-    if (reply.file.after && reply.file.after->ctime > flushed_[inode].attributes.ctime)
-      flushed_[inode] = {*reply.file.after, loop_.now() + kFlushedTime};
+Status WriteBuffer::implied_failure(const File& file, const Extent& extent) {
+  // Each extent would wait out the whole timeout again.
+  if (file.last_failure == Status::unavailable) return file.last_failure;
+  const auto growth = file.failed_growth.find(extent.writes.front().handle);
+  if (growth != file.failed_growth.end() && extent.grows_file &&
+      (extent.appends || extent.offset <= growth->second.end))
+    return growth->second.status;
+  const auto unit = file.refused_units.find(extent.offset / engine::kUnitBytes);
+  return unit != file.refused_units.end() && is_in_one_unit(extent) ? unit->second : Status::ok;
+}
+
+void WriteBuffer::note_failure(File& file, uint64_t handle, Status status) {
+  const uint64_t inode = file.request.node.inode;
+  if (std::exchange(file.last_failure, status) == Status::ok)
+    LOG(warn, "buffered changes of inode {} are lost: {}", inode, std::strerror(errno_of(status)));
+  file.is_closed = true;  // Its size is wrong now.
+  errors_.record({inode, handle}, status);
+}
+
+Task<void> WriteBuffer::send_extent(File* file, Extent extent, int64_t* ctime) {
+  const uint64_t handle = extent.writes.front().handle;
+  // After a failure, what becomes of a write depends on its descriptor.
+  bool splits = file->last_failure != Status::ok &&
+                std::ranges::any_of(extent.writes, [handle](const Write& write) { return write.handle != handle; });
+  Status status = implied_failure(*file, extent);
+  if (!splits && status == Status::ok) {
+    status = co_await send_one(file->request, &extent, ctime);
+    splits = is_lack_of_space(status) && extent.writes.size() > 1;
+    // The first unit may be inline, and is then charged by the sector.
+    if (is_lack_of_space(status) && !splits && is_in_one_unit(extent) && extent.offset >= engine::kUnitBytes)
+      file->refused_units[extent.offset / engine::kUnitBytes] = status;
   }
-  if (extent) bytes_ -= extent->data.size();
+  if (splits) {
+    Extent rest = split_extent(extent);
+    co_await send_extent(file, std::move(extent), ctime);
+    co_return co_await send_extent(file, std::move(rest), ctime);
+  }
+  if (status != Status::ok) {
+    for (const Write& write : extent.writes) {
+      if (extent.grows_file) file->failed_growth[write.handle] = {extent.end(), status};
+      note_failure(*file, write.handle, status);
+    }
+  }
+  bytes_ -= extent.data.size();
   progress_.set();
+}
+
+Task<void> WriteBuffer::send_attributes(File* file, int64_t* ctime) {
+  const Status status = co_await send_one(file->request, nullptr, ctime);
+  if (status != Status::ok) note_failure(*file, file->last_handle, status);
+}
+
+Task<Status> WriteBuffer::send_one(Request request, const Extent* extent, int64_t* ctime) {
+  const uint64_t inode = request.node.inode;
+  const Reply reply = co_await send_(std::move(request), extent, senders_.token());
+  // A repeated request has no `before`, and may have taken effect earlier than its ctime says.
+  if (reply.file.after && (extent != nullptr || reply.file.before)) *ctime = std::max(*ctime, reply.file.after->ctime);
+  if (reply.file.after && reply.file.after->ctime > flushed_[inode].attributes.ctime)
+    flushed_[inode] = {*reply.file.after, loop_.now() + kFlushedTime};
+  co_return reply.status;
 }
 
 Task<bool> WriteBuffer::flush(uint64_t inode, CancelToken cancel) {

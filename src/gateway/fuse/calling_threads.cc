@@ -66,4 +66,21 @@ Task<void> await_progress(Loop& loop, std::vector<pid_t> threads, CancelToken ca
   }
 }
 
+Task<std::optional<SystemCall>> system_call_of(Loop& loop, pid_t thread) {
+  // The thread may not have gone to sleep yet, and a signal wakes it once more.
+  constexpr int kTries = 4;
+  for (int tries = 0; tries < kTries; ++tries) {
+    std::string text = read_proc_file(thread, "syscall");
+    if (text.empty()) break;
+    if (!text.starts_with("running")) {
+      char* next = text.data();
+      SystemCall call{.number = std::strtoll(next, &next, 10)};
+      for (uint64_t& argument : call.arguments) argument = std::strtoull(next, &next, 16);
+      co_return call;
+    }
+    co_await await_progress(loop, {thread});
+  }
+  co_return std::nullopt;
+}
+
 }  // namespace cairn::fuse

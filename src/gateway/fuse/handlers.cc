@@ -2,6 +2,7 @@
 #include "gateway/fuse/handlers.h"
 
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 
 #include <algorithm>
@@ -11,6 +12,7 @@
 
 #include "base/log.h"
 #include "file/acl.h"
+#include "gateway/fuse/calling_threads.h"
 #include "gateway/fuse/smb_names.h"
 
 namespace cairn::fuse {
@@ -182,6 +184,20 @@ Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation ope
   }
   const auto* create = std::get_if<file::op::Create>(&operation);
   answer(request, reply, kind, file::needs_id(operation), {id, create != nullptr ? create->name : ""});
+}
+
+// The leader sets the times when it stores a write, and stat() must not show earlier ones that would change by
+// themselves. chown() asks only for the mode, and tar would pay a commit for each file.
+Task<void> Handlers::get_attributes(fuse_req_t request, fuse_ino_t id) {
+  if (client_.is_dirty({id})) {
+    RequestWait wait(requests_, request);
+    // Not late in execve(): its first check of the file has flushed it, and no writer can have come since.
+    const std::optional<SystemCall> caller = co_await system_call_of(files_.loop(), thread_of(request));
+    const bool shows_times = !caller || (caller->number != SYS_fchown && caller->number != SYS_fchownat);
+    if (shows_times && co_await client_.flush({id}, wait.context().cancel) != file::Status::ok)
+      co_return fail(request, file::Status::unavailable);
+  }
+  co_await call(request, id, file::op::GetAttributes(), Answer::attributes);
 }
 
 void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind, bool is_change,

@@ -87,6 +87,7 @@ class Handlers {
   void forget(fuse_ino_t id, uint64_t lookups);
   static void fail(fuse_req_t request, file::Status status);
   Task<void> call(fuse_req_t request, fuse_ino_t id, file::Operation operation, Answer kind);
+  Task<void> get_attributes(fuse_req_t request, fuse_ino_t id);
   Task<void> get_xattr(fuse_req_t request, fuse_ino_t id, file::Operation operation, size_t room);
   Task<void> list(fuse_req_t request, fuse_ino_t id, size_t room, uint64_t cookie, bool plus);
 
@@ -126,14 +127,13 @@ class Handlers {
   Task<void> write(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, std::string_view borrowed);
   Task<void> append(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, std::string_view borrowed);
   Task<file::Reply> write_through(file::Request wanted, std::optional<uint64_t> offset, std::string_view borrowed,
-                                  bool is_direct, client::CallContext call);
-  Task<file::Status> drop_privileges(file::Request wanted, client::CallContext call);
+                                  uint64_t handle, client::CallContext call);
   static bool appends(const fuse_file_info& info) { return (info.flags & O_APPEND) != 0 && info.writepage == 0; }
-  Task<void> sync(fuse_req_t request, fuse_ino_t id);
+  Task<void> sync(fuse_req_t request, fuse_ino_t id, uint64_t handle);
   Task<void> test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock);
   Task<void> set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, LockMode mode);
   Task<void> unlock_all(LockOwner owner);
-  Task<void> flush(fuse_req_t request, LockOwner owner);
+  Task<void> flush(fuse_req_t request, LockOwner owner, uint64_t handle);
   Task<void> release(fuse_req_t request, fuse_ino_t id, uint64_t handle);
 
   mem::Pool& pool_;

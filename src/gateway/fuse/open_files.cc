@@ -14,6 +14,31 @@ namespace cairn::fuse {
 
 using file::Status;
 
+namespace {
+
+// The kernel does this only before a write that goes through its cache.
+Task<Status> drop_privileges(file::CachingClient& files, file::Request wanted, client::CallContext call) {
+  constexpr const char* kCapabilities = "security.capability";
+  wanted.operation = file::op::GetAttributes();
+  file::Reply reply = co_await files.call(wanted, call);
+  if (!reply.ok()) co_return reply.status;
+  const uint32_t mode = reply.file.after->mode;
+  // They mean nothing on other files, which are worth no request.
+  if ((mode & 0111) != 0 || files.is_leased(reply.node, *reply.file.after, {})) {
+    wanted.operation = file::op::GetXattr{kCapabilities};
+    reply = co_await files.call(wanted, call);
+    wanted.operation = file::op::SetXattr{kCapabilities};
+    if (reply.ok()) reply = co_await files.call(wanted, call);
+    if (!reply.ok() && reply.status != Status::no_xattr) co_return reply.status;
+  }
+  const uint32_t kept = mode & ~(file::kSetUid | ((mode & S_IXGRP) != 0 ? file::kSetGid : 0));
+  if (kept == mode || wanted.caller.uid == 0) co_return Status::ok;
+  wanted.operation = file::op::SetAttributes{{.mode = kept}};
+  co_return (co_await files.call(std::move(wanted), call)).status;
+}
+
+}  // namespace
+
 Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation operation, fuse_file_info info) {
   const bool creates = std::holds_alternative<file::op::Create>(operation);
   if (!creates && node_of(id).snapshot != 0 && (info.flags & O_ACCMODE) != O_RDONLY)
@@ -50,7 +75,7 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   } else {
     delivered = ::fuse_reply_open(request, &info) == 0;
   }
-  if (delivered) co_return;
+  if (delivered) co_return client_.errors().open({reply.node.file_id(), info.fh});
   if (is_cached) cache_.close(reply.node.file_id(), false);
   co_await client_.close_file(reply.node, context());
 }
@@ -83,29 +108,9 @@ Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, uint64_t handle, ui
   ::fuse_reply_iov(request, vectors.data(), static_cast<int>(data.to_iovecs(vectors)));
 }
 
-// The kernel does this only before a write that goes through its cache.
-Task<Status> Handlers::drop_privileges(file::Request wanted, client::CallContext call) {
-  constexpr const char* kCapabilities = "security.capability";
-  wanted.operation = file::op::GetAttributes();
-  file::Reply reply = co_await client_.call(wanted, call);
-  if (!reply.ok()) co_return reply.status;
-  const uint32_t mode = reply.file.after->mode;
-  // They mean nothing on other files, which are worth no request.
-  if ((mode & 0111) != 0 || client_.is_leased(reply.node, *reply.file.after, {})) {
-    wanted.operation = file::op::GetXattr{kCapabilities};
-    reply = co_await client_.call(wanted, call);
-    wanted.operation = file::op::SetXattr{kCapabilities};
-    if (reply.ok()) reply = co_await client_.call(wanted, call);
-    if (!reply.ok() && reply.status != Status::no_xattr) co_return reply.status;
-  }
-  const uint32_t kept = mode & ~(file::kSetUid | ((mode & S_IXGRP) != 0 ? file::kSetGid : 0));
-  if (kept == mode || wanted.caller.uid == 0) co_return Status::ok;
-  wanted.operation = file::op::SetAttributes{{.mode = kept}};
-  co_return (co_await client_.call(std::move(wanted), call)).status;
-}
-
+// `handle` is 0 unless a program's write() waits for the result.
 Task<file::Reply> Handlers::write_through(file::Request wanted, std::optional<uint64_t> offset,
-                                          std::string_view borrowed, bool is_direct, client::CallContext call) {
+                                          std::string_view borrowed, uint64_t handle, client::CallContext call) {
   // Buffered writes need the pool too, so this one takes none of it while it waits for them.
   Result<mem::BufChain> data;
   if (!client_.is_dirty(wanted.node))
@@ -118,9 +123,11 @@ Task<file::Reply> Handlers::write_through(file::Request wanted, std::optional<ui
     data = co_await pool_.alloc_chain(kept.size(), mem::Purpose::client, requests_.token());
     if (!data) co_return file::Reply{.status = Status::io_error};
   }
+  if (const Status status = client_.errors().take_for_write({wanted.node.inode, handle}); status != Status::ok)
+    co_return file::Reply{.status = status};
   mem::copy_payload(pool_.copied(), *data, std::as_bytes(std::span(borrowed)));
-  if (is_direct && client_.may_have_privileges(wanted.node)) {
-    if (const Status status = co_await drop_privileges(wanted, call); status != Status::ok)
+  if ((handle & kDirectHandle) != 0 && client_.may_have_privileges(wanted.node)) {
+    if (const Status status = co_await drop_privileges(client_, wanted, call); status != Status::ok)
       co_return file::Reply{.status = status};
   }
   co_return co_await client_.write(std::move(wanted), offset, *std::move(data), call);
@@ -138,12 +145,14 @@ Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info inf
   const bool is_direct = (info.fh & kDirectHandle) != 0;
   // A mapping's pages may come after the last close, when nobody could be told of an error.
   if (write_back_ && info.writepage == 0 && (info.flags & (O_DIRECT | O_DSYNC)) == 0 &&
+      client_.errors().for_close({id, info.fh}) == Status::ok &&
       !(is_direct && client_.may_have_privileges(wanted.node)))
-    reply.file.after = client_.buffer(wanted, place, borrowed);
+    reply.file.after = client_.buffer(wanted, info.fh, place, borrowed);
   if (reply.file.after) {
     co_await client_.await_room(reply.node, wait.context().cancel);
   } else {
-    reply = co_await write_through(std::move(wanted), place, borrowed, is_direct, wait.context());
+    reply =
+        co_await write_through(std::move(wanted), place, borrowed, info.writepage == 0 ? info.fh : 0, wait.context());
   }
   if (!reply.ok()) co_return fail(request, reply.status);
   // The kernel raises the size over what others have appended. A cached write may hold a page lock, and can't wait.
@@ -169,9 +178,10 @@ Task<void> Handlers::append(fuse_req_t request, fuse_ino_t id, fuse_file_info in
   if (!turns->has_waiters()) append_turns_.erase(id);
 }
 
-Task<void> Handlers::sync(fuse_req_t request, fuse_ino_t id) {
+Task<void> Handlers::sync(fuse_req_t request, fuse_ino_t id, uint64_t handle) {
   RequestWait wait(requests_, request);
-  fail(request, co_await client_.flush(node_of(id), wait.context().cancel));
+  const Status flushed = co_await client_.flush(node_of(id), wait.context().cancel);
+  fail(request, flushed == Status::ok ? client_.errors().take_for_sync({id, handle}) : flushed);
 }
 
 Task<void> Handlers::test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock) {
@@ -226,14 +236,14 @@ Task<void> Handlers::unlock_all(LockOwner owner) {
 }
 
 // Closing any descriptor of a file releases the process's locks on it.
-Task<void> Handlers::flush(fuse_req_t request, LockOwner owner) {
+Task<void> Handlers::flush(fuse_req_t request, LockOwner owner, uint64_t handle) {
   RequestWait wait(requests_, request);
   const Status flushed = co_await client_.flush(node_of(owner.first), wait.context().cancel);
   // A killed process may end, but its locks stay until its writes are stored.
   const bool is_killed = wait.context().cancel.cancelled();
   if (is_killed) fail(request, flushed);
   co_await unlock_all(owner);
-  if (!is_killed) fail(request, flushed);
+  if (!is_killed) fail(request, client_.errors().for_close({owner.first, handle}));
 }
 
 // Locks that belong to the open file, as those of flock() do, get no flush.
@@ -246,6 +256,7 @@ Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle)
   }
   for (const LockOwner& owner : owners) co_await unlock_all(owner);
   broken_handles_.erase(handle);
+  client_.errors().close({id, handle});
   fail(request, Status::ok);
   co_await client_.close_file(node, context());
 }

@@ -141,8 +141,8 @@ void Handlers::add_name_operations(fuse_lowlevel_ops& table) {
 void Handlers::add_attribute_operations(fuse_lowlevel_ops& table) {
   table.getattr = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
     // The kernel names the open file before a read or a seek, and not for fstat().
-    start(request, &Handlers::call, id, op::GetAttributes(),
-          info != nullptr ? Answer::attributes_for_read : Answer::attributes);
+    if (info == nullptr) return start(request, &Handlers::get_attributes, id);
+    start(request, &Handlers::call, id, op::GetAttributes(), Answer::attributes_for_read);
   };
   table.setattr = [](fuse_req_t request, fuse_ino_t id, struct stat* wanted, int which, fuse_file_info* info) {
     if (info != nullptr || (which & FUSE_SET_ATTR_SIZE) != 0)
@@ -190,11 +190,11 @@ void Handlers::add_data_operations(fuse_lowlevel_ops& table) {
   };
   // Without write-back everything is durable when it is answered. The kernel takes ENOSYS for success, and stops
   // asking.
-  table.fsync = [](fuse_req_t request, fuse_ino_t id, int /*only_data*/, fuse_file_info* /*info*/) {
-    of(request).write_back_ ? start(request, &Handlers::sync, id) : void(::fuse_reply_err(request, ENOSYS));
+  table.fsync = [](fuse_req_t request, fuse_ino_t id, int /*only_data*/, fuse_file_info* info) {
+    of(request).write_back_ ? start(request, &Handlers::sync, id, info->fh) : void(::fuse_reply_err(request, ENOSYS));
   };
   table.flush = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
-    start(request, &Handlers::flush, LockOwner(id, info->lock_owner));
+    start(request, &Handlers::flush, LockOwner(id, info->lock_owner), info->fh);
   };
   table.release = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
     start(request, &Handlers::release, id, info->fh);

@@ -141,7 +141,7 @@ Task<file::Reply> Handlers::copy_by_reading(file::Request wanted, file::FileClie
     rest = rest.subspan(slice.size());
   });
   data.clear();
-  reply = co_await write_through(std::move(wanted), range.offset, bytes, false, call);
+  reply = co_await write_through(std::move(wanted), range.offset, bytes, 0, call);
   reply.offset = bytes.size();
   co_return reply;
 }

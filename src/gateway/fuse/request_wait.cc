@@ -19,6 +19,9 @@ bool is_dying(pid_t thread) {
   constexpr size_t kFlags = 6;
   constexpr size_t kExitCode = 49;
   constexpr uint64_t kExiting = 4;
+  // Reading "stat" would wait for a thread that is closing its files in execve(). One that exits has no memory by then.
+  uint64_t pages = 0;
+  if (std::ifstream(fmt::format("/proc/{}/statm", thread)) >> pages && pages > 0) return false;
   std::string text;
   std::getline(std::ifstream(fmt::format("/proc/{}/stat", thread)), text, '\0');
   std::istringstream after_name(text.substr(text.rfind(')') + 1));
