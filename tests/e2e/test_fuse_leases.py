@@ -7,6 +7,7 @@ import errno
 import os
 import pathlib
 import signal
+import stat
 import subprocess
 import sys
 import time
@@ -80,6 +81,15 @@ class Leases(files.FileTest):
         eventually(lambda: self.is_local(opened.write, b"x"), "writes are buffered", 30)
         opened.truncate(opened.seek(0))
         return opened
+
+    def descriptor(self, path, flags):
+        fd = os.open(path, flags)
+        self.addCleanup(os.close, fd)
+        return fd
+
+    def assert_attached(self, fd, path):
+        """When the kernel drops a name, it also unmounts what is below, and fails getcwd() there."""
+        self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(path))
 
     def test_an_unchanged_tree_costs_no_request_and_each_change_shows_at_once(self):
         changes = {
@@ -161,6 +171,49 @@ class Leases(files.FileTest):
             held = self.open(self.here / "f", os.O_RDWR | os.O_APPEND)
             (remover / "f").unlink()
             self.assertEqual(os.pread(held.fileno(), 9, 0), b"kept")
+
+    def test_what_is_in_use_without_an_open_outlives_its_name(self):
+        def is_deleted():
+            found = os.statvfs(self.here)
+            return found.f_files - found.f_ffree == 1
+
+        path, held = self.here / "f", []
+        kinds = {stat.S_IFIFO: os.O_RDWR, stat.S_IFDIR: os.O_RDONLY, stat.S_IFSOCK: os.O_PATH, stat.S_IFCHR: os.O_PATH}
+        for remover, its_kinds in (self.there, kinds), (self.here, kinds | {stat.S_IFREG: os.O_PATH}):
+            for kind, flags in its_kinds.items():
+                os.mkdir(path, 0o700) if kind == stat.S_IFDIR else os.mknod(path, kind | 0o700, os.makedev(1, 3))
+                held.append((kind, self.descriptor(path, flags)))
+                (os.rmdir if kind == stat.S_IFDIR else os.unlink)(remover / "f")
+                self.assertFalse(path.exists())
+        eventually(is_deleted, "only the top directory is left")
+        for kind, fd in held:
+            self.assertEqual((os.fstat(fd).st_mode, os.fstat(fd).st_nlink), (kind | 0o700, 0))
+            os.chmod(f"/proc/self/fd/{fd}", 0o750)
+            self.assertEqual((os.fstat(fd).st_mode, os.fstatvfs(fd).f_namemax), (kind | 0o750, 255))
+            if kind == stat.S_IFIFO:
+                os.write(self.descriptor(f"/proc/self/fd/{fd}", os.O_WRONLY), b"through")
+                self.assertEqual(os.read(fd, 9), b"through")
+            if kind == stat.S_IFDIR:
+                self.assertEqual((os.listdir(fd), os.listxattr(fd)), ([], []))
+                self.assertRaises(FileNotFoundError, os.mkdir, "new", dir_fd=fd)
+                self.assertRaises(FileNotFoundError, os.open, "new", os.O_CREAT, dir_fd=fd)
+
+    def test_a_killed_lookup_drops_no_name(self):
+        (self.here / "d").mkdir()
+        held = self.descriptor(self.here / "d", os.O_PATH)
+        # mkdir looks a name up even if the kernel has it.
+        program = "import os, sys; print(); input(); os.mkdir(sys.argv[1])"
+        with subprocess.Popen([sys.executable, "-c", program, self.here / "d"], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE) as waiter:
+            waiter.stdout.readline()
+            (self.there / "other").touch()
+            self.here.stat()
+            with frozen(self.node.process):
+                os.write(waiter.stdin.fileno(), b"\n")
+                eventually(lambda: "request_wait" in pathlib.Path(f"/proc/{waiter.pid}/wchan").read_text(), "it waits")
+                waiter.terminate()
+                self.assertEqual(waiter.wait(30), -signal.SIGTERM)
+        self.assert_attached(held, self.here / "d")
 
     def test_buffered_changes_reach_other_mounts_and_snapshots(self):
         # Started first, because a child process closes the files, and so flushes them.

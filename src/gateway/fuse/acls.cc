@@ -27,7 +27,7 @@ Task<void> Handlers::set_acl(fuse_req_t request, fuse_ino_t id, file::op::SetXat
   // They decide whether the set-group-id bit stays. libfuse doesn't pass on the kernel's flag for that.
   if (wanted.caller.uid != 0) wanted.caller.groups = groups_of(request);
   RequestWait wait(requests_, request);
-  fail(request, (co_await client_.call(std::move(wanted), wait.context())).status);
+  fail(request, (co_await inodes_.call(std::move(wanted), wait.context())).status);
 }
 
 }  // namespace cairn::fuse

@@ -76,6 +76,7 @@ Handlers::Handlers(mem::Pool& pool, file::FileClient& files, Notifier& notifier,
       cache_(files.loop(), notifier),
       kernel_(files.loop(), notifier, cache_),
       client_({files, pool, session_, lease_clock_, wall_clock_, kernel_, file_system, write_back}),
+      inodes_(client_),
       requests_(files.loop()) {}
 
 void Handlers::on_expiry() {
@@ -108,11 +109,6 @@ Task<void> Handlers::end() {
   co_await session_.end(call);
 }
 
-file::Node Handlers::node_of(fuse_ino_t id) const {
-  const auto found = snapshot_files_.find(id);
-  return found == snapshot_files_.end() ? file::Node{id} : found->second.node;
-}
-
 file::Request Handlers::request_for(fuse_req_t request, fuse_ino_t id, file::Operation operation) const {
   const fuse_ctx& caller = *::fuse_req_ctx(request);
   if (smb_) unescape_names(operation);
@@ -137,7 +133,7 @@ fuse_entry_param Handlers::entry_of(file::Node node, const file::Attributes& att
   fuse_entry_param entry{};
   entry.ino = node.file_id();
   entry.attr = stat_of(node, attributes);
-  if (node.snapshot != 0) ++snapshot_files_.try_emplace(entry.ino, node).first->second.lookups;
+  inodes_.count_lookup(node, attributes);
   if (!is_change && may_keep(node, attributes) && !kernel_.may_have_acl(entry.ino))
     entry.attr_timeout = kernel_.keep_attributes(entry.ino);
   if (attributes.is_directory()) kernel_.directories().count_lookup(entry.ino);
@@ -153,8 +149,7 @@ void Handlers::forget(fuse_ino_t id, uint64_t lookups) {
   cache_.forget(id);
   kernel_.forget_acl(id);
   kernel_.directories().forget(id, lookups);
-  const auto found = snapshot_files_.find(id);
-  if (found != snapshot_files_.end() && (found->second.lookups -= lookups) == 0) snapshot_files_.erase(found);
+  if (inodes_.forget(id, lookups)) kernel_.forget(id);
 }
 
 void Handlers::fail(fuse_req_t request, file::Status status) {
@@ -171,7 +166,7 @@ Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation ope
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
   if (PageReaders* readers = cache_.readers_of(id)) readers->note_waiting(thread_of(request));
-  file::Reply reply = co_await client_.call(request_for(request, id, operation), wait.context());
+  file::Reply reply = co_await inodes_.call(request_for(request, id, operation), wait.context());
   if (const auto* rename = std::get_if<file::op::Rename>(&operation); rename != nullptr && reply.ok())
     kernel_.note_rename({id, rename->name}, {rename->to_directory.inode, rename->to_name});
   if (const auto* swap = std::get_if<file::op::Exchange>(&operation); swap != nullptr && reply.ok())
@@ -225,7 +220,7 @@ Task<void> Handlers::get_xattr(fuse_req_t request, fuse_ino_t id, file::Operatio
   if (const auto* one = std::get_if<file::op::GetXattr>(&operation); one != nullptr && file::is_acl_name(one->name))
     kernel_.note_acl(id);
   RequestWait wait(requests_, request);
-  const file::Reply reply = co_await client_.call(request_for(request, id, std::move(operation)), wait.context());
+  const file::Reply reply = co_await inodes_.call(request_for(request, id, std::move(operation)), wait.context());
   if (!reply.ok()) co_return fail(request, reply.status);
   if (room == 0) {
     ::fuse_reply_xattr(request, reply.data.size());
@@ -244,7 +239,7 @@ Task<void> Handlers::list(fuse_req_t request, fuse_ino_t id, size_t room, uint64
   const bool wants_attributes = plus && client_.has_leases() && node_of(id).snapshot == 0;
   const file::op::ReadDirectory wanted{cookie, static_cast<uint32_t>(room / bytes_of(".")), wants_attributes};
   RequestWait wait(requests_, request);
-  const file::Reply reply = co_await client_.call(request_for(request, id, wanted), wait.context());
+  const file::Reply reply = co_await inodes_.call(request_for(request, id, wanted), wait.context());
   if (!reply.ok()) co_return fail(request, reply.status);
   std::string bytes(room, '\0');
   size_t used = 0;

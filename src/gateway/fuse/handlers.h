@@ -15,6 +15,7 @@
 #include "base/boot_clock.h"
 #include "file/cache/caching_client.h"
 #include "gateway/fuse/kernel_cache.h"
+#include "gateway/fuse/known_inodes.h"
 #include "gateway/fuse/libfuse.h"
 #include "gateway/fuse/page_cache.h"
 #include "gateway/fuse/request_wait.h"
@@ -40,11 +41,6 @@ class Handlers {
  private:
   // What the kernel expects when an operation has succeeded.
   enum class Answer : uint8_t { nothing, attributes, attributes_for_read, entry, link_target, usage };
-  // A file of a snapshot, whose id is not its inode number.
-  struct Known {
-    file::Node node;
-    uint64_t lookups = 0;
-  };
   // A thread that got ESTALE.
   struct Retry {
     Time until;
@@ -72,7 +68,7 @@ class Handlers {
 
   // handlers.cc
   void on_expiry();
-  file::Node node_of(fuse_ino_t id) const;
+  file::Node node_of(fuse_ino_t id) const { return inodes_.node_of(id); }
   file::Request request_for(fuse_req_t request, fuse_ino_t id, file::Operation operation) const;
   // For what no process waits for.
   client::CallContext context();
@@ -149,10 +145,10 @@ class Handlers {
   BootClock lease_clock_;
   SystemWallClock wall_clock_;
   file::CachingClient client_;
+  KnownInodes inodes_;
   Scope requests_;
   std::unordered_map<pid_t, Retry> retries_;
   std::unordered_map<fuse_ino_t, std::shared_ptr<Semaphore>> append_turns_;
-  std::unordered_map<fuse_ino_t, Known> snapshot_files_;
   uint64_t last_handle_ = 0;
   std::map<LockOwner, uint64_t> lock_owners_;  // who may hold locks, and through which handle
   // Their locks have expired. Going on would overwrite what the next holder has written, so their I/O fails.

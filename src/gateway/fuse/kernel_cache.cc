@@ -94,6 +94,10 @@ void KernelCache::forget_acl(uint64_t inode) {
   (void)notifier_.expire_attributes(inode);
 }
 
+void KernelCache::forget(uint64_t inode) {
+  if (const auto found = files_.find(inode); found != files_.end()) found->second = {};
+}
+
 Task<void> KernelCache::move_directory(Name from, Name to, std::shared_ptr<Event> dropped,
                                        std::shared_ptr<Event> moved) {
   co_await drop_name(std::move(from), std::move(dropped));

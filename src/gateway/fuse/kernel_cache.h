@@ -41,6 +41,8 @@ class KernelCache final : public file::LeaseHolder::Listener {
   void note_acl(uint64_t inode) { with_acl_.insert(inode); }
   bool may_have_acl(uint64_t inode) const { return with_acl_.contains(inode); }
   void forget_acl(uint64_t inode);
+  // The kernel has evicted the inode, so a recall has nothing to wait for.
+  void forget(uint64_t inode);
   DirectoryNames& directories() { return directories_; }
   // Before a lookup's reply shows a directory.
   Task<void> leave_old_name(uint64_t inode, Name name, pid_t caller);

@@ -4,6 +4,7 @@
 // and a second ESTALE reaches the program. So that thread's next lookups hold their files open for a while.
 #include <fcntl.h>
 
+#include <cerrno>
 #include <utility>
 
 #include "gateway/fuse/handlers.h"
@@ -39,7 +40,7 @@ Task<file::Reply> Handlers::find(fuse_req_t request, fuse_ino_t parent, std::str
   const bool holds = find_retry(request) != nullptr;
   for (;;) {
     file::Request wanted = request_for(request, parent, file::op::Lookup{name});
-    file::Reply found = co_await client_.call(wanted, call);
+    file::Reply found = co_await inodes_.call(wanted, call);
     if (!holds || !found.ok() || found.file.after->is_directory()) co_return found;
     wanted.node = found.node;
     wanted.operation = file::op::Open();
@@ -60,6 +61,11 @@ Task<void> Handlers::lookup(fuse_req_t request, fuse_ino_t parent, std::string n
     reply = co_await client_.call(request_for(request, parent, file::op::GetAttributes()), wait.context());
   } else {
     reply = co_await find(request, parent, name, wait.context());
+  }
+  // After any other error, fuse_dentry_revalidate() drops the name, and with it all that is mounted below.
+  if (reply.status == file::Status::unavailable && !requests_.token().cancelled()) {
+    ::fuse_reply_err(request, EINTR);
+    co_return;
   }
   if (name == "." || name == "..") name.clear();
   if (reply.ok() && reply.file.after->is_directory() && !name.empty())

@@ -53,6 +53,8 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   } while (reply.status == Status::not_found);
   // Another mount has made the file since the kernel looked. ESTALE makes the kernel look again, and check permissions.
   if (reply.status == Status::exists && (info.flags & O_EXCL) == 0) co_return fail(request, Status::stale);
+  // The directory has been removed, and resolving its path again has led to no other.
+  if (creates && reply.status == Status::stale && find_retry(request) != nullptr) reply.status = Status::not_found;
   if (!reply.ok()) co_return fail(request, reply.status);
   // The cache would have an append at the wrong offset. Samba maps no files, and its clients have caches of their own.
   const bool direct = (info.flags & O_APPEND) != 0 || smb_;
@@ -71,6 +73,7 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
     const fuse_entry_param entry =
         entry_of(reply.node, *reply.file.after, true, {id, std::get<file::op::Create>(operation).name});
     delivered = ::fuse_reply_create(request, &entry, &info) == 0;
+    if (!delivered) forget(entry.ino, 1);
     kernel_.note_sent();
   } else {
     delivered = ::fuse_reply_open(request, &info) == 0;
