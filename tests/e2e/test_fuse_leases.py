@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What FUSE mounts cache and buffer under leases, and what happens to it when others come, or a mount stops."""
 
+import concurrent.futures
 import contextlib
 import ctypes
 import errno
@@ -10,6 +11,8 @@ import signal
 import stat
 import subprocess
 import sys
+import tempfile
+import threading
 import time
 import unittest
 
@@ -197,6 +200,42 @@ class Leases(files.FileTest):
                 self.assertEqual((os.listdir(fd), os.listxattr(fd)), ([], []))
                 self.assertRaises(FileNotFoundError, os.mkdir, "new", dir_fd=fd)
                 self.assertRaises(FileNotFoundError, os.open, "new", os.O_CREAT, dir_fd=fd)
+
+    def test_a_recall_drops_no_name_that_stays(self):
+        (self.here / "parent").mkdir()
+        (self.here / "d").mkdir()
+        (self.here / "d/f").touch()
+        os.link(self.here / "d/f", self.here / "link")
+        held = self.descriptor(self.here / "d/f", os.O_PATH)
+        (self.there / "link").unlink()
+        self.assert_attached(held, self.here / "d/f")
+        (self.here / "d/below").mkdir()
+        suite.run(["mount", "-t", "tmpfs", "below", self.here / "d/below"])
+        for old, new in ("d", "e"), ("e", "parent/e"):
+            (self.there / old).rename(self.there / new)
+            self.assertTrue((self.here / new / "below").is_mount())
+        suite.run(["umount", self.here / "parent/e/below"])
+
+    def test_two_mounts_that_remove_names_of_one_directory_wait_for_no_timeout(self):
+        together = threading.Barrier(2, timeout=60)
+
+        def work(top, own, other, change):
+            (top / own).stat(), (top / other).stat()
+            together.wait()
+            change(top / own)
+            together.wait()
+            self.assertFalse((top / other).exists())
+
+        log = self.enterContext(tempfile.TemporaryFile())
+        tops = [self.enterContext(files.mounted(self.node, self.name, stderr=log))[0] for _ in range(2)]
+        threads = self.enterContext(concurrent.futures.ThreadPoolExecutor(2))
+        changes = (os.mknod, os.unlink), (os.mkdir, os.rmdir), (os.mknod, lambda path: path.rename(f"{path}~"))
+        for number, (create, change) in enumerate(changes * 5):
+            directories = [top / str(number) for top in tops]
+            directories[0].mkdir()
+            create(directories[0] / "a"), create(directories[0] / "b")
+            list(threads.map(work, directories, "ab", "ba", [change] * 2))
+        self.assertNotIn(b"timeout", os.pread(log.fileno(), MIB, 0))
 
     def test_a_killed_lookup_drops_no_name(self):
         (self.here / "d").mkdir()

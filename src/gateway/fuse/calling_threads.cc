@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sched.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -64,6 +65,13 @@ Task<void> await_progress(Loop& loop, std::vector<pid_t> threads, CancelToken ca
       return !is_stalled(target.first, loop.now() - began) || cpu_time_ns(target.first, loop.now()) >= target.second;
     });
   }
+}
+
+bool SystemCall::is_rename() const {
+#ifdef SYS_rename
+  if (number == SYS_rename) return true;
+#endif
+  return number == SYS_renameat || number == SYS_renameat2;
 }
 
 Task<std::optional<SystemCall>> system_call_of(Loop& loop, pid_t thread) {

@@ -24,6 +24,8 @@ Task<void> await_progress(Loop& loop, std::vector<pid_t> threads, CancelToken ca
 struct SystemCall {
   int64_t number = 0;
   std::array<uint64_t, 3> arguments{};
+
+  bool is_rename() const;
 };
 // Of a thread that waits for this mount's reply. None: this process may not trace it.
 // It blocks while the thread is late in execve(), from where GETATTR and FLUSH come, but no WRITE or LOOKUP.

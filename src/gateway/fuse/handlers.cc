@@ -74,7 +74,7 @@ Handlers::Handlers(mem::Pool& pool, file::FileClient& files, Notifier& notifier,
       session_(files, file_system, smb ? kSmbLeaseSeconds : kLeaseSeconds, [this] { on_expiry(); }),
       smb_session_(smb ? session_.id() : Id128()),
       cache_(files.loop(), notifier),
-      kernel_(files.loop(), notifier, cache_),
+      kernel_(files.loop(), notifier, cache_, handshake_),
       client_({files, pool, session_, lease_clock_, wall_clock_, kernel_, file_system, write_back}),
       inodes_(client_),
       requests_(files.loop()) {}
@@ -128,8 +128,8 @@ bool Handlers::may_keep(file::Node node, const file::Attributes& attributes) con
   return client_.is_leased(node, attributes, KernelCache::kLifetime) && cache_.is_current(node.inode, attributes);
 }
 
-fuse_entry_param Handlers::entry_of(file::Node node, const file::Attributes& attributes, bool is_change,
-                                    const KernelCache::Name& name) {
+fuse_entry_param Handlers::entry_of(fuse_req_t request, file::Node node, const file::Attributes& attributes,
+                                    bool is_change, const KernelCache::Name& name) {
   fuse_entry_param entry{};
   entry.ino = node.file_id();
   entry.attr = stat_of(node, attributes);
@@ -141,7 +141,7 @@ fuse_entry_param Handlers::entry_of(file::Node node, const file::Attributes& att
   if (attributes.is_directory()) kernel_.directories().set(name, entry.ino);
   const bool is_stored_name = !smb_ || escape_name(name.second) == name.second;
   if (is_stored_name && client_.is_name_leased(node_of(name.first), name.second, node, KernelCache::kLifetime))
-    entry.entry_timeout = kernel_.keep_name(name, entry.ino);
+    entry.entry_timeout = kernel_.keep_name(name, entry.ino, thread_of(request));
   return entry;
 }
 
@@ -166,11 +166,9 @@ Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation ope
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
   if (PageReaders* readers = cache_.readers_of(id)) readers->note_waiting(thread_of(request));
+  kernel_.begin_request(operation);
   file::Reply reply = co_await inodes_.call(request_for(request, id, operation), wait.context());
-  if (const auto* rename = std::get_if<file::op::Rename>(&operation); rename != nullptr && reply.ok())
-    kernel_.note_rename({id, rename->name}, {rename->to_directory.inode, rename->to_name});
-  if (const auto* swap = std::get_if<file::op::Exchange>(&operation); swap != nullptr && reply.ok())
-    kernel_.note_rename({id, swap->name}, {swap->to_directory.inode, swap->to_name});
+  kernel_.end_request(id, operation, reply.ok());
   if (kind == Answer::attributes_for_read) {
     co_await refresh(reply, asked, PageCache::Use::read);
     if (PageReaders* readers = cache_.readers_of(id)) readers->note_reading(thread_of(request));
@@ -210,7 +208,7 @@ void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind,
     const bool keeps = !is_change && may_keep(reply.node, *reply.file.after);
     ::fuse_reply_attr(request, &attributes, keeps ? kernel_.keep_attributes(reply.node.inode) : 0);
   } else {
-    const fuse_entry_param entry = entry_of(reply.node, *reply.file.after, is_change, name);
+    const fuse_entry_param entry = entry_of(request, reply.node, *reply.file.after, is_change, name);
     if (::fuse_reply_entry(request, &entry) != 0) forget(entry.ino, 1);
   }
   kernel_.note_sent();
@@ -251,7 +249,7 @@ Task<void> Handlers::list(fuse_req_t request, fuse_ino_t id, size_t room, uint64
     file.attr.st_mode = mode_of(entry.type);
     if (entry.attributes && may_keep(entry.node, *entry.attributes) &&
         client_.is_name_leased(reply.node, entry.name, entry.node, KernelCache::kLifetime)) {
-      file = entry_of(entry.node, *entry.attributes, false, {id, name});
+      file = entry_of(request, entry.node, *entry.attributes, false, {id, name});
     }
     const auto next = static_cast<off_t>(entry.cookie);
     used += plus ? ::fuse_add_direntry_plus(request, &bytes[used], room - used, name.c_str(), &file, next)

@@ -30,6 +30,8 @@ class Handlers {
   // Their user data is a Handlers.
   static fuse_lowlevel_ops operations();
 
+  Handshake& handshake() { return handshake_; }
+
   Task<Result<void>> begin();
   // Cancelled if the mount must end.
   CancelToken ended() { return requests_.token(); }
@@ -77,7 +79,7 @@ class Handlers {
   // The kernel takes the attributes in the reply to a change even after a notification, so it must not keep those.
   void answer(fuse_req_t request, const file::Reply& reply, Answer kind, bool is_change,
               const KernelCache::Name& name = {});
-  fuse_entry_param entry_of(file::Node node, const file::Attributes& attributes, bool is_change,
+  fuse_entry_param entry_of(fuse_req_t request, file::Node node, const file::Attributes& attributes, bool is_change,
                             const KernelCache::Name& name);
   bool may_keep(file::Node node, const file::Attributes& attributes) const;
   void forget(fuse_ino_t id, uint64_t lookups);
@@ -140,6 +142,7 @@ class Handlers {
   file::Session session_;
   // All of Samba's requests depend on its first session, since its share modes and leases may have ended with that.
   const Id128 smb_session_;
+  Handshake handshake_;
   PageCache cache_;
   KernelCache kernel_;
   BootClock lease_clock_;

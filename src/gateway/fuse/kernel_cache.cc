@@ -2,12 +2,19 @@
 
 #include <algorithm>
 
+#include "base/log.h"
+#include "gateway/fuse/calling_threads.h"
 #include "reactor/deadline.h"
 
 namespace cairn::fuse {
 namespace {
 
 constexpr double kTimeoutSeconds = static_cast<double>(KernelCache::kTimeout.ns) / 1e9;
+
+bool removes_name(const file::Operation& operation) {
+  return std::holds_alternative<file::op::Remove>(operation) || std::holds_alternative<file::op::Rename>(operation) ||
+         std::holds_alternative<file::op::Exchange>(operation);
+}
 
 }  // namespace
 
@@ -16,6 +23,7 @@ void KernelCache::forget_expired() {
   for (auto at = files_.begin(); at != files_.end();) {
     auto& [inode, file] = *at;
     std::erase_if(file.names, [&](const auto& name) { return has_expired(name.second); });
+    std::erase_if(file.callers, [&](const auto& caller) { return has_expired(caller.second); });
     at = file.names.empty() && has_expired(file.attributes_since) ? files_.erase(at) : std::next(at);
   }
   std::erase_if(inodes_, [this](const auto& entry) {
@@ -39,8 +47,8 @@ double KernelCache::keep_attributes(uint64_t inode) {
   return kTimeoutSeconds;
 }
 
-double KernelCache::keep_name(const Name& name, uint64_t inode) {
-  touch(inode);
+double KernelCache::keep_name(const Name& name, uint64_t inode, pid_t caller) {
+  touch(inode).callers[caller] = loop_.now();
   put_name(name, {inode, loop_.now()});
   return kTimeoutSeconds;
 }
@@ -76,15 +84,34 @@ void KernelCache::put_name(const Name& name, KeptName kept) {
   inodes_[name] = kept.inode;
 }
 
-void KernelCache::note_rename(const Name& from, const Name& to) {
+void KernelCache::begin_request(const file::Operation& operation) {
+  if (removes_name(operation)) ++removals_in_flight_;
+}
+
+void KernelCache::end_request(uint64_t directory, const file::Operation& operation, bool succeeded) {
+  if (removes_name(operation)) --removals_in_flight_;
+  if (!succeeded) return;
+  if (const auto* remove = std::get_if<file::op::Remove>(&operation)) take_name({directory, remove->name});
+  if (const auto* rename = std::get_if<file::op::Rename>(&operation))
+    note_rename({directory, rename->name}, {rename->to_directory.inode, rename->to_name}, false);
+  if (const auto* swap = std::get_if<file::op::Exchange>(&operation))
+    note_rename({directory, swap->name}, {swap->to_directory.inode, swap->to_name}, true);
+}
+
+void KernelCache::note_lookup(const Name& name, pid_t caller) {
+  for (auto [at, end] = revalidations_.equal_range(name); at != end; ++at)
+    at->second |= Notifier::is_own_thread(caller);
+}
+
+void KernelCache::note_rename(const Name& from, const Name& to, bool is_exchange) {
   // Both are taken first, because an outdated entry for `to` can name the file that moves.
   const std::optional<KeptName> moved = take_name(from);
   const std::optional<KeptName> replaced = take_name(to);
   if (moved) put_name(to, *moved);
-  if (replaced) put_name(from, *replaced);  // It may be an exchange.
+  if (replaced && is_exchange) put_name(from, *replaced);
   const std::optional<uint64_t> other = directories_.take(to);
   if (const std::optional<uint64_t> directory = directories_.take(from)) directories_.set(to, *directory);
-  if (other) directories_.set(from, *other);
+  if (other && is_exchange) directories_.set(from, *other);
 }
 
 // The kernel may have forgotten only one of the inode's lookups.
@@ -100,7 +127,7 @@ void KernelCache::forget(uint64_t inode) {
 
 Task<void> KernelCache::move_directory(Name from, Name to, std::shared_ptr<Event> dropped,
                                        std::shared_ptr<Event> moved) {
-  co_await drop_name(std::move(from), std::move(dropped));
+  if (!dropped->is_set()) co_await drop_name(std::move(from), std::move(dropped));
   if (std::optional<std::string> path = directories_.path_of(to)) co_await notifier_.resolve(*std::move(path));
   moved->set();
 }
@@ -108,14 +135,20 @@ Task<void> KernelCache::move_directory(Name from, Name to, std::shared_ptr<Event
 Task<void> KernelCache::leave_old_name(uint64_t inode, Name name, pid_t caller) {
   std::shared_ptr<Event> awaited = directory_moved_;
   if (const Name* old = directories_.find(inode); old != nullptr && old->first != name.first) {
-    // The move needs this lookup's reply, so this one waits only for the drop.
+    Name from = *old;
+    const std::optional<SystemCall> call = co_await system_call_of(loop_, caller);
+    // The move needs this lookup's reply, so this one waits only for the drop. Outside a rename the kernel needs none.
     awaited = std::make_shared<Event>(loop_);
+    if (call && !call->is_rename()) awaited->set();
     directory_moved_ = std::make_shared<Event>(loop_);
-    tasks_.spawn(&KernelCache::move_directory, this, *old, std::move(name), awaited, directory_moved_);
+    moving_directory_ = inode;
+    renaming_thread_ = call && call->is_rename() ? caller : -1;
+    tasks_.spawn(&KernelCache::move_directory, this, std::move(from), std::move(name), awaited, directory_moved_);
   }
   if (!awaited || awaited->is_set() || Notifier::is_own_thread(caller)) co_return;
-  // Briefly, because this lookup may hold the lock that the kernel needs. Those of the second try wait again.
-  Deadline timeout(loop_, loop_.now() + milliseconds(50));
+  // Briefly, because this lookup may hold the lock that the kernel needs. The second try holds none on its way there.
+  const bool is_second_try = caller == renaming_thread_ && inode != moving_directory_;
+  Deadline timeout(loop_, loop_.now() + (is_second_try ? kWakeTime : milliseconds(50)));
   (void)co_await awaited->wait(timeout.token());
 }
 
@@ -144,16 +177,49 @@ Task<void> KernelCache::drop_name(Name name, std::shared_ptr<Event> dropped) {
   dropped->set();
 }
 
-// Dropping a name unmounts what is mounted on it, and fails getcwd() below it. So a name that stays valid times out.
+Task<void> KernelCache::expire_name(Name name, std::shared_ptr<Event> expired) {
+  co_await notifier_.expire_name(name.first, std::move(name.second));
+  expired->set();
+}
+
+// The lease is gone, so the reply to the lookup has no timeout.
+Task<void> KernelCache::revalidate_name(Name name, std::shared_ptr<Event> expired) {
+  std::optional<std::string> path = directories_.path_of(name);
+  if (!path) co_return;
+  const auto entry = revalidations_.emplace(std::move(name), false);
+  if (co_await notifier_.revalidate(*std::move(path)) && entry->second) expired->set();
+  revalidations_.erase(entry);
+}
+
+// `file` is not used after the first suspension.
+Task<void> KernelCache::release_name(const File& file, Name name, CancelToken timeout) {
+  const auto notify = can_expire(file) ? &KernelCache::expire_name : &KernelCache::drop_name;
+  // A thread that has yet to take its reply would set the timeout again.
+  std::vector<pid_t> callers;
+  for (const auto& [caller, since] : file.callers) {
+    if (loop_.now() < since + kWakeTime) callers.push_back(caller);
+  }
+  co_await await_progress(loop_, std::move(callers), timeout);
+  const auto released = std::make_shared<Event>(loop_);
+  tasks_.spawn(notify, this, name, released);
+  // The notification needs the directory's lock. A removal that holds it may be waiting for the mount that waits here.
+  do {
+    Deadline pause(loop_, loop_.now() + milliseconds(1), timeout);
+    if (co_await released->wait(pause.token()) || timeout.cancelled()) co_return;
+  } while (removals_in_flight_ == 0);
+  tasks_.spawn(&KernelCache::revalidate_name, this, name, released);
+  const Time began = loop_.now();
+  if (!co_await released->wait(timeout) && loop_.now() > began + kTimeout)
+    LOG(warn, "the recall of a name in directory inode {} had to wait for the kernel's timeout", name.first);
+}
+
+// Unless another client waits, the names time out.
 Task<void> KernelCache::release_names(uint64_t inode, bool is_recall, CancelToken cancel) {
   while (files_.contains(inode) && !files_.at(inode).names.empty() && !cancel.cancelled()) {
     if (!is_recall) co_return (void) co_await loop_.sleep_until(last_kept_ + kLifetime, cancel);
     const auto [name, since] = *files_.at(inode).names.begin();
-    // The kernel needs the directory's lock, and its holder may be waiting for this very recall.
     Deadline timeout(loop_, since + kLifetime, cancel);
-    const auto dropped = std::make_shared<Event>(loop_);
-    if (!timeout.token().cancelled()) tasks_.spawn(&KernelCache::drop_name, this, name, dropped);
-    (void)co_await dropped->wait(timeout.token());
+    if (!timeout.token().cancelled()) co_await release_name(files_.at(inode), name, timeout.token());
     if (!files_.contains(inode)) break;
     std::map<Name, Time>& names = files_.at(inode).names;
     if (names.contains(name) && names.at(name) == since) names.erase(name);
@@ -167,8 +233,19 @@ Task<void> KernelCache::release(file::Lease lease, bool is_recall, CancelToken c
 
 Task<void> KernelCache::release_all(CancelToken cancel) {
   pages_.distrust_all();
-  for (const auto& [inode, file] : files_) expire_attributes(inode);
-  (void)co_await loop_.sleep_until(last_kept_ + kLifetime, cancel);
+  std::vector<uint64_t> inodes;
+  inodes.reserve(files_.size());
+  for (const auto& [inode, file] : files_) {
+    expire_attributes(inode);
+    inodes.push_back(inode);
+  }
+  Deadline timeout(loop_, last_kept_ + kLifetime, cancel);
+  for (const uint64_t inode : inodes) {
+    if (timeout.token().cancelled()) break;
+    co_await release_attributes(inode, false, timeout.token());
+    // These names stay valid, so they must not be dropped.
+    if (files_.contains(inode)) co_await release_names(inode, can_expire(files_.at(inode)), timeout.token());
+  }
 }
 
 }  // namespace cairn::fuse

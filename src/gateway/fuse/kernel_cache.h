@@ -15,6 +15,7 @@
 
 #include "file/leases/lease_holder.h"
 #include "gateway/fuse/directory_names.h"
+#include "gateway/fuse/handshake.h"
 #include "gateway/fuse/page_cache.h"
 
 namespace cairn::fuse {
@@ -27,15 +28,17 @@ class KernelCache final : public file::LeaseHolder::Listener {
   static constexpr Duration kWakeTime = milliseconds(500);
   static constexpr Duration kLifetime = kTimeout + kWakeTime;
 
-  KernelCache(Loop& loop, Notifier& notifier, PageCache& pages)
-      : loop_(loop), notifier_(notifier), pages_(pages), tasks_(loop) {}
+  KernelCache(Loop& loop, Notifier& notifier, PageCache& pages, const Handshake& handshake)
+      : loop_(loop), notifier_(notifier), pages_(pages), handshake_(handshake), tasks_(loop) {}
 
   // For a reply that is sent at once, and followed by note_sent(). They return the timeout in seconds.
   double keep_attributes(uint64_t inode);
-  double keep_name(const Name& name, uint64_t inode);
+  double keep_name(const Name& name, uint64_t inode, pid_t caller);
   void note_sent();
-  // The kernel moves a name with its timeout.
-  void note_rename(const Name& from, const Name& to);
+  // Around each request that may remove or move a name in the directory.
+  void begin_request(const file::Operation& operation);
+  void end_request(uint64_t directory, const file::Operation& operation, bool succeeded);
+  void note_lookup(const Name& name, pid_t caller);
   // The kernel keeps an ACL, or its absence, until it asks for the attributes. A lookup of a new name renews those
   // and not the ACL, so its reply must have no timeout for them.
   void note_acl(uint64_t inode) { with_acl_.insert(inode); }
@@ -54,7 +57,8 @@ class KernelCache final : public file::LeaseHolder::Listener {
  private:
   struct File {
     Time attributes_since{};
-    std::map<Name, Time> names;  // since when
+    std::map<Name, Time> names;     // since when
+    std::map<pid_t, Time> callers;  // that were given its names
   };
   struct KeptName {
     uint64_t inode = 0;
@@ -64,21 +68,32 @@ class KernelCache final : public file::LeaseHolder::Listener {
   File& touch(uint64_t inode);
   std::optional<KeptName> take_name(const Name& name);
   void put_name(const Name& name, KeptName kept);
+  // The kernel moves a name with its timeout.
+  void note_rename(const Name& from, const Name& to, bool is_exchange);
   void forget_expired();
   bool expire_attributes(uint64_t inode);
   Task<void> release_attributes(uint64_t inode, bool is_recall, CancelToken cancel);
   Task<void> release_names(uint64_t inode, bool is_recall, CancelToken cancel);
+  bool can_expire(const File& file) const { return handshake_.can_expire_names() && !file.callers.contains(0); }
+  Task<void> release_name(const File& file, Name name, CancelToken timeout);
+  Task<void> expire_name(Name name, std::shared_ptr<Event> expired);
+  Task<void> revalidate_name(Name name, std::shared_ptr<Event> expired);
   Task<void> drop_name(Name name, std::shared_ptr<Event> dropped);
   Task<void> move_directory(Name from, Name to, std::shared_ptr<Event> dropped, std::shared_ptr<Event> moved);
 
   Loop& loop_;
   Notifier& notifier_;
   PageCache& pages_;
+  const Handshake& handshake_;
   std::unordered_map<uint64_t, File> files_;
   std::map<Name, uint64_t> inodes_;
   DirectoryNames directories_;
   std::unordered_set<uint64_t> with_acl_;
   std::shared_ptr<Event> directory_moved_;
+  uint64_t moving_directory_ = 0;
+  pid_t renaming_thread_ = 0;  // whose second try needs that move
+  uint32_t removals_in_flight_ = 0;
+  std::multimap<Name, bool> revalidations_;  // whether the lookup has come
   std::vector<uint64_t> unsent_;
   Time last_kept_{};
   Time next_sweep_{};

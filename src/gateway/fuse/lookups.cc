@@ -71,6 +71,7 @@ Task<void> Handlers::lookup(fuse_req_t request, fuse_ino_t parent, std::string n
   if (reply.ok() && reply.file.after->is_directory() && !name.empty())
     co_await kernel_.leave_old_name(reply.node.file_id(), {parent, name}, ::fuse_req_ctx(request)->pid);
   co_await refresh(reply, asked, PageCache::Use::attributes);
+  kernel_.note_lookup({parent, name}, thread_of(request));
   answer(request, reply, Answer::entry, false, {parent, std::move(name)});
 }
 

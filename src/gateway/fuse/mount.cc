@@ -90,6 +90,15 @@ Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   }
   const int device = ::fuse_session_fd(session_);
   ::fcntl(device, F_SETFL, ::fcntl(device, F_GETFL) | O_NONBLOCK);
+  fuse_custom_io io{};
+  io.read = [](int from, void* buffer, size_t room, void* handlers) {
+    return static_cast<Handlers*>(handlers)->handshake().read(from, buffer, room);
+  };
+  io.writev = [](int to, iovec* parts, int count, void* handlers) {
+    return static_cast<Handlers*>(handlers)->handshake().writev(to, parts, count);
+  };
+  const int refused = ::fuse_session_custom_io(session_, &io, device);
+  ASSERT(refused == 0);
   notifier_->start(device, directory);
   co_return Result<void>{};
 }

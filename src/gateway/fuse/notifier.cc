@@ -5,9 +5,11 @@
 #include <linux/openat2.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
 
 #include "base/assert.h"
 #include "base/fd.h"
@@ -41,6 +43,22 @@ bool Notifier::expire_attributes(uint64_t inode) const {
 Task<void> Notifier::drop_name(uint64_t directory, std::string name) {
   const fuse_notify_inval_entry_out entry{directory, static_cast<uint32_t>(name.size()), 0};
   co_await send(name_threads_, FUSE_NOTIFY_INVAL_ENTRY, entry, {name.data(), name.size() + 1});
+}
+
+Task<void> Notifier::expire_name(uint64_t directory, std::string name) {
+  constexpr uint32_t kExpireOnly = 1;
+  const fuse_notify_inval_entry_out entry{directory, static_cast<uint32_t>(name.size()), kExpireOnly};
+  co_await send(name_threads_, FUSE_NOTIFY_INVAL_ENTRY, entry, {name.data(), name.size() + 1});
+}
+
+Task<bool> Notifier::revalidate(std::string path) {
+  if (device_ < 0) co_return false;
+  path.insert(0, directory_);
+  ++in_flight_;
+  const bool arrived = co_await offload(path_threads_, reactor_,
+                                        [&] { return ::llistxattr(path.c_str(), nullptr, 0) < 0 && errno == ESTALE; });
+  --in_flight_;
+  co_return arrived;
 }
 
 Task<void> Notifier::resolve(std::string path) {

@@ -19,7 +19,10 @@ namespace cairn::fuse {
 class Notifier {
  public:
   explicit Notifier(Reactor& reactor)
-      : reactor_(reactor), threads_("cairn-notify", kThreads), name_threads_("cairn-names", kThreads) {}
+      : reactor_(reactor),
+        threads_("cairn-notify", kThreads),
+        name_threads_("cairn-names", kThreads),
+        path_threads_("cairn-paths", kThreads) {}
 
   // `directory` is the mount point, absolute and without symbolic links.
   void start(int device, std::string directory) {
@@ -39,11 +42,15 @@ class Notifier {
   // With the ACLs. It doesn't block. False: the kernel has no such inode.
   bool expire_attributes(uint64_t inode) const;
 
-  // Waits for the directory's lock.
+  // These two wait for the directory's lock. Dropping a name unmounts what is below it, and fails getcwd() there.
   Task<void> drop_name(uint64_t directory, std::string name);
+  Task<void> expire_name(uint64_t directory, std::string name);
+  // Makes the kernel look up each name of a path again, for which it locks no directory. It does that when a call
+  // fails with ESTALE, which the mount must reply to its own LISTXATTR. False: the path leads elsewhere.
+  Task<bool> revalidate(std::string path);
   // Makes the kernel resolve a path below the mount point, as a program would.
   Task<void> resolve(std::string path);
-  // Whether a request comes from resolve().
+  // Whether a request comes from resolve() or revalidate().
   static bool is_own_thread(pid_t thread);
 
  private:
@@ -55,6 +62,7 @@ class Notifier {
   Reactor& reactor_;
   OffloadPool threads_;
   OffloadPool name_threads_;  // Apart, because a lookup holds the directory's lock while its file's pages are dropped.
+  OffloadPool path_threads_;  // For when all of those wait.
   int device_ = -1;
   std::string directory_;
   size_t in_flight_ = 0;

@@ -71,7 +71,7 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
     fail(request, Status::stale);
   } else if (creates) {
     const fuse_entry_param entry =
-        entry_of(reply.node, *reply.file.after, true, {id, std::get<file::op::Create>(operation).name});
+        entry_of(request, reply.node, *reply.file.after, true, {id, std::get<file::op::Create>(operation).name});
     delivered = ::fuse_reply_create(request, &entry, &info) == 0;
     if (!delivered) forget(entry.ino, 1);
     kernel_.note_sent();

@@ -160,6 +160,7 @@ void Handlers::add_attribute_operations(fuse_lowlevel_ops& table) {
     start(request, &Handlers::get_xattr, id, op::GetXattr{name}, room);
   };
   table.listxattr = [](fuse_req_t request, fuse_ino_t id, size_t room) {
+    if (Notifier::is_own_thread(thread_of(request))) return void(::fuse_reply_err(request, ESTALE));
     start(request, &Handlers::get_xattr, id, op::ListXattrs(), room);
   };
   table.setxattr = [](fuse_req_t request, fuse_ino_t id, const char* name, const char* value, size_t size, int flags) {
