@@ -152,6 +152,8 @@ Task<std::optional<uint64_t>> CachingUser::read(const CachingUser* owner, Counte
   file::Reply reply;
   if (counter == kXattr) {
     reply = co_await call(owner->file_, file::op::GetXattr{"user.counter"});
+  } else if (counter == kData && rng_.chance(1, 10)) {
+    reply = co_await mount_->client.lease_data({owner->file_}, context());
   } else if (counter != kName) {
     reply = co_await call(counter == kLog ? owner->log_ : owner->file_, file::op::GetAttributes());
   } else if (rng_.chance(19, 20)) {

@@ -3,10 +3,12 @@
 
 import concurrent.futures
 import contextlib
+import errno
 import fcntl
 import mmap
 import os
 import pathlib
+import re
 import struct
 import subprocess
 import sys
@@ -127,6 +129,39 @@ class TwoMounts(files.FileTest):
                     os.pwrite(writer, turn.to_bytes(8), at)
                     self.assertEqual(os.pread(reader, 8, at), turn.to_bytes(8))
                 self.assertEqual(os.lseek(reader, 0, os.SEEK_END), 16 * turn + 8)
+
+    def test_splices_and_mappings_are_current(self):
+        self.there.write_bytes(bytes(8))
+        reader, writer = self.open(self.here, os.O_RDONLY | os.O_APPEND), self.open(self.there)
+        source, sink = (self.enterContext(open(fd, mode, 0)) for fd, mode in zip(os.pipe(), ("rb", "wb")))
+        mapped = self.enterContext(mmap.mmap(reader, 0, access=mmap.ACCESS_READ))
+
+        def sent():
+            return source.read(os.sendfile(sink.fileno(), reader, 0, PAGE))
+
+        for look in (lambda: mapped[:]), sent:
+            for turn in range(20):
+                os.pwrite(writer, turn.to_bytes(8), 0)
+                os.utime(writer, (1, 1))
+                self.assertEqual(look(), turn.to_bytes(8))
+        for content in b"more than before", b"less", b"more again":
+            self.there.write_bytes(content)
+            eventually(lambda: sent() == content, "the new size arrives")
+
+    def test_a_descriptor_that_appends_can_be_mapped(self):
+        appender, other = self.open(self.here, os.O_RDWR | os.O_APPEND), self.open(self.there)
+        os.write(appender, bytes(8))
+        if [int(part) for part in re.findall(r"\d+", os.uname().release)[:2]] < [6, 6]:
+            self.assertRaisesRegex(OSError, os.strerror(errno.ENODEV), mmap.mmap, appender, 0)
+            return
+        mapped = self.enterContext(mmap.mmap(appender, 0))
+        for _ in range(10):
+            with locked(appender, 0):
+                mapped[:] = plus_one(mapped[:])
+            os.write(appender, b"x")
+            with locked(other, 0):
+                os.pwrite(other, plus_one(os.pread(other, 8, 0)), 0)
+        self.assertEqual(self.there.read_bytes(), (20).to_bytes(8) + b"x" * 10)
 
     def test_a_smaller_size_and_a_new_mode_reach_an_open_file(self):
         reader, writer = self.open(self.here), self.open(self.there, os.O_WRONLY | os.O_APPEND)

@@ -49,7 +49,9 @@ Task<void> CachingClient::tick_regularly() {
 }
 
 void CachingClient::evict() {
-  while (const std::optional<uint64_t> inode = cache_.evict()) leases_.give_up(*inode, kAllLeases);
+  // The upper cache would have to drop its data.
+  const auto is_open = [this](uint64_t inode) { return context_.session.open_count(inode) > 0; };
+  while (const std::optional<uint64_t> inode = cache_.evict(is_open)) leases_.give_up(*inode, kAllLeases);
 }
 
 Task<void> CachingClient::release(Lease lease, bool is_recall, CancelToken cancel) {
@@ -216,6 +218,12 @@ Task<Reply> CachingClient::read(Request request, uint64_t offset, uint32_t lengt
   Reply reply = co_await context_.files.read(request, offset, length, data, context);
   co_await learn(request, reply);
   co_return reply;
+}
+
+Task<Reply> CachingClient::lease_data(Node node, CallContext context) {
+  Request request{.file_system = context_.file_system, .node = node, .caller = {.trusted = true}};
+  if (find(node, kReadLease) == nullptr) request.operation = op::BeginRead();
+  return call(std::move(request), context);
 }
 
 Task<Reply> CachingClient::write(Request request, std::optional<uint64_t> offset, mem::BufChain data,

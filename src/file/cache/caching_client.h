@@ -41,6 +41,8 @@ class CachingClient final : private LeaseHolder::Listener {
   Task<Reply> open(Request request, CallContext context);
   Task<void> close_file(Node node, CallContext context);
   Task<Reply> read(Request request, uint64_t offset, uint32_t length, mem::BufChain& data, CallContext context);
+  // The attributes, with a read lease even if the file is contended, unless a change is in flight.
+  Task<Reply> lease_data(Node node, CallContext context);
   // Writes through. Without an offset it appends.
   Task<Reply> write(Request request, std::optional<uint64_t> offset, mem::BufChain data, CallContext context);
   // For an open file, with await_room() afterwards. Returns the new attributes, or nothing if it has to be written

@@ -222,16 +222,22 @@ void MetadataCache::clear() {
   content_bytes_ = 0;
 }
 
-std::optional<uint64_t> MetadataCache::evict() {
-  if (entries_.empty()) return std::nullopt;
-  Entry& oldest = entries_.back();
-  if (entries_.size() <= kMaxFiles && content_bytes_ <= kMaxContentBytes && clock_.now() < oldest.used + kMaxIdleTime)
-    return std::nullopt;
-  const uint64_t inode = oldest.file.inode;
-  drop_content(oldest);
-  index_.erase(inode);
-  entries_.pop_back();
-  return inode;
+std::optional<uint64_t> MetadataCache::evict(const std::function<bool(uint64_t)>& is_open) {
+  for (size_t left = entries_.size(); left > 0; --left) {
+    Entry& oldest = entries_.back();
+    if (entries_.size() <= kMaxFiles && content_bytes_ <= kMaxContentBytes && clock_.now() < oldest.used + kMaxIdleTime)
+      break;
+    const uint64_t inode = oldest.file.inode;
+    drop_content(oldest);
+    if (is_open(inode)) {
+      use(inode);
+      continue;
+    }
+    index_.erase(inode);
+    entries_.pop_back();
+    return inode;
+  }
+  return std::nullopt;
 }
 
 }  // namespace cairn::file

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
@@ -34,8 +35,8 @@ class MetadataCache {
   bool update(const LeasedFile& file, bool has_read_lease, const Request& request, const Reply& reply);
   void invalidate(uint64_t inode);
   void clear();
-  // Forgets the least recently used file, if the cache is too large or the file is idle.
-  std::optional<uint64_t> evict();
+  // Forgets the least recently used file, if the cache is too large or the file is idle. An open one counts as used.
+  std::optional<uint64_t> evict(const std::function<bool(uint64_t)>& is_open);
 
  private:
   struct Listing {

@@ -110,6 +110,9 @@ LeaseGrants Transaction::grant_leases(bool succeeded) {
   LeaseGrants grants{leases.next_sequence()};
   const bool reports_open = request_->claim.flushes && std::holds_alternative<op::Open>(request_->operation);
   if (reports_open || (!succeeded && !writes_.empty())) return grants;
+  // A read of no bytes comes from CachingClient::lease_data().
+  const auto* read = std::get_if<op::BeginRead>(&request_->operation);
+  const bool despite_contention = read != nullptr && read->length == 0;
   std::vector<uint64_t> inodes = std::exchange(read_inodes_, {});
   for (const auto& [inode, ctime] : changed_inodes_) inodes.push_back(inode);
   std::ranges::sort(inodes);
@@ -120,7 +123,7 @@ LeaseGrants Transaction::grant_leases(bool succeeded) {
     LeasedFile file{.inode = number, .ctime_before = changed ? change->second : 0};
     const std::optional<Inode> inode = find<Inode>(keys::inode(number)).value_or(std::nullopt);
     if (inode && !inode->dead) {
-      file.kinds = leases.grant(number, possible_leases(number, *inode, changed), request_->claim);
+      file.kinds = leases.grant(number, possible_leases(number, *inode, changed), request_->claim, despite_contention);
       file.attributes = inode->attributes;
       file.has_xattrs = inode->has_xattrs;
       file.has_entries = inode->entries > 0;

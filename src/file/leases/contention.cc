@@ -39,11 +39,11 @@ void Contention::note_change(uint64_t inode, Id128 client) {
   ++file->shared_changes;
 }
 
-LeaseKinds Contention::admit(uint64_t inode, Id128 client) {
+LeaseKinds Contention::admit(uint64_t inode, Id128 client, bool needs_lease) {
   const File* file = use(inode, client);
   if (file == nullptr) return kAllLeases;
   if (clock_.now() < file->awaited_until) return 0;
-  return file->shared_changes < kChangesOfContendedFile ? kNameLease | kReadLease : kNameLease;
+  return needs_lease || file->shared_changes < kChangesOfContendedFile ? kNameLease | kReadLease : kNameLease;
 }
 
 void Contention::expire() {

@@ -18,8 +18,8 @@ class Contention {
   // waits.
   void note_waiter(uint64_t inode);
   void note_change(uint64_t inode, Id128 client);
-  // What the client may be granted.
-  LeaseKinds admit(uint64_t inode, Id128 client);
+  // What the client may be granted. `needs_lease`: it caches the data in any case.
+  LeaseKinds admit(uint64_t inode, Id128 client, bool needs_lease);
   void expire();
 
  private:

@@ -199,10 +199,11 @@ bool LeaseTable::recall_everywhere(LeaseKinds kinds) {
   return false;
 }
 
-LeaseKinds LeaseTable::grant(uint64_t inode, LeaseKinds possible, const LeaseClaim& claim) {
+LeaseKinds LeaseTable::grant(uint64_t inode, LeaseKinds possible, const LeaseClaim& claim, bool despite_contention) {
   ASSERT(is_active(claim));
   Holder& holder = holders_.at(claim.holder);
-  auto kinds = static_cast<LeaseKinds>(possible & holder.wanted & contention_.admit(inode, claim.holder) & ~withheld_);
+  auto kinds = static_cast<LeaseKinds>(possible & holder.wanted &
+                                       contention_.admit(inode, claim.holder, despite_contention) & ~withheld_);
   auto own = grants_.end();
   for (auto at = grants_.lower_bound({inode, Id128()}); at != grants_.end() && at->first.first == inode; ++at) {
     if (at->first.second == claim.holder) {

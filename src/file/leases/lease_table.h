@@ -73,7 +73,7 @@ class LeaseTable {
   bool is_active(const LeaseClaim& claim) const;
   uint64_t next_sequence() { return ++sequence_; }
   // Grants what it can of `possible`, under the newest sequence. Returns all that the holder has on the file.
-  LeaseKinds grant(uint64_t inode, LeaseKinds possible, const LeaseClaim& claim);
+  LeaseKinds grant(uint64_t inode, LeaseKinds possible, const LeaseClaim& claim, bool despite_contention = false);
   void note_change(uint64_t inode, const LeaseClaim& claim) { contention_.note_change(inode, claim.holder); }
   void note_removal(uint64_t inode, const LeaseClaim& claim);
 

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "file/acl.h"
 #include "gateway/fuse/calling_threads.h"
+#include "gateway/fuse/page_watcher.h"
 #include "gateway/fuse/smb_names.h"
 
 namespace cairn::fuse {
@@ -95,6 +96,7 @@ Task<Result<void>> Handlers::begin() {
   const file::Status status = co_await session_.begin({.deadline = files_.loop().now() + kSessionTime});
   if (status == file::Status::ok) {
     client_.start();
+    requests_.spawn(&watch_pages, &files_.loop(), &cache_, &client_, requests_.token());
     co_return Result<void>{};
   }
   if (status == file::Status::no_space) co_return Error(Errc::too_large, "the file system has too many mounts");

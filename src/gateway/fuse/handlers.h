@@ -53,6 +53,8 @@ class Handlers {
     bool waits = false;
     bool drops_old = false;  // as flock() does, or two upgrades would wait for each other
   };
+  // Set in a handle that PageCache counts. One that bypasses the cache for reads and writes may still be mapped.
+  static constexpr uint64_t kPagedHandle = uint64_t{1} << 62;
   // Set in a handle that bypasses the page cache.
   static constexpr uint64_t kDirectHandle = uint64_t{1} << 63;
   using LockOwner = std::pair<fuse_ino_t, uint64_t>;
@@ -121,7 +123,7 @@ class Handlers {
   // Makes the request depend on the locks that this mount holds on the file. False: the handle has lost its locks.
   bool rely_on_locks(file::Request& request, fuse_ino_t id, uint64_t handle) const;
   Task<void> truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::AttributeChanges changes);
-  Task<void> read(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint32_t size);
+  Task<void> read(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, uint32_t size);
   Task<void> write(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, std::string_view borrowed);
   Task<void> append(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, std::string_view borrowed);
   Task<file::Reply> write_through(file::Request wanted, std::optional<uint64_t> offset, std::string_view borrowed,

@@ -43,7 +43,7 @@ KernelCache::File& KernelCache::touch(uint64_t inode) {
 
 double KernelCache::keep_attributes(uint64_t inode) {
   touch(inode).attributes_since = loop_.now();
-  if (PageReaders* readers = pages_.readers_of(inode)) readers->note_cached_attributes();
+  pages_.note_cached_attributes(inode);
   return kTimeoutSeconds;
 }
 
@@ -226,8 +226,23 @@ Task<void> KernelCache::release_names(uint64_t inode, bool is_recall, CancelToke
   }
 }
 
+// The drop waits for this mount's own writes, which may be waiting for the mount that waits here.
+Task<void> KernelCache::release_pages(uint64_t inode, CancelToken cancel) {
+  const auto dropped = std::make_shared<Event>(loop_);
+  tasks_.spawn(&PageCache::drop_pages, &pages_, inode, dropped);
+  Deadline timeout(loop_, loop_.now() + kLifetime, cancel);
+  while (!dropped->is_set() && !pages_.is_being_changed(inode) && !timeout.token().cancelled()) {
+    Deadline pause(loop_, loop_.now() + milliseconds(1), timeout.token());
+    (void)co_await dropped->wait(pause.token());
+  }
+}
+
 Task<void> KernelCache::release(file::Lease lease, bool is_recall, CancelToken cancel) {
-  if ((lease.kinds & file::kReadLease) != 0) co_await release_attributes(lease.inode, is_recall, cancel);
+  if ((lease.kinds & file::kReadLease) != 0) {
+    co_await release_attributes(lease.inode, is_recall, cancel);
+    const bool is_own_change = !is_recall && lease.kinds == file::kReadLease;
+    if (!is_own_change && pages_.note_lost_lease(lease.inode)) co_await release_pages(lease.inode, cancel);
+  }
   if ((lease.kinds & file::kNameLease) != 0) co_await release_names(lease.inode, is_recall, cancel);
 }
 

@@ -73,6 +73,7 @@ class KernelCache final : public file::LeaseHolder::Listener {
   void forget_expired();
   bool expire_attributes(uint64_t inode);
   Task<void> release_attributes(uint64_t inode, bool is_recall, CancelToken cancel);
+  Task<void> release_pages(uint64_t inode, CancelToken cancel);
   Task<void> release_names(uint64_t inode, bool is_recall, CancelToken cancel);
   bool can_expire(const File& file) const { return handshake_.can_expire_names() && !file.callers.contains(0); }
   Task<void> release_name(const File& file, Name name, CancelToken timeout);

@@ -57,13 +57,15 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   if (creates && reply.status == Status::stale && find_retry(request) != nullptr) reply.status = Status::not_found;
   if (!reply.ok()) co_return fail(request, reply.status);
   // The cache would have an append at the wrong offset. Samba maps no files, and its clients have caches of their own.
-  const bool direct = (info.flags & O_APPEND) != 0 || smb_;
-  info.fh = ++last_handle_ | (direct ? kDirectHandle : 0);
+  const int access = info.flags & O_ACCMODE;
+  const bool direct = ((info.flags & O_APPEND) != 0 && access != O_RDONLY) || smb_;
+  const bool is_cached = !smb_ && (!direct || access == O_RDWR) && reply.file.after;
+  info.fh = ++last_handle_ | (direct ? kDirectHandle : 0) | (is_cached ? kPagedHandle : 0);
   info.direct_io = direct ? 1 : 0;
-  const bool is_cached = !direct && reply.file.after;
   if (is_cached) {
     const bool are_leased = client_.is_leased(reply.node, *reply.file.after, {});
-    info.keep_cache = cache_.open(reply.node.file_id(), *reply.file.after, are_leased) ? 1 : 0;
+    const bool reads_pages = !direct && access != O_WRONLY && (info.flags & O_DIRECT) == 0;
+    info.keep_cache = cache_.open(reply.node, *reply.file.after, are_leased, reads_pages) ? 1 : 0;
     cache_.readers_of(reply.node.file_id())->note_reading(thread_of(request));
   }
   bool delivered = false;
@@ -94,15 +96,20 @@ Task<void> Handlers::truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle
   if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
+  cache_.begin_change(id);
   const file::Reply reply = co_await client_.call(std::move(wanted), wait.context());
+  cache_.end_change(id);
   if (reply.file.after) cache_.note_truncation(id, {*reply.file.after, asked});
   answer(request, reply, Answer::attributes, true);
 }
 
-Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, uint64_t handle, uint64_t offset, uint32_t size) {
+Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, uint32_t size) {
   file::Request wanted = request_for(request, id, file::op::GetAttributes());
-  if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
+  if (!rely_on_locks(wanted, id, info.fh)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
+  // Only a direct read has a lock owner.
+  if (info.lock_owner == 0 && cache_.note_fill(id) && client_.has_leases())
+    (void)co_await client_.lease_data(wanted.node, wait.context());
   mem::BufChain data;
   const file::Reply reply = co_await client_.read(std::move(wanted), offset, size, data, wait.context());
   if (!reply.ok()) co_return fail(request, reply.status);
@@ -154,12 +161,14 @@ Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info inf
   if (reply.file.after) {
     co_await client_.await_room(reply.node, wait.context().cancel);
   } else {
+    cache_.begin_change(id);
     reply =
         co_await write_through(std::move(wanted), place, borrowed, info.writepage == 0 ? info.fh : 0, wait.context());
+    cache_.end_change(id);
   }
   if (!reply.ok()) co_return fail(request, reply.status);
   // The kernel raises the size over what others have appended. A cached write may hold a page lock, and can't wait.
-  if (!place && is_direct) co_await refresh(reply, asked, PageCache::Use::pages);
+  if (!place && is_direct && cache_.is_read(id)) co_await refresh(reply, asked, PageCache::Use::pages);
   if (reply.file.after) cache_.note_write(id, {*reply.file.after, asked}, offset + borrowed.size());
   ::fuse_reply_write(request, borrowed.size());
 }
@@ -252,7 +261,7 @@ Task<void> Handlers::flush(fuse_req_t request, LockOwner owner, uint64_t handle)
 // Locks that belong to the open file, as those of flock() do, get no flush.
 Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle) {
   const file::Node node = node_of(id);
-  if ((handle & kDirectHandle) == 0) cache_.close(id, true);
+  if ((handle & kPagedHandle) != 0) cache_.close(id, true);
   std::vector<LockOwner> owners;
   for (auto at = lock_owners_.lower_bound({id, 0}); at != lock_owners_.end() && at->first.first == id; ++at) {
     if (at->second == handle) owners.push_back(at->first);

@@ -182,7 +182,7 @@ void Handlers::add_data_operations(fuse_lowlevel_ops& table) {
     start(request, &Handlers::open, id, op::Open(), *info);
   };
   table.read = [](fuse_req_t request, fuse_ino_t id, size_t size, off_t offset, fuse_file_info* info) {
-    start(request, &Handlers::read, id, info->fh, static_cast<uint64_t>(offset), static_cast<uint32_t>(size));
+    start(request, &Handlers::read, id, *info, static_cast<uint64_t>(offset), static_cast<uint32_t>(size));
   };
   table.write = [](fuse_req_t request, fuse_ino_t id, const char* data, size_t size, off_t offset,
                    fuse_file_info* info) {

@@ -3,12 +3,15 @@
 // Invariants:
 // - A read or a lock goes on only when no page is older than the ctime that the leader has given for it.
 // - The kernel learns of a larger size only after the old last page is gone, and its readers have moved on.
+// - An open file whose pages no lease has covered all the time is watched, until check() finds it leased.
 // - No request waits here while the kernel holds a page lock for it, or holds back write-back.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <unordered_map>
+#include <vector>
 
 #include "file/types.h"
 #include "gateway/fuse/notifier.h"
@@ -38,8 +41,9 @@ class PageCache {
   PageCache(Loop& loop, Notifier& notifier) : loop_(loop), notifier_(notifier) {}
 
   Tick tick() { return ++clock_; }
-  // For each handle that uses the cache. False: the kernel has to drop the pages when it opens the file.
-  bool open(uint64_t inode, const file::Attributes& attributes, bool are_leased);
+  // For each handle that may use the cache. False: the kernel has to drop the pages when it opens the file.
+  // `reads_pages`: it does so without a mapping too.
+  bool open(file::Node node, const file::Attributes& attributes, bool are_leased, bool reads_pages);
   // `was_opened`: the kernel has got the handle.
   void close(uint64_t inode, bool was_opened);
   void forget(uint64_t inode) { closed_.erase(inode); }
@@ -50,6 +54,22 @@ class PageCache {
   void note_notification(uint64_t inode);
   // Null: the file is not open.
   PageReaders* readers_of(uint64_t inode);
+
+  void note_cached_attributes(uint64_t inode);
+  // Before pages are filled. True: the reader has not asked for the attributes, and no lease may cover the pages.
+  bool note_fill(uint64_t inode);
+  bool is_read(uint64_t inode) const;
+
+  // True: drop_pages() has to end before another client changes the file.
+  bool note_lost_lease(uint64_t inode);
+  Task<void> drop_pages(uint64_t inode, std::shared_ptr<Event> dropped);
+  // Around a change during which the kernel may hold a page lock, or hold back write-back.
+  void begin_change(uint64_t inode) { changes_.insert(inode); }
+  void end_change(uint64_t inode) { changes_.erase(changes_.find(inode)); }
+  bool is_being_changed(uint64_t inode) const { return changes_.contains(inode); }
+  // For watch_pages().
+  std::vector<uint64_t> due_for_check();
+  Task<void> check(uint64_t inode, Observation seen, bool is_leased);
 
   // Returns the attributes for the reply, which must follow at once.
   Task<file::Attributes> refresh(uint64_t inode, Observation seen, Use use);
@@ -77,10 +97,18 @@ class PageCache {
     Time grows_until{};  // till then each read has to ask, so that its thread is known
     PageReaders readers;
     bool was_write_locked = false;
+    bool is_in_snapshot = false;
+    bool is_read = false;            // through the cache
+    bool has_pages = true;           // may have
+    bool is_read_unchecked = false;  // by splice() or through a mapping
+    Time checked_until{};            // fills till then are taken for those of a read() that has asked
+    Time cached_until{};             // the same for one that needn't ask
+    Time next_check{};
   };
 
   std::shared_ptr<File> find(uint64_t inode) const;
   void observe(File& file, const Observation& seen);
+  void watch(uint64_t inode, File& file);
   static bool needs_reply(const File& file, Use use);
   Task<void> invalidate(uint64_t inode, File& file);
 
@@ -89,6 +117,8 @@ class PageCache {
   Tick clock_ = 0;
   std::unordered_map<uint64_t, std::shared_ptr<File>> files_;
   std::unordered_map<uint64_t, int64_t> closed_;  // the ctimes of their pages
+  std::set<uint64_t> watched_;
+  std::multiset<uint64_t> changes_;
 };
 
 }  // namespace cairn::fuse
