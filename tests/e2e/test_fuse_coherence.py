@@ -232,6 +232,25 @@ class TwoMounts(files.FileTest):
         os.write(writers[0], b".")
         self.assertEqual([reader.wait() for reader in readers], [0] * 3)
 
+    def test_appends_that_the_kernel_splits_stay_whole(self):
+        def append(path, letter):
+            fd = self.open(path, os.O_WRONLY | os.O_APPEND)
+            for _ in range(count):
+                written = os.write(fd, letter * size) if pieces == 1 else os.writev(fd, [letter * size] * pieces)
+                self.assertEqual(written, pieces * size)
+
+        for pieces, size, count in (300, 10, 30), (1024, 1, 30), (256, 1, 5), (1, MIB, 5), (2, 2 * MIB, 2):
+            os.truncate(self.here, 0)
+            together((append, self.here, b"a"), (append, self.there, b"b"))
+            log, record = self.here.read_bytes(), pieces * size
+            records = sorted(log[at:at + record] for at in range(0, len(log), record))
+            self.assertTrue(records == [b"a" * record] * count + [b"b" * record] * count, (pieces, size))
+
+    def test_an_append_ends_at_the_limit_of_its_process(self):
+        subprocess.run(["prlimit", f"--fsize={2 * MIB}", "--core=0", "dd", "if=/dev/zero", "bs=3M", "count=1"],
+                       stdout=self.open(self.here, os.O_WRONLY | os.O_APPEND), stderr=subprocess.DEVNULL, check=False)
+        self.assertEqual(self.there.stat().st_size, 2 * MIB)
+
     def test_a_direct_append_that_the_kernel_splits_stays_in_order(self):
         data = payload.make(1, 9 * MIB)
         with open(self.here, "wb") as out:

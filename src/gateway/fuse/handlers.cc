@@ -78,6 +78,7 @@ Handlers::Handlers(mem::Pool& pool, file::FileClient& files, Notifier& notifier,
       kernel_(files.loop(), notifier, cache_, handshake_),
       client_({files, pool, session_, lease_clock_, wall_clock_, kernel_, file_system, write_back}),
       inodes_(client_),
+      appends_(files.loop(), notifier),
       requests_(files.loop()) {}
 
 void Handlers::on_expiry() {

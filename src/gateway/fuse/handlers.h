@@ -6,7 +6,6 @@
 
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -14,6 +13,7 @@
 
 #include "base/boot_clock.h"
 #include "file/cache/caching_client.h"
+#include "gateway/fuse/appends.h"
 #include "gateway/fuse/kernel_cache.h"
 #include "gateway/fuse/known_inodes.h"
 #include "gateway/fuse/libfuse.h"
@@ -125,7 +125,8 @@ class Handlers {
   Task<void> truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::AttributeChanges changes);
   Task<void> read(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, uint32_t size);
   Task<void> write(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, std::string_view borrowed);
-  Task<void> append(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, std::string_view borrowed);
+  Task<file::Status> store(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset,
+                           std::string_view borrowed);
   Task<file::Reply> write_through(file::Request wanted, std::optional<uint64_t> offset, std::string_view borrowed,
                                   uint64_t handle, client::CallContext call);
   static bool appends(const fuse_file_info& info) { return (info.flags & O_APPEND) != 0 && info.writepage == 0; }
@@ -151,9 +152,9 @@ class Handlers {
   SystemWallClock wall_clock_;
   file::CachingClient client_;
   KnownInodes inodes_;
+  Appends appends_;
   Scope requests_;
   std::unordered_map<pid_t, Retry> retries_;
-  std::unordered_map<fuse_ino_t, std::shared_ptr<Semaphore>> append_turns_;
   uint64_t last_handle_ = 0;
   std::map<LockOwner, uint64_t> lock_owners_;  // who may hold locks, and through which handle
   // Their locks have expired. Going on would overwrite what the next holder has written, so their I/O fails.

@@ -73,6 +73,15 @@ Task<void> Notifier::resolve(std::string path) {
   --in_flight_;
 }
 
+Task<bool> Notifier::read_memory(pid_t thread, std::span<const iovec> from, iovec into) {
+  if (device_ < 0) co_return false;
+  ++in_flight_;
+  const ssize_t bytes = co_await offload(
+      memory_threads_, reactor_, [&] { return ::process_vm_readv(thread, &into, 1, from.data(), from.size(), 0); });
+  --in_flight_;
+  co_return std::cmp_equal(bytes, into.iov_len);
+}
+
 bool Notifier::is_own_thread(pid_t thread) { return ::syscall(SYS_tgkill, ::getpid(), thread, 0) == 0; }
 
 Task<void> Notifier::invalidate(uint64_t inode, uint64_t first, uint64_t last) {

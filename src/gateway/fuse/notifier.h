@@ -8,6 +8,7 @@
 #include <sys/uio.h>
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -22,7 +23,8 @@ class Notifier {
       : reactor_(reactor),
         threads_("cairn-notify", kThreads),
         name_threads_("cairn-names", kThreads),
-        path_threads_("cairn-paths", kThreads) {}
+        path_threads_("cairn-paths", kThreads),
+        memory_threads_("cairn-memory", kThreads) {}
 
   // `directory` is the mount point, absolute and without symbolic links.
   void start(int device, std::string directory) {
@@ -53,6 +55,9 @@ class Notifier {
   // Whether a request comes from resolve() or revalidate().
   static bool is_own_thread(pid_t thread);
 
+  // Fills `into` from a thread's memory, which may be a mapping of this mount's files. False: not all could be read.
+  Task<bool> read_memory(pid_t thread, std::span<const iovec> from, iovec into);
+
  private:
   static constexpr size_t kThreads = 4;
 
@@ -63,6 +68,7 @@ class Notifier {
   OffloadPool threads_;
   OffloadPool name_threads_;  // Apart, because a lookup holds the directory's lock while its file's pages are dropped.
   OffloadPool path_threads_;  // For when all of those wait.
+  OffloadPool memory_threads_;  // A page fault may take any time, and must not hold up a recall.
   int device_ = -1;
   std::string directory_;
   size_t in_flight_ = 0;

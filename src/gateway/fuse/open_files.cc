@@ -8,7 +8,6 @@
 
 #include "gateway/fuse/handlers.h"
 #include "mem/copy.h"
-#include "reactor/turn.h"
 
 namespace cairn::fuse {
 
@@ -144,10 +143,10 @@ Task<file::Reply> Handlers::write_through(file::Request wanted, std::optional<ui
 }
 
 // `borrowed` is in libfuse's buffer, which the next request overwrites. An append's offset is only the kernel's guess.
-Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset,
-                           std::string_view borrowed) {
+Task<Status> Handlers::store(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset,
+                             std::string_view borrowed) {
   file::Request wanted = request_for(request, id, file::op::GetAttributes());
-  if (!rely_on_locks(wanted, id, info.fh) || requests_.token().cancelled()) co_return fail(request, Status::io_error);
+  if (!rely_on_locks(wanted, id, info.fh) || requests_.token().cancelled()) co_return Status::io_error;
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
   const std::optional<uint64_t> place = appends(info) ? std::nullopt : std::optional(offset);
@@ -166,28 +165,19 @@ Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info inf
         co_await write_through(std::move(wanted), place, borrowed, info.writepage == 0 ? info.fh : 0, wait.context());
     cache_.end_change(id);
   }
-  if (!reply.ok()) co_return fail(request, reply.status);
+  if (!reply.ok()) co_return reply.status;
   // The kernel raises the size over what others have appended. A cached write may hold a page lock, and can't wait.
   if (!place && is_direct && cache_.is_read(id)) co_await refresh(reply, asked, PageCache::Use::pages);
   if (reply.file.after) cache_.note_write(id, {*reply.file.after, asked}, offset + borrowed.size());
-  ::fuse_reply_write(request, borrowed.size());
+  co_return Status::ok;
 }
 
-// The kernel sends the parts of a large direct write in order, but doesn't wait between them.
-Task<void> Handlers::append(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset,
-                            std::string_view borrowed) {
-  std::shared_ptr<Semaphore>& known = append_turns_[id];
-  if (!known) known = std::make_shared<Semaphore>(files_.loop(), 1);
-  const std::shared_ptr<Semaphore> turns = known;
-  std::string kept;
-  if (!turns->try_take()) {
-    kept = borrowed;
-    borrowed = kept;
-    (void)co_await turns->take();
-  }
-  const Turn turn(*turns);
-  co_await write(request, id, info, offset, borrowed);
-  if (!turns->has_waiters()) append_turns_.erase(id);
+Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset,
+                           std::string_view borrowed) {
+  const auto store_data = [&](std::string_view data) { return store(request, id, info, offset, data); };
+  const Appends::Part part{id, info.fh, thread_of(request), offset, (info.fh & kDirectHandle) != 0};
+  const Status status = co_await (appends(info) ? appends_.add(part, borrowed, store_data) : store_data(borrowed));
+  status == Status::ok ? void(::fuse_reply_write(request, borrowed.size())) : fail(request, status);
 }
 
 Task<void> Handlers::sync(fuse_req_t request, fuse_ino_t id, uint64_t handle) {
@@ -268,6 +258,7 @@ Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle)
   }
   for (const LockOwner& owner : owners) co_await unlock_all(owner);
   broken_handles_.erase(handle);
+  appends_.close(handle);
   client_.errors().close({id, handle});
   fail(request, Status::ok);
   co_await client_.close_file(node, context());

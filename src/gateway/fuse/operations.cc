@@ -186,8 +186,7 @@ void Handlers::add_data_operations(fuse_lowlevel_ops& table) {
   };
   table.write = [](fuse_req_t request, fuse_ino_t id, const char* data, size_t size, off_t offset,
                    fuse_file_info* info) {
-    start(request, appends(*info) ? &Handlers::append : &Handlers::write, id, *info, static_cast<uint64_t>(offset),
-          std::string_view(data, size));
+    start(request, &Handlers::write, id, *info, static_cast<uint64_t>(offset), std::string_view(data, size));
   };
   // Without write-back everything is durable when it is answered. The kernel takes ENOSYS for success, and stops
   // asking.
