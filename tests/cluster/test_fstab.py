@@ -53,6 +53,16 @@ class Fstab(syscalls.MountTest):
         self.assertEqual(self.nfs.names(self.root), ["f"])
         suite.run(["umount", self.top])
 
+    def test_it_can_wait_for_a_node_that_starts_later(self):
+        self.node.settings["ports.srpc"] = self.host.rpartition(":")[2]
+        self.node.stop()
+        command = ["mount", "-t", "cairn", "-o", f"{self.key},wait", self.source, self.top]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as mount:
+            waited = any("waiting" in line for line in mount.stderr)
+            self.node.start()
+            self.assertEqual((waited, mount.wait(120)), (True, 0))
+        (self.top / "f").write_text("one")
+
     def test_options_reach_the_kernel(self):
         self.run_mount(self.source, f"{self.key},noauto,ro,noexec,tls,sync", self.top)
         self.assertEqual(self.flags(), os.ST_RDONLY | os.ST_NOEXEC | os.ST_NOSUID | os.ST_NODEV)
@@ -76,6 +86,10 @@ class Fstab(syscalls.MountTest):
         self.assertEqual(self.nfs.names(self.root), ["f"])
 
     def test_mistakes_are_named(self):
+        wrong_key = self.tmp / "wrong_key"
+        wrong_key.touch(0o600)
+        with nodes.Node(device_size=self.device_size) as other:
+            wrong_key.write_bytes((other.data / "cluster_key").read_bytes())
         for source, options, code, said in (
                 (self.source, self.key + ",colour", 1, "unknown mount option 'colour'"),
                 (self.source, "defaults", 1, "key-file=FILE"),
@@ -83,7 +97,9 @@ class Fstab(syscalls.MountTest):
                 (self.source + "/below", self.key, 1, "HOST[:PORT]"),
                 ("localhost:port:/a", self.key, 1, "localhost:port"),
                 (self.source, self.key + "-missing", 32, "cluster_key-missing"),
-                (self.host + ":/missing", self.key, 32, "missing")):
+                (self.host + ":/missing", self.key, 32, "missing"),
+                (self.source, f"key-file={wrong_key},wait", 32, "--key-file"),
+                (self.host + ":/missing", self.key + ",wait", 32, "missing")):
             done = self.run_mount(source, options, self.top, check=False)
             self.assertIn(said, done.stdout)
             self.assertEqual(done.returncode, code, done.stdout)

@@ -118,7 +118,7 @@ class System:
         finally:
             client.drop()
 
-    def boot(self):
+    def boot(self, awaits_all_units=True):
         self._container = subprocess.Popen(self._contain("/lib/systemd/systemd"), stdin=subprocess.DEVNULL)
         children = pathlib.Path(f"/proc/{self._container.pid}/task/{self._container.pid}/children")
 
@@ -129,6 +129,8 @@ class System:
                          and os.path.samefile(f"/proc/{pid}/root", self.root)), None)
 
         self._init = eventually(init, "systemd listens")
+        if not awaits_all_units:
+            return
         # Degraded: units that need the host's hardware fail in a container.
         eventually(lambda: self.output("systemctl", "is-system-running", check=False) in ("running", "degraded"),
                    "the system has booted")

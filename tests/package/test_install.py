@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
@@ -102,6 +103,31 @@ class Package(unittest.TestCase):
             self.crash_and_reboot(first)
             self.add_a_block_device(second)
             self.stop(first)
+
+    def test_a_slow_start_loses_no_mount_and_does_not_hold_up_the_boot(self):
+        with self.system(3) as system:
+            system.apt("install", self.new, "systemd")
+            system.run("systemctl", "mask", "etcd")
+            self.set_options(system, "--set device.size=1GiB")
+            system.boot()
+            system.run("systemctl", "enable", "--now", "cairn")
+            system.cairn("fs", "create", "p")
+            system.cut_power()
+            mounts = {"ordered": "x-systemd.requires=cairn.service", "waiting": "wait,x-systemd.mount-timeout=infinity"}
+            system.path("/etc/fstab").write_text("".join(
+                f"localhost:/p /mnt/{name} cairn key-file=/var/lib/cairn/cluster_key,_netdev,nofail,{options} 0 0\n"
+                for name, options in mounts.items()))
+            unit = system.path("/lib/systemd/system/cairn.service")
+            gate = "/bin/sh -c 'until [ -e /srv/go ]; do sleep 1; done; exec \"$$@\"' sh "
+            unit.write_text(unit.read_text().replace("ExecStart=", f"ExecStart={gate}"))
+            system.boot(awaits_all_units=False)
+            eventually(lambda: system.unit("ActiveState", "multi-user.target") == "active", "the boot goes on", 120)
+            time.sleep(95)  # beyond systemd's default timeouts
+            system.path("/srv/go").touch()
+            for name in mounts:
+                eventually(lambda: system.unit("ActiveState", f"mnt-{name}.mount") == "active", f"{name} is mounted")
+            system.run("touch", "/mnt/ordered/f")
+            self.assertEqual(system.output("ls", "/mnt/waiting"), "f")
 
     def check_files(self, system):
         self.assertIn("No such file", system.output("ls", nodes.ROOT / "packaging", check=False))

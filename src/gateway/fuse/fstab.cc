@@ -15,7 +15,7 @@ namespace {
 // In these tables, a name that ends with '=' or '-' is a prefix.
 //
 // Each is the flag of `cairnd mount` with the same name.
-constexpr auto kOwnOptions = std::to_array<std::string_view>({"key-file=", "tls", "write-back"});
+constexpr auto kOwnOptions = std::to_array<std::string_view>({"key-file=", "tls", "wait", "write-back"});
 // libfuse turns them into flags of mount(2). The last of two opposites counts.
 constexpr auto kKernelOptions = std::to_array<std::string_view>(
     {"ro", "rw", "suid", "nosuid", "dev", "nodev", "exec", "noexec", "sync", "async", "dirsync"});

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -9,6 +10,7 @@
 #include <array>
 #include <filesystem>
 #include <future>
+#include <utility>
 #include <vector>
 
 #include "base/fd.h"
@@ -29,6 +31,7 @@ namespace cairn::node {
 namespace {
 
 constexpr size_t kMountMemoryBytes = size_t{128} << 20;
+constexpr Duration kMountRetryPause = seconds(2);
 
 struct MountOptions {
   std::string file_system;
@@ -36,6 +39,7 @@ struct MountOptions {
   std::vector<std::string> nodes;
   std::string key_file;
   bool tls = false;
+  bool waits = false;
   bool foreground = false;
 };
 
@@ -96,6 +100,36 @@ class MountProcess {
   bool has_connected_ = false;
 };
 
+// Such an error ends when the nodes have started, and have a quorum.
+bool is_outage(Errc code) {
+  return code == Errc::unavailable || code == Errc::timed_out || code == Errc::closed || code == Errc::busy;
+}
+
+// `met_outage`: one of the nodes may serve a later try.
+Result<void> serve_from_any_node(const MountOptions& options, RemoteFiles::Options remote, StopSignals& signals,
+                                 const std::function<void()>& mounted, bool& met_outage) {
+  SystemRng rng;
+  Result<void> served;
+  for (const std::string& name : options.nodes) {
+    if (!served) fmt::print(stderr, "cairn: {}; trying {}\n", printable(served.error().message()), printable(name));
+    const Result<Address> node = resolve_endpoint(name, fuse::kDefaultNodePort);
+    if (!node) {
+      served = Error(Errc::invalid_argument, "--node: " + node.error().message());
+      met_outage |= is_outage(node.code());
+      continue;
+    }
+    remote.node = *node;
+    Registry registry;
+    TRY(const mem::Arena arena, mem::Arena::create(kMountMemoryBytes));
+    TRY(auto reactor, Reactor::create({.index = 0, .mode = Mode::automatic, .rng = rng, .registry = registry}));
+    MountProcess process(std::move(reactor), registry, arena, remote);
+    served = process.run(options, signals, mounted);
+    met_outage = is_outage(served.code()) || (met_outage && !process.has_connected());
+    if (process.has_connected()) break;
+  }
+  return served;
+}
+
 Result<void> serve_mount(MountOptions options, const std::function<void()>& mounted) {
   StopSignals signals;
   RemoteFiles::Options remote{.node = {}, .keys = {}, .tls = options.tls};
@@ -104,27 +138,18 @@ Result<void> serve_mount(MountOptions options, const std::function<void()>& moun
   std::error_code ignored;
   options.mount.directory = std::filesystem::absolute(options.mount.directory, ignored);
   const fuse::Watchdog watchdog(options.mount.directory);
-  SystemRng rng;
-  Result<void> served;
-  for (const std::string& name : options.nodes) {
-    if (!served) fmt::print(stderr, "cairn: {}; trying {}\n", printable(served.error().message()), printable(name));
-    const Result<Address> node = resolve_endpoint(name, fuse::kDefaultNodePort);
-    if (!node) {
-      served = Error(Errc::invalid_argument, "--node: " + node.error().message());
-      continue;
-    }
-    remote.node = *node;
-    Registry registry;
-    TRY(const mem::Arena arena, mem::Arena::create(kMountMemoryBytes));
-    TRY(auto reactor, Reactor::create({.index = 0, .mode = Mode::automatic, .rng = rng, .registry = registry}));
-    MountProcess process(std::move(reactor), registry, arena, remote);
-    served = process.run(options, signals, [&] {
-      watchdog.arm();
-      mounted();
-    });
-    if (process.has_connected()) break;
+  const auto on_mounted = [&] {
+    watchdog.arm();
+    mounted();
+  };
+  for (std::string reported;;) {
+    bool met_outage = false;
+    Result<void> served = serve_from_any_node(options, remote, signals, on_mounted, met_outage);
+    if (served || !options.waits || !met_outage) return served;
+    if (std::exchange(reported, served.error().message()) != served.error().message())
+      fmt::print(stderr, "cairn: {}; waiting\n", printable(reported));
+    if (signals.wait(kMountRetryPause)) return served;
   }
-  return served;
 }
 
 int serve_and_report(const MountOptions& options, const std::function<void()>& mounted) {
@@ -153,7 +178,10 @@ int serve_in_background(const MountOptions& options) {
   ::close(ends[child == 0 ? 0 : 1]);
   if (child == 0) {
     log::add_system_log("cairn-mount");
+    // A command that is killed while it waits must not mount later.
+    ::prctl(PR_SET_PDEATHSIG, SIGTERM);
     return serve_and_report(options, [&own_end] {
+      ::prctl(PR_SET_PDEATHSIG, 0);
       leave_terminal();
       (void)!::write(own_end.get(), "m", 1);
     });
@@ -179,6 +207,7 @@ int run_mount_command(int argc, const char* const* argv) {
   app.add_option("--source", options.mount.source, "the first field of the fstab entry")->group("");
   app.add_option("--kernel-option", options.mount.kernel_options, "such as noexec")->allow_extra_args(false)->group("");
   app.add_flag("--tls", options.tls, "encrypt the connections, also if the nodes don't insist");
+  app.add_flag("--wait", options.waits, "keep trying until the file system responds");
   app.add_flag("--read-only", options.mount.read_only, "refuse all changes");
   app.add_flag("--write-back", options.mount.write_back, "buffer writes until fsync or close");
   app.add_flag("--smb", options.mount.smb, "the mount is that of a node's Samba")->group("");
