@@ -158,6 +158,26 @@ class Recalls(DelegationTest):
         written.result()
 
 
+class LittleMemory(DelegationTest):
+    settings = {"reactors": 1, "memory.arena": "96MiB"}
+
+    def test_writes_that_wait_for_a_delegation_leave_room_for_its_return(self):
+        def write(client, first):
+            for number in range(first, first + 12):
+                client.send(client.message(nfs.WRITE, client.write_arguments(file, number << 20, bytes(1 << 20))))
+            for _ in range(12):
+                client.result()
+
+        file, delegation = self.delegated("file")
+        writes = [self.threads.submit(write, self.connection(nfs.Client), first) for first in (0, 12, 24)]
+        self.a.await_recall()
+        time.sleep(0.5)  # for the writes to arrive
+        self.a.give_back(file, delegation)
+        for one in writes:
+            one.result()
+        self.assertEqual(self.a.flags(), 0)
+
+
 class Restarts(DelegationTest):
     settings = {"nfs.lease": "10s"}
 

@@ -24,6 +24,8 @@ uint32_t reply_data_bytes(const CallHead& head, std::string_view arguments) {
   return v4::length_of_plain_read(reader).value_or(0);
 }
 
+uint64_t v3_cost_of(const CallHead& head, uint64_t cost) { return head.version == kVersion4 ? 0 : cost; }
+
 }  // namespace
 
 Connection::Connection(Server& server, Stream& stream, Address peer, Address local)
@@ -68,10 +70,11 @@ Task<Result<void>> Connection::read_calls() {
       CO_TRY(co_await server_.unknown_writes_.take(1, cancel));
       on_probation.emplace(server_.unknown_writes_);
     }
-    CO_TRY(co_await reserve(cost, cancel));
+    CO_TRY(co_await reserve(cost, v3_cost_of(*head, cost), cancel));
     Result<mem::BufChain> data;
     if (next.data_bytes > 0) data = co_await reader_.data(next.head, cancel);
     if (!data) {
+      server_.v3_memory_.give(v3_cost_of(*head, cost));
       release(cost);
       co_return data.error();
     }
@@ -82,9 +85,14 @@ Task<Result<void>> Connection::read_calls() {
   }
 }
 
-Task<Result<void>> Connection::reserve(uint64_t cost, CancelToken cancel) {
+Task<Result<void>> Connection::reserve(uint64_t cost, uint64_t v3_cost, CancelToken cancel) {
   CO_TRY(co_await share_.take(cost, cancel));
-  Result<void> taken = co_await server_.memory_.take(cost, cancel);
+  Result<void> taken;
+  if (v3_cost > 0) taken = co_await server_.v3_memory_.take(v3_cost, cancel);
+  if (taken) {
+    taken = co_await server_.memory_.take(cost, cancel);
+    if (!taken) server_.v3_memory_.give(v3_cost);
+  }
   if (!taken) share_.give(cost);
   co_return taken;
 }
@@ -101,6 +109,7 @@ void Connection::hang_up() {
 
 Task<void> Connection::answer(RpcCall call, uint64_t cost) {
   co_await server_.answer(call);
+  server_.v3_memory_.give(v3_cost_of(call.head, cost));
   admitted_ |= call.admitted;
   if (call.hangs_up) {
     hang_up();

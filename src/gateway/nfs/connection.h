@@ -32,7 +32,7 @@ class Connection {
 
   Task<Result<void>> read_calls();
   // Waits until the call fits into this connection's share, and then into the server's memory.
-  Task<Result<void>> reserve(uint64_t cost, CancelToken cancel);
+  Task<Result<void>> reserve(uint64_t cost, uint64_t v3_cost, CancelToken cancel);
   void release(uint64_t cost);
   void hang_up();
   Task<void> answer(RpcCall call, uint64_t cost);

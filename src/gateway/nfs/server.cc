@@ -38,6 +38,7 @@ Server::Server(const Context& context)
       malformed_(context.registry.counter("nfs_malformed_total", "NFS connections closed because of a malformed call")),
       memory_bytes_(std::max<uint64_t>(context.pool.total_bytes() / 4, 2 * kMaxTransferBytes)),
       memory_(context.loop, memory_bytes_),
+      v3_memory_(context.loop, memory_bytes_ - kMaxTransferBytes),
       unknown_writes_(context.loop, 4),
       fragmented_calls_(context.loop, 16),
       scope_(context.loop) {}

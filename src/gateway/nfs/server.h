@@ -72,6 +72,8 @@ class Server {
   // Bytes of READs and WRITEs in flight. A call may need its memory in two steps, so they must not use up the pool.
   const uint64_t memory_bytes_;
   Semaphore memory_;
+  // The part of it that NFSv3 may use. Its calls may wait for a delegation, whose return needs the rest.
+  Semaphore v3_memory_;
   // Slots for what a client can make us hold before any export has admitted it: a WRITE's data, and fragments.
   Semaphore unknown_writes_;
   Semaphore fragmented_calls_;
