@@ -156,6 +156,19 @@ class Leases(files.FileTest):
             (self.here / "top/parent/moved").rename(self.here / "top/moved")
         self.assertEqual(os.readlink(f"/proc/self/fd/{held.fileno()}"), str(self.here / "top/moved/f"))
 
+    def test_a_directory_that_another_mount_has_moved_is_found_while_its_old_parent_is_locked(self):
+        for name in "old/moved", "new":
+            (self.here / name).mkdir(parents=True)
+        third, slow = self.enterContext(files.mounted(self.node, self.name))
+        (self.there / "old/moved").rename(self.there / "new/moved")
+        self.await_cached(third)
+        with concurrent.futures.ThreadPoolExecutor() as threads, frozen(slow):
+            threads.submit(os.mkdir, self.here / "old/other")
+            time.sleep(0.2)
+            found = threads.submit(os.listdir, self.here / "new/moved")
+            time.sleep(0.2)
+        self.assertEqual(found.result(), [])
+
     def test_a_name_that_was_renamed_back_is_recalled(self):
         for number, create in enumerate((pathlib.Path.touch, pathlib.Path.mkdir) * 3):
             first, second, third = (f"{name}{number}" for name in "abc")
@@ -211,6 +224,7 @@ class Leases(files.FileTest):
         self.assert_attached(held, self.here / "d/f")
         (self.here / "d/below").mkdir()
         suite.run(["mount", "-t", "tmpfs", "below", self.here / "d/below"])
+        time.sleep(0.2)  # until the old parent no longer counts as busy
         for old, new in ("d", "e"), ("e", "parent/e"):
             (self.there / old).rename(self.there / new)
             self.assertTrue((self.here / new / "below").is_mount())

@@ -169,7 +169,7 @@ Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation ope
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
   if (PageReaders* readers = cache_.readers_of(id)) readers->note_waiting(thread_of(request));
-  kernel_.begin_request(operation);
+  kernel_.begin_request(id, operation);
   file::Reply reply = co_await inodes_.call(request_for(request, id, operation), wait.context());
   kernel_.end_request(id, operation, reply.ok());
   if (kind == Answer::attributes_for_read) {

@@ -84,11 +84,13 @@ void KernelCache::put_name(const Name& name, KeptName kept) {
   inodes_[name] = kept.inode;
 }
 
-void KernelCache::begin_request(const file::Operation& operation) {
+void KernelCache::begin_request(uint64_t directory, const file::Operation& operation) {
+  if (file::needs_id(operation)) locks_.begin(directory, operation);
   if (removes_name(operation)) ++removals_in_flight_;
 }
 
 void KernelCache::end_request(uint64_t directory, const file::Operation& operation, bool succeeded) {
+  if (file::needs_id(operation)) locks_.end(directory, operation, loop_.now());
   if (removes_name(operation)) --removals_in_flight_;
   if (!succeeded) return;
   if (const auto* remove = std::get_if<file::op::Remove>(&operation)) take_name({directory, remove->name});
@@ -134,21 +136,23 @@ Task<void> KernelCache::move_directory(Name from, Name to, std::shared_ptr<Event
 
 Task<void> KernelCache::leave_old_name(uint64_t inode, Name name, pid_t caller) {
   std::shared_ptr<Event> awaited = directory_moved_;
+  // The second try holds no lock on its way to the new parent.
+  bool may_hold_lock = caller != retrying_thread_ || inode != new_parent_;
   if (const Name* old = directories_.find(inode); old != nullptr && old->first != name.first) {
     Name from = *old;
     const std::optional<SystemCall> call = co_await system_call_of(loop_, caller);
-    // The move needs this lookup's reply, so this one waits only for the drop. Outside a rename the kernel needs none.
+    // The move needs this lookup's reply, so this one waits only for the drop. With free locks the kernel needs none.
     awaited = std::make_shared<Event>(loop_);
-    if (call && !call->is_rename()) awaited->set();
+    if (call && !call->is_rename() && !locks_.may_prevent_move(from.first, loop_.now())) awaited->set();
+    may_hold_lock = !call || call->is_rename() || locks_.is_renaming(loop_.now());
     directory_moved_ = std::make_shared<Event>(loop_);
-    moving_directory_ = inode;
-    renaming_thread_ = call && call->is_rename() ? caller : -1;
+    new_parent_ = name.first;
+    retrying_thread_ = caller;
     tasks_.spawn(&KernelCache::move_directory, this, std::move(from), std::move(name), awaited, directory_moved_);
   }
   if (!awaited || awaited->is_set() || Notifier::is_own_thread(caller)) co_return;
-  // Briefly, because this lookup may hold the lock that the kernel needs. The second try holds none on its way there.
-  const bool is_second_try = caller == renaming_thread_ && inode != moving_directory_;
-  Deadline timeout(loop_, loop_.now() + (is_second_try ? kWakeTime : milliseconds(50)));
+  // Briefly, if this lookup may hold the lock that the kernel needs.
+  Deadline timeout(loop_, loop_.now() + (may_hold_lock ? milliseconds(50) : kTimeout));
   (void)co_await awaited->wait(timeout.token());
 }
 

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "file/leases/lease_holder.h"
+#include "gateway/fuse/directory_locks.h"
 #include "gateway/fuse/directory_names.h"
 #include "gateway/fuse/handshake.h"
 #include "gateway/fuse/page_cache.h"
@@ -35,8 +36,8 @@ class KernelCache final : public file::LeaseHolder::Listener {
   double keep_attributes(uint64_t inode);
   double keep_name(const Name& name, uint64_t inode, pid_t caller);
   void note_sent();
-  // Around each request that may remove or move a name in the directory.
-  void begin_request(const file::Operation& operation);
+  // Around each request that may change the directory.
+  void begin_request(uint64_t directory, const file::Operation& operation);
   void end_request(uint64_t directory, const file::Operation& operation, bool succeeded);
   void note_lookup(const Name& name, pid_t caller);
   // The kernel keeps an ACL, or its absence, until it asks for the attributes. A lookup of a new name renews those
@@ -91,9 +92,10 @@ class KernelCache final : public file::LeaseHolder::Listener {
   DirectoryNames directories_;
   std::unordered_set<uint64_t> with_acl_;
   std::shared_ptr<Event> directory_moved_;
-  uint64_t moving_directory_ = 0;
-  pid_t renaming_thread_ = 0;  // whose second try needs that move
+  uint64_t new_parent_ = 0;    // of the directory that is being moved
+  pid_t retrying_thread_ = 0;  // whose second try needs that move
   uint32_t removals_in_flight_ = 0;
+  DirectoryLocks locks_;
   std::multimap<Name, bool> revalidations_;  // whether the lookup has come
   std::vector<uint64_t> unsent_;
   Time last_kept_{};

@@ -45,11 +45,13 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   RequestWait wait(requests_, request);
   const bool is_last_try = creates && (info.flags & O_EXCL) == 0 && find_retry(request) != nullptr;
   file::Reply reply;
+  kernel_.begin_request(id, operation);
   do {
     reply = co_await client_.open(request_for(request, id, operation), wait.context());
     if (reply.status != Status::exists || !is_last_try) break;
     reply = co_await open_existing(request, id, std::get<file::op::Create>(operation).name, info.flags, wait.context());
   } while (reply.status == Status::not_found);
+  kernel_.end_request(id, operation, reply.ok());
   // Another mount has made the file since the kernel looked. ESTALE makes the kernel look again, and check permissions.
   if (reply.status == Status::exists && (info.flags & O_EXCL) == 0) co_return fail(request, Status::stale);
   // The directory has been removed, and resolving its path again has led to no other.
