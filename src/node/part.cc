@@ -203,8 +203,8 @@ Task<Result<void>> Part::miss_device(MissingDevice device) {
   co_return Result<void>();
 }
 
-Task<Result<void>> Part::open(srpc::inproc::Hub* hub, srpc::ReactorPlacement* placement, Address srpc) {
-  co_return co_await transports_.open(*hub, *placement, storage_.server(), srpc);
+Task<Result<void>> Part::open(srpc::ReactorPlacement* placement, Address srpc) {
+  co_return co_await transports_.open(*placement, storage_.server(), srpc);
 }
 
 Task<Result<void>> Part::start_background() {
@@ -296,7 +296,8 @@ Task<Result<void>> Part::listen_nvmf_rdma(Address at) {
   co_return Result<void>();
 }
 
-void Part::set_peers(const std::vector<std::unique_ptr<Part>>& parts) {
+void Part::set_peers(const std::vector<std::unique_ptr<Part>>& parts, srpc::inproc::Hub& hub) {
+  transports_.set_hub(hub);
   for (const auto& other : parts) {
     if (other.get() != this) volume_front_.add_peer(other->worker_, other->volume_front_);
   }

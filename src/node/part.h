@@ -95,8 +95,8 @@ class Part final : private block::CatalogKeeper {
   bool data_directory_is_full() const { return data_directory_is_full_; }
   uint32_t index() const { return index_; }
 
-  // The other parts' servers. Before any of them runs.
-  void set_peers(const std::vector<std::unique_ptr<Part>>& parts);
+  // The other parts' servers. Before any of them runs. The hub outlives the part.
+  void set_peers(const std::vector<std::unique_ptr<Part>>& parts, srpc::inproc::Hub& hub);
 
   // The rest: on the worker's thread.
 
@@ -106,8 +106,8 @@ class Part final : private block::CatalogKeeper {
   Task<Result<DeviceSeat::Figures>> open_device(const OwnDevice* device);
   // The same for a device that is missing: its groups answer with the reason.
   Task<Result<void>> miss_device(MissingDevice device);
-  // Serves the groups to other parts and nodes. Hub and placement outlive the part.
-  Task<Result<void>> open(srpc::inproc::Hub* hub, srpc::ReactorPlacement* placement, Address srpc);
+  // Serves the groups to other parts and nodes. The placement outlives the part.
+  Task<Result<void>> open(srpc::ReactorPlacement* placement, Address srpc);
   // Serves `service` there: admin on part 0, all others on every part.
   Task<Result<void>> listen(Service service, Address at);
   // On the first part, when it has listen()ed to NFS.

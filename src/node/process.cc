@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/units.h"
+#include "client/outages.h"
 #include "control/map_store.h"
 #include "node/cluster_setup.h"
 #include "node/complete_keys.h"
@@ -40,6 +41,8 @@ Task<Result<control::ClusterMap>> enter_cluster(Enrolment* enrolment, Reactor* r
                              [&] { return enrolment->enter(std::move(stored), std::move(self), devices, *keys); });
 }
 
+Task<Result<void>> pause_start(Reactor* reactor) { co_return co_await reactor->sleep(seconds(1)); }
+
 }  // namespace
 
 Process::Process(CommandLine line, StopSignals& signals)
@@ -61,7 +64,7 @@ std::vector<std::future<Result<void>>> Process::call_all(Task<Result<void>> (Par
   return running;
 }
 
-Result<void> Process::start() {
+Result<void> Process::prepare() {
   raise_file_limit();
   TRY(web_, WebFront::Shared::create(line_.settings.values()));
   TRY(recover_data_directory(line_));
@@ -72,12 +75,17 @@ Result<void> Process::start() {
   }
   TRY(directory_, DataDirectory::open(line_.data_directory, rng_, wall_clock_, enrolment_.cluster()));
   if (!enrolment_.has_token()) TRY(take_ports());
-  TRY(set_up());
+  return set_up();
+}
+
+Result<void> Process::start() {
+  // On another thread, so that a stop signal ends a step that blocks on a disk or on another node.
+  TRY(wait_for(std::async(std::launch::async, &Process::prepare, this)));
   TRY(make_parts());
   TRY(open_parts());
   Part& first = *parts_.front();
   TRY(wait_for(first.worker().call(&ClusterAgent::start, &*agent_, &*keeper_)));
-  TRY(const bool access_key_valid, wait_for(first.worker().call(&Part::ensure_access_key, &first)));
+  TRY(const bool access_key_valid, ensure_access_key());
   TRY(wait_for(first.worker().call(&VolumeKeeper::start, &volumes_,
                                    VolumeKeeper::Ports{volume_access_, nvmf_port_.address(), iscsi_port_.address()})));
   if (line_.settings.values().admin_history == "on") {
@@ -87,6 +95,16 @@ Result<void> Process::start() {
   TRY(start_smb());
   TRY(open_gateways());
   return announce(access_key_valid);
+}
+
+// A slow device delays the start, and doesn't end it.
+Result<bool> Process::ensure_access_key() {
+  for (Part& first = *parts_.front();;) {
+    Result<bool> valid = wait_for(first.worker().call(&Part::ensure_access_key, &first));
+    if (!client::is_unreachable(valid.code())) return valid;
+    LOG(warn, "the start is waiting for a device: {}", valid.error().to_string());
+    TRY(wait_for(first.worker().call(&pause_start, &first.worker().reactor())));
+  }
 }
 
 Result<void> Process::take_ports() {
@@ -247,14 +265,18 @@ Result<void> Process::make_parts() {
                    .life = Id128::random(rng_),
                    .on_device_failed = [this](Id128 device, const Error& why) { fence_device(device, why); },
                    .on_local_nfs_mount = [this](Reactor& home) { return nfs_port_.renew_now(*helpers_, home); }});
+  std::vector<Reactor*> reactors;
   for (uint32_t i = 0; i < count; ++i) {
     const NumaPlacement::Visit visit(numa, i);
     TRY(auto part, Part::create(*shared_, i, arena_->part(i, count)));
+    reactors.push_back(&part->worker().reactor());
     parts_.push_back(std::move(part));
   }
+  hub_.emplace(reactors);
+  placement_.emplace(reactors);
   for (const auto& part : parts_) {
     volume_front_->nvmf.set_reactor(part->index(), part->worker().reactor());
-    part->set_peers(parts_);
+    part->set_peers(parts_, *hub_);
   }
   agent_.emplace(ClusterAgent::Context{
       .parts = parts_,
@@ -322,17 +344,12 @@ Result<DeviceKeeper::Figures> Process::open_devices(kv::OrderedStore& control) {
 }
 
 Result<void> Process::open_parts() {
-  std::vector<Reactor*> reactors;
-  reactors.reserve(parts_.size());
-  for (const auto& part : parts_) reactors.push_back(&part->worker().reactor());
-  hub_.emplace(reactors);
-  placement_.emplace(reactors);
   Worker& first = parts_.front()->worker();
   keeper_registry_.emplace();
   auto control = store_->view(kControlPrefix, *helpers_, first.reactor(), *keeper_registry_, "");
   TRY(DeviceKeeper::Figures device_figures, open_devices(*control));
   std::vector<Result<void>> results;
-  for (auto& one : call_all(&Part::open, &*hub_, &*placement_, srpc_port_.address())) {
+  for (auto& one : call_all(&Part::open, &*placement_, srpc_port_.address())) {
     results.push_back(wait_for(std::move(one)));
   }
   TRY(first_error(std::move(results)));
@@ -412,6 +429,8 @@ void Process::stop() {
   nfs_port_.withdraw();
   if (!line_.ready_file.empty()) remove_file(line_.ready_file);
   if (directory_) remove_file(endpoints_path(directory_->path()));
+  // If one part could not be created, the others have no threads that could run the steps below.
+  if (!parts_.empty() && !parts_.front()->worker().started()) return parts_.clear();
 
   // Waits without looking for signals: from here on they end the process by themselves.
   const auto finish = [](std::vector<std::future<Result<void>>> running) {

@@ -59,6 +59,8 @@ class Process final : private admin::NodeView {
   void stop();
 
  private:
+  // All that comes before the reactors exist.
+  Result<void> prepare();
   Result<void> take_ports();
   // Store, devices and cluster map, on a reactor of their own.
   Result<void> set_up();
@@ -78,6 +80,7 @@ class Process final : private admin::NodeView {
   Result<void> make_parts();
   Result<void> open_parts();
   Result<DeviceKeeper::Figures> open_devices(kv::OrderedStore& control);
+  Result<bool> ensure_access_key();
   Result<void> open_gateways();
   Result<void> start_smb();
   Result<void> announce(bool access_key_valid);

@@ -74,10 +74,9 @@ void SrpcTransports::open_rdma() {
   upgrades_->open(*rdma_);
 }
 
-Task<Result<void>> SrpcTransports::open(srpc::inproc::Hub& hub, srpc::ReactorPlacement& placement, srpc::Server& server,
-                                        Address at) {
-  hub_ = &hub;
-  hub.open(context_.poll_group, server, context_.pool);
+Task<Result<void>> SrpcTransports::open(srpc::ReactorPlacement& placement, srpc::Server& server, Address at) {
+  ASSERT(hub_ != nullptr);
+  hub_->open(context_.poll_group, server, context_.pool);
   placement_ = &placement;
   placement.open(context_.poll_group, server, {&tcp_, &shm_});
   server.set_placement(&placement);

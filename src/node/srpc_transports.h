@@ -6,7 +6,8 @@
 //   anywhere            TCP, and RDMA as soon as both ends can; or TLS, which stays TCP
 //
 //   SrpcTransports transports({...});                    // registers metrics: before the reactor runs
-//   CO_TRY(co_await transports.open(hub, placement, server, at));
+//   transports.set_hub(hub);
+//   CO_TRY(co_await transports.open(placement, server, at));
 //   ...
 //   co_await transports.stop_listening();                // before the server is drained
 //   co_await transports.close();                         // when server and channels are gone
@@ -60,9 +61,12 @@ class SrpcTransports final : public client::SrpcClient::Connectors {
   explicit SrpcTransports(const Context& context);
   ~SrpcTransports() override;
 
+  // In a node, before the reactor runs: a group calls its peers as soon as its device is open, which may be long before
+  // open(). The hub refuses such calls until their reactor serves.
+  void set_hub(srpc::inproc::Hub& hub) { hub_ = &hub; }
   // On the reactor's thread: serves `server` there, and to the other reactors of the process. Hub and placement outlive
   // the reactors' run. Errors: those of TcpListener::open.
-  Task<Result<void>> open(srpc::inproc::Hub& hub, srpc::ReactorPlacement& placement, srpc::Server& server, Address at);
+  Task<Result<void>> open(srpc::ReactorPlacement& placement, srpc::Server& server, Address at);
   Task<void> stop_listening();
   Task<void> close();
 

@@ -81,8 +81,8 @@ Task<Result<void>> VolumeKeeper::start_alone() {
   parts_.front()->gateways()->open(*manager_);
   const bool needs_quorum = map().groups.front().replicated();
   auto started = co_await manager_->start({.deadline = storage_->loop().now() + seconds(needs_quorum ? 5 : 30)});
-  // What works must not wait for a missing device. The manager goes on trying.
-  if (client::out_of_service(started.code()) || (needs_quorum && client::is_unreachable(started.code()))) {
+  // What works must not wait for a missing or slow device. The manager goes on trying.
+  if (client::out_of_service(started.code()) || client::is_unreachable(started.code())) {
     LOG(error, "can't serve volumes yet: can't read the volume catalog: {}", started.error().message());
     co_return Result<void>();
   }

@@ -69,7 +69,8 @@ def hung_thread(node, name):
     try:
         yield
     finally:
-        ptrace(detach)
+        if libc.ptrace(detach, thread, None, None) != 0:
+            os.waitpid(thread, all_threads)  # The process has died, and ends only when its tracer has seen that.
 
 
 @contextlib.contextmanager
