@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "block/direct/last_writer.h"
 #include "block/gateway_numbers.h"
 #include "block/gateway_wire.h"
 #include "reactor/deadline.h"
@@ -68,7 +69,11 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
   if (context_.old_clients != nullptr) context_.old_clients->note(context);
   CO_TRY(Gateway gateway, decode_gateway(replica::metadata_bytes(request.data)));
   uint16_t number = 0;
-  if (!gateway.direct) {
+  std::optional<DirectClient> last_writer;
+  if (gateway.direct) {
+    CO_TRY(last_writer, co_await load_last_writer(context_.client, gateway.direct->volume,
+                                                  {.deadline = context.deadline, .cancel = context.cancel}));
+  } else {
     CO_TRY(number, co_await number_of_gateway(context_.client, request.meta.id,
                                               {.deadline = context.deadline, .cancel = context.cancel}));
   }
@@ -96,6 +101,7 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
   if (gateway.direct) {
     const auto is_direct = [](const auto& one) { return one.second->remote.gateway().direct.has_value(); };
     CO_TRY(check_direct_admission(context_.client.map().format, std::ranges::count_if(sessions_, is_direct)));
+    CO_TRY(takeovers_.admit(*gateway.direct, last_writer, context_.loop.now()));
     LOG(info, "{} joined", gateway.name());
   } else {
     LOG(info, "gateway {} of {} joined: NVMe {}, iSCSI {}", gateway.number, context.peer,

@@ -14,6 +14,7 @@
 #include <string>
 
 #include "base/id.h"
+#include "block/direct/takeovers.h"
 #include "block/gateway_methods.h"
 #include "block/remote_gateway.h"
 #include "block/volume_manager.h"
@@ -41,6 +42,7 @@ class GatewayService {
     // This client gets no data any more, anywhere. Returns when all that it has begun has ended.
     std::function<Task<void>(Id128 client)> expel;
     replica::OldClients* old_clients = nullptr;
+    Duration rejoin_time = Takeovers::kRejoinTime;
   };
   explicit GatewayService(Context context)
       : context_(std::move(context)), gone_(context_.loop), scope_(context_.loop) {}
@@ -90,6 +92,7 @@ class GatewayService {
   VolumeManager* manager_ = nullptr;                    // null: not open
   std::map<Id128, std::shared_ptr<Session>> sessions_;  // by the client that calls; calls under way keep theirs
   Event gone_;                                          // set and reset
+  Takeovers takeovers_{context_.rejoin_time};
   size_t changing_ = 0;
   bool retired_ = false;
   Scope scope_;

@@ -3,7 +3,7 @@ cairn_module(scenarios DEPS cairn_sim cairn_node cairn_object cairn_block cairn_
 cairn_program(cairn-sim sim_main.cc DEPS cairn_scenarios)
 # `make test-full` runs these seeds, `make test` the first twentieth, 300 at most; `make sim SEEDS=n FROM=k` runs others.
 foreach(scenario_and_seeds "engine;3000" "node;1000" "kv;2000" "group;1000" "srpc;2000" "replica;400" "gateway;1000"
-    "volumes;400" "versions;600" "files;600" "cluster;20000" "combined;10000" "coded;400" "operator;5000")
+    "volumes;400" "versions;600" "files;600" "cluster;20000" "combined;10000" "coded;400" "operator;5000" "writers;600")
   list(GET scenario_and_seeds 0 scenario)
   list(GET scenario_and_seeds 1 seeds)
   add_test(NAME simulation_${scenario} COMMAND cairn-sim --scenario ${scenario} --seeds ${seeds} --from 1 --quiet

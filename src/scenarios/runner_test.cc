@@ -136,6 +136,9 @@ INSTANTIATE_TEST_SUITE_P(Engine, SabotageTest,
 INSTANTIATE_TEST_SUITE_P(Group, SabotageTest,
                          ::testing::Values(SabotageCase{"group", Sabotage::forget_a_write},
                                            SabotageCase{"group", Sabotage::disk_lies_about_flush}));
+INSTANTIATE_TEST_SUITE_P(Writers, SabotageTest,
+                         ::testing::Values(SabotageCase{"writers", Sabotage::guests_keep_no_ticket},
+                                           SabotageCase{"writers", Sabotage::no_time_to_rejoin}));
 INSTANTIATE_TEST_SUITE_P(Kv, SabotageTest,
                          ::testing::Values(SabotageCase{"kv", Sabotage::store_lies_about_flush},
                                            SabotageCase{"kv", Sabotage::skip_entry}));

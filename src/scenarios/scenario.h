@@ -26,6 +26,8 @@ enum class Sabotage : uint8_t {
   forget_a_write,     // the model takes one acknowledged write for not done
   resurrect_deletes,  // the model forgets deletes
   intruder_has_the_key,
+  guests_keep_no_ticket,
+  no_time_to_rejoin,
   lives_look_alike,  // a restarted server says that it is the one of before
   bypass_locks,      // clients bypass governance retention, and the model isn't told
   no_fault_detection,

@@ -8,6 +8,7 @@
 #include "scenarios/file_scenario.h"
 #include "scenarios/gateway_scenario.h"
 #include "scenarios/group_scenario.h"
+#include "scenarios/guests/writer_scenario.h"
 #include "scenarios/kv_scenario.h"
 #include "scenarios/node_scenario.h"
 #include "scenarios/operator/operator_scenario.h"
@@ -33,6 +34,8 @@ constexpr std::array kScenarios = {
     Scenario{"versions", "object versions, locks, lifecycle rules and events on a cluster, through its faults",
              &run_version_scenario},
     Scenario{"files", "a file system with snapshots and locks on a cluster, through its faults", &run_file_scenario},
+    Scenario{"writers", "hypervisors that compete for a volume, while guests, daemons and nodes hang and restart",
+             &run_writer_scenario},
     Scenario{"gateway", "hosts that reach a volume by two gateways, which are cut off, stand still and come back",
              &run_gateway_scenario},
     Scenario{"volumes", "multipath hosts, snapshots and preempts on a cluster whose volume manager fails",

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The session of `cairn volume serve` through outages, a takeover, and the upgrade from an earlier format."""
 
+import os
 import pathlib
 import signal
 import sys
@@ -71,6 +72,44 @@ class VhostSessionTest(vhost.VhostMixin, suite.unittest.TestCase):
         daemon.start()
         self.assertEqual(disk.connect().wait(head)[0], vhost.OK)
         self.assertEqual(disk.read(0, 4096), B)
+
+    def test_a_guest_is_refused_only_after_another_guest(self):
+        self.start_node()
+        daemon, disk = self.serve("v")
+        disk.write(0, A)
+        daemon.stop()
+        os.unlink(daemon.path + ".lock")
+        self.launch("v").wait_ready().stop()
+        daemon.start()
+        disk.connect().write(0, B)
+        new, _ = self.assert_replaced_for_good(daemon, disk)
+        for one in (new, daemon):
+            one.stop()
+        daemon.start()
+        self.assertEqual(disk.connect().status(vhost.WRITE, 0, A), vhost.IO_ERROR)
+
+    def test_daemons_and_a_node_of_the_release_without_tickets(self):
+        released = release.cairnd(release.FORMAT_3_COMMIT)
+        self.start_node(command=[released])
+        daemon, disk = self.serve("v")
+        current = daemon.command
+        earlier = [released, "serve", "--json", *current[current.index("v"):]]
+        steps = (earlier, False), (current, False), (earlier, True), (current, False), (current, False)
+        for command, resets in steps:
+            daemon.stop()
+            daemon.command = command
+            daemon.start()
+            disk.connect().write(0, A)
+            if resets:
+                disk.reset()
+        daemon.stop()
+        other = vhost.Daemon(self.members, "v", daemon.path + "2")
+        other.command = [other.path if word == daemon.path else word for word in earlier]
+        self.addCleanup(other.close)
+        self.attach(other.start()).write(0, B)
+        other.stop()
+        daemon.start()
+        self.assertEqual(disk.connect().status(vhost.WRITE, 0, A), vhost.IO_ERROR)
 
     def test_a_node_that_requires_tls(self):
         self.start_node(settings={"srpc.tls": "required", "srpc.keys": "required"})

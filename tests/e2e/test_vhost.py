@@ -124,7 +124,26 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
         second.wait_for_log(f"served for writing by the daemon at {first.path}")
         disk.write(0, A)
         first.stop()
+        second.wait_for_log("to return")
         self.assertEqual(self.attach(second.wait_ready()).read(0, 4096), A)
+
+    def test_a_replaced_guest_fails_until_it_is_reset(self):
+        daemon, old = self.serve("v")
+        old.write(0, A)
+        daemon.stop()
+        stale = old.submit(WRITE, 0, A)
+        new = self.attach(daemon.start())
+        new.write(0, B)
+        daemon.stop()
+        daemon.start()
+        self.assertEqual(old.connect().wait(stale)[0], IO_ERROR)
+        self.assertEqual(old.status(vhost.DISCARD, data=sectors(0, 4096)), IO_ERROR)
+        self.assertEqual(old.status(READ, length=512), IO_ERROR)
+        daemon.wait_for_log("another guest has used the volume")
+        self.assertEqual(new.connect().read(0, 4096), B)
+        new.disconnect()
+        old.connect().reset()
+        old.write(0, A)
 
     def test_a_malformed_descriptor_stops_the_device_until_a_reset(self):
         daemon, disk = self.serve("v")

@@ -16,6 +16,7 @@
 
 #include "block/cluster/cluster_methods.h"
 #include "block/cluster/cluster_records.h"
+#include "block/direct/takeovers.h"
 #include "block/remote_gateway.h"
 #include "block/volume_manager.h"
 #include "control/cluster_map.h"
@@ -88,6 +89,7 @@ class ClusterManager {
     const ManagerRecord record;
     std::map<SessionSlot, std::shared_ptr<Member>> members;
     std::map<Id128, SessionSlot> direct_slots;  // by process, which is all that a direct client's calls name
+    Takeovers takeovers;
     bool loaded = false;
     bool open = false;
     bool survivor = false;  // some node has been up since before this term

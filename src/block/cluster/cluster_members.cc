@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "block/cluster/cluster_manager.h"
+#include "block/direct/last_writer.h"
 #include "block/gateway_numbers.h"
 #include "block/gateway_wire.h"
 #include "control/sealed_message.h"
@@ -213,6 +214,11 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
     const SessionRecord record{.gateway = gateway.number,
                                .id = {.process = who.session.process, .sequence = who.session.sequence},
                                .direct = gateway.direct};
+    std::optional<DirectClient> last_writer;
+    if (record.direct) {
+      CO_TRY(last_writer, co_await load_last_writer(context_.client, record.direct->volume,
+                                                    {.deadline = call.deadline, .cancel = call.cancel}));
+    }
     while (term->members.contains(gateway.slot()) && !term->scope.token().cancelled()) {
       Member& earlier = *term->members.at(gateway.slot());
       if (record.direct) CO_TRY(record.direct->check_succeeds(*earlier.record.direct));
@@ -224,6 +230,7 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
     }
     if (term->scope.token().cancelled()) co_return not_managing();
     if (record.direct) CO_TRY(check_direct_admission(context_.map().format, term->direct_slots.size()));
+    if (record.direct) CO_TRY(term->takeovers.admit(*record.direct, last_writer, context_.loop.now()));
     const auto member = add_member(*term, record);
     const client::CallContext context{.deadline = call.deadline, .cancel = term->scope.token()};
     if (auto listed = co_await list_session(term.get(), record, who.identity, context); !listed) {

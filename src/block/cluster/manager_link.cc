@@ -49,6 +49,7 @@ void ClusterGateway::note_problem(const Error& error) {
   const bool is_new = !problem_ || problem_->code() != error.code();
   problem_ = error;
   if (own_.direct && is_direct_refusal(error.code())) return context_.on_refused(error);
+  if (own_.direct && is_new && error.code() == Errc::busy) LOG(info, "waiting: {}", error.message());
   if (is_new && !worth_repeating(error.code())) LOG(warn, "this node is not serving volumes: {}", error.message());
 }
 

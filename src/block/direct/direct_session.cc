@@ -59,14 +59,16 @@ Task<Result<void>> DirectSession::open(CancelToken cancel) {
   if (volume == nullptr) co_return volume_gone();
   volume_.emplace(context_.loop, std::move(volume), own_.direct->read_only,
                   [this](Errc code, CancelToken token) { return fence(code, token); });
-  co_return Result<void>{};
+  if (own_.direct->read_only) co_return Result<void>{};
+  co_return co_await guests_.emplace(context_.loop, context_.client, *own_.direct).open(predecessor_, cancel);
 }
 
 Task<Result<void>> DirectSession::find_generation(CancelToken cancel) {
   for (;;) {
-    const auto next = co_await next_writer_generation(context_.client, own_.direct->volume, {.cancel = cancel});
-    if (!is_outage(next.code())) {
-      CO_TRY(own_.direct->generation, next);
+    const auto last = co_await load_last_writer(context_.client, own_.direct->volume, {.cancel = cancel});
+    if (!is_outage(last.code())) {
+      CO_TRY(predecessor_, last);
+      own_.direct->generation = predecessor_ ? predecessor_->generation + 1 : 1;
       co_return Result<void>{};
     }
     CO_TRY(co_await context_.loop.sleep(kSessionCheckInterval, cancel));

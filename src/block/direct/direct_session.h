@@ -13,6 +13,7 @@
 
 #include "block/cluster/cluster_gateway.h"
 #include "block/direct/direct_client.h"
+#include "block/direct/guest_order.h"
 #include "block/direct/held_volume.h"
 #include "block/gateway_link.h"
 
@@ -40,6 +41,8 @@ class DirectSession final : private GatewayReactors, private LeasedReactors, pri
   // permission_denied, not_found, the token's reason.
   Task<Result<void>> open(CancelToken cancel);
   HeldVolume& volume() { return *volume_; }
+  // Null: the client is read-only.
+  GuestOrder* guests() { return guests_ ? &*guests_ : nullptr; }
   void set_map(control::ClusterMap map);
   // Requests fail from now on.
   Task<void> leave();
@@ -73,6 +76,8 @@ class DirectSession final : private GatewayReactors, private LeasedReactors, pri
   GatewayLink link_;
   ClusterGateway cluster_;
   std::optional<HeldVolume> volume_;
+  std::optional<DirectClient> predecessor_;
+  std::optional<GuestOrder> guests_;
   bool uses_link_ = false;
   bool node_has_cluster_ = false;
   Time refused_since_ = Time::never();

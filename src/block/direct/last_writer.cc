@@ -20,11 +20,14 @@ std::string writer_key(Id128 volume) { return "gw/writer/" + volume.to_string();
 
 }  // namespace
 
-Task<Result<uint64_t>> next_writer_generation(client::Client& client, Id128 volume, client::CallContext context) {
+std::string last_guest_key(Id128 volume) { return writer_key(volume) + "/guest"; }
+
+Task<Result<std::optional<DirectClient>>> load_last_writer(client::Client& client, Id128 volume,
+                                                           client::CallContext context) {
   CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), writer_key(volume), context));
-  if (!stored) co_return uint64_t{1};
+  if (!stored) co_return std::optional<DirectClient>();
   CO_TRY(const DirectClient last, decode_writer(*stored));
-  co_return last.generation + 1;
+  co_return std::optional(last);
 }
 
 Task<Result<bool>> record_writer(client::Client& client, DirectClient writer, StoreBatch store,
@@ -51,7 +54,9 @@ void forget_writers(const CatalogChange& change, kv::Batch& batch) {
   }
   for (const auto& [key, record] : change) {
     const auto* volume = get_if<VolumeRecord>(record.before);
-    if (volume != nullptr && !staying.contains(volume->id)) batch.mutations.push_back({writer_key(volume->id), {}});
+    if (volume == nullptr || staying.contains(volume->id)) continue;
+    batch.mutations.push_back({writer_key(volume->id), {}});
+    batch.mutations.push_back({last_guest_key(volume->id), {}});
   }
 }
 

@@ -7,14 +7,18 @@
 #pragma once
 
 #include <functional>
+#include <optional>
+#include <string>
 
 #include "block/catalog.h"
 #include "block/direct/direct_client.h"
 
 namespace cairn::block {
 
-// For a writer that starts.
-Task<Result<uint64_t>> next_writer_generation(client::Client& client, Id128 volume, client::CallContext context);
+Task<Result<std::optional<DirectClient>>> load_last_writer(client::Client& client, Id128 volume,
+                                                           client::CallContext context);
+// Of GuestOrder's record, which goes with this one.
+std::string last_guest_key(Id128 volume);
 
 // For the manager, before it gives the volume to `writer`. False: a later writer has had it.
 using StoreBatch = std::function<Task<Result<void>>(kv::Batch)>;

@@ -14,6 +14,7 @@ class Connection {
   void end();
   // It may still be waiting for its requests.
   bool is_over();
+  bool is_guest_replaced() { return device_.disk().is_guest_replaced(); }
 
  private:
   Task<Result<void>> serve_messages();

@@ -179,6 +179,8 @@ Result<void> Control::get_config(const Message& request, Message& reply) {
 Result<void> Control::create_inflight_log(const Message& request, Message& reply) {
   TRY(auto area, request.read<InflightArea>());
   TRY(reply.fds.emplace_back(), InflightLog::create(area, device_.disk().id()));
+  if (block::GuestOrder* guests = device_.disk().guests())
+    TRY(InflightLog::store_ticket(reply.fds.back().get(), area, guests->issue()));
   reply.append(area);
   return {};
 }
@@ -188,6 +190,13 @@ Result<void> Control::set_inflight_log(Message& request) {
   TRY(const auto area, request.read<InflightArea>());
   TRY(const Fd file, take_fd(request));
   TRY(InflightLog inflight, InflightLog::open(file.get(), area, device_.fault()));
+  Disk& disk = device_.disk();
+  // The log of another volume stays as it is, and no queue starts with it.
+  if (disk.guests() != nullptr && inflight.queue(0, disk.id())) {
+    std::optional<block::GuestTicket> ticket = InflightLog::load_ticket(file.get(), area);
+    if (!ticket) TRY(InflightLog::store_ticket(file.get(), area, ticket.emplace(disk.guests()->issue_late())));
+    disk.set_ticket(*ticket);
+  }
   device_.set_inflight_log(std::move(inflight));
   return {};
 }

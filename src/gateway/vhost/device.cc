@@ -18,7 +18,8 @@ void signal_event(const Fd& event) {
 
 }  // namespace
 
-Device::Device(const Context& context) : reactor_(context.reactor), disk_(context.pool, context.volume, fault_) {
+Device::Device(const Context& context)
+    : reactor_(context.reactor), disk_(context.pool, context.volume, context.guests, fault_) {
   reactor_.add_poller(*this);
 }
 

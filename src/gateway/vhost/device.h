@@ -27,6 +27,7 @@ class Device final : private Poller {
     Reactor& reactor;
     mem::Pool& pool;
     block::HeldVolume& volume;
+    block::GuestOrder* guests = nullptr;  // null: any guest is served
   };
   explicit Device(const Context& context);
   Device(const Device&) = delete;
@@ -34,7 +35,7 @@ class Device final : private Poller {
   // After close().
   ~Device() override;
 
-  const Disk& disk() const { return disk_; }
+  Disk& disk() { return disk_; }
   BusFault& fault() { return fault_; }
   bool is_running() const { return !running_.empty(); }
 

@@ -108,6 +108,7 @@ Task<Result<void>> Disk::transfer(BlockHeader header, DescriptorChain* chain, Ca
   }
   GuestBuffer& guest = writes ? chain->readable : chain->writable;
   CO_TRY(const block::Range range, range_of(header.sector, guest.size()));
+  if (must_claim()) CO_TRY(co_await guests_->claim(ticket_, cancel));
   while (guest.size() > 0) {
     const uint64_t offset = range.end() - guest.size();
     const auto length = static_cast<uint32_t>(std::min<uint64_t>(guest.size(), block::Volume::kMaxTransfer));
@@ -146,6 +147,7 @@ Task<Result<void>> Disk::clear(BlockType type, GuestBuffer* ranges, CancelToken 
     checked.emplace_back(range, type == BlockType::discard || one.flags == SectorRange::kUnmap);
   }
   CO_TRY(check_memory());
+  if (must_claim()) CO_TRY(co_await guests_->claim(ticket_, cancel));
   if (!volume_.try_turn(0)) CO_TRY(co_await volume_.wait_for_turn(0, cancel));
   for (const auto& [range, unmaps] : checked) {
     CO_TRY(co_await (unmaps ? volume_.discard(range, cancel) : volume_.zero(range, cancel)));

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/log_gate.h"
+#include "block/direct/guest_order.h"
 #include "block/direct/held_volume.h"
 #include "gateway/vhost/queue/descriptor_chain.h"
 #include "mem/pool.h"
@@ -18,18 +19,28 @@ class Disk {
   static constexpr size_t kBufferBytes = size_t{16} << 20;
 
   // All outlive the disk.
-  Disk(mem::Pool& pool, block::HeldVolume& volume, const BusFault& fault)
-      : pool_(pool), volume_(volume), fault_(fault), buffer_(pool.loop(), kBufferBytes) {}
+  Disk(mem::Pool& pool, block::HeldVolume& volume, block::GuestOrder* guests, const BusFault& fault)
+      : pool_(pool),
+        volume_(volume),
+        guests_(guests),
+        ticket_(guests == nullptr ? block::GuestTicket() : guests->issue()),
+        fault_(fault),
+        buffer_(pool.loop(), kBufferBytes) {}
 
   Id128 id() const { return volume_.info().id; }
   uint64_t features() const;
   BlockConfig config() const;
+  block::GuestOrder* guests() const { return guests_; }
+  // Without this call, the guest counts as new.
+  void set_ticket(block::GuestTicket ticket) { ticket_ = ticket; }
+  bool is_guest_replaced() const { return guests_ != nullptr && guests_->is_replaced(ticket_); }
 
   // Sets the request's status, and returns how many bytes it wrote to the guest. After an error the request must not
   // complete: it has no header or no room for a status (protocol_error), or was cancelled.
   Task<Result<uint32_t>> execute(DescriptorChain* chain, CancelToken cancel);
 
  private:
+  bool must_claim() const { return guests_ != nullptr && !guests_->is_current(ticket_); }
   Result<block::Range> range_of(uint64_t sector, uint64_t bytes) const;
   Result<void> check_memory() const;
   Task<Result<void>> transfer(BlockHeader header, DescriptorChain* chain, CancelToken cancel);
@@ -39,6 +50,8 @@ class Disk {
 
   mem::Pool& pool_;
   block::HeldVolume& volume_;
+  block::GuestOrder* const guests_;
+  block::GuestTicket ticket_;
   const BusFault& fault_;
   Semaphore buffer_;
   LogGate failures_;

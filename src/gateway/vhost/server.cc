@@ -36,6 +36,8 @@ Task<void> Server::accept_all() {
   while (!token.cancelled()) {
     Fd socket(::accept4(listener_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     const int failure = socket ? 0 : errno;
+    // After a restart, it may have connected before the guest that has replaced it.
+    if (socket && connection_ && connection_->is_guest_replaced()) connection_->end();
     if (failure == EAGAIN) {
       (void)co_await watch.readable(token);
     } else if (socket && (!connection_ || connection_->is_over())) {

@@ -37,7 +37,10 @@ void GuestWorkload::expect_no_delay_by_dead_daemon() {
 
 Task<void> GuestWorkload::start_daemon() {
   while (check_.ok()) {
-    SimDaemon* daemon = daemons_.emplace_back(std::make_unique<SimDaemon>(world_.cluster, own_)).get();
+    SimDaemon* daemon = daemons_
+                            .emplace_back(std::make_unique<SimDaemon>(world_.cluster, world_.cluster.gateway_pool(),
+                                                                      world_.hosts_loop(), own_))
+                            .get();
     const Result<void> opened = co_await daemon->open();
     if (daemon->requests().token().cancelled()) co_return;
     if (opened) {

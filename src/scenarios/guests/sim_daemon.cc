@@ -2,21 +2,21 @@
 
 namespace cairn::scenarios {
 
-SimDaemon::SimDaemon(ClusterWorld& world, const block::DirectClient& own)
+SimDaemon::SimDaemon(ClusterWorld& world, mem::Pool& pool, SimLoop& loop, const block::DirectClient& own)
     : world_(world),
-      network_(world.gateway_loop()),
-      address_(world.net.add_node(world.gateway_loop(), world.gateway_pool(), network_)),
+      network_(loop),
+      address_(world.net.add_node(loop, pool, network_)),
       connectors_(world.net, address_),
-      client_({world.gateway_loop(), registry_, world.gateway_pool(), connectors_, Id128::random(world.rng)},
-              world.map),
-      session_({world.gateway_loop(), registry_, metrics_, world.gateway_pool(), connectors_, nullptr, client_}, own),
-      requests_(world.gateway_loop()) {}
+      client_({loop, registry_, pool, connectors_, Id128::random(world.rng)}, world.map),
+      session_({loop, registry_, metrics_, pool, connectors_, nullptr, client_}, own),
+      requests_(loop) {}
 
 void SimDaemon::hold_up(Duration time) {
   for (const auto& machine : world_.machines) world_.net.hold_up(address_, machine->address(), world_.sim.now() + time);
 }
 
 void SimDaemon::kill() {
+  killed_ = true;
   world_.net.break_connections(address_);
   set_unplugged(true);
   requests_.cancel();

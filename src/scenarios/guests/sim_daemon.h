@@ -1,5 +1,4 @@
-// SimDaemon: one incarnation of `cairn volume serve`, without its socket. It has a network address of its own, and runs
-// on the hosts' loop.
+// SimDaemon: one incarnation of `cairn volume serve`, without its socket. It has a network address of its own.
 //
 // Faults: it is unplugged, or cut off from one node; it is killed, and its last writes may arrive seconds later.
 #pragma once
@@ -11,10 +10,11 @@ namespace cairn::scenarios {
 
 class SimDaemon {
  public:
-  SimDaemon(ClusterWorld& world, const block::DirectClient& own);
+  SimDaemon(ClusterWorld& world, mem::Pool& pool, SimLoop& loop, const block::DirectClient& own);
 
   Task<Result<void>> open() { return session_.open(requests_.token()); }
   block::HeldVolume& volume() { return session_.volume(); }
+  block::GuestOrder& guests() { return *session_.guests(); }
   // Cancelled when the process ends.
   Scope& requests() { return requests_; }
 
@@ -23,6 +23,7 @@ class SimDaemon {
   void hold_up(Duration time);
   // Its code runs on until close(), and nothing of that reaches the cluster.
   void kill();
+  bool is_killed() const { return killed_; }
   Task<void> close();
 
  private:
@@ -35,6 +36,7 @@ class SimDaemon {
   client::SrpcClient client_;
   block::DirectSession session_;
   Scope requests_;
+  bool killed_ = false;
 };
 
 }  // namespace cairn::scenarios

@@ -8,6 +8,7 @@ from . import suite
 COMMIT = "1f4f67b"
 FIRST_CLUSTER_COMMIT = "e8927736"  # The first with clusters. It knows only cluster format 1.
 FORMAT_2_COMMIT = "8a4aacd6"  # The release with cluster format 2 and device format 2.
+FORMAT_3_COMMIT = "acaacd5c"  # The release with cluster format 3.
 ADVANCED_CACHE = "#if __has_include(<rocksdb/advanced_cache.h>)\n#include <rocksdb/advanced_cache.h>\n#endif\n"
 
 

@@ -14,6 +14,7 @@ struct InflightHeader {
   bool operator==(const InflightHeader&) const = default;
 };
 static_assert(sizeof(InflightHeader) == 24);
+static_assert(sizeof(block::GuestTicket) == 16);
 
 size_t inflight_bytes(uint32_t queues) { return sizeof(InflightHeader) + queues * sizeof(InflightQueue); }
 
@@ -49,6 +50,18 @@ Result<InflightLog> InflightLog::open(int fd, const InflightArea& area, BusFault
   InflightLog opened;
   TRY(opened.mapping_, SharedMapping::map(fd, area.file_offset, area.bytes, fault));
   return opened;
+}
+
+std::optional<block::GuestTicket> InflightLog::load_ticket(int fd, const InflightArea& area) {
+  block::GuestTicket ticket;
+  const ssize_t bytes = ::pread(fd, &ticket, sizeof ticket, static_cast<off_t>(area.file_offset + area.bytes));
+  return bytes == sizeof ticket ? std::optional(ticket) : std::nullopt;
+}
+
+Result<void> InflightLog::store_ticket(int fd, const InflightArea& area, block::GuestTicket ticket) {
+  if (::pwrite(fd, &ticket, sizeof ticket, static_cast<off_t>(area.file_offset + area.bytes)) == sizeof ticket)
+    return {};
+  return error_from_errno(errno, "extending the in-flight log");
 }
 
 Result<InflightQueue*> InflightLog::queue(uint32_t index, Id128 volume) const {

@@ -2,17 +2,21 @@
 // daemon. Requests complete in any order, so the rings alone don't tell. The layout is the back end's own, and a daemon
 // of a later release must read it:
 //
-//   version | volume id | InflightQueue for each queue
+//   version | volume id | InflightQueue for each queue | the guest's ticket
+//
+// The ticket is in the file, but beyond the size that the front end is told. Earlier releases write none.
 //
 // Invariant, wherever the process dies: fetched = the used ring's index + marked heads, after recover().
 #pragma once
 
 #include <array>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/fd.h"
 #include "base/id.h"
+#include "block/direct/guest_order.h"
 #include "gateway/vhost/memory/shared_mapping.h"
 #include "gateway/vhost/protocol.h"
 #include "gateway/vhost/virtio.h"
@@ -43,6 +47,9 @@ class InflightLog {
   // An empty one for `area`'s queues. Fills in its size and offset.
   static Result<Fd> create(InflightArea& area, Id128 volume);
   static Result<InflightLog> open(int fd, const InflightArea& area, BusFault& fault);
+
+  static std::optional<block::GuestTicket> load_ticket(int fd, const InflightArea& area);
+  static Result<void> store_ticket(int fd, const InflightArea& area, block::GuestTicket ticket);
 
   // Errors: the log lacks this queue, or was made for another volume.
   Result<InflightQueue*> queue(uint32_t index, Id128 volume) const;

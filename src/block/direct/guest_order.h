@@ -1,0 +1,66 @@
+// GuestOrder: keeps a guest from using a volume after a later guest has. Its caches and its requests in flight are
+// stale then. The generations of daemons can't do that, since a restarted daemon gets a new one for its old guest.
+//
+// A guest gets a ticket when it starts or resets its disk, and shows it to each later daemon. The system group has the
+// highest ticket that has used the volume. docs/decisions/0133-guests-have-tickets.md has the reasons.
+//
+// Invariants:
+// - A guest's ticket is stored before its first request starts, and the stored ticket never decreases.
+// - After open(), no earlier daemon can change the record.
+#pragma once
+
+#include <compare>
+#include <functional>
+#include <optional>
+
+#include "block/direct/direct_client.h"
+#include "client/client.h"
+#include "reactor/loop.h"
+#include "reactor/sync.h"
+
+namespace cairn::block {
+
+struct GuestTicket {
+  uint64_t generation = 0;  // of the daemon that issued it
+  uint64_t sequence = 0;
+
+  auto operator<=>(const GuestTicket&) const = default;
+};
+
+class GuestOrder {
+ public:
+  // `own` is a writer that the manager has admitted.
+  GuestOrder(Loop& loop, client::Client& client, DirectClient own);
+
+  // `predecessor` is the writer before this one. This and claim() wait for as long as the cluster is unavailable.
+  Task<Result<void>> open(std::optional<DirectClient> predecessor, CancelToken cancel);
+
+  GuestTicket issue();
+  // For a running guest whose disk was started by a daemon that issues no tickets.
+  GuestTicket issue_late() { return record_.last_has_no_ticket ? issue() : GuestTicket(); }
+  bool is_replaced(GuestTicket ticket) const { return ticket < record_.last; }
+  bool is_current(GuestTicket ticket) const { return ticket == record_.last && !record_.last_has_no_ticket; }
+  // Before each request of a guest that is not current. Errors: permission_denied (the guest or this daemon has been
+  // replaced), the token's reason.
+  Task<Result<void>> claim(GuestTicket ticket, CancelToken cancel);
+
+ private:
+  struct Record {
+    uint64_t writer_generation = 0;  // of the daemon that stored it
+    GuestTicket last{};
+    bool last_has_no_ticket = false;  // a guest without a ticket may have come after `last`
+  };
+  using Edit = std::function<void(Record&)>;
+
+  Task<Result<void>> update(Edit edit, CancelToken cancel);
+  Task<Result<void>> try_update(const Edit* edit, CancelToken cancel);
+
+  Loop& loop_;
+  client::Client& client_;
+  const DirectClient own_;
+  Record record_;
+  GuestTicket issued_;
+  Semaphore claiming_;
+};
+
+}  // namespace cairn::block

@@ -1,0 +1,64 @@
+// SimHypervisor: a machine with one socket for a volume, a supervisor that restarts its daemon whenever it exits, and
+// guests that compete for the socket. It checks that a guest reads what it wrote, and that none of its requests
+// succeeds once a later guest's has.
+//
+// Faults: the machine freezes or is unplugged; a guest hangs, and keeps its ticket; the daemon is stopped or killed;
+// the lock file is lost.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "scenarios/guests/sim_daemon.h"
+
+namespace cairn::scenarios {
+
+struct SimGuest {
+  uint32_t hypervisor = 0;
+  Time hangs_until{};
+  std::optional<block::GuestTicket> ticket{};  // none: it has not connected yet
+  // For the checks.
+  Time first_success = Time::never();
+  bool replaced = false;
+  uint64_t successes = 0;
+  uint64_t errors = 0;
+};
+
+class SimHypervisor {
+ public:
+  // `guests` has those of all hypervisors.
+  SimHypervisor(ClusterWorld& world, uint32_t number, Id128 volume, std::deque<SimGuest>& guests);
+  SimHypervisor(const SimHypervisor&) = delete;
+  SimHypervisor& operator=(const SimHypervisor&) = delete;
+  // Before the destruction.
+  void stop();
+
+  void freeze(Duration time) { loop_.freeze(time); }
+  void set_unplugged(bool unplugged);
+  void lose_lock_file() { own_.identity = Id128::random(world_.rng); }
+  // The supervisor starts the next daemon at `restart_at`.
+  void end_daemon(bool kills, Time restart_at);
+
+ private:
+  Task<void> supervise();
+  Task<void> serve(SimDaemon* daemon);
+  SimGuest* accept(block::GuestOrder& order);
+  Task<Result<void>> write_and_read(SimDaemon* daemon, SimGuest* guest);
+
+  ClusterWorld& world_;
+  const uint32_t number_;
+  std::deque<SimGuest>& guests_;
+  SimLoop loop_;
+  Registry registry_;
+  mem::Arena arena_;
+  mem::Pool pool_;
+  block::DirectClient own_;
+  std::vector<std::unique_ptr<SimDaemon>> daemons_;  // the network remembers those that have ended
+  bool unplugged_ = false;
+  Time restart_at_ = Time::never();
+  Scope scope_;
+};
+
+}  // namespace cairn::scenarios
