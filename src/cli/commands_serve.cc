@@ -13,6 +13,7 @@ struct ServeOptions {
   std::string group;
   std::vector<std::string> nodes;
   std::string key_file;
+  std::string qemu_version;
   bool read_only = false;
   bool tls = false;
 };
@@ -25,6 +26,7 @@ Failure serve_volume(const Session& session, const Locate& locate, ServeOptions 
   std::vector<std::string> words{node_program(), "serve", "--socket", options.socket, "--key-file", options.key_file};
   for (const std::string& node : options.nodes) words.insert(words.end(), {"--node", node});
   if (!options.group.empty()) words.insert(words.end(), {"--group", options.group});
+  if (!options.qemu_version.empty()) words.insert(words.end(), {"--qemu-version", options.qemu_version});
   if (options.read_only) words.emplace_back("--read-only");
   if (options.tls) words.emplace_back("--tls");
   if (session.json) words.emplace_back("--json");
@@ -49,6 +51,10 @@ void add_serve_command(CLI::App& volume, Action& chosen, Locate locate) {
       ->allow_extra_args(false)
       ->needs(key_file);
   serve->add_flag("--read-only", options->read_only, "refuse all changes; several such daemons can share a volume");
+  serve
+      ->add_option("--qemu-version", options->qemu_version,
+                   "print the options for this QEMU; default: the installed one")
+      ->type_name("X.Y");
   serve->add_flag("--tls", options->tls, "encrypt the connections, also if the nodes don't insist");
   serve->footer(
       "It prints the options for QEMU and libvirt, and stays in the foreground. The guest waits while it restarts.\n"

@@ -10,6 +10,7 @@ import signal
 import socket
 import struct
 import sys
+import unittest.mock
 import xml.etree.ElementTree
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
@@ -204,6 +205,16 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
         self.assertEqual(words[1].partition("path=")[2], path.replace(",", ",,"))
         shared = self.launch("v", "--read-only", "--group", grp.getgrgid(os.getgid()).gr_name).wait_ready()
         self.assertEqual(os.stat(shared.path).st_mode & 0o777, 0o660)
+
+    def test_the_options_suit_the_version_of_qemu(self):
+        qemu = pathlib.Path(self.folder()) / f"qemu-system-{os.uname().machine}"
+        qemu.touch(0o755)
+        self.enterContext(unittest.mock.patch.dict(os.environ, PATH=f"{qemu.parent}:{os.environ['PATH']}"))
+        for version, options, expected in (("9.1.3", [], ",reconnect=1,"), ("10.2.0", [], ",reconnect-ms=1000,"),
+                                           ("7.2.0", ["--qemu-version", "11.0"], ",reconnect-ms=1000,")):
+            qemu.write_text(f"#!/bin/sh\necho 'QEMU emulator version {version} (Debian)'\n")
+            self.assertIn(expected, self.launch("v", "--read-only", *options).wait_ready().ready["qemu_arguments"][1])
+        self.assert_refused(self.launch("v", "--qemu-version", "new"), 2, "such as 10.2")
 
     def test_bad_arguments(self):
         folder = pathlib.Path(self.folder())

@@ -27,9 +27,13 @@ std::string as_shell_word(const std::string& text) {
   return "'" + with_escapes(text, {{'\'', "'\\''"}}) + "'";
 }
 
+// QEMU 9.2 has added reconnect-ms, and 10.2 has removed reconnect. No spelling suits all versions.
+bool has_reconnect_ms(const ServedVolume& served) { return served.qemu >= QemuVersion{9, 2}; }
+
 std::array<std::string, 4> qemu_arguments(const ServedVolume& served) {
   const std::string id = "cairn-" + served.info.id.to_string().substr(0, 8);
-  return {"-chardev", fmt::format("socket,id={},reconnect=1,path={}", id, with_escapes(served.socket, {{',', ",,"}})),
+  const char* reconnect = has_reconnect_ms(served) ? "reconnect-ms=1000" : "reconnect=1";
+  return {"-chardev", fmt::format("socket,id={},{},path={}", id, reconnect, with_escapes(served.socket, {{',', ",,"}})),
           "-device", "vhost-user-blk-pci,chardev=" + id};
 }
 
@@ -49,12 +53,13 @@ std::string instructions_as_text(const ServedVolume& served) {
   const std::array<std::string, 4> qemu = qemu_arguments(served);
   return fmt::format(
       "serving volume {} ({}{}) at {}\n\n"
-      "QEMU, with the guest's memory size in place of 4G (from QEMU 9.2 on, reconnect-ms=1000):\n"
+      "QEMU {} (for others, pass --qemu-version), with the guest's memory size in place of 4G:\n"
       "  -m 4G -object memory-backend-memfd,id=ram,size=4G,share=on -machine memory-backend=ram \\\n"
       "  {} {} \\\n  {} {}\n\n"
       "libvirt, in <domain> and in <devices>:\n  {}\n  {}\n",
-      served.info.name, format_size(served.info.bytes), served.read_only ? ", read-only" : "", served.socket, qemu[0],
-      as_shell_word(qemu[1]), qemu[2], qemu[3], kLibvirtMemory, with_escapes(libvirt_disk(served), {{'\n', "\n  "}}));
+      served.info.name, format_size(served.info.bytes), served.read_only ? ", read-only" : "", served.socket,
+      has_reconnect_ms(served) ? "9.2 or later" : "before 10.2", qemu[0], as_shell_word(qemu[1]), qemu[2], qemu[3],
+      kLibvirtMemory, with_escapes(libvirt_disk(served), {{'\n', "\n  "}}));
 }
 
 std::string instructions_as_json(const ServedVolume& served) {

@@ -33,6 +33,7 @@ struct ServeOptions {
   std::string group;
   std::vector<std::string> nodes;
   std::string key_file;
+  std::string qemu_version;
   bool tls = false;
   bool read_only = false;
   bool json = false;
@@ -41,8 +42,12 @@ struct ServeOptions {
 class VolumeDaemon {
  public:
   VolumeDaemon(const ServeOptions& options, const RemoteVolume::Context& context,
-               const std::vector<srpc::SharedKey>& keys)
-      : options_(options), reactor_(context.reactor), pool_(context.pool), remote_(context, keys, options.tls) {}
+               const std::vector<srpc::SharedKey>& keys, std::optional<QemuVersion> qemu)
+      : options_(options),
+        reactor_(context.reactor),
+        pool_(context.pool),
+        qemu_(qemu),
+        remote_(context, keys, options.tls) {}
 
   Task<Result<void>> run(Signals* signals) {
     until_signal_.spawn(&VolumeDaemon::await_signal, this, signals);
@@ -75,7 +80,7 @@ class VolumeDaemon {
   Task<Result<void>> serve() {
     block::HeldVolume& volume = remote_.session().volume();
     CO_TRY(const int listener, socket_.listen());
-    const ServedVolume served{volume.info(), socket_.path(), options_.read_only};
+    const ServedVolume served{volume.info(), socket_.path(), options_.read_only, qemu_};
     std::fputs((options_.json ? instructions_as_json(served) : instructions_as_text(served)).c_str(), stdout);
     std::fflush(stdout);
 
@@ -92,6 +97,7 @@ class VolumeDaemon {
   const ServeOptions& options_;
   Reactor& reactor_;
   mem::Pool& pool_;
+  std::optional<QemuVersion> qemu_;
   SocketFile socket_;
   RemoteVolume remote_;
   Scope until_signal_{reactor_};
@@ -102,13 +108,18 @@ Result<void> serve_volume(const ServeOptions& options) {
   for (const int number : {SIGHUP, SIGPIPE}) std::signal(number, SIG_IGN);
   TRY(Signals signals, Signals::block({SIGTERM, SIGINT}));
   TRY(const auto keys, srpc::read_key_file(options.key_file));
+  const auto qemu = options.qemu_version.empty() ? QemuVersion::installed() : QemuVersion::parse(options.qemu_version);
+  if (!qemu && !options.qemu_version.empty()) {
+    return Error(Errc::invalid_argument,
+                 fmt::format("--qemu-version must be a version such as 10.2, and is '{}'", options.qemu_version));
+  }
   raise_file_limit();
   SystemRng rng;
   Registry registry;
   TRY(const mem::Arena arena, mem::Arena::create(kServeMemoryBytes));
   TRY(const auto reactor, Reactor::create({.rng = rng, .registry = registry}));
   mem::Pool pool(*reactor, registry, arena.memory(), reserve_of(kServeMemoryBytes));
-  VolumeDaemon daemon(options, {*reactor, registry, pool, arena}, keys);
+  VolumeDaemon daemon(options, {*reactor, registry, pool, arena}, keys, qemu);
   return reactor->run_task(&VolumeDaemon::run, &daemon, &signals);
 }
 
@@ -142,6 +153,8 @@ int run_serve_command(int argc, const char* const* argv) {
       ->allow_extra_args(false)
       ->type_name("HOST[:PORT]");
   app.add_option("--key-file", options.key_file, "holds the cluster key")->required()->type_name("FILE");
+  app.add_option("--qemu-version", options.qemu_version, "print the options for this QEMU; default: the installed one")
+      ->type_name("X.Y");
   app.add_flag("--tls", options.tls, "encrypt the connections, also if the nodes don't insist");
   app.add_flag("--read-only", options.read_only, "refuse all changes");
   app.add_flag("--json", options.json, "print and log JSON");
