@@ -172,6 +172,22 @@ class Locks(files.FileTest):
         daemons.state = 5
         eventually(lambda: self.b.ask(LOCK, self.file) == "GRANTED", "the lock is freed")
 
+    def test_a_statd_that_has_started_before_sm_notify(self):
+        address = "127.0.0.4"
+        host, daemons = self.host(address), self.enterContext(nlm.Daemons(address))
+        self.expect("GRANTED", self.a, UNLOCK)
+        for after_notice in ("GRANTED", WHOLE_FILE):  # The second is a repetition.
+            self.expect("GRANTED", host, LOCK)
+            eventually(lambda: self.clients()[address]["statd_confirmed"], "the state is confirmed")
+            host.notify("host", 5)
+            self.expect(after_notice, self.b, TEST)
+        daemons.state = host.state = 5  # statd restarts
+        asked = daemons.state_queries
+        eventually(lambda: daemons.state_queries >= asked + 2, "statd is asked")
+        self.expect("DENIED", host, LOCK, pid=2)
+        host.notify("host", 7)
+        self.expect("GRANTED", self.b, TEST)
+
     def test_a_confirmed_statd_that_is_silent_frees_nothing(self):
         with nlm.Daemons(A):
             eventually(lambda: self.clients()[A]["statd_confirmed"], "the state is confirmed")

@@ -65,7 +65,7 @@ Task<Result<Route>> Callbacks::find_lock_manager(Route route, CancelToken cancel
   return find(route, kLockProgram, kVersion4, cancel);
 }
 
-Task<Result<uint32_t>> Callbacks::ask_state(Route route, CancelToken cancel) {
+Task<Result<DaemonStatus>> Callbacks::ask_status(Route route, CancelToken cancel) {
   CO_TRY(route, co_await find(route, kStatusProgram, kStatusVersion, cancel));
   // statd resolves the name, and reports its own state whatever the name is.
   CO_TRY(const std::string results,
@@ -74,7 +74,9 @@ Task<Result<uint32_t>> Callbacks::ask_state(Route route, CancelToken cancel) {
   const bool succeeded = reader.u32() == 0;
   const uint32_t state = reader.u32();
   if (!succeeded || state == 0) co_return Error(Errc::protocol_error);
-  co_return state;
+  const Result<Route> lockd = co_await find_lock_manager(route, cancel);
+  if (!lockd && lockd.code() != Errc::not_found) co_return lockd.error();
+  co_return DaemonStatus{state, route.peer.port(), lockd ? lockd->peer.port() : uint16_t{0}};
 }
 
 }  // namespace cairn::nfs::nlm

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <string>
 
+#include "gateway/nfs/nlm/boot_record.h"
 #include "gateway/nfs/rpc.h"
 #include "reactor/reactor.h"
 #include "reactor/sync.h"
@@ -27,8 +28,7 @@ class Callbacks {
 
   // Sets the peer's port to that of its lock manager.
   Task<Result<Route>> find_lock_manager(Route route, CancelToken cancel);
-  // The NSM state number of the peer's statd.
-  Task<Result<uint32_t>> ask_state(Route route, CancelToken cancel);
+  Task<Result<DaemonStatus>> ask_status(Route route, CancelToken cancel);
   // These two send once. The first returns the results.
   Task<Result<std::string>> call(Route route, RemoteProcedure procedure, std::string arguments, CancelToken cancel);
   void send(const Route& route, RemoteProcedure procedure, std::string_view arguments);

@@ -24,6 +24,7 @@ constexpr uint64_t kNoticesAtOnce = 32;
 constexpr uint64_t kPollsAtOnce = 32;
 constexpr int64_t kPollsPerIdleTime = 6;
 constexpr Duration kPollTime = seconds(10);
+constexpr uint32_t kStateStep = 2;  // of a boot: odd numbers mean that the host is up
 
 // A client's statd and its lock manager may differ in whether they append the domain.
 bool is_same_host_name(std::string_view one, std::string_view other) {
@@ -33,10 +34,17 @@ bool is_same_host_name(std::string_view one, std::string_view other) {
                             [](unsigned char a, unsigned char b) { return std::tolower(a) == std::tolower(b); });
 }
 
+// The locks from before the boot with this state are freed, so the host's session is of that boot.
+bool was_notified(const BootRecord& boot, const MonitoredHost& host, uint32_t state) {
+  const BootRecord::Notice& notice = host.privileged ? boot.privileged_notice : boot.notice;
+  return notice.state == state && state == host.state + kStateStep && is_same_host_name(notice.name, host.name);
+}
+
 }  // namespace
 
 Monitor::Monitor(file::FileClient& files, Callbacks& callbacks, Registry& registry, Duration idle_time)
     : loop_(files.loop()),
+      client_(files.client()),
       store_(files),
       callbacks_(callbacks),
       idle_time_(idle_time),
@@ -70,8 +78,11 @@ Task<FsResult<Id128>> Monitor::session_of(MonitoredHost host, Route route, bool 
     }
     if (host.state == 0 || known->state == 0 || host.state == known->state) co_return known->session;
     // Linux sends one number for all its network namespaces, so a container's statd can change it without a restart.
-    const Result<uint32_t> reported = co_await callbacks_.ask_state(route, context.cancel);
-    if (reported && *reported == known->state) co_return known->session;
+    const Result<DaemonStatus> reported = co_await callbacks_.ask_status(route, context.cancel);
+    if (reported) {
+      CO_TRY(const bool runs_on, co_await is_same_boot(*known, *reported, context));
+      if (runs_on) co_return known->session;
+    }
     if (context.cancel.cancelled()) co_return file::Status::unavailable;
     // A lost datagram must not free the locks of a client whose statd is known to respond.
     CO_TRY(const std::optional<MonitoredHost> stored, co_await store_.find(key, context));
@@ -96,22 +107,43 @@ Task<FsResult<void>> Monitor::release(MonitoredHost host, CallContext context) {
   co_return FsResult<void>();
 }
 
-Task<FsResult<void>> Monitor::note_restart(Address peer, std::string name, std::optional<uint32_t> state,
+Task<FsResult<bool>> Monitor::is_same_boot(MonitoredHost host, DaemonStatus status, CallContext context) {
+  const auto observe = [status](BootRecord& record) { record.observe(status); };
+  CO_TRY(const BootRecord boot, co_await update_boot_record(client_, host.address, observe, context));
+  co_return (boot.first_state <= host.state && host.state <= status.state) || was_notified(boot, host, status.state);
+}
+
+Task<FsResult<void>> Monitor::note_restart(Route route, std::string name, std::optional<uint32_t> state,
                                            CallContext context) {
   if (!notices_.try_take()) co_return file::Status::unavailable;
   const Turn turn(notices_);
-  CO_TRY(const auto hosts, co_await store_.list(file::host_text(peer), context));
+  const std::string address = file::host_text(route.peer);
+  const bool privileged = route.peer.port() < kFirstUnprivilegedPort;
+  CO_TRY(const auto hosts, co_await store_.list(address, context));
+  CO_TRY(const std::optional<BootRecord> boot, co_await load_boot_record(client_, address, context));
+  // The source may be forged, so only an address that has used locks is called or recorded.
+  if (hosts.empty() && !boot) co_return FsResult<void>();
+  const Result<DaemonStatus> reported = co_await callbacks_.ask_status(route, context.cancel);
+  // Otherwise the notice is late, or forged. statd is one step behind if it has started before sm-notify.
+  const bool is_current = !reported || state == reported->state || state == reported->state + kStateStep;
   for (const MonitoredHost& host : hosts) {
     // Otherwise any user of the client could free the locks of its kernel.
-    if (host.privileged && peer.port() >= kFirstUnprivilegedPort) continue;
+    if (host.privileged && !privileged) continue;
     if (host.state == state || !is_same_host_name(host.name, name)) continue;
-    // The notice may be late, or forged.
-    if (const Result<Address> local = Address::parse(host.server, 0); local && host.state_confirmed) {
-      const Result<uint32_t> reported = co_await callbacks_.ask_state({*local, peer}, context.cancel);
-      if (reported && *reported == host.state) continue;
+    // sm-notify repeats its notice.
+    if (state && boot && (reported || host.state_confirmed) && was_notified(*boot, host, *state)) continue;
+    if (!is_current && host.state_confirmed) {
+      CO_TRY(const bool runs_on, co_await is_same_boot(host, *reported, context));
+      if (runs_on) continue;
     }
     CO_TRY(co_await release(host, context));
   }
+  if (!state || !is_current) co_return FsResult<void>();
+  const auto remember = [&](BootRecord& record) {
+    record.notice = {name, *state};
+    if (privileged) record.privileged_notice = record.notice;
+  };
+  CO_TRY(co_await update_boot_record(client_, address, remember, context));
   co_return FsResult<void>();
 }
 
@@ -124,11 +156,13 @@ Task<void> Monitor::poll(MonitoredHost host, Semaphore* slots) {
   const CallContext context{loop_.now() + kPollTime, scope_.token()};
   const FsResult<bool> has_ended = co_await store_.remove_if_ended(host, context);
   if (!has_ended || *has_ended || host.state == 0) co_return;
-  const Result<uint32_t> state = co_await callbacks_.ask_state({*local, *peer}, context.cancel);
-  if (!state) co_return;
+  const Result<DaemonStatus> status = co_await callbacks_.ask_status({*local, *peer}, context.cancel);
+  if (!status) co_return;
+  const FsResult<bool> runs_on = co_await is_same_boot(host, *status, context);
+  if (!runs_on) co_return;
   // Behind NAT, the statd at the client's address is another machine's.
-  if (*state == host.state && !host.state_confirmed) (void)co_await store_.confirm_state(host, context);
-  if (*state != host.state && host.state_confirmed) (void)co_await release(host, context);
+  if (*runs_on && !host.state_confirmed) (void)co_await store_.confirm_state(host, context);
+  if (!*runs_on && host.state_confirmed) (void)co_await release(host, context);
 }
 
 Task<void> Monitor::poll_regularly() {

@@ -1,7 +1,8 @@
 // Monitor: finds a client's session, and ends it when the client has restarted.
 //
 // A restart shows as a new NSM state number: in SM_NOTIFY, in a LOCK, or when the client's statd is asked. Asking is
-// needed because SM_NOTIFY goes to this machine's own statd, if it runs one. Silence never frees a lock.
+// needed because SM_NOTIFY goes to this machine's own statd, if it runs one. Silence never frees a lock, nor does a
+// new number that belongs to the same boot (boot_record.h).
 #pragma once
 
 #include <cstdint>
@@ -29,7 +30,7 @@ class Monitor {
   // After the leader has said that the host's session has ended.
   Task<file::FsResult<void>> forget(std::string key, CallContext context);
   // For SM_NOTIFY, and without a state for FREE_ALL. A client speaks only for its own address.
-  Task<file::FsResult<void>> note_restart(Address peer, std::string name, std::optional<uint32_t> state,
+  Task<file::FsResult<void>> note_restart(Route route, std::string name, std::optional<uint32_t> state,
                                           CallContext context);
 
   // On one reactor of a node: regularly asks the clients of this machine's addresses.
@@ -39,10 +40,13 @@ class Monitor {
  private:
   Task<file::FsResult<std::optional<file::MonitoredHost>>> find(std::string key, CallContext context);
   Task<file::FsResult<void>> release(file::MonitoredHost host, CallContext context);
+  // Records `status`, and tells whether it is of the boot in which the host began its session.
+  Task<file::FsResult<bool>> is_same_boot(file::MonitoredHost host, DaemonStatus status, CallContext context);
   Task<void> poll_regularly();
   Task<void> poll(file::MonitoredHost host, Semaphore* slots);
 
   Loop& loop_;
+  client::Client& client_;
   file::HostStore store_;
   Callbacks& callbacks_;
   const Duration idle_time_;

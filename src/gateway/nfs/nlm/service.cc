@@ -102,7 +102,7 @@ Task<void> Service::serve_restart(RpcCall& call) {
   if (!host) co_return call.accept(Accept::garbage_arguments);
   const auto state = call.head.program == kStatusProgram ? std::optional(host->number) : std::nullopt;
   // The client repeats it until it gets a reply.
-  call.hangs_up = !co_await monitor_.note_restart(call.peer, host->text, state, context_of(call));
+  call.hangs_up = !co_await monitor_.note_restart({call.local, call.peer}, host->text, state, context_of(call));
 }
 
 Task<void> Service::serve_lock(RpcCall& call) {

@@ -1,0 +1,56 @@
+// BootRecord: which NSM state numbers belong to the current boot of the client at one address.
+//
+// Linux's statd reads the number once, and sm-notify raises it at boot. Nothing orders the two, so one boot can have
+// two numbers:
+//
+//   event                        SM_NOTIFY   statd and LOCK
+//   boot, statd starts first     5           3
+//   statd restarts                           5
+//
+// The record outlives the client's sessions, since the two events may be months apart.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <tuple>
+
+#include "file/file_client.h"
+
+namespace cairn::nfs::nlm {
+
+// What a client's rpcbind and statd report.
+struct DaemonStatus {
+  uint32_t state = 0;
+  uint16_t statd_port = 0;
+  uint16_t lockd_port = 0;  // 0: it runs none
+
+  auto fields(this auto& self) { return std::tie(self.state, self.statd_port, self.lockd_port); }
+};
+
+struct BootRecord {
+  // An SM_NOTIFY for which the locks have been freed.
+  struct Notice {
+    std::string name{};
+    uint32_t state = 0;
+
+    auto fields(this auto& self) { return std::tie(self.name, self.state); }
+  };
+
+  DaemonStatus last{};
+  uint32_t first_state = 0;  // The numbers from this one to last.state are of one boot.
+  Notice notice{};
+  Notice privileged_notice{};  // the last from a port below 1024
+
+  auto fields(this auto& self) { return std::tie(self.last, self.first_state, self.notice, self.privileged_notice); }
+  void observe(const DaemonStatus& status);
+};
+
+Task<file::FsResult<std::optional<BootRecord>>> load_boot_record(client::Client& client, std::string address,
+                                                                 client::CallContext context);
+// Returns the edited record. It writes only if the edit changes something.
+Task<file::FsResult<BootRecord>> update_boot_record(client::Client& client, std::string address,
+                                                    std::function<void(BootRecord&)> edit, client::CallContext context);
+
+}  // namespace cairn::nfs::nlm
