@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "mem/heap_chain.h"
 #include "mem/loaned_block.h"
 
 namespace cairn::mem {
@@ -22,6 +23,8 @@ void Buf::forget_sums() const {
 }
 
 void Buf::release(Block* block) noexcept {
+  if (block->pool == nullptr) [[unlikely]]
+    return free_heap_block(block);
   Pool& pool = *block->pool;
   if (!pool.is_own(block) && !was_last(*static_cast<LoanedBlock*>(block))) return;
   if (pool.foreign_free_ != nullptr && !pool.owner_.is_current()) {

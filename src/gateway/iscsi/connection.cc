@@ -23,6 +23,7 @@ Connection::Connection(Server& server, std::unique_ptr<Stream> stream, block::Or
       local_(std::move(local)),
       reader_(server.context_.pool),
       login_window_(0, 1),
+      client_memory_(server.context_.loop, server.allowance_),
       last_received_(server.context_.loop.now()),
       on_stop_(server.scope_.token(), &stop_sending, this),
       scope_(server.context_.loop) {
@@ -159,9 +160,13 @@ void Connection::answer_login(Login::Answer answer) {
 }
 
 void Connection::begin_session() {
-  session_.emplace(
-      Session::Context{.server = server_, .output = *output_, .address = local_, .scope = scope_, .stalled = stalled_},
-      login_->parameters(), login_->target(), login_window_.expected());
+  session_.emplace(Session::Context{.server = server_,
+                                    .output = *output_,
+                                    .client_memory = client_memory_,
+                                    .address = local_,
+                                    .scope = scope_,
+                                    .stalled = stalled_},
+                   login_->parameters(), login_->target(), login_window_.expected());
   output_->set_window(session_->window());
   if (session_->nexus() == nullptr) return;
   // It may have changed during the login.

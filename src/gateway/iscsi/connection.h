@@ -55,6 +55,7 @@ class Connection {
   std::string local_;
   PduReader reader_;
   CommandWindow login_window_;
+  mem::ClientMemory client_memory_;
   std::optional<Output> output_;
   std::optional<Login> login_;
   std::optional<Server::SessionName> name_;  // as soon as it is known who comes to which target

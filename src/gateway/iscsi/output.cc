@@ -38,7 +38,7 @@ void Output::queue(AnswerPdu pdu, Number number, std::vector<uint8_t> bytes, mem
                                          .data = std::move(data),
                                          .tail = {},
                                          .tail_bytes = padding_of(size),
-                                         .grant = grant});
+                                         .grant = std::move(grant)});
   // cairn-allow(memcpy): framing, never payload
   std::memcpy(item.head.data(), &pdu, kHeaderBytes);
   if (header_digest_) {

@@ -16,6 +16,7 @@
 #include "gateway/iscsi/command_window.h"
 #include "gateway/iscsi/pdu.h"
 #include "mem/buf_chain.h"
+#include "mem/client_memory.h"
 #include "reactor/cancel.h"
 #include "reactor/loop.h"
 #include "reactor/stream.h"
@@ -49,10 +50,11 @@ class Output {
   struct Grant {
     Semaphore* owner = nullptr;
     uint64_t units = 0;
+    mem::ClientMemory::Grant memory{};
   };
   template <typename Pdu>
   void add(const Pdu& pdu, Number number, mem::BufChain data, Grant grant) {
-    queue(as<AnswerPdu>(pdu), number, {}, std::move(data), grant);
+    queue(as<AnswerPdu>(pdu), number, {}, std::move(data), std::move(grant));
   }
 
   bool is_crowded() const { return waiting_bytes_ > kMaxWaiting; }

@@ -23,6 +23,7 @@
 #include "base/time.h"
 #include "block/exports.h"
 #include "gateway/iscsi/metrics.h"
+#include "mem/client_memory.h"
 #include "mem/pool.h"
 #include "reactor/cancel.h"
 #include "reactor/loop.h"
@@ -115,6 +116,7 @@ class Server final : private block::Exports::Listener {
 
   Context context_;
   Options options_;
+  Semaphore allowance_{context_.loop, mem::ClientMemory::allowance_of(context_.pool)};
   std::unique_ptr<ServerMetrics> metrics_;
   Peers* peers_ = nullptr;
   std::vector<Connection*> connections_;

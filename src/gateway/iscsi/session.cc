@@ -78,6 +78,7 @@ Session::Session(const Context& context, const SessionParameters& agreed, std::s
   tasks_.emplace(TaskSet::Context{.loop = server.context_.loop,
                                   .pool = server.context_.pool,
                                   .output = context.output,
+                                  .client_memory = context.client_memory,
                                   .window = window_,
                                   .agreed = agreed_,
                                   .nexus = *nexus_,

@@ -23,6 +23,7 @@ class Session {
   struct Context {
     Server& server;
     Output& output;
+    mem::ClientMemory& client_memory;
     const std::string& address;  // for discovery; may be empty
     Scope& scope;
     CancelSource& stalled;

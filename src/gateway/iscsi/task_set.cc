@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "mem/heap_chain.h"
 #include "reactor/deadline.h"
 
 namespace cairn::iscsi {
@@ -106,7 +107,13 @@ Task<Result<void>> TaskSet::wait_for_share(Entry& task, uint64_t bytes, CancelTo
 
 Task<Result<void>> TaskSet::wait_for_room(Entry& task, CancelToken token) {
   CO_TRY(co_await wait_for_share(task, task.transfer.room(), token));
-  CO_TRY(task.data, co_await context_.pool.alloc_chain(task.transfer.room(), mem::Purpose::client, token));
+  CO_TRY(auto grant, co_await context_.client_memory.take(task.transfer.room(), token));
+  if (grant.in_pool()) {
+    CO_TRY(task.data, co_await context_.pool.alloc_chain(task.transfer.room(), mem::Purpose::client, token));
+  } else {
+    task.data = mem::alloc_on_heap(task.transfer.room());
+  }
+  task.grant = std::move(grant);
   co_return Result<void>{};
 }
 
@@ -121,6 +128,11 @@ void TaskSet::refuse_for_memory(Entry& task) {
 bool TaskSet::take_memory(Entry& task, PduReader& reader) {
   const size_t room = task.transfer.room();
   if (!try_share(task, room)) return false;
+  mem::ClientMemory::Grant grant = context_.client_memory.try_in_pool(room);
+  if (!grant) {
+    task.data = mem::alloc_on_heap(room);
+    return true;
+  }
   mem::BufChain memory;
   // All of the command's data come with it, perhaps to where they belong.
   if (room > 0 && room == task.pdu.data_bytes) {
@@ -139,6 +151,7 @@ bool TaskSet::take_memory(Entry& task, PduReader& reader) {
     }
   }
   task.data = std::move(memory);
+  task.grant = std::move(grant);
   return true;
 }
 
@@ -181,7 +194,7 @@ void TaskSet::finish(const DataOutPdu& pdu) {
   if (at == tasks_.end() || at->second->aborted) return;
   Entry& task = *at->second;
   task.transfer.take(pdu);
-  if (!task.data.empty() || task.transfer.needed() == 0) ask_for_data(task);
+  if (task.grant || task.transfer.needed() == 0) ask_for_data(task);
   if (task.transfer.complete()) task.data_there.set();
 }
 
@@ -203,6 +216,8 @@ void TaskSet::ask_for_data(Entry& task) {
 Task<Result<void>> TaskSet::gather(Entry& task) {
   if (task.transfer.needed() > 0 && task.data.empty()) {
     CO_TRY(co_await wait_for_room(task, task.cancel));
+  } else if (task.transfer.needed() > 0 && !task.grant) {
+    CO_TRY(task.grant, co_await context_.client_memory.take(task.transfer.room(), task.cancel));
   }
   ask_for_data(task);
   Deadline deadline(context_.loop, context_.loop.now() + context_.data_time, task.cancel);
@@ -218,6 +233,10 @@ Task<scsi::Reply> TaskSet::perform(Entry& task) {
     if (!turn) co_return turn.error();
   }
   if (!task.transfer.complete()) CO_TRY(co_await gather(task));
+  if (mem::is_on_heap(task.data)) {
+    CO_TRY(task.data, co_await mem::copy_to_pool(context_.pool, std::move(task.data), task.cancel));
+  }
+  task.grant = {};
   if (task.aborted) co_return scsi::Status::task_aborted;
   if (task.transfer.broken()) co_return scsi::kProtocolCrcError;
   if (task.admission.command == nullptr) co_return std::move(task.admission.refusal);
@@ -239,6 +258,10 @@ Task<scsi::Reply> TaskSet::perform(Entry& task) {
   if (command.handler == &scsi::read) {
     const uint64_t bytes = uint64_t{scsi::extent_of(call.cdb).blocks} * call.volume->info().block_bytes;
     if (!try_share(task, bytes)) CO_TRY(co_await wait_for_share(task, bytes, task.cancel));
+    task.grant = context_.client_memory.try_in_pool(bytes);
+    if (!task.grant) {
+      CO_TRY(task.grant, co_await context_.client_memory.take(bytes, task.cancel));
+    }
   }
   if (call.volume != nullptr && !context_.nexus.has(*call.volume)) co_return scsi::kNoLogicalUnit;
   // Another host may have taken the unit while this waited.
@@ -277,6 +300,7 @@ void TaskSet::answer(Entry& task, scsi::Reply reply) {
   const Residual residual = residual_of(expected, moved);
   const auto sent = static_cast<uint32_t>(reads && good ? std::min(size, expected) : 0);
   if (sent > 0) {
+    if (!reply.data.empty() && !task.grant.in_pool()) reply.data = mem::copy_to_heap(context_.pool, reply.data);
     send_data(task, reply, sent, residual.flags, residual.count);
     return;
   }
@@ -317,8 +341,8 @@ void TaskSet::send_data(Entry& task, const scsi::Reply& reply, uint32_t bytes, u
     const auto number = last ? Output::Number::own : Output::Number::none;
     if (!reply.data.empty()) {
       Output::Grant grant;
-      if (last) grant = {.owner = &memory_, .units = std::exchange(task.granted, 0)};
-      context_.output.add(pdu, number, reply.data.slice(offset, n), grant);
+      if (last) grant = {.owner = &memory_, .units = std::exchange(task.granted, 0), .memory = std::move(task.grant)};
+      context_.output.add(pdu, number, reply.data.slice(offset, n), std::move(grant));
     } else {
       const auto from = reply.parameters.begin() + offset;
       context_.output.add(pdu, number, std::vector(from, from + n));

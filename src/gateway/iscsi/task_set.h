@@ -11,7 +11,8 @@
 // comes unasked the connection stops reading until there is memory; but not while it owes data to other commands, which
 // already hold some, and not for long, since pings aren't read either: then the command is refused with TASK SET FULL,
 // and repeated by the initiator. So a volume that stalls costs nobody the session. A session has an eighth of the pool
-// at most, what it reads counted until it is sent: others don't notice one that takes or sends nothing.
+// at most, what it reads counted until it is sent. mem::ClientMemory keeps many stalled sessions from using up the
+// pool.
 #pragma once
 
 #include <algorithm>
@@ -43,6 +44,7 @@ class TaskSet {
     Loop& loop;
     mem::Pool& pool;
     Output& output;
+    mem::ClientMemory& client_memory;
     CommandWindow& window;
     const SessionParameters& agreed;
     scsi::Nexus& nexus;
@@ -100,6 +102,7 @@ class TaskSet {
     scsi::Admission admission{};
     Transfer transfer{};
     mem::BufChain data{};
+    mem::ClientMemory::Grant grant{};  // Invariant: it has one before it asks for data
     Event data_there;
     CancelSource cancel{};
     std::shared_ptr<block::Volume> awaited{};  // whose limits it has to wait for, first of all

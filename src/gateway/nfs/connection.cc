@@ -6,6 +6,7 @@
 
 #include "gateway/nfs/v3/wire.h"
 #include "gateway/nfs/v4/wire.h"
+#include "mem/heap_chain.h"
 #include "reactor/deadline.h"
 
 namespace cairn::nfs {
@@ -34,9 +35,10 @@ Connection::Connection(Server& server, Stream& stream, Address peer, Address loc
       stream_(stream),
       peer_(peer),
       local_(local),
-      reader_(loop_, stream, server.context_.pool, server.fragmented_calls_),
+      reader_(loop_, stream, server.context_.pool, server.unadmitted_calls_),
       share_bytes_(std::min(server.memory_bytes_ / 2, kMaxShareBytes)),
       share_(loop_, share_bytes_),
+      client_memory_(loop_, server.allowance_),
       reverse_(std::make_shared<ReverseCalls>(loop_, [this](std::string record) { enqueue({std::move(record), {}}); })),
       calls_(loop_),
       on_abort_(server.scope_.token(), &cancel_calls, &calls_) {}
@@ -61,45 +63,43 @@ Task<Result<void>> Connection::read_calls() {
     std::optional<CallHead> head = read_call_head(reader);
     if (!head && next.data_bytes == 0 && reverse_->deliver(next.head)) continue;
     if (!head) co_return Error(Errc::protocol_error, "it sent something that is not an RPC call");
+    const uint32_t reply_bytes = reply_data_bytes(*head, reader.rest());
     const uint64_t cost = std::max<uint64_t>({share_bytes_ / kMaxCalls, next.data_bytes,
-                                              std::min<size_t>(next.head.size(), kMaxTransferBytes),
-                                              reply_data_bytes(*head, reader.rest())});
+                                              std::min<size_t>(next.head.size(), kMaxTransferBytes), reply_bytes});
     next.head.erase(0, next.head.size() - reader.rest().size());
-    std::optional<Turn> on_probation;
-    if (next.data_bytes > 0 && !admitted_) {
-      CO_TRY(co_await server_.unknown_writes_.take(1, cancel));
-      on_probation.emplace(server_.unknown_writes_);
+    CO_TRY(co_await share_.take(cost, cancel));
+    // The server's memory comes last, since the other steps wait for the client.
+    mem::ClientMemory::Grant grant = client_memory_.try_in_pool(std::max(next.data_bytes, reply_bytes));
+    Result<mem::BufChain> data;
+    if (next.data_bytes > 0) {
+      CO_TRY(data, co_await reader_.data(next.head, cancel, !grant.in_pool()));
+    } else if (!grant) {
+      CO_TRY(grant, co_await client_memory_.take(reply_bytes, cancel));
     }
     CO_TRY(co_await reserve(cost, v3_cost_of(*head, cost), cancel));
-    Result<mem::BufChain> data;
-    if (next.data_bytes > 0) data = co_await reader_.data(next.head, cancel);
-    if (!data) {
-      server_.v3_memory_.give(v3_cost_of(*head, cost));
-      release(cost);
-      co_return data.error();
+    if (mem::is_on_heap(*data)) data = co_await mem::copy_to_pool(server_.context_.pool, *std::move(data), cancel);
+    if (!data || calls_.token().cancelled()) {
+      release(*head, cost);
+      co_return data ? Error(Errc::closed) : data.error();
     }
+    if (reply_bytes == 0) grant = {};
     calls_.spawn(&Connection::answer, this,
                  RpcCall{*std::move(head), std::move(next.head), *std::move(data), peer_, local_, cost, calls_.token(),
                          reverse_.get()},
-                 cost);
+                 cost, std::move(grant));
   }
 }
 
 Task<Result<void>> Connection::reserve(uint64_t cost, uint64_t v3_cost, CancelToken cancel) {
-  CO_TRY(co_await share_.take(cost, cancel));
-  Result<void> taken;
-  if (v3_cost > 0) taken = co_await server_.v3_memory_.take(v3_cost, cancel);
-  if (taken) {
-    taken = co_await server_.memory_.take(cost, cancel);
-    if (!taken) server_.v3_memory_.give(v3_cost);
-  }
-  if (!taken) share_.give(cost);
+  if (v3_cost > 0) CO_TRY(co_await server_.v3_memory_.take(v3_cost, cancel));
+  Result<void> taken = co_await server_.memory_.take(cost, cancel);
+  if (!taken) server_.v3_memory_.give(v3_cost);
   co_return taken;
 }
 
-void Connection::release(uint64_t cost) {
+void Connection::release(const CallHead& head, uint64_t cost) {
   server_.memory_.give(cost);
-  share_.give(cost);
+  server_.v3_memory_.give(v3_cost_of(head, cost));
 }
 
 void Connection::hang_up() {
@@ -107,21 +107,26 @@ void Connection::hang_up() {
   stream_.close();
 }
 
-Task<void> Connection::answer(RpcCall call, uint64_t cost) {
+Task<void> Connection::answer(RpcCall call, uint64_t cost, mem::ClientMemory::Grant grant) {
   co_await server_.answer(call);
-  server_.v3_memory_.give(v3_cost_of(call.head, cost));
-  admitted_ |= call.admitted;
+  release(call.head, cost);
+  if (call.admitted) reader_.admit();
   if (call.hangs_up) {
     hang_up();
-    co_return release(cost);
+    co_return share_.give(cost);
   }
-  // A short reply that waits to be sent holds only this connection's share.
-  if (call.data.empty()) server_.memory_.give(cost);
+  if (call.data.empty()) {
+    grant = {};
+  } else {
+    // The length of a READ in an unusual COMPOUND was not known in advance.
+    if (!grant) grant = client_memory_.try_in_pool(call.data.size());
+    if (!grant.in_pool()) call.data = mem::copy_to_heap(server_.context_.pool, call.data);
+  }
   constexpr size_t kMarkBytes = 4;
   call.reply.set_u32(
       0, kLastFragment | static_cast<uint32_t>(call.reply.size() - kMarkBytes + xdr_padded(call.data.size())));
   const size_t data_at = std::min(call.data_at, call.reply.size());
-  enqueue({call.reply.take(), std::move(call.data), data_at, cost});
+  enqueue({call.reply.take(), std::move(call.data), data_at, cost, std::move(grant)});
 }
 
 void Connection::enqueue(Outgoing record) {
@@ -134,7 +139,7 @@ Task<void> Connection::send_replies() {
   for (std::vector<Outgoing> replies; !replies_.empty(); replies.clear()) {
     replies.swap(replies_);
     if (!calls_.token().cancelled() && !co_await send(replies)) hang_up();
-    for (const Outgoing& reply : replies) reply.data.empty() ? share_.give(reply.cost) : release(reply.cost);
+    for (const Outgoing& reply : replies) share_.give(reply.cost);
   }
   sending_ = false;
 }

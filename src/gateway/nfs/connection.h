@@ -28,14 +28,15 @@ class Connection {
     mem::BufChain data;
     size_t data_at = 0;  // in the head
     uint64_t cost = 0;
+    mem::ClientMemory::Grant grant{};
   };
 
   Task<Result<void>> read_calls();
-  // Waits until the call fits into this connection's share, and then into the server's memory.
+  // Waits until the call fits into the server's memory.
   Task<Result<void>> reserve(uint64_t cost, uint64_t v3_cost, CancelToken cancel);
-  void release(uint64_t cost);
+  void release(const CallHead& head, uint64_t cost);
   void hang_up();
-  Task<void> answer(RpcCall call, uint64_t cost);
+  Task<void> answer(RpcCall call, uint64_t cost, mem::ClientMemory::Grant grant);
   void enqueue(Outgoing record);
   Task<void> send_replies();
   Task<Result<void>> send(const std::vector<Outgoing>& replies);
@@ -49,10 +50,10 @@ class Connection {
   // A client that doesn't read its replies holds no more than this.
   const uint64_t share_bytes_;
   Semaphore share_;
+  mem::ClientMemory client_memory_;
   std::vector<Outgoing> replies_;
   std::vector<iovec> vectors_;
   bool sending_ = false;
-  bool admitted_ = false;
   std::shared_ptr<ReverseCalls> reverse_;
   Scope calls_;
   CancelCallback on_abort_;

@@ -8,6 +8,7 @@
 #include "gateway/nfs/v3/wire.h"
 #include "gateway/nfs/v4/wire.h"
 #include "mem/copy.h"
+#include "mem/heap_chain.h"
 #include "reactor/deadline.h"
 
 namespace cairn::nfs {
@@ -17,6 +18,7 @@ constexpr size_t kMarkBytes = 4;
 // Enough for a dozen calls. A WRITE's data that is peeked at is copied in vain.
 constexpr size_t kPeekBytes = 2048;
 constexpr Duration kCallReceiveTime = seconds(30);
+constexpr Duration kContendedSlotTime = seconds(1);
 constexpr size_t kMaxFragments = 4096;
 
 Error bad_record(std::string why) { return {Errc::protocol_error, std::move(why)}; }
@@ -56,6 +58,24 @@ std::optional<DataPlace> find_write_data(std::string_view call, size_t size) {
 
 }  // namespace
 
+Task<Result<void>> RecordReader::take_slot(CancelToken cancel) {
+  CO_TRY(co_await slots_.take(1, cancel));
+  slot_.emplace(slots_);
+  loop_.arm_in(slot_timer_, kContendedSlotTime);
+  co_return Result<void>{};
+}
+
+void RecordReader::give_slot() {
+  if (slot_) loop_.disarm(slot_timer_);
+  slot_.reset();
+}
+
+void RecordReader::check_slot(void* self) {
+  auto& reader = *static_cast<RecordReader*>(self);
+  if (reader.slots_.has_waiters()) return reader.stream_.close();
+  reader.loop_.arm_in(reader.slot_timer_, kContendedSlotTime);
+}
+
 Result<std::optional<RecordReader::Next>> RecordReader::cut() {
   XdrReader reader(unread());
   const uint32_t size = reader.u32() & ~kLastFragment;
@@ -80,7 +100,7 @@ Task<Result<void>> RecordReader::take_seen(CancelToken cancel) {
 }
 
 Task<Result<RecordReader::Next>> RecordReader::next(CancelToken cancel) {
-  joining_.reset();  // The last call has got its share of memory.
+  give_slot();  // The last call has got its share of memory.
   for (Time deadline = Time::never();;) {
     if (unread().size() >= kMarkBytes && (XdrReader(unread()).u32() & kLastFragment) == 0)
       co_return co_await join_fragments(cancel);
@@ -100,8 +120,14 @@ Task<Result<RecordReader::Next>> RecordReader::next(CancelToken cancel) {
   }
 }
 
-Task<Result<mem::BufChain>> RecordReader::data(std::string& head, CancelToken cancel) {
-  CO_TRY(mem::BufChain chain, co_await pool_.alloc_chain(data_bytes_, mem::Purpose::client, cancel));
+Task<Result<mem::BufChain>> RecordReader::data(std::string& head, CancelToken cancel, bool on_heap) {
+  if (!admitted_ && !slot_) CO_TRY(co_await take_slot(cancel));
+  mem::BufChain chain;
+  if (on_heap) {
+    chain = mem::alloc_on_heap(data_bytes_);
+  } else {
+    CO_TRY(chain, co_await pool_.alloc_chain(data_bytes_, mem::Purpose::client, cancel));
+  }
   if (!joined_data_.empty()) {
     mem::copy_payload(pool_.copied(), chain, std::as_bytes(std::span(joined_data_)));
     std::string().swap(joined_data_);
@@ -143,8 +169,7 @@ Task<Result<void>> RecordReader::read_exactly(std::string& into, size_t size, Ca
 
 Task<Result<RecordReader::Next>> RecordReader::join_fragments(CancelToken cancel) {
   Deadline limit(loop_, loop_.now() + kCallReceiveTime, cancel);
-  CO_TRY(co_await joins_.take(1, limit.token()));
-  joining_.emplace(joins_);
+  if (!admitted_) CO_TRY(co_await take_slot(limit.token()));
   // What has only been peeked at is read again, so nothing of a following call is taken.
   seen_ = std::max(begin_, taken_);
   CO_TRY(co_await take_seen(limit.token()));

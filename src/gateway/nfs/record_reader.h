@@ -24,16 +24,26 @@ class RecordReader {
     uint32_t data_bytes = 0;
   };
 
-  // It takes a unit of `joins` while it puts fragments together.
-  RecordReader(Loop& loop, Stream& stream, mem::Pool& pool, Semaphore& joins)
-      : loop_(loop), stream_(stream), pool_(pool), joins_(joins) {}
+  // Until admit(), it takes a unit of `slots` for a call with data or in fragments. It closes the stream if that takes
+  // long while others wait.
+  RecordReader(Loop& loop, Stream& stream, mem::Pool& pool, Semaphore& slots)
+      : loop_(loop), stream_(stream), pool_(pool), slots_(slots) {}
+  ~RecordReader() { give_slot(); }
+
+  void admit() {
+    admitted_ = true;
+    give_slot();
+  }
 
   // Errors: protocol_error, timed_out (within a call), the stream's.
   Task<Result<Next>> next(CancelToken cancel);
   // After each next() that announces data. What follows the data is appended to `head`, unless that has it already.
-  Task<Result<mem::BufChain>> data(std::string& head, CancelToken cancel);
+  Task<Result<mem::BufChain>> data(std::string& head, CancelToken cancel, bool on_heap = false);
 
  private:
+  Task<Result<void>> take_slot(CancelToken cancel);
+  void give_slot();
+  static void check_slot(void* self);
   // Cuts the next call off what has been seen. None: more has to be seen.
   Result<std::optional<Next>> cut();
   Task<Result<void>> take_seen(CancelToken cancel);
@@ -44,8 +54,10 @@ class RecordReader {
   Loop& loop_;
   Stream& stream_;
   mem::Pool& pool_;
-  Semaphore& joins_;
-  std::optional<Turn> joining_;
+  Semaphore& slots_;
+  std::optional<Turn> slot_;
+  Timer slot_timer_{&check_slot, this};
+  bool admitted_ = false;
   // Bytes up to taken_ have left the socket; those up to seen_ are still there. The next call begins at begin_.
   std::array<char, kMaxHeadBytes + 4> buffer_{};
   size_t begin_ = 0;

@@ -39,8 +39,7 @@ Server::Server(const Context& context)
       memory_bytes_(std::max<uint64_t>(context.pool.total_bytes() / 4, 2 * kMaxTransferBytes)),
       memory_(context.loop, memory_bytes_),
       v3_memory_(context.loop, memory_bytes_ - kMaxTransferBytes),
-      unknown_writes_(context.loop, 4),
-      fragmented_calls_(context.loop, 16),
+      unadmitted_calls_(context.loop, 64),
       scope_(context.loop) {}
 
 Task<void> Server::accept_from(Listener* listener) {

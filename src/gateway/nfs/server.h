@@ -14,6 +14,7 @@
 #include "gateway/nfs/steering.h"
 #include "gateway/nfs/v3/procedures.h"
 #include "gateway/nfs/v4/service.h"
+#include "mem/client_memory.h"
 #include "reactor/listener.h"
 #include "reactor/scope.h"
 #include "reactor/stream.h"
@@ -69,14 +70,14 @@ class Server {
   Fence fence_;
   Gauge& open_connections_;
   Counter& malformed_;
-  // Bytes of READs and WRITEs in flight. A call may need its memory in two steps, so they must not use up the pool.
+  // Bytes of READs and WRITEs that run. A call may need its memory in two steps, so they must not use up the pool.
   const uint64_t memory_bytes_;
   Semaphore memory_;
   // The part of it that NFSv3 may use. Its calls may wait for a delegation, whose return needs the rest.
   Semaphore v3_memory_;
+  Semaphore allowance_{context_.loop, mem::ClientMemory::allowance_of(context_.pool)};
   // Slots for what a client can make us hold before any export has admitted it: a WRITE's data, and fragments.
-  Semaphore unknown_writes_;
-  Semaphore fragmented_calls_;
+  Semaphore unadmitted_calls_;
   CancelSource stopping_;
   Scope scope_;
   LogGate complaints_;

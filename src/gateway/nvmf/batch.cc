@@ -41,7 +41,7 @@ void Batch::add(const Format& format, DataHeader header) {
   add_header(format, header.common, 0);
 }
 
-void Batch::add(const Format& format, DataHeader header, mem::BufChain data) {
+void Batch::add(const Format& format, DataHeader header, mem::BufChain data, mem::ClientMemory::Grant grant) {
   header.common.hlen = sizeof header;
   header.length = static_cast<uint32_t>(data.size());
   add_header(format, header.common, data.size());
@@ -50,7 +50,7 @@ void Batch::add(const Format& format, DataHeader header, mem::BufChain data) {
     data.for_each([&](std::span<const std::byte> piece) { crc = crc32c(piece, crc); });
   }
   payload_bytes_ += data.size();
-  payloads_.push_back({small_.size(), std::move(data)});
+  payloads_.push_back({small_.size(), std::move(data), std::move(grant)});
   if (format.digests.data) add_digest(crc);
 }
 

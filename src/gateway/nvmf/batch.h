@@ -15,6 +15,7 @@
 #include "gateway/nvmf/pdu.h"
 #include "gateway/nvmf/pdu_reader.h"
 #include "mem/buf_chain.h"
+#include "mem/client_memory.h"
 
 namespace cairn::nvmf {
 
@@ -28,7 +29,7 @@ class Batch {
   // Each sets the header's flags for digests, and its lengths.
   void add(const Format& format, CapsuleResp response);
   void add(const Format& format, DataHeader header);
-  void add(const Format& format, DataHeader header, mem::BufChain data);
+  void add(const Format& format, DataHeader header, mem::BufChain data, mem::ClientMemory::Grant grant = {});
   void add(const Format& format, DataHeader header, std::span<const std::byte> small_data);
   // As they are.
   void add(std::span<const std::byte> bytes);
@@ -46,6 +47,7 @@ class Batch {
   struct Payload {
     size_t at;  // in small_
     mem::BufChain data;
+    mem::ClientMemory::Grant grant;
   };
 
   void add_header(const Format& format, CommonHeader& header, size_t data_bytes);

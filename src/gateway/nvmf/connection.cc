@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "mem/copy.h"
+#include "mem/heap_chain.h"
 
 namespace cairn::nvmf {
 namespace {
@@ -31,7 +32,8 @@ Connection::Connection(Server& server, Way way)
       connect_timer_(&on_connect_time, this),
       entries_(kCommandsBeforeConnect),
       outgoing_room_(loop_, options_.limits.bytes_under_way),
-      incoming_room_(loop_, options_.limits.bytes_under_way) {}
+      incoming_room_(loop_, options_.limits.bytes_under_way),
+      client_memory_(loop_, server.allowance_) {}
 
 Connection::~Connection() = default;
 
@@ -164,6 +166,16 @@ Task<Status> Connection::take_memory(Request& request, uint32_t length) {
   co_return status::success;
 }
 
+Task<Status> Connection::fetch_through_heap(Request& request, uint32_t length) {
+  request.payload = mem::alloc_on_heap(length);
+  const Status received = co_await ask_host(request, length);
+  if (!received.ok()) co_return received;
+  auto memory = co_await mem::copy_to_pool(pool_, std::move(request.payload), request.cancel);
+  if (!memory) co_return memory.code() == Errc::cancelled ? status::unanswered : status_of(memory.code(), true);
+  request.payload = *std::move(memory);
+  co_return status::success;
+}
+
 Task<Status> Connection::fetch(Request& request, uint32_t length, Landing landing) {
   const SglDescriptor& sgl = request.command.data;
   if (request.damaged) co_return status::transport_error;
@@ -178,9 +190,15 @@ Task<Status> Connection::fetch(Request& request, uint32_t length, Landing landin
   if (sgl.bytes() != length) co_return status::invalid_sgl_length;
   if (length == 0) co_return status::success;
   if (!reaches(sgl)) co_return status::invalid_sgl_type;
+  Result<mem::ClientMemory::Grant> grant;
   if (landing == Landing::pool) {
     if (!co_await incoming_room_.take(length, request.cancel)) co_return status::unanswered;
     request.room = Room(incoming_room_, length);
+    if (client_memory() != nullptr) {
+      grant = co_await client_memory_.take(length, request.cancel);
+      if (!grant) co_return status::unanswered;
+      if (!grant->in_pool()) co_return co_await fetch_through_heap(request, length);
+    }
     const Status taken = co_await take_memory(request, length);
     if (!taken.ok()) co_return taken;
   } else {

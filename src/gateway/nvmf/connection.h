@@ -105,6 +105,7 @@ class Connection : public HostMemory {
   Task<Result<void>> take_room(uint32_t bytes, CancelToken cancel) override;
   bool try_take_room(uint32_t bytes) override { return outgoing_room_.try_take(bytes); }
   void give_room(uint32_t bytes) override { outgoing_room_.give(bytes); }
+  mem::ClientMemory* client_memory() override { return way_.transport == Transport::tcp ? &client_memory_ : nullptr; }
   CancelToken serving() override { return serving_; }
   Abortables& abortables() override { return abortables_; }
 
@@ -124,6 +125,7 @@ class Connection : public HostMemory {
   void note_outcome(bool was_proven);
   // For the data of a command that hasn't come with it, or found no memory when it came.
   Task<Status> take_memory(Request& request, uint32_t length);
+  Task<Status> fetch_through_heap(Request& request, uint32_t length);
 
   static void on_connect_time(void* self);
   static void cut(void* self);
@@ -154,6 +156,7 @@ class Connection : public HostMemory {
   Abortables abortables_;
   Semaphore outgoing_room_;
   Semaphore incoming_room_;
+  mem::ClientMemory client_memory_;
 };
 
 }  // namespace cairn::nvmf

@@ -6,6 +6,7 @@
 
 #include "gateway/nvmf/server.h"
 #include "gateway/nvmf/wire_bytes.h"
+#include "mem/heap_chain.h"
 #include "reactor/turn.h"
 
 namespace cairn::nvmf {
@@ -202,6 +203,18 @@ Task<Answer> IoQueue::read(Request request) {
       co_return end(place.status);
     }
   }
+  mem::ClientMemory* const memory = host_.client_memory();
+  mem::ClientMemory::Grant grant = memory == nullptr ? mem::ClientMemory::Grant() : memory->try_in_pool(length);
+  if (memory != nullptr && !grant) {
+    auto taken = co_await memory->take(length, reading.token());
+    place = find_again(place, command, Access::read);
+    if (!taken) place.status = reading.aborted() ? status::aborted : status::unanswered;
+    if (!place.status.ok()) {
+      host_.give_room(length);
+      co_return end(place.status);
+    }
+    grant = *std::move(taken);
+  }
   auto data = co_await place.volume->read(place.range.offset, length, {.cancel = reading.token()});
   if (!data || reading.aborted()) {
     host_.give_room(length);
@@ -209,7 +222,8 @@ Task<Answer> IoQueue::read(Request request) {
   }
   ASSERT(data->size() == length);
   Answer answer = end(status::success);
-  answer.payload = *std::move(data);
+  answer.payload = grant && !grant.in_pool() ? mem::copy_to_heap(server_.context_.pool, *data) : *std::move(data);
+  answer.grant = std::move(grant);
   co_return answer;
 }
 

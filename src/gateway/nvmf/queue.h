@@ -10,6 +10,7 @@
 #include "gateway/nvmf/command.h"
 #include "gateway/nvmf/status.h"
 #include "mem/buf_chain.h"
+#include "mem/client_memory.h"
 #include "reactor/cancel.h"
 #include "reactor/sync.h"
 #include "reactor/task.h"
@@ -54,6 +55,7 @@ struct Answer {
   SglDescriptor data{};  // of its command: where the host wants what follows
   mem::BufChain payload{};
   std::vector<std::byte> bytes{};
+  mem::ClientMemory::Grant grant{};  // for the payload
 };
 
 inline Answer answer_to(const Command& command, Status status, uint64_t result = 0) {
@@ -80,6 +82,8 @@ class HostMemory {
   virtual Task<Result<void>> take_room(uint32_t bytes, CancelToken cancel) = 0;
   virtual bool try_take_room(uint32_t bytes) = 0;
   virtual void give_room(uint32_t bytes) = 0;
+  // Null: the transport can use only the pool.
+  virtual mem::ClientMemory* client_memory() = 0;
   // For what waits for the host: cancelled as soon as the host isn't listened to any more. What waits for volumes may
   // go on a little longer.
   virtual CancelToken listening() = 0;

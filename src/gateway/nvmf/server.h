@@ -33,6 +33,7 @@
 #include "gateway/nvmf/dh_queue.h"
 #include "gateway/nvmf/server_group.h"
 #include "gateway/nvmf/subsystem.h"
+#include "mem/client_memory.h"
 #include "mem/pool.h"
 #include "reactor/address.h"
 #include "reactor/loop.h"
@@ -146,6 +147,7 @@ class Server final : private block::Exports::Listener {
 
   Context context_;
   Options options_;
+  Semaphore allowance_{context_.loop, mem::ClientMemory::allowance_of(context_.pool)};
   ServerGroup& group_;
   size_t index_;
   std::unique_ptr<ServerMetrics> metrics_;

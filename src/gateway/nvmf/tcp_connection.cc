@@ -224,7 +224,7 @@ void TcpConnection::send(Answer answer, const CompletionEntry& completion) {
     const bool done = may_end_with_data(answer);
     if (done) header.common.flags |= PduFlags::success;
     if (answer.bytes.empty()) {
-      gathering_.add(format_, header, std::move(answer.payload));
+      gathering_.add(format_, header, std::move(answer.payload), std::move(answer.grant));
     } else {
       gathering_.add(format_, header, answer.bytes);
     }
