@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "node/files.h"
 #include "node/host_checks.h"
+#include "node/last_run.h"
 #include "node/listen_error.h"
 #include "node/numa_placement.h"
 #include "node/ports.h"
@@ -96,6 +97,7 @@ Result<void> GatewayProcess::start() {
         "the node sends host secrets to this gateway unencrypted; set srpc.tls=required to protect them from "
         "eavesdropping");
   }
+  wait_for(std::async(std::launch::async, [this] { wait_for_last_run(*directory_, settings()); }));
   TRY(take_ports());
   TRY(find_place());
   TRY(make_parts());
@@ -326,6 +328,7 @@ Result<void> GatewayProcess::announce() {
                 {"nvmf", nvmf_port_.address().to_string()},
                 {"iscsi", iscsi_port_.address().to_string()}};
   for (const auto& [service, address] : endpoints_) LOG(info, "{} at {}", service, address);
+  TRY(write_endpoints(endpoints_, *directory_));
   if (!line_.ready_file.empty()) TRY(write_ready_file(line_.ready_file, endpoints_, *directory_, false));
   serving_.store(true);
   LOG(info, "cairnd {} is up as gateway {}", build_version(), place_.number);
@@ -381,6 +384,7 @@ Task<Result<void>> GatewayProcess::leave() {
 void GatewayProcess::stop() {
   serving_.store(false);
   if (!line_.ready_file.empty()) remove_file(line_.ready_file);
+  if (directory_) remove_file(endpoints_path(directory_->path()));
   const auto all = [this]<typename... Arguments>(Task<Result<void>> (GatewayPart::*method)(Arguments...),
                                                  std::type_identity_t<Arguments>... arguments) {
     std::vector<std::future<Result<void>>> running;

@@ -11,6 +11,7 @@
 #include "node/device_setup.h"
 #include "node/files.h"
 #include "node/host_checks.h"
+#include "node/last_run.h"
 #include "node/numa_placement.h"
 #include "node/ports.h"
 #include "node/srpc_transports.h"
@@ -74,7 +75,10 @@ Result<void> Process::prepare() {
     TRY(enrolment_.redeem(srpc_port_.address()));
   }
   TRY(directory_, DataDirectory::open(line_.data_directory, rng_, wall_clock_, enrolment_.cluster()));
-  if (!enrolment_.has_token()) TRY(take_ports());
+  if (!enrolment_.has_token()) {
+    wait_for_last_run(*directory_, line_.settings.values());
+    TRY(take_ports());
+  }
   return set_up();
 }
 

@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
 """Any step of a start may take any time. tests/cluster/test_slow_start.py has the long cases."""
 
+import contextlib
 import os
 import pathlib
+import socket
 import sys
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
@@ -19,6 +22,18 @@ class SlowStart(unittest.TestCase):
             node.kill()
             slow_start.start_with_hung_thread(node, "cairn-1")
             slow_start.check_object(node)
+
+    def test_the_port_of_a_killed_node_is_released_late(self):
+        def takes_port():
+            with contextlib.suppress(OSError):
+                return holder.enter_context(socket.create_server(node.address))
+        with Member("512MiB") as node, contextlib.ExitStack() as holder:
+            node.kill()
+            eventually(takes_port, "the kernel releases the port")
+            with slow_start.in_background(node.start):
+                time.sleep(slow_start.STALL_SECONDS)
+                holder.close()
+            self.assertTrue(node.alive())
 
     def test_a_stop_signal_ends_a_step_that_blocks(self):
         with Member("512MiB") as node:

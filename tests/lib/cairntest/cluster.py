@@ -25,22 +25,27 @@ PORTS_PER_NODE = 10
 # Small, so that several fit a small machine. Without shared memory, since real nodes talk over the network.
 SETTINGS = {"reactors": 1, "memory.arena": "96MiB", "store.cache": "16MiB", "mode": "economy",
             "srpc.shared_memory": "off"}
-_taken = set()
+
+
+def _reserve(base):
+    """Against other tests, for the life of this process: the ports themselves are free while their node is down."""
+    with socket.socket(socket.AF_UNIX) as reservation:
+        reservation.bind(f"\0cairn-test-ports-{base}")
+        reservation.detach()
 
 
 def free_ports(count=PORTS_PER_NODE):
     """The first of a node's ports. Below the kernel's own range, so that no client takes one during a restart."""
     while True:
         base = random.SystemRandom().randrange(10000, 32000, PORTS_PER_NODE)
-        if base in _taken:
-            continue
         try:
+            for first in range(base, base + count, PORTS_PER_NODE):
+                _reserve(first)
             for port in range(base, base + count):
                 with socket.socket() as probe:
                     probe.bind(("127.0.0.1", port))
         except OSError:
             continue
-        _taken.add(base)
         return base
 
 
