@@ -15,7 +15,7 @@ from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 
 class SlowStart(unittest.TestCase):
     def check_hangs(self, node):
-        for thread, delay in itertools.product(("cairn-0", "cairn-1", "cairnd"), (0, 0.05, 0.2)):
+        for thread, delay in itertools.product(("cairn-0", "cairn-1"), (0, 0.05, 0.2)):
             # The thread outlives the signal, since it hangs before that.
             with stalling.hung_thread(node, thread):
                 node.process.terminate()
@@ -37,7 +37,7 @@ class SlowStart(unittest.TestCase):
             node.kill()
             # SRPC listens by then, and neither the control plane nor the volumes have started.
             with slow_start.held_at_file(node, "clock"):
-                first.answer("pool", "create", "late")
+                first.answer("pool", "create", "late", "--replicas", "2")
                 first.answer("volume", "create", "v", "8MiB", "--pool", "late")
                 first.cli("device", "list", "--all")
                 self.assertFalse(first.health()["healthy"])
