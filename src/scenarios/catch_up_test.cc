@@ -36,6 +36,15 @@ struct CatchUpTest : ClusterTestBase {
     std::vector<mem::Buf> all;
     while (auto block = one.pool().try_alloc(64 * kKiB, mem::Purpose::internal)) all.push_back(*std::move(block));
   }
+  Task<void> keep_memory_short(ClusterMachine* one) {
+    while (!stop_load) {
+      forget_entries(*one);
+      (void)co_await world.gateway_loop().sleep(milliseconds(4));
+    }
+  }
+  Task<void> propose_write(uint32_t number) {
+    (void)co_await machine(0).node().client().chunk_write(chunk(number), 0, bytes(machine(0).pool(), 4096, 'b'), {});
+  }
   // One write after the other, through the leader, until the test ends.
   Task<void> write_pages(uint32_t chunks) {
     while (!stop_load) {
@@ -101,6 +110,18 @@ TEST_F(CatchUpTest, AReturningFollowerCopiesOnlyWhatChanged) {
   machine(2).start();
   EXPECT_LT(wait_for_copy(machine(2), seconds(10)), 100 * kKiB);
   expect_equal_replicas();
+}
+
+TEST_F(CatchUpTest, ALeaderThatIsShortOfMemorySendsEntriesFromItsDisk) {
+  fill_chunks(1);
+  machine(1).stop(End::kill);
+  machine(2).stop(End::kill);
+  for (uint32_t i = 1; i <= 4; ++i) background.spawn(&CatchUpTest::propose_write, this, i);
+  world.sim.run_for(seconds(4));  // until the first appends have timed out
+  slow_down(machine(0), milliseconds(5));
+  background.spawn(&CatchUpTest::keep_memory_short, this, &machine(0));
+  machine(1).start();
+  EXPECT_TRUE(write(0, 'c'));
 }
 
 TEST_F(CatchUpTest, AReturningLeaderCopiesOnlyWhatChanged) {

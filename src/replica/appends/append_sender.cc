@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "reactor/turn.h"
 #include "replica/entry_frames.h"
@@ -76,15 +77,19 @@ bool AppendSender::is_in_memory(const raft::Append& request) const {
 
 // After a restart, or when memory was short, payload is on the device alone.
 Task<Result<void>> AppendSender::load_payloads(const raft::Append* request, CancelToken cancel) {
+  // Held here until all are there: while memory is short, the window loses each during the read of the next.
+  std::vector<mem::BufChain> payloads;
   for (raft::Index index = request->prev + 1; index <= request->last(); ++index) {
     const KeptEntry* kept = find(*request, index);
-    if (kept == nullptr) break;
+    if (kept == nullptr) co_return Error(Errc::not_found);
+    payloads.push_back(kept->pages);
     if (!kept->on_device) continue;
-    CO_TRY(mem::BufChain pages, co_await context_.shard.read_payload(context_.group, kept->entry.index, cancel));
-    if (find(*request, index) != nullptr) context_.window.fill(index, std::move(pages));
+    CO_TRY(payloads.back(), co_await context_.shard.read_payload(context_.group, kept->entry.index, cancel));
   }
-  // Memory may have been reclaimed while another entry was read.
-  if (!is_in_memory(*request)) co_return Error(Errc::not_found);
+  for (raft::Index index = request->prev + 1; index <= request->last(); ++index) {
+    if (find(*request, index) == nullptr) co_return Error(Errc::not_found);
+    context_.window.fill(index, std::move(payloads[index - request->prev - 1]));
+  }
   co_return Result<void>{};
 }
 
