@@ -21,6 +21,8 @@ class HoldLimits {
 
   // For one piece of a body. Even if all clients stall at once, each request has had its turn within about kRound.
   Duration hold_time() const { return std::min(kLongest, Duration{kRound.ns * turns_ / std::max(requests_, turns_)}); }
+  // A lone download holds too little to matter, so a hiccup of its client costs no second read.
+  Duration download_hold_time() const { return requests_ == 1 ? kLongestAlone : hold_time(); }
   // Bytes that uploads may hold beyond that time, which spares a few slow ones the copies. Never wait for it.
   Semaphore& allowance() { return allowance_; }
 
@@ -29,6 +31,7 @@ class HoldLimits {
   static constexpr size_t kArenaBytesPerTurn = 8 * mem::kMaxBlock;
   static constexpr Duration kRound = seconds(1);
   static constexpr Duration kLongest = milliseconds(250);
+  static constexpr Duration kLongestAlone = seconds(5);
 
   const int64_t turns_;
   int64_t requests_ = 0;

@@ -16,8 +16,8 @@ constexpr size_t kKeptDownloadBytes = 64 * 1024;
 Task<Result<bool>> send_body(http::Request& request, http::ResponseWriter& response, object::Reader& reader,
                              mem::BufChain piece, std::string prefix) {
   while (!piece.empty()) {
-    auto rest =
-        co_await response.write_within(request.hold_limits().hold_time(), std::exchange(prefix, {}), std::move(piece));
+    auto rest = co_await response.write_within(request.hold_limits().download_hold_time(), std::exchange(prefix, {}),
+                                               std::move(piece));
     if (!rest) co_return false;
     if (!rest->empty()) {
       std::string kept =

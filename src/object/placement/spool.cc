@@ -1,5 +1,6 @@
 #include "object/placement/spool.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/crc32c.h"
@@ -28,7 +29,8 @@ Task<Result<void>> Spool::replay(erasure::StripeWriter& writer) {
   const DataRef data = chunks_.data();
   uint32_t crc = 0;
   for (uint64_t at = 0; at < data.size;) {
-    const Piece piece = piece_at(data.id, at, data.size - at);
+    // The writer allocates its parity while this is held, so it must be no larger than a fragment.
+    const Piece piece = piece_at(data.id, at, std::min<uint64_t>(data.size - at, core_.stripes->fragment_bytes()));
     auto read = co_await core_.client.chunk_read(piece.chunk, piece.offset, piece.length,
                                                  {.deadline = context_.deadline, .cancel = context_.cancel});
     if (read ? read->size() != piece.length : read.code() == Errc::not_found) co_return spool_lost();
