@@ -63,6 +63,11 @@ def compare(ctx: lib.Context, objects: Objects, devices: Sequence[Any]) -> list[
     return cases
 
 
+def install_peers() -> None:
+    with contextlib.suppress(unittest.SkipTest):  # run() reports it.
+        MinioSide.install()
+
+
 def run(ctx: lib.Context) -> list[dict[str, Any]]:
     with replication_sides.fast_devices(2 * DISKS, DISK_MIB, sparse=ctx.quick) as devices:
         if not devices:

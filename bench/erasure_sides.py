@@ -88,9 +88,12 @@ class CairnSide:
 
 
 class MinioSide:
+    @staticmethod
+    def install() -> pathlib.Path:
+        return minio.programs() / "minio"
+
     def __init__(self, ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack) -> None:
-        os.environ["CAIRN_BIN"] = str(ctx.build)
-        self.ctx, self.devices, self.program = ctx, devices, minio.programs() / "minio"
+        self.ctx, self.devices, self.program = ctx, devices, self.install()
         version = subprocess.run([self.program, "--version"], capture_output=True, text=True, check=True).stdout
         self.name = f"MinIO {version.split()[2]}"
         self.drives = [ctx.scratch / f"drive{number}" for number in range(len(devices))]

@@ -48,6 +48,14 @@ def leave_pacing():
     os.execvp("unshare", ["unshare", "--net", "sh", "-ec", script, "sh", sys.executable, *sys.argv])
 
 
+def prepare(wanted: list[str], build: pathlib.Path) -> None:
+    """Lets each benchmark install its peers, which it can't do from a network of its own."""
+    os.environ["CAIRN_BIN"] = str(build.resolve())
+    for module in map(importlib.import_module, wanted):
+        if hasattr(module, "install_peers"):
+            module.install_peers()
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", type=pathlib.Path, default=lib.ROOT / "build/release")
@@ -62,6 +70,7 @@ def main():
     unknown = sorted(set(wanted) - set(names()))
     if unknown:
         parser.error(f"no benchmark named {', '.join(unknown)}; there are: {', '.join(names())}")
+    prepare(wanted, args.build)
     leave_pacing()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # So that peers are stopped and loop devices given back.
     args.out.mkdir(parents=True, exist_ok=True)
