@@ -119,10 +119,11 @@ S3Result<bool> replaces(const Call& call, std::string_view header) {
 }
 
 // What else than metadata makes a copy of an object onto itself worth while.
-bool changes_something_else(const http::Headers& headers) {
-  return headers.has("x-amz-storage-class") || headers.has("x-amz-checksum-algorithm") ||
-         headers.has("x-amz-website-redirect-location") || headers.has("x-amz-server-side-encryption") ||
-         headers.has("x-amz-server-side-encryption-customer-key") ||
+bool changes_something_else(const Call& call) {
+  const http::Headers& headers = call.headers();
+  return call.config().encryption.mode != object::EncryptionMode::none || headers.has("x-amz-storage-class") ||
+         headers.has("x-amz-checksum-algorithm") || headers.has("x-amz-website-redirect-location") ||
+         headers.has("x-amz-server-side-encryption") || headers.has("x-amz-server-side-encryption-customer-key") ||
          headers.has("x-amz-copy-source-server-side-encryption-customer-key");
 }
 
@@ -177,7 +178,7 @@ Answer copy_object(Call& call) {
     CO_TRY(commit.attributes, attributes_of(call.headers()));
   }
   CO_TRY(auto from, co_await open_source(call, false));
-  if (!replace && !replace_tags && !changes_something_else(call.headers()) && from.source.bucket == call.bucket &&
+  if (!replace && !replace_tags && !changes_something_else(call) && from.source.bucket == call.bucket &&
       from.source.key == call.key && !from.source.version) {
     co_return S3Error(Code::InvalidRequest,
                       "This copy request is illegal because it is trying to copy an object to itself without changing "

@@ -49,10 +49,11 @@ S3Result<std::optional<std::string>> customer_key_of(const http::Headers& header
   return key;
 }
 
-S3Result<object::EncryptionChoice> encryption_of(const http::Headers& headers) {
+S3Result<object::EncryptionChoice> encryption_of(const http::Headers& headers, std::string_view usual_key) {
   TRY(std::optional<std::string> key, customer_key_of(headers));
   const std::string_view algorithm = headers.value(kSse);
-  const std::string_view key_id = headers.value(kSseKeyId);
+  std::string_view key_id = headers.value(kSseKeyId);
+  if (algorithm == "aws:kms" && key_id.empty()) key_id = usual_key.empty() ? "default" : usual_key;
   if (key && !algorithm.empty())
     return S3Error(Code::InvalidArgument, "A customer's key can't be combined with x-amz-server-side-encryption.");
   if (!algorithm.empty() && algorithm != "AES256" && algorithm != "aws:kms") {

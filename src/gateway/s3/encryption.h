@@ -12,7 +12,8 @@ namespace cairn::s3 {
 // InvalidArgument.
 S3Result<std::optional<std::string>> customer_key_of(const http::Headers& headers, bool of_source = false);
 // Of a request that makes an object.
-S3Result<object::EncryptionChoice> encryption_of(const http::Headers& headers);
+// aws:kms without an id means `usual_key`, or if that is empty the key named "default".
+S3Result<object::EncryptionChoice> encryption_of(const http::Headers& headers, std::string_view usual_key);
 // Of a GET or HEAD, which can bring a key and choose nothing.
 S3Result<std::optional<std::string>> key_for_reading(const http::Headers& headers);
 

@@ -56,7 +56,8 @@ constexpr std::array kCodes = {
     CodeInfo{Code::InvalidURI, "InvalidURI", 400, "The URI could not be parsed."},
     CodeInfo{Code::KeyTooLongError, "KeyTooLongError", 400, "The key is longer than 1,024 bytes."},
     CodeInfo{Code::KmsNotFound, "KMS.NotFoundException", 400,
-             "The encryption key does not exist. 'cairn kms list' shows those that do."},
+             "The encryption key does not exist. 'cairn kms list' shows those that do. Without a key id, aws:kms "
+             "uses the bucket's key, or else the one named 'default'."},
     CodeInfo{Code::MalformedACLError, "MalformedACLError", 400, "The ACL is not well-formed."},
     CodeInfo{Code::MalformedPOSTRequest, "MalformedPOSTRequest", 400,
              "The body is not well-formed multipart/form-data."},

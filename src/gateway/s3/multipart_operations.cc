@@ -259,7 +259,7 @@ Answer create_upload(Call& call) {
 }
 
 Answer complete_upload(Call& call) {
-  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true, .storage_class = true}));
+  CO_TRY(check_unsupported_headers(call.headers(), kNewObjectTakes));
   // A repeat finds no upload any more. Only those who may write are told so, and they go on.
   const auto upload = co_await find_upload(call);
   if (!upload && upload.error().code() != Code::NoSuchUpload) co_return upload.error();

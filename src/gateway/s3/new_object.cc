@@ -9,6 +9,7 @@
 #include "gateway/s3/encryption.h"
 #include "gateway/s3/list_parameters.h"
 #include "gateway/s3/names.h"
+#include "gateway/s3/put_operations.h"
 #include "gateway/s3/writer_pump.h"
 #include "object/background/lifecycle.h"
 
@@ -59,6 +60,27 @@ S3Result<void> check_part_encryption(const object::EncryptionChoice& asked, cons
   if (asked.key != upload.key_name)
     return S3Error(Code::InvalidArgument, "The upload was created with another encryption key.");
   return {};
+}
+
+// Some clients send an upload's ACL, tags and lock again with its parts or its completion, which can't change them.
+S3Result<void> check_only_repeats(const http::Headers& headers, const object::ObjectStore::UploadOptions& upload) {
+  const auto repeats = [&](const std::string& name, std::string_view value) {
+    if (name == "x-amz-tagging") {
+      const auto tags = parse_tagging_header(value);
+      return tags && *tags == upload.attributes.tags;
+    }
+    if (name == "x-amz-object-lock-mode" || name == "x-amz-object-lock-retain-until-date") {
+      const auto retention = retention_of_headers(headers);
+      const object::Retention& stored = upload.attributes.retention;
+      return retention && retention->mode == stored.mode && retention->until_unix_ns == stored.until_unix_ns;
+    }
+    return upload.policy_headers && upload.policy_headers->contains(name) && upload.policy_headers->at(name) == value;
+  };
+  http::Headers others;
+  for (const auto& [name, value] : headers) {
+    if (!repeats(std::string(name), value)) others.add(name, value);
+  }
+  return check_unsupported_headers(others, {.encryption = true, .source_key = true, .storage_class = true});
 }
 
 // The headers that made the upload, for the conditions of policies: a part doesn't repeat them.
@@ -142,7 +164,7 @@ S3Result<std::string> read_storage_class(Call& call, std::string_view name) {
 
 Task<S3Result<object::EncryptionChoice>> read_new_object(Call& call, object::Attributes& attributes) {
   CO_TRY(attributes.storage_class, read_storage_class(call, call.headers().value("x-amz-storage-class")));
-  CO_TRY(object::EncryptionChoice encryption, encryption_of(call.headers()));
+  CO_TRY(object::EncryptionChoice encryption, encryption_of(call.headers(), call.config().encryption.key));
   CO_TRY(check_not_blocked(call, encryption.mode));
   CO_TRY(read_lock_headers(call, attributes));
   CO_TRY(attributes.tags, call.body_tags ? S3Result<object::Tags>(*call.body_tags)
@@ -240,7 +262,8 @@ Task<S3Result<object::ObjectStore::UploadOptions>> find_upload(Call& call) {
   }
   CO_TRY(allowed);
   if (!upload) co_return to_s3_error(upload.error());
-  CO_TRY(const auto asked, encryption_of(call.headers()));
+  CO_TRY(check_only_repeats(call.headers(), *upload));
+  CO_TRY(const auto asked, encryption_of(call.headers(), upload->encryption.key_name));
   CO_TRY(check_part_encryption(asked, upload->encryption));
   CO_TRY(check_not_blocked(call, upload->encryption.mode));
   // Some clients repeat it.

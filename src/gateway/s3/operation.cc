@@ -178,6 +178,8 @@ S3Result<void> check_all_known(const Row& row, const QueryParameters& query) {
   if (row.method == "GET" || row.method == "HEAD") return {};
   for (const auto& [name, value] : query) {
     if (name.starts_with("x-") || name.starts_with("X-") || is_standard_query_header(name)) continue;
+    // Presigners add these to uploads too. They describe an object in the response, and there is none.
+    if (name.starts_with("response-")) continue;
     const bool known = (name == row.subresource && !name.empty()) ||
                        (name == "partNumber" && row.operation == Operation::upload_part) ||
                        (name == "versionId" && (row.operation == Operation::delete_object ||

@@ -73,7 +73,7 @@ Answer put_object(Call& call) {
 }
 
 Answer upload_part(Call& call) {
-  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true, .storage_class = true}));
+  CO_TRY(check_unsupported_headers(call.headers(), kNewObjectTakes));
   CO_TRY(const auto number, part_number_of(call.query));
   if (!number) co_return S3Error(Code::InvalidArgument, "UploadPart needs a partNumber.");
   CO_TRY(const auto options, co_await find_upload(call));

@@ -31,7 +31,8 @@ bool can_be_header(std::string_view name, std::string_view value) {
 
 bool is_standard_query_header(std::string_view name) {
   return http::equals_ignoring_case(name, "content-type") || http::equals_ignoring_case(name, "content-md5") ||
-         http::equals_ignoring_case(name, "cache-control");
+         http::equals_ignoring_case(name, "cache-control") || http::equals_ignoring_case(name, "content-disposition") ||
+         http::equals_ignoring_case(name, "content-language");
 }
 
 S3Result<void> QueryHeaders::merge(const http::Headers& headers, const QueryParameters& query) {

@@ -22,6 +22,12 @@ constexpr int64_t kLongestSessionSeconds = 12 * 3600;
 constexpr std::string_view kStsParameters[] = {"Action",          "Version",         "RoleArn",
                                                "RoleSessionName", "DurationSeconds", "Policy"};
 
+// These only supply condition keys that no policy here can name, so they change nobody's rights.
+bool is_session_label(std::string_view name) {
+  const std::string_view list = name.substr(0, name.find(".member."));
+  return name == "ExternalId" || name == "SourceIdentity" || list == "Tags" || list == "TransitiveTagKeys";
+}
+
 S3Result<SessionGrant> read_session_request(const Call& call) {
   if (parameter(call.query, "Action") != "AssumeRole") {
     return S3Error(Code::NotImplemented,
@@ -29,6 +35,8 @@ S3Result<SessionGrant> read_session_request(const Call& call) {
   }
   for (const auto& [name, value] : call.query) {
     if (std::ranges::count(kStsParameters, name) > 0 || name.starts_with("X-Amz-")) continue;
+    // SDKs send an empty list as its name alone.
+    if (is_session_label(name) || ((name == "PolicyArns" || name == "ProvidedContexts") && value.empty())) continue;
     return S3Error(Code::NotImplemented,
                    "The parameter " + uri_encode(name, false) + " is not implemented by this server.");
   }
