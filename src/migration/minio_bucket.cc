@@ -104,6 +104,11 @@ Read read_notifications(const BucketFile& file, BucketConfig& config) {
   return {};
 }
 
+Read read_cors(const BucketFile& file, BucketConfig& config) {
+  TRY(config.cors, s3::parse_cors(file.text));
+  return {};
+}
+
 struct BucketFileReader {
   std::string_view name;
   Read (*read)(const BucketFile& file, BucketConfig& config);
@@ -117,6 +122,7 @@ constexpr BucketFileReader kBucketFileReaders[] = {
     {"tagging.xml", &read_bucket_tags},
     {"lifecycle.xml", &read_lifecycle},
     {"notification.xml", &read_notifications},
+    {"cors.xml", &read_cors},
 };
 
 }  // namespace
@@ -124,7 +130,7 @@ constexpr BucketFileReader kBucketFileReaders[] = {
 BucketConfig bucket_config_of_minio(std::string_view bucket, const std::map<std::string, std::string>& files,
                                     const std::set<std::string>& webhooks, Findings& findings) {
   // MinIO ignores the ACL of an upload, so its clients may send "public-read" without having published anything.
-  BucketConfig config{.public_access_block = access::PublicAccessBlock{.ignore_public_acls = true}};
+  BucketConfig config{.public_access_block = access::PublicAccessBlock{.ignore_public_acls = true}, .from_minio = true};
   for (const auto& [name, text] : files) {
     const auto* const reader = std::ranges::find(kBucketFileReaders, name, &BucketFileReader::name);
     const Read read = reader == std::end(kBucketFileReaders) ? unreadable_file("this setting is not supported")
@@ -153,6 +159,8 @@ std::vector<std::string> adopt_settings(BucketConfig& config, const BucketConfig
     changed.emplace_back("public access block");
     config.public_access_block = wanted.public_access_block;
   }
+  adopt("MinIO's defaults", config.from_minio, wanted.from_minio, itself);
+  if (!wanted.cors.empty()) adopt("CORS rules", config.cors, wanted.cors, &s3::render_cors);
   adopt("policy", config.policy, wanted.policy, itself);
   adopt("encryption", config.encryption, wanted.encryption,
         [](const object::EncryptionChoice& choice) { return std::pair(choice.mode, choice.key); });

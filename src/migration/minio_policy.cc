@@ -13,6 +13,7 @@
 #include "access/policy.h"
 #include "access/strict_json.h"
 #include "migration/minio_actions.h"
+#include "migration/minio_conditions.h"
 
 namespace cairn::migration {
 namespace {
@@ -127,7 +128,9 @@ class PolicyTranslator {
       TRY(const bool is_for_anonymous, read_principal(source, head));
       if (!is_for_anonymous) return {};
     }
-    return add_with_resources(source, head, actions);
+    for (const StatementPart& part : split_by_condition_keys({head, actions}, place_, findings_))
+      TRY(add_with_resources(source, part.head, part.actions));
+    return {};
   }
 
   Result<Actions> read_actions(const json& source) {

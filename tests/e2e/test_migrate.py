@@ -87,6 +87,46 @@ class Migrate(tenants.TenantTest):
         self.assertEqual([self.key("linked").request("GET", self.bucket, headers=headers).status
                           for headers in ({"referer": "https://site.example/a"}, {})], [200, 403])
 
+    def test_requests_for_objects_have_no_prefix(self):
+        self.migrate(iam_files({
+            "inside": [statement("Allow", "s3:*", "*", Condition={"StringLike": {"s3:prefix": "a/*"}})],
+            "outside": [statement("Allow", "s3:*", "*"),
+                        statement("Deny", "s3:*", "*", Condition={"StringNotLike": {"s3:prefix": "a/*"}})]}))
+        for name in ("inside", "outside"):
+            self.assertEqual((self.status(name, "GET", prefix="a/"), self.status(name, "PUT", "a/k")), (200, 403))
+
+    def test_conditions_on_tags_deny_what_they_did(self):
+        conditions = {"by-value": {"StringEquals": {"s3:ExistingObjectTag/a": "b"}},
+                      "by-name": {"ForAnyValue:StringEquals": {"s3:RequestObjectTagKeys": "a"}}}
+        items = self.migrate(iam_files({
+            name: [statement("Allow", "s3:*", "*"), statement("Deny", "s3:*", "*", Condition=condition)]
+            for name, condition in conditions.items()}), "--yes")
+        self.assertEqual([len(items[name]["omissions"]) for name in conditions], [0, 1])
+        tagged = {"x-amz-tagging": "a=b"}
+        self.owner.put(self.bucket, "k", b"x", tagged)
+        for name in conditions:
+            self.assertEqual((self.status(name, "PUT", "other"), self.status(name, "GET", "k"),
+                              self.key(name).request("PUT", self.bucket, "new", headers=tagged).status),
+                             (200, 403, 403))
+
+    def test_a_bucket_responds_as_in_minio(self):
+        self.migrate(iam_files({"app": [statement("Allow", ["s3:CreateBucket", "s3:GetObject"], "*")]}))
+        self.migrate({"kept/quota.json": "{}"})
+        codes = [[self.key("app").request(*request).code for request in (("PUT", name), ("GET", name, "missing"))]
+                 for name in ("kept", self.bucket)]
+        self.assertEqual(codes, [["BucketAlreadyOwnedByYou", "NoSuchKey"], ["BucketAlreadyExists", "AccessDenied"]])
+
+    def test_what_an_export_cannot_show_is_reported(self):
+        command = ["migrate", "minio", self.archive({"web/quota.json": "{}"})]
+        self.assertRegex(self.node.cli(*command, "--dry-run").stdout, "(?s)after a day.*--cors-origin.*no bucket pol")
+        self.assertIn("at most one *", self.node.cli(*command, "--cors-origin", "*.*").stderr)
+        notes = answer(self.node, *command, "--cors-origin", "https://a.example,https://b.example")["notes"]
+        self.assertNotIn("CORS", "".join(notes))
+        answer(self.node, *command)
+        self.assertEqual([self.anonymous.request("OPTIONS", "web", "k", headers={
+            "origin": f"https://{name}.example", "access-control-request-method": "PUT"}).status for name in "abc"],
+            [200, 200, 403])
+
     def test_a_policy_that_outgrows_the_limit_leaves_no_old_rights(self):
         accounts = {"narrowed": account("grown")}
         self.migrate(iam_files({"grown": [statement("Allow", "s3:*", "*")]}, accounts))
@@ -100,7 +140,7 @@ class Migrate(tenants.TenantTest):
     def test_an_existing_bucket_ignores_public_acls_too(self):
         self.admin.create_bucket("early")
         self.assertEqual(self.migrate({"early/quota.json": "{}"}, "--yes")["early"]["replaced"],
-                         ["public access block"])
+                         ["public access block", "MinIO's defaults"])
         self.admin.put("early", "k", b"x", {"x-amz-acl": "public-read"})
         self.assertEqual(self.anonymous.request("GET", "early", "k").status, 403)
 

@@ -8,7 +8,9 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import minio, node as nodes, suite  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
 from cairntest.tenants import User, answer, content_md5, policy, statement  # noqa: E402
+from cairntest.webhook import Receiver  # noqa: E402
 
 SECRET = "a secret with spaces"
 ALL = statement("Allow", "s3:*", "*")
@@ -26,8 +28,14 @@ POLICIES = {
     "lister": [statement("Allow", ["s3:ListBucket", "s3:DeleteObject"], ["data", "data/*"])],
     "home": [statement("Allow", "s3:ListBucket", "data", Condition={"StringLike": {"s3:prefix": "${aws:username}/*"}}),
              statement("Allow", ["s3:GetObject", "s3:PutObject"], "data/${aws:username}/*")],
+    "in-prefix": [statement("Allow", "s3:*", "*", Condition={"StringLike": {"s3:prefix": ["", "in-prefix/*"]}})],
+    "off-prefix": [ALL, statement("Deny", "s3:*", "*", Condition={"StringNotLike": {"s3:prefix": "off-prefix/*"}})],
+    "not-prefix": [ALL, statement("Deny", "s3:*", "*", Condition={"StringLike": {"s3:prefix": "not-prefix/*"}})],
     "only-tls": [ALL, statement("Deny", "s3:PutObject", "*", Condition={"Bool": {"aws:SecureTransport": "false"}})],
 }
+TAG_POLICIES = {f"{effect}-{key}".lower(): [
+    *more, statement(effect, "s3:*", "*", Condition={"StringEquals": {f"s3:{key}ObjectTag/a": "b"}})]
+    for effect, more in (("Allow", []), ("Deny", [ALL])) for key in ("Existing", "Request")}
 BUILT_IN = ["readonly", "readwrite", "writeonly", "consoleAdmin"]
 # With their policies. Each of the above has a user of its own name.
 OTHER_USERS = {"no-policy": None, "disabled": "readwrite", "member": "readwrite", "suspended": "readwrite",
@@ -61,6 +69,7 @@ def outcomes(root, user):
         send("delete version", "DELETE", bucket, key, **version)
     for bucket in ("data", "web-logs", "site"):
         send("head", "HEAD", bucket)
+        send("get", "GET", bucket, "missing")
         send("list", "GET", bucket)
         send("list own prefix", "GET", bucket, prefix=f"{user.name}/")
         for name in ("versions", "uploads", "location", "versioning", "policy", "lifecycle", "tagging", "acl"):
@@ -75,15 +84,17 @@ class RealMinio(unittest.TestCase):
     def setUpClass(cls):
         minio.programs()
         cls.node = cls.enterClassContext(nodes.Node("1GiB"))
-        cls.old = cls.enterClassContext(minio.Minio(cls.node.folder / "minio"))
+        cls.receivers = [cls.enterClassContext(Receiver(200)) for _ in range(2)]
+        old_hook, new_hook = (f"http://127.0.0.1:{receiver.server_port}/" for receiver in cls.receivers)
+        cls.old = cls.enterClassContext(minio.Minio(cls.node.folder / "minio", old_hook))
         cls.admin = User(cls.node.endpoint(), "admin", cls.node.access_key, cls.node.secret_key)
         cls.make_buckets(cls.old.mc)
         cls.make_users(cls.old.mc)
-        cls.command = ["migrate", "minio", *cls.old.export(), "--root-user", minio.ROOT_USER]
+        cls.command = ["migrate", "minio", *cls.old.export(), "--root-user", minio.ROOT_USER, "--cors-origin", "*"]
         cls.refused = cls.node.cli(*cls.command)
         cls.buckets_after_refusal = answer(cls.node, "bucket", "list")["buckets"]
         cls.first = answer(cls.node, *cls.command, "--yes")
-        answer(cls.node, "webhook", "create", "hook", f"http://{cls.node.endpoint('admin')}/healthz")
+        answer(cls.node, "webhook", "create", "hook", new_hook)
         cls.second = answer(cls.node, *cls.command, "--yes")
         cls.third = answer(cls.node, *cls.command)
 
@@ -102,7 +113,7 @@ class RealMinio(unittest.TestCase):
            "--size-gt", "1KiB")
         mc("ilm", "rule", "add", "old/tuned", "--noncurrent-expire-days", "2", "--expire-delete-marker")
         mc("ilm", "rule", "add", "old/tuned", "--expire-days", "9", "--expire-all-object-versions")
-        mc("event", "add", "old/tuned", "arn:minio:sqs::hook:webhook", "--suffix", ".jpg")
+        mc("event", "add", "old/tuned", "arn:minio:sqs::hook:webhook", "--prefix", "u/*/${v}?/", "--suffix", "*.jpg")
         cls.old.root.configure("site", "policy", policy(
             statement("Allow", "s3:GetObject", "site/pub/*", "*"), statement("Allow", "s3:ListBucket", "site", "*"),
             statement("Deny", "s3:GetObject", "site/pub/hidden", "*"),
@@ -110,10 +121,10 @@ class RealMinio(unittest.TestCase):
 
     @classmethod
     def make_users(cls, mc):
-        for name, statements in POLICIES.items():
+        for name, statements in {**POLICIES, **TAG_POLICIES}.items():
             (cls.old.folder / name).write_text(policy(*statements))
             mc("admin", "policy", "create", "old", name, name)
-        for name in [*POLICIES, *BUILT_IN, *OTHER_USERS]:
+        for name in [*POLICIES, *TAG_POLICIES, *BUILT_IN, *OTHER_USERS]:
             mc("admin", "user", "add", "old", name, SECRET)
             if attached := OTHER_USERS.get(name, name):
                 mc("admin", "policy", "attach", "old", attached, "--user", name)
@@ -140,6 +151,45 @@ class RealMinio(unittest.TestCase):
             seen.update(theirs.values())
         self.assertEqual(seen, {True, False})
         self.assertFalse(differences, "\n" + "\n".join(differences))
+
+    def test_conditions_on_tags_allow_the_same(self):
+        def allowed(root, user):
+            for stored in ("a=b", "a=c"):
+                for method, query, headers, body in (
+                        ("GET", [], {}, b""), ("HEAD", [], {}, b""), ("DELETE", [], {}, b""), ("PUT", [], {}, b""),
+                        ("PUT", [], {"x-amz-tagging": "a=b"}, b""), ("PUT", [("tagging", "")], {}, TAGS),
+                        ("PUT", [("tagging", "")], {}, TAGS.replace(b">b<", b">c<")),
+                        ("GET", [("tagging", "")], {}, b""), ("DELETE", [("tagging", "")], {}, b""),
+                        ("GET", [("acl", "")], {}, b""), ("PUT", [("acl", "")], {"x-amz-acl": "private"}, b"")):
+                    root.put("plain", "k", b"x", {"x-amz-tagging": stored})
+                    if user.request(method, "plain", "k", query, {**headers, **content_md5(body)}, body).status != 403:
+                        yield f"{user.name}: {stored}: {method} {query} {headers} {body}"
+                    user.drop()
+        theirs, ours = ({what for name in TAG_POLICIES for what in allowed(root, User(root.netloc, name, name, SECRET))}
+                        for root in (self.old.root, self.admin))
+        self.assertTrue(ours)
+        self.assertEqual(ours, theirs)
+
+    def test_both_respond_alike_to_what_clients_rely_on(self):
+        asking = {"origin": "https://app.example", "access-control-request-method": "PUT",
+                  "access-control-request-headers": "x-amz-date"}
+        for endpoint in (self.old.endpoint, self.node.endpoint()):
+            self.assertEqual(User(endpoint, "star", "star", SECRET).request("PUT", "data").code,
+                             "BucketAlreadyOwnedByYou")
+            headers = User(endpoint).request("OPTIONS", "data", "k", headers=asking).headers
+            self.assertEqual([headers[f"access-control-allow-{name}"].lower()
+                              for name in ("origin", "credentials", "headers")],
+                             [asking["origin"], "true", "x-amz-date"])
+        self.assertIn("stale_uploads_expiry=24h", self.old.mc("admin", "config", "get", "old", "api"))
+        self.assertIn("x-amz-abort-date", self.admin.ok("POST", "plain", "k", [("uploads", "")]).headers)
+
+    def test_event_filters_are_patterns(self):
+        wanted = ["u/a/${v}1/k.jpg", "u/a/b/${v}2/.jpg"]
+        for root, receiver in zip((self.old.root, self.admin), self.receivers):
+            for key in ("u/k.jpg", "u/a/${v}12/k.jpg", "u/a/${v}1/k.png", *wanted):
+                root.put("tuned", key)
+            eventually(lambda: len(receiver.events()) >= len(wanted), "the events have arrived", 60)
+            self.assertEqual({message["Key"] for message in receiver.messages}, {f"tuned/{key}" for key in wanted})
 
     def test_what_is_left_out_is_listed_before_any_change(self):
         self.assertEqual((self.refused.returncode, self.buckets_after_refusal), (2, []))

@@ -27,13 +27,22 @@ constexpr ZipLimits kExportLimits{.files = 200'000, .file_bytes = 32 * kMiB, .to
 struct MigrateOptions {
   std::vector<std::string> archives;
   std::string root_user;
+  std::vector<std::string> cors_origins;
   json pool = json::object();
   bool dry_run = false;
 };
 
+// Empty: it is valid.
+std::string check_cors_origin(const std::string& origin) {
+  const auto is_plain = [](char c) { return c > ' ' && c <= '~' && !std::string_view("<>&?").contains(c); };
+  if (!origin.empty() && std::ranges::count(origin, '*') <= 1 && std::ranges::all_of(origin, is_plain)) return {};
+  return "an origin reads like https://app.example.org, and has at most one *";
+}
+
 Result<ExportItems> read_export(const std::string& path, const MigrateOptions& options) {
   TRY(const ZipFiles files, read_zip(path, kExportLimits));
-  return is_iam_export(files) ? read_iam_export(files, options.root_user) : read_bucket_export(files);
+  return is_iam_export(files) ? read_iam_export(files, options.root_user)
+                              : read_bucket_export(files, options.cors_origins);
 }
 
 std::expected<ExportItems, Failure> read_exports(const MigrateOptions& options) {
@@ -148,8 +157,8 @@ std::string consent_reason(const json& steps) {
   return fmt::format("{}", fmt::join(reasons, " and "));
 }
 
-std::string migration_json(const json& steps, bool applied) {
-  return json{{"applied", applied}, {"items", steps}}.dump(2) + "\n";
+std::string migration_json(const json& steps, const std::vector<std::string>& notes, bool applied) {
+  return json{{"applied", applied}, {"items", steps}, {"notes", notes}}.dump(2) + "\n";
 }
 
 std::expected<std::string, Failure> migrate_minio(Session& session, const MigrateOptions& options) {
@@ -157,19 +166,21 @@ std::expected<std::string, Failure> migrate_minio(Session& session, const Migrat
   if (!items) return std::unexpected(items.error());
   const auto plan = send_items(session, *items, true);
   if (!plan) return std::unexpected(plan.error());
+  const std::vector<std::string> notes = notes_on_buckets(*items);
   // Now, so that it is seen before the question and before any change.
   if (!session.json) fmt::print("{}", render_migration_plan(*plan, session.style));
+  if (!session.json && !notes.empty()) fmt::print("For all buckets:\n  {}\n\n", fmt::join(notes, "\n  "));
   std::fflush(stdout);
 
   const bool is_done = count_changes(*plan, "none") + count_changes(*plan, "skip") == plan->size();
   if (options.dry_run)
-    return session.json ? migration_json(*plan, false) : "This was a dry run; nothing was changed.\n";
-  if (is_done) return session.json ? migration_json(*plan, true) : "There is nothing to change.\n";
+    return session.json ? migration_json(*plan, notes, false) : "This was a dry run; nothing was changed.\n";
+  if (is_done) return session.json ? migration_json(*plan, notes, true) : "There is nothing to change.\n";
   if (const std::string reason = consent_reason(*plan); !reason.empty() && session.asks) {
     if (const auto agreed = confirm(fmt::format("This migration {}. Go on?", reason)); !agreed)
       return std::unexpected(agreed.error());
   } else if (!reason.empty() && !session.agreed) {
-    if (session.json) fmt::print("{}", migration_json(*plan, false));
+    if (session.json) fmt::print("{}", migration_json(*plan, notes, false));
     return std::unexpected(
         Failure{Exit::usage, "invalid_argument",
                 fmt::format("nothing was changed: this migration {}; add --yes to confirm", reason)});
@@ -177,7 +188,7 @@ std::expected<std::string, Failure> migrate_minio(Session& session, const Migrat
 
   const auto steps = send_items(session, *items, false);
   if (!steps) return std::unexpected(steps.error());
-  if (session.json) return migration_json(*steps, true);
+  if (session.json) return migration_json(*steps, notes, true);
   json surprises = json::array();
   for (size_t i = 0; i < steps->size(); ++i) {
     if ((*steps)[i]["omissions"] != (*plan)[i]["omissions"]) surprises.push_back((*steps)[i]);
@@ -206,6 +217,13 @@ void add_migrate_commands(CLI::App& app, Action& chosen) {
       ->add_option("--root-user", options->root_user,
                    "MinIO's root user, whose service accounts become the administrator's keys")
       ->type_name("NAME");
+  minio
+      ->add_option("--cors-origin", options->cors_origins,
+                   "the origins of web pages that MinIO allowed, with commas; its default is *")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->check(&check_cors_origin)
+      ->type_name("ORIGINS");
   add_member_option(*minio, "--pool", options->pool, "pool", "the pool of new buckets; default: the default pool")
       ->type_name("NAME");
   minio->footer(

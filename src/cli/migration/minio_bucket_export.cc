@@ -26,9 +26,30 @@ void add_bucket_file(ExportItem& bucket, const std::string& name, const std::str
   }
 }
 
+std::string cors_rule(std::string_view origin) {
+  std::string rule = fmt::format("<CORSRule><AllowedOrigin>{}</AllowedOrigin><AllowedHeader>*</AllowedHeader>", origin);
+  for (const char* const method : {"GET", "HEAD", "PUT", "POST", "DELETE"})
+    rule += fmt::format("<AllowedMethod>{}</AllowedMethod>", method);
+  // Browsers ignore the wildcard in a request with credentials.
+  for (const char* const header :
+       {"ETag", "Date", "Accept-Ranges", "Content-Range", "Content-Encoding", "Content-Disposition", "*"})
+    rule += fmt::format("<ExposeHeader>{}</ExposeHeader>", header);
+  return rule + "</CORSRule>";
+}
+
+std::string cors_document(const std::vector<std::string>& origins) {
+  std::string rules;
+  for (const std::string& origin : origins) {
+    // MinIO allows credentials, which S3 does for every pattern except this one.
+    if (origin == "*") rules += cors_rule("http*");
+    rules += cors_rule(origin);
+  }
+  return fmt::format("<CORSConfiguration>{}</CORSConfiguration>", rules);
+}
+
 }  // namespace
 
-Result<ExportItems> read_bucket_export(const ZipFiles& files) {
+Result<ExportItems> read_bucket_export(const ZipFiles& files, const std::vector<std::string>& cors_origins) {
   std::map<std::string, ExportItem> buckets;
   for (const auto& [path, content] : files) {
     const size_t slash = path.find('/');
@@ -45,8 +66,33 @@ Result<ExportItems> read_bucket_export(const ZipFiles& files) {
   }
   ExportItems items;
   items.reserve(buckets.size());
-  for (auto& [name, bucket] : buckets) items.push_back(std::move(bucket));
+  for (auto& [name, bucket] : buckets) {
+    if (!cors_origins.empty()) add_bucket_file(bucket, "cors.xml", cors_document(cors_origins));
+    items.push_back(std::move(bucket));
+  }
   return items;
+}
+
+std::vector<std::string> notes_on_buckets(const ExportItems& items) {
+  if (std::ranges::count(items, "bucket", &ExportItem::kind) == 0) return {};
+  const auto none_has = [&](const char* file) {
+    return std::ranges::none_of(items, [&](const ExportItem& item) {
+      return item.request.contains("files") && item.request["files"].contains(file);
+    });
+  };
+  std::vector<std::string> notes{
+      "incomplete uploads expire after a day, as by default in MinIO; a lifecycle rule can set another time"};
+  if (none_has("cors.xml")) {
+    notes.emplace_back(
+        "the export lacks MinIO's CORS setting, so web pages of other origins get no access; to keep it, pass what 'mc "
+        "admin config get ALIAS api' shows as cors_allow_origin, by default --cors-origin '*'");
+  }
+  if (none_has("policy.json")) {
+    notes.emplace_back(
+        "the export has no bucket policies, so no bucket is public; releases of MinIO up to 22 August 2024 leave them "
+        "out, so upgrade such a server and export again");
+  }
+  return notes;
 }
 
 }  // namespace cairn::cli

@@ -30,6 +30,9 @@ using ExportItems = std::vector<ExportItem>;
 bool is_iam_export(const ZipFiles& files);
 // Users come before their keys. `root_user`: MinIO's, which the archive does not name; empty if it is not known.
 Result<ExportItems> read_iam_export(const ZipFiles& files, const std::string& root_user);
-Result<ExportItems> read_bucket_export(const ZipFiles& files);
+// `cors_origins`: those that MinIO allowed, which the archive does not name.
+Result<ExportItems> read_bucket_export(const ZipFiles& files, const std::vector<std::string>& cors_origins);
+// What the administrator must know about settings that these items' archives can't show.
+std::vector<std::string> notes_on_buckets(const ExportItems& items);
 
 }  // namespace cairn::cli

@@ -162,6 +162,7 @@ Error hide_from(const Requester& requester, access::Action action, const object:
   if (!tells || error.message() == "bucket") return error;
   const access::Decision reading = requester.decide(action, bucket, key);
   if (reading == access::Decision::denied_by_policy) return access_denied();
+  if (bucket.config.from_minio) return reading == access::Decision::allowed ? std::move(error) : access_denied();
   const bool may_read = reading == access::Decision::allowed && (readers_see_absence || error.code() == Errc::corrupt);
   return may_read || requester.may(access::Action::list_bucket, bucket) ? std::move(error) : access_denied();
 }

@@ -104,8 +104,10 @@ Answer create_bucket(Call& call) {
     if (object::is_unknown_pool(created.error()))
       co_return S3Error(Code::InvalidLocationConstraint, "There is " + created.error().message() + ".");
     if (created.code() != Errc::already_exists) co_return to_s3_error(created.error());
-    auto existing = co_await call.store().head_bucket(call.bucket, call.context());
-    const bool own = !existing || existing->user == call.user();
+    const auto existing = co_await call.store().find_bucket(call.bucket, call.context());
+    // MinIO's buckets have no owners, and its users become limited ones. rclone takes only this code for success.
+    const bool own = !existing || (*existing)->info.user == call.user() || (*existing)->config.from_minio ||
+                     (call.requester.principal().limited && is_listed(call, (*existing)->info));
     co_return own ? Code::BucketAlreadyOwnedByYou : Code::BucketAlreadyExists;
   }
   LOG(info, "s3: access key {} at {} created bucket {}", call.authorization.access_key, call.request.peer(),

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "access/pattern.h"
 #include "base/bounded_clock.h"
 #include "object/commit.h"
 #include "object/keys.h"
@@ -52,6 +53,15 @@ std::string_view name_in_rule(const NotificationRule& rule, EventKind kind) {
   return {};
 }
 
+bool passes_filter(const NotificationRule& rule, std::string_view key) {
+  if (!rule.is_for_minio()) return key.starts_with(rule.prefix) && key.ends_with(rule.suffix);
+  // MinIO joins both to one pattern, which has wildcards and no variables.
+  std::string text;
+  for (const char c : rule.prefix + "*" + rule.suffix)
+    text += c == '$' ? std::string_view("${$}") : std::string_view(&c, 1);
+  return access::Pattern::parse(text, {}).value().matches(key);
+}
+
 // MinIO spells the names of user metadata as Go does headers: X-Amz-Meta-Camera-Model.
 void set_minio_metadata(proto::Event& message, const Attributes& attributes) {
   message.set_content_type(attributes.content_type);
@@ -80,7 +90,7 @@ void add_events(Commit& commit, Core& core, const Bucket& bucket, const ObjectEv
   if (event.kind > EventKind::acl_put && core.client.map().format < control::kRecoveryFormat) return;
   for (const NotificationRule& rule : bucket.config.notifications) {
     const std::string_view name = name_in_rule(rule, event.kind);
-    if (name.empty() || !event.key.starts_with(rule.prefix) || !event.key.ends_with(rule.suffix)) continue;
+    if (name.empty() || !passes_filter(rule, event.key)) continue;
     proto::Event message;
     message.set_kind(std::to_underlying(event.kind));
     message.set_rule(rule.id);

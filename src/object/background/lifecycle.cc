@@ -47,7 +47,8 @@ class LifecyclePass {
         context_{.cancel = cancel, .bucket = bucket_->id} {}
 
   Task<Result<uint64_t>> run() {
-    if (has_rule([](const LifecycleRule& rule) { return rule.abort_upload_days.has_value(); }))
+    if (bucket_->config.from_minio ||
+        has_rule([](const LifecycleRule& rule) { return rule.abort_upload_days.has_value(); }))
       CO_TRY(co_await abort_uploads());
     const auto is_about_versions = [](const LifecycleRule& rule) {
       return rule.expire_days || rule.expire_unix_s || rule.noncurrent_days || rule.remove_sole_markers == true ||
@@ -216,7 +217,9 @@ std::optional<Expiration> abort_of(const BucketConfig& config, std::string_view 
     const int64_t unix_s = days_after(initiated_unix_ns, *rule.abort_upload_days);
     if (!earliest || unix_s < earliest->unix_s) earliest = {.unix_s = unix_s, .rule = &rule};
   }
-  return earliest;
+  if (earliest || !config.from_minio) return earliest;
+  static const LifecycleRule minio_default{.id = "minio-stale-uploads", .enabled = true, .abort_upload_days = 1};
+  return Expiration{.unix_s = days_after(initiated_unix_ns, *minio_default.abort_upload_days), .rule = &minio_default};
 }
 
 Task<Result<uint64_t>> apply_lifecycle(ObjectStore& store, BucketPtr bucket, RangeKeys part, const WallClock& wall,

@@ -95,6 +95,16 @@ TEST_F(LifecycleTest, OldUploadsUnderThePrefixAreAborted) {
   EXPECT_EQ(left[1].key, "tmp/new");
 }
 
+TEST_F(LifecycleTest, ABucketFromMinioAbortsUploadsThatNoRuleCovers) {
+  ASSERT_TRUE(configure([](BucketConfig& config) { config.from_minio = true; }));
+  ASSERT_TRUE(wait(&Store::create_upload, std::string("key"), ObjectStore::UploadOptions{}));
+  EXPECT_EQ(pass_on_day(1), 0U);
+  set_rule({.abort_upload_days = 7});
+  EXPECT_EQ(pass_on_day(2), 0U);
+  set_rule({.expire_days = 7});
+  EXPECT_EQ(pass_on_day(2), 1U);
+}
+
 TEST_F(LifecycleTest, AnObjectIsGoneAtItsTimeOfDeletionUnlessItWasReplaced) {
   const Attributes expiring{.delete_at_unix_s = world.wall.unix_ns() / seconds(1).ns + 10};
   write("expires", "x", expiring);

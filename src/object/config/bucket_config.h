@@ -134,6 +134,8 @@ struct BucketConfig {
   Tags tags{};
   // Swift's headers of the container, in lower case: metadata, ACLs, quotas, the location of versions.
   std::map<std::string, std::string> container_headers{};
+  // It was migrated, and keeps the behaviour that MinIO's clients rely on (docs/guide/minio.md).
+  bool from_minio = false;
 };
 
 }  // namespace cairn::object

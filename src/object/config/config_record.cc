@@ -106,6 +106,7 @@ Result<std::string> ConfigRecord::encode() const {
   if (switches.bucket_key) message.set_bucket_key(*switches.bucket_key);
   if (switches.blocks_customer_keys) message.set_blocks_customer_keys(*switches.blocks_customer_keys);
   message.set_transition_minimum_varies(config.transition_minimum_varies);
+  message.set_from_minio(config.from_minio);
   if (config.acl) set_acl(*message.mutable_acl(), *config.acl);
   message.set_policy(config.policy);
   message.set_ownership(std::to_underlying(config.ownership));
@@ -145,6 +146,7 @@ Result<ConfigRecord> ConfigRecord::decode(std::string_view bytes) {
   if (message.has_blocks_customer_keys())
     config.encryption_switches.blocks_customer_keys = message.blocks_customer_keys();
   config.transition_minimum_varies = message.transition_minimum_varies();
+  config.from_minio = message.from_minio();
   if (message.has_acl()) {
     TRY(config.acl, get_acl(message.acl()));
   }

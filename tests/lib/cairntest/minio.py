@@ -29,9 +29,9 @@ def programs() -> pathlib.Path:
 
 
 class Minio:
-    """It has the KMS key KMS_KEY, and the webhook "hook" at its own address."""
+    """It has the KMS key KMS_KEY, and the webhook "hook" at `webhook_url` or its own address."""
 
-    def __init__(self, folder: pathlib.Path):
+    def __init__(self, folder: pathlib.Path, webhook_url: str = ""):
         self.folder, self.programs = folder, programs()
         with socket.create_server(("127.0.0.1", 0)) as probe:
             self.address = probe.getsockname()
@@ -41,7 +41,7 @@ class Minio:
                     "MINIO_ROOT_USER": ROOT_USER, "MINIO_ROOT_PASSWORD": ROOT_SECRET, "MINIO_CI_CD": "on",
                     "MINIO_KMS_SECRET_KEY": f"{KMS_KEY}:{base64.b64encode(os.urandom(32)).decode()}",
                     "MINIO_NOTIFY_WEBHOOK_ENABLE_hook": "on",
-                    "MINIO_NOTIFY_WEBHOOK_ENDPOINT_hook": f"http://{self.endpoint}/minio/health/live",
+                    "MINIO_NOTIFY_WEBHOOK_ENDPOINT_hook": webhook_url or f"http://{self.endpoint}/minio/health/live",
                     "MC_HOST_old": f"http://{ROOT_USER}:{ROOT_SECRET}@{self.endpoint}"}
 
     def __enter__(self):

@@ -76,7 +76,9 @@ std::vector<std::string> CallFacts::values(std::string_view key) const {
                                                    : Values();
   // Telling that a key is missing is a listing of that key, whatever the query says.
   if (!call_.key.empty()) return key == "prefix" ? Values{call_.key} : Values();
-  if (key == "prefix" || has_parameter(call_.query, key)) return {std::string(parameter(call_.query, key))};
+  // To MinIO, a listing without a prefix does not have an empty one.
+  const bool has_default = key == "prefix" && !(call_.bucket_state && call_.bucket_state->config.from_minio);
+  if (has_default || has_parameter(call_.query, key)) return {std::string(parameter(call_.query, key))};
   return {};
 }
 
