@@ -32,6 +32,20 @@ Result<void> check_unused(const cluster::Survey& survey, const control::DeviceEn
                                        device.node.to_string().substr(0, 8), device.id.to_string().substr(0, 8), path));
 }
 
+// Opening it would erase the fragments that were given up after `last_epoch`, the last map that it has seen.
+Result<void> check_not_given_up(const control::ClusterMap& map, const control::DeviceEntry& device, uint64_t last_epoch,
+                                const std::string& path) {
+  const control::NodeEntry* node = map.find_node(device.node);
+  const auto is_given_up = [&](const control::GroupEntry& group) {
+    return map.code_of(group.pool) && group.lost_chunks > last_epoch;
+  };
+  if (node == nullptr || !node->removing || std::ranges::none_of(map.groups, is_given_up)) return {};
+  return Error(Errc::busy,
+               fmt::format("{} may have fragments that were given up with node {}; run this again when cairn "
+                           "node list no longer shows that node",
+                           path, node->name));
+}
+
 }  // namespace
 
 Task<Result<std::optional<Id128>>> DeviceKeeper::find_movable(std::string path) {
@@ -56,6 +70,7 @@ Task<Result<std::optional<Id128>>> DeviceKeeper::find_movable(std::string path) 
                     "it to that node, and run cairn cluster upgrade first",
                     path, entry.node.to_string().substr(0, 8)));
   }
+  CO_TRY(check_not_given_up(map(), entry, record->map_epoch, path));
   CO_TRY(check_unused(co_await survey_(), entry, path));
   co_return std::optional(entry.id);
 }
