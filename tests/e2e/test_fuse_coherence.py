@@ -222,7 +222,8 @@ class TwoMounts(files.FileTest):
             reader.stdout.readline()
             os.sched_setscheduler(reader.pid, os.SCHED_IDLE, os.sched_param(0))
         # The mount then takes a page as soon as a reader unlocks it, and lets the file grow before that runs again.
-        for thread in map(int, os.listdir(f"/proc/{self.process.pid}/task")):
+        # In the short suite, real time would starve the tests that run beside this one.
+        for thread in map(int, os.listdir(f"/proc/{self.process.pid}/task") if FULL else ()):
             with contextlib.suppress(OSError):  # for io_uring's workers, and where real time is not allowed
                 os.sched_setscheduler(thread, os.SCHED_FIFO, os.sched_param(1))
         with meanwhile(*((os.write, fd, b"x") for fd in writers), (os.stat, self.here)):

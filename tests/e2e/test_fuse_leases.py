@@ -262,6 +262,7 @@ class Leases(files.FileTest):
             (self.there / "other").touch()
             self.here.stat()
             with frozen(self.node.process):
+                self.node.wait_until_stopped()
                 os.write(waiter.stdin.fileno(), b"\n")
                 eventually(lambda: "request_wait" in pathlib.Path(f"/proc/{waiter.pid}/wchan").read_text(), "it waits")
                 waiter.terminate()
@@ -323,6 +324,7 @@ class Leases(files.FileTest):
                                   stdout=subprocess.PIPE)
         writer.stdout.readline()
         with frozen(self.node.process):
+            self.node.wait_until_stopped()
             os.write(writer.stdin.fileno(), b"\n")
             time.sleep(1.3)  # After a second, the mount checks whether the program has been killed.
         writer.communicate(timeout=60)
