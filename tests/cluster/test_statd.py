@@ -17,6 +17,12 @@ STATE = pathlib.Path("/var/lib/nfs/state")
 PREPARE = ("ip link set lo up; mount -t tmpfs none /run; mkdir /run/rpcbind; mount -t tmpfs none /var/lib/nfs; "
            'mkdir /var/lib/nfs/sm /var/lib/nfs/sm.bak; mount -t tmpfs none /proc/sys/fs; rpcbind; "$@"')
 SEVERAL_POLLS_SECONDS = 4
+SET, UNSET = 1, 2
+LOCKD_PORT = 4045
+
+
+def stored_state():
+    return int.from_bytes(STATE.read_bytes(), sys.byteorder)
 
 
 class StatdBeforeSmNotify(files.FileTest):
@@ -28,18 +34,44 @@ class StatdBeforeSmNotify(files.FileTest):
         eventually(lambda: suite.run(["rpcinfo", "-u", "127.0.0.1", "status"], check=False).returncode == 0, "statd")
         return statd
 
+    def stop_statd(self):
+        self.statd.terminate()
+        self.statd.wait()
+
+    def register_lockd(self, port):
+        with socket.socket(type=socket.SOCK_DGRAM) as udp:
+            udp.settimeout(60)
+            mapping = words(nlm.NLM, 4, socket.IPPROTO_UDP, port)
+            for procedure in (UNSET, SET):
+                udp.sendto(self.host.message(procedure, mapping, nlm.PORT_MAPPER, 2), ("127.0.0.1", 111))
+                reply = udp.recv(100)
+            self.assertEqual(reply[-4:], words(1))
+
     def setUp(self):
-        """The client holds a lock, and sm-notify has raised the state that statd has read."""
         super().setUp()
         self.addCleanup(self.fs, "remove", self.name, "--force")
         self.statd = self.start_statd()
         self.file = self.nfs.create(self.root, "file")
-        self.state = int.from_bytes(STATE.read_bytes(), sys.byteorder)
-        self.host = self.enterContext(nlm.Host(self.node.endpoint("nfs"), state=self.state))
+        self.host = self.enterContext(nlm.Host(self.node.endpoint("nfs"), state=stored_state()))
+        self.register_lockd(LOCKD_PORT)
         self.lock()
+
+    def reboot(self, lockd_port, statd_first):
+        """The node gets no notice."""
+        self.stop_statd()
+        self.register_lockd(lockd_port)
+        before = stored_state()
+        if statd_first:
+            self.statd = self.start_statd()
         (STATE.parent / "sm/127.0.0.1").write_text(f"0100007f 000186b5 00000003 00000010 {'0' * 32} 127.0.0.1 host\n")
-        suite.run([suite.need("sm-notify"), "-d", "-f"])
-        self.assertEqual(int.from_bytes(STATE.read_bytes(), sys.byteorder), self.state + 2)
+        with subprocess.Popen([suite.need("sm-notify"), "-d", "-f"], stderr=subprocess.DEVNULL) as notifier:
+            try:
+                eventually(lambda: stored_state() == before + 2, "the state is raised")
+            finally:
+                notifier.terminate()
+        if not statd_first:
+            self.statd = self.start_statd()
+        self.host.state = before if statd_first else before + 2
 
     def lock(self):
         self.assertEqual(self.host.ask(nlm.LOCK, self.file), "GRANTED")
@@ -49,27 +81,37 @@ class StatdBeforeSmNotify(files.FileTest):
         return self.host.ask(nlm.TEST, self.file, pid=2) != "GRANTED"
 
     def check_that_a_restart_of_statd_frees_nothing(self):
-        self.statd.terminate()
-        self.statd.wait()
+        self.stop_statd()
         self.start_statd()
         time.sleep(SEVERAL_POLLS_SECONDS)
         self.assertTrue(self.is_locked())
         self.host.state += 2
         self.assertEqual(self.host.ask(nlm.LOCK, self.file, pid=2), "DENIED")
 
-    def test_a_notice_frees_the_old_locks_only(self):
-        self.host.notify("host", self.state + 2)
+    def reboot_with_notice(self):
+        self.reboot(LOCKD_PORT + 1, statd_first=True)
+        self.host.notify("host", stored_state())
         self.assertFalse(self.is_locked())
         self.lock()
+
+    def check_that_polls_free_the_old_lock_and_a_late_notice_nothing(self):
+        eventually(lambda: not self.is_locked(), "the old lock is freed")
+        self.lock()
+        self.host.notify("host", stored_state())
+        self.assertTrue(self.is_locked())
+
+    def test_a_notice_frees_the_old_locks_only(self):
+        self.reboot_with_notice()
         self.check_that_a_restart_of_statd_frees_nothing()
 
-    def test_without_a_notice_the_port_of_lockd_shows_that_the_client_runs_on(self):
-        with socket.socket(type=socket.SOCK_DGRAM) as udp:
-            udp.settimeout(60)
-            register = self.host.message(1, words(nlm.NLM, 4, socket.IPPROTO_UDP, 4045), nlm.PORT_MAPPER, 2)
-            udp.sendto(register, ("127.0.0.1", 111))
-            self.assertEqual(udp.recv(100)[-4:], words(1))
-        time.sleep(SEVERAL_POLLS_SECONDS)
+    def test_a_reboot_with_a_fixed_port_of_lockd(self):
+        self.reboot(LOCKD_PORT, statd_first=False)
+        self.check_that_polls_free_the_old_lock_and_a_late_notice_nothing()
+
+    def test_a_second_reboot_shows_the_state_of_the_first_notice(self):
+        self.reboot_with_notice()
+        self.reboot(LOCKD_PORT + 2, statd_first=True)
+        self.check_that_polls_free_the_old_lock_and_a_late_notice_nothing()
         self.check_that_a_restart_of_statd_frees_nothing()
 
 

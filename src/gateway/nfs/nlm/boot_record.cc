@@ -17,11 +17,24 @@ std::string seal_boot(const BootRecord& record) { return control::seal(kBootType
 }  // namespace
 
 void BootRecord::observe(const DaemonStatus& status) {
-  // Both get a random port when they start, unless their ports are fixed.
-  const bool only_statd_restarted =
-      status.lockd_port != 0 && status.lockd_port == last.lockd_port && status.statd_port != last.statd_port;
-  if (status.state < last.state || (status.state > last.state && !only_statd_restarted)) first_state = status.state;
+  if (status.state != last.state && last.state != 0) {
+    const auto if_changed = [](uint16_t before, uint16_t now) {
+      return before != 0 && before != now ? now : uint16_t{0};
+    };
+    changed = {status.state, if_changed(last.statd_port, status.statd_port),
+               if_changed(last.lockd_port, status.lockd_port)};
+    // lockd keeps its port while it has locks, so more than statd has restarted. The same port proves nothing, since
+    // it may be fixed.
+    for (Notice* earlier : {&notice, &privileged_notice}) {
+      if (status.lockd_port != last.lockd_port && earlier->state <= status.state) *earlier = {};
+    }
+  }
   last = status;
+}
+
+bool BootRecord::has_stayed_up(const DaemonStatus& status) const {
+  return status.state == changed.state && (status.statd_port == changed.statd_port ||
+                                           (status.lockd_port != 0 && status.lockd_port == changed.lockd_port));
 }
 
 Task<file::FsResult<std::optional<BootRecord>>> load_boot_record(client::Client& client, std::string address,

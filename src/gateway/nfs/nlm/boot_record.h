@@ -39,12 +39,15 @@ struct BootRecord {
   };
 
   DaemonStatus last{};
-  uint32_t first_state = 0;  // The numbers from this one to last.state are of one boot.
+  // The ports that changed when last.state first showed, and so are random. The others are 0.
+  DaemonStatus changed{};
   Notice notice{};
   Notice privileged_notice{};  // the last from a port below 1024
 
-  auto fields(this auto& self) { return std::tie(self.last, self.first_state, self.notice, self.privileged_notice); }
+  auto fields(this auto& self) { return std::tie(self.last, self.changed, self.notice, self.privileged_notice); }
   void observe(const DaemonStatus& status);
+  // Whether a daemon has provably run ever since statd first reported this state.
+  bool has_stayed_up(const DaemonStatus& status) const;
 };
 
 Task<file::FsResult<std::optional<BootRecord>>> load_boot_record(client::Client& client, std::string address,

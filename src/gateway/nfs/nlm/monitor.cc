@@ -110,7 +110,7 @@ Task<FsResult<void>> Monitor::release(MonitoredHost host, CallContext context) {
 Task<FsResult<bool>> Monitor::is_same_boot(MonitoredHost host, DaemonStatus status, CallContext context) {
   const auto observe = [status](BootRecord& record) { record.observe(status); };
   CO_TRY(const BootRecord boot, co_await update_boot_record(client_, host.address, observe, context));
-  co_return (boot.first_state <= host.state && host.state <= status.state) || was_notified(boot, host, status.state);
+  co_return host.state == status.state || was_notified(boot, host, status.state);
 }
 
 Task<FsResult<void>> Monitor::note_restart(Route route, std::string name, std::optional<uint32_t> state,
@@ -132,6 +132,8 @@ Task<FsResult<void>> Monitor::note_restart(Route route, std::string name, std::o
     if (host.state == state || !is_same_host_name(host.name, name)) continue;
     // sm-notify repeats its notice.
     if (state && boot && (reported || host.state_confirmed) && was_notified(*boot, host, *state)) continue;
+    // The notice has come after the new boot's first lock.
+    if (state && boot && reported && host.state == reported->state && boot->has_stayed_up(*reported)) continue;
     if (!is_current && host.state_confirmed) {
       CO_TRY(const bool runs_on, co_await is_same_boot(host, *reported, context));
       if (runs_on) continue;
@@ -140,6 +142,8 @@ Task<FsResult<void>> Monitor::note_restart(Route route, std::string name, std::o
   }
   if (!state || !is_current) co_return FsResult<void>();
   const auto remember = [&](BootRecord& record) {
+    // Otherwise the ports of the last boot would make a restart of statd look like another one.
+    if (reported) record.observe(*reported);
     record.notice = {name, *state};
     if (privileged) record.privileged_notice = record.notice;
   };
