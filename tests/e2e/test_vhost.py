@@ -128,7 +128,7 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
         second.wait_for_log("to return")
         self.assertEqual(self.attach(second.wait_ready()).read(0, 4096), A)
 
-    def test_a_replaced_guest_fails_until_it_is_reset(self):
+    def test_a_replaced_guest_fails_also_after_a_reset(self):
         daemon, old = self.serve("v")
         old.write(0, A)
         daemon.stop()
@@ -144,7 +144,19 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
         self.assertEqual(new.connect().read(0, 4096), B)
         new.disconnect()
         old.connect().reset()
-        old.write(0, A)
+        self.assertEqual(old.status(WRITE, 0, A), IO_ERROR)
+        daemon.stop()
+        for guest in (old, new):
+            guest.clear()  # a reset that no daemon sees
+        daemon.start()
+        self.assertEqual(old.connect().status(WRITE, 0, A), IO_ERROR)
+        old.geometry()
+        old.reset()
+        self.assertEqual(old.status(WRITE, 0, A), IO_ERROR)
+        self.assertEqual(new.connect().read(0, 4096), B)
+        new.disconnect()
+        old.clear()
+        old.connect(plugs_in=True).write(0, A)
 
     def test_a_malformed_descriptor_stops_the_device_until_a_reset(self):
         daemon, disk = self.serve("v")

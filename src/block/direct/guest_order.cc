@@ -80,8 +80,8 @@ Task<Result<void>> GuestOrder::claim(GuestTicket ticket, CancelToken cancel) {
   if (cancel.cancelled()) co_return Error(cancel.reason());
   if (is_current(ticket)) co_return Result<void>{};
   co_return Error(Errc::permission_denied,
-                  "another guest has used the volume since this one started: shut this one down, or reset it if the "
-                  "other has ended");
+                  "another guest has used the volume since this one started: shut this one down, and start it again "
+                  "only when the other has ended");
 }
 
 Task<Result<void>> GuestOrder::update(Edit edit, CancelToken cancel) {

@@ -7,6 +7,9 @@
 
 #include <utility>
 
+#include "base/log.h"
+#include "gateway/vhost/memory/ticket_lock.h"
+
 namespace cairn::vhost {
 namespace {
 
@@ -126,8 +129,20 @@ Result<void> Control::set_memory(const Message& request) {
     TRY(const auto region, request.read<MemoryRegion>(sizeof table + i * sizeof(MemoryRegion)));
     TRY(memory->add(region, request.fds[i].get(), device_.fault()));
   }
+  if (device_.disk().guests() != nullptr && !request.fds.empty()) recognize_guest(request.fds.front().get());
   device_.set_memory(std::move(memory));
   return {};
+}
+
+void Control::recognize_guest(int memory_fd) {
+  Disk& disk = device_.disk();
+  // QEMU reads the configuration first if the disk is newly plugged in, and then it counts as a new guest.
+  if (const auto ticket = load_ticket_lock(memory_fd, disk.id()); ticket && known_sectors_ == 0) {
+    disk.set_ticket(*ticket);
+    has_ticket_from_memory_ = true;
+  } else if (const Result<void> stored = store_ticket_lock(memory_fd, disk.id(), disk.ticket()); !stored) {
+    LOG(warn, "this guest will count as new if it resets its disk while disconnected: {}", stored.error().message());
+  }
 }
 
 Result<void> Control::set_queue_value(const Message& request) {
@@ -179,8 +194,9 @@ Result<void> Control::get_config(const Message& request, Message& reply) {
 Result<void> Control::create_inflight_log(const Message& request, Message& reply) {
   TRY(auto area, request.read<InflightArea>());
   TRY(reply.fds.emplace_back(), InflightLog::create(area, device_.disk().id()));
-  if (block::GuestOrder* guests = device_.disk().guests())
-    TRY(InflightLog::store_ticket(reply.fds.back().get(), area, guests->issue()));
+  // A reset gives no new ticket: a guest that resumes from suspend resets its disk, and keeps its page cache.
+  if (device_.disk().guests() != nullptr)
+    TRY(InflightLog::store_ticket(reply.fds.back().get(), area, device_.disk().ticket()));
   reply.append(area);
   return {};
 }
@@ -192,7 +208,7 @@ Result<void> Control::set_inflight_log(Message& request) {
   TRY(InflightLog inflight, InflightLog::open(file.get(), area, device_.fault()));
   Disk& disk = device_.disk();
   // The log of another volume stays as it is, and no queue starts with it.
-  if (disk.guests() != nullptr && inflight.queue(0, disk.id())) {
+  if (disk.guests() != nullptr && !has_ticket_from_memory_ && inflight.queue(0, disk.id())) {
     std::optional<block::GuestTicket> ticket = InflightLog::load_ticket(file.get(), area);
     if (!ticket) TRY(InflightLog::store_ticket(file.get(), area, ticket.emplace(disk.guests()->issue_late())));
     disk.set_ticket(*ticket);

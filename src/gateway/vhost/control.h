@@ -23,6 +23,7 @@ class Control {
   Result<void> apply(Message& request, Message& reply);
   Result<void> set_features(const Message& request);
   Result<void> set_memory(const Message& request);
+  void recognize_guest(int memory_fd);
   Result<void> set_queue_value(const Message& request);
   Result<void> set_queue_fd(Message& request);
   Result<void> get_config(const Message& request, Message& reply);
@@ -32,6 +33,7 @@ class Control {
   Device& device_;
   uint64_t protocol_features_ = 0;
   Fd backend_channel_;
+  bool has_ticket_from_memory_ = false;  // It overrides the ticket in the in-flight log.
   // 0 at first: QEMU doesn't read the configuration when it reconnects, and the size may have changed meanwhile.
   uint64_t known_sectors_ = 0;
   uint64_t announced_sectors_ = 0;

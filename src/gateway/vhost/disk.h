@@ -31,6 +31,7 @@ class Disk {
   uint64_t features() const;
   BlockConfig config() const;
   block::GuestOrder* guests() const { return guests_; }
+  block::GuestTicket ticket() const { return ticket_; }
   // Without this call, the guest counts as new.
   void set_ticket(block::GuestTicket ticket) { ticket_ = ticket; }
   bool is_guest_replaced() const { return guests_ != nullptr && guests_->is_replaced(ticket_); }

@@ -127,7 +127,7 @@ class FrontEnd:
         except ConnectionResetError:
             return True
 
-    def connect(self):
+    def connect(self, plugs_in=False):
         self.disconnect()
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.settimeout(SECONDS)
@@ -137,6 +137,8 @@ class FrontEnd:
         self.channel, theirs = socket.socketpair()
         with theirs:
             self.ask(SET_CHANNEL, fds=[theirs.fileno()])
+        if plugs_in:
+            self.geometry()
         return self.start()
 
     def share_memory(self):
