@@ -68,6 +68,11 @@ class Recipes(tenants.TenantTest):
                                       {**headers, **changed, **tenants.content_md5(b"x")}, b"x")
         for name, value in zip(headers, ("public-read-write", "a=c", "COMPLIANCE", "2101-01-01T00:00:00Z")):
             self.assertEqual(part({name: value}).status, 501, name)
+        self.owner.put(self.bucket, "source", b"x")
+        for tags, status in (("a=b", 200), ("a=c", 501)):
+            copy = self.owner.request("PUT", "locked", "k", [("partNumber", "2"), ("uploadId", upload)],
+                                      {**headers, "x-amz-tagging": tags, "x-amz-copy-source": f"{self.bucket}/source"})
+            self.assertEqual(copy.status, status)
         self.owner.complete("locked", "k", upload, [(1, part({}).etag)], headers)
         self.assertEqual(self.anonymous.get("locked", "k").body, b"x")
 

@@ -210,7 +210,9 @@ Answer copy_object(Call& call) {
 }
 
 Answer upload_part_copy(Call& call) {
-  CO_TRY(check_unsupported_headers(call.headers(), {.encryption = true, .source_key = true, .storage_class = true}));
+  CO_TRY(check_unsupported_headers(
+      call.headers(),
+      {.acl = true, .encryption = true, .tags_and_lock = true, .source_key = true, .storage_class = true}));
   CO_TRY(const auto number, part_number_of(call.query));
   if (!number) co_return S3Error(Code::InvalidArgument, "UploadPartCopy needs a partNumber.");
   CO_TRY(const auto options, co_await find_upload(call));
