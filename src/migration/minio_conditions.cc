@@ -23,7 +23,8 @@ class NoFacts final : public access::Facts {
 // MinIO has one set of tags for all condition keys: the request's, the object's, or none.
 bool has_request_tags(Action action) {
   return action == Action::put_object || action == Action::put_object_tagging ||
-         action == Action::put_object_version_tagging;
+         action == Action::put_object_version_tagging || action == Action::put_object_retention ||
+         action == Action::put_object_legal_hold;
 }
 bool has_object_tags(Action action) {
   return action == Action::get_object || action == Action::get_object_version || action == Action::get_object_tagging ||

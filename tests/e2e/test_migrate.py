@@ -109,6 +109,25 @@ class Migrate(tenants.TenantTest):
                               self.key(name).request("PUT", self.bucket, "new", headers=tagged).status),
                              (200, 403, 403))
 
+    def test_the_tags_of_an_upload_count_for_its_lock(self):
+        self.migrate(iam_files({"locker": [
+            statement("Allow", "s3:*", "*", Condition={"StringEquals": {"s3:RequestObjectTag/a": "b"}})]}))
+        self.owner.ok("PUT", "vault", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        retention = {"x-amz-object-lock-mode": "GOVERNANCE",
+                     "x-amz-object-lock-retain-until-date": "2100-01-01T00:00:00Z"}
+        for lock in (retention, {"x-amz-object-lock-legal-hold": "ON"}):
+            self.assertEqual([self.key("locker").request("PUT", "vault", "k", headers={
+                "x-amz-tagging": tags, **lock, **tenants.content_md5(b"")}).status for tags in ("a=b", "a=c")],
+                [200, 403])
+
+    def test_a_swift_listing_has_no_prefix_unless_it_gives_one(self):
+        self.migrate(iam_files({"lister": [
+            statement("Allow", "s3:*", "*", Condition={"StringLike": {"s3:prefix": "*"}})]}))
+        self.migrate({"listed/quota.json": "{}"})
+        swift = self.key("lister").swift()
+        swift.account = self.admin.swift().account
+        self.assertEqual([swift("GET", path).status for path in ("/listed", "/listed?prefix=a")], [403, 204])
+
     def test_a_bucket_responds_as_in_minio(self):
         self.migrate(iam_files({"app": [statement("Allow", ["s3:CreateBucket", "s3:GetObject"], "*")]}))
         self.migrate({"kept/quota.json": "{}"})
@@ -121,6 +140,7 @@ class Migrate(tenants.TenantTest):
         self.assertRegex(self.node.cli(*command, "--dry-run").stdout, "(?s)after a day.*--cors-origin.*no bucket pol")
         self.assertIn("at most one *", self.node.cli(*command, "--cors-origin", "*.*").stderr)
         notes = answer(self.node, *command, "--cors-origin", "https://a.example,https://b.example")["notes"]
+        self.assertIn("cairn kms create default", "".join(notes))
         self.assertNotIn("CORS", "".join(notes))
         answer(self.node, *command)
         self.assertEqual([self.anonymous.request("OPTIONS", "web", "k", headers={

@@ -81,7 +81,9 @@ std::vector<std::string> notes_on_buckets(const ExportItems& items) {
     });
   };
   std::vector<std::string> notes{
-      "incomplete uploads expire after a day, as by default in MinIO; a lifecycle rule can set another time"};
+      "incomplete uploads expire after a day, as by default in MinIO; a lifecycle rule can set another time",
+      "the export lacks MinIO's default KMS key; if clients ask for aws:kms without a key id, run 'cairn kms create "
+      "default'"};
   if (none_has("cors.xml")) {
     notes.emplace_back(
         "the export lacks MinIO's CORS setting, so web pages of other origins get no access; to keep it, pass what 'mc "

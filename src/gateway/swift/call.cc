@@ -15,9 +15,13 @@ namespace cairn::swift {
 std::string Failure::status_line() const { return fmt::format("{} {}", status, http::reason_phrase(status)); }
 
 std::vector<std::string> CallFacts::values(std::string_view key) const {
-  if (key == "s3:prefix")
-    return {call_.object.empty() ? std::string(call_.parameter(call_.has_parameter("path") ? "path" : "prefix"))
-                                 : call_.object};
+  if (key == "s3:prefix") {
+    if (!call_.object.empty()) return {call_.object};
+    const std::string_view name = call_.has_parameter("path") ? "path" : "prefix";
+    // To MinIO, a listing without a prefix does not have an empty one.
+    if (!call_.has_parameter(name) && call_.bucket && call_.bucket->config.from_minio) return {};
+    return {std::string(call_.parameter(name))};
+  }
   if (key == "s3:delimiter" && call_.has_parameter("delimiter")) return {std::string(call_.parameter("delimiter"))};
   if (key == "s3:versionid" && call_.has_parameter("version-id")) return {std::string(call_.parameter("version-id"))};
   return RequestFacts::values(key);
