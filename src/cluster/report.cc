@@ -111,6 +111,10 @@ ReplicaReport report_of(const replica::Group& group) {
                          progress->match + kInSyncLag >= raft.commit();
     if (member == raft.self() || follows) report.in_sync.push_back(member.value);
   }
+  const raft::Members& applied = log->state().members;
+  for (const raft::MemberId member : applied.is_joint() ? applied.leaving : applied.voters)
+    report.earlier_voters.push_back(member.value);
+  if (report.earlier_voters == report.voters) report.earlier_voters.clear();
   return report;
 }
 
@@ -168,6 +172,7 @@ std::string NodeReport::encode() const {
     out.set_leads(replica.leads);
     out.set_term(replica.term);
     if (replica.log) encode_log(*replica.log, *out.mutable_log());
+    out.mutable_earlier_voters()->Assign(replica.earlier_voters.begin(), replica.earlier_voters.end());
     out.set_corrupt(replica.corrupt);
     if (replica.fragments) encode_fragments(*replica.fragments, *out.mutable_fragments());
     out.set_membership_committed(replica.membership_committed);
@@ -228,6 +233,7 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                                .membership_committed = replica.membership_committed(),
                                .voters = {replica.voters().begin(), replica.voters().end()},
                                .in_sync = {replica.in_sync().begin(), replica.in_sync().end()}});
+    report.replicas.back().earlier_voters.assign(replica.earlier_voters().begin(), replica.earlier_voters().end());
     report.replicas.back().corrupt = replica.corrupt();
     if (replica.has_fragments()) report.replicas.back().fragments = decode_fragments(replica.fragments());
     if (replica.has_log()) {

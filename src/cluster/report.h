@@ -87,6 +87,8 @@ struct ReplicaReport {
   std::optional<LogReport> log{};
   std::optional<FragmentReport> fragments{};
   bool corrupt = false;  // it has pages that are not repaired yet
+  // From a leader whose voters are changing: an election may still need a quorum of these.
+  std::vector<uint32_t> earlier_voters{};
 
   bool operator==(const ReplicaReport&) const = default;
 };

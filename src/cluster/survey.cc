@@ -93,6 +93,7 @@ GroupCondition assess_group(const control::Topology& topology, const ReportIndex
   }
   group.unplaced = count_unplaced(topology, rule.domain, group);
   if (leader == nullptr) return group;
+  group.earlier_voters = leader->earlier_voters;
   for (ReplicaCondition& replica : group.replicas) {
     replica.votes = lists(leader->voters, replica.member);
     replica.in_sync = !replica.absent && lists(leader->in_sync, replica.member);

@@ -90,6 +90,7 @@ struct GroupCondition {
   // How many more it needs in order to have those on allowed devices, each in a failure domain of its own.
   uint32_t unplaced = 0;
   std::optional<PositionCondition> position{};
+  std::vector<uint32_t> earlier_voters{};  // as in ReplicaReport
 
   size_t whole_replicas() const;
   bool is_degraded() const { return leader && whole_replicas() < wanted; }

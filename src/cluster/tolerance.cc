@@ -38,8 +38,11 @@ uint32_t failures_of_group(const control::Topology& topology, const GroupConditi
     return survivable_failures(domains_of(votes),
                                static_cast<size_t>(std::ranges::count_if(group.replicas, votes)) / 2 + 1);
   };
+  const std::vector<uint32_t>& earlier = group.earlier_voters;
+  const auto has_voted = [&](const ReplicaCondition& one) { return std::ranges::count(earlier, one.member) > 0; };
   // The leader may drop the leaving members at any moment.
-  return std::min({quorum_survives([](const ReplicaCondition& one) { return one.votes; }),
+  return std::min({earlier.empty() ? UINT32_MAX : survivable_failures(domains_of(has_voted), earlier.size() / 2 + 1),
+                   quorum_survives([](const ReplicaCondition& one) { return one.votes; }),
                    quorum_survives([](const ReplicaCondition& one) { return one.votes && !one.leaving; }),
                    survivable_failures(domains_of([](const ReplicaCondition& one) { return !one.corrupt; }), 1)});
 }

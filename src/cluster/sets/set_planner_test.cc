@@ -81,6 +81,16 @@ TEST(CodedPools, AWeakerIndexLimitsTheTolerance) {
   EXPECT_EQ(tolerance_of_coded(model).limit, Tolerance::Limit::index);
 }
 
+TEST(CodedPools, NewVotersCountOnlyWhenTheirMembershipIsCommitted) {
+  Survey survey = coded_cluster(6).survey();
+  for (auto& [id, node] : survey.nodes) {
+    for (ReplicaReport& replica : node.report->replicas) {
+      if (replica.group == 0) replica.earlier_voters.assign(replica.voters.begin(), replica.voters.begin() + 3);
+    }
+  }
+  EXPECT_EQ(health_of(survey).pools.back().tolerance.failures, 1U);
+}
+
 TEST(CodedPools, ThreeNodesHoldTwoFragmentsEach) {
   const ModelCluster model = coded_cluster(3, 2);
   expect_spread(model, 2);

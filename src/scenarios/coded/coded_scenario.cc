@@ -207,12 +207,15 @@ void CodedScenario::reach(std::string_view what, Duration limit, const std::func
 void CodedScenario::settle() {
   reach("nothing is broken, and the cluster doesn't become healthy", seconds(150), [this]() -> Result<void> {
     const bool moves = controller_.control();
-    const cluster::Health health = controller_.health();
+    const cluster::Survey seen = controller_.survey();
+    const cluster::Health health = cluster::health_of(seen);
     const auto is_scrubbing = [](const auto& machine) { return machine->shard().scrub_status().asked; };
     const auto is_at_rest = [this](const control::GroupEntry& group) {
       return group.replicas.size() == world_.map.replicas_of(group.pool);
     };
     if (std::ranges::any_of(world_.machines, is_scrubbing)) return Error(Errc::busy, "a scrub runs");
+    const auto is_changing = [](const cluster::GroupCondition& group) { return !group.earlier_voters.empty(); };
+    if (std::ranges::any_of(cluster::assess(seen), is_changing)) return Error(Errc::busy, "voters change");
     if (!moves && health.healthy && workload_.is_idle() && std::ranges::all_of(world_.map.groups, is_at_rest)) {
       for (const cluster::PoolSummary& pool : health.pools) {
         check_.that(pool.tolerance.failures == kCodedParity, "healthy pool {} survives {} failures", pool.name,
