@@ -243,5 +243,14 @@ TEST(Planner, AlwaysComesToRestAndKeepsItsInvariants) {
   }
 }
 
+TEST(Planner, ALeavingReplicaStaysIfTheQuorumNeedsIt) {
+  ModelCluster model = cluster_of(3, 1);
+  control::GroupEntry& group = model.map.groups.front();
+  group.leaving = {group.members[1]};
+  model.failed[group.replicas[2].device] = seconds(20);
+  const Survey survey = model.survey();
+  EXPECT_TRUE(plan(survey, assess(survey)).map.value_or(model.map).groups.front().leaving.empty());
+}
+
 }  // namespace
 }  // namespace cairn::cluster

@@ -166,7 +166,7 @@ class ReplicaPlanner {
   void repair(uint32_t number) {
     const GroupCondition& group = groups_[number];
     if (!group.stable || !is_planned(number) || is_at_rest(number)) return;
-    if (!plan_.groups[number].leaving.empty()) return erase_departed(number);
+    if (!plan_.groups[number].leaving.empty()) return keep_needed_voter(number) ? void() : erase_departed(number);
     for (const ReplicaCondition& replica : group.replicas) {
       const ReplicaCondition* successor = successor_of(number, replica);
       if (successor == nullptr) continue;
@@ -378,6 +378,18 @@ class ReplicaPlanner {
     ASSERT(replica.member != 0);
     ASSERT(others_whole(groups_[number], replica) > 0);
     edit(number).leaving.push_back(replica.member);
+  }
+
+  // Another replica may fail after one was told to leave. The leader then can't drop that one, and the failed one would
+  // wait for its turn forever.
+  bool keep_needed_voter(uint32_t number) {
+    const std::vector<ReplicaCondition>& replicas = groups_[number].replicas;
+    const auto stays = [](const ReplicaCondition& one) { return one.votes && !one.leaving; };
+    const auto absent = std::ranges::count_if(replicas, [&](auto& one) { return stays(one) && one.absent; });
+    const auto needed = std::ranges::find_if(replicas, [](auto& one) { return one.leaving && one.is_whole(); });
+    if (absent == 0 || 2 * absent < std::ranges::count_if(replicas, stays) || needed == replicas.end()) return false;
+    std::erase(edit(number).leaving, needed->member);
+    return true;
   }
 
   void erase_departed(uint32_t number) {
