@@ -80,6 +80,7 @@ JsonTask check_lost(const ObjectCall& call) {
   json names = json::array();
   for (const auto& name : report.names) {
     names.push_back({{"bucket", name.bucket}, {"key", name.key}, {"version", name.version}});
+    if (!name.upload.empty()) names.back()["upload"] = name.upload;
   }
   json answer = {{"objects", report.objects},
                  {"lost", report.lost},

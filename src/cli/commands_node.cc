@@ -180,8 +180,10 @@ std::string render_lost(const json& answer, const Style& style) {
   const auto& names = list_of(answer, "names");
   for (const auto& name : names) {
     const std::string version = text_of(name, "version");
-    out += fmt::format("  {}/{}{}\n", text_of(name, "bucket"), text_of(name, "key"),
-                       version.empty() ? "" : " (version " + version + ")");
+    const std::string upload = text_of(name, "upload");
+    out += fmt::format("  {}/{}{}{}\n", text_of(name, "bucket"), text_of(name, "key"),
+                       version.empty() ? "" : " (version " + version + ")",
+                       upload.empty() ? "" : " (unfinished upload " + upload + ")");
   }
   if (names.size() < lost) out += fmt::format("  ... and {} more\n", lost - names.size());
   for (const auto& range : list_of(answer, "key_ranges")) out += render_lost_keys(range);

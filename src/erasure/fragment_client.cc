@@ -59,6 +59,11 @@ std::optional<Holder> source_of(const control::ClusterMap& map, engine::GroupId 
   return Holder{.group = group, .place = entry.replicas.back(), .epoch = entry.epoch};
 }
 
+bool has_lost_fragments(const control::ClusterMap& map, engine::GroupId group) {
+  return std::ranges::any_of(control::set_of(map, group),
+                             [&](engine::GroupId one) { return map.groups[one.value].lost_chunks != 0; });
+}
+
 const control::ClusterMap& FragmentClient::map() const { return client_.map(); }
 
 template <typename M>
@@ -107,7 +112,12 @@ Task<Result<void>> FragmentClient::write(engine::ChunkId fragment, mem::BufChain
 }
 
 Task<Result<void>> FragmentClient::remove(engine::ChunkId fragment, CallContext context) {
-  return call_owner<methods::FragmentDelete>(request_for(fragment), context);
+  CO_TRY(co_await call_owner<methods::FragmentDelete>(request_for(fragment), context));
+  // Such a set copies whatever its sources have. If this fails, that leaves an orphan.
+  const std::optional<Holder> source = source_of(map(), map().group_of_chunk(fragment));
+  if (source && has_lost_fragments(map(), source->group) && !fails_probes(*source))
+    (void)co_await call_at<methods::FragmentDelete>(*source, request_for(fragment), context);
+  co_return Result<void>();
 }
 
 Task<Result<void>> FragmentClient::repair(engine::ChunkId fragment, CallContext context) {

@@ -34,6 +34,8 @@ struct Holder {
 };
 Holder owner_of(const control::ClusterMap& map, engine::GroupId group);
 std::optional<Holder> source_of(const control::ClusterMap& map, engine::GroupId group);
+// Fragments of the group's set were given up, so a stripe with a single one may be waiting for a salvage.
+bool has_lost_fragments(const control::ClusterMap& map, engine::GroupId group);
 
 class FragmentClient {
  public:

@@ -110,16 +110,16 @@ Service::Reply Service::read(srpc::CallContext& context, Request request) {
 }
 
 Service::Reply Service::remove(srpc::CallContext& context, Request request) {
-  CO_TRY(replica::Group * group, find_for_fragment(context, request.meta, Role::owner));
+  CO_TRY(replica::Group * group, find_for_fragment(context, request.meta, Role::any_holder));
   // The first delete goes into the journal in any case, behind a write that may be in flight.
   const bool is_repeat = repair_.was_deleted(request.meta.chunk) && stalled_for(request.meta.device) == Duration{};
   repair_.note_delete(request.meta.chunk);
   // A delete is repeated as long as any position is away, and must not cost the others a write each time.
   if (!is_repeat || (co_await group->read_stat(request.meta.chunk, context.cancel)).code() != Errc::not_found) {
-    CO_TRY(group, find(context, request.meta, Role::owner));
+    CO_TRY(group, find(context, request.meta, Role::any_holder));
     CO_TRY(co_await group->chunk_delete(request.meta.chunk, context.cancel));
   }
-  CO_TRY(find(context, request.meta, Role::owner));
+  CO_TRY(find(context, request.meta, Role::any_holder));
   co_return Empty();
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/crc32c.h"
 #include "client/outages.h"
 #include "erasure/stripes.h"
 #include "kv/prefix_store.h"
@@ -111,6 +112,7 @@ Task<Result<void>> LostObjects::look_at_group(engine::GroupId group, std::vector
   for (const BucketRecord& record : before) {
     if (!record.range.bucket.is_zero()) later_.insert(record.id);
   }
+  CO_TRY(co_await look_at_records(group, std::string(keys::kUploads)));
   CO_TRY(co_await look_at_records(group, std::string(keys::kObjects)));
   CO_TRY(co_await look_at_records(group, std::string(keys::kVersions)));
   CO_TRY(const auto after, co_await split_ranges_in(base_, group, context_));
@@ -128,7 +130,8 @@ Task<Result<Id128>> LostObjects::look_at_range(Id128 id) {
   later_.erase(id);
   const engine::GroupId group = base_.client.group_of_key(id);
   if (base_.skips(group)) co_return Id128();
-  Result<void> done = co_await look_at_records(group, keys::space_prefix(keys::kObjects, id));
+  Result<void> done = co_await look_at_records(group, keys::space_prefix(keys::kUploads, id));
+  if (done) done = co_await look_at_records(group, keys::space_prefix(keys::kObjects, id));
   if (done) done = co_await look_at_records(group, keys::space_prefix(keys::kVersions, id));
   if (client::out_of_service(done.code())) co_return Id128();
   if (!done) co_return done.error();
@@ -231,6 +234,7 @@ Task<Result<bool>> LostObjects::is_lost(engine::GroupId group, Id128 bucket, con
 }
 
 Task<Result<void>> LostObjects::look_at(engine::GroupId group, std::string stored_key, std::string value) {
+  if (stored_key.starts_with(keys::kUploads)) co_return co_await look_at_upload(group, std::move(stored_key));
   CO_TRY(const auto record, ObjectRecord::decode(value));
   const Id128 bucket = keys::bucket_of(stored_key);
   const std::optional<std::string> version_of = keys::key_of_version(stored_key);
@@ -241,15 +245,49 @@ Task<Result<void>> LostObjects::look_at(engine::GroupId group, std::string store
     if (current == value) co_return Result<void>{};
   }
   if (is_first_range()) ++report_.objects;
+  LostReport::Name name{.bucket = "",
+                        .key = version_of.value_or(std::string(keys::key_of_object(stored_key))),
+                        .version = version_of ? format_version(record.version()) : "",
+                        .group = group,
+                        .stored_key = stored_key};
+  co_return co_await report_if_lost(std::move(name), std::move(value), record);
+}
+
+Task<Result<void>> LostObjects::look_at_upload(engine::GroupId group, std::string stored_key) {
+  const std::optional<keys::UploadKey> upload = keys::parse_upload(stored_key);
+  if (!upload) co_return Error(Errc::corrupt, "an upload's record has a malformed key");
+  const std::string prefix = keys::part_prefix(keys::bucket_of(stored_key), upload->upload);
+  for (kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};;) {
+    CO_TRY(const auto page, co_await base_.client.kv_scan(group, options, context_));
+    for (const kv::KeyValue& item : page.items) {
+      CO_TRY(const auto part, PartRecord::decode(item.value));
+      ObjectRecord as_object;
+      as_object.data = part.data;
+      LostReport::Name name{.bucket = "",
+                            .key = upload->key,
+                            .upload = upload->upload.to_string(),
+                            .group = group,
+                            .stored_key = item.key};
+      const uint64_t before = report_.lost;
+      CO_TRY(co_await report_if_lost(std::move(name), item.value, std::move(as_object)));
+      if (report_.lost > before || known_.contains(part.data.id)) co_return Result<void>{};
+    }
+    if (!page.more) co_return Result<void>{};
+    options.begin = page.items.back().key + '\0';
+  }
+}
+
+Task<Result<void>> LostObjects::report_if_lost(LostReport::Name name, std::string value, ObjectRecord record) {
+  const engine::GroupId group = name.group;
+  const Id128 bucket = keys::bucket_of(name.stored_key);
   if (known_.contains(record.data.id)) co_return Result<void>{};
   CO_TRY(const bool lost, co_await is_lost(group, bucket, record));
   if (!lost) co_return Result<void>{};
-  CO_TRY(const auto now, co_await base_.client.kv_get(group, stored_key, context_));
+  CO_TRY(const auto now, co_await base_.client.kv_get(group, name.stored_key, context_));
   if (now != value) co_return Result<void>{};
-  std::string key = version_of.value_or(std::string(keys::key_of_object(stored_key)));
   CO_TRY(const auto range, co_await read_range(base_, bucket, context_));
   // A split erases a record's bytes before the record, which the next range has by then.
-  if (range && range->record.range.ends_before({key})) co_return Result<void>{};
+  if (range && range->record.range.ends_before({name.key})) co_return Result<void>{};
   ++report_.lost;
   CO_TRY(const auto runs, co_await runs_of(group, bucket, record));
   report_.has_coded |=
@@ -257,12 +295,9 @@ Task<Result<void>> LostObjects::look_at(engine::GroupId group, std::string store
   const bool may_be_seen_again = !range_.end || !is_first_range() || (range && range->record.range != IndexRange());
   if (may_be_seen_again || report_.names.size() < LostReport::kMaxNames) known_.insert(record.data.id);
   if (report_.names.size() < LostReport::kMaxNames) {
-    report_.names.push_back({.bucket = range ? range->record.info.name : bucket.to_string(),
-                             .key = std::move(key),
-                             .version = version_of ? format_version(record.version()) : "",
-                             .group = group,
-                             .stored_key = std::move(stored_key),
-                             .data = record.data.id});
+    name.bucket = range ? range->record.info.name : bucket.to_string();
+    name.record_crc = crc32c(value.data(), value.size());
+    report_.names.push_back(std::move(name));
   }
   co_return Result<void>{};
 }

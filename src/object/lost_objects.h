@@ -26,10 +26,11 @@ struct LostReport {
     std::string bucket;
     std::string key;
     std::string version{};  // empty: the current one
-    // Where its record is, and what that refers to.
+    std::string upload{};   // if a part of this unfinished upload is lost
+    // Its record.
     engine::GroupId group{};
     std::string stored_key{};
-    DataId data{};
+    uint32_t record_crc = 0;
   };
   uint64_t objects = 0;        // looked at
   uint64_t lost = 0;           // of which at least a part can't be read
@@ -68,6 +69,9 @@ class LostObjects {
   // Skips the ranges in `later_`.
   Task<Result<void>> look_at_records(engine::GroupId group, std::string prefix);
   Task<Result<void>> look_at(engine::GroupId group, std::string stored_key, std::string value);
+  Task<Result<void>> look_at_upload(engine::GroupId group, std::string stored_key);
+  // Counts and names it, if its record still has this value.
+  Task<Result<void>> report_if_lost(LostReport::Name name, std::string value, ObjectRecord record);
   Task<Result<bool>> is_lost(engine::GroupId group, Id128 bucket, const ObjectRecord& record);
   // Only in the range of its first chunk. A stripe is lost with fewer than k intact fragments.
   Task<Result<bool>> is_coded_lost(DataRef data);

@@ -16,19 +16,23 @@ namespace {
 
 Result<void> see_part(References& out, std::string_view value) {
   TRY(const auto record, PartRecord::decode(value));
-  out.see(record.data.id, References::State::referenced);
+  out.see_chunks(record.data);
   return {};
 }
 
 Result<void> see_table(References& out, std::string_view value) {
   TRY(const auto table, PartTable::decode(value));
-  for (const TablePart& part : table.parts) out.see(part.data.id, References::State::referenced);
+  for (const TablePart& part : table.parts) out.see_chunks(part.data);
   return {};
 }
 
 Result<void> see_object(References& out, std::string_view value) {
   TRY(const auto record, ObjectRecord::decode(value));
-  out.see(record.data.id, References::State::referenced);
+  if (record.beside_crc || record.part_count > 0) {
+    out.see(record.data.id, References::State::referenced);
+  } else {
+    out.see_chunks(record.data);
+  }
   return {};
 }
 
@@ -71,6 +75,11 @@ void References::see(const DataId& id, State state) {
   if (found == ids_.end() || *found != id) return;
   State& now = states_[static_cast<size_t>(found - ids_.begin())];
   now = std::max(now, state);
+}
+
+void References::see_chunks(const DataRef& data) {
+  see(data.id, State::referenced);
+  if (data.size > 0) used_pools_.set(data.pool().value);
 }
 
 Task<Result<void>> References::mark(const Base& base, client::CallContext context) {

@@ -11,6 +11,7 @@
 // each bucket that begins there, and reads each link after the records that precede it.
 #pragma once
 
+#include <bitset>
 #include <cstdint>
 #include <vector>
 
@@ -30,6 +31,10 @@ class References {
   // none: no such id in the list, or no record refers to it.
   State state(const DataId& id) const;
   void see(const DataId& id, State state);
+  // Of an object or a part with chunks.
+  void see_chunks(const DataRef& data);
+  // Whether any such record refers to this pool, whatever the list has.
+  bool uses(control::PoolId pool) const { return used_pools_[pool.value]; }
 
   // Looks at everything. Errors: the client's, corrupt (a record that can't be read: then nothing is known),
   // unavailable (the client's map lacks a group with records).
@@ -47,6 +52,7 @@ class References {
 
   std::vector<DataId> ids_;  // sorted, each once
   std::vector<State> states_;
+  std::bitset<UINT8_MAX + 1> used_pools_;
 };
 
 }  // namespace cairn::object

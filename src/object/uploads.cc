@@ -3,15 +3,40 @@
 #include <fmt/core.h>
 
 #include "base/bounded_clock.h"
+#include "erasure/stripes.h"
 #include "kv/prefix_store.h"
 #include "object/freeze.h"
 #include "object/keys.h"
+#include "object/losses/loss_watch.h"
+#include "object/placement/coded_data.h"
 
 namespace cairn::object {
 namespace {
 
 Error no_upload() { return {Errc::not_found, "upload"}; }
 Error bad_part(uint32_t number) { return {Errc::invalid_argument, fmt::format("part {}", number)}; }
+
+// Errors: not_found if a chunk or stripe is lost.
+Task<Result<void>> check_stored(const Base& base, DataRef data, client::CallContext context) {
+  if (!data.striping) {
+    for (uint32_t number = 0; number < data.chunk_count(); ++number)
+      CO_TRY(co_await base.client.chunk_read(data.id.chunk(number), 0, 1, context));
+    co_return Result<void>();
+  }
+  CO_TRY(const erasure::StripeRun run, stripes_of(base, data));
+  for (uint32_t number = 0; number < run.count(); ++number)
+    CO_TRY(co_await base.stripes->check(run.at(number).id, context));
+  co_return Result<void>();
+}
+
+// The client drops its own copy once the upload is complete.
+Task<Result<void>> check_parts_stored(const Base& base, const PartTable* table, client::CallContext context) {
+  for (const TablePart& part : table->parts) {
+    const Result<void> stored = co_await check_stored(base, part.data, context);
+    if (!stored) co_return stored.code() == Errc::not_found ? bad_part(part.number) : stored.error();
+  }
+  co_return Result<void>();
+}
 
 // Ids of one key ascend with time: 8 bytes of it, then 8 random ones.
 Id128 new_upload_id(int64_t unix_ns, Rng& rng) {
@@ -293,6 +318,11 @@ Task<Result<ObjectInfo>> Uploads::complete(std::string bucket, std::string key, 
       CO_TRY(auto before, co_await completed_before(bucket, key, *id, completion, context));
       if (before) co_return *std::move(before);
       co_return no_upload();
+    }
+    // Before the freeze, which does not last that long. The assembly below reports what else is wrong.
+    if (attempt == 0 && (co_await may_have_lost_objects(core_, core_.call(context))).value_or(true)) {
+      const Result<Assembly> parts = co_await assemble(*upload, completion, context);
+      if (parts) CO_TRY(co_await check_parts_stored(core_, &parts->table, core_.call(context)));
     }
     Freeze freeze(core_, upload->bucket.group, upload->id);
     CO_TRY(const auto missing,

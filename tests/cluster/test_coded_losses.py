@@ -40,6 +40,47 @@ class OneNode(CodedTest):
         self.assertEqual({one["state"] for one in node.answer("device", "list")["devices"]}, {"active"})
         objects.check(node.s3())
 
+    def give_up_two_of_five(self, code, fill):
+        node = self.enterContext(coded.Disks(5, 256))
+        node.answer("pool", "set", "default", "--replicas", "5", "--failure-domain", "device")
+        filled = fill(node, coded.new_bucket(node, code))
+        node.restart_without(0, 1)
+        for disk in node.disks[:2]:
+            node.answer("device", "remove", disk, "--lost")
+        for _ in range(2):
+            node.answer("device", "add", node.new_disk())
+        return node, filled
+
+    def test_the_last_fragment_of_a_stripe_moves_with_its_position(self):
+        node, objects = self.give_up_two_of_five("2+1", lambda node, new: new.add(node.s3(), "o", 40, MIB // 4))
+        for disk in node.disks[2:5]:
+            node.answer("device", "add", node.new_disk())
+            node.answer("device", "drain", disk)
+        node.answer("device", "salvage", node.disks[0] + ".out")
+        objects.check(node.s3())
+
+    def test_an_upload_with_a_lost_part_is_named_and_can_not_be_completed(self):
+        def begin(node, _):
+            upload = node.s3().ok("POST", "data", "big", query=[("uploads", "")]).xml.findtext("UploadId")
+            return upload, send_part(node, upload)
+
+        def send_part(node, upload):
+            query = [("partNumber", "1"), ("uploadId", upload)]
+            return node.s3().ok("PUT", "data", "big", query=query, body=bytes(MIB)).headers["etag"]
+
+        def complete():
+            part = f"<Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
+            return node.s3().request("POST", "data", "big", query=[("uploadId", upload)],
+                                     body=f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>".encode())
+
+        node, (upload, etag) = self.give_up_two_of_five("4+1", begin)
+        coded.await_problem(node, "objects_lost", f"data/big (unfinished upload {upload})")
+        self.assertIn(b"InvalidPart", complete().body)
+        send_part(node, upload)
+        self.assertEqual(complete().status, 200)
+        self.assertEqual(node.s3().get("data", "big").body, bytes(MIB))
+        coded.settle(node)
+
     def test_two_plus_two_rebuilds_from_two_fragments(self):
         node = self.enterContext(coded.Disks(7, 256, {"cluster.rebuild_after": "5s"}))
         objects = coded.new_bucket(node, "2+2").add(node.s3(), "o", 30, MIB // 4)
@@ -116,6 +157,18 @@ class Nodes(CodedTest):
         first.kill()
         eventually(lambda: second.cli("node", "remove", first.id, "--lost").returncode == 0, "the node is removed")
         coded.await_problem(second, "objects_lost")
+
+    def test_a_pool_with_objects_is_not_removed_while_its_node_is_down(self):
+        first = self.enterContext(coded.Disks(1, 256))
+        _, third = self.grow(first, 2, 2)
+        third.answer("device", "set", third.disks[1], "--class", "hdd")
+        first.answer("pool", "create", "cold", "--replicas", "1", "--class", "hdd", "--storage-class", "GLACIER")
+        coded.settle(first)
+        first.answer("bucket", "create", "data")
+        first.s3().put("data", "o", bytes(MIB), {"x-amz-storage-class": "GLACIER"})
+        third.stop()
+        eventually(lambda: "down" in [one["state"] for one in first.health()["nodes"]], "it counts as down")
+        self.assertIn("still holds objects", first.cli("pool", "remove", "cold").stderr)
 
     def test_a_node_that_grows_to_three_survives_one_after_the_advice(self):
         first = self.enterContext(coded.Disks(6, 256))

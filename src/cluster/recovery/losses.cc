@@ -46,6 +46,15 @@ Losses losses_despite_redundancy(const control::ClusterMap& map, const std::vect
   return losses;
 }
 
+// Its store has lost keys that have no other copy, which only the cure in its alarm tells.
+bool has_unreadable_keys(const Survey& survey, const Id128& device) {
+  const std::optional<NodeReport>& report = survey.nodes.begin()->second.report;
+  const std::string cure = fmt::format("{} --lost", device.to_string().substr(0, 8));
+  return report && std::ranges::any_of(report->alarms, [&](const Alarm& alarm) {
+           return alarm.code == "metadata_corrupt" && alarm.cure.ends_with(cure);
+         });
+}
+
 void add_index_losses(const control::ClusterMap& map, Losses& losses) {
   for (size_t number = 0; number < map.pools.size(); ++number) {
     const control::PoolEntry& pool = map.pools[number];
@@ -74,8 +83,11 @@ Result<Losses> losses_without(const Survey& survey, const Id128& owner) {
   const std::vector<GroupCondition> groups = assess(survey);
   for (engine::GroupId id; id.value < groups.size() && survey.map.is_single_node(); ++id) {
     const control::GroupEntry& entry = survey.map.groups[id.value];
-    if (!entry.replicated() && !survey.map.is_coded(id) && has_absent_on(groups[id.value], {owner}))
-      plan.groups.push_back({.group = id, .loss = LossKind::everything, .entry = entry});
+    if (entry.replicated() || survey.map.is_coded(id) || entry.replicas.front().device != owner) continue;
+    const bool is_absent = groups[id.value].replicas.front().absent;
+    if (is_absent || has_unreadable_keys(survey, owner))
+      plan.groups.push_back(
+          {.group = id, .loss = is_absent ? LossKind::everything : LossKind::unreadable_keys, .entry = entry});
   }
   Losses losses = losses_of(survey, plan, {owner});
   std::erase_if(losses, [](const Losses::value_type& loss) { return loss.first.second == LossKind::none; });

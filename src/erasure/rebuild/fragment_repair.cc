@@ -80,8 +80,9 @@ Task<Result<mem::BufChain>> FragmentRepair::copy(engine::ChunkId fragment, Cance
   const std::optional<Holder> source = source_of(host_.map(), host_.map().group_of_chunk(fragment));
   if (!source) co_return Error(Errc::not_found);
   if (client_.is_down(*source)) co_return Error(Errc::unavailable, "the source of the rebuild does not respond");
-  // Deletes don't reach the source.
-  if (!co_await may_still_exist(fragment, cancel)) co_return Error(Errc::not_found);
+  // As a rule, deletes don't reach the source.
+  if (!has_lost_fragments(host_.map(), source->group) && !co_await may_still_exist(fragment, cancel))
+    co_return Error(Errc::not_found);
   co_return co_await client_.read_at(*source, fragment, kWholeFragment, Use::rebuild, {.cancel = cancel});
 }
 

@@ -63,11 +63,13 @@ Task<Result<MergedPage>> merge_lists(FragmentClient* client, engine::GroupId gro
     if (std::popcount(seen[stripe] | unknown | position_bit(entry.position)) < needed)
       page.short_of_fragments.push_back(stripe);
   }
+  const bool keeps_lone = has_lost_fragments(client->map(), group);
   for (const auto& [stripe, positions] : seen) {
     if (page.next && stripe > *page.next) break;
     if (std::ranges::binary_search(own, stripe) || !entry.range.contains(engine::chunk_hash(stripe))) continue;
-    // Deletes don't reach a source, so its word alone does not count.
-    const bool can_be_copied = (positions & position_bit(entry.position)) != 0 && !std::has_single_bit(positions);
+    // As a rule, deletes don't reach a source, so its word alone does not count.
+    const bool can_be_copied =
+        (positions & position_bit(entry.position)) != 0 && (keeps_lone || !std::has_single_bit(positions));
     if (can_be_copied || std::popcount(positions) >= needed) {
       page.repairable.push_back(stripe);
     } else if (std::popcount(positions | unknown) >= needed) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/crc32c.h"
 #include "base/log.h"
 #include "base/printable.h"
 #include "client/losses.h"
@@ -17,6 +18,8 @@ namespace {
 constexpr Duration kLossWatchInterval = seconds(2);
 // Between searches while objects are lost, and nothing says that this has changed.
 constexpr Duration kLongestSearchPause = seconds(24 * 3600);
+// Between searches that failing requests cause.
+constexpr Duration kFailedRequestPause = seconds(3600);
 constexpr size_t kNamesInHealth = 10;
 // In L/searched, after the epoch of the last loss.
 constexpr std::string_view kFoundLost = " lost";
@@ -38,12 +41,21 @@ std::string names_of_lost(const LostReport& report) {
   for (const LostReport::Name& name : report.names) {
     text += fmt::format("{}{}/{}", text.empty() ? "" : ", ", printable(name.bucket), printable(name.key));
     if (!name.version.empty()) text += fmt::format(" (version {})", name.version);
+    if (!name.upload.empty()) text += fmt::format(" (unfinished upload {})", name.upload);
   }
   return report.lost > report.names.size() ? fmt::format("{} and {} more", text, report.lost - report.names.size())
                                            : text;
 }
 
 }  // namespace
+
+Task<Result<bool>> may_have_lost_objects(const Base& base, client::CallContext context) {
+  const uint64_t loss = latest_loss(base.client, LossOf::any_pool);
+  if (loss == 0) co_return false;
+  CO_TRY(const auto searched,
+         co_await base.client.kv_get(base.client.system_group(), std::string(keys::kLossSearched), context));
+  co_return loss > client::loss_in_mark(searched) || searched.value_or("").contains(kFoundLost);
+}
 
 LossWatch::LossWatch(const Base& base, Signs signs, Reaper::KeyVersion key_version)
     : base_(base), signs_(std::move(signs)), key_version_(std::move(key_version)) {}
@@ -88,6 +100,10 @@ Task<void> LossWatch::announce() {
   // Most corrupt pages are repaired within a round.
   const uint64_t signs = signs_();
   if (std::exchange(last_signs_, signs) == signs) is_requested_ |= std::exchange(announced_signs_, signs) != signs;
+  if (const std::optional<Time> met = base_.client.lost_data_met_at(); met && *met >= heeds_requests_from_) {
+    heeds_requests_from_ = *met + kFailedRequestPause;
+    is_requested_ = true;
+  }
   if (!std::exchange(is_requested_, false)) co_return;
   Commit commit;
   commit.put(std::string(keys::kLossSuspected), Id128::random(base_.loop.rng()).to_string());
@@ -99,9 +115,7 @@ Task<void> LossWatch::announce() {
 Task<Result<bool>> LossWatch::has_any_changed() {
   for (const LostReport::Name& name : state_.found.names) {
     CO_TRY(const auto value, co_await base_.client.kv_get(name.group, name.stored_key, base_.background_call()));
-    if (!value) co_return true;
-    CO_TRY(const ObjectRecord record, ObjectRecord::decode(*value));
-    if (record.data.id != name.data) co_return true;
+    if (!value || crc32c(value->data(), value->size()) != name.record_crc) co_return true;
   }
   co_return false;
 }

@@ -17,6 +17,9 @@
 
 namespace cairn::object {
 
+// The cluster map records a loss, and no search has shown since that all objects and parts are whole.
+Task<Result<bool>> may_have_lost_objects(const Base& base, client::CallContext context);
+
 class LossWatch {
  public:
   // Any number that changes when data of this reactor may have become unreadable, or readable again. 0 at first.
@@ -57,6 +60,7 @@ class LossWatch {
   uint64_t last_signs_ = 0;
   uint64_t announced_signs_ = 0;
   bool is_requested_ = false;
+  Time heeds_requests_from_{};
   State state_;
 };
 

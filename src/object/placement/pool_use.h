@@ -5,7 +5,7 @@
 
 namespace cairn::object {
 
-// If the pool has chunks, it reads the records of all objects. Errors: as References::mark.
+// If other pools' buckets may use it, it reads the records of all objects. Errors: as References::mark.
 Task<Result<bool>> has_referenced_chunks(Base base, control::PoolId pool, client::CallContext context);
 
 }  // namespace cairn::object
