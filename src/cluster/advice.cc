@@ -84,7 +84,9 @@ std::string advice_for_pool(const control::Topology& topology, control::PoolId i
   std::string advice = spans_devices ? advice_to_spread(topology, id) : "";
   if (!pool.code) return advice;
   if (advice.empty()) advice = advice_for_fragments(topology, id);
-  if (advice.empty()) advice = advice_for_index(topology, pool, pool.index_pool, map.rule_of(pool.index_pool));
+  for (const control::PoolId index : index_pools_of(map, id)) {
+    if (advice.empty()) advice = advice_for_index(topology, pool, index, map.rule_of(index));
+  }
   if (advice.empty())
     advice = advice_for_index(topology, pool, control::kDefaultPool, map.rule_of(control::kSystemGroup));
   return advice;

@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "cluster/planner/places.h"
 #include "control/pools.h"
 
 namespace cairn::cluster {
@@ -77,9 +78,8 @@ Tolerance tolerance_of(const control::Topology& topology, const std::vector<Grou
     tolerance.failures = failures;
     tolerance.limit = limit;
   };
-  if (pool.code)
-    limit_by(Tolerance::Limit::index,
-             failures_of_pool(topology, groups, topology.pool(pool.index_pool), tolerance.domain));
+  for (const control::PoolId index : index_pools_of(topology.map(), id))
+    limit_by(Tolerance::Limit::index, failures_of_pool(topology, groups, topology.pool(index), tolerance.domain));
   limit_by(Tolerance::Limit::system_group,
            failures_of_group(topology, groups[control::kSystemGroup.value], tolerance.domain));
   return tolerance;

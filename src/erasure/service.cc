@@ -16,6 +16,23 @@ constexpr uint32_t kMostListedStripes = 65'536;
 
 using Empty = srpc::Message<srpc::None>;
 
+// On the request's shard.
+std::vector<engine::DamagedChunk> damaged_at(const replica::GroupHost& host, const methods::FragmentRequest& request) {
+  for (const replica::GroupHost::ShardRef& ref : host.shards()) {
+    if (ref.device == request.device && ref.number == request.shard) return ref.shard->damaged(kMostListedStripes);
+  }
+  return {};
+}
+
+bool is_known_corrupt(const replica::GroupHost& host, const methods::FragmentRequest& request, engine::Extent range) {
+  const auto is_in_range = [range](uint32_t page) {
+    return page >= range.offset / engine::kPageBytes && page * engine::kPageBytes < range.end();
+  };
+  return std::ranges::any_of(damaged_at(host, request), [&](const engine::DamagedChunk& damaged) {
+    return damaged.chunk == request.chunk && std::ranges::any_of(damaged.pages, is_in_range);
+  });
+}
+
 Task<Result<Empty>> reply_with_ids(srpc::CallContext* context, std::vector<engine::ChunkId> ids) {
   const std::string_view bytes(reinterpret_cast<const char*>(ids.data()), ids.size() * sizeof(engine::ChunkId));
   Empty reply;
@@ -86,7 +103,7 @@ Service::Reply Service::write(srpc::CallContext& context, Request request) {
   if (stalled_for(request.meta.device) >= replica::kDeviceStalledAfter)
     co_return Error(Errc::unavailable, "the device stalls");
   if (repair_.was_deleted(request.meta.chunk)) co_return Error(Errc::not_found, "the stripe has been deleted");
-  if (!group->chunk_stat(request.meta.chunk)) {
+  if (!group->chunk_stat(request.meta.chunk) || is_known_corrupt(context_.host, request.meta, {0, kFragmentBytes})) {
     CO_TRY(co_await store_fragment(group, request.meta.chunk, std::move(request.data), context.cancel));
   }
   // A rebuild lists this position as soon as it has the new epoch. What that list may lack is not acknowledged.
@@ -97,6 +114,9 @@ Service::Reply Service::write(srpc::CallContext& context, Request request) {
 Service::Reply Service::read(srpc::CallContext& context, Request request) {
   const methods::FragmentRequest& meta = request.meta;
   CO_TRY(replica::Group * group, find_for_fragment(context, meta, Role::any_holder));
+  // Reading it would start its repair, which reads the caller's corrupt page, and so on without end.
+  if (meta.use == Use::repair && is_known_corrupt(context_.host, meta, {meta.offset, meta.length}))
+    co_return Error(Errc::corrupt, "the range is corrupt here too");
   // By reference the caller keeps what was read for as long as its own client takes.
   const auto purpose = context.by_reference && meta.use == Use::client ? mem::Purpose::client : mem::Purpose::request;
   Deadline own_token(context.loop, Time::never(), context.cancel);
@@ -137,10 +157,7 @@ Service::Reply Service::list(srpc::CallContext& context, Request request) {
 
 Service::Reply Service::list_corrupt(srpc::CallContext& context, Request request) {
   std::vector<engine::ChunkId> ids;
-  for (const replica::GroupHost::ShardRef& ref : context_.host.shards()) {
-    if (ref.device != request.meta.device || ref.number != request.meta.shard) continue;
-    for (const engine::DamagedChunk& damaged : ref.shard->damaged(kMostListedStripes)) ids.push_back(damaged.chunk);
-  }
+  for (const engine::DamagedChunk& damaged : damaged_at(context_.host, request.meta)) ids.push_back(damaged.chunk);
   return reply_with_ids(&context, std::move(ids));
 }
 

@@ -117,6 +117,25 @@ class OneNode(CodedTest):
         coded.settle(node)
         objects.check(node.s3())
 
+    def test_a_page_that_can_not_be_decoded_is_left_alone_until_a_removed_disk_replaces_it(self):
+        node = self.enterContext(coded.Disks(3, 256))
+        objects = coded.new_bucket(node, "2+1").add(node.s3(), "o", 1, 2 * MIB)
+        first, second = (objects.body("o0")[at + 8192:][:64] for at in (0, MIB))
+        node.stop()
+        kept = next(disk for disk in node.disks if first in pathlib.Path(disk).read_bytes())
+        node.start().restart_without(node.disks.index(kept)).replace(kept)
+        coded.settle(node)
+        node.stop()
+        node.corrupt(first)
+        node.corrupt(second)
+        node.start().cli("check", "scrub")
+        coded.await_problem(node, "objects_lost", "data/o0")
+        self.assertLess(node.metric("engine_corrupt_pages_total"), 200)
+        self.assertEqual(node.answer("device", "salvage", kept + ".out")["restored"], 1)
+        node.cli("check", "scrub")
+        coded.settle(node)
+        objects.check(node.s3())
+
     def test_health_names_a_corrupt_object_with_one_copy(self):
         node = self.enterContext(coded.Disks(1, 256))
         node.answer("bucket", "create", "data")

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "cluster/survey.h"
@@ -59,5 +60,9 @@ uint32_t places_by_rule(const control::Topology& topology, control::PoolId pool,
 // None: the coded pool does not fit, even with m fragments in each such domain.
 std::optional<uint32_t> fewest_fragments_per_domain(const control::Topology& topology, control::PoolId pool,
                                                     control::FailureDomain domain);
+
+// The other pools whose indexes refer to its objects, as far as the map tells: its index pool, and for a storage class
+// those that buckets get by default.
+std::set<control::PoolId> index_pools_of(const control::ClusterMap& map, control::PoolId pool);
 
 }  // namespace cairn::cluster

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "cluster/map_changes.h"
+#include "cluster/planner/places.h"
 #include "cluster/sets/set_conditions.h"
 #include "control/pools.h"
 
@@ -58,12 +59,14 @@ bool has_unreadable_keys(const Survey& survey, const Id128& device) {
 void add_index_losses(const control::ClusterMap& map, Losses& losses) {
   for (size_t number = 0; number < map.pools.size(); ++number) {
     const control::PoolEntry& pool = map.pools[number];
+    const control::PoolId id(static_cast<uint8_t>(number));
+    const std::set<control::PoolId> indexes = index_pools_of(map, id);
     const auto loses_entries = [&](const Losses::value_type& loss) {
       const auto [of, kind] = loss.first;
-      return of == pool.index_pool && kind != LossKind::none && kind != LossKind::corrupt_pages;
+      return indexes.contains(of) && kind != LossKind::index && kind != LossKind::none &&
+             kind != LossKind::corrupt_pages;
     };
-    if (pool.code && !pool.removed && std::ranges::any_of(losses, loses_entries))
-      losses[{control::PoolId(static_cast<uint8_t>(number)), LossKind::index}] = pool.groups;
+    if (!pool.removed && std::ranges::any_of(losses, loses_entries)) losses[{id, LossKind::index}] = pool.groups;
   }
 }
 

@@ -91,6 +91,14 @@ TEST(CodedPools, NewVotersCountOnlyWhenTheirMembershipIsCommitted) {
   EXPECT_EQ(health_of(survey).pools.back().tolerance.failures, 1U);
 }
 
+TEST(CodedPools, AStorageClassIsLimitedByThePoolOfTheBuckets) {
+  ModelCluster model = coded_cluster(6);
+  ASSERT_EQ(model.apply(change_pool(model.survey(), "ec", {.storage_classes = std::vector<std::string>{"COLD"}})),
+            Errc::ok);
+  EXPECT_EQ(tolerance_of_coded(model).failures, 1U);
+  EXPECT_THAT(health_of(model.survey()).advice, testing::Contains(testing::HasSubstr("pool set default --replicas 5")));
+}
+
 TEST(CodedPools, ThreeNodesHoldTwoFragmentsEach) {
   const ModelCluster model = coded_cluster(3, 2);
   expect_spread(model, 2);

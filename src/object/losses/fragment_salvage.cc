@@ -3,6 +3,8 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -76,12 +78,23 @@ class ShardSalvage {
     }
   }
 
+  Task<bool> is_corrupt_at(control::ReplicaEntry place, engine::ChunkId fragment) {
+    const std::pair key(place.device, place.shard);
+    if (!corrupt_.contains(key)) {
+      const auto chunks = co_await client_.corrupt_chunks(place, context_);
+      if (!chunks) co_return true;  // an owner ignores a fragment that it does not need
+      corrupt_[key].insert(chunks->begin(), chunks->end());
+    }
+    co_return corrupt_[key].contains(fragment);
+  }
+
   Task<Result<void>> restore(engine::ChunkId fragment) {
     const erasure::Holder owner = erasure::owner_of(client_.map(), client_.map().group_of_chunk(fragment));
     if (client_.is_down(owner))
       co_return Error(Errc::unavailable, fmt::format("group {} is unavailable", owner.group.value));
     // Not from the source of a rebuild, which may be absent.
-    if (co_await client_.read_at(owner, fragment, {}, erasure::Use::rebuild, context_)) co_return Result<void>();
+    const bool exists = (co_await client_.read_at(owner, fragment, {}, erasure::Use::rebuild, context_)).has_value();
+    if (exists && !co_await is_corrupt_at(owner.place, fragment)) co_return Result<void>();
     auto bytes = co_await shard_.read(fragment, 0, erasure::kFragmentBytes, context_.cancel);
     if (bytes.code() == Errc::corrupt || bytes.code() == Errc::io_error) {
       ++counts_.unreadable;
@@ -105,6 +118,7 @@ class ShardSalvage {
   engine::ChunkId after_{};
   std::vector<engine::ChunkId> batch_;
   size_t next_ = 0;
+  std::map<std::pair<Id128, uint32_t>, std::set<engine::ChunkId>> corrupt_;  // by the owners' shards
   Result<void> first_error_;
 };
 
