@@ -41,8 +41,16 @@ uint32_t failures_of_group(const control::Topology& topology, const GroupConditi
   };
   const std::vector<uint32_t>& earlier = group.earlier_voters;
   const auto has_voted = [&](const ReplicaCondition& one) { return std::ranges::count(earlier, one.member) > 0; };
-  // The leader may drop the leaving members at any moment.
-  return std::min({earlier.empty() ? UINT32_MAX : survivable_failures(domains_of(has_voted), earlier.size() / 2 + 1),
+  std::vector<uint32_t> with_learners;
+  size_t members = 0;
+  for (const ReplicaCondition& replica : group.replicas) {
+    if (!replica.votes && (replica.absent || replica.leaving)) continue;
+    ++members;
+    if (!replica.votes || replica.in_sync) with_learners.push_back(topology.domain_of(domain, replica.slot.device));
+  }
+  // At any moment the leader may drop the leaving members, or promote a learner in the domain of another voter.
+  return std::min({survivable_failures(std::move(with_learners), members / 2 + 1),
+                   earlier.empty() ? UINT32_MAX : survivable_failures(domains_of(has_voted), earlier.size() / 2 + 1),
                    quorum_survives([](const ReplicaCondition& one) { return one.votes; }),
                    quorum_survives([](const ReplicaCondition& one) { return one.votes && !one.leaving; }),
                    survivable_failures(domains_of([](const ReplicaCondition& one) { return !one.corrupt; }), 1)});
