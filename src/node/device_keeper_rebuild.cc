@@ -54,14 +54,16 @@ Task<Result<void>> DeviceKeeper::check_not_wiped(const OwnDevice* device) {
     if (std::cmp_less(file.st_size, device->disk.size_bytes()))
       co_return Error(Errc::io_error, "its file has been truncated");
   }
-  uint64_t pages = 0;
+  uint64_t pages = device->is_self_contained() ? device->store->scrubber().status().damage.size() : 0;
   for (uint16_t poll_group = 0; poll_group < count(); ++poll_group) {
     (void)co_await on(poll_group, [&](StorageNode& node) { return count_bad_pages(&node, id, &pages); });
   }
   if (std::exchange(bad_pages_seen_[id], pages) == pages || (co_await condition_of(id)).trouble)
     co_return Result<void>{};
   const auto header = co_await recognise_device(setup(), device->disk);
-  const bool is_gone = header ? !*header || (*header)->device != id : header.code() == Errc::corrupt;
+  // A zeroed device looks foreign once the node has written near its start.
+  const bool is_gone = header ? !*header || (*header)->device != id
+                              : header.code() == Errc::corrupt || header.code() == Errc::already_exists;
   co_return is_gone ? Error(Errc::io_error, "it has been overwritten") : Result<void>{};
 }
 

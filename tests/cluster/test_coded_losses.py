@@ -81,6 +81,18 @@ class OneNode(CodedTest):
         self.assertEqual(node.s3().get("data", "big").body, bytes(MIB))
         coded.settle(node)
 
+    def test_a_disk_that_is_zeroed_under_the_node_stops_counting(self):
+        node = self.enterContext(coded.Disks(4, 256))
+        coded.new_bucket(node, "3+1").add(node.s3(), "o", 12)
+        coded.settle(node.restart())
+        with open(node.disks[3], "r+b") as disk:
+            disk.write(bytes(256 * MIB))
+            disk.seek(MIB // 2)
+            disk.write(b"a later write")
+        node.cli("check", "scrub")
+        coded.await_problem(node, "device_failed")
+        self.assertEqual(coded.tolerance(node, "ec"), 0)
+
     def test_two_plus_two_rebuilds_from_two_fragments(self):
         node = self.enterContext(coded.Disks(7, 256, {"cluster.rebuild_after": "5s"}))
         objects = coded.new_bucket(node, "2+2").add(node.s3(), "o", 30, MIB // 4)
