@@ -1,7 +1,7 @@
 // GuestOrder: keeps a guest from using a volume after a later guest has. Its caches and its requests in flight are
 // stale then. The generations of daemons can't do that, since a restarted daemon gets a new one for its old guest.
 //
-// A guest gets a ticket when it starts or resets its disk, and shows it to each later daemon. The system group has the
+// A guest gets a ticket when it starts or gets its disk, and shows it to each later daemon. The system group has the
 // highest ticket that has used the volume. docs/decisions/0133-guests-have-tickets.md has the reasons.
 //
 // Invariants:
