@@ -84,10 +84,22 @@ Task<Result<void>> VolumeKeeper::start_alone() {
   // What works must not wait for a missing or slow device. The manager goes on trying.
   if (client::out_of_service(started.code()) || client::is_unreachable(started.code())) {
     LOG(error, "can't serve volumes yet: can't read the volume catalog: {}", started.error().message());
+    Reactor& home = parts_.front()->worker().reactor();
+    for (const auto& part : parts_) CO_TRY(co_await part->worker().ask(home, &hold_front, part.get()));
+    alone_health_ = Error(Errc::unavailable, "it can't read the volume catalog");
+    converting_->spawn(&VolumeKeeper::open_with_catalog, this);
     co_return Result<void>();
   }
   if (!started) co_return std::move(started).error().with_context("reading the volume catalog");
   co_return started;
+}
+
+Task<void> VolumeKeeper::open_with_catalog() {
+  while (!running_ || !manager_->known()) {
+    if (!co_await storage_->loop().sleep(milliseconds(50), converting_->token())) co_return;
+  }
+  co_await open_fronts(1);
+  alone_health_ = {};
 }
 
 std::optional<Alarm> VolumeKeeper::loss_alarm() const {

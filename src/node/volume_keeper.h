@@ -61,7 +61,7 @@ class VolumeKeeper final : public admin::VolumeForwarder, private block::VolumeH
   // Only the node that manages the volumes has it.
   std::optional<Alarm> loss_alarm() const;
   // Why hosts can't use this node of a cluster now. no_space: there are too many gateways.
-  Result<void> health() const { return map().is_cluster() ? gateway_->health() : Result<void>(); }
+  Result<void> health() const { return map().is_cluster() ? gateway_->health() : alone_health_; }
 
   // For the first part's GatewayService: see there.
   Task<void> serve_until(Id128 client, Time until);
@@ -86,6 +86,8 @@ class VolumeKeeper final : public admin::VolumeForwarder, private block::VolumeH
   Task<Result<void>> on_each(ReactorStep step) override;
   Task<void> expel_from(Part* part, Id128 client);
   Task<Result<void>> start_alone();
+  // Hosts retry a closed port, but give up on a target that is not found.
+  Task<void> open_with_catalog();
   Task<void> enter_cluster(block::ClusterGateway::Hosts hosts);
   Task<void> open_fronts(uint16_t number);
   Task<Result<void>> reserve_here(Id128 volume, block::ReservationCommand command, Time deadline);
@@ -105,6 +107,7 @@ class VolumeKeeper final : public admin::VolumeForwarder, private block::VolumeH
   std::optional<block::ClusterManager> election_;
   std::optional<block::ClusterGateway> gateway_;
   std::optional<Scope> converting_;
+  Result<void> alone_health_;
 };
 
 }  // namespace cairn::node

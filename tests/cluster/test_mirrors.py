@@ -47,6 +47,7 @@ class Mirrors(unittest.TestCase):
         node.destroy(lost)
         node.start()
         eventually(lambda: "cairn cluster recover" in node.cli("health").stdout, "health names the cure")
+        coded.await_problem(node, "volumes_not_served")
         node.answer("cluster", "recover", "--yes")
         self.check()
         node.replace(lost)
