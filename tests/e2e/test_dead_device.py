@@ -296,7 +296,8 @@ class DeadDevice(Devices):
         (self.folder / "elsewhere").rename(gone)
         node.restart()
         self.assertEqual(len(self.devices(node)), 1)
-        self.cli(node, "device", "add", str(gone))
+        self.assertIn("--format", node.cli("device", "add", str(gone)).stderr)
+        self.cli(node, "device", "add", str(gone), "--format")
         self.wait_for("spreading groups", lambda: self.devices(node)[str(gone)]["groups"] > 0, 60)
         self.assertEqual(self.status(node)["health"], "ok")
 
