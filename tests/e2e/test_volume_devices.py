@@ -206,7 +206,9 @@ class VolumeDevices(Devices):
             refused = node.cli(*arguments, timeout=10)
             self.assertNotEqual(refused.returncode, 0)
             self.assertIn("missing", refused.stderr)
+        self.assertRaises(ConnectionRefusedError, iscsi.Initiator, node.endpoint("iscsi"), IQN, 0)
         (self.folder / "elsewhere").rename(system)
+        self.cli(node, "health", "--wait", "50s")
         self.wait_for("volumes", lambda: node.cli("volume", "show", "vm").returncode == 0, 60)
         self.assertEqual(self.read_all(node), [b"1"] * (CHUNKS // 2) + [b"2"] * (CHUNKS // 2))
 
