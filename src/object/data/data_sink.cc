@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "base/log.h"
+#include "client/losses.h"
+#include "control/sets.h"
 #include "object/commits/retry_budget.h"
 #include "object/placement/coded_data.h"
 #include "object/placement/spool.h"
@@ -40,6 +42,7 @@ Task<Result<bool>> DataSink::move_to(control::PoolId pool, std::optional<uint64_
   CO_TRY(co_await stripes->reserve(context_.cancel));
   state_->id = id;
   state_->stripes = std::move(stripes);
+  state_->first_epoch = core.client.epoch();
   co_return true;
 }
 
@@ -129,6 +132,8 @@ Task<void> DataSink::write_piece(std::shared_ptr<State> state, Piece piece, mem:
         written.code() == Errc::timed_out) {
       state->session.avoid(state->core.client.group_of_chunk(piece.chunk));  // so that the next try succeeds
     }
+    // The write may have brought a newer map, whose losses came before it.
+    if (!state->first_epoch) state->first_epoch = state->core.client.epoch();
     if (!written && !state->error) state->error = written.error();
     break;
   }
@@ -141,11 +146,33 @@ Task<Result<void>> DataSink::flush() {
   ASSERT(state_ != nullptr);
   if (!held_.empty()) CO_TRY(co_await send(std::exchange(held_, {})));
   if (spool_ != nullptr) CO_TRY(co_await resume());
-  if (state_->stripes && !state_->error) co_return co_await state_->stripes->flush(context_.cancel);
+  if (state_->stripes && !state_->error) CO_TRY(co_await state_->stripes->flush(context_.cancel));
   CO_TRY(co_await state_->window.take(kWindowBytes, context_.cancel));
   state_->window.give(kWindowBytes);
   if (state_->error) co_return *state_->error;
-  co_return Result<void>{};
+  co_return check_still_stored();
+}
+
+// The search for lost objects and the removal of a pool go by records, and this data has none yet.
+Result<void> DataSink::check_still_stored() const {
+  if (state_->size == 0) return {};
+  const client::Client& client = state_->core.client;
+  const control::ClusterMap& map = client.map();
+  const DataRef stored = data();
+  if (stored.pool().value < map.pools.size() && map.pools[stored.pool().value].removed)
+    return Error(Errc::unavailable, "the pool was removed during the write; try again");
+  const uint64_t since = state_->first_epoch.value_or(0);
+  if (since == client.epoch()) return {};
+  const auto had_loss = [&](engine::GroupId group) { return client::last_loss(client, group) > since; };
+  const uint32_t count = state_->stripes ? state_->stripes->run().count() : stored.chunk_count();
+  for (uint32_t number = 0; number < count; ++number) {
+    const bool may_be_lost =
+        state_->stripes
+            ? std::ranges::any_of(control::set_of_stripe(map, state_->stripes->run().at(number).id), had_loss)
+            : had_loss(client.group_of_chunk(stored.id.chunk(number)));
+    if (may_be_lost) return Error(Errc::unavailable, "the pool lost data during the write; try again");
+  }
+  return {};
 }
 
 Task<void> DataSink::discard() {

@@ -40,7 +40,8 @@ class DataSink {
   // See Writer::pause. Coded data goes to a Spool until its stripe is complete.
   Task<Result<void>> pause();
   uint64_t reserved_bytes() const { return state_->stripes ? state_->stripes->reserved_bytes() : 0; }
-  // Everything that was written is durable, in chunks.
+  // Everything that was written is durable, in chunks. May be repeated. Errors also: unavailable, if a group of the
+  // data has had a loss since the first write, or its pool has been removed.
   Task<Result<void>> flush();
   // What is held back: all that was written, or nothing.
   const mem::BufChain& held() const { return held_; }
@@ -60,7 +61,8 @@ class DataSink {
     Core& core;
     Session& session;
     DataId id;
-    uint64_t size = 0;  // on its way into chunks, or there
+    uint64_t size = 0;                    // on its way into chunks, or there
+    std::optional<uint64_t> first_epoch;  // of the cluster map at the first write
     Semaphore window;
     std::optional<Error> error;                      // the first
     std::unique_ptr<erasure::StripeWriter> stripes;  // null: the pool is replicated
@@ -68,6 +70,7 @@ class DataSink {
   Task<Result<void>> send(mem::BufChain data);
   Task<Result<void>> send_coded(mem::BufChain data);
   Task<Result<void>> resume();
+  Result<void> check_still_stored() const;
   static Task<void> write_piece(std::shared_ptr<State> state, Piece piece, mem::BufChain data, Time deadline);
   static Task<void> delete_all(std::shared_ptr<State> state);
 

@@ -95,6 +95,34 @@ TEST_F(ConversionTest, AWriteThatOutlastsTheConversionIsMovedToo) {
   EXPECT_EQ(pools_in_use(), std::set{kColdPool});
 }
 
+TEST_F(ConversionTest, AWriteThatOutlastsItsPoolFails) {
+  convert("slow");
+  const auto writer = wait(&Store::put, std::string("key")).value();
+  ASSERT_TRUE(run(&write_all, &world.pool, writer.get(), body, size_t{256} << 10));
+  convert("cold");
+  control::ClusterMap map = world.client.map();
+  map.pools[kSlowPool.value].removed = true;
+  ++map.epoch;
+  world.client.set_map(std::move(map));
+  EXPECT_EQ(run(&Writer::commit, writer.get(), Writer::Commit{.etag = "late"}).code(), Errc::unavailable);
+}
+
+TEST_F(ConversionTest, AWriteThatHasLostItsDataReplacesNothing) {
+  write("key", body);
+  convert("cold");
+  const auto commit_after_loss_of = [&](control::PoolId pool) {
+    const auto writer = wait(&Store::put, std::string("key")).value();
+    EXPECT_TRUE(run(&write_all, &world.pool, writer.get(), large, size_t{256} << 10));
+    loop.run_for(seconds(1));
+    const std::vector<engine::GroupId> groups = world.client.map().pools[pool.value].groups;
+    world.client.lose_chunks({groups.begin(), groups.end()});
+    return run(&Writer::commit, writer.get(), Writer::Commit{.etag = "late"}).code();
+  };
+  EXPECT_EQ(commit_after_loss_of(kColdPool), Errc::unavailable);
+  EXPECT_TRUE(read("key").value_or("") == body);
+  EXPECT_EQ(commit_after_loss_of(kSlowPool), Errc::ok);
+}
+
 TEST_F(ConversionTest, AMissingPoolMakesItWaitAndLostDataIsCounted) {
   write("a", body);
   write("lost", body);

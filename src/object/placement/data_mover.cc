@@ -69,6 +69,8 @@ Task<Result<std::optional<uint64_t>>> DataMover::try_move(std::string bucket, Ob
   } else {
     CO_TRY(copy.data, co_await copy_run(&copies, original, context));
   }
+  // The first parts may have been lost while the others were copied, and the swap frees their originals.
+  for (const auto& sink : copies.sinks) CO_TRY(co_await sink->flush());
   // The commit is fenced only for the session of this id.
   const auto is_of_session = [&](const auto& sink) { return sink->data().id.session() == copy.data.id.session(); };
   if (!std::ranges::all_of(copies.sinks, is_of_session)) co_return std::optional<uint64_t>();
