@@ -61,6 +61,8 @@ class LostObjects {
   bool means_lost(Errc outcome);
   Task<Errc> read_stripe(erasure::Stripe stripe);
   Task<bool> has_corrupt_chunk(DataRef run);
+  // A group that was recovered from a lagging replica lists chunks whose last writes it lacks.
+  Task<bool> has_truncated_chunk(DataRef run);
   Task<Result<void>> look_at_all();
   // At the first ranges of its buckets. It notes the others, and adds the second ones to `chains`.
   Task<Result<void>> look_at_group(engine::GroupId group, std::vector<Id128>& chains);

@@ -9,6 +9,7 @@
 #include "object/keys.h"
 #include "object/losses/loss_watch.h"
 #include "object/placement/coded_data.h"
+#include "object/records/layout.h"
 
 namespace cairn::object {
 namespace {
@@ -19,8 +20,11 @@ Error bad_part(uint32_t number) { return {Errc::invalid_argument, fmt::format("p
 // Errors: not_found if a chunk or stripe is lost.
 Task<Result<void>> check_stored(const Base& base, DataRef data, client::CallContext context) {
   if (!data.striping) {
-    for (uint32_t number = 0; number < data.chunk_count(); ++number)
-      CO_TRY(co_await base.client.chunk_read(data.id.chunk(number), 0, 1, context));
+    for (uint32_t number = 0; number < data.chunk_count(); ++number) {
+      const Piece last = last_byte_of_chunk(data, number);
+      CO_TRY(const mem::BufChain byte, co_await base.client.chunk_read(last.chunk, last.offset, last.length, context));
+      if (byte.empty()) co_return Error(Errc::not_found, "the end of a chunk");
+    }
     co_return Result<void>();
   }
   CO_TRY(const erasure::StripeRun run, stripes_of(base, data));

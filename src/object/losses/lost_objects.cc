@@ -11,6 +11,7 @@
 #include "object/keys.h"
 #include "object/placement/coded_data.h"
 #include "object/placement/groups.h"
+#include "object/records/layout.h"
 #include "object/small_data.h"
 
 namespace cairn::object {
@@ -71,6 +72,17 @@ Task<Errc> LostObjects::read_stripe(erasure::Stripe stripe) {
     if (!bytes) co_return bytes.code();
   }
   co_return Errc::ok;
+}
+
+Task<bool> LostObjects::has_truncated_chunk(DataRef run) {
+  for (uint32_t number = 0; number < run.chunk_count(); ++number) {
+    const Piece last = last_byte_of_chunk(run, number);
+    if (!std::ranges::binary_search(range_.chunks, last.chunk)) continue;
+    if (base_.client.map().find_group(base_.client.group_of_chunk(last.chunk))->recovered == 0) continue;
+    const auto byte = co_await base_.client.chunk_read(last.chunk, last.offset, last.length, context_);
+    if (byte ? byte->empty() : means_lost(byte.code())) co_return true;
+  }
+  co_return false;
 }
 
 Task<bool> LostObjects::has_corrupt_chunk(DataRef run) {
@@ -223,6 +235,7 @@ Task<Result<bool>> LostObjects::is_lost(engine::GroupId group, Id128 bucket, con
       continue;
     }
     if (is_first_range() && co_await has_corrupt_chunk(run)) co_return true;
+    if (co_await has_truncated_chunk(run)) co_return true;
     const auto chunk = missing_chunk(run);
     if (!chunk) continue;
     if (base_.skips(base_.client.group_of_chunk(*chunk))) co_return means_lost(Errc::unavailable);

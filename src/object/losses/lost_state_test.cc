@@ -153,6 +153,21 @@ TEST_F(LostState, TheChunksOfForgottenObjectsAreDeletedOnRequest) {
   EXPECT_TRUE(get_in("tmp", "kept"));
 }
 
+TEST_F(LostState, AnObjectWithHalfAChunkIsLost) {
+  ASSERT_TRUE(put_in("b", "key"));
+  const engine::ChunkId chunk = world.client.chunks().front();
+  const engine::GroupId group = world.client.group_of_chunk(chunk);
+  world.client.recover(group, world.client.contents(group));
+  const auto count_lost = [this] {
+    LostObjects finder(base, {});
+    return run(&LostObjects::find, &finder).value().lost;
+  };
+  EXPECT_EQ(count_lost(), 0U);
+  ASSERT_TRUE(run(&client::Client::chunk_delete, &world.client, chunk, client::CallContext{}));
+  ASSERT_TRUE(run(&client::Client::chunk_zero, &world.client, chunk, engine::Extent{0, 4096}, client::CallContext{}));
+  EXPECT_EQ(count_lost(), 1U);
+}
+
 TEST_F(LostState, NoKeysAreReportedOfABucketThatIsGone) {
   fill(60);
   split_all({.versions = 16});

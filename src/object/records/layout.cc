@@ -35,4 +35,9 @@ Layout::Span Layout::at(uint64_t position, uint64_t end) const {
   return {.run = run.data, .offset = position - run.begin, .length = std::min(run_end, end) - position};
 }
 
+Piece last_byte_of_chunk(const DataRef& run, uint32_t number) {
+  ASSERT(number < run.chunk_count());
+  return piece_at(run.id, std::min(run.size, (uint64_t{number} + 1) * engine::kChunkBytes) - 1, 1);
+}
+
 }  // namespace cairn::object

@@ -45,4 +45,7 @@ class Layout {
   uint64_t size_ = 0;
 };
 
+// The last byte that a replicated run has in this chunk. A group that went back may have only the chunk's beginning.
+Piece last_byte_of_chunk(const DataRef& run, uint32_t number);
+
 }  // namespace cairn::object
