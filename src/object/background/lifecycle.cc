@@ -14,10 +14,17 @@ int64_t days_after(int64_t unix_ns, uint32_t days) {
   return days == 0 ? unix_s : (unix_s / kDaySeconds + days + 1) * kDaySeconds;
 }
 
+// The stored size of a large object is only that of its manifest.
+bool is_smaller_than(const ObjectInfo& object, uint64_t bytes) {
+  const Link& link = object.attributes.link;
+  if (link.kind == Link::Kind::dynamic_segments) return false;
+  return (link.kind == Link::Kind::static_segments ? link.size : object.size) < bytes;
+}
+
 bool rule_covers(const LifecycleRule& rule, const ObjectInfo& object) {
   return rule.enabled && object.key.starts_with(rule.prefix.value_or("")) &&
          (!rule.larger_than || object.size > *rule.larger_than) &&
-         (!rule.smaller_than || object.size < *rule.smaller_than) &&
+         (!rule.smaller_than || is_smaller_than(object, *rule.smaller_than)) &&
          std::ranges::includes(object.attributes.tags, rule.tags);
 }
 

@@ -48,6 +48,14 @@ TEST_F(LifecycleTest, ARuleExpiresOnlyWhatAllOfItsFilterMatches) {
   EXPECT_EQ(used().objects, 4);
 }
 
+TEST_F(LifecycleTest, ARuleForSmallObjectsSparesTheManifestsOfLargeOnes) {
+  write("static", "[]", {.link = {.kind = Link::Kind::static_segments, .size = 1000}});
+  write("dynamic", "x", {.link = {.kind = Link::Kind::dynamic_segments, .target = "segments/a"}});
+  write("small", "x");
+  set_rule({.smaller_than = 1000, .expire_days = 1});
+  EXPECT_EQ(pass_on_day(2), 1U);
+}
+
 TEST_F(LifecycleTest, AVersionIsHiddenThenRemovedAndThenItsMarker) {
   set_versioning(Versioning::enabled);
   write("key", "x");
