@@ -73,6 +73,51 @@ class Swift(suite.NodeTest):
                 self.assertLess(request().status, 300)
                 self.assertEqual(self.s3.get(self.bucket, "object").body[:9], b"new")
 
+    def archive_by(self, header):
+        archive = f"{self.bucket}-old"
+        self.ann.ok("PUT", archive)
+        self.ann.ok("POST", self.bucket, {header: archive})
+        return archive
+
+    def test_an_archive_misses_no_concurrent_write(self):
+        archive, path = self.archive_by("X-History-Location"), f"{self.bucket}/object"
+        for method in ("PUT", "DELETE"):
+            with self.subTest(method), concurrent.futures.ThreadPoolExecutor() as pool:
+                self.ann.ok("PUT", path, body=bytes(24 * MIB))
+                response = pool.submit(self.ann.request, method, path)
+                time.sleep(0.02)  # Every order of the two requests has the same result.
+                self.s3.put(self.bucket, "object", method.encode())
+                self.assertIn(response.result().status, (201, 204, 503))
+                kept = [entry["hash"] for entry in self.ann.listing(archive) + self.ann.listing(self.bucket)]
+                self.assertIn(hashlib.md5(method.encode()).hexdigest(), kept)
+
+    def test_a_refused_delete_leaves_the_archive_alone(self):
+        path = f"{self.bucket}/object"
+        self.ann.ok("PUT", path, body=b"old")
+        for header in ("X-Versions-Location", "X-History-Location"):
+            archive = self.archive_by(header)
+            self.ann.ok("PUT", path, body=b"new")
+            before = self.ann.names(archive)
+            self.assertEqual(self.ann.request("DELETE", path, {"X-If-Delete-At": "1"}).status, 412)
+            self.assertEqual((self.ann.ok("GET", path).body, self.ann.names(archive)), (b"new", before))
+        self.archive_by("X-Versions-Location")
+        for body in (b"new", b"old"):
+            self.ann.ok("DELETE", path)
+            self.assertEqual(self.ann.ok("GET", path).body, body)
+
+    def test_a_refused_delete_leaves_the_segments_alone(self):
+        segment, path = f"{self.bucket}/segment", "held/large"
+        self.s3.ok("PUT", "held", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        self.ann.ok("PUT", segment, {"X-Delete-At": "9000000000"}, b"data")
+        self.ann.ok("PUT", path, body=json.dumps([{"path": segment}]).encode(), query="multipart-manifest=put")
+        self.s3.ok("PUT", "held", "large", query=[("legal-hold", "")],
+                   body=b"<LegalHold><Status>ON</Status></LegalHold>")
+        version = self.ann.listing("held", "versions")[0]["version_id"]
+        for headers, query in (({}, f"&version-id={version}"), ({"If-Match": "other"}, ""),
+                               ({"X-If-Delete-At": "9000000000"}, "")):
+            self.ann.request("DELETE", path, headers, query=f"multipart-manifest=delete{query}")
+            self.assertEqual(self.ann.names(self.bucket), ["segment"], (headers, query))
+
     def test_swift_cli_with_temporary_urls_and_acls(self):
         path = f"{self.bucket}/report"
         self.ann.ok("PUT", path, body=b"figures")

@@ -171,7 +171,7 @@ void guard_self_copy(const std::vector<ReadObject>& source, std::string_view buc
     conditions.check = [read, other = conditions.check](const object::ObjectInfo* now) -> Result<void> {
       if (other) TRY(other(now));
       if (now != nullptr && read_object_of(read.bucket, *now) == read) return {};
-      return Error(Errc::busy, "the object changed while it was copied onto itself");
+      return Error(Errc::busy, "the object changed while it was being copied");
     };
   }
 }

@@ -20,8 +20,9 @@ std::string_view archive_location(const object::Bucket& bucket) {
 
 class Archive {
  public:
-  Archive(Call& call, object::BucketPtr bucket, std::string key)
+  Archive(Call& call, object::BucketPtr bucket, std::string key, object::WriteConditions& conditions)
       : call_(call),
+        conditions_(conditions),
         owner_(call.store(), call.request.pool(), call.facts),
         bucket_(std::move(bucket)),
         key_(std::move(key)) {
@@ -40,9 +41,28 @@ class Archive {
     co_return Outcome<void>();
   }
 
+  // A request whose condition fails must leave the archive as it is.
+  Answer check_conditions() {
+    if (!conditions_.check) co_return Outcome<void>();
+    const auto current = co_await call_.store().head(bucket_->info.name, key_, owner_.context(bucket_.get()));
+    if (!current && current.code() != Errc::not_found) co_return call_.failure(current.error());
+    const Result<void> checked = conditions_.check(current ? &*current : nullptr);
+    co_return checked ? Outcome<void>() : call_.failure(checked.error());
+  }
+
   Answer push_current() {
-    const Outcome<void> copied = co_await copy(bucket_, key_, archive_, std::nullopt);
-    co_return copied || copied.error().status == 404 ? Outcome<void>() : copied;
+    objects::Entity current{.is_copy_source = true};
+    const auto reader = co_await objects::open_entity(owner_, bucket_, key_, objects::kFollowNothing, nullptr, current);
+    if (reader.code() == Errc::not_found && current.path.empty()) {
+      conditions_.check = [other = conditions_.check](const object::ObjectInfo* now) -> Result<void> {
+        if (now != nullptr) return Error(Errc::busy, "another request has created the object");
+        return other ? other(now) : Result<void>();
+      };
+      co_return Outcome<void>();
+    }
+    if (!reader) co_return call_.failure(reader.error());
+    objects::guard_self_copy(current.path, bucket_->info.name, key_, conditions_);
+    co_return co_await copy(**reader, {archive_, prefix_ + format_timestamp((*reader)->info().modified_unix_ns)});
   }
 
   Answer push_marker() {
@@ -76,15 +96,11 @@ class Archive {
   }
 
  private:
-  // Links are copied as they are. `to_key`: none for the archive's name of it.
-  Answer copy(object::BucketPtr from, std::string key, object::BucketPtr to, std::optional<std::string> to_key) {
-    objects::Entity entity;
-    const auto reader = co_await objects::open_entity(owner_, std::move(from), std::move(key), objects::kFollowNothing,
-                                                      nullptr, entity);
-    if (!reader) co_return call_.failure(reader.error());
-    const object::ObjectInfo& info = (*reader)->info();
+  // Links are copied as they are.
+  Answer copy(object::Reader& reader, NewObject object) {
+    const object::ObjectInfo& info = reader.info();
     const object::Attributes& old = info.attributes;
-    NewObject object{std::move(to), to_key.value_or(prefix_ + format_timestamp(info.modified_unix_ns)), {}, &owner_};
+    object.requester = &owner_;
     object.commit.attributes = {.content_type = old.content_type,
                                 .headers = old.headers,
                                 .user_metadata = old.user_metadata,
@@ -92,12 +108,17 @@ class Archive {
                                 .link = old.link};
     object.encryption = {info.encryption.mode, info.encryption.key_name};
     object.commit.event = object::EventKind::copy;
-    CO_TRY(co_await write_copy(call_, std::move(object), **reader, info.size));
+    CO_TRY(co_await write_copy(call_, std::move(object), reader, info.size));
     co_return Outcome<void>();
   }
 
   Answer restore(std::string copy_key) {
-    CO_TRY(co_await copy(archive_, copy_key, bucket_, key_));
+    objects::Entity entity;
+    const auto reader =
+        co_await objects::open_entity(owner_, archive_, copy_key, objects::kFollowNothing, nullptr, entity);
+    if (!reader) co_return call_.failure(reader.error());
+    NewObject object{bucket_, key_, {.conditions = conditions_}};
+    CO_TRY(co_await copy(**reader, std::move(object)));
     co_return co_await erase(std::move(copy_key));
   }
 
@@ -109,6 +130,7 @@ class Archive {
   }
 
   Call& call_;
+  object::WriteConditions& conditions_;
   objects::Requester owner_;
   object::BucketPtr bucket_;
   object::BucketPtr archive_;
@@ -118,20 +140,22 @@ class Archive {
 
 }  // namespace
 
-Answer archive_current(Call& call, object::BucketPtr bucket, std::string key) {
+Answer archive_current(Call& call, object::BucketPtr bucket, std::string key, object::WriteConditions& conditions) {
   if (archive_location(*bucket).empty()) co_return Outcome<void>();
-  Archive archive(call, std::move(bucket), std::move(key));
+  Archive archive(call, std::move(bucket), std::move(key), conditions);
   CO_TRY(co_await archive.open());
   co_return co_await archive.push_current();
 }
 
-Task<Outcome<bool>> archive_delete(Call& call, object::BucketPtr bucket, std::string key) {
+Task<Outcome<bool>> archive_delete(Call& call, object::BucketPtr bucket, std::string key,
+                                   object::WriteConditions& conditions) {
   if (archive_location(*bucket).empty()) co_return false;
   const bool is_stack = bucket->config.container_headers.contains("x-versions-location");
-  Archive archive(call, std::move(bucket), std::move(key));
+  Archive archive(call, std::move(bucket), std::move(key), conditions);
   const Outcome<void> opened = co_await archive.open();
   if (!opened && is_stack && opened.error().status == 412) co_return false;
   CO_TRY(opened);
+  CO_TRY(co_await archive.check_conditions());
   if (is_stack) co_return co_await archive.pop();
   CO_TRY(co_await archive.push_current());
   CO_TRY(co_await archive.push_marker());

@@ -3,7 +3,8 @@
 //   X-Versions-Location   a stack: a delete brings the newest copy back
 //   X-History-Location    a delete is archived too, as an empty object of a special type
 //
-// The copies are made with the rights of the containers' owner, and are not atomic with the write.
+// The copies are made with the rights of the containers' owner, before the write. Both functions extend the write's
+// `conditions`, so that it fails with `busy` rather than replace an object that has not been archived.
 #pragma once
 
 #include <string>
@@ -13,8 +14,9 @@
 namespace cairn::swift {
 
 // Nothing for a container without a location, or a key without an object. Errors: 412, if the location doesn't exist.
-Answer archive_current(Call& call, object::BucketPtr bucket, std::string key);
+Answer archive_current(Call& call, object::BucketPtr bucket, std::string key, object::WriteConditions& conditions);
 // Before a delete. True: the archive has taken care of it, and the current object must stay.
-Task<Outcome<bool>> archive_delete(Call& call, object::BucketPtr bucket, std::string key);
+Task<Outcome<bool>> archive_delete(Call& call, object::BucketPtr bucket, std::string key,
+                                   object::WriteConditions& conditions);
 
 }  // namespace cairn::swift

@@ -7,6 +7,7 @@
 
 #include "access/strict_json.h"
 #include "base/base64.h"
+#include "base/bounded_clock.h"
 #include "base/decimal.h"
 #include "gateway/objects/entity.h"
 #include "gateway/swift/bulk/report.h"
@@ -86,14 +87,29 @@ struct Doomed {
   std::string key;
 };
 
+// Whatever will refuse the removal of the manifest must do so before its segments are gone.
+Outcome<void> check_manifest_removal(const Call& call, const object::ObjectInfo& manifest, bool names_version) {
+  if (const auto at = call.headers().get("x-if-delete-at");
+      at && parse_decimal<int64_t>(*at) != manifest.attributes.delete_at_unix_s)
+    return Failure{412};
+  if (!names_version || call.bucket->config.versioning == object::Versioning::off) return {};
+  if (!call.requester.may(access::Action::delete_object_version, *call.bucket, manifest.key)) return call.denied();
+  if (manifest.attributes.legal_hold == true ||
+      manifest.attributes.retention.in_force(earliest_unix_ns(call.environment.wall_clock)))
+    return Failure{403, "The version is protected by object lock."};
+  return {};
+}
+
 // Adds the segments before their manifest, so that a delete that fails halfway can be repeated.
 Answer collect_segments(Call& call, object::BucketPtr bucket, object::ObjectName name, uint32_t depth,
                         std::vector<Doomed>& doomed) {
+  const bool names_version = name.version.has_value();
   objects::Entity entity;
   const auto reader = co_await objects::open_entity(call.requester, std::move(bucket), std::move(name),
                                                     objects::kFollowNothing, nullptr, entity);
   if (!reader) co_return call.failure(reader.error());
   const object::ObjectInfo& info = (*reader)->info();
+  if (depth == 0) CO_TRY(check_manifest_removal(call, info, names_version));
   // An object that S3 uploaded in parts is announced as a large object, and has no segments.
   if (!info.parts.empty() || (depth > 0 && info.attributes.link.kind != object::Link::Kind::static_segments))
     co_return Outcome<void>();

@@ -153,15 +153,15 @@ Task<Outcome<object::Removed>> remove_object(Call& call, object::BucketPtr bucke
   const bool by_version = name.version && bucket->config.versioning != object::Versioning::off;
   if (!call.requester.may(by_version ? Action::delete_object_version : Action::delete_object, *bucket, name.key))
     co_return call.denied();
-  if (!name.version || (!by_version && name.version == object::kNullVersion)) {
-    CO_TRY(const bool restored, co_await archive_delete(call, bucket, name.key));
-    if (restored) co_return object::Removed{.existed = true};
-  }
   object::WriteConditions conditions;
   if (const auto at = call.headers().get("x-if-delete-at")) {
     conditions.check = [expected = parse_decimal<int64_t>(*at)](const object::ObjectInfo* info) {
       return info == nullptr || info->attributes.delete_at_unix_s == expected ? Result<void>() : Errc::already_exists;
     };
+  }
+  if (!name.version || (!by_version && name.version == object::kNullVersion)) {
+    CO_TRY(const bool restored, co_await archive_delete(call, bucket, name.key, conditions));
+    if (restored) co_return object::Removed{.existed = true};
   }
   const auto removed = co_await call.store().remove(bucket->info.name, std::move(name), std::move(conditions),
                                                     call.requester.context(bucket.get()));
@@ -183,12 +183,12 @@ Answer remove_by_path(Call& call, std::string container, std::string key) {
 }
 
 Answer delete_object(Call& call) {
-  if (call.parameter("multipart-manifest") == "delete") co_return co_await delete_with_segments(call);
   if (!call.bucket) co_return authorize(call, Action::delete_object);
   if (call.headers().has("if-match") || call.headers().has("if-unmodified-since"))
     co_return Failure{400, "A DELETE can have no condition but X-If-Delete-At."};
   if (const auto at = call.headers().get("x-if-delete-at"); at && !parse_decimal<int64_t>(*at))
     co_return Failure{400, "X-If-Delete-At must be a whole number of seconds."};
+  if (call.parameter("multipart-manifest") == "delete") co_return co_await delete_with_segments(call);
   CO_TRY(object::ObjectName name, object_name_of(call, call.object));
   CO_TRY(co_await remove_object(call, call.bucket, std::move(name)));
   co_return co_await send(call, 204);
