@@ -215,6 +215,12 @@ class Migrate(tenants.TenantTest):
         self.assertEqual(self.status("narrow", "PUT", "k"), 403)
         self.assertEqual(self.key("later", "another secret").request("GET", self.bucket).status, 200)
 
+    def test_the_plan_names_the_rules_that_delete_existing_objects(self):
+        self.admin.create_bucket("filled")
+        files = {"filled/lifecycle.xml": "<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Expiration>"
+                                         "<Days>3</Days></Expiration></Rule></LifecycleConfiguration>"}
+        self.assertIn("rule 'r' also deletes", " ".join(self.migrate(files, "--dry-run")["filled"]["notes"]))
+
     def test_bucket_settings(self):
         files = {
             "moved/policy.json": policy(statement("Allow", "s3:GetObject", "moved/*", "*"),

@@ -26,6 +26,14 @@ bool blocks_policy(const BucketConfig& config, const std::string& text) {
   return policy && policy->is_public();
 }
 
+void note_expirations(const BucketConfig& config, migration::Findings& findings) {
+  for (const object::LifecycleRule& rule : config.lifecycle) {
+    if (!rule.enabled || (!rule.expire_days && !rule.expire_unix_s && !rule.noncurrent_days)) continue;
+    findings.note(fmt::format(
+        "lifecycle rule '{}' also deletes the matching objects or versions that the bucket already has", rule.id));
+  }
+}
+
 }  // namespace
 
 std::vector<Route> BucketMigrationRoutes::routes() {
@@ -60,6 +68,7 @@ Task<Result<void>> BucketMigrationRoutes::replace_settings(const Call& call, Mig
     step.findings.note("the existing bucket keeps its versioning, which can't be switched off");
   BucketConfig copy = old->config;
   step.replaced = migration::adopt_settings(copy, wanted);
+  if (std::ranges::count(step.replaced, "lifecycle rules") > 0) note_expirations(wanted, step.findings);
   if (step.dry_run || step.replaced.empty()) co_return Result<void>();
   const auto edit = [&](object::BucketInfo& /*info*/, BucketConfig& config) {
     migration::adopt_settings(config, wanted);
