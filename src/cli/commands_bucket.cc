@@ -3,8 +3,10 @@
 
 #include <memory>
 
+#include "base/printable.h"
 #include "cli/commands.h"
 #include "cli/conversion.h"
+#include "cli/input.h"
 #include "cli/object_settings.h"
 
 namespace cairn::cli {
@@ -35,6 +37,17 @@ std::string pool_text(const json& bucket) {
 std::string index_text(const json& bucket) {
   const uint64_t ranges = number_of(bucket, "index_ranges");
   return ranges == 0 ? "unknown" : fmt::format("{} key range{}", ranges, ranges == 1 ? "" : "s");
+}
+
+// Empty: the removal destroys nothing, or will be refused.
+std::string bucket_removal_question(const Session& session, const std::string& name, bool lost) {
+  if (lost) return fmt::format("Bucket {} may still have objects and incomplete uploads. Remove it?", printable(name));
+  const auto bucket = session.client.get("/v1/buckets/" + percent_encode(name));
+  if (!bucket || number_of(part_of(*bucket, "usage"), "objects") > 0) return "";
+  const auto uploads = number_of(part_of(*bucket, "incomplete_uploads"), "count");
+  if (uploads == 0) return "";
+  return fmt::format("The incomplete uploads of bucket {} ({}) are deleted with it. Remove it?", printable(name),
+                     uploads);
 }
 
 }  // namespace
@@ -101,7 +114,10 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
   auto* removal = add_named("remove", "remove an empty bucket");
   removal->add_flag("--lost", *lost, "also if its index is unavailable, so that it may not be empty");
   removal->callback([&chosen, name, lost] {
-    chosen = [name, lost](Session& s) {
+    chosen = [name, lost](Session& s) -> std::expected<std::string, Failure> {
+      if (const std::string question = s.asks ? bucket_removal_question(s, *name, *lost) : ""; !question.empty()) {
+        if (const auto agreed = confirm(question); !agreed) return std::unexpected(agreed.error());
+      }
       return show(s, s.client.remove("/v1/buckets/" + percent_encode(*name) + (*lost ? "?lost=true" : "")),
                   [](const json& answer, const Style&) {
                     return fmt::format("deleted bucket {}\n", text_of(answer, "deleted"));

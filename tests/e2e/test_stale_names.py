@@ -130,6 +130,13 @@ class StaleNames(VolumeTest):
             self.assertEqual(self.on_a_terminal(b"", "snapshot", "rollback", "v@s", "--yes")[0], 0)
             self.assertEqual(self.on_a_terminal(b"y\n", "volume", "remove", "v", "--snapshots")[0], 0)
 
+    def test_removing_a_bucket_asks_about_its_uploads(self):
+        self.s3.ok("POST", self.bucket, "key", query=[("uploads", "")])
+        for options in ([], ["--lost"]):
+            _, shown = self.on_a_terminal(b"\n", "bucket", "remove", self.bucket, *options)
+            self.assertRegex(shown, r"(?s)incomplete uploads.*\[y/N\].*nothing was changed")
+        self.assertEqual(self.on_a_terminal(b"y\n", "bucket", "remove", self.bucket)[0], 0)
+
     def test_commands_ask_while_hosts_may_be_reconnecting(self):
         self.create("v")
         self.cairn("snapshot", "create", "v@s")

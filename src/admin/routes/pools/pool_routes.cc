@@ -226,7 +226,8 @@ Task<Result<void>> PoolRoutes::check_has_no_objects(const Call& call, control::P
   co_return Error(
       Errc::condition_failed,
       fmt::format("pool '{0}' still holds objects, or parts of uploads. Take its storage classes away: cairn pool set "
-                  "{0} --storage-class ''; then move the objects of each bucket: cairn bucket convert BUCKET --wait",
+                  "{0} --storage-class ''; then move the objects of each bucket: cairn bucket convert BUCKET --wait. "
+                  "Parts that were just moved or deleted count until their space is freed, usually within a minute",
                   call.name));
 }
 
