@@ -45,6 +45,11 @@ Result<Recovery> Recovery::prepare(const Survey& survey, const RecoveryOptions& 
     request.keep = node.id;
   }
   TRY(check_conclusive(survey));
+  if (request.keep && !survey.is_up(*request.keep)) {
+    return Error(Errc::condition_failed,
+                 fmt::format("node {} does not respond, so its history can't be kept; start it, and run this again",
+                             survey.map.find_node(*request.keep)->name));
+  }
   Recovery recovery{.map = survey.map, .restarts_etcd = !survey.etcd.problem.empty()};
   TRY(recovery.plan, plan_recovery(survey, request));
   std::set<Id128> silent;

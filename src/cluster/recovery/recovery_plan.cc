@@ -196,6 +196,7 @@ class RecoveryPlanner {
     if (whole.empty()) return restart_from_copy(group, remnants) ? Result<void>() : begin_empty(group);
     put_most_advanced_first(whole);
     if (follow_choice(group, whole)) return {};
+    if (!request_.keep && !request_.groups) TRY(check_one_history(whole));
     restart(group, whole, may_lack_writes(remnants, whole.front()) ? Loss::recent_writes : Loss::none);
     return {};
   }
@@ -203,6 +204,23 @@ class RecoveryPlanner {
   static void put_most_advanced_first(Remnants& remnants) {
     std::ranges::sort(remnants, std::greater(),
                       [](const Remnant& one) { return std::tuple(one.log.last, !one.log.lacks_keys, one.member); });
+  }
+
+  // A rolled-back replica that is ahead of one that was not rolled back may have been written to since. The other
+  // groups could then restart from the other history, so the whole recovery needs a choice.
+  Result<void> check_one_history(const Remnants& whole) const {
+    const auto is_trusted = [](const Remnant& one) { return !one.log.abstains; };
+    const Remnant& first = whole.front();
+    const auto trusted = std::ranges::find_if(whole, is_trusted);
+    if (trusted == whole.end() || trusted->log.last == first.log.last || trusted->node == first.node) return {};
+    // A second history needs a quorum without that replica.
+    const auto is_other = [&](raft::MemberId member) { return member.value == trusted->member ? 0 : 1; };
+    if (first.log.members.agreed<int>(is_other) == 0) return {};
+    return Error(Errc::condition_failed,
+                 fmt::format("node {0} has gone back to an earlier state, but has log entries that node {1} lacks, so "
+                             "there may be two histories. To keep what was written since the rollback: cairn cluster "
+                             "recover --keep {0}; to keep what node {1} has: cairn cluster recover --keep {1}",
+                             survey_.map.find_node(first.node)->name, survey_.map.find_node(trusted->node)->name));
   }
 
   bool is_chosen(const Remnant& one) const {

@@ -61,7 +61,8 @@ struct RecoveryPlan {
   bool operator==(const RecoveryPlan&) const = default;
 };
 
-// Errors: condition_failed (no replica has the system group's keys), no_space (an empty group has no place).
+// Errors: condition_failed (no replica has the system group's keys, or the request could mix two histories), no_space
+// (an empty group has no place).
 Result<RecoveryPlan> plan_recovery(const Survey& survey, const RecoveryRequest& request);
 // `map` has the next epoch and format 3. Errors: busy (one of the groups has changed since the survey).
 Result<void> apply_recovery(control::ClusterMap& map, const RecoveryPlan& plan);

@@ -96,11 +96,24 @@ TEST(Recovery, TheGroupsOfARemovedPoolMayKeepAnyHistory) {
 TEST(Recovery, KeepsTheChosenNodeInGroupsThatCannotElect) {
   const RecoveryRequest keep{.keep = ModelCluster::node_id(0)};
   EXPECT_EQ(nodes_kept({"-rr", "---"}, keep), NodesKept{"n0"});
-  EXPECT_EQ(nodes_kept({"-rr", "---"}, {}), NodesKept{"n2n1n0"});
   const RecoveryPlan plan = plan_recovery(survey_of_histories({"-rr", "crr"}), keep).value();
   ASSERT_EQ(plan.groups.size(), 1U);
   EXPECT_EQ(plan.groups[0].loss, GroupRecovery::Loss::other_history);
   EXPECT_EQ(plan.undecided_groups, 1U);
+}
+
+TEST(Recovery, NeedsAChoiceIfARolledBackReplicaIsAhead) {
+  const Survey survey = survey_of_histories({"rr-", "-rr"});
+  const Result<RecoveryPlan> plan = plan_recovery(survey, {});
+  ASSERT_EQ(plan.code(), Errc::condition_failed);
+  EXPECT_TRUE(plan.error().message().contains("--keep n2;"));
+  EXPECT_TRUE(plan.error().message().ends_with("--keep n0"));
+  EXPECT_EQ(plan_recovery(survey, {.discard_diverged = true}).code(), Errc::condition_failed);
+  EXPECT_EQ(nodes_kept({"rr-", "---"}, {}), NodesKept{"n2n1n0"});
+}
+
+TEST(Recovery, DoesNotRemoveTheNodeThatItShouldKeep) {
+  EXPECT_EQ(Recovery::prepare(survey_of_last_node(), {.keep = "n2"}).code(), Errc::condition_failed);
 }
 
 TEST(Recovery, HealthOffersDiscardingOnlyIfItIsAccepted) {
