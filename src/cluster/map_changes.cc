@@ -158,6 +158,16 @@ Result<void> check_departure(const Survey& survey, const Id128& id, Departure ho
         Errc::condition_failed,
         fmt::format("node {0} does not respond; start it, or if it is lost: cairn node remove {0} --dead", node->name));
   }
+  const auto has_diverged_there = [&](const GroupCondition& group) {
+    return std::ranges::any_of(
+        group.replicas, [&](const ReplicaCondition& one) { return one.node == id && one.diverged && !one.leaving; });
+  };
+  if (std::ranges::any_of(assess(survey), has_diverged_there)) {
+    return Error(Errc::condition_failed,
+                 fmt::format("node {} has acknowledged writes that its groups have lost; first keep them or give them "
+                             "up, as cairn health shows",
+                             node->name));
+  }
   if (how == Departure::drain || how == Departure::remove) return check_room(survey, *node);
   if (up) {
     return Error(

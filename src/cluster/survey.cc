@@ -84,6 +84,7 @@ GroupCondition assess_group(const control::Topology& topology, const ReportIndex
                               .absent_for = absence.value_or(Duration{}),
                               .corrupt = report != nullptr && report->corrupt});
     if (report == nullptr || report->member != member) continue;
+    group.replicas.back().diverged = !absence && report->log && report->log->diverged;
     group.bytes = std::max(group.bytes, report->bytes);
     // A deposed leader may not know it yet.
     if (!report->leads || (leader != nullptr && leader->term > report->term)) continue;

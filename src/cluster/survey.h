@@ -64,7 +64,8 @@ struct ReplicaCondition {
   bool in_sync = false;    // says the leader; never while it is absent
   bool absent = false;     // its node does not answer, or it has failed
   Duration absent_for{};
-  bool corrupt = false;  // it has pages that are not repaired yet
+  bool corrupt = false;   // it has pages that are not repaired yet
+  bool diverged = false;  // it has acknowledged writes that its group has lost
 
   bool is_whole() const { return votes && in_sync; }
 };

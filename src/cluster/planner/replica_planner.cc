@@ -385,6 +385,8 @@ class ReplicaPlanner {
   void retire(uint32_t number, const ReplicaCondition& replica) {
     ASSERT(replica.member != 0);
     ASSERT(others_whole(groups_[number], replica) > 0);
+    // It may have the only copy of some writes, which only a recovery may give up.
+    if (replica.diverged) return;
     edit(number).leaving.push_back(replica.member);
   }
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "cluster/health.h"
+#include "cluster/planner/replica_planner.h"
 #include "cluster/pool_changes.h"
 #include "cluster/recovery/divergence.h"
 #include "cluster/testing/model_cluster.h"
@@ -114,6 +115,29 @@ TEST(Recovery, NeedsAChoiceIfARolledBackReplicaIsAhead) {
 
 TEST(Recovery, DoesNotRemoveTheNodeThatItShouldKeep) {
   EXPECT_EQ(Recovery::prepare(survey_of_last_node(), {.keep = "n2"}).code(), Errc::condition_failed);
+}
+
+// `replica` is a follower in group 0.
+void diverge_in(Survey& survey, const ReplicaCondition& replica) {
+  for (auto& [id, node] : survey.nodes) {
+    for (ReplicaReport& report : node.report->replicas) {
+      if (report.group == 0) std::erase(report.in_sync, replica.member);
+    }
+  }
+  survey.nodes[replica.node].report->replicas.push_back(
+      {.group = 0, .member = replica.member, .log = LogReport{.diverged = true}});
+}
+
+TEST(Recovery, NoOtherCommandDropsADivergedReplica) {
+  Survey survey = cluster_of(4, 4).survey();
+  const GroupCondition group = assess(survey).front();
+  const ReplicaCondition follower = group.replicas[group.replicas[0].node == group.leader ? 1 : 0];
+  ASSERT_TRUE(check_departure(survey, follower.node, Departure::remove));
+  diverge_in(survey, follower);
+  EXPECT_EQ(check_departure(survey, follower.node, Departure::remove).code(), Errc::condition_failed);
+  survey.map.replicas = 2;
+  survey.map.devices[follower.slot.device].draining = true;
+  EXPECT_TRUE(plan_replicas(survey, assess(survey)).groups[0].leaving.empty());
 }
 
 TEST(Recovery, HealthOffersDiscardingOnlyIfItIsAccepted) {
