@@ -6,7 +6,7 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import suite  # noqa: E402
+from cairntest import coded, suite  # noqa: E402
 from cairntest.cluster import Member, eventually  # noqa: E402
 from cairntest.node import NodeError  # noqa: E402
 from cairntest.recovery import Objects, RecoveryTest, commands_in, copy_directory, problem  # noqa: E402
@@ -79,6 +79,27 @@ class Rollback(RecoveryTest):
     def test_or_given_up(self):
         node, objects = self.resolve_divergence(1)
         self.assertLessEqual(set(objects.wrong(node)), set(list(objects.written)[16:]))
+
+    def test_health_names_the_coded_objects_that_the_kept_history_has_lost(self):
+        cluster = self.cluster()
+        a, b, c = cluster.nodes
+        a.answer("pool", "create", "ec", "--erasure", "2+1")
+        a.answer("bucket", "create", "coded", "--pool", "ec")
+        cluster.wait_healthy()
+        snapshots = {node: snapshot_of(node) for node in (a, b)}
+        c.s3().put("coded", "key", bytes(coded.MIB))
+        let_nodes_take_note()
+        for node in snapshots:
+            node.kill()
+        for node, snapshot in snapshots.items():
+            copy_directory(snapshot, node.data)
+            node.start()
+        for node in snapshots:
+            coded.await_problem(c, "rolled_back", node.id[:8])
+        eventually(lambda: c.cli("cluster", "recover", "--keep", c.id[:8], "--yes", timeout=180).returncode == 0,
+                   "it is recovered")
+        self.assertTrue({"objects_unchecked", "objects_lost"} & {one["code"] for one in c.health()["problems"]})
+        coded.await_problem(c, "objects_lost", "coded/key")
 
     def test_only_a_device_goes_back(self):
         cluster = self.cluster()

@@ -28,10 +28,16 @@ constexpr std::string_view kFoundCoded = " coded";
 enum class LossOf : bool { any_pool, coded_pools };
 
 uint64_t latest_loss(const client::Client& client, LossOf which) {
+  const std::vector<control::PoolEntry>& pools = client.map().pools;
+  const bool has_coded_pool =
+      std::ranges::any_of(pools, [](const control::PoolEntry& pool) { return pool.code && !pool.removed; });
   uint64_t latest = 0;
   for (engine::GroupId group; group.value < client.group_count(); ++group) {
     if (which == LossOf::any_pool || client.map().is_coded(group))
       latest = std::max(latest, client::last_loss(client, group));
+    // A recovered index can refer to fragments that have been deleted since, or that a rollback took.
+    const control::GroupEntry* entry = client.map().find_group(group);
+    if (has_coded_pool && !pools[entry->pool.value].removed) latest = std::max(latest, entry->recovered);
   }
   return latest;
 }
@@ -78,7 +84,7 @@ std::optional<Alarm> LossWatch::alarm() const {
       !searched.contains(kFoundCoded))
     return std::nullopt;
   return Alarm{.code = "objects_unchecked",
-               .what = "a coded pool has lost fragments, and the search for their objects has not ended",
+               .what = "a coded pool may have lost fragments, and the search for their objects has not ended",
                .danger = "some objects may be lost",
                .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h"};
 }
