@@ -55,6 +55,19 @@ TEST_F(LostCatalog, ANewLayerNeverFindsTheChunksOfAForgottenOne) {
   EXPECT_TRUE(world_.client.chunks().empty());
 }
 
+TEST_F(LostCatalog, AnUnnoticedRollbackRepeatsNoLayer) {
+  snapshot("s");
+  fill('b');
+  world_.stop();
+  const control::ClusterMap map = world_.client.map();
+  world_.client.recover(control::kSystemGroup, copy_);
+  world_.client.set_map(map);
+  world_.loop.run_for(seconds(10));
+  world_.start();
+  snapshot("s");
+  expect_filled('a');
+}
+
 TEST_F(LostCatalog, TheNumberOfARemovedLayerIsNotUsedAgain) {
   snapshot("s");
   ASSERT_TRUE(world_.clone("c", "v", "s"));

@@ -28,7 +28,7 @@ Task<Result<void>> UsedLayers::account_for_losses(client::Client& client, client
       std::max(client::last_loss(client, client.system_group()), client::last_loss(client, first.pool()));
   if (last <= loss) co_return Result<void>{};
   // The chunks of a forgotten layer may be being deleted as orphans, so the search alone could miss its number.
-  highest = std::max(highest, client.map().find_group(client.system_group())->losses << 20);
+  highest = std::max(highest, client.map().find_group(client.system_group())->losses * kLayersSkippedPerLoss);
   for (engine::GroupId group; group.value < client.group_count(); ++group) {
     while (may_hold(client, group, first)) {
       CO_TRY(const auto next,

@@ -11,6 +11,8 @@
 
 namespace cairn::block {
 
+inline constexpr uint32_t kLayersSkippedPerLoss = 1 << 20;
+
 struct UsedLayers {
   uint64_t family = 0;
   uint32_t highest = 0;

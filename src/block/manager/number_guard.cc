@@ -13,6 +13,15 @@ namespace {
 // The loss after which the targets' numbers were last skipped.
 constexpr const char* kTargetsLossKey = "L/targets";
 
+// An unnoticed rollback takes back the catalog, but not the clock. So layer numbers advance by one each second, on top
+// of the strides for known losses. The upper half of the numbers is out of a wrong clock's reach.
+uint32_t layer_number_floor(const client::Client& client, const WallClock& wall) {
+  constexpr int64_t kFirstUnixSecond = 1'600'000'000;
+  const int64_t elapsed = wall.unix_ns() / seconds(1).ns - kFirstUnixSecond;
+  const int64_t skipped = int64_t{client.map().find_group(client.system_group())->losses} * kLayersSkippedPerLoss;
+  return static_cast<uint32_t>(std::clamp<int64_t>(elapsed + skipped, 0, INT32_MAX));
+}
+
 }  // namespace
 
 Task<std::set<uint32_t>> NumberGuard::prepare_attachment(std::string target, CancelToken cancel) {
@@ -70,7 +79,7 @@ Task<Result<ChangePlan>> NumberGuard::plan_with_unused_layers(const CatalogChang
     UsedLayers used = before;
     if (added != nullptr) {
       CO_TRY(co_await used.account_for_losses(client_, context));
-      highest[layer.family] = used.highest;
+      highest[layer.family] = std::max(used.highest, layer_number_floor(client_, wall_));
     } else {
       used.highest = std::max(used.highest, layer.number);
     }

@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 
+#include "base/time.h"
 #include "block/manager/catalog_committer.h"
 
 namespace cairn::block {
@@ -19,8 +20,9 @@ class NumberGuard {
   using CallContext = client::CallContext;
 
   // The referenced objects outlive this one.
-  NumberGuard(Loop& loop, client::Client& client, ManagerTerm& term, HostSet& hosts, CatalogCommitter& committer)
-      : loop_(loop), client_(client), term_(term), hosts_(hosts), committer_(committer) {}
+  NumberGuard(Loop& loop, client::Client& client, const WallClock& wall, ManagerTerm& term, HostSet& hosts,
+              CatalogCommitter& committer)
+      : loop_(loop), client_(client), wall_(wall), term_(term), hosts_(hosts), committer_(committer) {}
 
   // Call it before each attachment. Returns the numbers under which connected hosts may still know another volume.
   Task<std::set<uint32_t>> prepare_attachment(std::string target, CancelToken cancel);
@@ -34,6 +36,7 @@ class NumberGuard {
 
   Loop& loop_;
   client::Client& client_;
+  const WallClock& wall_;
   ManagerTerm& term_;
   HostSet& hosts_;
   CatalogCommitter& committer_;

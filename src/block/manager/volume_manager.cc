@@ -26,7 +26,7 @@ VolumeManager::VolumeManager(const Context& context)
       hosts_(loop_, context.hosts, context.own),
       backup_(client_, std::bind_front(&ManagerTerm::store, &term_)),
       committer_(loop_, client_, term_, hosts_, backup_, change_lock_),
-      numbers_(loop_, client_, term_, hosts_, committer_),
+      numbers_(loop_, client_, context.wall, term_, hosts_, committer_),
       admission_(loop_, client_, term_, hosts_, committer_, change_lock_),
       changes_(loop_, term_, committer_, numbers_, backup_, change_lock_, [this] { cleaner_.look(); }),
       volumes_(loop_, client_, context.wall, changes_, numbers_),
