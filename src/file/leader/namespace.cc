@@ -51,6 +51,14 @@ Task<Result<std::optional<std::string>>> derive_lost_mappings(const RecordStore*
   co_return lost ? std::optional(seal_record(Job(), 0)) : std::nullopt;
 }
 
+// After an unnoticed rollback the counters repeat, while other groups may still have the chunks that they named. A copy
+// keeps its source's family, and shares space on a rebuilt replica only if its version is higher, so that step is
+// small.
+void randomize_chunk_ids(Header& header, uint64_t incarnation) {
+  header.chunk_family = incarnation >> 9;
+  header.next_version = std::max(2U, header.next_version + static_cast<uint32_t>(incarnation >> 48));
+}
+
 }  // namespace
 
 Namespace::Namespace(const Context& context, engine::GroupId group, Id128 id, const Namespace* failed)
@@ -99,6 +107,7 @@ Task<Result<void>> Namespace::load_state(CancelToken cancel) {
   CO_TRY(const auto settings, co_await store_.get(keys::kSettings, cancel));
   CO_TRY(state_.settings, unseal_record<Settings>(settings.value_or("")));
   if (loss_ != 0) CO_TRY(co_await skip_lost_numbers(cancel));
+  randomize_chunk_ids(state_.header, state_.incarnation);
   CO_TRY(co_await load_completions(completions_, cancel));
   CO_TRY(co_await load_completions(completed_writes_, cancel));
   co_return co_await load_lease_holders(cancel);

@@ -1,7 +1,9 @@
 // Replicas that go back to an earlier state, and groups that lose their quorum for good.
 #include <algorithm>
+#include <set>
 
 #include "base/units.h"
+#include "file/catalog.h"
 #include "scenarios/cluster/cluster_recovery.h"
 #include "scenarios/cluster/cluster_test_base.h"
 
@@ -144,6 +146,41 @@ TEST_F(RecoveryTest, ACopyOfTheStateDoesNotOverwriteCommittedEntries) {
   expect_b_to_diverge();
   EXPECT_EQ(recover({.keep = b.id()}), std::vector{GroupLoss::other_history});
   EXPECT_EQ(read(1), "n");
+}
+
+struct FileRollbackTest : RecoveryTest {
+  Task<Result<void>> create_file() {
+    file::FileClient& files = a.node().files();
+    CO_TRY(const file::FileSystem made, co_await file::Catalog(files).create("files", {}, world.rng, {}));
+    request = {.file_system = made.id, .operation = file::op::Create{"file"}};
+    request.node = (co_await files.call(request, {})).node;
+    const file::Reply written = co_await files.write(request, 0, bytes(a.pool(), 64 * kKiB, 'o'), {});
+    co_return written.ok() ? Result<void>() : Errc::io_error;
+  }
+  Id128 chunk_for_write(uint64_t offset) {
+    request.operation = file::op::BeginWrite{.write = {.ticket = offset, .offset = offset, .length = 4096}};
+    const file::Reply reply =
+        world.sim.run(a.loop(), &file::FileClient::call, &a.node().files(), request, within(seconds(10)));
+    EXPECT_TRUE(reply.ok());
+    return reply.chunk.id;
+  }
+
+  file::Request request;
+};
+
+TEST_F(FileRollbackTest, AnUnnoticedRollbackRepeatsNoChunkId) {
+  ASSERT_TRUE(world.sim.run(a.loop(), &FileRollbackTest::create_file, this));
+  world.kill_all();
+  const std::vector snapshots{a.snapshot(), b.snapshot(), c.snapshot()};
+  std::set<Id128> chunks;
+  for (int history = 0; history < 2; ++history) {
+    if (history > 0) world.kill_all();
+    for (size_t number = 0; number < snapshots.size(); ++number) machine(number).revert(snapshots[number]);
+    world.start();
+    wait(10);
+    // A copy of the first chunk, and a new chunk.
+    for (const uint64_t offset : {kMiB, 5 * kMiB}) EXPECT_TRUE(chunks.insert(chunk_for_write(offset)).second) << offset;
+  }
 }
 
 struct LastWriteTest : RecoveryTest {
