@@ -252,9 +252,11 @@ TEST_P(PollGroups, OneStopsWhileTheOthersGoOn) {
   EXPECT_TRUE(host->run(&echo, named.get(), 0U, seconds(30)));
   const uint64_t connects = host->metrics().connects.value();
 
+  for (const auto& of_group : methods) of_group->holds_calls = true;
   auto under_way = host->begin(&echo, named.get(), 100'000U, seconds(30));
   auto under_way_too = host->begin(&echo, free.back().get(), 100'000U, seconds(30));
   wait_until([&] { return process->host(1).registry().gauge("srpc_server_calls_running", "").value() == 2; });
+  for (const auto& of_group : methods) of_group->holds_calls = false;
   process->drain(1, seconds(20));
   EXPECT_TRUE(under_way.get());
   EXPECT_TRUE(under_way_too.get());

@@ -35,7 +35,7 @@ class Sequences : public AnyTransport {
   struct Lose {
     Host* host;
     Server* server;
-    const Methods* methods;
+    Methods* methods;
     Channel* channel;
   };
   // Ends the connection once `adds` calls have been begun.
@@ -60,15 +60,19 @@ TEST_P(Sequences, ARepeatWaitsForTheExecutionThatRuns) {
   Channel& channel = channel_that_comes_back();
   Lose lose{host, server.get(), methods.get(), &channel};
   Result<Message<EchoBody>> result = Errc::unknown;
+  const Counter* repeats = host->call([&] { return &host->registry.counter("srpc_server_repeats_total", ""); });
+  methods->holds_calls = true;
   client->run(
-      +[](Lose* l, mem::Pool* pool, Result<Message<EchoBody>>* out) -> Task<void> {
+      +[](Lose* l, mem::Pool* pool, const Counter* arrived, Result<Message<EchoBody>>* out) -> Task<void> {
         auto payload = co_await make_payload(pool, 10'000);
         Scope scope(l->channel->loop());
-        scope.spawn(&add, l->channel, uint64_t{7}, 100'000U, *payload, out);
+        scope.spawn(&add, l->channel, uint64_t{7}, 0U, *payload, out);
         co_await lose_after(l, 1);
+        while (arrived->value() == 0 && scope.running() > 0) (void)co_await l->channel->loop().sleep(milliseconds(1));
+        l->methods->holds_calls = false;
         co_await scope.join();
       },
-      &lose, &client->pool, &result);
+      &lose, &client->pool, repeats, &result);
   ASSERT_TRUE(result) << result.error().to_string();
   EXPECT_EQ(result->meta.number, 7U);
   EXPECT_EQ(result->data.size(), 10'000U);

@@ -212,7 +212,7 @@ Task<void> call_twice(Host* client, Channel* channel) {
   const uint32_t crc = crc_of(*data);
   CallOptions options;
   options.reply_memory = std::move(memory);
-  auto reply = co_await channel->call<Again>({.meta = {1, 50'000}, .data = *std::move(data)}, options);
+  auto reply = co_await channel->call<Again>({.meta = {1, 0}, .data = *std::move(data)}, options);
   EXPECT_TRUE(reply) << reply.error().to_string();
   if (!reply) co_return;
   EXPECT_EQ(crc_of(reply->data), crc);
@@ -224,12 +224,15 @@ TEST_F(ShmDirect, ARepeatedCallLandsElsewhere) {
   Host client(1);
   client.start_thread();
   auto channel = client.call([&] { return channel_of(client); });
+  methods->holds_calls = true;
   auto called = std::async(std::launch::async, [&] { client.run(&call_twice, &client, channel.get()); });
   EXPECT_TRUE(eventually([&] { return methods->echoes == 1; }));
   host->call([&] {
     server->close_connections({CloseReason::done, "for the test"});
     return 0;
   });
+  EXPECT_TRUE(eventually([&] { return methods->echoes == 2; }));
+  methods->holds_calls = false;
   called.get();
   EXPECT_EQ(host->call([&] { return methods->echoes; }), 2u);
   close(client, *channel);

@@ -349,7 +349,7 @@ TEST_P(Srpc, PushesWithoutAHandlerAreCounted) {
 
 template <Method M>
 Task<void> call_once(Channel* channel, uint64_t number, mem::BufChain data, Result<Message<EchoBody>>* result) {
-  *result = co_await channel->call<M>({.meta = {number, 100'000}, .data = std::move(data)});
+  *result = co_await channel->call<M>({.meta = {number, 0}, .data = std::move(data)});
 }
 
 struct Both {
@@ -362,7 +362,8 @@ struct Both {
 };
 
 // The server ends the connection while both are being served.
-Task<void> lose_the_connection(Both* both, const Methods* methods) {
+Task<void> lose_the_connection(Both* both, Methods* methods) {
+  methods->holds_calls = true;
   auto payload = co_await make_payload(&both->client->pool, 10'000);
   Scope scope(both->channel->loop());
   scope.spawn(&call_once<Echo>, both->channel, uint64_t{1}, *payload, &both->once);
@@ -378,13 +379,15 @@ Task<void> lose_the_connection(Both* both, const Methods* methods) {
     while (answer < 0) co_await both->channel->loop().yield();
     served = answer == 1;
   }
+  while (scope.running() == 2) (void)co_await both->channel->loop().sleep(milliseconds(1));
+  methods->holds_calls = false;
   co_await scope.join();
 }
 
 TEST_P(Srpc, OnlyIdempotentCallsAreRepeated) {
   Channel& channel = make_channel({.backoff_min = milliseconds(1), .backoff_max = milliseconds(1)});
   Both both{client.get(), host, server.get(), &channel};
-  client->run(&lose_the_connection, &both, static_cast<const Methods*>(methods.get()));
+  client->run(&lose_the_connection, &both, methods.get());
   EXPECT_EQ(both.once.code(), Errc::closed);
   ASSERT_TRUE(both.again) << both.again.error().to_string();
   EXPECT_EQ(both.again->meta.number, 3u);
@@ -416,16 +419,23 @@ TEST_P(Srpc, DropsLateRepliesSafely) {
   client->run(&echo_sizes, &channel, &client->pool, std::vector<size_t>{5});
 }
 
-Task<void> hang_many(Channel* channel, int count, Tally* tally, std::vector<Duration>* hints) {
+// Cancels the other calls once `awaited` have ended.
+Task<void> hang_many(Channel* channel, size_t count, size_t awaited, Duration timeout, Tally* tally,
+                     std::vector<Duration>* hints) {
   Scope scope(channel->loop());
-  const auto one = +[](Channel* c, Tally* t, std::vector<Duration>* h) -> Task<void> {
+  const auto one =
+      +[](Channel* c, Duration within, CancelToken cancel, Tally* t, std::vector<Duration>* h) -> Task<void> {
     ErrorDetail detail;
-    auto reply = co_await c->call<Hang>({}, {.deadline = c->loop().now() + milliseconds(300), .detail = &detail});
+    auto reply =
+        co_await c->call<Hang>({}, {.deadline = c->loop().now() + within, .cancel = cancel, .detail = &detail});
     ++t->errors[reply.code()];
     if (reply.code() == Errc::busy) h->push_back(detail.retry_after);
   };
-  for (int i = 0; i < count; ++i) scope.spawn(one, channel, tally, hints);
-  co_await scope.join();
+  for (size_t i = 0; i < count; ++i) scope.spawn(one, channel, timeout, scope.token(), tally, hints);
+  while (scope.running() > count - awaited) (void)co_await channel->loop().sleep(milliseconds(1));
+  // Any further refusal gets time to arrive.
+  if (awaited < count) (void)co_await channel->loop().sleep(milliseconds(100));
+  co_await scope.close();
 }
 
 TEST_P(Srpc, AnswersBusyWithAHintWhenAMethodIsFull) {
@@ -433,9 +443,9 @@ TEST_P(Srpc, AnswersBusyWithAHintWhenAMethodIsFull) {
   start({}, 3);
   Tally tally;
   std::vector<Duration> hints;
-  client->run(&hang_many, &make_channel(), 10, &tally, &hints);
+  client->run(&hang_many, &make_channel(), size_t{10}, size_t{7}, seconds(50), &tally, &hints);
   EXPECT_EQ(tally.errors[Errc::busy], 7);
-  EXPECT_EQ(tally.errors[Errc::timed_out], 3);
+  EXPECT_EQ(tally.errors[Errc::cancelled], 3);
   for (const Duration hint : hints) EXPECT_EQ(hint, milliseconds(7));
 }
 
@@ -459,7 +469,7 @@ TEST_P(Srpc, RefusesCallsBeyondTheQueue) {
   Tally tally;
   std::vector<Duration> hints;
   client->run(+[](Channel* c) -> Task<void> { (void)co_await c->wait_connected(); }, &channel);
-  client->run(&hang_many, &channel, 10, &tally, &hints);
+  client->run(&hang_many, &channel, size_t{10}, size_t{10}, milliseconds(300), &tally, &hints);
   EXPECT_EQ(tally.errors[Errc::busy], 3);
   EXPECT_EQ(tally.errors[Errc::timed_out], 7);
 }

@@ -1,6 +1,7 @@
 // For tests: methods that behave well, slowly, badly.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -148,6 +149,8 @@ class Methods {
     server.register_method<Hang>(*this, &Methods::hang, {.max_concurrent = max_hang, .retry_after = milliseconds(7)});
   }
 
+  // While it is set, Echo, Again and Add wait before their delay. Any thread may change it.
+  std::atomic<bool> holds_calls{false};
   uint64_t echoes = 0;
   uint64_t hanging = 0;
   uint64_t hung = 0;  // calls of hang that have ended
@@ -168,6 +171,7 @@ class Methods {
     last_map_epoch = context.map_epoch;
     last_trace = context.trace;
     last_features = context.features;
+    while (holds_calls) CO_TRY(co_await context.loop.sleep(milliseconds(1), context.cancel));
     if (request.meta.delay_us > 0) {
       CO_TRY(co_await context.loop.sleep(microseconds(request.meta.delay_us), context.cancel));
     }
@@ -181,11 +185,12 @@ class Methods {
   Task<Result<Message<EchoBody>>> add(CallContext& context, Message<EchoBody> request) {
     ++adds;
     last_trace = context.trace;
-    if (request.meta.delay_us > 0) {
-      auto slept = co_await context.loop.sleep(microseconds(request.meta.delay_us), context.cancel);
-      if (!slept) ++adds_cancelled;
-      CO_TRY(slept);
-    }
+    Result<void> slept;
+    while (slept && holds_calls) slept = co_await context.loop.sleep(milliseconds(1), context.cancel);
+    if (slept && request.meta.delay_us > 0)
+      slept = co_await context.loop.sleep(microseconds(request.meta.delay_us), context.cancel);
+    if (!slept) ++adds_cancelled;
+    CO_TRY(slept);
     sum += request.meta.number;
     request.meta.number = sum;
     co_return request;
