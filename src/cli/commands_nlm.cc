@@ -32,7 +32,9 @@ std::string render_nlm_clients(const nlohmann::json& answer, const Style& style)
 
 std::expected<std::string, Failure> release_nlm_client(const Session& session, const NlmOptions& options) {
   if (session.asks) {
-    const auto agreed = confirm("Free this client's locks? If it still runs, its programs are not told.");
+    const auto agreed =
+        confirm(fmt::format("Free the locks of {} in file system {}? If it still runs, its programs are not told.",
+                            options.address, options.name));
     if (!agreed) return std::unexpected(agreed.error());
   }
   return show(session,

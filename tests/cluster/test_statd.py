@@ -81,6 +81,9 @@ class StatdBeforeSmNotify(files.FileTest):
         self.assertEqual(self.host.ask(nlm.LOCK, self.file), "GRANTED")
         eventually(lambda: self.fs("nlm", "list", self.name)["clients"][0]["statd_confirmed"], "statd is confirmed")
 
+    def reconnect(self):
+        self.host = self.enterContext(nlm.Host(self.node.endpoint("nfs"), state=self.host.state))
+
     def is_locked(self):
         return self.host.ask(nlm.TEST, self.file, pid=2) != "GRANTED"
 
@@ -108,22 +111,48 @@ class StatdBeforeSmNotify(files.FileTest):
         self.reboot_with_notice()
         self.check_that_a_restart_of_statd_frees_nothing()
 
-    def test_a_lock_before_the_notice_replaces_the_old_lock_and_stays(self):
+    def test_a_lock_before_the_notice_stays(self):
         self.reboot(LOCKD_PORT + 1, statd_first=True)
-        self.host = self.enterContext(nlm.Host(self.node.endpoint("nfs"), state=self.host.state))
-        self.assertEqual(self.host.ask(nlm.LOCK, self.file, pid=3), "GRANTED")
+        self.reconnect()
+        self.lock()
         self.host.notify("host", stored_state())
         self.check_that_a_restart_of_statd_frees_nothing()
 
-    def test_a_reboot_without_a_new_state_or_a_notice(self):
+    def test_a_restart_of_statd_frees_nothing_if_no_notice_has_come(self):
+        self.reboot(LOCKD_PORT + 1, statd_first=True)
+        self.reconnect()
+        self.lock()
+        self.check_that_a_restart_of_statd_frees_nothing()
+
+    def test_new_daemons_with_the_same_state_may_be_those_of_a_nat_host(self):
         self.stop_statd()
         self.register_lockd(LOCKD_PORT + 1)
         self.start_statd()
-        eventually(lambda: not self.is_locked(), "the old lock is freed")
+        time.sleep(SEVERAL_POLLS_SECONDS)
+        self.reconnect()
+        self.assertEqual(self.host.ask(nlm.LOCK, self.file, pid=2), "DENIED")
+
+    def test_a_reboot_without_a_notice(self):
+        self.reboot(LOCKD_PORT + 1, statd_first=False)
+        self.check_that_polls_free_the_old_lock_and_a_late_notice_nothing()
 
     def test_a_reboot_with_a_fixed_port_of_lockd(self):
         self.reboot(LOCKD_PORT, statd_first=False)
-        self.check_that_polls_free_the_old_lock_and_a_late_notice_nothing()
+        self.host.notify("host", stored_state())
+        self.assertFalse(self.is_locked())
+        self.lock()
+        self.host.notify("host", stored_state())
+        self.assertTrue(self.is_locked())
+
+    def test_one_slow_response_of_statd_does_not_hide_a_later_reboot(self):
+        self.reconnect()
+        self.statd.send_signal(signal.SIGSTOP)
+        try:
+            self.lock()
+        finally:
+            self.statd.send_signal(signal.SIGCONT)
+        time.sleep(SEVERAL_POLLS_SECONDS)
+        self.reboot_with_notice()
 
     def test_a_second_reboot_shows_the_state_of_the_first_notice(self):
         self.reboot_with_notice()
@@ -133,7 +162,7 @@ class StatdBeforeSmNotify(files.FileTest):
 
     def test_a_late_notice_frees_nothing_while_statd_is_slow(self):
         self.reboot(LOCKD_PORT + 1, statd_first=True)
-        eventually(lambda: not self.is_locked(), "the old lock is freed")
+        self.reconnect()
         self.lock()
         self.statd.send_signal(signal.SIGSTOP)
         with socket.socket(type=socket.SOCK_DGRAM) as udp:

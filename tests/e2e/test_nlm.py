@@ -155,11 +155,20 @@ class Locks(files.FileTest):
         self.a.notify("host", 5, port=701)
         self.expect("GRANTED", self.b, TEST)
 
-    def test_a_new_state_in_a_lock_is_a_restart_unless_statd_disagrees(self):
+    def test_a_new_state_in_a_lock_is_no_restart_without_statd(self):
         self.a.state = 5
-        with nlm.Daemons(A, state=3):
-            self.expect("DENIED", self.a, LOCK, pid=2)
-        self.expect("GRANTED", self.a, LOCK, pid=2)
+        self.expect("DENIED", self.a, LOCK, pid=2)
+        self.a.notify("host", 5)
+        self.expect(WHOLE_FILE, self.b, TEST)
+
+    def test_a_lock_shows_a_restart_only_by_a_new_state_and_a_new_lockd(self):
+        address = "127.0.0.15"
+        daemons = self.enterContext(nlm.Daemons(address))
+        self.expect("GRANTED", self.a, UNLOCK)
+        self.expect("GRANTED", self.host(address), LOCK)
+        for state, daemons.state, daemons.lockd_port, result in (
+                (5, 3, 111, "DENIED"), (5, 5, 111, "DENIED"), (5, 5, 112, "DENIED"), (7, 7, 113, "GRANTED")):
+            self.expect(result, self.host(address, state=state), LOCK, pid=2)
 
     def test_a_restart_is_found_by_asking_a_statd_that_has_proved_to_be_the_clients(self):
         daemons = self.enterContext(nlm.Daemons(A, state=77))
@@ -169,7 +178,7 @@ class Locks(files.FileTest):
         eventually(lambda: self.clients()[A]["statd_confirmed"], "the state is confirmed")
         self.a.notify("host", 1)
         self.expect(WHOLE_FILE, self.b, TEST)
-        daemons.state = 5
+        daemons.state, daemons.lockd_port = 5, 112
         eventually(lambda: self.b.ask(LOCK, self.file) == "GRANTED", "the lock is freed")
 
     def test_a_statd_that_has_started_before_sm_notify(self):

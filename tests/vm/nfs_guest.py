@@ -101,12 +101,13 @@ def blocked_locks():
 
 
 def client_restarts():
-    """sm-notify does what it does at boot."""
+    """sm-notify does what it does at boot, before statd runs."""
     with open(FIRST / "left", "w+b") as file:
         fcntl.lockf(file, fcntl.LOCK_EX)
         until(lambda: " confirmed" in cairn("fs nlm list projects"), "a node has asked statd")
         assert is_locked(SECOND / "left")
-        sh("sm-notify -f -d")
+        sh("kill $(cat /run/rpc.statd.pid) && while rpcinfo -u 127.0.0.1 status; do sleep 0.1; done")
+        sh("sm-notify -f -d && rpc.statd --no-notify")
         assert not is_locked(SECOND / "left")
 
 

@@ -58,7 +58,7 @@ class Daemons(threading.Thread):
     def __init__(self, address, state=3):
         super().__init__()
         self.state, self.state_queries, self.callbacks = state, 0, queue.Queue()
-        self.runs_lockd = True
+        self.runs_lockd, self.lockd_port = True, 111
         self.responses = []  # to the next grants, which are otherwise accepted; None is lost
         self.socket = socket.socket(type=socket.SOCK_DGRAM)
         self.socket.bind((address, 111))
@@ -77,7 +77,8 @@ class Daemons(threading.Thread):
 
     def results(self, program, procedure, call, source):
         if program == PORT_MAPPER:
-            return words(111 if self.runs_lockd or call.word() != NLM else 0)
+            lockd_port = self.lockd_port if self.runs_lockd else 0
+            return words(lockd_port if call.word() == NLM else 111)
         if program == NSM:
             self.state_queries += 1
             return words(0, self.state)

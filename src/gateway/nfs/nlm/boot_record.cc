@@ -22,12 +22,12 @@ std::optional<DaemonStatus> BootRecord::at_last_lock(Id128 session) const {
   return found == last_locks.end() ? std::nullopt : std::optional(found->status);
 }
 
-void BootRecord::note_lock(Id128 session, std::optional<DaemonStatus> status) {
+void BootRecord::note_lock(Id128 session, const DaemonStatus& status) {
   const auto found = std::ranges::find(last_locks, session, &LastLock::session);
   if (found == last_locks.end()) {
-    last_locks.push_back({session, status.value_or(DaemonStatus())});
-  } else if (found->status.statd_port != 0) {
-    found->status = status.value_or(DaemonStatus{.state = found->status.state});
+    last_locks.push_back({session, status});
+  } else {
+    found->status = status;
   }
 }
 

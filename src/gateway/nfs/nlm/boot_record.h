@@ -40,7 +40,7 @@ struct BootRecord {
     auto fields(this auto& self) { return std::tie(self.name, self.state); }
   };
 
-  // The daemons at a session's latest LOCK. The ports are 0, for good, once a LOCK was served without knowing them.
+  // The daemons as first seen at or after a session's latest LOCK. Until then it has the LOCK's number, and ports of 0.
   struct LastLock {
     Id128 session{};
     DaemonStatus status{};
@@ -59,8 +59,7 @@ struct BootRecord {
     return std::tie(self.last, self.changed, self.notice, self.privileged_notice, self.last_locks);
   }
   std::optional<DaemonStatus> at_last_lock(Id128 session) const;
-  // `status`: none if it is unknown.
-  void note_lock(Id128 session, std::optional<DaemonStatus> status);
+  void note_lock(Id128 session, const DaemonStatus& status);
   void observe(const DaemonStatus& status);
   // Whether a daemon has provably run ever since statd first reported this state.
   bool has_stayed_up(const DaemonStatus& status) const;

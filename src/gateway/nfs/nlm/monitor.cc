@@ -35,9 +35,14 @@ bool is_same_host_name(std::string_view one, std::string_view other) {
                             [](unsigned char a, unsigned char b) { return std::tolower(a) == std::tolower(b); });
 }
 
-// What statd reported at the session's latest LOCK, or else the number with which the session began.
+// The client's number at the session's latest LOCK.
 uint32_t latest_state(const BootRecord& boot, const MonitoredHost& host) {
-  return std::max(host.state, boot.at_last_lock(host.session).value_or(DaemonStatus()).state);
+  const uint32_t recorded = boot.at_last_lock(host.session).value_or(DaemonStatus()).state;
+  return recorded != 0 ? recorded : host.state;
+}
+
+bool knows_daemons(const BootRecord& boot, const MonitoredHost& host) {
+  return boot.at_last_lock(host.session).value_or(DaemonStatus()).statd_port != 0;
 }
 
 // The session has outlived the notice of the boot with this state, and so counts as of that boot.
@@ -47,16 +52,11 @@ bool was_notified(const BootRecord& boot, const MonitoredHost& host, uint32_t st
          is_same_host_name(notice.name, host.name);
 }
 
-bool is_state_of_session(const BootRecord& boot, const MonitoredHost& host, uint32_t state) {
-  return state == host.state || state == latest_state(boot, host) || was_notified(boot, host, state);
-}
-
-// lockd keeps its port while it has locks. statd must be new as well, since the lockd at a container's address may be
-// that of its host, which restarts with the host's mounts.
-bool has_new_daemons(const BootRecord& boot, const MonitoredHost& host, const DaemonStatus& now) {
+// lockd keeps its port while it has locks. Neither sign suffices alone: a restart of statd can change the number, and
+// behind NAT the ports are those of another machine.
+bool has_rebooted(const BootRecord& boot, const MonitoredHost& host, const DaemonStatus& now) {
   const DaemonStatus then = boot.at_last_lock(host.session).value_or(DaemonStatus());
-  return then.lockd_port != 0 && now.lockd_port != 0 && then.lockd_port != now.lockd_port &&
-         then.statd_port != now.statd_port;
+  return then.state != now.state && then.lockd_port != 0 && now.lockd_port != 0 && then.lockd_port != now.lockd_port;
 }
 
 // Whether the session may have a lock of the boot that a notice announces. sm-notify retries for minutes.
@@ -65,7 +65,7 @@ bool may_have_live_locks(const BootRecord& boot, const MonitoredHost& host, cons
   if (now.lockd_port == 0) return false;
   const DaemonStatus then = boot.at_last_lock(host.session).value_or(DaemonStatus());
   if (then.statd_port != 0) return then == now;
-  return host.state_confirmed && latest_state(boot, host) == now.state;
+  return latest_state(boot, host) == now.state;
 }
 
 }  // namespace
@@ -104,45 +104,34 @@ Task<FsResult<Id128>> Monitor::session_of(MonitoredHost host, Route route, bool 
       CO_TRY(co_await store_.add(host, idle_time_, context));
       continue;
     }
-    bool runs_on = host.state == 0 || known->state == 0 || host.state == known->state;
-    if (!runs_on) {
-      CO_TRY(runs_on, co_await survives_new_state(*known, route, context));
-    }
-    if (runs_on && begins) {
-      CO_TRY(runs_on, co_await admit_lock(*known, route, context));
-    }
+    if (!begins) co_return known->session;
+    CO_TRY(const bool runs_on, co_await admit_lock(*known, host.state, route, context));
     if (runs_on) co_return known->session;
     CO_TRY(co_await release(*known, context));
   }
 }
 
-Task<FsResult<bool>> Monitor::survives_new_state(MonitoredHost host, Route route, CallContext context) {
-  checked_locks_.erase(host.session);
-  // Linux sends one number for all its network namespaces, so a container's statd can change it without a restart.
-  const Result<DaemonStatus> reported = co_await callbacks_.ask_status(route, context.cancel);
-  if (reported) co_return co_await is_same_boot(host, *reported, context);
-  if (context.cancel.cancelled()) co_return file::Status::unavailable;
-  // A lost datagram must not free the locks of a client whose statd is known to respond.
-  CO_TRY(const std::optional<MonitoredHost> stored, co_await store_.find(host.key(), context));
-  if (stored && stored->session == host.session && stored->state_confirmed) co_return file::Status::unavailable;
-  co_return false;
-}
-
-Task<FsResult<bool>> Monitor::admit_lock(MonitoredHost host, Route route, CallContext context) {
+Task<FsResult<bool>> Monitor::admit_lock(MonitoredHost host, uint32_t state, Route route, CallContext context) {
   const Time began = loop_.now();
-  if (const auto last = checked_locks_.find(host.session);
-      last != checked_locks_.end() && last->second.peer_port == route.peer.port() && began < last->second.expires)
-    co_return true;
+  if (const auto last = checked_locks_.find(host.session); last != checked_locks_.end()) {
+    const CheckedLock& checked = last->second;
+    if (checked.peer_port == route.peer.port() && checked.state == state && began < checked.expires) co_return true;
+  }
   CO_TRY(const std::optional<BootRecord> boot, co_await load_boot_record(client_, host.address, context));
   const std::optional<DaemonStatus> before = boot ? boot->at_last_lock(host.session) : std::nullopt;
-  // A client behind a firewall waits for the timeout only once.
+  // A client behind a firewall waits for the timeout only once. The polls go on asking.
   const bool is_silent = before ? before->statd_port == 0 : boot && boot->last.state == 0;
   std::optional<DaemonStatus> status;
   if (!is_silent) {
     if (const auto reported = co_await callbacks_.ask_status(route, context.cancel)) status = *reported;
+    // Once this LOCK has joined the session, the locks of an earlier boot could no longer be freed.
+    if (!status && before && state != before->state && state != host.state) co_return file::Status::unavailable;
   }
-  if (boot && status && has_new_daemons(*boot, host, *status)) co_return false;
-  if (!before || (!is_silent && status != before)) {
+  if (boot && status && status->state == state && has_rebooted(*boot, host, *status)) co_return false;
+  // The kernel's number may differ from statd's: it lags behind a restart of statd, and all containers share it.
+  const bool is_same_lockd = status && before && before->lockd_port != 0 && before->lockd_port == status->lockd_port;
+  const DaemonStatus own = status && (status->state == state || is_same_lockd) ? *status : DaemonStatus{.state = state};
+  if (own != before) {
     CO_TRY(const auto hosts, co_await store_.list(host.address, context));
     const auto note = [&](BootRecord& record) {
       // An entry that has appeared since the first read may be newer than the list.
@@ -151,13 +140,12 @@ Task<FsResult<bool>> Monitor::admit_lock(MonitoredHost host, Route route, CallCo
                std::ranges::count(hosts, entry.session, &MonitoredHost::session) == 0;
       });
       if (status) record.observe(*status);
-      const bool is_own = status && is_state_of_session(record, host, status->state);
-      record.note_lock(host.session, is_own ? status : std::nullopt);
+      record.note_lock(host.session, own);
     };
     CO_TRY(co_await update_boot_record(client_, host.address, note, context));
   }
   if (checked_locks_.size() >= kMaxCachedHosts) checked_locks_.clear();
-  checked_locks_[host.session] = {route.peer.port(), began + kShortestReboot};
+  checked_locks_[host.session] = {route.peer.port(), state, began + kShortestReboot};
   co_return true;
 }
 
@@ -174,18 +162,6 @@ Task<FsResult<void>> Monitor::release(MonitoredHost host, CallContext context) {
   restarts_.add();
   LOG(info, "nfs: client {} ({}) has restarted; freed its locks", host.address, printable(host.name));
   co_return FsResult<void>();
-}
-
-Task<FsResult<bool>> Monitor::is_same_boot(MonitoredHost host, DaemonStatus status, CallContext context) {
-  const auto observe = [&](BootRecord& record) {
-    record.observe(status);
-    // The LOCKs of a session with unknown ports are not recorded, so any of them may have this number.
-    const auto entry = std::ranges::find(record.last_locks, host.session, &BootRecord::LastLock::session);
-    if (entry != record.last_locks.end() && entry->status.statd_port == 0 && was_notified(record, host, status.state))
-      entry->status.state = status.state;
-  };
-  CO_TRY(const BootRecord boot, co_await update_boot_record(client_, host.address, observe, context));
-  co_return is_state_of_session(boot, host, status.state) && !has_new_daemons(boot, host, status);
 }
 
 Task<FsResult<void>> Monitor::note_restart(Route route, std::string name, std::optional<uint32_t> state,
@@ -208,14 +184,12 @@ Task<FsResult<void>> Monitor::note_restart(Route route, std::string name, std::o
     if (host.state == state || !is_same_host_name(host.name, name)) continue;
     // sm-notify repeats its notice.
     if (boot && latest_state(*boot, host) == state) continue;
-    if (state && boot && (reported || host.state_confirmed) && was_notified(*boot, host, *state)) continue;
+    const bool has_own_statd = host.state_confirmed || (boot && knows_daemons(*boot, host));
+    if (state && boot && (reported || has_own_statd) && was_notified(*boot, host, *state)) continue;
     // Only statd can tell whether the notice is late. sm-notify repeats one that gets no response.
-    if (state && host.state_confirmed && reported.code() == Errc::timed_out) co_return file::Status::unavailable;
+    if (state && has_own_statd && reported.code() == Errc::timed_out) co_return file::Status::unavailable;
     if (state && reported && may_have_live_locks(boot.value_or(BootRecord()), host, *reported)) continue;
-    if (!is_current && host.state_confirmed) {
-      CO_TRY(const bool runs_on, co_await is_same_boot(host, *reported, context));
-      if (runs_on) continue;
-    }
+    if (!is_current && host.state_confirmed && !(boot && has_rebooted(*boot, host, *reported))) continue;
     CO_TRY(co_await release(host, context));
   }
   if (!state || !is_current) co_return FsResult<void>();
@@ -238,13 +212,25 @@ Task<void> Monitor::poll(MonitoredHost host, Semaphore* slots) {
   const CallContext context{loop_.now() + kPollTime, scope_.token()};
   const FsResult<bool> has_ended = co_await store_.remove_if_ended(host, context);
   if (!has_ended || *has_ended || host.state == 0) co_return;
+  const auto stored = co_await load_boot_record(client_, host.address, context);
+  if (!stored) co_return;
+  const std::optional<DaemonStatus> before = stored->value_or(BootRecord()).at_last_lock(host.session);
   const Result<DaemonStatus> status = co_await callbacks_.ask_status({*local, *peer}, context.cancel);
   if (!status) co_return;
-  const FsResult<bool> runs_on = co_await is_same_boot(host, *status, context);
-  if (!runs_on) co_return;
-  // Behind NAT, the statd at the client's address is another machine's.
-  if (*runs_on && !host.state_confirmed) (void)co_await store_.confirm_state(host, context);
-  if (!*runs_on && host.state_confirmed) (void)co_await release(host, context);
+  const auto observe = [&](BootRecord& record) {
+    record.observe(*status);
+    // Behind NAT, the statd at the client's address is another machine's, and has its own number.
+    if (!knows_daemons(record, host) && status->state == latest_state(record, host))
+      record.note_lock(host.session, *status);
+  };
+  const FsResult<BootRecord> boot = co_await update_boot_record(client_, host.address, observe, context);
+  if (!boot) co_return;
+  // A LOCK that has come meanwhile may be newer than the status.
+  if (boot->at_last_lock(host.session) == before && has_rebooted(*boot, host, *status)) {
+    (void)co_await release(host, context);
+  } else if (!host.state_confirmed && knows_daemons(*boot, host)) {
+    (void)co_await store_.confirm_state(host, context);
+  }
 }
 
 Task<void> Monitor::poll_regularly() {

@@ -1,9 +1,8 @@
 // Monitor: finds a client's session, and ends it when the client has restarted.
 //
-// A restart shows as a new NSM state number: in SM_NOTIFY, in a LOCK, or when the client's statd is asked. Asking is
-// needed because SM_NOTIFY goes to this machine's own statd, if it runs one. Silence never frees a lock, nor does a
-// new number that belongs to the same boot (boot_record.h). A restart that keeps the number shows as new ports of statd
-// and lockd.
+// A restart shows in SM_NOTIFY, or as a new NSM state number together with a new port of lockd when the client's
+// daemons are asked. Asking is needed because SM_NOTIFY goes to this machine's own statd, if it runs one. In doubt the
+// locks stay: an administrator can free a dead lock, but nothing tells a client that it has lost a live one.
 #pragma once
 
 #include <cstdint>
@@ -42,17 +41,14 @@ class Monitor {
   // A recent LOCK for which the client's daemons were looked up.
   struct CheckedLock {
     uint16_t peer_port = 0;
+    uint32_t state = 0;
     Time expires;
   };
 
-  // For a request with another state number than the session's.
-  Task<file::FsResult<bool>> survives_new_state(file::MonitoredHost host, Route route, CallContext context);
-  // Records the client's daemons before a LOCK joins the session. False: the session is of an earlier boot.
-  Task<file::FsResult<bool>> admit_lock(file::MonitoredHost host, Route route, CallContext context);
+  // Records the client's daemons before a LOCK with `state` joins the session. False: that is of an earlier boot.
+  Task<file::FsResult<bool>> admit_lock(file::MonitoredHost host, uint32_t state, Route route, CallContext context);
   Task<file::FsResult<std::optional<file::MonitoredHost>>> find(std::string key, CallContext context);
   Task<file::FsResult<void>> release(file::MonitoredHost host, CallContext context);
-  // Records `status`, and tells whether it is of the boot in which the host began its session.
-  Task<file::FsResult<bool>> is_same_boot(file::MonitoredHost host, DaemonStatus status, CallContext context);
   Task<void> poll_regularly();
   Task<void> poll(file::MonitoredHost host, Semaphore* slots);
 
