@@ -18,6 +18,7 @@
 #include "cli/node_program.h"
 #include "cli/pools.h"
 #include "cli/shares.h"
+#include "cli/stop_signals.h"
 #include "cli/tokens.h"
 #include "version/build_version.h"
 
@@ -163,5 +164,6 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "cairn: %s\n", error.what());
   }
   curl_global_cleanup();
+  cairn::cli::raise_stop_signal();
   return exit_code;
 }

@@ -15,6 +15,7 @@
 #include "cli/export_file.h"
 #include "cli/image_checks.h"
 #include "cli/initiators.h"
+#include "cli/stop_signals.h"
 
 namespace cairn::cli {
 namespace {
@@ -43,10 +44,12 @@ std::expected<void, Failure> copy_with_progress(const std::vector<std::string>& 
       const double left = static_cast<double>(passed.ns) * (100 - percent) / percent;
       line += fmt::format("  {} to go", format_duration(Duration{static_cast<int64_t>(left)}));
     }
-    fmt::print(stderr, "\r\033[K{}", line);
+    // fmt::print would throw once the terminal has hung up.
+    std::fputs(("\r\033[K" + line).c_str(), stderr);
   };
   auto done = copy_image(arguments, show);
-  if (live) fmt::print(stderr, "\r\033[K");
+  if (live) std::fputs("\r\033[K", stderr);
+  if (!done && has_stop_signal()) return std::unexpected(Failure{Exit::error, "cancelled", "the copy was interrupted"});
   return done;
 }
 
@@ -89,9 +92,14 @@ AdminClient::Answer import_to_new(const Session& session, const ImageOptions& op
   if (!options.pool.empty()) body["pool"] = options.pool;
   auto volume = session.client.post("/v1/volumes", body);
   if (!volume) return volume;
+  defer_stop_signals();
   auto filled = fill_new_volume(session, name, image, iscsi);
   if (filled) return volume;
-  if (!session.client.remove(volume_path(name))) {
+  // During a long copy, the name may have passed to another volume.
+  const auto current = session.client.get(volume_path(name));
+  if (current ? text_of(*current, "id") != text_of(*volume, "id") : current.error().exit == Exit::not_found)
+    return std::unexpected(filled.error());
+  if (!current || !session.client.remove(volume_path(name))) {
     filled.error().message += fmt::format("; an incomplete volume is left: cairn volume remove {}", name);
   }
   return std::unexpected(filled.error());
@@ -109,6 +117,7 @@ AdminClient::Answer import_over(const Session& session, const json& volume, cons
   if (!sure) return std::unexpected(sure.error());
   const auto url = find_url(session, name, iscsi);
   if (!url) return std::unexpected(url.error());
+  defer_stop_signals();
   auto copied = copy_with_progress(import_arguments(image, *url, false));
   if (copied) return volume;
   copied.error().message += fmt::format("; {} may be partly overwritten", name);
@@ -166,20 +175,19 @@ Outcome export_image(const Session& session, const ImageOptions& options) {
   if (!iscsi) return std::unexpected(iscsi.error());
   const auto volume = session.client.get(volume_path(options.volume));
   if (!volume) return std::unexpected(volume.error());
-  std::error_code ignored;  // what can't be looked at can't be written either, and qemu-img says why
+  std::error_code ignored;  // what can't be looked at can't be written either
   const bool existed = std::filesystem::exists(std::filesystem::symlink_status(options.file, ignored));
   if (existed && !options.overwrite) return std::unexpected(exists_already(fmt::format("file {}", options.file)));
   const auto url = find_url(session, options.volume, *iscsi);
   if (!url) return std::unexpected(url.error());
   const std::string format = options.format.empty() ? format_of(options.file) : options.format;
   if (const auto unused = check_not_in_use(options.file); !unused) return std::unexpected(unused.error());
+  defer_stop_signals();
   ExportFile file;
-  const auto path = file.begin(options.file);
+  const auto path = file.begin(options.file, existed);
   if (!path) return std::unexpected(path.error());
   const auto copied = copy_with_progress(export_arguments(*url, *path, format));
   const auto stored = copied ? file.commit() : std::unexpected(copied.error());
-  // Half an image looks like a whole one.
-  if (!stored && !existed) std::filesystem::remove(options.file, ignored);
   if (!stored) return std::unexpected(stored.error());
   if (session.json) return volume->dump(2) + "\n";
   const bool needs_format = format == "raw" && !is_raw_by_name(options.file);

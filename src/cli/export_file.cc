@@ -9,16 +9,18 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
+#include <span>
 #include <system_error>
 
+#include "base/crc32c.h"
 #include "base/fd.h"
 
 namespace cairn::cli {
 namespace {
 
-std::unexpected<Failure> not_replaced(const std::filesystem::path& file, int error) {
+std::unexpected<Failure> not_written(const std::filesystem::path& file, int error) {
   return std::unexpected(Failure{Exit::error, "io_error",
-                                 fmt::format("can't replace {}: {}; the new image is first written into its folder",
+                                 fmt::format("can't write {}: {}; the new image is first written into its folder",
                                              file.string(), std::generic_category().message(error))});
 }
 
@@ -49,6 +51,41 @@ std::expected<void, Failure> make_durable(const std::filesystem::path& path) {
   return {};
 }
 
+// It differs between files, because a folder's lock doesn't reach the other clients of a network file system.
+std::string staging_prefix(const std::filesystem::path& file) {
+  const std::string name = file.filename();
+  return fmt::format("cairn-export-{:08x}-", crc32c(std::as_bytes(std::span(name))));
+}
+
+Fd try_lock_folder(const std::filesystem::path& path) {
+  Fd folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  if (folder && ::flock(folder.get(), LOCK_EX | LOCK_NB) != 0) folder.reset();
+  return folder;
+}
+
+void remove_abandoned_staging(const std::filesystem::path& file) {
+  const std::string prefix = staging_prefix(file);
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(file.parent_path(), error), end; !error && entry != end;
+       entry.increment(error)) {
+    if (!entry->path().filename().string().starts_with(prefix)) continue;
+    if (const Fd folder = try_lock_folder(entry->path())) {
+      ::unlinkat(folder.get(), file.filename().c_str(), 0);
+      ::rmdir(entry->path().c_str());
+    }
+  }
+}
+
+// Returns 0 or the error number.
+int rename_image(const std::filesystem::path& from, const std::filesystem::path& to, bool replaces) {
+  if (!replaces) {
+    if (::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), RENAME_NOREPLACE) == 0) return 0;
+    // NFS lacks the flag, but the kernel has looked for the name before it says so.
+    if (errno != EINVAL) return errno;
+  }
+  return std::rename(from.c_str(), to.c_str()) == 0 ? 0 : errno;
+}
+
 }  // namespace
 
 std::expected<void, Failure> check_not_in_use(const std::string& path) {
@@ -63,33 +100,39 @@ ExportFile::~ExportFile() {
   if (!staging_.empty()) std::filesystem::remove_all(staging_, ignored);
 }
 
-std::expected<std::string, Failure> ExportFile::begin(const std::string& destination) {
+std::expected<std::string, Failure> ExportFile::begin(const std::string& destination, bool exists) {
   destination_ = destination;
+  replaces_ = exists;
   std::error_code error;
-  if (!std::filesystem::is_regular_file(destination, error)) return destination;
-  replaced_ = std::filesystem::canonical(destination, error);
-  if (error) return not_replaced(destination, error.value());
-  std::string folder = replaced_.parent_path() / "cairn-export-XXXXXX";
-  if (::access(replaced_.c_str(), W_OK) != 0 || ::mkdtemp(folder.data()) == nullptr)
-    return not_replaced(replaced_, errno);
+  if (exists && !std::filesystem::is_regular_file(destination, error)) return destination;
+  destination_ =
+      exists ? std::filesystem::canonical(destination, error) : std::filesystem::absolute(destination, error);
+  if (error) return not_written(destination, error.value());
+  if (exists && ::access(destination_.c_str(), W_OK) != 0) return not_written(destination_, errno);
+  remove_abandoned_staging(destination_);
+  std::string folder = destination_.parent_path() / (staging_prefix(destination_) + "XXXXXX");
+  if (::mkdtemp(folder.data()) == nullptr) return not_written(destination_, errno);
   staging_ = folder;
-  return (staging_ / replaced_.filename()).string();
+  staging_lock_ = try_lock_folder(staging_);
+  return (staging_ / destination_.filename()).string();
 }
 
 std::expected<void, Failure> ExportFile::commit() {
   if (staging_.empty()) return make_durable(destination_);
-  if (auto unused = check_not_in_use(replaced_); !unused) return unused;
-  const std::filesystem::path staged = staging_ / replaced_.filename();
+  const std::filesystem::path staged = staging_ / destination_.filename();
   const Fd file(::open(staged.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!file) return not_replaced(replaced_, errno);
+  if (!file) return not_written(destination_, errno);
   // Only root may give a file away, and not every file system has modes.
-  if (struct stat old{}; ::stat(replaced_.c_str(), &old) == 0) {
+  if (struct stat old{}; replaces_ && ::stat(destination_.c_str(), &old) == 0) {
     (void)::fchown(file.get(), old.st_uid, old.st_gid);
     (void)::fchmod(file.get(), old.st_mode & ACCESSPERMS);
   }
-  if (::fsync(file.get()) != 0 || std::rename(staged.c_str(), replaced_.c_str()) != 0)
-    return not_replaced(replaced_, errno);
-  return make_durable(replaced_);
+  if (::fsync(file.get()) != 0) return not_written(destination_, errno);
+  // This follows the flush, which may take minutes.
+  if (auto unused = check_not_in_use(destination_); !unused) return unused;
+  if (const int error = rename_image(staged, destination_, replaces_); error != 0)
+    return not_written(destination_, error);
+  return make_durable(destination_);
 }
 
 }  // namespace cairn::cli

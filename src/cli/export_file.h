@@ -1,10 +1,12 @@
-// ExportFile: where an export writes. An existing file is replaced only by a complete and durable image.
+// ExportFile: where an export writes. Half an image looks like a whole one, so only a complete and durable image gets
+// the file's name.
 #pragma once
 
 #include <expected>
 #include <filesystem>
 #include <string>
 
+#include "base/fd.h"
 #include "cli/outcome.h"
 
 namespace cairn::cli {
@@ -20,15 +22,17 @@ class ExportFile {
   // Deletes what was not committed.
   ~ExportFile();
 
-  // Returns the path to write to. That is `destination` itself unless it is an existing regular file.
-  std::expected<std::string, Failure> begin(const std::string& destination);
+  // Returns the path to write to. That is `destination` itself if it exists and is not a regular file.
+  // Deletes what killed exports to the same file have left.
+  std::expected<std::string, Failure> begin(const std::string& destination, bool exists);
   std::expected<void, Failure> commit();
 
  private:
   std::filesystem::path destination_;
-  std::filesystem::path replaced_;
-  // A folder, because some formats store the name of their file. Empty: nothing is replaced.
+  bool replaces_ = false;
+  // A folder, because some formats store the name of their file. Empty: the destination is written in place.
   std::filesystem::path staging_;
+  Fd staging_lock_;
 };
 
 }  // namespace cairn::cli

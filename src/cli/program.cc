@@ -12,6 +12,8 @@
 #include <cstring>
 #include <utility>
 
+#include "cli/stop_signals.h"
+
 namespace cairn::cli {
 namespace {
 
@@ -70,6 +72,7 @@ std::expected<ProgramEnd, Failure> run_program(const std::vector<std::string>& a
   const int error = ::posix_spawnp(&child, argv.front(), &actions, nullptr, argv.data(), environ);
   ::posix_spawn_file_actions_destroy(&actions);
   if (error != 0) return std::unexpected(failure_to_run(error, arguments.front()));
+  set_child_to_stop(child);
   out.close_write_end();
   err.close_write_end();
 
@@ -85,6 +88,7 @@ std::expected<ProgramEnd, Failure> run_program(const std::vector<std::string>& a
     if (open[0].revents != 0 && !read_piece(open[0].fd, output)) open[0].fd = -1;
     if (open[1].revents != 0 && !read_piece(open[1].fd, note_error)) open[1].fd = -1;
   }
+  set_child_to_stop(0);
   int status = 0;
   while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
   }

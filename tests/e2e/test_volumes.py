@@ -5,12 +5,14 @@ import filecmp
 import json
 import os
 import pathlib
+import signal
 import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
 from cairntest import iscsi, payload, pools, suite  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
 from cairntest.volume_suite import VolumeTest  # noqa: E402
 
 MIB, GIB = 1 << 20, 1 << 30
@@ -216,6 +218,48 @@ class Volumes(VolumeTest):
         self.assertEqual(list(self.tmp.glob("cairn-export-*")), [])
         device = self.json("device", "list")["devices"][0]["path"]
         self.assertIn("in use", self.cairn("volume", "export", "vm", device, "--overwrite", code=1))
+
+    def held_copy(self, *arguments):
+        """A command whose qemu-img has copied, and ends when the command's standard input is closed."""
+        program, copied = self.tmp / "held/qemu-img", self.tmp / "held/copied"
+        program.parent.mkdir(exist_ok=True)
+        copied.unlink(missing_ok=True)
+        program.write_text(f'#!/bin/sh\n{suite.need("qemu-img")} "$@" || exit\n'
+                           f'[ "$1" != convert ] || exec cat > {copied}\n')
+        program.chmod(0o755)
+        env = dict(os.environ, PATH=f"{program.parent}:{os.environ['PATH']}", CAIRN_ENDPOINT=self.node.endpoint("admin"),
+                   CAIRN_TOKEN=self.node.ready["admin_token"])
+        command = self.enterContext(subprocess.Popen([nodes.bin_folder() / "cairn", "volume", *arguments], env=env,
+                                                     stdin=subprocess.PIPE, stderr=subprocess.DEVNULL))
+        eventually(copied.exists, "qemu-img has copied")
+        return command
+
+    def test_an_interrupted_export_leaves_nothing(self):
+        self.cairn("volume", "create", "vm", "1MiB")
+        out = self.tmp / "interrupted.raw"
+        for number, folders in ((signal.SIGKILL, 1), (signal.SIGTERM, 0)):
+            command = self.held_copy("export", "vm", out)
+            command.send_signal(number)
+            self.assertEqual(command.wait(60), -number)
+            self.assertFalse(out.exists())
+            self.assertEqual(len(list(self.tmp.glob("cairn-export-*"))), folders)
+
+    def test_an_export_spares_a_file_that_has_appeared_meanwhile(self):
+        self.cairn("volume", "create", "vm", "1MiB")
+        command = self.held_copy("export", "vm", self.tmp / "appeared.raw")
+        self.image("appeared.raw", b"precious")
+        command.communicate(timeout=60)
+        self.assertEqual((command.returncode, (self.tmp / "appeared.raw").read_bytes()), (1, b"precious"))
+
+    def test_an_interrupted_import_removes_only_its_own_volume(self):
+        for left in ([], ["renamed", "vm"]):
+            command = self.held_copy("import", "vm", self.image("source.raw", bytes(MIB)))
+            if left:
+                self.cairn("volume", "rename", "vm", "renamed")
+                self.cairn("volume", "create", "vm", "1MiB")
+            command.terminate()
+            self.assertEqual(command.wait(60), -signal.SIGTERM)
+            self.assertCountEqual([volume["name"] for volume in self.json("volume", "list")["volumes"]], left)
 
     def test_holes_are_told_in_long_extents(self):
         """An export asks once for each."""
