@@ -59,6 +59,12 @@ std::optional<Duration> absence_of(const NodeObservation& node, const ShardRepor
   return std::nullopt;
 }
 
+bool is_wiped(const NodeObservation& node, const Id128& device) {
+  return node.report && std::ranges::any_of(node.report->alarms, [&](const Alarm& alarm) {
+           return alarm.code == kWipeAlarm && alarm.what.starts_with(wipe_alarm_prefix(device));
+         });
+}
+
 GroupCondition assess_group(const control::Topology& topology, const ReportIndex& index, uint32_t number) {
   const control::ClusterMap& map = topology.map();
   const control::GroupEntry& entry = map.groups[number];
@@ -82,7 +88,8 @@ GroupCondition assess_group(const control::Topology& topology, const ReportIndex
                               .misplaced = !topology.allows(entry.pool, slot.device),
                               .absent = absence.has_value(),
                               .absent_for = absence.value_or(Duration{}),
-                              .corrupt = report != nullptr && report->corrupt});
+                              .corrupt = report != nullptr && report->corrupt,
+                              .wiped = is_wiped(node, entry.replicas[i].device)});
     if (report == nullptr || report->member != member) continue;
     group.replicas.back().diverged = !absence && report->log && report->log->diverged;
     group.bytes = std::max(group.bytes, report->bytes);
@@ -116,6 +123,10 @@ std::string_view name_of(NodeState state) {
       return "out";
   }
   return "";
+}
+
+std::string wipe_alarm_prefix(const Id128& device) {
+  return "device " + device.to_string().substr(0, 8) + " will not open again: ";
 }
 
 size_t GroupCondition::whole_replicas() const {

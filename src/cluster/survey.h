@@ -23,6 +23,10 @@ enum class NodeState : uint8_t {
 };
 std::string_view name_of(NodeState state);
 
+// The code of an alarm, and how its text begins, which is all that a report says about the device.
+inline constexpr const char* kWipeAlarm = "device_wiped";
+std::string wipe_alarm_prefix(const Id128& device);
+
 struct NodeObservation {
   NodeState state = NodeState::suspect;
   Duration silent_for{};
@@ -66,6 +70,7 @@ struct ReplicaCondition {
   Duration absent_for{};
   bool corrupt = false;   // it has pages that are not repaired yet
   bool diverged = false;  // it has acknowledged writes that its group has lost
+  bool wiped = false;     // its device works, but will not open again
 
   bool is_whole() const { return votes && in_sync; }
 };

@@ -31,7 +31,8 @@ uint32_t failures_of_group(const control::Topology& topology, const GroupConditi
   const auto domains_of = [&](auto counts) {
     std::vector<uint32_t> domains;
     for (const ReplicaCondition& replica : group.replicas) {
-      if (replica.is_whole() && counts(replica)) domains.push_back(topology.domain_of(domain, replica.slot.device));
+      if (replica.is_whole() && !replica.wiped && counts(replica))
+        domains.push_back(topology.domain_of(domain, replica.slot.device));
     }
     return domains;
   };
@@ -46,7 +47,8 @@ uint32_t failures_of_group(const control::Topology& topology, const GroupConditi
   for (const ReplicaCondition& replica : group.replicas) {
     if (!replica.votes && (replica.absent || replica.leaving)) continue;
     ++members;
-    if (!replica.votes || replica.in_sync) with_learners.push_back(topology.domain_of(domain, replica.slot.device));
+    if (!replica.wiped && (!replica.votes || replica.in_sync))
+      with_learners.push_back(topology.domain_of(domain, replica.slot.device));
   }
   // At any moment the leader may drop the leaving members, or promote a learner in the domain of another voter.
   return std::min({survivable_failures(std::move(with_learners), members / 2 + 1),
@@ -66,7 +68,8 @@ uint32_t failures_of_pool(const control::Topology& topology, const std::vector<G
       fewest = std::min(fewest, failures_of_group(topology, group, domain));
       continue;
     }
-    if (group.position->complete) domains.push_back(topology.domain_of(domain, group.replicas.front().slot.device));
+    if (group.position->complete && !group.replicas.front().wiped)
+      domains.push_back(topology.domain_of(domain, group.replicas.front().slot.device));
     if (topology.map().groups[id.value].position + 1 == pool.code.width()) {
       fewest = std::min(fewest, survivable_failures(std::exchange(domains, {}), pool.code.data));
     }

@@ -81,6 +81,16 @@ TEST(CodedPools, AWeakerIndexLimitsTheTolerance) {
   EXPECT_EQ(tolerance_of_coded(model).limit, Tolerance::Limit::index);
 }
 
+TEST(CodedPools, AWipedDeviceDoesNotCountInTheTolerance) {
+  Survey survey = coded_cluster(6).survey();
+  const control::DeviceEntry& device = survey.map.devices.front();
+  survey.nodes.at(device.node).report->alarms = {{.code = kWipeAlarm, .what = wipe_alarm_prefix(device.id)}};
+  const Health health = health_of(survey);
+  EXPECT_EQ(health.pools.front().tolerance.failures, 0U);
+  EXPECT_EQ(health.pools.back().tolerance.failures, 1U);
+  EXPECT_EQ(health.pools.back().tolerance.limit, Tolerance::Limit::data);
+}
+
 TEST(CodedPools, NewVotersCountOnlyWhenTheirMembershipIsCommitted) {
   Survey survey = coded_cluster(6).survey();
   for (auto& [id, node] : survey.nodes) {

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "cluster/survey.h"
 
 namespace cairn::node {
 namespace {
@@ -96,9 +97,9 @@ void WipeDetector::report(const OwnDevice& device, const Error& why) {
   const std::string id = device.info.device.to_string().substr(0, 8);
   node_.parts.first().storage().alarms().raise(
       wipe_alarm_key(device.info.device),
-      {.code = "device_wiped",
-       .what = fmt::format("device {} will not open again: {}", id, why.message()),
-       .danger = "all that it holds is gone when its node stops, although the pools still count it",
+      {.code = cluster::kWipeAlarm,
+       .what = cluster::wipe_alarm_prefix(device.info.device) + why.message(),
+       .danger = "all that it holds is gone when its node stops",
        .cure = fmt::format("keep that node running: cairn device add PATH --node {0}, then cairn device drain {1}, "
                            "then cairn device remove {1}",
                            node_.id().to_string().substr(0, 8), id)});
