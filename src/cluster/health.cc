@@ -472,6 +472,7 @@ Health health_of(const Survey& survey) {
                 .rebuild_rate = survey.map.rebuild_rate,
                 .groups = survey.map.group_count(),
                 .groups_without_place = next.without_place,
+                .stalled_moves = next.stalled_moves,
                 .pools = summarise_pools(survey, groups),
                 .advice = protection_advice(survey.map),
                 .nodes = summarise_nodes(survey, groups)};

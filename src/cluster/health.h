@@ -48,6 +48,7 @@ struct Health {
   uint32_t unavailable_groups = 0;  // have no leader
   uint32_t copying_groups = 0;      // a replica is catching up, or is to move
   uint32_t groups_without_place = 0;
+  uint32_t stalled_moves = 0;  // as in Plan
   uint64_t bytes_to_copy = 0;
   uint64_t copied_bytes = 0;  // to the nodes that are still copying
   Duration eta{};             // zero: unknown

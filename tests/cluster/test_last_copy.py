@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """No drain, rule or repair gives up the last intact copy of something."""
 
+import contextlib
 import os
 import pathlib
 import sys
@@ -47,6 +48,22 @@ class DeviceFiles(unittest.TestCase):
         os.unlink(node.disks[0])
         eventually(lambda: node.answer("device", "list")["devices"][0]["groups"] == 0, "it is empty")
         objects.check(node.restart_without(1).s3())
+
+    def test_a_small_cluster_drains_a_deleted_disk_file(self):
+        for nodes, replicas in ((1, 1), (1, 3), (2, 3)):
+            with self.subTest(nodes=nodes, replicas=replicas), contextlib.ExitStack() as stack:
+                node = stack.enter_context(coded.Disks(1, 256))
+                node.answer("bucket", "create", "data")
+                objects = coded.Objects("data").add(node.s3(), "o", 8)
+                token = node.answer("cluster", "init", "--replicas", str(replicas))["join_token"]
+                if nodes == 2:
+                    stack.enter_context(coded.Disks(1, 256, token=token))
+                os.unlink(node.disks[0])
+                node.answer("device", "add", node.new_disk())
+                node.answer("device", "drain", node.disks[0])
+                node.answer("device", "remove", node.disks[0])
+                node.restart()
+                eventually(lambda: not objects.unreadable(node.s3()), "all objects are readable")
 
     def test_a_new_device_file_spares_its_neighbours(self):
         node = self.enterContext(coded.Disks(1, 256))

@@ -32,17 +32,27 @@ Error no_place(const control::Topology& topology, const control::ShardLoads& loa
                       name, format_size(needed_bytes), topology.map().is_cluster() ? " or a node" : "")};
 }
 
-// Adds the group's missing replicas to the loads. False: one has no place.
+// How many replicas a group may go on lacking, because the cluster has too few nodes as yet.
+uint32_t excused_replicas(const control::ClusterMap& map, engine::GroupId id, const GroupCondition& before) {
+  if (!map.is_cluster() || map.format < control::kRecoveryFormat ||
+      map.rule_of(id).domain == control::FailureDomain::device)
+    return 0;
+  const uint32_t wanted = map.rule_of(id).replicas;
+  return std::min(before.unplaced, wanted - std::min(wanted, static_cast<uint32_t>(map.nodes.size())));
+}
+
+// Adds the group's missing replicas to the loads. False: more than `excused` have no place.
 bool place_missing(const control::Topology& topology, control::ShardLoads& loads, engine::GroupId id,
-                   const GroupCondition& group) {
-  // In a cluster, a replica moves within its node by leaving first, and the only one can't do that.
-  const bool may_stay_on_node = !topology.map().is_cluster() || group.replicas.size() > 1;
+                   const GroupCondition& group, uint32_t excused) {
+  // In a cluster of an older format, a replica moves within its node by leaving first, and the only one can't do that.
+  const bool may_stay_on_node =
+      !topology.map().is_cluster() || group.replicas.size() > 1 || topology.map().format >= control::kRecoveryFormat;
   Exclusion excluded(topology, id);
   for (const ReplicaCondition& replica : group.replicas) {
     if (!replica.misplaced && !replica.leaving) excluded.add_domain_of(replica.slot);
     if (!may_stay_on_node) excluded.add_host_of(replica.slot);
   }
-  while (excluded.domain_count() < group.wanted) {
+  while (excluded.domain_count() + excused < group.wanted) {
     const auto place = loads.best(id, group.bytes, excluded.filter());
     if (!place) return false;
     loads.add({id, *place}, group.bytes);
@@ -140,16 +150,16 @@ Result<void> check_feasible(const Survey& survey, const control::ClusterMap& nex
   for (const uint32_t group : order) {
     const engine::GroupId id(group);
     if (next.is_coded(id) ? place_position(topology, loads, id, after, spreads)
-                          : place_missing(topology, loads, id, after[group]))
+                          : place_missing(topology, loads, id, after[group], excused_replicas(next, id, before[group])))
       continue;
     if (after[group].unplaced <= before[group].unplaced) continue;
     const control::PoolId pool = next.groups[group].pool;
-    if (next.is_cluster() && after[group].replicas.size() == 1 && usable_places(topology, loads, pool) == 1 &&
-        !next.is_coded(id) && after[group].wanted == 1 &&
+    if (next.is_cluster() && next.format < control::kRecoveryFormat && after[group].replicas.size() == 1 &&
+        usable_places(topology, loads, pool) == 1 && !next.is_coded(id) && after[group].wanted == 1 &&
         loads.nodes_for(pool).front() == topology.node_of(after[group].replicas[0].slot)) {
       return Error(Errc::condition_failed,
                    fmt::format("pool '{}' has one replica, and in a cluster that can only move to another node; add a "
-                               "node with a device for the pool first",
+                               "node with a device for the pool first, or run: cairn cluster upgrade",
                                topology.pool(pool).name));
     }
     return no_place(topology, loads, pool, needed_bytes[pool.value]);

@@ -13,6 +13,7 @@ struct Plan {
   std::optional<control::ClusterMap> map{};     // with the next epoch; none: nothing to change now
   std::optional<uint64_t> stray_etcd_member{};  // to be removed from etcd
   uint32_t without_place = 0;                   // groups that need a replica which fits nowhere
+  uint32_t stalled_moves = 0;                   // those of them that can hold up a drain
 };
 
 Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups);

@@ -4,6 +4,7 @@
 
 #include "base/rng.h"
 #include "cluster/health.h"
+#include "cluster/planner/replica_planner.h"
 #include "cluster/testing/model_cluster.h"
 
 namespace cairn::cluster {
@@ -218,6 +219,54 @@ TEST(Planner, ADeviceIsDrainedWhileANodeIsDown) {
   EXPECT_EQ(model.replicas_on(added), 32U);
   EXPECT_EQ(model.replicas_on(model.map.devices.front().id), 0U);
   EXPECT_GE(model.fewest_working, 2U);
+}
+
+TEST(Planner, ADeviceIsDrainedWithinItsNodeInASmallCluster) {
+  for (const auto& [nodes, replicas] : {std::pair(1U, 1U), std::pair(1U, 3U), std::pair(2U, 3U)}) {
+    SCOPED_TRACE(testing::Message() << nodes << " nodes, " << replicas << " replicas");
+    ModelCluster model = cluster_of(nodes, 8, replicas);
+    control::upgrade_format(model.map);
+    model.copies_locally = true;
+    const Id128 old = model.map.devices.front().id;
+    EXPECT_FALSE(check_device_drain(model.survey(), old));
+    const Id128 added = model.add_device(0);
+    EXPECT_TRUE(check_device_drain(model.survey(), old));
+    model.map.devices.front().draining = true;
+    for (int round = 0; round < 200 && model.step(); ++round) EXPECT_EQ(health_of(model.survey()).stalled_moves, 0U);
+    EXPECT_EQ(model.replicas_on(old), 0U);
+    EXPECT_EQ(model.replicas_on(added), model.map.group_count());
+    EXPECT_GE(model.fewest_working, nodes);
+  }
+}
+
+TEST(Planner, ADrainKeepsAllCopiesOfANodeThatHasFormedACluster) {
+  ModelCluster model = cluster_of(1, 8);
+  control::upgrade_format(model.map);
+  model.copies_locally = true;
+  for (int device = 0; device < 3; ++device) model.add_device(0);
+  model.map.pools.front().domain = control::FailureDomain::device;
+  model.settle();
+  set_cluster_replicas(model.map, 3);
+  model.map.devices.front().draining = true;
+  model.settle();
+  EXPECT_EQ(model.replicas_on(model.map.devices.front().id), 0U);
+  EXPECT_EQ(model.replicas_on(nth(0)), 3 * model.map.group_count());
+}
+
+TEST(Planner, TheLastIntactReplicaIsNotDroppedToMoveWithinItsNode) {
+  for (const bool draining : {false, true}) {
+    ModelCluster model = cluster_of(3, 8);
+    control::upgrade_format(model.map);
+    model.add_device(0);
+    model.map.devices.front().draining = draining;
+    const Survey seen = model.survey();
+    std::vector<GroupCondition> groups = assess(seen);
+    for (GroupCondition& group : groups) {
+      for (ReplicaCondition& replica : group.replicas) replica.corrupt = replica.node != nth(0);
+    }
+    const ReplicaPlan next = plan_replicas(seen, groups);
+    for (const control::GroupEntry& group : next.groups) EXPECT_TRUE(group.leaving.empty());
+  }
 }
 
 TEST(Planner, AlwaysComesToRestAndKeepsItsInvariants) {

@@ -95,10 +95,8 @@ class ReplicaPlanner {
   const ReplicaCondition* successor_of(uint32_t number, const ReplicaCondition& replica) const {
     const control::GroupEntry& entry = survey_.map.groups[number];
     if (entry.replaced == 0 || entry.replaced != replica.member) return nullptr;
-    for (const ReplicaCondition& other : groups_[number].replicas) {
-      if (other.node == replica.node && other.member > replica.member) return &other;
-    }
-    return nullptr;
+    const ReplicaCondition& newest = *std::ranges::max_element(groups_[number].replicas, {}, &ReplicaCondition::member);
+    return newest.node == replica.node && newest.member > replica.member ? &newest : nullptr;
   }
 
   // The one of `kept` that the group misses least.
@@ -217,35 +215,74 @@ class ReplicaPlanner {
     return group.whole_replicas() - (replica.is_whole() ? 1 : 0);
   }
 
-  // No other host can take a replica. One that must go may have a place on its own host, once it has left.
+  // The others may need it to repair their pages, or will be gone with their devices.
+  static bool is_last_intact(const GroupCondition& group, const ReplicaCondition& replica) {
+    return replica.is_whole() && std::ranges::none_of(group.replicas, [&](const ReplicaCondition& one) {
+             return &one != &replica && one.is_whole() && !one.corrupt && !one.wiped;
+           });
+  }
+
+  static bool has_replica_on(const GroupCondition& group, uint32_t device) {
+    return std::ranges::any_of(group.replicas, [&](const ReplicaCondition& one) { return one.slot.device == device; });
+  }
+
+  // No other host can take a replica. One that must go may have a place on its own host.
   void make_room(uint32_t number, const Exclusion& excluded) {
     if (changed(number)) return;
     const GroupCondition& group = groups_[number];
     for (const ReplicaCondition& replica : group.replicas) {
-      const Fate fate = fate_of(replica);
-      const size_t others = others_whole(group, replica);
-      if (fate == Fate::stays || others == 0) continue;
-      const auto own_host = [&](uint32_t device) {
-        return excluded.host_of(device) == excluded.host_of(replica.slot.device) && excluded.allows_domain_of(device);
-      };
-      if (!survey_.map.nodes[node_of(replica)].removing &&
-          !loads_.best(engine::GroupId(number), group.bytes, own_host)) {
-        continue;
-      }
-      if (fate == Fate::moves) {
-        const auto place = loads_.best(engine::GroupId(number), group.bytes, own_host);
-        // A single other copy may have corruption that nothing has found yet.
-        const bool is_one_of_two = others == 1 && place && place->device != replica.slot.device &&
-                                   survey_.map.format >= control::kRecoveryFormat;
-        const bool is_needed = is_one_of_two || others + 1 < group.replicas.size();
-        if (place && is_needed && may_copy_locally(number, replica)) return copy_locally(number, replica, *place);
-        if ((is_one_of_two && replica.is_whole()) || others + 1 < group.replicas.size() || short_groups_ >= kLocalMoves)
-          return;
-        ++short_groups_;
-      }
-      return retire(number, replica);
+      if (fate_of(replica) == Fate::stays) continue;
+      const bool has_place = must_be_copied_first(number, replica) ? copy_on_own_host(number, replica, excluded)
+                                                                   : drop_for_own_host(number, replica, excluded);
+      if (has_place) return;
     }
     ++plan_.without_place;
+    if (std::ranges::any_of(group.replicas, &ReplicaCondition::misplaced)) ++plan_.stalled_moves;
+  }
+
+  // The copies of a single node that has formed a cluster do so until other nodes take them.
+  bool shares_host(uint32_t number, const ReplicaCondition& replica) const {
+    return !spans_devices(number) &&
+           std::ranges::count(groups_[number].replicas, replica.node, &ReplicaCondition::node) > 1;
+  }
+
+  // A single other copy may have corruption that nothing has found yet. One that shares its host would not be replaced.
+  bool must_be_copied_first(uint32_t number, const ReplicaCondition& replica) const {
+    const GroupCondition& group = groups_[number];
+    if (!replica.is_whole() || survey_.map.format < control::kRecoveryFormat) return false;
+    if (is_last_intact(group, replica)) return true;
+    const size_t others = others_whole(group, replica);
+    return !survey_.map.nodes[node_of(replica)].removing &&
+           (others < 2 || others + 1 < group.replicas.size() || shares_host(number, replica));
+  }
+
+  // These two return whether there is a place. The move itself may have to wait.
+  bool copy_on_own_host(uint32_t number, const ReplicaCondition& replica, const Exclusion& excluded) {
+    const GroupCondition& group = groups_[number];
+    const auto place = loads_.best(engine::GroupId(number), group.bytes, [&](uint32_t device) {
+      return excluded.host_of(device) == excluded.host_of(replica.slot.device) && !has_replica_on(group, device) &&
+             (excluded.allows_domain_of(device) || shares_host(number, replica));
+    });
+    if (place && may_copy_locally(number, replica)) copy_locally(number, replica, *place);
+    return place.has_value();
+  }
+
+  bool drop_for_own_host(uint32_t number, const ReplicaCondition& replica, const Exclusion& excluded) {
+    const GroupCondition& group = groups_[number];
+    const size_t others = others_whole(group, replica);
+    const auto own_host = [&](uint32_t device) {
+      return excluded.host_of(device) == excluded.host_of(replica.slot.device) && excluded.allows_domain_of(device);
+    };
+    if (others == 0) return false;
+    if (!survey_.map.nodes[node_of(replica)].removing && !loads_.best(engine::GroupId(number), group.bytes, own_host))
+      return false;
+    if (fate_of(replica) == Fate::moves) {
+      if (others + 1 < group.replicas.size() || short_groups_ >= kLocalMoves || is_last_intact(group, replica))
+        return true;
+      ++short_groups_;
+    }
+    retire(number, replica);
+    return true;
   }
 
   ShardLoads::Verdict move_to_another_node(ShardLoads::Replica replica) {
@@ -268,6 +305,8 @@ class ReplicaPlanner {
     if (changed(replica.group.value)) return ShardLoads::Verdict::stays;
     // Placement has evened out the shards of each device, and a move to another device costs no redundancy.
     if (spans_devices(replica.group.value)) return ShardLoads::Verdict::stays;
+    const ReplicaCondition& condition = *std::ranges::find(group.replicas, replica.slot, &ReplicaCondition::slot);
+    if (is_last_intact(group, condition)) return ShardLoads::Verdict::stays;
     const bool spare_nodes = loads_.nodes_for(plan_.groups[replica.group.value].pool).size() > group.wanted;
     const double tolerance = spare_nodes ? kLocalToleranceWithSpareNodes : kLocalTolerance;
     const auto place = loads_.better_on_its_node(replica, group.bytes, tolerance);
@@ -275,7 +314,7 @@ class ReplicaPlanner {
     loads_.remove(replica);
     loads_.add({replica.group, *place}, group.bytes);
     ++short_groups_;
-    retire(replica.group.value, *std::ranges::find(group.replicas, replica.slot, &ReplicaCondition::slot));
+    retire(replica.group.value, condition);
     return ShardLoads::Verdict::moved;
   }
 
@@ -305,10 +344,10 @@ class ReplicaPlanner {
   }
 
   void copy_locally(uint32_t number, const ReplicaCondition& replica, control::Slot place) {
-    if (place.device == replica.slot.device) return;  // The map allows a group one replica on a device.
+    if (has_replica_on(groups_[number], place.device)) return;  // The map allows a group one replica on a device.
     loads_.remove(held(number, replica.slot));
     assign(number, place);
-    edit(number).replaced = replica.member;
+    edit(number).replaced = std::max(replica.member, 1U);  // an only replica has just become member 1
     ++local_copies_;
   }
 

@@ -8,7 +8,7 @@
 // Invariants: a replica is added to a node or failure domain that has one already only to
 // replace that one. A member number is never used twice. A replica leaves the map only after its group has committed a
 // membership without it. A working replica is given up before its replacement exists only to move it between the shards
-// of one host (places.h), while all others are in sync.
+// of one host (places.h), while all others are in sync and one of them is intact.
 #pragma once
 
 #include <cstdint>
@@ -21,6 +21,7 @@ namespace cairn::cluster {
 struct ReplicaPlan {
   std::vector<control::GroupEntry> groups;  // those that changed have the epoch after the survey's
   uint32_t without_place = 0;               // groups that need a replica which fits nowhere
+  uint32_t stalled_moves = 0;               // those of them with a replica that must leave its device
 };
 
 // Leaves out the positions of coded pools, and the groups that a single node moves by itself.

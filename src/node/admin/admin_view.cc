@@ -78,9 +78,9 @@ Task<Result<admin::NodeStatus>> AdminView::status() {
     if (!status.cluster.is_redundant || device.state != "draining" || device.groups == 0) continue;
     device.drain = {.left_bytes = 0,
                     .eta_seconds = static_cast<uint64_t>(status.cluster.eta.seconds()),
-                    .problem = status.cluster.groups_without_place == 0 ? device.drain.problem
-                               : status.cluster.is_cluster              ? "no node has room for its replicas"
-                                                                        : "no device has room for its replicas"};
+                    .problem = status.cluster.stalled_moves == 0 ? device.drain.problem
+                               : status.cluster.is_cluster       ? "no node has room for its replicas"
+                                                                 : "no device has room for its replicas"};
     for (const auto& shard : device.shards) device.drain.left_bytes += shard.used_bytes;
   }
   std::ranges::sort(status.groups, {}, &admin::GroupStatus::id);

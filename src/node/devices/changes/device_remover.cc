@@ -31,9 +31,12 @@ Task<Result<void>> DeviceRemover::drain(Id128 device, bool on) {
     const control::DeviceEntry* entry = map_.current().find_device(own->info.device);
     return entry != nullptr && entry->id != device && !entry->draining;
   });
-  // As a rule, a replica that moves within its node is dropped first, and copied again from another node.
-  if (on && map_.current().is_cluster() && map_.current().nodes.size() == 1) {
-    co_return Error(Errc::invalid_argument, "in a cluster, a device is drained to other nodes: add a node first");
+  // Before format 3, a replica that moves within its node is dropped first, and copied again from another node.
+  if (on && map_.current().is_cluster() && map_.current().nodes.size() == 1 &&
+      map_.current().format < control::kRecoveryFormat) {
+    co_return Error(
+        Errc::invalid_argument,
+        "in a cluster, a device is drained to other nodes: add a node first, or run: cairn cluster upgrade");
   }
   const bool spare_node = map_.current().is_cluster() && map_.current().nodes.size() > map_.current().replicas;
   if (on && others == 0 && !spare_node) {
