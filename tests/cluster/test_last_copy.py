@@ -65,6 +65,18 @@ class DeviceFiles(unittest.TestCase):
                 node.restart()
                 eventually(lambda: not objects.unreadable(node.s3()), "all objects are readable")
 
+    def test_a_new_file_replaces_a_deleted_one_at_its_path(self):
+        node = self.enterContext(coded.Disks(1, 256))
+        node.answer("bucket", "create", "data")
+        objects = coded.Objects("data").add(node.s3(), "o", 4)
+        old = node.answer("device", "list")["devices"][0]["id"]
+        os.truncate(node.disks[0], 512 * MIB)
+        os.rename(node.new_disk(), node.disks[0])
+        node.answer("device", "add", node.disks[0])
+        node.answer("device", "drain", old)
+        node.answer("device", "remove", old)
+        objects.check(node.restart().s3())
+
     def test_a_new_device_file_spares_its_neighbours(self):
         node = self.enterContext(coded.Disks(1, 256))
         (node.folder / "more.new").write_text("mine")

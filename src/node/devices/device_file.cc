@@ -1,6 +1,7 @@
 #include "node/devices/device_file.h"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include <cerrno>
@@ -52,6 +53,14 @@ Result<engine::DiskFile> find_or_create_device(const std::string& path, const No
   TRY(check_device_path(path));
   if (!exists(path)) TRY(create(path, settings));
   return while_busy(seconds(5), [&] { return engine::DiskFile::open(path); });
+}
+
+bool is_path_of(const engine::DiskFile& disk, const std::string& path) {
+  if (!engine::same_device(disk.path(), path)) return false;
+  struct stat opened{};
+  struct stat named{};
+  if (disk.is_block_device() || ::fstat(disk.fd(), &opened) != 0 || ::stat(path.c_str(), &named) != 0) return true;
+  return opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
 }
 
 }  // namespace cairn::node

@@ -17,4 +17,7 @@ Result<engine::DiskFile> find_or_create_device(const std::string& path, const No
 // Refuses a range such as "/dev/sd{b...g}", for which a single file would be created.
 Result<void> check_device_path(const std::string& path);
 
+// Whether `path` is a name for the open disk. Another file may have taken the place of a deleted one.
+bool is_path_of(const engine::DiskFile& disk, const std::string& path);
+
 }  // namespace cairn::node

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "cluster/advice.h"
+#include "node/devices/device_file.h"
 #include "reactor/turn.h"
 
 namespace cairn::node {
@@ -95,8 +96,7 @@ Task<void> DeviceKeeper::watch_corruption() {
 Task<Result<void>> DeviceKeeper::salvage(std::string path) {
   CO_TRY(co_await devices_.lock());
   const Turn turn(devices_.changing());
-  if (std::ranges::any_of(devices_.open(),
-                          [&](const auto& own) { return engine::same_device(own->disk.path(), path); }))
+  if (std::ranges::any_of(devices_.open(), [&](const auto& own) { return is_path_of(own->disk, path); }))
     co_return Error(Errc::invalid_argument,
                     fmt::format("this node is using {}, so there is nothing to take back", path));
   co_return co_await salvager_.start(devices_.setup(), std::move(path));

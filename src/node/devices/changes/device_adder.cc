@@ -20,7 +20,7 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add(std::string path, bool format)
   CO_TRY(co_await devices_.lock());
   const Turn turn(devices_.changing());
   for (const auto& own : devices_.open()) {
-    if (!engine::same_device(own->disk.path(), path)) continue;
+    if (!is_path_of(own->disk, path)) continue;
     if (format)
       co_return Error(Errc::already_exists, fmt::format("this node is using {}; to format it, remove it first", path));
     co_return co_await growth_.add_again(own.get(), path);
