@@ -73,7 +73,7 @@ std::string advice_for_index(const control::Topology& topology, const control::P
 }
 
 // The first step only, since it may change what the next one should be.
-std::string advice_for_pool(const control::Topology& topology, control::PoolId id) {
+std::string advice_for_pool(const control::Topology& topology, control::PoolId id, const BucketIndexes& buckets) {
   const control::ClusterMap& map = topology.map();
   const control::PoolEntry& pool = topology.pool(id);
   const uint32_t devices = places_by_rule(topology, id, FailureDomain::device, 1);
@@ -91,7 +91,7 @@ std::string advice_for_pool(const control::Topology& topology, control::PoolId i
   std::string advice = spans_devices ? advice_to_spread(topology, id) : "";
   if (!pool.code) return advice;
   if (advice.empty()) advice = advice_for_fragments(topology, id);
-  for (const control::PoolId index : index_pools_of(map, id)) {
+  for (const control::PoolId index : index_pools_of(map, id, buckets)) {
     if (advice.empty()) advice = advice_for_index(topology, pool, index, map.rule_of(index));
   }
   if (advice.empty())
@@ -101,11 +101,11 @@ std::string advice_for_pool(const control::Topology& topology, control::PoolId i
 
 }  // namespace
 
-std::vector<std::string> protection_advice(const control::ClusterMap& map) {
+std::vector<std::string> protection_advice(const control::ClusterMap& map, const BucketIndexes& buckets) {
   std::vector<std::string> advice;
   const control::Topology topology(map);
   for (const control::PoolId id : topology.pools()) {
-    if (!topology.pool(id).removed) advice.push_back(advice_for_pool(topology, id));
+    if (!topology.pool(id).removed) advice.push_back(advice_for_pool(topology, id, buckets));
   }
   std::erase(advice, "");
   return advice;

@@ -4,11 +4,12 @@
 #include <string>
 #include <vector>
 
+#include "cluster/survey.h"
 #include "control/cluster_map.h"
 
 namespace cairn::cluster {
 
 // Each names its command.
-std::vector<std::string> protection_advice(const control::ClusterMap& map);
+std::vector<std::string> protection_advice(const control::ClusterMap& map, const BucketIndexes& buckets = {});
 
 }  // namespace cairn::cluster

@@ -474,7 +474,7 @@ Health health_of(const Survey& survey) {
                 .groups_without_place = next.without_place,
                 .stalled_moves = next.stalled_moves,
                 .pools = summarise_pools(survey, groups),
-                .advice = protection_advice(survey.map),
+                .advice = protection_advice(survey.map, survey.bucket_indexes),
                 .nodes = summarise_nodes(survey, groups)};
   health.formats = formats_of(survey);
   health.healthy = std::ranges::all_of(groups, [&](const GroupCondition& group) {

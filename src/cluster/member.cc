@@ -33,6 +33,15 @@ bool has_spread(const Survey& survey, uint64_t epoch, size_t old_pools) {
                              [&](auto& node) { return !node.second.report || node.second.report->epoch >= epoch; });
 }
 
+// Otherwise it does not matter where the index of a bucket is.
+bool has_weaker_replicated_pool(const Health& health) {
+  return std::ranges::any_of(health.pools, [&](const PoolSummary& index) {
+    return !index.code && std::ranges::any_of(health.pools, [&](const PoolSummary& data) {
+      return index.tolerance.failures < data.tolerance.failures || index.tolerance.domain < data.tolerance.domain;
+    });
+  });
+}
+
 }  // namespace
 
 Member::Member(const Context& context)
@@ -121,7 +130,18 @@ Task<Result<void>> Member::change(MapChange change) {
   }
 }
 
-Task<Health> Member::health() { co_return health_of(co_await controller_.survey()); }
+Task<Health> Member::health() {
+  Survey survey = co_await controller_.survey();
+  Health health = health_of(survey);
+  if (!has_weaker_replicated_pool(health)) co_return health;
+  if (Result<BucketIndexes> read = co_await context_.read_bucket_indexes()) bucket_indexes_ = *std::move(read);
+  if (bucket_indexes_.empty()) co_return health;
+  survey.bucket_indexes = bucket_indexes_;
+  // The buckets may have been read with a newer map.
+  for (auto& [data, indexes] : survey.bucket_indexes)
+    std::erase_if(indexes, [&](control::PoolId index) { return index.value >= survey.map.pools.size(); });
+  co_return health_of(survey);
+}
 
 Task<Result<void>> Member::reconfigure(std::function<Result<MapChange>(const Survey&)> prepare) {
   CO_TRY(co_await founding_.take());

@@ -47,6 +47,7 @@ class Member final : public Operations {
     Witness::Node& witnessed;
     Alarms& alarms;
     std::function<void()> stop_node;
+    std::function<Task<Result<BucketIndexes>>()> read_bucket_indexes;  // with a short timeout
   };
   explicit Member(const Context& context);
   Member(const Member&) = delete;
@@ -97,6 +98,7 @@ class Member final : public Operations {
   PeerWatch peers_;
   Controller controller_;
   LocalController local_controller_;
+  BucketIndexes bucket_indexes_;  // as last read
   bool closed_ = false;
   ControlPlane* plane_ = nullptr;  // null: a single node, or closed
   Semaphore founding_;             // also held while a change is checked and applied

@@ -41,7 +41,8 @@ Capacity capacity_of(const control::Topology& topology, control::PoolId pool, co
 }
 
 PoolSummary summarise_pool(const control::Topology& topology, control::PoolId pool,
-                           const std::vector<ReportedShard>& shards, const std::vector<GroupCondition>& groups) {
+                           const std::vector<ReportedShard>& shards, const std::vector<GroupCondition>& groups,
+                           const BucketIndexes& buckets) {
   const control::ClusterMap& map = topology.map();
   const control::PoolEntry& entry = topology.pool(pool);
   PoolSummary summary{.name = entry.name,
@@ -53,7 +54,7 @@ PoolSummary summarise_pool(const control::Topology& topology, control::PoolId po
                       .index_pool = entry.code ? topology.pool(entry.index_pool).name : "",
                       .storage_classes = entry.storage_classes,
                       .for_new_buckets = map.bucket_pool == pool,
-                      .tolerance = tolerance_of(topology, groups, pool),
+                      .tolerance = tolerance_of(topology, groups, pool, buckets),
                       .groups = static_cast<uint32_t>(entry.groups.size())};
   std::vector<double> shares(topology.shard_count());
   std::map<uint32_t, PoolSummary::Device> devices;
@@ -104,7 +105,8 @@ std::vector<PoolSummary> summarise_pools(const Survey& survey, const std::vector
   }
   std::vector<PoolSummary> pools;
   for (const control::PoolId pool : topology.pools()) {
-    if (!topology.pool(pool).removed) pools.push_back(summarise_pool(topology, pool, shards, groups));
+    if (!topology.pool(pool).removed)
+      pools.push_back(summarise_pool(topology, pool, shards, groups, survey.bucket_indexes));
   }
   return pools;
 }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -48,11 +49,15 @@ struct EtcdObservation {
   Id128 controller{};
 };
 
+// By the pool of a bucket's data, the pools of such buckets' indexes. The map does not know those of converted buckets.
+using BucketIndexes = std::map<control::PoolId, std::set<control::PoolId>>;
+
 struct Survey {
   control::ClusterMap map{};
   std::map<Id128, NodeObservation> nodes{};  // Invariant: has every node of the map
   EtcdObservation etcd{};
   Duration rebuild_after = seconds(600);
+  BucketIndexes bucket_indexes{};  // only for health
 
   bool is_up(const Id128& node) const { return nodes.at(node).state == NodeState::up; }
 };

@@ -79,8 +79,8 @@ uint32_t failures_of_pool(const control::Topology& topology, const std::vector<G
 
 }  // namespace
 
-Tolerance tolerance_of(const control::Topology& topology, const std::vector<GroupCondition>& groups,
-                       control::PoolId id) {
+Tolerance tolerance_of(const control::Topology& topology, const std::vector<GroupCondition>& groups, control::PoolId id,
+                       const BucketIndexes& buckets) {
   const control::PoolEntry& pool = topology.pool(id);
   Tolerance tolerance{.domain = topology.map().rule_of(id).domain};
   tolerance.failures = failures_of_pool(topology, groups, pool, tolerance.domain);
@@ -89,7 +89,7 @@ Tolerance tolerance_of(const control::Topology& topology, const std::vector<Grou
     tolerance.failures = failures;
     tolerance.limit = limit;
   };
-  for (const control::PoolId index : index_pools_of(topology.map(), id))
+  for (const control::PoolId index : index_pools_of(topology.map(), id, buckets))
     limit_by(Tolerance::Limit::index, failures_of_pool(topology, groups, topology.pool(index), tolerance.domain));
   limit_by(Tolerance::Limit::system_group,
            failures_of_group(topology, groups[control::kSystemGroup.value], tolerance.domain));

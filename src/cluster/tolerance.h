@@ -18,6 +18,6 @@ struct Tolerance {
 };
 
 Tolerance tolerance_of(const control::Topology& topology, const std::vector<GroupCondition>& groups,
-                       control::PoolId pool);
+                       control::PoolId pool, const BucketIndexes& buckets);
 
 }  // namespace cairn::cluster

@@ -114,6 +114,18 @@ class OneNode(CodedTest):
         coded.settle(node)
         objects.check(node.restart_without(0, 1).s3())
 
+    def test_the_index_of_a_converted_bucket_limits_the_tolerance(self):
+        node = self.enterContext(coded.Disks(3, 256))
+        coded.new_bucket(node, "2+1")
+        node.answer("pool", "create", "weak", "--replicas", "1")
+        node.answer("bucket", "create", "old", "--pool", "weak")
+        coded.await_tolerance(node, "ec", 1)
+        node.answer("bucket", "convert", "old", "--pool", "ec", "--wait")
+        coded.settle(node)
+        coded.await_tolerance(node, "ec", 0)
+        self.follow_advice(node)
+        coded.await_tolerance(node, "ec", 1)
+
     def test_two_plus_two_rebuilds_from_two_fragments(self):
         node = self.enterContext(coded.Disks(7, 256, {"cluster.rebuild_after": "5s"}))
         objects = coded.new_bucket(node, "2+2").add(node.s3(), "o", 30, MIB // 4)

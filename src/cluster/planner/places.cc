@@ -104,13 +104,16 @@ uint32_t usable_places(const control::Topology& topology, const control::ShardLo
   return count_places(topology, pool, [&](uint32_t device) { return loads.is_usable(pool, device); });
 }
 
-std::set<control::PoolId> index_pools_of(const control::ClusterMap& map, control::PoolId pool) {
+std::set<control::PoolId> index_pools_of(const control::ClusterMap& map, control::PoolId pool,
+                                         const BucketIndexes& buckets) {
   const auto index_of = [&map](control::PoolId one) {
     return map.code_of(one) ? map.pools[one.value].index_pool : one;
   };
   std::set<control::PoolId> pools{index_of(pool)};
   if (!map.pools.empty() && !map.pools[pool.value].storage_classes.empty())
     pools.insert({control::kDefaultPool, index_of(map.bucket_pool)});
+  if (const auto more = buckets.find(pool); more != buckets.end())
+    pools.insert(more->second.begin(), more->second.end());
   pools.erase(pool);
   return pools;
 }

@@ -62,7 +62,8 @@ std::optional<uint32_t> fewest_fragments_per_domain(const control::Topology& top
                                                     control::FailureDomain domain);
 
 // The other pools whose indexes refer to its objects, as far as the map tells: its index pool, and for a storage class
-// those that buckets get by default.
-std::set<control::PoolId> index_pools_of(const control::ClusterMap& map, control::PoolId pool);
+// those that buckets get by default. `buckets` adds to them.
+std::set<control::PoolId> index_pools_of(const control::ClusterMap& map, control::PoolId pool,
+                                         const BucketIndexes& buckets = {});
 
 }  // namespace cairn::cluster

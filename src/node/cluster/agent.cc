@@ -6,6 +6,7 @@
 
 #include "base/hex.h"
 #include "base/log.h"
+#include "control/pools.h"
 #include "node/cluster/cluster_setup.h"
 #include "node/cluster/reactor_report.h"
 #include "node/devices/changes/device_remover.h"
@@ -21,6 +22,18 @@ namespace {
 Task<Result<void>> visit_host(StorageNode* node, const std::function<void(replica::GroupHost&)>* visit) {
   (*visit)(node->groups());
   co_return Result<void>();
+}
+
+Task<Result<cluster::BucketIndexes>> read_bucket_indexes(StorageNode* node) {
+  // Health must respond while the system group does not.
+  constexpr Duration kTimeout = milliseconds(500);
+  CO_TRY(const auto buckets, co_await node->objects().list_buckets({.deadline = node->loop().now() + kTimeout}));
+  cluster::BucketIndexes indexes;
+  for (const object::BucketInfo& bucket : buckets) {
+    const auto index = control::find_pool(node->client().map(), bucket.index_pool);
+    if (bucket.data_pool && index) indexes[*bucket.data_pool].insert(*index);
+  }
+  co_return indexes;
 }
 
 void stop_process() { ::kill(::getpid(), SIGTERM); }
@@ -50,7 +63,8 @@ ClusterAgent::ClusterAgent(const NodeContext& node, Enrolment& enrolment, NodeMa
                          .clock = &node.wall_clock},
                .witnessed = *this,
                .alarms = node.parts.first().storage().alarms(),
-               .stop_node = &stop_process}) {
+               .stop_node = &stop_process,
+               .read_bucket_indexes = [this] { return read_bucket_indexes(&node_.parts.first().storage()); }}) {
   member_.register_with(node.parts.first().storage().server());
   if (enrolment_.plane() == nullptr) return;
   for (const auto& part : node.parts.all()) part->storage().groups().peers()->set_gate({.closed = true});
