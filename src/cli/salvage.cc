@@ -14,6 +14,20 @@ namespace cairn::cli {
 
 using nlohmann::json;
 
+namespace {
+
+// The path holds no device of this cluster with fragments. After any other error it may.
+bool means_no_fragments(const Failure& failure) {
+  return failure.code == "invalid_argument" || failure.code == "already_exists" || failure.code == "condition_failed" ||
+         failure.code == "not_found" || failure.code == "unsupported";
+}
+
+bool means_still_in_cluster(const Failure& failure) {
+  return failure.message.contains("still belongs to the cluster") || failure.message.contains("this node is using");
+}
+
+}  // namespace
+
 std::expected<json, Failure> salvage_device(const Session& session, const std::string& node, const std::string& path) {
   const ProgressLine progress(!session.json);
   const std::string route = path_at(node, "/salvage");
@@ -54,12 +68,21 @@ std::expected<void, Failure> salvage_before_format(const Session& session, const
            code == "sets_unavailable";
   };
   if (std::ranges::none_of(list_of(*health, "problems"), is_loss)) return {};
+  const auto is_coded = [](const json& pool) { return !part_of(pool, "erasure").empty(); };
+  if (std::ranges::none_of(list_of(*health, "pools"), is_coded)) return {};
   const auto salvaged = salvage_device(session, node, path);
   if (salvaged && !session.json) fmt::print(stderr, "{}", render_salvage(*salvaged, session.style));
-  // After other errors the path holds no readable fragments.
-  if (salvaged || session.agreed || (salvaged.error().code != "unavailable" && salvaged.error().code != "busy"))
+  // It may leave before the next request, which would then erase it unread.
+  if (!salvaged && means_still_in_cluster(salvaged.error())) {
+    return std::unexpected(
+        Failure{Exit::conflict, "already_exists",
+                fmt::format("{} still belongs to the cluster; add it without --format, or remove it first", path)});
+  }
+  if (session.agreed || (salvaged ? number_of(*salvaged, "unreadable") == 0 : means_no_fragments(salvaged.error())))
     return {};
-  Failure refusal = salvaged.error();
+  Failure refusal =
+      salvaged ? Failure{Exit::error, "corrupt", fmt::format("some needed fragments on {} can't be read", path)}
+               : salvaged.error();
   refusal.message += ". Lost objects may need this disk; to erase it anyway, add --yes";
   return std::unexpected(refusal);
 }

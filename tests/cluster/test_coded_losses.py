@@ -105,6 +105,15 @@ class OneNode(CodedTest):
             node.answer("device", "add", disk + ".out", "--format")
         objects.check(node.s3())
 
+    def test_a_disk_is_not_formatted_after_an_incomplete_salvage(self):
+        node, objects = self.give_up_two_of_five("4+1", lambda node, new: new.add(node.s3(), "o", 1, 4 * MIB))
+        coded.await_problem(node, "objects_lost")
+        self.assertIn("still belongs", node.cli("device", "add", node.disks[2], "--format").stderr)
+        node.disks = [disk + ".out" for disk in node.disks[:2]]
+        pages = [objects.body("o0")[at * MIB + 8192:][:64] for at in range(4)]
+        page = next(page for disk in node.disks for page in pages if page in pathlib.Path(disk).read_bytes())
+        self.assertIn("--yes", node.cli("device", "add", node.corrupt(page).pop(), "--format").stderr)
+
     def test_a_cluster_of_one_node_is_told_how_to_rebuild_its_index(self):
         node = self.enterContext(coded.Disks(4, 256))
         objects = coded.new_bucket(node, "2+1").add(node.s3(), "o", 4)
