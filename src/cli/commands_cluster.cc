@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <chrono>
+#include <cstdio>
 #include <memory>
 #include <thread>
 
@@ -145,6 +146,16 @@ std::string render_restored(const json& answer, const Style& style) {
          render_health(answer, style);
 }
 
+void announce_fewer_replicas(const Session& session, uint64_t replicas) {
+  if (session.json) return;
+  const auto pool = session.client.get("/v1/pools/default");
+  if (!pool || number_of(*pool, "replicas") <= replicas) return;
+  fmt::print(stderr,
+             "Pool 'default' goes from {0} to {1} replicas, with the bucket indexes in it. To have {0} again, with as "
+             "many nodes: cairn pool set default --replicas {0}\n",
+             number_of(*pool, "replicas"), replicas);
+}
+
 }  // namespace
 
 std::string render_health(const json& answer, const Style& style) {
@@ -203,6 +214,7 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
         if (const auto verified = scrub_before_last_copy(s, "default"); !verified)
           return std::unexpected(verified.error());
       }
+      if (given->replicas > 1) announce_fewer_replicas(s, given->replicas);
       return show(s, s.client.post("/v1/cluster/init", {{"replicas", given->replicas}}), &render_token);
     };
   });

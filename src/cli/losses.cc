@@ -43,11 +43,15 @@ std::string render_losses(const json& plan, const Style& style) {
 }
 
 std::expected<bool, Failure> announce_losses(const Session& session, const std::string& path) {
-  if (session.json) return false;  // standard error is JSON too
   const auto plan = session.client.get(path + "/losses");
   // An older release has no such route.
   if (!plan && !plan.error().message.starts_with("no such path")) return std::unexpected(plan.error());
   if (plan && list_of(*plan, "losses").empty()) return false;
+  if (session.json) {
+    // Standard error has one JSON document on each line.
+    if (plan) fmt::print(stderr, "{}\n", plan->dump());
+    return false;
+  }
   fmt::print(stderr, "Giving it up loses data, which cairn check lost names:\n{}",
              plan ? render_losses(*plan, session.style) : "  whatever has no other copy\n");
   if (!session.asks) return false;

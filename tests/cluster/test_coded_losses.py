@@ -135,6 +135,11 @@ class OneNode(CodedTest):
         self.follow_advice(node)
         coded.await_tolerance(node, "ec", 1)
 
+    def test_forming_a_cluster_says_that_the_index_gets_fewer_replicas(self):
+        node = self.enterContext(coded.Disks(5, 256))
+        coded.new_bucket(node, "2+2")
+        self.assertIn("from 5 to 3 replicas", node.cli("cluster", "init").stderr)
+
     def test_two_plus_two_rebuilds_from_two_fragments(self):
         node = self.enterContext(coded.Disks(7, 256, {"cluster.rebuild_after": "5s"}))
         objects = coded.new_bucket(node, "2+2").add(node.s3(), "o", 30, MIB // 4)

@@ -2,6 +2,7 @@
 """No drain, rule or repair gives up the last intact copy of something."""
 
 import contextlib
+import json
 import os
 import pathlib
 import sys
@@ -76,6 +77,13 @@ class DeviceFiles(unittest.TestCase):
         node.answer("device", "drain", old)
         node.answer("device", "remove", old)
         objects.check(node.restart().s3())
+
+    def test_a_loss_is_named_in_json_too(self):
+        node = self.enterContext(coded.Disks(2, 256))
+        coded.settle(node)
+        removed = node.restart().restart_without(1).cli("--json", "device", "remove", node.disks[1], "--lost")
+        self.assertEqual(json.loads(removed.stderr)["losses"][0]["pool"], "default")
+        self.assertGreater(json.loads(removed.stdout)["lost_groups"], 0)
 
     def test_a_new_device_file_spares_its_neighbours(self):
         node = self.enterContext(coded.Disks(1, 256))
