@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
+#include <filesystem>
 #include <vector>
 
 #include "base/printable.h"
@@ -39,6 +41,15 @@ std::string toml_text(const Setting& setting, const std::string& value) {
     quoted += c;
   }
   return quoted + "\"";
+}
+
+// The most shards that the node's devices may turn out to have; 0: they follow from the reactors.
+uint32_t most_shards(const NodeSettings& settings, const std::string& data_directory) {
+  if (!settings.device_shards || !settings.reactors) return 0;
+  // A node that has run knows devices that the settings don't name.
+  std::error_code missing;
+  if (!std::filesystem::is_empty(data_directory, missing) && !missing) return UINT32_MAX;
+  return static_cast<uint32_t>(*settings.device_shards * std::max<size_t>(settings.device_paths.size(), 1));
 }
 
 }  // namespace
@@ -114,7 +125,8 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
     line.action = CommandLine::Action::print_config;
     return line;
   }
-  if (auto resources = resolve_resources(line.settings.values(), Machine::probe()); !resources) {
+  const uint32_t shards = most_shards(line.settings.values(), line.data_directory);
+  if (auto resources = resolve_resources(line.settings.values(), Machine::probe(), shards); !resources) {
     return usage(resources.error().message());
   }
   if (check) {

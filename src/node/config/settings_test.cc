@@ -222,6 +222,11 @@ TEST(CommandLine, ActionsAndUsage) {
   EXPECT_EQ(run.settings.values().mode, "economy");
   EXPECT_EQ(parse({"--print-config"}).action, Action::print_config);
   EXPECT_EQ(parse({"--check-config", "--set", "reactors=2"}).action, Action::check_config);
+  for (const auto& [paths, action] :
+       {std::pair("device.path=a", Action::done), std::pair("device.path=a,b", Action::check_config)}) {
+    EXPECT_EQ(parse({"--check-config", "--set", "reactors=2", "--set", "device.shards=1", "--set", paths}).action,
+              action);
+  }
   EXPECT_EQ(parse({"--help"}).exit_code, 0);
   EXPECT_EQ(parse({"--version"}).action, Action::done);
   for (const auto& bad : std::vector<std::vector<const char*>>{{},
