@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <type_traits>
 
+#include "client/outages.h"
 #include "client/srpc_client_call.h"
 #include "mem/checksums.h"
 #include "reactor/deadline.h"
@@ -166,6 +167,22 @@ Task<Result<std::vector<engine::ChunkId>>> FragmentClient::corrupt_chunks(contro
   request.meta.shard = place.shard;
   CO_TRY(const auto reply, co_await client_.call_place<methods::CorruptChunks>(place, std::move(request), context, 0));
   co_return ids_in(reply.data);
+}
+
+Task<std::set<engine::ChunkId>> FragmentClient::all_corrupt_chunks(CancelToken cancel) {
+  std::set<engine::ChunkId> found;
+  std::set<Id128> silent_nodes;
+  for (const std::vector devices = map().devices; const control::DeviceEntry& device : devices) {
+    for (uint32_t shard = 0; shard < device.shards && !silent_nodes.contains(device.node); ++shard) {
+      const auto chunks =
+          co_await corrupt_chunks({.device = device.id, .shard = shard},
+                                  {.deadline = loop_.now() + client::Outages::kProbeTimeout, .cancel = cancel});
+      if (client::is_unreachable(chunks.code())) silent_nodes.insert(device.node);
+      if (!chunks) break;
+      found.insert(chunks->begin(), chunks->end());
+    }
+  }
+  co_return found;
 }
 
 Task<Result<void>> FragmentClient::check(Holder holder, std::vector<engine::ChunkId> stripes, methods::Doubt doubt,

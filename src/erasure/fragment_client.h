@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -66,6 +67,8 @@ class FragmentClient {
 
   // The chunks in which this shard has found pages that it could not repair.
   Task<Result<std::vector<engine::ChunkId>>> corrupt_chunks(control::ReplicaEntry place, CallContext context);
+  // Those of all shards that respond.
+  Task<std::set<engine::ChunkId>> all_corrupt_chunks(CancelToken cancel);
 
   // Side by side, for each of `positions`. The others' results are ok.
   using Results = std::array<Result<void>, control::ErasureCode::kMaxWidth>;

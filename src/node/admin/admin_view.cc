@@ -3,9 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include "client/outages.h"
-#include "control/placement.h"
 
+#include "control/placement.h"
 #include "node/faults/fault_detector.h"
 #include "node/reactors/part_status.h"
 #include "version/build_version.h"
@@ -150,19 +149,8 @@ Task<Result<object::LostReport>> AdminView::find_lost() {
 }
 
 Task<std::set<engine::ChunkId>> AdminView::corrupt_chunks() {
-  erasure::FragmentClient& shards = node_.parts.first().storage().fragment_client();
-  std::set<engine::ChunkId> found;
-  std::set<Id128> silent_nodes;
-  for (const std::vector devices = shards.map().devices; const control::DeviceEntry& device : devices) {
-    for (uint32_t shard = 0; shard < device.shards && !silent_nodes.contains(device.node); ++shard) {
-      const auto chunks = co_await shards.corrupt_chunks(
-          {.device = device.id, .shard = shard},
-          {.deadline = node_.home().now() + client::Outages::kProbeTimeout, .cancel = cancel_});
-      if (client::is_unreachable(chunks.code())) silent_nodes.insert(device.node);
-      if (!chunks) break;
-      found.insert(chunks->begin(), chunks->end());
-    }
-  }
+  std::set<engine::ChunkId> found =
+      co_await node_.parts.first().storage().fragment_client().all_corrupt_chunks(cancel_);
   std::erase_if(found, [](const engine::ChunkId& chunk) { return !control::VersionedChunk::is(chunk); });
   co_return found;
 }

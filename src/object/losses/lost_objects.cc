@@ -41,20 +41,9 @@ Task<Result<LostReport>> LostObjects::find_permanent() {
 }
 
 Task<void> LostObjects::list_corrupt_chunks() {
-  std::set<Id128> silent_nodes;
-  for (const std::vector devices = base_.client.map().devices; const control::DeviceEntry& device : devices) {
-    for (uint32_t shard = 0; shard < device.shards && !silent_nodes.contains(device.node); ++shard) {
-      const auto chunks = co_await base_.stripes->fragments().corrupt_chunks(
-          {.device = device.id, .shard = shard},
-          {.deadline = base_.loop.now() + client::Outages::kProbeTimeout, .cancel = context_.cancel});
-      if (!chunks) {
-        silent_nodes.insert(device.node);
-        break;
-      }
-      for (const engine::ChunkId& chunk : *chunks)
-        corrupt_.insert(base_.client.map().code_of(control::pool_of(chunk)) ? control::fragment_of(chunk, 0) : chunk);
-    }
-  }
+  const std::set<engine::ChunkId> chunks = co_await base_.stripes->fragments().all_corrupt_chunks(context_.cancel);
+  for (const engine::ChunkId& chunk : chunks)
+    corrupt_.insert(base_.client.map().code_of(control::pool_of(chunk)) ? control::fragment_of(chunk, 0) : chunk);
 }
 
 bool LostObjects::means_lost(Errc outcome) {
