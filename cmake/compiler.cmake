@@ -20,6 +20,8 @@ find_program(CCACHE ccache)
 if(CCACHE)
   set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime
     CCACHE_NOHASHDIR=1 CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}
+    # A miss then runs no preprocessor.
+    CCACHE_DEPEND=1
     # The compiler's heap in huge pages.
     GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864 ${CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
@@ -33,9 +35,13 @@ add_compile_options(-fdiagnostics-color=always)
 add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}/=)
 add_link_options(-fuse-ld=lld)
 
-# Line tables only: enough for backtraces and perf, a third of the link time. Assertions stay on in every build: ours
-# don't depend on NDEBUG.
-set(CMAKE_CXX_FLAGS_RELEASE "-O2 -gline-tables-only")
+# Assertions stay on in every build: ours don't depend on NDEBUG.
+set(CMAKE_CXX_FLAGS_RELEASE "-O2")
+# Backtraces and perf name functions without them (docs/decisions/0137-build-profiles.md).
+option(CAIRN_LINE_TABLES "Source lines for debuggers and profilers in a release build" OFF)
+if(CAIRN_LINE_TABLES)
+  string(APPEND CMAKE_CXX_FLAGS_RELEASE " -gline-tables-only")
+endif()
 set(CMAKE_CXX_FLAGS_DEBUG "-O0 -g")
 
 set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers for -fsanitize=, e.g. address,undefined or thread")
