@@ -4,12 +4,10 @@ option(CAIRN_UNITY "Compile a module's sources several at a time: faster from no
 # What `make test` runs: the programs and the unit tests.
 add_custom_target(test_programs)
 
-# Of the copies of an inline function or a template, the linker keeps the first that it meets. This puts the modules that
-# are optimized for speed first, so that the data path never calls a copy that was compiled with -Oz or -O0.
-function(cairn_link_optimized_first program)
+# The modules that a program links, directly or not.
+function(cairn_linked_modules out program)
   get_target_property(pending ${program} LINK_LIBRARIES)
   set(seen)
-  set(archives)
   while(pending)
     list(POP_FRONT pending library)
     if(NOT library MATCHES "^cairn_" OR NOT TARGET ${library} OR library IN_LIST seen)
@@ -18,14 +16,34 @@ function(cairn_link_optimized_first program)
     list(APPEND seen ${library})
     get_property(dependencies TARGET ${library} PROPERTY INTERFACE_LINK_LIBRARIES)
     list(APPEND pending ${dependencies})
+  endwhile()
+  set(${out} ${seen} PARENT_SCOPE)
+endfunction()
+
+# Of the copies of an inline function or a template, the linker keeps the first that it meets. This puts the modules that
+# are optimized for speed first, so that the data path never calls a copy that was compiled with -Oz or -O0.
+function(cairn_link_optimized_first program)
+  cairn_linked_modules(libraries ${program})
+  set(archives)
+  foreach(library ${libraries})
     get_target_property(profile ${library} CAIRN_PROFILE)
     if(profile STREQUAL data_path)
       list(APPEND archives $<TARGET_FILE:${library}>)
     elseif(profile STREQUAL library)
       list(PREPEND archives $<TARGET_FILE:${library}>)
     endif()
-  endwhile()
+  endforeach()
   target_link_options(${program} PRIVATE LINKER:--whole-archive ${archives} LINKER:--no-whole-archive)
+endfunction()
+
+# Adds the fakes of each module that a program links.
+function(cairn_link_fakes program)
+  cairn_linked_modules(libraries ${program})
+  foreach(library ${libraries})
+    if(TARGET ${library}_fakes)
+      target_link_libraries(${program} PRIVATE ${library}_fakes)
+    endif()
+  endforeach()
 endfunction()
 
 # cairn_module(NAME [PROFILE profile] [TEST_PROFILE profile] [DEPS target ...] [TEST_DEPS target ...]
@@ -33,7 +51,8 @@ endfunction()
 #
 # Makes the library cairn_NAME of all *.cc files of the current folder, and NAME_test of all its *_test.cc files. "/" in a
 # module's name becomes "_". Sources are found by globbing: a new file needs no line anywhere. The default profiles are
-# data_path and test. COMMAND_SOURCES get the profile command, because CLI11 needs exceptions.
+# data_path and test. COMMAND_SOURCES get the profile command, because CLI11 needs exceptions. Sources in folders named
+# testing/ become cairn_NAME_fakes, which the product does not link.
 function(cairn_module name)
   cmake_parse_arguments(ARG "" "PROFILE;TEST_PROFILE" "DEPS;TEST_DEPS;EXTRA_SOURCES;COMMAND_SOURCES" ${ARGN})
   if(NOT ARG_PROFILE)
@@ -53,6 +72,9 @@ function(cairn_module name)
   set(tests ${sources})
   list(FILTER sources EXCLUDE REGEX "(_test|_main|_bench)\\.cc$")
   list(FILTER tests INCLUDE REGEX "_test\\.cc$")
+  set(fakes ${sources})
+  list(FILTER sources EXCLUDE REGEX "/testing/[^/]*$")
+  list(FILTER fakes INCLUDE REGEX "/testing/[^/]*$")
 
   if(ARG_COMMAND_SOURCES)
     list(TRANSFORM ARG_COMMAND_SOURCES PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
@@ -67,7 +89,7 @@ function(cairn_module name)
   if(sources OR ARG_EXTRA_SOURCES)
     add_library(cairn_${flat} STATIC ${sources} ${ARG_EXTRA_SOURCES})
     cairn_use_profile(${ARG_PROFILE} cairn_${flat})
-    set_target_properties(cairn_${flat} PROPERTIES UNITY_BUILD ${CAIRN_UNITY} UNITY_BUILD_BATCH_SIZE 48
+    set_target_properties(cairn_${flat} PROPERTIES UNITY_BUILD ${CAIRN_UNITY} UNITY_BUILD_BATCH_SIZE 72
       CAIRN_PROFILE ${ARG_PROFILE})
     set(scope PUBLIC)
   else()
@@ -78,14 +100,22 @@ function(cairn_module name)
     "$<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/generated>")
   target_link_libraries(cairn_${flat} ${scope} ${ARG_DEPS})
 
+  if(fakes)
+    add_library(cairn_${flat}_fakes STATIC ${fakes})
+    target_link_libraries(cairn_${flat}_fakes PUBLIC cairn_${flat})
+    cairn_use_profile(${ARG_PROFILE} cairn_${flat}_fakes)
+    set_target_properties(cairn_${flat}_fakes PROPERTIES UNITY_BUILD ${CAIRN_UNITY})
+  endif()
+
   if(tests AND GTest_FOUND)
     add_executable(${flat}_test ${tests})
     target_link_libraries(${flat}_test PRIVATE cairn_${flat} ${ARG_TEST_DEPS} GTest::gmock GTest::gtest_main)
     set_target_properties(${flat}_test PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
     cairn_use_profile(${ARG_TEST_PROFILE} ${flat}_test)
     cairn_link_optimized_first(${flat}_test)
+    cairn_link_fakes(${flat}_test)
     add_dependencies(test_programs ${flat}_test)
-    set_target_properties(${flat}_test PROPERTIES UNITY_BUILD ${CAIRN_UNITY} UNITY_BUILD_BATCH_SIZE 32)
+    set_target_properties(${flat}_test PROPERTIES UNITY_BUILD ${CAIRN_UNITY} UNITY_BUILD_BATCH_SIZE 48)
     # Only what fails is named, or it is lost among hundreds that pass.
     add_test(NAME ${flat} COMMAND ${flat}_test --gtest_brief=1)
     set(timeout 600)
