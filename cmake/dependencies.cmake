@@ -27,3 +27,13 @@ find_library(PUGIXML_LIBRARY NAMES pugixml REQUIRED)
 add_library(dep_pugixml INTERFACE)
 target_link_libraries(dep_pugixml INTERFACE ${PUGIXML_LIBRARY})
 find_package(GTest)
+
+# Optional: `make run` installs no gRPC. Each query of pkg-config walks Abseil's dependencies for seconds, and
+# pkg_check_modules makes a dozen.
+execute_process(COMMAND ${PKG_CONFIG_EXECUTABLE} --libs grpc++ OUTPUT_VARIABLE grpc_libraries
+  OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+if(grpc_libraries)
+  separate_arguments(grpc_libraries UNIX_COMMAND "${grpc_libraries}")
+  add_library(dep_grpc INTERFACE)
+  target_link_libraries(dep_grpc INTERFACE ${grpc_libraries})
+endif()

@@ -1,6 +1,5 @@
 # Other systems in small programs, to compare with: RPC echos, a store, an iSCSI host. Built where their packages are: scripts/setup.sh --bench.
 find_package(PkgConfig)
-pkg_check_modules(GRPC IMPORTED_TARGET grpc++)
 pkg_check_modules(CAPNP IMPORTED_TARGET capnp-rpc)
 pkg_check_modules(ISCSI IMPORTED_TARGET libiscsi)
 find_program(CAPNP_COMPILER capnp)
@@ -17,9 +16,9 @@ endfunction()
 cairn_peer(rocksdb_values)
 target_link_libraries(peer_rocksdb_values PRIVATE dep_rocksdb)
 
-if(GRPC_FOUND)
+if(TARGET dep_grpc)
   cairn_peer(grpc_echo)
-  target_link_libraries(peer_grpc_echo PRIVATE PkgConfig::GRPC)
+  target_link_libraries(peer_grpc_echo PRIVATE dep_grpc)
 endif()
 if(CAPNP_FOUND AND CAPNP_COMPILER)
   set(out "${PROJECT_BINARY_DIR}/generated/bench/peers")

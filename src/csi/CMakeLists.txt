@@ -1,12 +1,10 @@
-# `make run` installs no gRPC.
-pkg_check_modules(dep_grpc_pc QUIET IMPORTED_TARGET grpc++)
-if(NOT dep_grpc_pc_FOUND)
+if(NOT TARGET dep_grpc)
   return()
 endif()
 
 find_package(CURL REQUIRED)
 cairn_proto(csi_messages rpc/csi.proto)
-cairn_module(csi PROFILE command DEPS cairn_cli cairn_reactor cairn_version protobuf::libprotobuf PkgConfig::dep_grpc_pc
+cairn_module(csi PROFILE command DEPS cairn_cli cairn_reactor cairn_version protobuf::libprotobuf dep_grpc
   EXTRA_SOURCES ${csi_messages})
 # So that the unit tests link none of gRPC's code, and an edit elsewhere parses none of its headers.
 set_source_files_properties(rpc/grpc_server.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
