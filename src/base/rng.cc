@@ -25,12 +25,14 @@ uint64_t Rng::below(uint64_t bound) {
 }
 
 void Rng::fill(std::span<std::byte> out) {
-  while (!out.empty()) {
+  // A copy of a constant size is one instruction.
+  for (; out.size() >= sizeof(uint64_t); out = out.subspan(sizeof(uint64_t))) {
     const uint64_t word = next();
-    const size_t n = out.size() < sizeof word ? out.size() : sizeof word;
-    std::memcpy(out.data(), &word, n);
-    out = out.subspan(n);
+    std::memcpy(out.data(), &word, sizeof word);
   }
+  if (out.empty()) return;
+  const uint64_t word = next();
+  std::memcpy(out.data(), &word, out.size());
 }
 
 SeededRng::SeededRng(uint64_t seed) {
