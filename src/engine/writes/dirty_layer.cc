@@ -71,14 +71,14 @@ uint64_t DirtyLayer::shed(uint64_t bytes) {
 // Unit, page, block, bytes: each is found by the one before, and none is in the processor's cache. So each step is
 // taken for several units before the next, and they wait together.
 void DirtyLayer::line_up() {
-  constexpr size_t kUnitsAtOnce = 16;
-  boost::container::static_vector<Unit, kUnitsAtOnce> units;
+  constexpr size_t kUnitsPerStep = 16;
+  boost::container::static_vector<Unit, kUnitsPerStep> units;
   for (; !units_.empty(); units_.pop()) {
     if (!units.empty() && units.back() == units_.top()) continue;
-    if (units.size() == kUnitsAtOnce) break;
+    if (units.size() == kUnitsPerStep) break;
     units.push_back(units_.top());
   }
-  boost::container::static_vector<const Places*, kUnitsAtOnce> found;
+  boost::container::static_vector<const Places*, kUnitsPerStep> found;
   for (const Unit unit : units) {
     if (const auto at = places_.find(unit); at != places_.end()) found.push_back(&at->second);
   }

@@ -43,7 +43,7 @@ void write_object(XmlWriter& xml, const ListView& view, const object::ObjectInfo
   xml.element("LastModified", format_last_modified(info.modified_unix_ns));
   if (view.fetch_owner) write_owner(xml, "Owner", owner, view.names);
   if (info.delete_marker) return xml.close();
-  xml.element("ETag", quoted(etag_of(info)));
+  xml.element("ETag", s3::quoted(etag_of(info)));
   if (info.checksum) {
     xml.element("ChecksumAlgorithm", info.checksum->algorithm);
     xml.element("ChecksumType", info.checksum->full_object ? "FULL_OBJECT" : "COMPOSITE");
@@ -184,7 +184,7 @@ std::string render_complete_upload(std::string_view location, std::string_view b
   xml.element("Location", location);
   xml.element("Bucket", bucket);
   xml.element("Key", key);
-  xml.element("ETag", quoted(etag));
+  xml.element("ETag", s3::quoted(etag));
   write_checksum(xml, checksum);
   std::string out = std::move(xml).finish();
   return declaration ? out : out.substr(kXmlDeclaration.size());
@@ -194,7 +194,7 @@ std::string render_copy(std::string_view root, std::string_view etag, int64_t mo
                         const std::optional<object::Checksum>& checksum) {
   XmlWriter xml(root);
   xml.element("LastModified", format_last_modified(modified_unix_ns));
-  xml.element("ETag", quoted(etag));
+  xml.element("ETag", s3::quoted(etag));
   write_checksum(xml, checksum);
   return std::move(xml).finish();
 }
@@ -219,7 +219,7 @@ std::string render_parts(const PartsView& view, const object::ObjectStore::PartL
     xml.open("Part");
     xml.element("PartNumber", uint64_t{part.number});
     xml.element("LastModified", format_last_modified(part.modified_unix_ns));
-    xml.element("ETag", quoted(part.etag));
+    xml.element("ETag", s3::quoted(part.etag));
     xml.element("Size", part.size);
     if (part.checksum) xml.element("Checksum" + part.checksum->algorithm, part.checksum->value);
     xml.close();
