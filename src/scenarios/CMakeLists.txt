@@ -1,5 +1,9 @@
 cairn_module(scenarios DEPS cairn_sim cairn_node cairn_object cairn_block cairn_client cairn_replica cairn_control cairn_srpc cairn_engine
   cairn_kv cairn_mem cairn_reactor cairn_base nlohmann_json::nlohmann_json)
+# As in cairnd. A simulation allocates much, and runs a sixth faster with it.
+if(NOT CAIRN_SANITIZE)
+  target_link_libraries(cairn_scenarios INTERFACE dep_jemalloc)
+endif()
 cairn_program(cairn-sim sim_main.cc PROFILE command DEPS cairn_scenarios)
 # `make test-full` runs these seeds, `make test` the first twentieth, 300 at most; `make sim SEEDS=n FROM=k` runs others.
 foreach(scenario_and_seeds "engine;3000" "node;1000" "kv;2000" "group;1000" "srpc;2000" "replica;400" "gateway;1000"
@@ -29,6 +33,6 @@ if(TEST scenarios)
   get_test_property(scenarios TIMEOUT timeout)
   foreach(part determinism planted_bugs sabotage)
     add_test(NAME scenarios_${part} COMMAND scenarios_test --gtest_brief=1 --gtest_filter=${${part}})
-    set_tests_properties(scenarios_${part} PROPERTIES TIMEOUT ${timeout} LABELS unit)
+    set_tests_properties(scenarios_${part} PROPERTIES TIMEOUT ${timeout} LABELS unit COST 100)
   endforeach()
 endif()

@@ -110,6 +110,8 @@ struct Spoil {
 };
 
 inline std::byte pattern(size_t at) { return static_cast<std::byte>((at * 31) ^ (at >> 8)); }
+// Not inline, because tests are compiled without optimization.
+void fill_pattern(std::span<std::byte> out, size_t offset);
 
 inline uint32_t crc_of(const mem::BufChain& chain) {
   uint32_t crc = 0;
@@ -127,8 +129,8 @@ inline Task<Result<mem::BufChain>> make_payload(mem::Pool* pool, size_t size, Ca
   CO_TRY(auto chain, co_await pool->alloc_chain(size, mem::Purpose::client, cancel));
   size_t at = 0;
   for (const mem::Buf& buf : chain.slices()) {
-    auto* bytes = const_cast<std::byte*>(buf.data());
-    for (size_t i = 0; i < buf.size(); ++i) bytes[i] = pattern(at++);
+    fill_pattern({const_cast<std::byte*>(buf.data()), buf.size()}, at);
+    at += buf.size();
   }
   co_return chain;
 }
