@@ -39,6 +39,10 @@ Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device) {
   for (size_t number = 0; number < groups.size(); ++number) {
     const cluster::GroupCondition& group = groups[number];
     if (std::ranges::none_of(group.replicas, is_here)) continue;
+    if (std::ranges::any_of(group.replicas, &cluster::ReplicaCondition::diverged)) {
+      return Error(Errc::condition_failed,
+                   fmt::format("the replicas of group {} have diverged, and no history has been chosen", number));
+    }
     const auto is_intact = [&](const cluster::ReplicaCondition& replica) {
       return !is_here(replica) && replica.is_whole() && !has_corrupt_pages(survey, replica);
     };
