@@ -20,6 +20,8 @@ constexpr Duration kLossWatchInterval = seconds(2);
 constexpr Duration kLongestSearchPause = seconds(24 * 3600);
 // Between searches that failing requests cause.
 constexpr Duration kFailedRequestPause = seconds(3600);
+// A former leader goes on naming lost objects for so many rounds, in which its successor reads the marks.
+constexpr int kLossHandoverRounds = 2;
 constexpr size_t kNamesInHealth = 10;
 // In L/searched, after the epoch of the last loss.
 constexpr std::string_view kFoundLost = " lost";
@@ -67,7 +69,6 @@ LossWatch::LossWatch(const Base& base, Signs signs, Reaper::KeyVersion key_versi
     : base_(base), signs_(std::move(signs)), key_version_(std::move(key_version)) {}
 
 std::optional<Alarm> LossWatch::alarm() const {
-  if (!base_.client.is_near(base_.client.system_group())) return std::nullopt;
   if (const LostReport& found = state_.found; found.lost > 0) {
     return Alarm{
         .code = "objects_lost",
@@ -79,23 +80,31 @@ std::optional<Alarm> LossWatch::alarm() const {
             found.has_coded ? "if a removed disk is still readable: cairn device salvage PATH; otherwise " : ""),
         .unhealthy = found.has_coded};
   }
+  if (!base_.client.is_near(base_.client.system_group())) return std::nullopt;
   const std::string searched = state_.marks.value_or(Marks()).searched.value_or("");
-  if (latest_loss(base_.client, LossOf::coded_pools) <= client::loss_in_mark(searched) &&
-      !searched.contains(kFoundCoded))
-    return std::nullopt;
+  const bool is_coded =
+      latest_loss(base_.client, LossOf::coded_pools) > client::loss_in_mark(searched) || searched.contains(kFoundCoded);
+  if (!is_coded && !searched.contains(kFoundLost)) return std::nullopt;
   return Alarm{.code = "objects_unchecked",
-               .what = "a coded pool may have lost fragments, and the search for their objects has not ended",
+               .what = is_coded ? "a coded pool may have lost fragments, and the search for their objects has not ended"
+                                : "the last search found lost objects, and the next one has not ended",
                .danger = "some objects may be lost",
-               .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h"};
+               .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h",
+               .unhealthy = is_coded};
 }
 
 Task<void> LossWatch::run() {
+  int handover_rounds = 0;
   // What fails is tried again in the next round.
   while (co_await base_.loop.sleep_until(base_.next_tick(kLossWatchInterval), base_.background.token())) {
     co_await announce();
     if (base_.client.is_near(base_.client.system_group())) {
+      handover_rounds = kLossHandoverRounds;
       if (const Result<void> done = co_await lead(); !done)
         LOG(debug, "the search for lost objects waits: {}", done.error().to_string());
+    } else if (handover_rounds > 0) {
+      --handover_rounds;
+      state_ = {.found = std::move(state_.found)};
     } else {
       state_ = {};
     }

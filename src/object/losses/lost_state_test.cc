@@ -1,6 +1,7 @@
 // The object layer after a group has gone back, and beside a pool that is unavailable.
 #include "control/pools.h"
 #include "object/index/split_test_fixture.h"
+#include "object/losses/loss_watch.h"
 
 namespace cairn::object {
 namespace {
@@ -56,6 +57,23 @@ TEST_F(LostState, NoDataIdIsUsedAgainWhateverTheEpochsOfTheLosses) {
     ASSERT_TRUE(put_in("tmp", key_of(i), i));
   }
   EXPECT_TRUE(get_in("tmp", key_of(0)).value() == pattern(kChunkedBytes, 0));
+}
+
+TEST_F(LostState, LostObjectsStayInHealthWhileTheLeaderChanges) {
+  ASSERT_TRUE(put_in("b", "key"));
+  for (const engine::ChunkId& chunk : world.client.chunks())
+    world.client.lose_chunks({world.client.group_of_chunk(chunk)});
+  LossWatch watch(base, [] { return uint64_t{0}; }, [](engine::GroupId) { return std::optional<uint64_t>(); });
+  const auto code_after = [&](Duration time) {
+    loop.run_for(time);
+    return watch.alarm().value_or(Alarm()).code;
+  };
+  background.spawn(&LossWatch::run, &watch);
+  EXPECT_EQ(code_after(seconds(5)), "objects_lost");
+  world.client.set_remote({system});
+  EXPECT_EQ(code_after(seconds(3)), "objects_lost");
+  EXPECT_EQ(code_after(seconds(5)), "");
+  loop.run(&Scope::close, &background);
 }
 
 TEST_F(LostState, ABucketThatMayHaveLockedObjectsKeepsItsName) {
