@@ -24,6 +24,12 @@ def corrupt_on(node, disks, objects):
     node.start()
 
 
+def zero_headers(disk):
+    with open(disk, "r+b") as file:
+        for offset in (0, MIB // 2):
+            os.pwrite(file.fileno(), bytes(4096), offset)
+
+
 class DeviceFiles(unittest.TestCase):
     def test_deleted_disk_files_are_reported_and_a_drain_saves_their_data(self):
         for code in ("2+1", None):
@@ -49,6 +55,20 @@ class DeviceFiles(unittest.TestCase):
         os.unlink(node.disks[0])
         eventually(lambda: node.answer("device", "list")["devices"][0]["groups"] == 0, "it is empty")
         objects.check(node.restart_without(1).s3())
+
+    def test_the_only_target_of_a_drain_takes_no_more_data_once_it_is_wiped(self):
+        for wipe in (os.unlink, zero_headers):
+            with self.subTest(wipe=wipe.__name__), coded.Disks(2, 256) as node:
+                node.answer("bucket", "create", "data")
+                objects = coded.Objects("data").add(node.s3(), "o", 4)
+                node.answer("device", "drain", node.disks[0])
+                wipe(node.disks[1])
+                eventually(lambda: node.answer("device", "list")["devices"][1]["state"] == "draining", "it is drained")
+                coded.await_problem(node, "device_wiped")
+                node.answer("device", "add", node.new_disk())
+                node.answer("device", "drain", node.disks[1])
+                node.answer("device", "remove", node.disks[1])
+                objects.check(node.restart().s3())
 
     def test_a_small_cluster_drains_a_deleted_disk_file(self):
         for nodes, replicas in ((1, 1), (1, 3), (2, 3)):

@@ -29,6 +29,18 @@ bool holds_only_copy(const control::ClusterMap& map, Id128 device) {
   });
 }
 
+bool lacks_redundancy(const control::ClusterMap& map) { return !map.is_cluster() && map.redundant_groups() == 0; }
+
+bool is_move_target(const Rebalancer& rebalancer, Id128 device) {
+  const std::optional<Rebalancer::Current>& current = rebalancer.current();
+  return current && current->move.to.device == device;
+}
+
+bool is_drain_target(const control::ClusterMap& map, Id128 device) {
+  const control::DeviceEntry* entry = map.find_device(device);
+  return entry != nullptr && !entry->draining && std::ranges::any_of(map.devices, &control::DeviceEntry::draining);
+}
+
 // Errors: not_found (it is deleted, and its data lasts while it is open), io_error.
 Result<void> check_device_file(const engine::DiskFile& disk) {
   struct stat file{};
@@ -45,12 +57,15 @@ std::string wipe_alarm_key(Id128 device) { return "wiped/" + device.to_string();
 Task<Result<void>> WipeDetector::check_not_wiped(const OwnDevice* device) {
   const Id128 id = device->info.device;
   CO_TRY(check_device_file(device->disk));
-  // Without redundancy no bad page is repaired, so health goes on reporting them.
-  if (!map_.current().is_cluster() && map_.current().redundant_groups() == 0) co_return Result<void>{};
-  uint64_t pages = device->is_self_contained() ? device->store->scrubber().status().damage.size() : 0;
-  co_await node_.parts.visit([&](Part& part) { pages += count_bad_pages(part.storage(), id); });
-  if (std::exchange(bad_pages_seen_[id], pages) == pages || (co_await devices_.condition_of(id)).trouble)
-    co_return Result<void>{};
+  if (lacks_redundancy(map_.current())) {
+    // No bad page is repaired, so health goes on reporting them. But intact data must not move to such a device.
+    if (!is_drain_target(map_.current(), id) && !is_move_target(map_.rebalancer(), id)) co_return Result<void>{};
+  } else {
+    uint64_t pages = device->is_self_contained() ? device->store->scrubber().status().damage.size() : 0;
+    co_await node_.parts.visit([&](Part& part) { pages += count_bad_pages(part.storage(), id); });
+    if (std::exchange(bad_pages_seen_[id], pages) == pages) co_return Result<void>{};
+  }
+  if ((co_await devices_.condition_of(id)).trouble) co_return Result<void>{};
   const auto header = co_await recognise_device(devices_.setup(), device->disk);
   // A zeroed device looks foreign once the node has written near its start.
   const bool is_gone = header ? !*header || (*header)->device != id
@@ -71,7 +86,8 @@ Task<void> WipeDetector::poll() {
     if (map_.current().find_device(id) == nullptr) continue;
     const Result<void> whole = co_await check_not_wiped(own);
     if (whole) continue;
-    if (whole.code() == Errc::not_found || !map_.is_protected(id) || holds_only_copy(map_.current(), id)) {
+    if (whole.code() == Errc::not_found || is_move_target(map_.rebalancer(), id) || !map_.is_protected(id) ||
+        holds_only_copy(map_.current(), id)) {
       report(*own, whole.error());
       co_await start_drain(id);
       continue;
@@ -85,10 +101,14 @@ Task<void> WipeDetector::poll() {
 Task<void> WipeDetector::start_drain(Id128 device) {
   const control::ClusterMap& map = map_.current();
   const control::DeviceEntry* entry = map.find_device(device);
-  if (entry == nullptr || entry->draining || !map_.has_planner()) co_return;
-  if (std::ranges::count(map.devices, false, &control::DeviceEntry::draining) == 1) co_return;
+  if (entry == nullptr || map.devices.size() == 1 || !map_.has_planner()) co_return;
   // After an error, the next poll tries again.
-  if (co_await map_.set_draining(device, true)) map_.rebalancer().retry();
+  if (!entry->draining && co_await map_.set_draining(device, true)) map_.rebalancer().retry();
+  if (!is_move_target(map_.rebalancer(), device)) co_return;
+  // The move in flight would end by deleting its source.
+  co_await map_.rebalancer().rest();
+  map_.rebalancer().go_on();
+  map_.rebalancer().wake();
 }
 
 void WipeDetector::report(const OwnDevice& device, const Error& why) {
