@@ -253,6 +253,23 @@ TEST(Planner, ADrainKeepsAllCopiesOfANodeThatHasFormedACluster) {
   EXPECT_EQ(model.replicas_on(nth(0)), 3 * model.map.group_count());
 }
 
+TEST(Planner, ADrainKeepsItsSourceIfTheCopyIsOnAWipedDevice) {
+  for (const bool within_node : {false, true}) {
+    ModelCluster model = cluster_of(1, 1, 1);
+    control::upgrade_format(model.map);
+    model.copies_locally = true;
+    within_node ? void(model.add_device(0)) : model.add_node();
+    model.map.devices.front().draining = true;
+    for (int round = 0; round < 20 && assess(model.survey()).front().whole_replicas() < 2; ++round) model.step();
+    const Survey seen = model.survey();
+    std::vector<GroupCondition> groups = assess(seen);
+    const auto retires_source = [&] { return plan_replicas(seen, groups).groups.front().is_leaving(1); };
+    ASSERT_TRUE(retires_source());
+    for (ReplicaCondition& replica : groups.front().replicas) replica.wiped = replica.member != 1;
+    EXPECT_FALSE(retires_source());
+  }
+}
+
 TEST(Planner, TheLastIntactReplicaIsNotDroppedToMoveWithinItsNode) {
   for (const bool draining : {false, true}) {
     ModelCluster model = cluster_of(3, 8);

@@ -168,6 +168,7 @@ class ReplicaPlanner {
     for (const ReplicaCondition& replica : group.replicas) {
       const ReplicaCondition* successor = successor_of(number, replica);
       if (successor == nullptr) continue;
+      if (successor->wiped && replica.is_whole() && !replica.wiped) return retire(number, *successor);
       if (successor->is_whole()) return retire(number, replica);
       if ((successor->absent || successor->misplaced) && group.whole_replicas() > 0) retire(number, *successor);
       return;
@@ -194,9 +195,9 @@ class ReplicaPlanner {
     }
     if (changed(number) || surplus_[number].empty()) return;
     const ReplicaCondition& surplus = *surplus_[number].front();
-    // The replicas that stay may need it to repair their pages.
+    // The replicas that stay may need it to repair their pages, or will be gone with their devices.
     const auto stays_intact = [&](const ReplicaCondition& one) {
-      return &one != &surplus && one.is_whole() && !one.corrupt;
+      return &one != &surplus && one.is_whole() && !one.corrupt && (!one.wiped || surplus.wiped);
     };
     if (!surplus.corrupt && std::ranges::none_of(group.replicas, stays_intact)) return;
     if (others_whole(group, surplus) >= group.wanted) retire(number, surplus);
