@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/printable.h"
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/input.h"
@@ -163,9 +164,15 @@ std::expected<void, Failure> scrub_before_last_copy(Session& session, const std:
                text_of(*found, "name"));
   }
   if (const auto scrubbed = scrub_all(session, {}); !scrubbed) return std::unexpected(scrubbed.error());
-  if (std::exchange(session.exit, Exit::ok) == Exit::ok || session.json) return {};
-  fmt::print(stderr, "Some data is corrupt or could not be read: see cairn check scrub --all --status\n");
-  if (!session.asks) return {};
+  if (std::exchange(session.exit, Exit::ok) == Exit::ok) return {};
+  const std::string finding = "data is corrupt or could not be read: see cairn check scrub --all --status";
+  if (!session.asks) {
+    return std::unexpected(
+        Failure{.exit = Exit::error,
+                .code = "condition_failed",
+                .message = "some " + finding + "; --yes goes on, although the copy that stays may be corrupt"});
+  }
+  fmt::print(stderr, "Some {}\n", finding);
   return confirm("The copy that stays may be corrupt. Go on?");
 }
 

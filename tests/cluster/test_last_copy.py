@@ -139,7 +139,12 @@ class Corruption(unittest.TestCase):
 
     def test_an_absent_replica_stays_while_the_others_are_corrupt(self):
         node, objects = self.three_copies(corrupt=2)
-        node.restart_without(2).answer("pool", "set", "default", "--replicas", "1")
+        node.restart_without(2)
+        for style in ((), ("--json",)):
+            refused = node.cli(*style, "pool", "set", "default", "--replicas", "1")
+            self.assertIn("--yes goes on", refused.stdout + refused.stderr)
+        self.assertEqual(node.answer("pool", "show", "default")["replicas"], 3)
+        node.answer("pool", "set", "default", "--replicas", "1", "--yes")
         self.assertIn("first bring back", coded.await_problem(node, "corruption")["cure"])
         node.restart_without()
         eventually(lambda: node.cli("check", "scrub").returncode == 0, "the pages are repaired")
