@@ -14,8 +14,11 @@ nfs::v4::DelegationPolicy delegation_policy_of(const NodeSettings& settings) {
 
 }  // namespace
 
-NfsService::NfsService(const NodeContext& node, NfsPort& port)
-    : node_(node), port_(port), fronts_(node.parts.make_each([this](Part& part) { return make_front(part); })) {}
+NfsService::NfsService(const NodeContext& node, NfsPort& port, SmbService& smb)
+    : node_(node),
+      port_(port),
+      smb_(smb),
+      fronts_(node.parts.make_each([this](Part& part) { return make_front(part); })) {}
 
 std::unique_ptr<Front<nfs::Server>> NfsService::make_front(Part& part) const {
   return std::make_unique<Front<nfs::Server>>(
@@ -44,6 +47,8 @@ Task<void> NfsService::drain() {
   co_await offload(node_.helpers, node_.home(), [this] { port_.withdraw(); });
   // Clients return their delegations through the floating addresses.
   co_await node_.parts.in_parallel([this](Part& part) { return fronts_.of(part).server().recall_delegations(); });
+  // SMB clients must see their connections close, and find their locks released at the address's next node.
+  co_await smb_.wait_until_drained();
   if (floating_) co_await floating_->stop();
   co_await node_.parts.in_parallel([this](Part& part) { return fronts_.of(part).close(node_.settings.stop_timeout); });
 }

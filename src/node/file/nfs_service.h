@@ -10,6 +10,7 @@
 #include "gateway/nfs/server.h"
 #include "node/file/floating_addresses.h"
 #include "node/file/nfs_port.h"
+#include "node/file/smb_service.h"
 #include "node/network/front.h"
 #include "node/services/node_context.h"
 #include "node/services/node_service.h"
@@ -18,7 +19,7 @@ namespace cairn::node {
 
 class NfsService final : public NodeService {
  public:
-  NfsService(const NodeContext& node, NfsPort& port);
+  NfsService(const NodeContext& node, NfsPort& port, SmbService& smb);
 
   Task<Result<void>> start() override;
   Task<void> drain() override;
@@ -33,6 +34,7 @@ class NfsService final : public NodeService {
 
   const NodeContext& node_;
   NfsPort& port_;
+  SmbService& smb_;
   PerReactor<Front<nfs::Server>> fronts_;
   std::optional<FloatingAddresses> floating_;
 };

@@ -22,13 +22,21 @@ smb::Server::Options smb_options_of(const NodeContext& node, const SmbPort& port
 }  // namespace
 
 SmbService::SmbService(const NodeContext& node, ClusterAgent& cluster, const SmbPort& port, const Address& srpc)
-    : node_(node), port_(port), server_(smb_context_of(node.parts.first()), smb_options_of(node, port, srpc)) {
+    : node_(node),
+      port_(port),
+      server_(smb_context_of(node.parts.first()), smb_options_of(node, port, srpc)),
+      drained_(node.home()) {
   cluster.add_health_source([this](cluster::NodeReport& report) { add_health(report); });
 }
 
 Task<Result<void>> SmbService::start() {
   if (port_.is_usable()) node_.endpoints["smb"] = server_.address().to_string();
   return server_.start();
+}
+
+Task<void> SmbService::drain() {
+  (void)co_await server_.stop();
+  drained_.set();
 }
 
 void SmbService::add_health(cluster::NodeReport& report) const {

@@ -6,6 +6,7 @@
 #include "node/file/smb_port.h"
 #include "node/services/node_context.h"
 #include "node/services/node_service.h"
+#include "reactor/sync.h"
 
 namespace cairn::node {
 
@@ -15,7 +16,8 @@ class SmbService final : public NodeService {
 
   Task<Result<void>> start() override;
   // Samba's mounts need the node to release their locks.
-  Task<void> drain() override { (void)co_await server_.stop(); }
+  Task<void> drain() override;
+  Task<void> wait_until_drained() { (void)co_await drained_.wait(); }
 
   smb::Server& server() { return server_; }
 
@@ -25,6 +27,7 @@ class SmbService final : public NodeService {
   const NodeContext& node_;
   const SmbPort& port_;
   smb::Server server_;
+  Event drained_;
 };
 
 }  // namespace cairn::node

@@ -26,8 +26,8 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
 
   auto& volumes = services.add<VolumeKeeper>(node, *shared_, cluster, ports_, *verbs_);
   auto& web = services.add<WebService>(node, *web_, ports_.s3.address());
-  auto& nfs = services.add<NfsService>(node, ports_.nfs);
   auto& smb = services.add<SmbService>(node, cluster, ports_.smb, ports_.srpc.address());
+  auto& nfs = services.add<NfsService>(node, ports_.nfs, smb);
 
   auto& monitor = services.add<LoadMonitor>(node, volumes, web);
   services.add<AdminService>(AdminService::Context{node, line_.settings, started_, ports_.admin.address(), keeper,
