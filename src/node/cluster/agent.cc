@@ -125,11 +125,11 @@ Task<Result<void>> ClusterAgent::adopt(control::ClusterMap next) {
       enrolment_.plane() == nullptr) {
     co_return Error(Errc::invalid_argument, "the cluster map belongs to another cluster");
   }
-  if (is_member) co_return co_await map_.mover().adopt(std::move(next));
+  if (is_member) co_return co_await map_.adopt(std::move(next));
   // The reactors never see this map, so what is on the devices stays. The next start finds it, and refuses.
   removed_ = true;
   LOG(warn, "this node was removed from the cluster and is stopping");
-  const Result<void> stored = co_await map_.records().replace(std::move(next));
+  const Result<void> stored = co_await map_.store_only(std::move(next));
   stop_process();
   co_return stored;
 }

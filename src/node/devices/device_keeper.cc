@@ -111,8 +111,7 @@ Task<Result<admin::DeviceCheck>> DeviceKeeper::check(Id128 device) {
   }
   CO_TRY(const OwnDevice* own, devices_.find(device));
   admin::DeviceCheck check{.id = device, .path = own->disk.path()};
-  if (own->is_self_contained()) own->store->repairs_seen.acknowledged = own->store->files().repaired_pages();
-  corruption_.raise_alarms();
+  corruption_.acknowledge_repairs(*own);
   if (const auto alarm = corruption_.alarm_of(*own)) check.problems.push_back(alarm->what);
   const auto header = co_await recognise_device(devices_.setup(), own->disk);
   if (!header) {

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "admin/node_view.h"
 #include "cluster/etcd/control_plane.h"
@@ -50,6 +51,10 @@ class NodeMap final : public NodeService {
   // On a single node: changes the format, pools or labels, and moves groups accordingly.
   Task<Result<void>> change_rules(std::function<void(control::ClusterMap&)> edit);
   Task<Result<void>> set_draining(Id128 device, bool on);
+  // In a cluster: stores a newer map, and gives it to the reactors.
+  Task<Result<void>> adopt(control::ClusterMap map) { return mover_.adopt(std::move(map)); }
+  // For a map without this node, which the reactors could not serve.
+  Task<Result<void>> store_only(control::ClusterMap map) { return records_.replace(std::move(map)); }
 
   uint32_t groups_on(Id128 device) const;
   // Those that the planner can give up: all in a cluster, else those with Raft or an erasure code.

@@ -4,6 +4,8 @@
 //
 // A device is opened with as many shards as the map says, so until then nothing is stored in the new ones, and after a
 // crash all steps are repeated. An only shard is extended instead, which changes nothing but the header.
+//
+// Invariant: the map never names a shard that the device's header lacks.
 #pragma once
 
 #include <string>

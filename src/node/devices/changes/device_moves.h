@@ -4,6 +4,8 @@
 //     ──► one map gives the device to the new node ──► both nodes follow that map
 //
 // The other replicas keep their member numbers and logs, so for their groups it is a restart at another address.
+//
+// Invariant: a node serves a device only after the map has given it to that node.
 #pragma once
 
 #include <optional>

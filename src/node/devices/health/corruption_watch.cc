@@ -59,6 +59,11 @@ void CorruptionWatch::start_directory_scrubber() {
                                                                       .check_more = std::move(check_files)});
 }
 
+void CorruptionWatch::acknowledge_repairs(const OwnDevice& device) {
+  if (device.is_self_contained()) device.store->repairs_seen.acknowledged = device.store->files().repaired_pages();
+  raise_alarms();
+}
+
 void CorruptionWatch::scrub(bool start, admin::ScrubReport& report) {
   add_to_report(*directory_scrubber_, "data directory", start, report);
   for (const auto& own : devices_.open()) {

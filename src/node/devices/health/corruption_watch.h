@@ -24,6 +24,8 @@ class CorruptionWatch {
   // Raises the alarms, and has the next start check a corrupt store of the data directory.
   Task<void> poll();
   void raise_alarms();
+  // Clears the alarm about the pages that are repaired so far.
+  void acknowledge_repairs(const OwnDevice& device);
 
   // Adds the metadata stores and the data directory to the report of the shards.
   void scrub(bool start, admin::ScrubReport& report);

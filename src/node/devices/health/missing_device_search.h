@@ -1,5 +1,7 @@
 // MissingDeviceSearch: looks for missing devices at their last paths, and opens those that have returned. It backs off
 // from a device that is there but broken, since each attempt to open one costs I/O.
+//
+// Invariant: poll() opens no device before the time in its `backoffs_`.
 #pragma once
 
 #include <map>

@@ -1,4 +1,6 @@
 // UsageRecords: stores how much data each device holds, so that the node can say what is lost with a missing one.
+//
+// Invariant: `noted_bytes_` holds only values that the store has accepted.
 #pragma once
 
 #include <map>
