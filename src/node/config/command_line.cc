@@ -10,6 +10,7 @@
 
 #include "base/printable.h"
 #include "base/usage_error.h"
+#include "gateway/s3/utf8.h"
 #include "node/config/config_check.h"
 #include "node/config/config_file.h"
 #include "node/machine/resources.h"
@@ -50,6 +51,19 @@ uint32_t most_shards(const NodeSettings& settings, const std::string& data_direc
   std::error_code missing;
   if (!std::filesystem::is_empty(data_directory, missing) && !missing) return UINT32_MAX;
   return static_cast<uint32_t>(*settings.device_shards * std::max<size_t>(settings.device_paths.size(), 1));
+}
+
+// The node stores its paths as JSON.
+Result<void> check_path_encoding(const CommandLine& line) {
+  std::vector<std::string> paths = line.settings.values().device_paths;
+  paths.push_back(line.data_directory);
+  for (const std::string& path : paths) {
+    std::error_code ignored;
+    const std::string absolute = std::filesystem::absolute(path, ignored).string();
+    if (!s3::is_utf8(absolute))
+      return Error(Errc::invalid_argument, fmt::format("the path {} is not valid UTF-8; rename it", absolute));
+  }
+  return {};
 }
 
 }  // namespace
@@ -125,6 +139,7 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
     line.action = CommandLine::Action::print_config;
     return line;
   }
+  if (auto valid = check_path_encoding(line); !valid) return usage(valid.error().message());
   const uint32_t shards = most_shards(line.settings.values(), line.data_directory);
   if (auto resources = resolve_resources(line.settings.values(), Machine::probe(), shards); !resources) {
     return usage(resources.error().message());

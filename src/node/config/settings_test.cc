@@ -221,6 +221,8 @@ TEST(CommandLine, ActionsAndUsage) {
   EXPECT_EQ(run.settings.values().reactors, 1u);
   EXPECT_EQ(run.settings.values().mode, "economy");
   EXPECT_EQ(parse({"--print-config"}).action, Action::print_config);
+  EXPECT_EQ(parse({"--data", "d\xe9"}).exit_code, 2);
+  EXPECT_EQ(parse({"--data", "d", "--set", "device.path=d\xe9"}).exit_code, 2);
   EXPECT_EQ(parse({"--check-config", "--set", "reactors=2"}).action, Action::check_config);
   for (const auto& [paths, action] :
        {std::pair("device.path=a", Action::done), std::pair("device.path=a,b", Action::check_config)}) {

@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <cerrno>
+#include <cstring>
+
 namespace cairn::node {
 
 Error listen_error(const Error& error, Service service, const Address& at) {
@@ -13,6 +16,8 @@ Error listen_error(const Error& error, Service service, const Address& at) {
           "port {} is in use by another process: stop that process, or choose another port with --set ports.{}=N (or "
           "ports.base=N for all)",
           at.port(), name);
+      // Too many open files has the same code.
+      if (error.message().ends_with(strerrordesc_np(EMFILE))) why = error.message() + "; raise `ulimit -n`";
       break;
     case Errc::permission_denied:
       why = fmt::format("ports below 1024 require root: choose another with --set ports.{}=N", name);
