@@ -9,6 +9,7 @@
 #include "node/process/process.h"
 #include "node/process/waiting.h"
 #include "node/store/incarnation.h"
+#include "node/store/node_records.h"
 
 namespace cairn::node {
 
