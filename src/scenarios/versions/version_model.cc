@@ -10,7 +10,7 @@
 namespace cairn::scenarios {
 namespace {
 
-using EntryKind = VersionModel::Entry::Kind;
+using VersionKind = VersionModel::Entry::Kind;
 
 bool is_refusal(Errc result) { return result != Errc::ok && !client::outcome_unknown(result); }
 
@@ -23,7 +23,7 @@ bool is_expected(const VersionModel::Entry& version, VersionModel::Tick began) {
 
 // The request may take effect after the version was written.
 bool may_follow(const VersionModel::Entry& request, const VersionModel::Entry& version) {
-  return &request != &version && request.kind != EntryKind::marker && !request.refused &&
+  return &request != &version && request.kind != VersionKind::marker && !request.refused &&
          request.ended > version.called;
 }
 
@@ -49,14 +49,14 @@ void VersionModel::Protection::end_lifting(Errc result, Tick now) {
 }
 
 std::string VersionModel::name_of(const Entry& version) {
-  return fmt::format("{} {} of {} (id {})", version.kind == EntryKind::marker ? "delete marker" : "version",
+  return fmt::format("{} {} of {} (id {})", version.kind == VersionKind::marker ? "delete marker" : "version",
                      version.number, version.key, version.id ? object::format_version(*version.id) : "unknown");
 }
 
-VersionModel::Entry& VersionModel::begin_write(const std::string& key, EntryKind kind) {
+VersionModel::Entry& VersionModel::begin_write(const std::string& key, VersionKind kind) {
   return entries(key).emplace_back(Entry{.kind = kind,
                                          .key = key,
-                                         .number = kind == EntryKind::object ? ++objects_ : 0,
+                                         .number = kind == VersionKind::object ? ++objects_ : 0,
                                          .called = now(),
                                          .called_unix_ns = wall_.unix_ns()});
 }
@@ -70,14 +70,14 @@ void VersionModel::end_write(Entry& write, Errc result, object::VersionId id) {
     return;
   }
   write.acknowledged = true;
-  if (write.kind == EntryKind::object) confirm(write, id);
+  if (write.kind == VersionKind::object) confirm(write, id);
   write.id = id;
   if (id == object::kNullVersion) {
     for (Entry& other : entries(write.key)) {
       if (other.id == object::kNullVersion && is_older(other, write)) bury(other);
     }
     coverage_.hit("versions.null_version");
-  } else if (write.kind == EntryKind::deletion) {
+  } else if (write.kind == VersionKind::deletion) {
     Entry& marker = marker_of(write.key, id);
     marker.called = write.called;
     marker.acknowledged = true;
@@ -112,9 +112,10 @@ void VersionModel::grant_locks(Entry& version, const object::Attributes& locks, 
 
 VersionModel::Entry& VersionModel::marker_of(const std::string& key, object::VersionId id) {
   for (Entry& entry : entries(key)) {
-    if (entry.kind == EntryKind::marker && entry.id == id) return entry;
+    if (entry.kind == VersionKind::marker && entry.id == id) return entry;
   }
-  return entries(key).emplace_back(Entry{.kind = EntryKind::marker, .key = key, .id = id, .called = keys_[key].listed});
+  return entries(key).emplace_back(
+      Entry{.kind = VersionKind::marker, .key = key, .id = id, .called = keys_[key].listed});
 }
 
 void VersionModel::confirm(Entry& version, object::VersionId id) {
@@ -129,7 +130,7 @@ VersionModel::Entry* VersionModel::sight(Tick began, const object::ObjectInfo& f
   if (found.delete_marker && found.version == object::kNullVersion) return nullptr;
   Entry* version = found.delete_marker ? &marker_of(found.key, found.version) : nullptr;
   for (Entry& entry : entries(found.key)) {
-    if (entry.kind == EntryKind::object && std::to_string(entry.number) == found.etag) version = &entry;
+    if (entry.kind == VersionKind::object && std::to_string(entry.number) == found.etag) version = &entry;
   }
   if (version == nullptr) {
     check_.fail("{} has the version {}, which nobody wrote", found.key, found.etag);
@@ -158,7 +159,7 @@ void VersionModel::miss(Entry& version, Tick began, bool excused) {
 bool VersionModel::may_have_expired(const Entry& version) {
   if (!version.key.starts_with(kExpiringPrefix)) return false;
   return std::ranges::any_of(entries(version.key), [&](const Entry& other) {
-    const bool counts = may_follow(other, version) || (&other == &version && version.kind == EntryKind::object);
+    const bool counts = may_follow(other, version) || (&other == &version && version.kind == VersionKind::object);
     return counts && other.called_unix_ns + kDay.ns <= wall_.unix_ns();
   });
 }
@@ -185,7 +186,7 @@ void VersionModel::see_listing(const std::string& key, Tick began, const std::ve
   }
   for (Entry& version : entries(key)) {
     if (std::ranges::count(found, &version) > 0) continue;
-    const bool hid_nothing = version.kind == EntryKind::marker && key.starts_with(kExpiringPrefix) &&
+    const bool hid_nothing = version.kind == VersionKind::marker && key.starts_with(kExpiringPrefix) &&
                              std::ranges::none_of(found, [&](const Entry* other) { return is_older(*other, version); });
     miss(version, began, hid_nothing);
   }
@@ -198,9 +199,9 @@ void VersionModel::see_current(const std::string& key, Tick began, const object:
     if (!is_expected(version, began) || may_be_gone(version)) continue;
     if (current != nullptr) {
       check_.that(!is_older(*current, version), "{} is current, and {} is newer", name_of(*current), name_of(version));
-    } else if (version.kind == EntryKind::object) {
+    } else if (version.kind == VersionKind::object) {
       const auto may_hide = [&](const Entry& other) {
-        return other.kind == EntryKind::deletion && may_follow(other, version);
+        return other.kind == VersionKind::deletion && may_follow(other, version);
       };
       check_.that(std::ranges::any_of(entries(key), may_hide), "{} isn't found, and nothing has hidden it",
                   name_of(version));
@@ -215,14 +216,14 @@ void VersionModel::see_named(Entry& version, Tick began, const object::ObjectInf
 
 void VersionModel::check_markers() {
   for (const auto& [key, known] : keys_) {
-    const auto unacknowledged = [&](EntryKind kind) {
+    const auto unacknowledged = [&](VersionKind kind) {
       return std::ranges::count_if(known.entries, [kind](const Entry& entry) {
         return entry.kind == kind && !entry.acknowledged && !entry.refused;
       });
     };
-    check_.that(
-        key.starts_with(kExpiringPrefix) || unacknowledged(EntryKind::marker) <= unacknowledged(EntryKind::deletion),
-        "{} has more delete markers than there were deletes", key);
+    check_.that(key.starts_with(kExpiringPrefix) ||
+                    unacknowledged(VersionKind::marker) <= unacknowledged(VersionKind::deletion),
+                "{} has more delete markers than there were deletes", key);
   }
 }
 
@@ -245,9 +246,9 @@ void VersionModel::see_events(const std::string& message) {
 std::optional<std::string> VersionModel::missing_event() {
   for (const auto& [key, known] : keys_) {
     for (const Entry& version : known.entries) {
-      if (version.kind == EntryKind::deletion) continue;
+      if (version.kind == VersionKind::deletion) continue;
       const object::VersionId id = version.id.value_or(object::kNullVersion);
-      std::string written = version.kind == EntryKind::marker
+      std::string written = version.kind == VersionKind::marker
                                 ? event_text("marked", key, object::format_version(id))
                                 : event_text("created", key, std::to_string(version.number));
       check_.that(!version.refused || !events_.contains(written), "the refused {} has an event", name_of(version));
