@@ -209,10 +209,12 @@ Task<void> Server::drain(Time deadline) {
     if (!co_await empty_.wait(until.token())) break;
   }
   close_connections({CloseReason::draining, "the server is shutting down"});
-  while (!connections_.empty()) (void)co_await empty_.wait();
-  sequences_.clear();
-  // Those removed last are freed in the round after.
-  co_await loop_.yield();
+  do {
+    while (!connections_.empty()) (void)co_await empty_.wait();
+    sequences_.clear();
+    // Those removed last are freed in the round after, in which an open listener may bring another to refuse.
+    co_await loop_.yield();
+  } while (!connections_.empty());
 }
 
 }  // namespace cairn::srpc

@@ -524,7 +524,11 @@ TEST_P(Srpc, ClosingTheChannelEndsItsCalls) {
   eventually(*host, [&] { return methods->hanging == 0 && server->connections() == 0; });
 }
 
-Task<void> drain(Server* server, Duration within) { co_await server->drain(server->loop().now() + within); }
+Task<void> drain(Server* server, Duration within) {
+  co_await server->drain(server->loop().now() + within);
+  // At once, because a channel that reconnects has a connection while it is being refused.
+  EXPECT_EQ(server->connections(), 0U);
+}
 
 TEST_P(Srpc, DrainingLetsCallsFinish) {
   Channel& channel = make_channel();
@@ -542,7 +546,6 @@ TEST_P(Srpc, DrainingLetsCallsFinish) {
   host->run(&drain, server.get(), seconds(10));
   eventually(*client, [&] { return scope.running() == 0; });
   EXPECT_EQ(tally.ok, 20);
-  EXPECT_EQ(host->call([&] { return server->connections(); }), 0U);
 }
 
 TEST_P(Srpc, DrainingCancelsWhatDoesNotEnd) {
