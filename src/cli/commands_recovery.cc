@@ -15,8 +15,12 @@ namespace {
 using nlohmann::json;
 
 std::string render_recovery_plan(const json& plan, const Style& style) {
-  std::string text =
-      is_set(plan, "needed") ? "Recovery does this, and can't be undone:\n" : "There is nothing to recover.\n";
+  std::string text;
+  if (is_set(plan, "needed")) {
+    text = "Recovery does this, and can't be undone:\n";
+  } else if (number_of(plan, "diverged_groups") == 0) {
+    text = "There is nothing to recover.\n";
+  }
   for (const json& node : list_of(plan, "lost_nodes")) {
     text += fmt::format("  node {} at {} is removed for good; make sure that it is off\n", text_of(node, "name"),
                         text_of(node, "address"));
