@@ -14,17 +14,19 @@ int64_t days_after(int64_t unix_ns, uint32_t days) {
   return days == 0 ? unix_s : (unix_s / kDaySeconds + days + 1) * kDaySeconds;
 }
 
-// The stored size of a large object is only that of its manifest.
-bool is_smaller_than(const ObjectInfo& object, uint64_t bytes) {
+// The stored size of a link says nothing about what it stands for. Only a static large object records that size.
+bool is_within_size_bounds(const LifecycleRule& rule, const ObjectInfo& object) {
+  if (!rule.larger_than && !rule.smaller_than) return true;
   const Link& link = object.attributes.link;
-  if (link.kind == Link::Kind::dynamic_segments) return false;
-  return (link.kind == Link::Kind::static_segments ? link.size : object.size) < bytes;
+  if (link.kind == Link::Kind::dynamic_segments || link.kind == Link::Kind::symlink) return false;
+  const uint64_t size = link.kind == Link::Kind::static_segments ? link.size : object.size;
+  // A lower bound is meant to free space, which the removal of a small manifest does not.
+  return (!rule.larger_than || std::min(size, object.size) > *rule.larger_than) &&
+         (!rule.smaller_than || size < *rule.smaller_than);
 }
 
 bool rule_covers(const LifecycleRule& rule, const ObjectInfo& object) {
-  return rule.enabled && object.key.starts_with(rule.prefix.value_or("")) &&
-         (!rule.larger_than || object.size > *rule.larger_than) &&
-         (!rule.smaller_than || is_smaller_than(object, *rule.smaller_than)) &&
+  return rule.enabled && object.key.starts_with(rule.prefix.value_or("")) && is_within_size_bounds(rule, object) &&
          std::ranges::includes(object.attributes.tags, rule.tags);
 }
 
@@ -146,16 +148,19 @@ class LifecyclePass {
   Task<Result<void>> visit(const ObjectInfo& version) {
     if (version.latest) newer_noncurrent_ = 0;
     const bool knows_successor = version.latest || version.key == successor_key_;
-    const uint64_t removed_before = removed_;
-    if (knows_successor && is_due(version)) CO_TRY(co_await remove(version));
-    if (knows_successor && removed_ == removed_before) CO_TRY(co_await transition(version));
-    if (!version.latest) ++newer_noncurrent_;
+    bool survives = true;
+    if (knows_successor && is_due(version)) {
+      CO_TRY(survives, co_await remove(version));
+    }
+    if (knows_successor && survives) CO_TRY(co_await transition(version));
+    if (!version.latest && survives) ++newer_noncurrent_;
     successor_key_ = version.key;
     successor_unix_ns_ = version.modified_unix_ns;
     co_return Result<void>{};
   }
 
-  Task<Result<void>> remove(const ObjectInfo& listed) {
+  // Returns whether the version is known to survive. After a failed condition, another request may have removed it.
+  Task<Result<bool>> remove(const ObjectInfo& listed) {
     const bool by_version = !listed.latest || listed.delete_marker;
     WriteConditions conditions{.by_lifecycle = true};
     conditions.check = [&](const ObjectInfo* now) -> Result<void> {
@@ -169,8 +174,8 @@ class LifecyclePass {
         bucket_->info.name, {listed.key, by_version ? std::optional(listed.version) : std::nullopt}, conditions,
         context_);
     if (removed) ++removed_;
-    if (removed || removed.code() == Errc::condition_failed || removed.code() == Errc::permission_denied)
-      co_return Result<void>{};
+    if (removed || removed.code() == Errc::condition_failed) co_return false;
+    if (removed.code() == Errc::permission_denied) co_return true;
     co_return removed.error();
   }
 

@@ -51,9 +51,29 @@ TEST_F(LifecycleTest, ARuleExpiresOnlyWhatAllOfItsFilterMatches) {
 TEST_F(LifecycleTest, ARuleForSmallObjectsSparesTheManifestsOfLargeOnes) {
   write("static", "[]", {.link = {.kind = Link::Kind::static_segments, .size = 1000}});
   write("dynamic", "x", {.link = {.kind = Link::Kind::dynamic_segments, .target = "segments/a"}});
+  write("symlink", "x", {.link = {.kind = Link::Kind::symlink, .target = "b/static"}});
   write("small", "x");
   set_rule({.smaller_than = 1000, .expire_days = 1});
   EXPECT_EQ(pass_on_day(2), 1U);
+}
+
+TEST_F(LifecycleTest, ARuleForLargeObjectsSparesASmallOneWithALongManifest) {
+  write("static", "a long manifest", {.link = {.kind = Link::Kind::static_segments, .size = 1}});
+  set_rule({.larger_than = 5, .expire_days = 1});
+  EXPECT_EQ(pass_on_day(2), 0U);
+}
+
+TEST_F(LifecycleTest, AVersionThatOneRuleRemovesDoesNotCountAsKeptForAnother) {
+  set_versioning(Versioning::enabled);
+  const Attributes draft{.tags = {{"kind", "draft"}}};
+  for (int i = 0; i <= 7; ++i) write("key", std::to_string(i), i >= 3 ? draft : Attributes());
+  ASSERT_TRUE(configure([&](BucketConfig& config) {
+    config.lifecycle = {
+        {.id = "drafts", .enabled = true, .tags = draft.tags, .noncurrent_days = 1, .noncurrent_kept = 1},
+        {.id = "all", .enabled = true, .noncurrent_days = 1, .noncurrent_kept = 3}};
+  }));
+  EXPECT_EQ(pass_on_day(2), 4U);
+  EXPECT_EQ(versions(), (Lines{"key=7*", "key=6", "key=2", "key=1"}));
 }
 
 TEST_F(LifecycleTest, AVersionIsHiddenThenRemovedAndThenItsMarker) {
