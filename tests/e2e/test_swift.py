@@ -11,6 +11,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import payload, suite, swift  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
 
 MIB = 1 << 20
 JSON = {"Accept": "application/json"}
@@ -117,6 +118,88 @@ class Swift(suite.NodeTest):
                                ({"X-If-Delete-At": "9000000000"}, "")):
             self.ann.request("DELETE", path, headers, query=f"multipart-manifest=delete{query}")
             self.assertEqual(self.ann.names(self.bucket), ["segment"], (headers, query))
+
+    def test_a_restore_does_not_undo_a_concurrent_write(self):
+        self.archive_by("X-Versions-Location")
+        path = f"{self.bucket}/object"
+        self.ann.ok("PUT", path, body=bytes(24 * MIB))
+        self.ann.ok("PUT", path, body=b"second")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            response = pool.submit(self.ann.at("ann").request, "DELETE", path)
+            time.sleep(0.02)  # No order of the two requests leaves the first version, unless the PUT is refused.
+            written = self.ann.request("PUT", path, body=b"third")
+            self.assertIn(response.result().status, (204, 503))
+        if written.status != 503:
+            self.assertIn(self.ann.ok("GET", path).body[:9], (b"second", b"third"))
+
+    def test_a_restore_skips_expired_copies_and_keeps_tags(self):
+        archive, path = self.archive_by("X-Versions-Location"), f"{self.bucket}/object"
+        self.s3.put(self.bucket, "object", b"first", {"x-amz-tagging": "colour=red"})
+        self.ann.ok("COPY", path, {"Destination": path})
+        for body in (b"second", b"third"):
+            self.ann.ok("PUT", path, body=body)
+        newest = f"{archive}/{self.ann.names(archive)[-1]}"
+        self.ann.ok("POST", newest, {"X-Delete-After": "1"})
+        eventually(lambda: self.ann.request("HEAD", newest).status == 404, "the copy expires")
+        self.ann.ok("DELETE", path)
+        self.assertEqual(self.ann.ok("GET", path).body, b"first")
+        self.assertIn(b"colour", self.s3.get(self.bucket, "object", query=[("tagging", "")]).body)
+
+    def test_a_refused_restore_leaves_the_object_alone(self):
+        archive, path = self.archive_by("X-Versions-Location"), f"{self.bucket}/object"
+        for body in (b"old", b"new"):
+            self.ann.ok("PUT", path, body=body)
+        self.deny_deletes(archive)
+        self.assertEqual(self.ann.request("DELETE", path).status, 403)
+        self.assertEqual(self.ann.ok("GET", path).body, b"new")
+
+    def deny_deletes(self, bucket):
+        deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:DeleteObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
+        self.s3.ok("PUT", bucket, query=[("policy", "")],
+                   body=json.dumps({"Version": "2012-10-17", "Statement": [deny]}).encode())
+
+    def put_large(self, segments, headers=None):
+        for segment in set(segments):
+            self.ann.ok("PUT", segment.partition("/")[0])
+            self.ann.ok("PUT", segment, body=b"x")
+        manifest = json.dumps([{"path": segment} for segment in segments]).encode()
+        self.ann.ok("PUT", f"{self.bucket}/large", headers, manifest, "multipart-manifest=put")
+
+    def delete_large(self, headers=None):
+        """Returns the status codes of the report's errors."""
+        response = self.ann.ok("DELETE", f"{self.bucket}/large", JSON | (headers or {}),
+                               query="multipart-manifest=delete")
+        return [int(status[:3]) for _, status in json.loads(response.body)["Errors"]]
+
+    def test_a_manifest_delete_that_an_archive_or_a_segment_refuses_removes_nothing(self):
+        def expect(status):
+            self.assertEqual(self.delete_large(), [status])
+            self.assertEqual(self.ann.ok("GET", f"{self.bucket}/large").body, b"xx")
+        self.put_large([f"{self.bucket}-a/1", f"{self.bucket}-b/2"])
+        archive = self.archive_by("X-History-Location")
+        self.ann.ok("POST", archive, {"X-Container-Meta-Quota-Bytes": "1"})
+        expect(413)
+        self.ann.ok("DELETE", archive)
+        expect(412)
+        self.ann.ok("PUT", archive)
+        self.ann.ok("POST", f"{self.bucket}-b", {"X-History-Location": "missing"})
+        expect(412)
+        self.deny_deletes(f"{self.bucket}-b")
+        expect(403)
+
+    def test_a_manifest_delete_has_no_condition_for_segments(self):
+        self.put_large([f"{self.bucket}/segment"], {"X-Delete-At": "9000000000"})
+        self.assertEqual(self.delete_large({"X-If-Delete-At": "9000000000"}), [])
+        self.assertEqual(self.ann.names(self.bucket), [])
+
+    def test_a_manifest_delete_spares_other_versions_of_its_segments(self):
+        self.archive_by("X-Versions-Location")
+        repeated, replaced = f"{self.bucket}/repeated", f"{self.bucket}/replaced"
+        self.ann.ok("PUT", repeated, body=b"older")
+        self.put_large([repeated, repeated, replaced])
+        self.ann.ok("PUT", replaced, body=b"newer")
+        self.assertEqual(self.delete_large(), [])
+        self.assertEqual([self.ann.ok("GET", path).body for path in (repeated, replaced)], [b"older", b"newer"])
 
     def test_swift_cli_with_temporary_urls_and_acls(self):
         path = f"{self.bucket}/report"

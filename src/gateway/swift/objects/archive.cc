@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <optional>
 #include <utility>
 
 #include "gateway/objects/entity.h"
@@ -17,6 +18,8 @@ std::string_view archive_location(const object::Bucket& bucket) {
   const std::string_view stack = value_of(bucket.config.container_headers, "x-versions-location");
   return stack.empty() ? value_of(bucket.config.container_headers, "x-history-location") : stack;
 }
+
+bool is_archived_delete(const object::ObjectInfo& copy) { return copy.attributes.content_type == kDeleteMarkerType; }
 
 class Archive {
  public:
@@ -54,10 +57,7 @@ class Archive {
     objects::Entity current{.is_copy_source = true};
     const auto reader = co_await objects::open_entity(owner_, bucket_, key_, objects::kFollowNothing, nullptr, current);
     if (reader.code() == Errc::not_found && current.path.empty()) {
-      conditions_.check = [other = conditions_.check](const object::ObjectInfo* now) -> Result<void> {
-        if (now != nullptr) return Error(Errc::busy, "another request has created the object");
-        return other ? other(now) : Result<void>();
-      };
+      require_unchanged(nullptr, conditions_);
       co_return Outcome<void>();
     }
     if (!reader) co_return call_.failure(reader.error());
@@ -75,27 +75,45 @@ class Archive {
   }
 
   Task<Outcome<bool>> pop() {
-    const auto newest = co_await call_.store().list(
-        archive_->info.name, {.prefix = prefix_, .max_keys = 2, .reverse = true}, owner_.context(archive_.get()));
-    if (!newest) co_return call_.failure(newest.error());
-    std::span<const object::ObjectInfo> copies = newest->objects;
-    const auto is_marker = [](const object::ObjectInfo& copy) {
-      return copy.attributes.content_type == kDeleteMarkerType;
-    };
-    if (copies.empty()) co_return false;
-    if (is_marker(copies.front())) {
-      // Left by the other mode. Deleting an object restores that deletion, and the next delete what came before it.
-      const auto current = co_await call_.store().head(bucket_->info.name, key_, owner_.context(bucket_.get()));
-      if (current.code() != Errc::not_found) co_return current ? Outcome<bool>(false) : call_.failure(current.error());
-      if (copies.size() > 1 && !is_marker(copies[1])) CO_TRY(co_await restore(copies[1].key));
-      CO_TRY(co_await erase(copies.front().key));
-    } else {
-      CO_TRY(co_await restore(copies.front().key));
+    // This comes before the listing, which a later write makes stale.
+    const auto current = co_await call_.store().head(bucket_->info.name, key_, owner_.context(bucket_.get()));
+    if (!current && current.code() != Errc::not_found) co_return call_.failure(current.error());
+    require_unchanged(current ? &*current : nullptr, conditions_);
+    CO_TRY(const auto newest, co_await newest_copy(""));
+    if (!newest) co_return false;
+    if (!is_archived_delete(*newest)) {
+      CO_TRY(co_await restore(newest->key));
+      CO_TRY(co_await erase(*newest));
+      co_return true;
     }
+    // Left by the other mode. Deleting an object restores that deletion, and the next delete what came before it.
+    if (current) co_return false;
+    CO_TRY(authorize_erase(newest->key));
+    CO_TRY(auto older, co_await newest_copy(newest->key));
+    if (older && is_archived_delete(*older)) older.reset();
+    if (older) CO_TRY(co_await restore(older->key));
+    // The copy outlives the marker, because a retry that finds the marker deletes the restored object.
+    CO_TRY(co_await erase(*newest));
+    if (older) CO_TRY(co_await erase(*older));
     co_return true;
   }
 
  private:
+  // An expired copy is listed until it has been removed, and is skipped.
+  Task<Outcome<std::optional<object::ObjectInfo>>> newest_copy(std::string before) {
+    const object::CallContext context = owner_.context(archive_.get());
+    for (object::ListQuery query{.prefix = prefix_, .max_keys = 1, .end_before = std::move(before), .reverse = true};
+         ;) {
+      const auto page = co_await call_.store().list(archive_->info.name, query, context);
+      if (!page) co_return call_.failure(page.error());
+      if (page->objects.empty()) co_return std::optional<object::ObjectInfo>();
+      query.end_before = page->objects.front().key;
+      auto found = co_await call_.store().head(archive_->info.name, query.end_before, context);
+      if (found) co_return std::optional(*std::move(found));
+      if (found.code() != Errc::not_found) co_return call_.failure(found.error());
+    }
+  }
+
   // Links are copied as they are.
   Answer copy(object::Reader& reader, NewObject object) {
     const object::ObjectInfo& info = reader.info();
@@ -104,6 +122,7 @@ class Archive {
     object.commit.attributes = {.content_type = old.content_type,
                                 .headers = old.headers,
                                 .user_metadata = old.user_metadata,
+                                .tags = old.tags,
                                 .delete_at_unix_s = old.delete_at_unix_s,
                                 .link = old.link};
     object.encryption = {info.encryption.mode, info.encryption.key_name};
@@ -113,20 +132,33 @@ class Archive {
   }
 
   Answer restore(std::string copy_key) {
+    CO_TRY(authorize_erase(copy_key));
     objects::Entity entity;
     const auto reader =
         co_await objects::open_entity(owner_, archive_, copy_key, objects::kFollowNothing, nullptr, entity);
-    if (!reader) co_return call_.failure(reader.error());
+    if (!reader) {
+      const Failure failure = call_.failure(reader.error());
+      co_return failure.status == 404 ? Failure{503, "The archive has changed during the request. Try again."}
+                                      : failure;
+    }
     NewObject object{bucket_, key_, {.conditions = conditions_}};
-    CO_TRY(co_await copy(**reader, std::move(object)));
-    co_return co_await erase(std::move(copy_key));
+    co_return co_await copy(**reader, std::move(object));
   }
 
-  Answer erase(std::string copy_key) {
-    if (!owner_.may(access::Action::delete_object, *archive_, copy_key)) co_return call_.denied();
-    const auto removed =
-        co_await call_.store().remove(archive_->info.name, std::move(copy_key), {}, owner_.context(archive_.get()));
-    co_return removed ? Outcome<void>() : call_.failure(removed.error());
+  Outcome<void> authorize_erase(std::string_view copy_key) const {
+    return owner_.may(access::Action::delete_object, *archive_, copy_key) ? Outcome<void>() : call_.denied();
+  }
+
+  // A copy that another request has replaced stays.
+  Answer erase(const object::ObjectInfo& read) {
+    object::WriteConditions conditions;
+    conditions.check = [&read](const object::ObjectInfo* now) {
+      const bool same = now != nullptr && now->modified_unix_ns == read.modified_unix_ns && now->etag == read.etag;
+      return same ? Result<void>() : Errc::condition_failed;
+    };
+    const auto removed = co_await call_.store().remove(archive_->info.name, read.key, std::move(conditions),
+                                                       owner_.context(archive_.get()));
+    co_return removed || removed.code() == Errc::condition_failed ? Outcome<void>() : call_.failure(removed.error());
   }
 
   Call& call_;
@@ -140,8 +172,30 @@ class Archive {
 
 }  // namespace
 
+bool has_archive(const object::Bucket& bucket) { return !archive_location(bucket).empty(); }
+
+void require_unchanged(const object::ObjectInfo* read, object::WriteConditions& conditions) {
+  const auto state_of = [](const object::ObjectInfo* info) -> std::optional<objects::ReadObject> {
+    if (info == nullptr) return std::nullopt;
+    return objects::ReadObject{
+        .version = info->version, .modified_unix_ns = info->modified_unix_ns, .etag = info->etag};
+  };
+  conditions.check = [state_of, before = state_of(read),
+                      other = conditions.check](const object::ObjectInfo* now) -> Result<void> {
+    if (state_of(now) != before) return Error(Errc::busy, "another request has changed the object");
+    return other ? other(now) : Result<void>();
+  };
+}
+
+Answer check_history_location(Call& call, object::BucketPtr bucket) {
+  if (value_of(bucket->config.container_headers, "x-history-location").empty()) co_return Outcome<void>();
+  object::WriteConditions none;
+  Archive archive(call, std::move(bucket), "", none);
+  co_return co_await archive.open();
+}
+
 Answer archive_current(Call& call, object::BucketPtr bucket, std::string key, object::WriteConditions& conditions) {
-  if (archive_location(*bucket).empty()) co_return Outcome<void>();
+  if (!has_archive(*bucket)) co_return Outcome<void>();
   Archive archive(call, std::move(bucket), std::move(key), conditions);
   CO_TRY(co_await archive.open());
   co_return co_await archive.push_current();
@@ -149,7 +203,7 @@ Answer archive_current(Call& call, object::BucketPtr bucket, std::string key, ob
 
 Task<Outcome<bool>> archive_delete(Call& call, object::BucketPtr bucket, std::string key,
                                    object::WriteConditions& conditions) {
-  if (archive_location(*bucket).empty()) co_return false;
+  if (!has_archive(*bucket)) co_return false;
   const bool is_stack = bucket->config.container_headers.contains("x-versions-location");
   Archive archive(call, std::move(bucket), std::move(key), conditions);
   const Outcome<void> opened = co_await archive.open();

@@ -3,8 +3,8 @@
 //   X-Versions-Location   a stack: a delete brings the newest copy back
 //   X-History-Location    a delete is archived too, as an empty object of a special type
 //
-// The copies are made with the rights of the containers' owner, before the write. Both functions extend the write's
-// `conditions`, so that it fails with `busy` rather than replace an object that has not been archived.
+// The copies are made with the rights of the containers' owner, before the write. The write's `conditions` are
+// extended, so that it fails with `busy` rather than replace an object that has not been archived.
 #pragma once
 
 #include <string>
@@ -12,6 +12,12 @@
 #include "gateway/swift/call.h"
 
 namespace cairn::swift {
+
+bool has_archive(const object::Bucket& bucket);
+// Makes a write fail with `busy` unless it finds the object as it was read. Null: there was none.
+void require_unchanged(const object::ObjectInfo* read, object::WriteConditions& conditions);
+// Changes nothing. Errors: 412, if deletes are archived in a container that doesn't exist.
+Answer check_history_location(Call& call, object::BucketPtr bucket);
 
 // Nothing for a container without a location, or a key without an object. Errors: 412, if the location doesn't exist.
 Answer archive_current(Call& call, object::BucketPtr bucket, std::string key, object::WriteConditions& conditions);

@@ -112,6 +112,8 @@ Answer copy_object(Call& call) {
   objects::guard_self_copy(source.path, object.bucket->info.name, object.key, object.commit.conditions);
   object::Attributes& attributes = object.commit.attributes;
   attributes.content_type = original.attributes.content_type;
+  // Swift's clients change metadata by a copy onto the same name, and can neither see nor send tags.
+  if (source.bucket->id == object.bucket->id && source.key == object.key) attributes.tags = original.attributes.tags;
   if (!is_true(call.headers().value("x-fresh-metadata"))) {
     attributes.headers = original.attributes.headers;
     attributes.user_metadata = original.attributes.user_metadata;

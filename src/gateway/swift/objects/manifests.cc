@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "access/strict_json.h"
@@ -12,6 +13,7 @@
 #include "gateway/objects/entity.h"
 #include "gateway/swift/bulk/report.h"
 #include "gateway/swift/limits.h"
+#include "gateway/swift/objects/archive.h"
 #include "gateway/swift/objects/attributes.h"
 #include "gateway/swift/objects/ranges.h"
 #include "gateway/swift/objects/writes.h"
@@ -82,11 +84,6 @@ Task<Outcome<Segment>> verify_segment(Call& call, std::string account, AskedSegm
   co_return std::move(segment);
 }
 
-struct Doomed {
-  std::string container;
-  std::string key;
-};
-
 // Whatever will refuse the removal of the manifest must do so before its segments are gone.
 Outcome<void> check_manifest_removal(const Call& call, const object::ObjectInfo& manifest, bool names_version) {
   if (const auto at = call.headers().get("x-if-delete-at");
@@ -100,37 +97,96 @@ Outcome<void> check_manifest_removal(const Call& call, const object::ObjectInfo&
   return {};
 }
 
-// Adds the segments before their manifest, so that a delete that fails halfway can be repeated.
-Answer collect_segments(Call& call, object::BucketPtr bucket, object::ObjectName name, uint32_t depth,
-                        std::vector<Doomed>& doomed) {
-  const bool names_version = name.version.has_value();
-  objects::Entity entity;
-  const auto reader = co_await objects::open_entity(call.requester, std::move(bucket), std::move(name),
-                                                    objects::kFollowNothing, nullptr, entity);
-  if (!reader) co_return call.failure(reader.error());
-  const object::ObjectInfo& info = (*reader)->info();
-  if (depth == 0) CO_TRY(check_manifest_removal(call, info, names_version));
-  // An object that S3 uploaded in parts is announced as a large object, and has no segments.
-  if (!info.parts.empty() || (depth > 0 && info.attributes.link.kind != object::Link::Kind::static_segments))
-    co_return Outcome<void>();
-  if (info.attributes.link.kind != object::Link::Kind::static_segments) co_return Failure{400, "Not an SLO manifest"};
-  const auto text = co_await objects::read_whole(**reader);
-  const auto segments = text ? objects::decode_manifest(*text) : Result<std::vector<Segment>>(text.error());
-  if (!segments) co_return call.failure(segments.error());
-  for (const Segment& segment : *segments) {
-    if (segment.container.empty()) continue;
-    if (doomed.size() >= kMaxBulkDeletes || depth >= objects::kMaxManifestDepth)
-      co_return Failure{400, "Too many segments to delete at once"};
-    if (segment.is_manifest) {
-      const auto inner = co_await find_container(call, call.account, segment.container, access::Action::delete_object);
-      const Outcome<void> collected = inner ? co_await collect_segments(call, *inner, segment.key, depth + 1, doomed)
-                                            : Outcome<void>(inner.error());
-      if (!collected && collected.error().status != 404) co_return collected;
-    }
-    doomed.push_back({segment.container, segment.key});
-  }
-  co_return Outcome<void>();
+// Such an object is no part of the large object, and may belong to a newer upload.
+bool has_replaced(const object::ObjectInfo& found, const Segment& segment) {
+  const object::Link& link = found.attributes.link;
+  if (link.kind == object::Link::Kind::symlink) return false;  // The manifest has only its target's ETag.
+  return segment.etag != (link.kind == object::Link::Kind::static_segments ? link.etag : found.etag);
 }
+
+// Deletes a manifest with its segments. It checks all of them first, and removes each only as it was checked.
+class LargeObjectRemoval {
+ public:
+  LargeObjectRemoval(Call& call, BulkReport& report) : call_(call), report_(report) {}
+
+  Task<void> run(object::ObjectName name) {
+    Step manifest{fmt::format("/{}/{}", call_.container, call_.object), call_.bucket, std::move(name)};
+    seen_.insert(manifest.path);
+    const Outcome<void> planned = co_await plan_manifest(manifest, 0);
+    if (!planned) co_return report_.count(manifest.path, planned);
+    // The manifest goes last, so that a delete that fails halfway can be repeated. But with an archive its removal is a
+    // write, which may be refused.
+    steps_.insert(has_archive(*call_.bucket) ? steps_.begin() : steps_.end(), std::move(manifest));
+    for (const Step& step : steps_) {
+      if (report_.has_errors()) break;
+      const auto removed = co_await remove_object(call_, step.bucket, step.name, step.conditions);
+      // The object was there, so a 404 is about a container, such as the archive.
+      const bool is_conflict = !removed && removed.error().status == 404;
+      report_.count(step.path, removed ? Outcome<void>() : is_conflict ? Failure{409} : removed.error());
+    }
+  }
+
+ private:
+  struct Step {
+    std::string path;
+    object::BucketPtr bucket;
+    object::ObjectName name;
+    object::WriteConditions conditions{};
+  };
+
+  Answer plan_manifest(Step& step, uint32_t depth) {
+    objects::Entity entity;
+    const auto reader = co_await objects::open_entity(call_.requester, step.bucket, step.name, objects::kFollowNothing,
+                                                      nullptr, entity);
+    if (!reader) co_return call_.failure(reader.error());
+    const object::ObjectInfo& info = (*reader)->info();
+    if (depth == 0) {
+      CO_TRY(check_manifest_removal(call_, info, step.name.version.has_value()));
+      require_unchanged(&info, step.conditions);
+    } else if (const Result<void> same = step.conditions.check(&info); !same) {
+      co_return call_.failure(same.error());
+    }
+    // An object that S3 uploaded in parts is announced as a large object, and has no segments.
+    if (!info.parts.empty()) co_return Outcome<void>();
+    if (info.attributes.link.kind != object::Link::Kind::static_segments) co_return Failure{400, "Not an SLO manifest"};
+    const auto text = co_await objects::read_whole(**reader);
+    const auto segments = text ? objects::decode_manifest(*text) : Result<std::vector<Segment>>(text.error());
+    if (!segments) co_return call_.failure(segments.error());
+    for (const Segment& segment : *segments) {
+      // With X-Versions-Location, a second delete of a segment would destroy its previous version.
+      if (segment.container.empty() || seen_.contains(segment.path())) continue;
+      if (seen_.size() > kMaxBulkDeletes || depth >= objects::kMaxManifestDepth)
+        co_return Failure{400, "Too many segments to delete at once"};
+      seen_.insert(segment.path());
+      const Outcome<void> planned = co_await plan_segment(segment, depth);
+      if (!planned) report_.count(segment.path(), planned);
+      if (report_.has_errors()) break;
+    }
+    co_return Outcome<void>();
+  }
+
+  Answer plan_segment(const Segment& segment, uint32_t depth) {
+    CO_TRY(const object::BucketPtr bucket,
+           co_await find_container(call_, call_.account, segment.container, access::Action::delete_object));
+    if (!call_.requester.may(access::Action::delete_object, *bucket, segment.key)) co_return call_.denied();
+    const auto found =
+        co_await call_.store().head(bucket->info.name, segment.key, call_.requester.context(bucket.get()));
+    if (!found) co_return call_.failure(found.error());
+    if (has_replaced(*found, segment)) co_return Failure{404};
+    CO_TRY(co_await check_history_location(call_, bucket));
+    Step step{segment.path(), bucket, segment.key};
+    require_unchanged(&*found, step.conditions);
+    if (segment.is_manifest && found->attributes.link.kind == object::Link::Kind::static_segments)
+      CO_TRY(co_await plan_manifest(step, depth + 1));
+    steps_.push_back(std::move(step));
+    co_return Outcome<void>();
+  }
+
+  Call& call_;
+  BulkReport& report_;
+  std::set<std::string> seen_;  // paths
+  std::vector<Step> steps_;
+};
 
 }  // namespace
 
@@ -201,17 +257,8 @@ Answer delete_with_segments(Call& call) {
   CO_TRY(authorize(call, access::Action::delete_object));
   CO_TRY(object::ObjectName name, object_name_of(call, call.object));
   CO_TRY(BulkReport report, BulkReport::of_deletes(call));
-  std::vector<Doomed> doomed;
-  Outcome<void> collected = co_await collect_segments(call, call.bucket, name, 0, doomed);
-  if (!collected) doomed.clear();
-  for (const auto& [container, key] : doomed) {
-    report.count(fmt::format("/{}/{}", container, key), co_await remove_by_path(call, container, key));
-  }
-  if (collected && !report.has_errors()) {
-    const auto removed = co_await remove_object(call, call.bucket, std::move(name));
-    collected = removed ? Outcome<void>() : removed.error();
-  }
-  if (!collected || !report.has_errors()) report.count(fmt::format("/{}/{}", call.container, call.object), collected);
+  LargeObjectRemoval removal(call, report);
+  co_await removal.run(std::move(name));
   co_return co_await report.send(call);
 }
 

@@ -60,6 +60,16 @@ Task<Outcome<object::ObjectInfo>> write_body(Call& call, NewObject object) {
   co_return co_await write_symlink(call, std::move(object), std::move(link));
 }
 
+object::WriteConditions conditions_of_delete(const Call& call) {
+  object::WriteConditions conditions;
+  if (const auto at = call.headers().get("x-if-delete-at")) {
+    conditions.check = [expected = parse_decimal<int64_t>(*at)](const object::ObjectInfo* info) {
+      return info == nullptr || info->attributes.delete_at_unix_s == expected ? Result<void>() : Errc::already_exists;
+    };
+  }
+  return conditions;
+}
+
 }  // namespace
 
 Task<Outcome<object::ObjectInfo>> write_symlink(Call& call, NewObject object, Link link) {
@@ -148,17 +158,12 @@ Answer post_object(Call& call) {
                           "text/plain; charset=utf-8");
 }
 
-Task<Outcome<object::Removed>> remove_object(Call& call, object::BucketPtr bucket, object::ObjectName name) {
+Task<Outcome<object::Removed>> remove_object(Call& call, object::BucketPtr bucket, object::ObjectName name,
+                                             object::WriteConditions conditions) {
   // Without versioning the null version is the object.
   const bool by_version = name.version && bucket->config.versioning != object::Versioning::off;
   if (!call.requester.may(by_version ? Action::delete_object_version : Action::delete_object, *bucket, name.key))
     co_return call.denied();
-  object::WriteConditions conditions;
-  if (const auto at = call.headers().get("x-if-delete-at")) {
-    conditions.check = [expected = parse_decimal<int64_t>(*at)](const object::ObjectInfo* info) {
-      return info == nullptr || info->attributes.delete_at_unix_s == expected ? Result<void>() : Errc::already_exists;
-    };
-  }
   if (!name.version || (!by_version && name.version == object::kNullVersion)) {
     CO_TRY(const bool restored, co_await archive_delete(call, bucket, name.key, conditions));
     if (restored) co_return object::Removed{.existed = true};
@@ -178,7 +183,7 @@ Answer remove_by_path(Call& call, std::string container, std::string key) {
   CO_TRY(object::BucketPtr bucket,
          co_await find_container(call, call.account, std::move(container), Action::delete_object));
   if (key.empty()) co_return co_await remove_container(call, std::move(bucket));
-  CO_TRY(co_await remove_object(call, std::move(bucket), std::move(key)));
+  CO_TRY(co_await remove_object(call, std::move(bucket), std::move(key), conditions_of_delete(call)));
   co_return Outcome<void>();
 }
 
@@ -190,7 +195,7 @@ Answer delete_object(Call& call) {
     co_return Failure{400, "X-If-Delete-At must be a whole number of seconds."};
   if (call.parameter("multipart-manifest") == "delete") co_return co_await delete_with_segments(call);
   CO_TRY(object::ObjectName name, object_name_of(call, call.object));
-  CO_TRY(co_await remove_object(call, call.bucket, std::move(name)));
+  CO_TRY(co_await remove_object(call, call.bucket, std::move(name), conditions_of_delete(call)));
   co_return co_await send(call, 204);
 }
 

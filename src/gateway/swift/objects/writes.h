@@ -15,7 +15,8 @@ Answer delete_object(Call& call);
 Task<Outcome<object::ObjectInfo>> write_symlink(Call& call, NewObject object, object::Link link);
 
 // If the requester may. Errors: 404, if there was nothing, though a delete marker may have been made.
-Task<Outcome<object::Removed>> remove_object(Call& call, object::BucketPtr bucket, object::ObjectName name);
+Task<Outcome<object::Removed>> remove_object(Call& call, object::BucketPtr bucket, object::ObjectName name,
+                                             object::WriteConditions conditions);
 // In the call's account. An empty key: the container.
 Answer remove_by_path(Call& call, std::string container, std::string key);
 
