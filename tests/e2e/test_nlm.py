@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """NFSv3's locks, in a network namespace of their own. The kernel's client is tested in tests/vm."""
 
+import contextlib
 import os
 import pathlib
 import socket
@@ -217,6 +218,15 @@ class Locks(files.FileTest):
         self.a.state = 5
         self.assertRaises(ConnectionError, self.a.ask, LOCK, self.file, pid=2)
         self.expect(WHOLE_FILE, self.b, TEST)
+        other = self.nfs.create(self.root, "other")
+
+        def locks_again():
+            with contextlib.suppress(ConnectionError):
+                return self.host(A, state=5).ask(LOCK, other) == "GRANTED"
+        eventually(locks_again, "the node stops waiting for statd")
+        self.a.notify("host", 5)
+        for file in (self.file, other):
+            self.assertEqual(self.b.ask(TEST, file), WHOLE_FILE)
 
     def test_one_address_cannot_take_all_sessions(self):
         self.expect("GRANTED", self.a, UNLOCK)
