@@ -25,8 +25,6 @@ constexpr uint64_t kPollsAtOnce = 32;
 constexpr int64_t kPollsPerIdleTime = 6;
 constexpr Duration kPollTime = seconds(10);
 constexpr Duration kShortestReboot = seconds(1);
-// In place of a peer's port, it marks a CheckedLock that waits for statd until it expires. Retries come from any port.
-constexpr uint16_t kDeferredLock = 0;
 constexpr uint32_t kStateStep = 2;  // of a boot: odd numbers mean that the host is up
 
 // A client's statd and its lock manager may differ in whether they append the domain.
@@ -117,8 +115,7 @@ Task<FsResult<bool>> Monitor::admit_lock(MonitoredHost host, uint32_t state, Rou
   const Time began = loop_.now();
   if (const auto last = checked_locks_.find(host.session); last != checked_locks_.end()) {
     const CheckedLock& checked = last->second;
-    const bool was_admitted = checked.peer_port != kDeferredLock && checked.peer_port == route.peer.port();
-    if (was_admitted && checked.state == state && began < checked.expires) co_return true;
+    if (checked.peer_port == route.peer.port() && checked.state == state && began < checked.expires) co_return true;
   }
   CO_TRY(const std::optional<BootRecord> boot, co_await load_boot_record(client_, host.address, context));
   const std::optional<DaemonStatus> before = boot ? boot->at_last_lock(host.session) : std::nullopt;
@@ -130,7 +127,7 @@ Task<FsResult<bool>> Monitor::admit_lock(MonitoredHost host, uint32_t state, Rou
     // Once this LOCK has joined the session, the locks of an earlier boot could no longer be freed.
     if (!status && before && state != before->state && state != host.state) {
       CheckedLock& first = checked_locks_[host.session];
-      if (first.peer_port != kDeferredLock || first.state != state) first = {kDeferredLock, state, began + idle_time_};
+      if (first.peer_port || first.state != state) first = {std::nullopt, state, began + idle_time_};
       if (began < first.expires) co_return file::Status::unavailable;
       LOG(warn,
           "nfs: client {} ({}) may have restarted, but its statd does not respond; it can lock again, and keeps its "

@@ -40,7 +40,7 @@ class Monitor {
  private:
   // A recent LOCK for which the client's daemons were looked up.
   struct CheckedLock {
-    uint16_t peer_port = 0;
+    std::optional<uint16_t> peer_port;  // none: it is deferred until statd responds, or until `expires`
     uint32_t state = 0;
     Time expires;
   };
