@@ -31,6 +31,11 @@ def zero_headers(disk):
 
 
 class DeviceFiles(unittest.TestCase):
+    def one_copy(self, disks):
+        node = self.enterContext(coded.Disks(disks, 256))
+        node.answer("bucket", "create", "data")
+        return node, coded.Objects("data").add(node.s3(), "o", 4)
+
     def test_deleted_disk_files_are_reported_and_a_drain_saves_their_data(self):
         for code in ("2+1", None):
             with self.subTest(code=code), coded.Disks(3, 256) as node:
@@ -97,6 +102,17 @@ class DeviceFiles(unittest.TestCase):
         node.answer("device", "drain", old)
         node.answer("device", "remove", old)
         objects.check(node.restart().s3())
+
+    def test_a_start_takes_the_copy_of_a_disk_that_was_used_last(self):
+        node, objects = self.one_copy(1)
+        original, copy = node.disks[0], node.new_disk()
+        node.stop()
+        suite.run(["cp", "--sparse=always", original, copy])
+        node.settings["device.path"] = copy
+        objects.add(node.start().s3(), "later", 2)
+        node.settings["device.path"] = original
+        self.assertEqual(node.restart().answer("device", "list")["devices"][0]["path"], copy)
+        objects.check(node.s3())
 
     def test_a_loss_is_named_in_json_too(self):
         node = self.enterContext(coded.Disks(2, 256))

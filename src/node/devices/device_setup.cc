@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "base/log.h"
@@ -12,6 +13,7 @@
 #include "node/cluster/cluster_file.h"
 #include "node/devices/device_file.h"
 #include "node/directory/files.h"
+#include "node/store/directory_recovery.h"
 #include "node/store/header_check.h"
 
 namespace cairn::node {
@@ -70,6 +72,27 @@ Result<void> open_store(const DeviceSetup& setup, OwnDevice& device) {
 engine::DeviceInfo with_shards(engine::DeviceInfo info, uint32_t shards) {
   info.geometry.shard_count = std::min(info.geometry.shard_count, shards);
   return info;
+}
+
+bool is_among(const OwnDevices& devices, const std::string& path) {
+  return std::ranges::any_of(devices,
+                             [&](const auto& device) { return engine::same_device(device->disk.path(), path); });
+}
+
+// Fails if the node has since used a copy of the device that is at one of `paths`. Blocks.
+Result<void> check_not_superseded(const DeviceSetup& setup, const OwnDevice& device, std::span<const std::string> paths,
+                                  const OwnDevices& open) {
+  if (!device.is_self_contained()) return {};
+  const uint64_t used = device.store->found_record()->incarnation;
+  if (used >= setup.incarnation) return {};
+  for (const std::string& path : paths) {
+    if (engine::same_device(device.disk.path(), path) || is_among(open, path)) continue;
+    // One that is ahead of the data directory has been used with another directory.
+    const uint64_t other = last_incarnation_at(path, device.info.device);
+    if (other > used && other <= setup.incarnation)
+      return Error(Errc::not_found, fmt::format("it is an outdated copy of {}", path));
+  }
+  return {};
 }
 
 void log_device(const OwnDevice& device) {
@@ -198,9 +221,7 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
     // Names move: what was ours may be somebody else's by now, and is nobody's business once all have been found.
     if (i >= configured && wanted.empty()) break;
     const std::string& path = paths[i];
-    const bool is_open = std::ranges::any_of(
-        found.devices, [&](const auto& device) { return engine::same_device(device->disk.path(), path); });
-    if (is_open || !exists(path)) continue;
+    if (is_among(found.devices, path) || !exists(path)) continue;
     auto disk = find_or_create_device(path, setup.settings);
     if (!disk) {
       obstacles.emplace_back(path, std::move(disk).error());
@@ -217,7 +238,9 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
       continue;
     }
     auto own = std::make_unique<OwnDevice>(*std::move(disk), **info, entry->first_shard);
-    if (Result<void> opened = open_store(setup, *own); !opened) {
+    Result<void> opened = open_store(setup, *own);
+    if (opened) opened = check_not_superseded(setup, *own, std::span(paths).subspan(i + 1), found.devices);
+    if (!opened) {
       can_rebuild |= clustered && opened.code() == Errc::corrupt;
       obstacles.emplace_back(path, std::move(opened).error());
       continue;

@@ -44,7 +44,8 @@ struct DeviceSetup {
   const DataDirectory& directory;
   const kv::RocksStore& directory_store;
   uint64_t map_epoch = 0;
-  bool blank_only = false;  // a node that joins must not take over what another node of the cluster has left
+  uint64_t incarnation = 0;  // the last start that the data directory knows; for find_devices()
+  bool blank_only = false;   // a node that joins must not take over what another node of the cluster has left
 
   // Those of device.path, or DATA/device0.
   std::vector<std::string> paths() const;

@@ -129,6 +129,7 @@ DeviceSetup Process::device_setup(SetupReactor& setup, uint64_t map_epoch) {
           .directory = *directory_,
           .directory_store = *store_,
           .map_epoch = map_epoch,
+          .incarnation = incarnation_,
           .blank_only = enrolment_.has_token()};
 }
 

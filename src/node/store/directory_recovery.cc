@@ -155,6 +155,11 @@ Result<std::optional<FoundNode>> find_node(std::vector<std::string> paths, Id128
           missing.front().path, obstacle ? " (" + obstacle->message() + ")" : ""));
 }
 
+uint64_t last_incarnation_at(const std::string& path, Id128 device) {
+  const auto found = look_for_record(path);
+  return found && *found && (*found)->device == device ? (*found)->record.incarnation : 0;
+}
+
 Result<void> recover_data_directory(const CommandLine& line) {
   const std::string& directory = line.data_directory;
   std::vector<std::string> paths = line.settings.values().device_paths;

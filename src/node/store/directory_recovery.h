@@ -25,6 +25,9 @@ struct FoundNode {
 // `allow_missing`; the node was removed), and those of a device that can't be opened or read.
 Result<std::optional<FoundNode>> find_node(std::vector<std::string> paths, Id128 node, bool allow_missing);
 
+// The last start of its node in which the device at `path` was used. 0: that is not the self-contained `device`.
+uint64_t last_incarnation_at(const std::string& path, Id128 device);
+
 // If the data directory has no node and the configured devices have one, gives the directory that node's identity and
 // secrets. The start that follows takes the map from the devices. If it has a node, repairs what is corrupt there.
 Result<void> recover_data_directory(const CommandLine& line);
