@@ -24,6 +24,11 @@ def corrupt_on(node, disks, objects):
     node.start()
 
 
+def zero_first_mib(disk):
+    with open(disk, "r+b") as file:
+        file.write(bytes(MIB))
+
+
 def zero_headers(disk):
     with open(disk, "r+b") as file:
         for offset in (0, MIB // 2):
@@ -113,6 +118,15 @@ class DeviceFiles(unittest.TestCase):
         node.settings["device.path"] = original
         self.assertEqual(node.restart().answer("device", "list")["devices"][0]["path"], copy)
         objects.check(node.s3())
+
+    def test_a_start_restores_a_header_unless_the_disk_was_erased_offline(self):
+        node, objects = self.one_copy(2)
+        zero_first_mib(node.restart().disks[1])
+        self.assertEqual(node.restart().metric("node_device_missing"), 0)
+        objects.check(node.s3())
+        node.stop()
+        zero_first_mib(node.disks[1])
+        self.assertEqual(node.start().metric("node_device_missing"), 1)
 
     def test_a_loss_is_named_in_json_too(self):
         node = self.enterContext(coded.Disks(2, 256))

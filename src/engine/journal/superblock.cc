@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "engine/recorded_extent.h"
 #include "engine/sealed_block.h"
 
 namespace cairn::engine {
@@ -115,6 +116,24 @@ Task<Result<void>> write_superblock(BlockDevice& device, mem::Pool& pool, ShardE
   }
   if (!written) co_return written;
   co_return co_await flush(device);
+}
+
+std::optional<ShardExtent> recorded_extent(std::span<const std::byte, kSuperblockRegionBytes> superblocks) {
+  std::optional<ShardExtent> newest;
+  uint64_t generation = 0;
+  for (uint32_t slot = 0; slot < kSuperblockSlots; ++slot) {
+    const auto block = superblocks.subspan(slot * kSuperblockSpacing).first<kPageBytes>();
+    const auto disk = load<SuperblockOnDisk>(block);
+    const ShardExtent extent{.device = disk.device,
+                             .shard = disk.shard,
+                             .offset = disk.shard_offset,
+                             .length = disk.shard_bytes,
+                             .journal_bytes = disk.journal_bytes};
+    if (!decode(block, extent) || disk.generation <= generation) continue;
+    generation = disk.generation;
+    newest = extent;
+  }
+  return newest;
 }
 
 }  // namespace cairn::engine

@@ -89,6 +89,12 @@ Task<Result<void>> DeviceSet::open_found_devices() {
 }
 
 Task<void> DeviceSet::close() {
+  // If a device's first MiB has been zeroed unnoticed, only memory has the root of its file table.
+  for (const auto& own : open_) {
+    if (!started_ || !own->is_self_contained() || !own->store->files().health()) continue;
+    DeviceStore& store = *own->store;
+    co_await offload(store.helpers(), node_.home(), [&store] { store.files().scrub_table(); });
+  }
   if (!started_ || count() < 2) co_return;  // without its only device no node starts
   std::vector<Id128> all;
   for (const auto& own : open_) {

@@ -42,7 +42,7 @@ class DeviceSet final : public NodeService {
 
   // Opens the devices, and recovers their groups.
   Task<Result<void>> start() override;
-  // Records of which devices the data directory has all keys.
+  // Repairs the file tables, and records of which devices the data directory has all keys.
   Task<void> close() override;
   bool has_started() const { return started_; }
 

@@ -1,9 +1,11 @@
-// Verifies both copies of a device's header.
+// Verifies and restores both copies of a device's header.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "base/id.h"
+#include "engine/device.h"
 #include "kv/device_files.h"
 #include "kv/raw_device.h"
 
@@ -16,5 +18,11 @@ struct HeaderCheck {
 
 // Replaces a corrupt or unreadable copy with the other one, if that is the header of `id`. Blocks.
 HeaderCheck repair_header(kv::RawDevice& device, Id128 id);
+
+// The first shard of a device that has lost both copies. None: it has one, or other data is in their place. Blocks.
+std::optional<engine::ShardExtent> shard_behind_lost_header(kv::RawDevice& device);
+
+// Writes both copies. Blocks.
+Result<void> rewrite_header(kv::RawDevice& device, const engine::DeviceInfo& info, uint64_t device_bytes);
 
 }  // namespace cairn::node
