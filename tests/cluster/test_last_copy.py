@@ -5,6 +5,9 @@ import contextlib
 import json
 import os
 import pathlib
+import re
+import shutil
+import signal
 import sys
 import unittest
 
@@ -127,6 +130,39 @@ class DeviceFiles(unittest.TestCase):
         node.stop()
         zero_first_mib(node.disks[1])
         self.assertEqual(node.start().metric("node_device_missing"), 1)
+
+    def test_a_zeroed_header_is_reported_and_an_add_restores_it(self):
+        node, objects = self.one_copy(1)
+        disk = node.disks[0]
+        for command in (("device", "check", disk), ("check", "scrub")):
+            zero_first_mib(disk)
+            node.cli(*command)
+            self.assertIn(f"cairn device add {disk}", coded.await_problem(node, "device_wiped")["cure"])
+            self.assertIn("header is restored", node.answer("device", "add", disk)["warning"])
+            eventually(lambda: node.cli("check", "scrub").returncode == 0, "a scrub finds nothing")
+            eventually(lambda: node.health()["healthy"], "it is healthy")
+        objects.check(node.restart_without().s3())
+
+    def test_a_damaged_disk_stays_open_while_a_degraded_pool_needs_it(self):
+        for damage in (zero_first_mib, lambda disk: os.truncate(disk, 256 * MIB - 4096)):
+            with self.subTest(damage=damage.__name__), coded.Disks(3, 256) as node:
+                objects = coded.new_bucket(node, "2+1").add(node.s3(), "o", 4)
+                damage(node.restart_without(0).disks[1])
+                node.cli("check", "scrub")
+                coded.await_problem(node, "device_wiped")
+                objects.check(node.s3())
+
+    def test_a_disk_file_that_is_deleted_with_the_data_directory_can_be_saved(self):
+        node, objects = self.one_copy(1)
+        shutil.rmtree(node.data)
+        os.unlink(node.disks[0])
+        cure = coded.await_problem(node, "device_wiped")["cure"]
+        saved = node.settings["device.path"] = node.new_disk()
+        self.assertIn("has been deleted", node.cli("device", "add", saved).stderr)
+        node.process.send_signal(signal.SIGSTOP)
+        suite.run(["cp", re.search(r"cp (\S+) FILE", cure)[1], saved])
+        node.kill()
+        objects.check(node.start().s3())
 
     def test_a_loss_is_named_in_json_too(self):
         node = self.enterContext(coded.Disks(2, 256))

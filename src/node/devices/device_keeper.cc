@@ -114,12 +114,16 @@ Task<Result<admin::DeviceCheck>> DeviceKeeper::check(Id128 device) {
   corruption_.acknowledge_repairs(*own);
   if (const auto alarm = corruption_.alarm_of(*own)) check.problems.push_back(alarm->what);
   const auto header = co_await recognise_device(devices_.setup(), own->disk);
-  if (!header) {
+  // The error for foreign data advises to erase the device.
+  if (!header && header.code() != Errc::already_exists) {
     check.problems.push_back(header.error().message());
-  } else if (!*header || (*header)->device != device) {
+  } else if (!header || !*header || (*header)->device != device) {
     check.problems.emplace_back(
         "the device header is missing or belongs to another device: something has overwritten it");
   }
+  // Health must not lag behind the result.
+  co_await wipes_.inspect(own);
+  if (!header && own->is_self_contained()) own->store->scrubber().start_pass();
   const auto measured = co_await probe_device(devices_.setup(), own->disk);
   if (!measured) {
     check.problems.push_back("device I/O fails: " + measured.error().to_string());

@@ -53,7 +53,7 @@ class DeviceKeeper final : public NodeService {
   DeviceSalvager salvager_{node_.parts.first().storage(), node_.helpers};
   DeviceGrowth growth_{node_, map_, devices_};
   DeviceMoves moves_{node_, map_, devices_, search_};
-  DeviceAdder adder_{node_, map_, devices_, search_, growth_, moves_, salvager_};
+  DeviceAdder adder_{node_, map_, devices_, search_, growth_, moves_, wipes_, salvager_};
   LossyDrain lossy_drain_{node_, map_, devices_};
   DeviceRemover remover_{node_, map_, devices_, usage_, lossy_drain_, corruption_};
   Scope scope_{node_.home()};

@@ -86,9 +86,9 @@ Result<void> DeviceStore::open_database(bool create) {
 kv::StoreScrubber::Damage DeviceStore::check_header() {
   if (!files_->health()) return {};
   const HeaderCheck check = repair_header(*device_, id_);
-  files_->count_repairs(check.repaired_pages, "the device header");
+  files_->count_repairs(check.repaired_pages, kHeaderDamage);
   if (check.left.pages() == 0) return {};
-  return {{"the device header", check.left}};
+  return {{kHeaderDamage, check.left}};
 }
 
 Result<std::optional<NodeRecord>> DeviceStore::current_record() { return record_in(*files_); }

@@ -11,6 +11,9 @@
 
 namespace cairn::node {
 
+// Its name among the damaged files of a store.
+inline constexpr const char* kHeaderDamage = "the device header";
+
 struct HeaderCheck {
   uint64_t repaired_pages = 0;
   kv::FileDamage left{};

@@ -44,7 +44,7 @@ Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device) {
                    fmt::format("the replicas of group {} have diverged, and no history has been chosen", number));
     }
     const auto is_intact = [&](const cluster::ReplicaCondition& replica) {
-      return !is_here(replica) && replica.is_whole() && !has_corrupt_pages(survey, replica);
+      return !is_here(replica) && replica.is_whole() && !replica.wiped && !has_corrupt_pages(survey, replica);
     };
     if (const control::ErasureCode code = survey.map.code_of(survey.map.groups[number].pool)) {
       const auto set = control::set_of(survey.map, engine::GroupId(static_cast<uint32_t>(number)));
@@ -61,6 +61,28 @@ Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device) {
     }
   }
   return {};
+}
+
+bool can_serve_without(const cluster::Survey& survey, Id128 device, std::span<const Id128> unreliable) {
+  const std::vector<cluster::GroupCondition> groups = cluster::assess(survey);
+  const auto is_here = [device](const cluster::ReplicaCondition& replica) { return replica.place.device == device; };
+  const auto is_intact = [&](const cluster::ReplicaCondition& replica) {
+    return !is_here(replica) && replica.is_whole() && !replica.wiped && !has_corrupt_pages(survey, replica) &&
+           std::ranges::find(unreliable, replica.place.device) == unreliable.end();
+  };
+  const auto is_intact_position = [&](engine::GroupId id) { return is_intact(groups[id.value].replicas.front()); };
+  for (uint32_t number = 0; number < groups.size(); ++number) {
+    const auto& replicas = groups[number].replicas;
+    if (std::ranges::none_of(replicas, is_here)) continue;
+    if (const control::ErasureCode code = survey.map.code_of(survey.map.groups[number].pool)) {
+      if (std::ranges::count_if(control::set_of(survey.map, engine::GroupId(number)), is_intact_position) < code.data)
+        return false;
+    } else if (2 * std::ranges::count_if(replicas, is_intact) <=
+               std::ranges::count_if(replicas, &cluster::ReplicaCondition::votes)) {
+      return false;
+    }
+  }
+  return true;
 }
 
 Task<Result<void>> read_keys_elsewhere(StorageNode* node, Loop* loop, engine::GroupId group,

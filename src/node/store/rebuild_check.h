@@ -1,6 +1,8 @@
 // Whether the replicas on a corrupt device can be given up without losing what only they have.
 #pragma once
 
+#include <span>
+
 #include "cluster/survey.h"
 #include "node/storage_node.h"
 
@@ -9,6 +11,10 @@ namespace cairn::node {
 // Each group on the device has two more replicas that are in sync and have no known corrupt page, and is not changing
 // its members. A position has k such others. Errors: condition_failed, with a clause that says why not.
 Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device);
+
+// Whether each group on the device has a quorum of intact replicas, or k intact positions, on other devices than that
+// and the `unreliable` ones.
+bool can_serve_without(const cluster::Survey& survey, Id128 device, std::span<const Id128> unreliable);
 
 // Reads all keys of the group from its other replicas. On the reactor of the one at `place`.
 Task<Result<void>> read_keys_elsewhere(StorageNode* node, Loop* loop, engine::GroupId group,

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "node/devices/device_file.h"
+#include "node/directory/files.h"
 #include "node/store/directory_keys.h"
 #include "reactor/offload.h"
 #include "reactor/turn.h"
@@ -23,11 +24,19 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add(std::string path, bool format)
     if (!is_path_of(own->disk, path)) continue;
     if (format)
       co_return Error(Errc::already_exists, fmt::format("this node is using {}; to format it, remove it first", path));
+    CO_TRY(auto restored, co_await wipes_.restore_header(own.get()));
+    if (restored) co_return *std::move(restored);
     co_return co_await growth_.add_again(own.get(), path);
   }
   if (salvager_.status().running && engine::same_device(salvager_.status().path, path))
     co_return Error(Errc::busy,
                     fmt::format("fragments are being taken back from {0}; to wait: cairn device salvage {0}", path));
+  if (!exists(node_.directory.store_path())) {
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format("{} has been deleted, so this node can't take a device; see cairn health before you stop it",
+                    node_.directory.store_path()));
+  }
   CO_TRY(co_await devices_.wait_until_released(path));
   if (!format) {
     CO_TRY(auto back, co_await search_.take_back_from(path));

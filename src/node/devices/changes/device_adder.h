@@ -1,4 +1,5 @@
-// DeviceAdder: `cairn device add`. The path may hold a device that is new, enlarged, missing, or another node's.
+// DeviceAdder: `cairn device add`. The path may hold a device that is new, enlarged, missing, without its header, or
+// another node's.
 //
 //   new device:  format ─► listed in the data directory ─► shards open ─► in the cluster map ─► groups move to it
 //
@@ -12,6 +13,7 @@
 #include "node/devices/changes/device_growth.h"
 #include "node/devices/changes/device_moves.h"
 #include "node/devices/device_set.h"
+#include "node/devices/health/wipe_detector.h"
 #include "node/salvage/device_salvager.h"
 
 namespace cairn::node {
@@ -19,13 +21,14 @@ namespace cairn::node {
 class DeviceAdder {
  public:
   DeviceAdder(const NodeContext& node, NodeMap& map, DeviceSet& devices, MissingDeviceSearch& search,
-              DeviceGrowth& growth, DeviceMoves& moves, const DeviceSalvager& salvager)
+              DeviceGrowth& growth, DeviceMoves& moves, WipeDetector& wipes, const DeviceSalvager& salvager)
       : node_(node),
         map_(map),
         devices_(devices),
         search_(search),
         growth_(growth),
         moves_(moves),
+        wipes_(wipes),
         salvager_(salvager) {}
 
   Task<Result<admin::DeviceAdded>> add(std::string path, bool format);
@@ -41,6 +44,7 @@ class DeviceAdder {
   MissingDeviceSearch& search_;
   DeviceGrowth& growth_;
   DeviceMoves& moves_;
+  WipeDetector& wipes_;
   const DeviceSalvager& salvager_;
 };
 

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/units.h"
 #include "engine/uring_device.h"
+#include "node/devices/device_file.h"
 #include "node/groups/complete_keys.h"
 #include "node/store/directory_keys.h"
 
@@ -121,6 +122,7 @@ Task<void> DeviceGrowth::grow_enlarged_devices() {
         map_.current().find_device(own->info.device) == nullptr)
       continue;
     const std::string path = own->disk.path();
+    if (!is_path_of(own->disk, path)) continue;  // growth closes it, which is the end of a deleted file
     if (const Result<void> grown = co_await grow(own); !grown) {
       LOG(warn, "device {} has been enlarged, but can't use the new space yet: {}", path, grown.error().message());
       next_growth_ = node_.home().now() + seconds(10);

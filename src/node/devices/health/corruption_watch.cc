@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "node/directory/files.h"
 #include "node/store/directory_repair.h"
+#include "node/store/header_check.h"
 #include "reactor/offload.h"
 
 namespace cairn::node {
@@ -103,6 +104,10 @@ std::optional<Alarm> CorruptionWatch::alarm_of(const OwnDevice& device) const {
               .cure = fmt::format(
                   "add a device if there is no other, then: cairn device drain {0}; cairn device remove {0}", id)};
   if (!status.has_loss()) return alarm;
+  if (status.damage.size() == 1 && status.damage.contains(kHeaderDamage)) {
+    alarm.danger = "nothing is lost yet, but the device may not open again";
+    return alarm;
+  }
   if (!map_.is_protected(device.info.device)) {
     alarm.danger = "reads of the affected keys fail; cairn check lost names the objects";
     alarm.cure += " --lost";
