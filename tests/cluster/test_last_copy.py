@@ -164,6 +164,12 @@ class DeviceFiles(unittest.TestCase):
         node.kill()
         objects.check(node.start().s3())
 
+    def test_a_missing_disk_whose_path_another_has_taken_says_so(self):
+        node = self.enterContext(coded.Disks(2, 256))
+        node.stop()
+        os.rename(*node.disks)
+        self.assertIn("different device", node.start().cli("--json", "device", "list").stdout)
+
     def test_a_loss_is_named_in_json_too(self):
         node = self.enterContext(coded.Disks(2, 256))
         coded.settle(node)

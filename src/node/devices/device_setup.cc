@@ -279,11 +279,12 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
   for (const control::DeviceEntry& entry : wanted) {
     const std::string path = known_path(setup.directory, entry.id);
     const auto obstacle = std::ranges::find(obstacles, path, &std::pair<std::string, Error>::first);
+    const Error absent = is_among(found.devices, path) ? another_one() : nothing_there();
     found.missing.push_back({.id = entry.id,
                              .path = path,
                              .shards = entry.shards,
                              .first_shard = entry.first_shard,
-                             .why = obstacle == obstacles.end() ? nothing_there() : obstacle->second});
+                             .why = obstacle == obstacles.end() ? absent : obstacle->second});
   }
   if (found.devices.size() == 1)
     found.devices.front()->stays_open = clustered && found.devices.front()->is_self_contained();
