@@ -350,7 +350,10 @@ std::string cure_of_silent(const Survey& survey, const NodeSummary& node, const 
   const char* first = node.silent_for == Duration{} ? "restart it if it hangs," : "start it";
   const std::string if_lost =
       outlook.needs_recovery ? "cluster recover" : fmt::format("node remove {} --dead", node.entry.name);
-  return fmt::format("{} or repair its network; if it is lost: cairn {}", first, if_lost);
+  return fmt::format(
+      "{} or repair its network; if only its disks are left, start a node from them: cairnd --data "
+      "EMPTY_DIRECTORY --set device.path=DISKS; if it is lost: cairn {}",
+      first, if_lost);
 }
 
 // Whether one of the node's groups could get its replica on another node.

@@ -66,6 +66,7 @@ TEST(Health, SaysWhichNodeIsDownSinceWhenAndWhatToDo) {
   ASSERT_THAT(codes_of(health), ElementsAre("groups_degraded", "node_down"));
   EXPECT_EQ(health.problems[1].since, seconds(90));
   EXPECT_THAT(health.problems[1].cure, HasSubstr("cairn node remove n1 --dead"));
+  EXPECT_THAT(health.problems[1].cure, testing::ContainsRegex("start a node from them.*if it is lost"));
 }
 
 TEST(Health, NamesTheLinkToANodeThatRunsAndDoesNotAdviseItsRemoval) {
