@@ -130,6 +130,15 @@ Task<Result<void>> Member::change(MapChange change) {
   }
 }
 
+Task<Survey> Member::survey_with_buckets() {
+  if (local_.map().pools.size() > 1) {
+    if (Result<BucketIndexes> read = co_await context_.read_bucket_indexes()) bucket_indexes_ = *std::move(read);
+  }
+  Survey survey = co_await controller_.survey();
+  survey.bucket_indexes = bucket_indexes_;
+  co_return survey;
+}
+
 Task<Health> Member::health() {
   Survey survey = co_await controller_.survey();
   Health health = health_of(survey);
@@ -256,6 +265,10 @@ Task<Result<Departed>> Member::depart(std::string node, Departure how) {
     CO_TRY(departed.lost_groups, co_await restart_groups_on(entry.id));
   } else if (how == Departure::remove_lost) {
     CO_TRY(departed.lost_groups, co_await accept_loss(entry.id));
+  }
+  if (how == Departure::remove_dead || how == Departure::remove_lost) {
+    const std::set<Id128> owners{entry.id};
+    CO_TRY(co_await write_off(owners, how == Departure::remove_lost));
   }
   CO_TRY(co_await change([&entry, how](control::ClusterMap& map) { return set_departure(map, entry.id, how); }));
   co_return departed;

@@ -66,6 +66,7 @@ class Member final : public Operations {
 
   Task<Health> health() override;
   Task<Survey> survey() override { return controller_.survey(); }
+  Task<Survey> survey_with_buckets() override;
   Task<Result<void>> reconfigure(std::function<Result<MapChange>(const Survey&)> prepare) override;
   Task<Result<void>> init(uint32_t replicas) override;
   Task<Result<uint32_t>> upgrade(bool force) override;
@@ -78,13 +79,15 @@ class Member final : public Operations {
   Task<Result<uint32_t>> accept_loss(Id128 owner) override;
   // Errors: condition_failed, as check_dispensable() after a short wait.
   Task<Result<void>> wait_until_dispensable(Id128 owner);
+  // Applies plan_write_off() for a short while. The planner drops what is left when it has been replaced.
+  Task<Result<void>> write_off(std::set<Id128> owners, bool lost);
   Task<Result<std::vector<control::NodeEntry>>> readdress(std::vector<std::string> addresses) override;
 
  private:
   Result<void> require_cluster() const;
   // A cluster, or a single node with redundant groups.
   Result<void> require_planner() const;
-  // The planner gives up those of the other pools, where that loses nothing.
+  // write_off() gives up those of the other pools, where that loses nothing.
   Task<Result<void>> give_up_positions(std::set<Id128> owners, std::set<control::PoolId> pools);
   Task<Result<uint32_t>> restart_groups_on(Id128 owner);
   uint64_t now_unix_s() const;

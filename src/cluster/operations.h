@@ -29,6 +29,8 @@ class Operations {
   // Also of a single node.
   virtual Task<Health> health() = 0;
   virtual Task<Survey> survey() = 0;
+  // With `bucket_indexes`, as last read if the system group does not respond.
+  virtual Task<Survey> survey_with_buckets() = 0;
   // Applies the change that `prepare` returns (pool_changes.h). Waits a while until the nodes that are up have it, and
   // new groups have leaders.
   virtual Task<Result<void>> reconfigure(std::function<Result<MapChange>(const Survey&)> prepare) = 0;

@@ -57,7 +57,7 @@ struct Survey {
   std::map<Id128, NodeObservation> nodes{};  // Invariant: has every node of the map
   EtcdObservation etcd{};
   Duration rebuild_after = seconds(600);
-  BucketIndexes bucket_indexes{};  // only for health
+  BucketIndexes bucket_indexes{};  // only for health and for naming losses
 
   bool is_up(const Id128& node) const { return nodes.at(node).state == NodeState::up; }
 };
@@ -78,6 +78,10 @@ struct ReplicaCondition {
   bool wiped = false;     // its device works, but will not open again
 
   bool is_whole() const { return votes && in_sync; }
+  // `owners` are nodes or devices.
+  bool is_absent_on(const std::set<Id128>& owners) const {
+    return absent && (owners.contains(node) || owners.contains(place.device));
+  }
 };
 
 // What a group of a coded pool has beside that. Its first replica is in sync if it is known to have all its fragments.

@@ -56,7 +56,7 @@ bool enough_nodes_are_up(const Survey& survey) {
   return 20 * out <= survey.nodes.size();
 }
 
-bool is_written_off(const Survey& survey, const control::Topology& topology, const ReplicaCondition& replica) {
+bool is_absent_and_departing(const Survey& survey, const control::Topology& topology, const ReplicaCondition& replica) {
   const control::NodeEntry& node = survey.map.nodes[topology.node_of(replica.slot)];
   return replica.absent &&
          (node.removing || (survey.map.devices[replica.slot.device].draining && survey.is_up(node.id)));

@@ -18,8 +18,8 @@ control::ShardLoads loads_of(const Survey& survey, const control::Topology& topo
 
 // A node that returns gets its share back, so balancing waits for it. But a large cluster always lacks a few.
 bool enough_nodes_are_up(const Survey& survey);
-// The replica is absent, and the operator has said that it will not return.
-bool is_written_off(const Survey& survey, const control::Topology& topology, const ReplicaCondition& replica);
+// The replica is absent, and is to leave anyway, so its replacement need not wait. But it may still return.
+bool is_absent_and_departing(const Survey& survey, const control::Topology& topology, const ReplicaCondition& replica);
 
 // The devices that can't take another replica of one group. A replica's host is its node, or its device if that is the
 // group's failure domain.

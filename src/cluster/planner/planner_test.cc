@@ -318,5 +318,29 @@ TEST(Planner, ALeavingReplicaStaysIfTheQuorumNeedsIt) {
   EXPECT_TRUE(plan(survey, assess(survey)).map.value_or(model.map).groups.front().leaving.empty());
 }
 
+TEST(Planner, AnAbsentReplicaStaysWhileTheOthersAreCorrupt) {
+  for (const bool draining : {false, true}) {
+    ModelCluster model = cluster_of(3, 1);
+    model.add_device(0);
+    model.map.devices.front().draining = draining;
+    model.failed[model.map.devices.front().id] = draining ? seconds(2) : kAnHour;
+    const Survey seen = model.survey();
+    std::vector<GroupCondition> groups = assess(seen);
+    EXPECT_FALSE(plan_replicas(seen, groups).groups.front().leaving.empty());
+    for (ReplicaCondition& replica : groups.front().replicas) replica.corrupt = !replica.absent;
+    EXPECT_TRUE(plan_replicas(seen, groups).groups.front().leaving.empty());
+  }
+}
+
+TEST(Planner, ARemovalWaitsForTheNodeThatIsToTakeItsReplicas) {
+  ModelCluster model = cluster_of(3, 4);
+  model.add_node();
+  model.down[nth(3)] = seconds(2);
+  ASSERT_TRUE(set_departure(model.map, nth(0), Departure::remove));
+  const Survey seen = model.survey();
+  const ReplicaPlan next = plan_replicas(seen, assess(seen));
+  for (const control::GroupEntry& group : next.groups) EXPECT_TRUE(group.leaving.empty());
+}
+
 }  // namespace
 }  // namespace cairn::cluster

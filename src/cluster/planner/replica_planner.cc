@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "cluster/planner/drop_check.h"
 #include "cluster/planner/places.h"
 
 namespace cairn::cluster {
@@ -26,9 +27,8 @@ constexpr uint64_t kReliefPercent = 80;
 
 enum class Fate : uint8_t {
   stays,
-  moves,     // works, and is misplaced
-  lost,      // absent for too long: replaced if there is a place
-  given_up,  // absent, and the operator says that it will not return
+  moves,  // works, and is misplaced
+  lost,   // absent for too long, or during its drain: replaced if there is a place
 };
 
 class ReplicaPlanner {
@@ -77,7 +77,7 @@ class ReplicaPlanner {
   static ShardLoads::Replica held(uint32_t group, control::Slot slot) { return {engine::GroupId(group), slot}; }
 
   Fate fate_of(const ReplicaCondition& replica) const {
-    if (is_written_off(survey_, topology_, replica)) return Fate::given_up;
+    if (is_absent_and_departing(survey_, topology_, replica)) return Fate::lost;
     if (replica.absent && replica.absent_for >= survey_.rebuild_after && !outage_) return Fate::lost;
     return replica.misplaced ? Fate::moves : Fate::stays;
   }
@@ -168,15 +168,15 @@ class ReplicaPlanner {
     for (const ReplicaCondition& replica : group.replicas) {
       const ReplicaCondition* successor = successor_of(number, replica);
       if (successor == nullptr) continue;
-      if (successor->wiped && replica.is_whole() && !replica.wiped) return retire(number, *successor);
-      if (successor->is_whole()) return retire(number, replica);
-      if ((successor->absent || successor->misplaced) && group.whole_replicas() > 0) retire(number, *successor);
+      if (successor->wiped && replica.is_whole() && !replica.wiped)
+        return retire(number, *successor, DropGrounds::surplus);
+      if (successor->is_whole()) return retire(number, replica, DropGrounds::surplus);
+      if (successor->absent || successor->misplaced) retire(number, *successor, DropGrounds::surplus);
       return;
     }
     for (const ReplicaCondition& replica : group.replicas) {
-      const Fate fate = fate_of(replica);
-      const bool useless = fate == Fate::given_up || (fate != Fate::stays && !replica.votes);
-      if (useless && others_whole(group, replica) > 0) return retire(number, replica);
+      const bool useless = fate_of(replica) != Fate::stays && !replica.votes;
+      if (useless && others_whole(group, replica) > 0) return retire(number, replica, DropGrounds::unreplaced);
     }
     for (Exclusion excluded = exclusion_of(number); excluded.domain_count() < group.wanted;) {
       const ShardLoads::DeviceFilter allowed = excluded.filter();
@@ -195,12 +195,7 @@ class ReplicaPlanner {
     }
     if (changed(number) || surplus_[number].empty()) return;
     const ReplicaCondition& surplus = *surplus_[number].front();
-    // The replicas that stay may need it to repair their pages, or will be gone with their devices.
-    const auto stays_intact = [&](const ReplicaCondition& one) {
-      return &one != &surplus && one.is_whole() && !one.corrupt && (!one.wiped || surplus.wiped);
-    };
-    if (!surplus.corrupt && std::ranges::none_of(group.replicas, stays_intact)) return;
-    if (others_whole(group, surplus) >= group.wanted) retire(number, surplus);
+    if (others_whole(group, surplus) >= group.wanted) retire(number, surplus, DropGrounds::surplus);
   }
 
   void count_copy(control::Slot to) {
@@ -214,13 +209,6 @@ class ReplicaPlanner {
 
   static size_t others_whole(const GroupCondition& group, const ReplicaCondition& replica) {
     return group.whole_replicas() - (replica.is_whole() ? 1 : 0);
-  }
-
-  // The others may need it to repair their pages, or will be gone with their devices.
-  static bool is_last_intact(const GroupCondition& group, const ReplicaCondition& replica) {
-    return replica.is_whole() && std::ranges::none_of(group.replicas, [&](const ReplicaCondition& one) {
-             return &one != &replica && one.is_whole() && !one.corrupt && !one.wiped;
-           });
   }
 
   static bool has_replica_on(const GroupCondition& group, uint32_t device) {
@@ -247,14 +235,15 @@ class ReplicaPlanner {
            std::ranges::count(groups_[number].replicas, replica.node, &ReplicaCondition::node) > 1;
   }
 
-  // A single other copy may have corruption that nothing has found yet. One that shares its host would not be replaced.
+  // A replica that shares its host would not be replaced.
   bool must_be_copied_first(uint32_t number, const ReplicaCondition& replica) const {
     const GroupCondition& group = groups_[number];
     if (!replica.is_whole() || survey_.map.format < control::kRecoveryFormat) return false;
-    if (is_last_intact(group, replica)) return true;
+    if (!may_drop_replica(group, replica, DropGrounds::ordered)) return true;
     const size_t others = others_whole(group, replica);
     return !survey_.map.nodes[node_of(replica)].removing &&
-           (others < 2 || others + 1 < group.replicas.size() || shares_host(number, replica));
+           (!may_drop_replica(group, replica, DropGrounds::unreplaced) || others + 1 < group.replicas.size() ||
+            shares_host(number, replica));
   }
 
   // These two return whether there is a place. The move itself may have to wait.
@@ -275,14 +264,19 @@ class ReplicaPlanner {
       return excluded.host_of(device) == excluded.host_of(replica.slot.device) && excluded.allows_domain_of(device);
     };
     if (others == 0) return false;
-    if (!survey_.map.nodes[node_of(replica)].removing && !loads_.best(engine::GroupId(number), group.bytes, own_host))
-      return false;
+    // A place that is only absent or full is worth waiting for.
+    const bool shrinks = survey_.map.nodes[node_of(replica)].removing &&
+                         places_by_rule(topology_, plan_.groups[number].pool, domain_of(number), 1) < group.wanted;
+    if (!shrinks && !loads_.best(engine::GroupId(number), group.bytes, own_host)) return false;
+    // Older formats have no other way to drain a device within its node.
+    const bool is_ordered = shrinks || (replica.misplaced && survey_.map.format < control::kRecoveryFormat);
+    const DropGrounds grounds = is_ordered ? DropGrounds::ordered : DropGrounds::unreplaced;
+    if (!may_drop_replica(group, replica, grounds)) return true;
     if (fate_of(replica) == Fate::moves) {
-      if (others + 1 < group.replicas.size() || short_groups_ >= kLocalMoves || is_last_intact(group, replica))
-        return true;
+      if (others + 1 < group.replicas.size() || short_groups_ >= kLocalMoves) return true;
       ++short_groups_;
     }
-    retire(number, replica);
+    retire(number, replica, grounds);
     return true;
   }
 
@@ -307,7 +301,7 @@ class ReplicaPlanner {
     // Placement has evened out the shards of each device, and a move to another device costs no redundancy.
     if (spans_devices(replica.group.value)) return ShardLoads::Verdict::stays;
     const ReplicaCondition& condition = *std::ranges::find(group.replicas, replica.slot, &ReplicaCondition::slot);
-    if (is_last_intact(group, condition)) return ShardLoads::Verdict::stays;
+    if (!may_drop_replica(group, condition, DropGrounds::unreplaced)) return ShardLoads::Verdict::stays;
     const bool spare_nodes = loads_.nodes_for(plan_.groups[replica.group.value].pool).size() > group.wanted;
     const double tolerance = spare_nodes ? kLocalToleranceWithSpareNodes : kLocalTolerance;
     const auto place = loads_.better_on_its_node(replica, group.bytes, tolerance);
@@ -315,7 +309,7 @@ class ReplicaPlanner {
     loads_.remove(replica);
     loads_.add({replica.group, *place}, group.bytes);
     ++short_groups_;
-    retire(replica.group.value, condition);
+    retire(replica.group.value, condition, DropGrounds::unreplaced);
     return ShardLoads::Verdict::moved;
   }
 
@@ -400,7 +394,7 @@ class ReplicaPlanner {
     if (!place) return;
     loads_.remove(replica);
     loads_.add({replica.group, *place}, group.bytes);
-    retire(number, condition);
+    retire(number, condition, DropGrounds::unreplaced);
   }
 
   control::GroupEntry& edit(uint32_t number) {
@@ -422,11 +416,9 @@ class ReplicaPlanner {
     count_copy(place);
   }
 
-  void retire(uint32_t number, const ReplicaCondition& replica) {
+  void retire(uint32_t number, const ReplicaCondition& replica, DropGrounds grounds) {
     ASSERT(replica.member != 0);
-    ASSERT(others_whole(groups_[number], replica) > 0);
-    // It may have the only copy of some writes, which only a recovery may give up.
-    if (replica.diverged) return;
+    if (!may_drop_replica(groups_[number], replica, grounds)) return;
     edit(number).leaving.push_back(replica.member);
   }
 

@@ -21,9 +21,8 @@ bool is_removed_pool(const control::ClusterMap& map, control::PoolId pool) {
 }
 
 bool has_absent_on(const GroupCondition& group, const std::set<Id128>& owners) {
-  return std::ranges::any_of(group.replicas, [&](const ReplicaCondition& replica) {
-    return replica.absent && (owners.contains(replica.node) || owners.contains(replica.place.device));
-  });
+  return std::ranges::any_of(group.replicas,
+                             [&](const ReplicaCondition& replica) { return replica.is_absent_on(owners); });
 }
 
 Losses losses_despite_redundancy(const control::ClusterMap& map, const std::vector<GroupCondition>& groups,
@@ -56,11 +55,23 @@ bool has_unreadable_keys(const Survey& survey, const Id128& device) {
          });
 }
 
-void add_index_losses(const control::ClusterMap& map, Losses& losses) {
+// A replica that the recovery drops may have the pages which are corrupt on all that it keeps.
+bool keeps_only_corrupt(const GroupCondition& group, const control::GroupEntry& next) {
+  const auto is_kept = [&](const ReplicaCondition& one) {
+    return std::ranges::count(next.members, one.member) > 0 && !next.is_leaving(one.member);
+  };
+  const auto is_left = [&](const ReplicaCondition& one) { return is_kept(one) && !one.absent; };
+  const auto is_intact = [&](const ReplicaCondition& one) { return is_left(one) && !one.corrupt; };
+  return !std::ranges::all_of(group.replicas, is_kept) && std::ranges::any_of(group.replicas, is_left) &&
+         std::ranges::none_of(group.replicas, is_intact);
+}
+
+void add_index_losses(const Survey& survey, Losses& losses) {
+  const control::ClusterMap& map = survey.map;
   for (size_t number = 0; number < map.pools.size(); ++number) {
     const control::PoolEntry& pool = map.pools[number];
     const control::PoolId id(static_cast<uint8_t>(number));
-    const std::set<control::PoolId> indexes = index_pools_of(map, id);
+    const std::set<control::PoolId> indexes = index_pools_of(map, id, survey.bucket_indexes);
     const auto loses_entries = [&](const Losses::value_type& loss) {
       const auto [of, kind] = loss.first;
       return indexes.contains(of) && kind != LossKind::index && kind != LossKind::none &&
@@ -73,10 +84,18 @@ void add_index_losses(const control::ClusterMap& map, Losses& losses) {
 }  // namespace
 
 Losses losses_of(const Survey& survey, const RecoveryPlan& plan, const std::set<Id128>& owners) {
-  Losses losses = losses_despite_redundancy(survey.map, assess(survey), owners);
-  for (const auto& [group, loss, entry] : plan.groups)
-    losses[{entry.pool, is_removed_pool(survey.map, entry.pool) ? LossKind::none : loss}].push_back(group);
-  add_index_losses(survey.map, losses);
+  const std::vector<GroupCondition> groups = assess(survey);
+  Losses losses = losses_despite_redundancy(survey.map, groups, owners);
+  for (const auto& [group, loss, entry] : plan.groups) {
+    const bool is_removed = is_removed_pool(survey.map, entry.pool);
+    if (!is_removed && keeps_only_corrupt(groups[group.value], entry)) {
+      std::vector<engine::GroupId>& corrupt = losses[{entry.pool, LossKind::corrupt_pages}];
+      if (std::ranges::count(corrupt, group) == 0) corrupt.push_back(group);
+      if (loss == LossKind::none) continue;
+    }
+    losses[{entry.pool, is_removed ? LossKind::none : loss}].push_back(group);
+  }
+  add_index_losses(survey, losses);
   return losses;
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "cluster/member.h"
+#include "cluster/recovery/write_off.h"
 #include "cluster/sets/set_planner.h"
 #include "reactor/turn.h"
 
@@ -20,7 +21,7 @@ constexpr Duration kSurveyPause = milliseconds(250);
 Task<Result<Recovery>> Member::prepare_recovery(RecoveryOptions options) {
   for (const Time began = context_.reactor.now();;) {
     CO_TRY(require_planner());
-    Result<Recovery> recovery = Recovery::prepare(co_await controller_.survey(), options);
+    Result<Recovery> recovery = Recovery::prepare(co_await survey_with_buckets(), options);
     const Duration waited = context_.reactor.now() - began;
     // A replica takes a moment to notice that its leader is gone.
     const bool may_change = recovery ? recovery->plan.electing_groups > 0 && options.confirmed != recovery->digest() &&
@@ -61,6 +62,7 @@ Task<Result<Recovery>> Member::recover(RecoveryOptions options) {
   }
   co_await wait_for_leaders(recovery.plan);
   CO_TRY(co_await give_up_positions(recovery.plan.lost_nodes, pools_losing_fragments(recovery.losses)));
+  CO_TRY(co_await write_off(recovery.plan.lost_nodes, true));
   co_return recovery;
 }
 
@@ -83,6 +85,22 @@ Task<Result<void>> Member::give_up_positions(std::set<Id128> owners, std::set<co
     if (changed.code() != Errc::condition_failed || context_.reactor.now() >= until) co_return changed;
     CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
   }
+}
+
+Task<Result<void>> Member::write_off(std::set<Id128> owners, bool lost) {
+  for (const Time until = context_.reactor.now() + kElectionTime; context_.reactor.now() < until;) {
+    CO_TRY(require_planner());
+    const Survey survey = co_await controller_.survey();
+    if (const std::optional<control::ClusterMap> next = plan_write_off(survey, owners, lost)) {
+      const Result<void> changed = co_await change(replace_map_by(*next));
+      if (changed) continue;
+      if (changed.code() != Errc::condition_failed) co_return changed;
+    } else if (is_written_off(survey, owners)) {
+      break;
+    }
+    CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
+  }
+  co_return Result<void>();
 }
 
 Task<Result<uint32_t>> Member::accept_loss(Id128 owner) {

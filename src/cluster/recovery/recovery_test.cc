@@ -222,5 +222,16 @@ TEST(Recovery, PoolsCanBeRemovedAndCreatedWithoutEnd) {
   EXPECT_EQ(model.map.replicas_of(control::PoolId(1)), 2U);
 }
 
+TEST(Recovery, NamesTheSurvivorsCorruptPagesEvenIfNoNodeIsLost) {
+  Survey survey = survey_of_last_node();
+  survey.nodes[kLastNode].report->replicas[1].corrupt = true;
+  const RecoveryPlan plan = plan_recovery(survey, {}).value();
+  for (const std::set<Id128>& lost_nodes : {std::set<Id128>(), plan.lost_nodes}) {
+    Losses losses = losses_of(survey, plan, lost_nodes);
+    const auto& corrupt = losses[{control::kDefaultPool, GroupRecovery::Loss::corrupt_pages}];
+    EXPECT_EQ(corrupt, std::vector{engine::GroupId(1)});
+  }
+}
+
 }  // namespace
 }  // namespace cairn::cluster

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/planner/drop_check.h"
 #include "cluster/planner/places.h"
 #include "cluster/sets/set_conditions.h"
 #include "cluster/sets/spread.h"
@@ -37,10 +38,11 @@ class SetPlanner {
     return without_place_;
   }
 
-  void abandon(const std::set<Id128>& owners, const std::set<control::PoolId>& pools) {
+  void abandon(const std::set<Id128>& owners, const std::set<control::PoolId>& pools, DropGrounds grounds) {
     abandoned_ = owners;
     for (const Set set : sets_of(survey_.map)) {
       if (!pools.contains(entry_of(set.front()).pool)) continue;
+      if (!may_drop(set.front(), grounds)) continue;
       for (const engine::GroupId id : set) {
         if (is_abandoned(owner_of(id))) {
           replace_lost(set, id);
@@ -64,20 +66,20 @@ class SetPlanner {
   bool is_abandoned(uint32_t device) const {
     return abandoned_.contains(survey_.map.devices[device].id) || abandoned_.contains(survey_.map.devices[device].node);
   }
-  bool is_abandoned(const ReplicaCondition& replica) const {
-    return replica.absent && is_abandoned(replica.slot.device);
-  }
-  bool is_given_up(const ReplicaCondition& replica) const {
-    return is_abandoned(replica) || is_written_off(survey_, topology_, replica);
+  bool is_abandoned(const ReplicaCondition& replica) const { return replica.is_absent_on(abandoned_); }
+  bool is_departing(const ReplicaCondition& replica) const {
+    return is_abandoned(replica) || is_absent_and_departing(survey_, topology_, replica);
   }
   bool is_safe(Set set) const { return can_do_without_absent(survey_.map, groups_, set); }
-  bool may_drop(Set set, const ReplicaCondition& replica) const {
-    return is_abandoned(replica) || (is_given_up(replica) && is_safe(set));
+  bool may_drop(engine::GroupId id, DropGrounds grounds) const {
+    return may_drop_holder(survey_.map, groups_, id, grounds);
   }
-  // A position has one source at most, so a second replacement drops a holder.
-  bool may_replace(Set set, engine::GroupId id) const {
+  bool may_replace_absent(Set set, engine::GroupId id) const {
+    const bool is_lost = owner_of(id).absent_for >= survey_.rebuild_after && !outage_;
+    // A position has one source at most, so a second replacement drops a holder. The timeout is the operator's order.
+    if (source_of(id) != nullptr) return is_lost && may_drop(id, DropGrounds::ordered);
     const uint32_t needed = topology_.pool(entry_of(id).pool).code.data;
-    return is_safe(set) || (source_of(id) == nullptr && readable_others(groups_, set, id) >= needed);
+    return (is_lost || is_departing(owner_of(id))) && (is_safe(set) || readable_others(groups_, set, id) >= needed);
   }
   // What the position will have when it is whole.
   uint64_t bytes_of(Set set) const {
@@ -91,7 +93,7 @@ class SetPlanner {
     Spread spread(topology_, entry_of(id).pool);
     for (const engine::GroupId other : set) {
       const bool is_replaced = entry_of(other).placed > survey_.map.epoch;
-      if (other == id || (!is_replaced && is_given_up(owner_of(other)))) continue;
+      if (other == id || (!is_replaced && is_departing(owner_of(other)))) continue;
       spread.add(topology_.slot_of(entry_of(other).replicas.front()).device);
     }
     return spread;
@@ -132,30 +134,28 @@ class SetPlanner {
     const ReplicaCondition& owner = owner_of(id);
     const ReplicaCondition* source = source_of(id);
     if (owner.absent) {
-      const bool is_lost = owner.absent_for >= survey_.rebuild_after && !outage_;
-      if ((is_given_up(owner) || is_lost) && may_replace(set, id)) replace_lost(set, id);
-    } else if (entry_of(id).rebuilding && groups_[id.value].position.value_or(PositionCondition()).rebuilt) {
+      if (may_replace_absent(set, id)) replace_lost(set, id);
+    } else if (entry_of(id).rebuilding && may_drop(id, DropGrounds::surplus)) {
       drop_source(id);
       entry_of(id).rebuilding = false;
-    } else if (source != nullptr) {
-      if (may_drop(set, *source)) drop_source(id);
-    } else if (owner.misplaced) {
+    } else if (source == nullptr && owner.misplaced) {
       move_misplaced(set, id);
     }
   }
 
   void replace_lost(Set set, engine::GroupId id) {
-    const bool given_up = may_drop(set, owner_of(id));
+    const bool given_up = is_abandoned(owner_of(id));
+    const bool may_crowd = given_up || (is_departing(owner_of(id)) && is_safe(set));
     const Spread spread = spread_without(set, id);
     std::optional<control::Slot> place = find_place(id, bytes_of(set), spread, {});
-    if (!place && given_up) place = find_any_place(set, id, spread);
+    if (!place && may_crowd) place = find_any_place(set, id, spread);
     if (!place) {
       ++without_place_;
       return;
     }
     // An owner that returns may have fragments which too few others have.
     const ReplicaCondition* source = source_of(id);
-    if (source == nullptr || may_drop(set, *source)) source = given_up ? nullptr : &owner_of(id);
+    if (source == nullptr || is_abandoned(*source)) source = given_up ? nullptr : &owner_of(id);
     assign(set, id, *place, source);
   }
 
@@ -222,11 +222,18 @@ uint32_t plan_sets(const Survey& survey, const std::vector<GroupCondition>& grou
   return sets_of(survey.map).empty() ? 0 : SetPlanner(survey, groups, map).repair();
 }
 
+void write_off_positions(const Survey& survey, const std::vector<GroupCondition>& groups, const std::set<Id128>& owners,
+                         control::ClusterMap& map) {
+  std::set<control::PoolId> pools;
+  for (const Set set : sets_of(survey.map)) pools.insert(survey.map.groups[set.front().value].pool);
+  if (!pools.empty()) SetPlanner(survey, groups, map).abandon(owners, pools, DropGrounds::ordered);
+}
+
 std::optional<control::ClusterMap> abandon_positions(const Survey& survey, const std::set<Id128>& owners,
                                                      const std::set<control::PoolId>& pools) {
   const std::vector<GroupCondition> groups = assess(survey);
   control::ClusterMap map = survey.map;
-  SetPlanner(survey, groups, map).abandon(owners, pools);
+  SetPlanner(survey, groups, map).abandon(owners, pools, DropGrounds::loss_named);
   if (map == survey.map) return std::nullopt;
   ++map.epoch;
   return map;

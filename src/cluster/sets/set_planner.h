@@ -2,9 +2,9 @@
 //
 //   new owner, with the old one as its source ──▶ the new owner reports all its fragments ──▶ the source is dropped
 //
-// Invariants: fragments are given up only while k positions of the set are complete, or on the operator's word.
-// Positions share a device, or crowd a failure domain, only after the operator has given up their owner and no other
-// place was left.
+// Invariants: a holder stays until its position is rebuilt, unless a command gives it up. The exception is a new owner
+// that stays absent for `rebuild_after`, while k positions are complete. Positions share a device, or crowd a failure
+// domain, only if their absent owner is to leave and no other place was left.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +18,10 @@ namespace cairn::cluster {
 
 // Edits the positions of `map`, which has the survey's epoch and positions. Returns how many need a place and get none.
 uint32_t plan_sets(const Survey& survey, const std::vector<GroupCondition>& groups, control::ClusterMap& map);
+
+// Edits `map` likewise: drops the absent holders on these nodes or devices from the sets that can do without them.
+void write_off_positions(const Survey& survey, const std::vector<GroupCondition>& groups, const std::set<Id128>& owners,
+                         control::ClusterMap& map);
 
 // The next map, in which no position of `pools` depends on these nodes or devices any more, whatever that costs. None:
 // there is nothing to change, or nowhere to go.

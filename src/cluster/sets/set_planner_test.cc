@@ -6,8 +6,11 @@
 
 #include "base/rng.h"
 #include "cluster/health.h"
+#include "cluster/recovery/losses.h"
+#include "cluster/recovery/write_off.h"
 #include "cluster/sets/set_conditions.h"
 #include "cluster/testing/model_cluster.h"
+#include "control/pool_names.h"
 
 namespace cairn::cluster {
 namespace {
@@ -167,6 +170,39 @@ TEST(CodedPools, AnySequenceOfGrowthAndDrainsEndsWithSpreadSets) {
     expect_spread(model, 1);
     for (const control::NodeEntry& node : model.map.nodes) EXPECT_EQ(positions_on(model, node.id) == 0, node.draining);
   }
+}
+
+TEST(CodedPools, AHolderThatIsAbsentDuringItsDrainStaysUntilItIsWrittenOff) {
+  for (const bool whole_node : {false, true}) {
+    ModelCluster model = coded_cluster(7);
+    const Id128 owner = whole_node ? model.map.devices.back().node : model.map.devices.back().id;
+    const uint32_t held = model.replicas_on(owner);
+    model.copies_finish = false;
+    model.map.devices.back().draining = true;
+    if (whole_node) ASSERT_TRUE(set_departure(model.map, owner, Departure::remove));
+    model.step();
+    (whole_node ? model.down : model.failed)[owner] = seconds(2);
+    model.settle();
+    EXPECT_EQ(model.replicas_on(owner), held);
+    EXPECT_FALSE(is_written_off(model.survey(), {owner}));
+
+    model.map = plan_write_off(model.survey(), {owner}, false).value_or(model.map);
+    EXPECT_TRUE(model.map.check());
+    EXPECT_TRUE(is_written_off(model.survey(), {owner}));
+  }
+}
+
+TEST(CodedPools, TheLossOfAConvertedBucketsIndexNamesItsDataPool) {
+  ModelCluster model = coded_cluster(6);
+  ASSERT_EQ(model.apply(create_pool(model.survey(), "scratch", {.replicas = 1})), Errc::ok);
+  const control::PoolId coded = *control::pool_named(model.map, "ec");
+  const control::GroupEntry& lost = model.map.groups.back();
+  const Id128 device = lost.replicas.front().device;
+  model.failed[device] = seconds(20);
+  Survey survey = model.survey();
+  EXPECT_FALSE(losses_without(survey, device)->contains({coded, GroupRecovery::Loss::index}));
+  survey.bucket_indexes[coded] = {lost.pool};
+  EXPECT_TRUE(losses_without(survey, device)->contains({coded, GroupRecovery::Loss::index}));
 }
 
 }  // namespace

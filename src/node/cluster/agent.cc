@@ -78,7 +78,8 @@ Task<Result<void>> ClusterAgent::start() {
   node_.parts.first().storage().faults().start(
       [this](Reactors::Step step) { return on_other_reactors(std::move(step)); });
   map_.connect({.change = [this](cluster::MapChange change) { return member_.change(std::move(change)); },
-                .survey = [this] { return member_.survey(); }});
+                .survey = [this] { return member_.survey(); },
+                .write_off = [this](Id128 device, bool lost) { return member_.write_off({device}, lost); }});
   co_await clock_.start();
   member_.start(enrolment_.plane(), enrolment_.own_address(), enrolment_.marks());
   co_return Result<void>();

@@ -24,6 +24,11 @@ Task<cluster::Survey> NodeMap::survey() const {
   return planner_->survey();
 }
 
+Task<Result<void>> NodeMap::write_off(Id128 device, bool lost) const {
+  ASSERT(has_planner());
+  return planner_->write_off(device, lost);
+}
+
 Task<Result<void>> NodeMap::change(std::function<void(control::ClusterMap&)> edit) {
   // A planner must hear of the change at once.
   const bool is_planned = current().is_cluster() || (current().redundant_groups() > 0 && has_planner());

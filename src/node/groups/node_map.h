@@ -29,6 +29,7 @@ class NodeMap final : public NodeService {
   struct Planner {
     std::function<Task<Result<void>>(cluster::MapChange)> change;
     std::function<Task<cluster::Survey>()> survey;
+    std::function<Task<Result<void>>(Id128 device, bool lost)> write_off;
   };
 
   NodeMap(const NodeContext& node, control::ClusterMap map, NodeRecord record, const OwnDevices& devices);
@@ -44,6 +45,8 @@ class NodeMap final : public NodeService {
   void connect(Planner planner);
   bool has_planner() const { return planner_.has_value(); }
   Task<cluster::Survey> survey() const;
+  // See cluster::Member::write_off().
+  Task<Result<void>> write_off(Id128 device, bool lost) const;
 
   const control::ClusterMap& current() const { return mover_.map(); }
   // `edit` may run twice.

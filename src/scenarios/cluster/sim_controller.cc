@@ -1,9 +1,12 @@
 #include "scenarios/cluster/sim_controller.h"
 
 #include <algorithm>
+#include <optional>
+#include <set>
 #include <utility>
 
 #include "cluster/planner/replica_planner.h"
+#include "cluster/recovery/write_off.h"
 #include "cluster/sets/set_planner.h"
 #include "control/pools.h"
 #include "control/sets.h"
@@ -27,6 +30,20 @@ cluster::Survey SimController::survey() {
     survey.nodes[one->id()] = {.state = cluster::NodeState::up, .report = std::move(report)};
   }
   return survey;
+}
+
+bool SimController::write_off_draining_devices(const cluster::Survey& seen) {
+  std::set<Id128> devices;
+  for (const control::DeviceEntry& device : seen.map.devices) {
+    if (device.draining && seen.is_up(device.node)) devices.insert(device.id);
+  }
+  if (devices.empty()) return false;
+  std::optional<control::ClusterMap> next = cluster::plan_write_off(seen, devices, true);
+  if (!next) return false;
+  if (std::ranges::count(next->groups, next->epoch, &control::GroupEntry::placed) > 0)
+    world_.coverage.hit("coded.position_replaced");
+  world_.map = *std::move(next);
+  return true;
 }
 
 bool SimController::remove_drained_devices() {
@@ -59,7 +76,7 @@ bool SimController::plan(const cluster::Survey& seen) {
 
 bool SimController::control() {
   const cluster::Survey seen = survey();
-  const bool changed = plan(seen) || remove_drained_devices();
+  const bool changed = write_off_draining_devices(seen) || plan(seen) || remove_drained_devices();
   for (const auto& one : world_.machines) {
     if (!seen.is_up(one->id())) continue;
     if (one->map().epoch < world_.map.epoch) one->give_map(world_.map);

@@ -28,6 +28,7 @@ class SimController {
 
  private:
   // As "device remove" does.
+  bool write_off_draining_devices(const cluster::Survey& seen);
   bool remove_drained_devices();
 
   ClusterWorld& world_;

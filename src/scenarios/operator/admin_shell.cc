@@ -5,6 +5,7 @@
 
 #include "cluster/map_changes.h"
 #include "cluster/recovery/recovery.h"
+#include "cluster/recovery/write_off.h"
 #include "cluster/sets/set_planner.h"
 
 namespace cairn::scenarios {
@@ -130,6 +131,11 @@ Result<void> AdminShell::abandon(const std::set<Id128>& owners, const cluster::L
   return site_.change(cluster::replace_map_by(*next));
 }
 
+Result<void> AdminShell::write_off(const std::set<Id128>& owners, bool lost) {
+  const auto next = cluster::plan_write_off(site_.survey(), owners, lost);
+  return next ? site_.change(cluster::replace_map_by(*next)) : Result<void>();
+}
+
 Result<void> AdminShell::accept_loss(Id128 owner) {
   const cluster::Survey survey = site_.survey();
   TRY(const cluster::Losses losses, cluster::losses_without(survey, owner));
@@ -159,8 +165,12 @@ Result<void> AdminShell::remove_device(const Words& words) {
     site_.world.coverage.hit("operator.removal_refused");
     return checked;
   }
+  TRY(write_off({id}, has_flag(words, "--lost")));
   TRY(set_draining(id, true));
-  for (uint64_t rounds = site_.world.rng.below(16); rounds > 0 && is_used(); --rounds) site_.pass(milliseconds(100));
+  for (uint64_t rounds = site_.world.rng.below(16); rounds > 0 && is_used(); --rounds) {
+    site_.pass(milliseconds(100));
+    TRY(write_off({id}, has_flag(words, "--lost")));
+  }
   if (is_used() || !bay.machine->running()) return Error(Errc::unavailable, "groups still have a replica on it");
   TRY(site_.change([&](control::ClusterMap& next) {
     std::erase_if(next.devices, [&](const control::DeviceEntry& device) { return device.id == id; });
@@ -197,6 +207,8 @@ Result<void> AdminShell::depart(const Words& words) {
   TRY(cluster::check_departure(site_.survey(), machine->id(), how));
   if (how == Departure::remove_dead) TRY(cluster::check_dispensable(site_.survey(), machine->id()));
   if (how == Departure::remove_lost) TRY(accept_loss(machine->id()));
+  if (how == Departure::remove_dead || how == Departure::remove_lost)
+    TRY(write_off({machine->id()}, how == Departure::remove_lost));
   return site_.change([&](control::ClusterMap& map) { return cluster::set_departure(map, machine->id(), how); });
 }
 
@@ -213,7 +225,8 @@ Result<void> AdminShell::recover() {
   }
   TRY(site_.change([&recovery](control::ClusterMap& map) { return recovery.apply(map); }));
   site_.pass(milliseconds(static_cast<int64_t>(site_.world.rng.below(1000))));
-  return abandon(recovery.plan.lost_nodes, recovery.losses);
+  TRY(abandon(recovery.plan.lost_nodes, recovery.losses));
+  return write_off(recovery.plan.lost_nodes, true);
 }
 
 Result<void> AdminShell::set_pool(const Words& words) {

@@ -39,6 +39,7 @@ class AdminShell {
   Result<void> recover();
   Result<void> set_pool(const Words& words);
   Result<void> accept_loss(Id128 owner);
+  Result<void> write_off(const std::set<Id128>& owners, bool lost);
   Result<void> agree_to(const cluster::Losses& losses);
   Result<void> abandon(const std::set<Id128>& owners, const cluster::Losses& losses);
 

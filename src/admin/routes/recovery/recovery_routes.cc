@@ -55,7 +55,7 @@ std::vector<Route> RecoveryRoutes::routes() {
 }
 
 JsonTask RecoveryRoutes::show_node_losses(const Call& call) {
-  const cluster::Survey survey = co_await node_.cluster().survey();
+  const cluster::Survey survey = co_await node_.cluster().survey_with_buckets();
   CO_TRY(const control::NodeEntry node, cluster::find_node(survey.map, call.name));
   CO_TRY(cluster::check_departure(survey, node.id, cluster::Departure::remove_lost));
   co_return losses_without_json(survey, node.id);
@@ -63,7 +63,7 @@ JsonTask RecoveryRoutes::show_node_losses(const Call& call) {
 
 JsonTask RecoveryRoutes::show_device_losses(const Call& call) {
   CO_TRY(const Id128 device, parse_device_id(call.name));
-  const cluster::Survey survey = co_await node_.cluster().survey();
+  const cluster::Survey survey = co_await node_.cluster().survey_with_buckets();
   if (survey.map.find_device(device) == nullptr)
     co_return Error(Errc::not_found, fmt::format("there is no device {}", device.to_string()));
   co_return losses_without_json(survey, device);

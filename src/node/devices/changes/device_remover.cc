@@ -67,12 +67,12 @@ Task<Result<admin::DeviceRemoved>> DeviceRemover::remove(Id128 device, bool lost
   const bool may_have_fragments =
       std::ranges::any_of(map_.current().pools, [](const auto& pool) { return pool.code && !pool.removed; });
   const bool erases = own != nullptr && !(may_have_fragments && (co_await devices_.condition_of(device)).trouble);
-  if (map_.current().is_cluster()) CO_TRY(co_await give_up_replicas(device, path));
+  if (map_.current().is_cluster()) CO_TRY(co_await give_up_replicas(device, path, lost));
   if (!map_.current().is_cluster() && lost && own != nullptr && entry.draining)
     CO_TRY(co_await lossy_drain_.accept_loss(own));
   if (!map_.current().is_cluster() && map_.replicas_on(device) > 0) {
     if (map_.groups_on(device) > map_.replicas_on(device)) CO_TRY(co_await check_loss(device, path, lost));
-    CO_TRY(co_await give_up_replicas(device, path));
+    CO_TRY(co_await give_up_replicas(device, path, lost));
     entry.draining = true;
   }
   const uint32_t groups = map_.groups_on(device);
@@ -145,7 +145,7 @@ Task<Result<void>> DeviceRemover::check_loss(Id128 device, std::string path, boo
                               path, sole_copies, bytes, cure, device.to_string().substr(0, 8)));
 }
 
-Task<Result<void>> DeviceRemover::give_up_replicas(Id128 device, std::string path) {
+Task<Result<void>> DeviceRemover::give_up_replicas(Id128 device, std::string path, bool lost) {
   if (devices_.count() == 1) {
     co_return Error(Errc::condition_failed,
                     fmt::format("{} is this node's only device: add another first, or use cairn node remove", path));
@@ -153,6 +153,8 @@ Task<Result<void>> DeviceRemover::give_up_replicas(Id128 device, std::string pat
   if (map_.groups_on(device) == 0 && map_.current().find_device(device)->draining) co_return Result<void>{};
   // A device that works is refused as on a single node.
   if (!(co_await devices_.condition_of(device)).trouble) CO_TRY(co_await check_loss(device, path, false));
+  // Before the drain starts new copies, because a group drops no voter while it has a learner.
+  CO_TRY(co_await map_.write_off(device, lost));
   CO_TRY(co_await map_.set_draining(device, true));
   for (const Time until = node_.home().now() + kGiveUpReplicasTime; map_.replicas_on(device) > 0;) {
     if (node_.home().now() >= until) {
@@ -161,7 +163,8 @@ Task<Result<void>> DeviceRemover::give_up_replicas(Id128 device, std::string pat
                                   "run this again; if too few copies or fragments are left, --lost discards that data",
                                   map_.replicas_on(device), path));
     }
-    CO_TRY(co_await node_.home().sleep(milliseconds(10), map_.stopping()));
+    CO_TRY(co_await node_.home().sleep(milliseconds(50), map_.stopping()));
+    CO_TRY(co_await map_.write_off(device, lost));
   }
   co_return Result<void>{};
 }

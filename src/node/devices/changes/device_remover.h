@@ -33,7 +33,7 @@ class DeviceRemover {
   // With the keys that `own` has, or without it those in the data directory.
   Task<Result<void>> recreate_groups(Id128 device, const OwnDevice* own, std::vector<control::Move> homes);
   // Until the groups do without the replicas on a device that has failed.
-  Task<Result<void>> give_up_replicas(Id128 device, std::string path);
+  Task<Result<void>> give_up_replicas(Id128 device, std::string path, bool lost);
   // For a device that has left the map, so errors are only logged. Returns whether it is erased.
   Task<bool> release(control::DeviceEntry entry, std::string path, bool erases);
 

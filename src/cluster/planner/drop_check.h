@@ -1,0 +1,31 @@
+// The check before a replica, or a holder of a position, is taken out of the map. Its device then erases the data.
+//
+//   grounds      the group must have                        the set must have
+//   surplus      another intact replica                     all the position's fragments at its new owner
+//   unreplaced   two other intact replicas                  (never)
+//   ordered      another intact replica                     k complete positions
+//   loss_named   another replica in sync                    nothing
+//
+// Only a recovery drops more, after losses_of() has named the cost.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "cluster/survey.h"
+
+namespace cairn::cluster {
+
+enum class DropGrounds : uint8_t {
+  surplus,     // its replacement exists, or the pool's rule needs none
+  unreplaced,  // its replacement can only be made afterwards
+  ordered,     // the operator has asked to do without it
+  loss_named,  // and has accepted the loss that the command has named
+};
+
+bool may_drop_replica(const GroupCondition& group, const ReplicaCondition& replica, DropGrounds grounds);
+// For the position's source, or its absent owner.
+bool may_drop_holder(const control::ClusterMap& map, const std::vector<GroupCondition>& groups,
+                     engine::GroupId position, DropGrounds grounds);
+
+}  // namespace cairn::cluster

@@ -1,0 +1,38 @@
+#include "cluster/recovery/write_off.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "cluster/planner/drop_check.h"
+#include "cluster/sets/set_planner.h"
+
+namespace cairn::cluster {
+
+std::optional<control::ClusterMap> plan_write_off(const Survey& survey, const std::set<Id128>& owners, bool lost) {
+  const std::vector<GroupCondition> groups = assess(survey);
+  control::ClusterMap map = survey.map;
+  for (size_t number = 0; number < groups.size(); ++number) {
+    const GroupCondition& group = groups[number];
+    if (group.position || !group.stable) continue;
+    for (const ReplicaCondition& replica : group.replicas) {
+      if (replica.leaving || !replica.is_absent_on(owners)) continue;
+      if (!may_drop_replica(group, replica, lost ? DropGrounds::loss_named : DropGrounds::ordered)) continue;
+      map.groups[number].leaving.push_back(replica.member);
+      map.groups[number].epoch = map.epoch + 1;
+    }
+  }
+  write_off_positions(survey, groups, owners, map);
+  if (map == survey.map) return std::nullopt;
+  ++map.epoch;
+  return map;
+}
+
+bool is_written_off(const Survey& survey, const std::set<Id128>& owners) {
+  return std::ranges::none_of(assess(survey), [&](const GroupCondition& group) {
+    return group.leader && std::ranges::any_of(group.replicas, [&](const ReplicaCondition& replica) {
+             return replica.is_absent_on(owners) && (group.position || !replica.leaving);
+           });
+  });
+}
+
+}  // namespace cairn::cluster

@@ -1,0 +1,18 @@
+// Gives up the absent replicas and fragments of nodes or devices that the operator removes. The command does this
+// itself, because the map does not tell a dead device from one that is briefly absent during its drain.
+#pragma once
+
+#include <optional>
+#include <set>
+
+#include "cluster/survey.h"
+
+namespace cairn::cluster {
+
+// The next map, or none if nothing can be given up at present. `lost`: the operator has accepted the loss of corrupt
+// pages. Only abandon_positions() gives up fragments that their set needs.
+std::optional<control::ClusterMap> plan_write_off(const Survey& survey, const std::set<Id128>& owners, bool lost);
+// No group with a leader counts on an absent replica or holder there.
+bool is_written_off(const Survey& survey, const std::set<Id128>& owners);
+
+}  // namespace cairn::cluster
