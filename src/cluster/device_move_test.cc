@@ -36,5 +36,32 @@ TEST(DeviceMove, LeavesTheSplitOfASingleReplicaPending) {
   EXPECT_TRUE(map.check());
 }
 
+TEST(DeviceMove, NeedsTwoOtherIntactReplicas) {
+  const auto check = [](uint32_t replicas, bool corrupt) {
+    ModelCluster model = cluster_of(replicas, 4, replicas);
+    model.down[model.map.devices.front().node] = seconds(20);
+    Survey survey = model.survey();
+    for (auto& [id, node] : survey.nodes) {
+      if (!node.report) continue;
+      for (ReplicaReport& replica : node.report->replicas) replica.corrupt = corrupt;
+    }
+    return check_device_move(survey, model.map.devices.front().id, model.map.nodes.back().id).code();
+  };
+  EXPECT_EQ(check(3, false), Errc::ok);
+  EXPECT_EQ(check(3, true), Errc::condition_failed);
+  EXPECT_EQ(check(2, false), Errc::condition_failed);
+}
+
+TEST(DeviceMove, CancellingTakesBackOnlyItsOwnMarks) {
+  control::ClusterMap before = cluster_of(3, 4).map;
+  before.groups.front().leaving = {1};
+  control::ClusterMap map = before;
+  ++map.epoch;
+  advance_device_move(map, map.devices.front().id, map.nodes.back().id);
+  cancel_device_move(map, before, map.devices.front().id);
+  for (uint32_t group = 0; group < map.group_count(); ++group)
+    EXPECT_EQ(map.groups[group].leaving, before.groups[group].leaving);
+}
+
 }  // namespace
 }  // namespace cairn::cluster

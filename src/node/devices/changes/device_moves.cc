@@ -17,6 +17,8 @@ namespace cairn::node {
 namespace {
 
 constexpr Duration kDeviceMoveTime = seconds(40);
+// For the elections after the old node has stopped.
+constexpr Duration kDeviceMoveCheckTime = seconds(15);
 constexpr Duration kDeviceMovePoll = milliseconds(100);
 
 Result<void> check_unused(const cluster::Survey& survey, const control::DeviceEntry& device, const std::string& path) {
@@ -43,6 +45,44 @@ Result<void> check_not_given_up(const control::ClusterMap& map, const control::D
                fmt::format("{} may have fragments that were given up with node {}; run this again when cairn "
                            "node list no longer shows that node",
                            path, node->name));
+}
+
+// Returns the map that has passed the check.
+Task<Result<control::ClusterMap>> wait_until_movable(const NodeContext* node, NodeMap* map, Id128 device,
+                                                     std::string path) {
+  for (const Time until = node->home().now() + kDeviceMoveCheckTime;;) {
+    cluster::Survey survey = co_await map->survey();
+    const control::DeviceEntry* entry = survey.map.find_device(device);
+    if (entry == nullptr) co_return Error(Errc::not_found, "the device has just been removed from the cluster");
+    CO_TRY(check_unused(survey, *entry, path));
+    const Result<void> safe = cluster::check_device_move(survey, device, node->id());
+    if (safe) co_return std::move(survey.map);
+    if (node->home().now() >= until) co_return safe.error();
+    CO_TRY(co_await node->home().sleep(kDeviceMovePoll, map->stopping()));
+  }
+}
+
+Task<Result<void>> reassign_device(const NodeContext* node, NodeMap* map, Id128 device, std::string path) {
+  const Id128 self = node->id();
+  for (const Time until = node->home().now() + kDeviceMoveTime;;) {
+    const control::DeviceEntry* entry = map->current().find_device(device);
+    if (entry != nullptr && entry->node == self) co_return Result<void>();
+    CO_TRY(const control::ClusterMap checked, co_await wait_until_movable(node, map, device, path));
+    control::ClusterMap next = checked;
+    const uint32_t conflicts = cluster::advance_device_move(next, device, self);
+    if (node->home().now() >= until) {
+      co_return Error(Errc::unavailable,
+                      fmt::format("{} groups have a replica both on {} and on this node, and have not given up the "
+                                  "former yet. See cairn health, and run this again",
+                                  conflicts, path));
+    }
+    if (next != checked) {
+      CO_TRY(co_await map->change([&](control::ClusterMap& shared) {
+        if (shared.groups == checked.groups) cluster::advance_device_move(shared, device, self);
+      }));
+    }
+    CO_TRY(co_await node->home().sleep(kDeviceMovePoll, map->stopping()));
+  }
 }
 
 }  // namespace
@@ -76,27 +116,16 @@ Task<Result<std::optional<Id128>>> DeviceMoves::find_movable(std::string path) {
 
 Task<Result<admin::DeviceAdded>> DeviceMoves::move_here(Id128 device, std::string path) {
   ASSERT(devices_.is_locked());
-  const Id128 self = node_.id();
   const uint32_t had = map_.groups_on(device);
+  CO_TRY(co_await wait_until_movable(&node_, &map_, device, path));
   CO_TRY(
       co_await offload(node_.helpers, node_.home(), [&] { return node_.directory.remember_device({device, path}); }));
-  for (const Time until = node_.home().now() + kDeviceMoveTime;;) {
-    const control::DeviceEntry* entry = map_.current().find_device(device);
-    if (entry == nullptr) co_return Error(Errc::not_found, "the device has just been removed from the cluster");
-    if (entry->node == self) break;
-    control::ClusterMap next = map_.current();
-    const uint32_t conflicts = cluster::advance_device_move(next, device, self);
-    if (node_.home().now() >= until) {
-      co_return Error(Errc::unavailable,
-                      fmt::format("{} groups have a replica both on {} and on this node, and have not given up the "
-                                  "former yet; that needs a quorum without it. See cairn health, and run this again",
-                                  conflicts, path));
-    }
-    if (next != map_.current()) {
-      CO_TRY(co_await map_.change(
-          [device, self](control::ClusterMap& shared) { cluster::advance_device_move(shared, device, self); }));
-    }
-    CO_TRY(co_await node_.home().sleep(kDeviceMovePoll, map_.stopping()));
+  const control::ClusterMap before = map_.current();
+  if (const Result<void> moved = co_await reassign_device(&node_, &map_, device, path); !moved) {
+    const Result<void> cancelled =
+        co_await map_.change([&](control::ClusterMap& shared) { cluster::cancel_device_move(shared, before, device); });
+    if (!cancelled) LOG(warn, "can't cancel the move of device {}: {}", path, cancelled.error().message());
+    co_return moved.error();
   }
   co_await follow_moves();
   CO_TRY(std::optional<admin::DeviceAdded> added, co_await search_.take_back_from(path));
