@@ -130,6 +130,18 @@ std::expected<std::string, Failure> scrub_all(Session& session, const ScrubOptio
   return show(session, json{{"nodes", std::move(results)}}, &render_scrubs);
 }
 
+void announce_following_pools(const Session& session) {
+  const auto pools = session.client.get("/v1/pools");
+  if (!pools) return;
+  for (const json& pool : list_of(*pools, "pools")) {
+    if (!is_set(pool, "follows_default") || number_of(pool, "replicas") <= 1) continue;
+    fmt::print(stderr,
+               "Pool '{0}' follows 'default', and goes down to one copy too. For a count of its own: cairn pool set "
+               "{0} --replicas {1}\n",
+               text_of(pool, "name"), number_of(pool, "replicas"));
+  }
+}
+
 }  // namespace
 
 std::string render_scrub(const json& answer, const Style& style) {
@@ -154,6 +166,7 @@ std::string render_scrub(const json& answer, const Style& style) {
 }
 
 std::expected<void, Failure> scrub_before_last_copy(Session& session, const std::string& pool) {
+  if (pool == "default" && !session.json) announce_following_pools(session);
   if (session.agreed) return {};
   const auto found = session.client.get("/v1/pools/" + percent_encode(pool));
   // The change itself reports what is wrong with the pool.

@@ -54,6 +54,7 @@ PoolSummary summarise_pool(const control::Topology& topology, control::PoolId po
                       .index_pool = entry.code ? topology.pool(entry.index_pool).name : "",
                       .storage_classes = entry.storage_classes,
                       .for_new_buckets = map.bucket_pool == pool,
+                      .follows_default = !map.is_cluster() && pool != control::kDefaultPool && entry.replicas == 0,
                       .tolerance = tolerance_of(topology, groups, pool, buckets),
                       .groups = static_cast<uint32_t>(entry.groups.size())};
   std::vector<double> shares(topology.shard_count());

@@ -31,6 +31,7 @@ struct PoolSummary {
   std::string index_pool{};  // of a coded pool
   std::vector<std::string> storage_classes{};
   bool for_new_buckets = false;
+  bool follows_default = false;  // its replica count changes with that of the default pool
   Tolerance tolerance{};
   uint32_t groups = 0;
   uint32_t degraded_groups = 0;

@@ -44,6 +44,7 @@ json pool_json(const cluster::PoolSummary& pool) {
             {"domain", name_of(pool.tolerance.domain)},
             {"limited_by", kLimitNames.at(std::to_underlying(pool.tolerance.limit))}}},
           {"replicas", pool.replicas},
+          {"follows_default", pool.follows_default},
           {"failure_domain", name_of(pool.domain)},
           {"class", pool.device_class},
           {"total_bytes", pool.capacity.total_bytes},
