@@ -459,7 +459,7 @@ void qualify_cures_of_losses(const std::vector<GroupCondition>& groups, Health& 
   if (std::ranges::none_of(groups, lacks_one)) return;
   for (Problem& problem : health.problems) {
     if (problem.code == "objects_lost" || problem.code == "corruption")
-      problem.cure.insert(0, "first bring back the nodes and devices listed here, which may have intact copies; then ");
+      problem.cure.insert(0, "first bring back the nodes and devices listed here, which may have intact copies, then ");
   }
 }
 
