@@ -26,7 +26,9 @@ class InACluster(unittest.TestCase):
         self.cluster.wait_healthy()
         for node in self.cluster.nodes:
             node.answer("checkpoint")
-        for node in self.cluster.nodes:
+
+    def stop_in_order(self, members):
+        for node in members:
             node.stop()
 
     def assert_all_repaired(self, members):
@@ -39,6 +41,7 @@ class InACluster(unittest.TestCase):
             self.assertEqual(corruption.inspect(node).returncode, 0)
 
     def test_each_node_has_lost_another_block_of_one_group(self):
+        self.stop_in_order(self.cluster.nodes)
         for node, key in zip(self.cluster.nodes, ("15", "20", "30")):
             damage_object(node, key, with_redundancy=True)
         for node in self.cluster.nodes:
@@ -48,6 +51,7 @@ class InACluster(unittest.TestCase):
         self.assert_all_repaired(self.cluster.nodes)
 
     def test_a_damaged_replica_votes_while_a_dead_node_is_replaced(self):
+        self.stop_in_order(self.cluster.nodes)
         dead, intact, damaged = self.cluster.nodes  # The first one to stop has missed entries.
         damage_object(damaged, "20", with_redundancy=True)
         intact.start(), damaged.start()
@@ -59,6 +63,9 @@ class InACluster(unittest.TestCase):
         self.assert_all_repaired([intact, damaged, self.cluster.add()])
 
     def test_the_only_intact_copy_of_a_block_is_not_given_up(self):
+        # A node writes keys in every group as it stops, and its own replica can miss them. The one with the intact
+        # copy stops last, since it could not catch up from two replicas that have lost the same block.
+        self.stop_in_order(reversed(self.cluster.nodes))
         for node, key in zip(self.cluster.nodes, ("10", "30", "30")):
             damage_object(node, key, with_redundancy=True)
         for node in self.cluster.nodes:
