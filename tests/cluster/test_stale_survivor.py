@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A cluster is recovered from a node that missed the latest changes. Clients still know their identifiers."""
 
+import itertools
 import json
 import pathlib
 import sys
@@ -66,7 +67,9 @@ class StaleSurvivor(unittest.TestCase):
         second.kill()
         survivor.start()
         eventually(lambda: node.cli("cluster", "recover", "--yes", timeout=180).returncode == 0, "it is recovered")
-        eventually(lambda: node.cli("target", "create", "new").returncode == 0, "volumes can be changed")
+        # An attempt that times out may still create its target.
+        names = (f"new{number}" for number in itertools.count())
+        eventually(lambda: node.cli("target", "create", next(names)).returncode == 0, "volumes can be changed")
         return node, data
 
     def orphans(self, node, *flags):
