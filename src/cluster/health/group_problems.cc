@@ -1,0 +1,149 @@
+#include "cluster/health/group_problems.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "cluster/health/count_of.h"
+#include "cluster/planner/feasibility.h"
+#include "cluster/planner/places.h"
+#include "control/pools.h"
+
+namespace cairn::cluster {
+namespace {
+
+// Rules that the cluster can't meet as it is. Returns whether there is one.
+bool explain_pools(const Survey& survey, const control::Topology& topology, Health& health) {
+  const auto staying = static_cast<size_t>(std::ranges::count(survey.map.nodes, false, &control::NodeEntry::removing));
+  bool unmet = false;
+  for (const control::PoolId pool : topology.pools()) {
+    const control::PoolEntry& rule = topology.pool(pool);
+    if (rule.removed && rule.code) continue;
+    std::set<std::string> unlabelled;
+    for (uint32_t device = 0; device < survey.map.devices.size(); ++device) {
+      const uint32_t number = topology.node_of({.device = device});
+      const control::NodeEntry& node = survey.map.nodes[number];
+      if (is_labelled(rule.domain) && topology.has_class_of(pool, device) && !node.draining &&
+          label_of(node, rule.domain).empty()) {
+        unlabelled.insert(node.name);
+      }
+    }
+    if (!unlabelled.empty()) {
+      health.problems.emplace_back("node_unlabelled",
+                                   fmt::format("pool '{}' can't use nodes that have no {}: {}", rule.name,
+                                               name_of(rule.domain), fmt::join(unlabelled, ", ")),
+                                   Duration{}, "their space is unused",
+                                   fmt::format("cairn node set NODE --{} NAME", name_of(rule.domain)));
+    }
+    // Too few nodes are reported with the degraded groups.
+    const uint32_t wanted = wanted_places(survey.map, pool);
+    const uint32_t places =
+        count_places(topology, pool, [&](uint32_t device) { return topology.allows(pool, device); });
+    const bool needs_nodes = !rule.code && survey.map.rule_of(pool).domain != control::FailureDomain::device;
+    if (places >= wanted || (needs_nodes && staying < wanted)) continue;
+    unmet = true;
+    Shortage shortage = shortage_of(topology, pool, places);
+    health.problems.emplace_back("no_place", std::move(shortage.what), Duration{},
+                                 "its groups have too few replicas, or have them in the wrong places",
+                                 std::move(shortage.cure));
+  }
+  return unmet;
+}
+
+}  // namespace
+
+void explain_groups(const Survey& survey, const std::vector<GroupCondition>& groups, const Outlook& outlook,
+                    Health& health) {
+  const control::Topology topology(survey.map);
+  uint32_t wanted = 0;  // by the degraded groups, at most
+  uint32_t wanted_nodes = 0;
+  // Without the positions of coded pools.
+  uint32_t degraded = 0;
+  uint32_t unavailable = 0;
+  bool lacks_quorum = false;
+  bool lacks_replicas = false;  // for a quorum
+  std::set<std::string> needed;
+  Duration unavailable_for{};
+  Duration degraded_for{};
+  size_t fewest = SIZE_MAX;
+  bool absences = false;
+  for (engine::GroupId id; id.value < groups.size(); ++id) {
+    const GroupCondition& group = groups[id.value];
+    if (group.position) continue;
+    unavailable += group.leader ? 0 : 1;
+    lacks_quorum |= !group.leader && survey.map.groups[id.value].replicated();
+    const auto absent = static_cast<size_t>(std::ranges::count(group.replicas, true, &ReplicaCondition::absent));
+    lacks_replicas |= !group.leader && 2 * absent >= group.replicas.size();
+    if (group.is_degraded()) {
+      ++degraded;
+      if (survey.map.rule_of(id).domain != control::FailureDomain::device)
+        wanted_nodes = std::max(wanted_nodes, group.wanted);
+      fewest = std::min(fewest, group.whole_replicas());
+      wanted = std::max(wanted, group.wanted);
+    }
+    for (const ReplicaCondition& replica : group.replicas) {
+      if (!replica.absent) continue;
+      absences = true;
+      Duration& longest = group.leader ? degraded_for : unavailable_for;
+      longest = std::max(longest, replica.absent_for);
+      if (outlook.stuck.contains(id)) needed.insert(survey.map.nodes[topology.node_of(replica.slot)].name);
+    }
+  }
+  if (unavailable > 0 && !health.is_cluster && !lacks_quorum) {
+    health.problems.emplace_back("groups_unavailable",
+                                 fmt::format("{} of {} groups are unavailable", unavailable, health.groups),
+                                 unavailable_for, "reads and writes of their data fail", "see cairn status");
+  } else if (unavailable > 0) {
+    health.problems.emplace_back(
+        "groups_unavailable", fmt::format("{} of {} groups have no quorum", unavailable, health.groups),
+        unavailable_for, "reads and writes of their data fail",
+        needed.empty() ? "wait for the election; if this persists, check the network between the nodes"
+        : !health.is_cluster && !lacks_replicas ? "wait for the election; if this lasts a minute, reattach the devices "
+                                                  "listed here, or: cairn cluster recover"
+        : !health.is_cluster
+            ? "reattach the devices listed here; if they are lost: cairn cluster recover"
+            : fmt::format("bring back these nodes or their devices: {}; if they are lost: cairn cluster recover",
+                          fmt::join(needed, ", ")));
+  }
+  if (outlook.outage) {
+    health.problems.emplace_back(
+        "rebuild_paused", "rebuilding is paused because too many nodes are down", Duration{},
+        "missing replicas are not replaced",
+        fmt::format("bring the nodes back; if they are lost: {}",
+                    outlook.needs_recovery ? "cairn cluster recover" : "cairn node remove NODE --dead"));
+  }
+  const auto staying = static_cast<size_t>(std::ranges::count(survey.map.nodes, false, &control::NodeEntry::removing));
+  if (degraded > 0) {
+    const std::string cure =
+        staying < wanted_nodes ? fmt::format("add {}: cairn cluster token", count_of(wanted_nodes - staying, "node"))
+        : absences             ? "repair the nodes and devices listed here"
+        : health.groups_without_place > 0 ? "make room for the missing replicas"
+                                          : "wait while the replicas catch up: cairn health --wait 1h";
+    health.problems.emplace_back(
+        "groups_degraded",
+        fmt::format("{} of {} groups have fewer than {} replicas in sync", degraded, health.groups, wanted),
+        degraded_for,
+        fewest <= 1                 ? "some data has a single copy: one more failure loses it"
+        : 2 * (fewest - 1) > wanted ? "they survive fewer failures"
+                                    : "one more failure can stop their I/O",
+        cure);
+  }
+  const bool rule_unmet = explain_pools(survey, topology, health);
+  if (health.groups_without_place > 0 && staying >= wanted_nodes && !rule_unmet) {
+    health.problems.emplace_back(
+        "no_place",
+        fmt::format("no {} has room for a replica of {}", health.is_cluster ? "node" : "device",
+                    count_of(health.groups_without_place, "group")),
+        Duration{}, "rebuilding and draining are blocked",
+        staying < survey.map.replicas &&
+                survey.map.rule_of(control::kDefaultPool).domain != control::FailureDomain::device
+            ? fmt::format("add {}: cairn cluster token", count_of(survey.map.replicas - staying, "node"))
+            : "add a node or a device, or delete data");
+  }
+}
+
+}  // namespace cairn::cluster

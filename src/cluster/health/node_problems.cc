@@ -1,0 +1,204 @@
+#include "cluster/health/node_problems.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/units.h"
+#include "cluster/health/count_of.h"
+#include "cluster/links/link_problems.h"
+#include "cluster/recovery/divergence.h"
+#include "control/pools.h"
+
+namespace cairn::cluster {
+namespace {
+
+// Far below the 15 minutes at which S3 signatures fail, far above a ping's error.
+constexpr Duration kClockTolerance = seconds(5);
+constexpr Duration kSignatureTolerance = seconds(900);
+
+std::string cure_of_failed(const ShardReport& shard, const control::NodeEntry& node, bool is_redundant) {
+  const std::string device = shard.place.device.to_string().substr(0, 8);
+  const std::string replace =
+      is_redundant ? fmt::format("cairn device add PATH --node {}, then cairn device remove {}", node.name, device)
+                   : fmt::format("cairn device remove {} --lost, which discards its data", device);
+  if (!shard.hangs) return "reattach or repair it, and restart that node if it stays unused; if it is lost: " + replace;
+  return "reset it, and it is used again; if it is lost, detach it so that its requests fail: " + replace;
+}
+
+void explain_devices(const Survey& survey, const control::NodeEntry& node, Health& health) {
+  std::set<Id128> failed;
+  std::set<Id128> slow;
+  uint64_t damaged = 0;
+  const ShardReport* fullest = nullptr;
+  for (const ShardReport& shard : survey.nodes.at(node.id).report->shards) {
+    damaged += shard.damaged_pages;
+    const bool is_short = shard.problem.empty() && shard.free_bytes() < shard.total_bytes / 20;
+    if (is_short && (fullest == nullptr || shard.free_bytes() < fullest->free_bytes())) fullest = &shard;
+    const std::string device = shard.place.device.to_string().substr(0, 8);
+    if (shard.problem.empty() && shard.slow_latency > Duration{} && !is_found_slow(survey, node.id) &&
+        slow.insert(shard.place.device).second) {
+      health.problems.emplace_back(
+          "device_slow",
+          fmt::format("device {} of node {} is slow: a request takes {} ms", device, node.name,
+                      shard.slow_latency.ms()),
+          Duration{}, "it may be failing; its node leads no group that another node can lead",
+          fmt::format(
+              "replace it: cairn device add PATH --node {0}, then cairn device drain {1}, then cairn device remove {1}",
+              node.name, device));
+    }
+    if (shard.problem.empty() || !failed.insert(shard.place.device).second) continue;
+    health.problems.emplace_back(
+        "device_failed", fmt::format("device {} of node {} has failed: {}", device, node.name, shard.problem),
+        shard.failed_for, "its replicas are offline", cure_of_failed(shard, node, health.is_redundant));
+  }
+  for (const ReplicaReport& replica : survey.nodes.at(node.id).report->replicas) {
+    if (replica.problem.empty() || !failed.empty()) continue;
+    health.problems.emplace_back(
+        "replica_failed", fmt::format("group {} has failed on node {}: {}", replica.group, node.name, replica.problem),
+        replica.failed_for, "that replica is offline",
+        fmt::format("restart that node; if its device is full: cairn device add PATH --node {}", node.name));
+    break;
+  }
+  if (damaged > 0) {
+    health.healthy = false;
+    health.problems.emplace_back(
+        "corruption", fmt::format("node {} has {}", node.name, count_of(damaged, "corrupt page")), Duration{},
+        health.is_redundant ? "that data has one copy fewer until it is repaired" : "reads of that data fail",
+        fmt::format("cairn check scrub --node {}; overwrite or delete what has no intact copy: cairn check lost",
+                    node.name));
+  }
+  if (fullest != nullptr) {
+    const bool refuses = fullest->free_bytes() < engine::kChunkBytes;
+    health.healthy = health.healthy && !refuses;
+    health.problems.emplace_back(
+        "nearly_full",
+        fmt::format("device {} of node {} is {}", fullest->place.device.to_string().substr(0, 8), node.name,
+                    refuses ? "full" : "nearly full"),
+        Duration{}, refuses ? "writes are refused" : "writes will be refused",
+        fmt::format("delete data, or add a device: cairn device add PATH --node {}", node.name));
+  }
+  if (const std::string& directory = survey.nodes.at(node.id).report->full_directory; !directory.empty()) {
+    health.problems.emplace_back(
+        "data_directory_full",
+        fmt::format("the file system of the data directory {} on node {} is nearly full", directory, node.name),
+        Duration{}, "when it is full, that node's replicas and its etcd member stop", "free space on that file system");
+  }
+}
+
+std::string cure_of_silent(const Survey& survey, const NodeSummary& node, const Outlook& outlook) {
+  if (node.silent_for > seconds(2) && is_known_to_run(survey, node.entry.id))
+    return "it runs: repair the network to it, or restart it if it hangs";
+  // Without silence it responds to pings, and sends no report.
+  const char* first = node.silent_for == Duration{} ? "restart it if it hangs," : "start it";
+  const std::string if_lost =
+      outlook.needs_recovery ? "cluster recover" : fmt::format("node remove {} --dead", node.entry.name);
+  return fmt::format(
+      "{} or repair its network; if only its disks are left, start a node from them: cairnd --data "
+      "EMPTY_DIRECTORY --set device.path=DISKS; if it is lost: cairn {}",
+      first, if_lost);
+}
+
+// Whether one of the node's groups could get its replica on another node.
+bool has_spare_node(const Survey& survey, const NodeSummary& node) {
+  return std::ranges::any_of(survey.map.groups, [&](const control::GroupEntry& group) {
+    std::set<Id128> holders;
+    for (const auto& replica : group.replicas) holders.insert(survey.map.locate(replica)->node);
+    const bool is_redundant = group.replicas.size() > 1 || survey.map.code_of(group.pool);
+    const bool may_share_node = survey.map.rule_of(group.pool).domain == control::FailureDomain::device;
+    return is_redundant && holders.contains(node.entry.id) &&
+           (may_share_node || holders.size() < survey.map.nodes.size());
+  });
+}
+
+std::string danger_of_silent(const Survey& survey, const NodeSummary& node, const Outlook& outlook) {
+  if (node.replicas == 0) return "none: it holds no replicas";
+  size_t replicated = node.replicas;
+  std::set<std::string> pools;
+  for (const control::GroupEntry& group : survey.map.groups) {
+    if (group.replicas.size() > 1 || survey.map.code_of(group.pool) ||
+        std::ranges::count(node.devices, group.replicas.front().device) == 0)
+      continue;
+    pools.emplace(control::name_of(survey.map, group.pool));
+    --replicated;
+  }
+  std::vector<std::string> dangers;
+  if (replicated > 0) dangers.push_back("one replica is missing in " + count_of(replicated, "group"));
+  if (replicated > 0 && !outlook.outage && !outlook.needs_recovery) {
+    dangers.push_back(has_spare_node(survey, node)
+                          ? fmt::format("after {} it is rebuilt on another node, if one has room",
+                                        format_duration(survey.rebuild_after))
+                          : "no other node can take it over until you add one");
+  }
+  if (!pools.empty()) {
+    dangers.push_back(fmt::format(
+        "the node has the only copy of some data in '{}', which can't be rebuilt, and which its removal discards",
+        fmt::join(pools, "', '")));
+  }
+  return fmt::to_string(fmt::join(dangers, "; "));
+}
+
+}  // namespace
+
+void explain_nodes(const Survey& survey, const Outlook& outlook, Health& health) {
+  for (const NodeSummary& node : health.nodes) {
+    const std::string& name = node.entry.name;
+    if (node.state != NodeState::up) {
+      health.problems.emplace_back("node_down", fmt::format("node {} at {} does not respond", name, node.entry.address),
+                                   node.silent_for, danger_of_silent(survey, node, outlook),
+                                   cure_of_silent(survey, node, outlook));
+      continue;
+    }
+    if (const std::string& why = survey.nodes.at(node.entry.id).report->not_serving; !why.empty()) {
+      health.healthy = false;
+      health.problems.emplace_back("node_not_serving", fmt::format("node {} serves no requests: {}", name, why),
+                                   Duration{}, "its clients fail, and its /readyz responds with 503",
+                                   "repair the nodes, devices and links listed here");
+    }
+    explain_devices(survey, node.entry, health);
+    if (survey.nodes.at(node.entry.id).report->etcd_failing) {
+      health.problems.emplace_back(
+          "etcd_member_failing", fmt::format("the etcd member of node {} has exited or hangs", name), Duration{},
+          "etcd tolerates one failure fewer",
+          "if this persists, see etcd/etcd.log in its data directory, and check that the nodes reach each other's etcd "
+          "ports; if its data is corrupt, stop the node, delete that etcd directory, and start the node");
+    }
+    if (const NodeReport& report = *survey.nodes.at(node.entry.id).report; !report.volume_problem.empty()) {
+      health.healthy = health.healthy && !report.volumes_pending;
+      health.problems.emplace_back(
+          "volumes_not_served", fmt::format("node {} serves no volumes: {}", name, report.volume_problem), Duration{},
+          "NVMe and iSCSI hosts must use other nodes",
+          report.volumes_pending ? "wait; if this persists, see the node's log" : "see cairn gateway list");
+    }
+    const Duration offset = survey.nodes.at(node.entry.id).clock_offset;
+    if (std::abs(offset.ns) <= kClockTolerance.ns) continue;
+    health.healthy = health.healthy && std::abs(offset.ns) < kSignatureTolerance.ns;
+    health.problems.emplace_back(
+        "clock_skew",
+        fmt::format("the clock of node {} is {} {} this node's", name,
+                    format_duration(nanoseconds(std::abs(offset.ns))), offset.ns > 0 ? "ahead of" : "behind"),
+        Duration{},
+        "the nodes use the time that a quorum confirms; with more wrong clocks, S3 refuses signatures and data can "
+        "expire early",
+        "run NTP on all nodes");
+  }
+}
+
+void explain_alarms(const Survey& survey, Health& health) {
+  for (const control::NodeEntry& node : survey.map.nodes) {
+    if (!survey.is_up(node.id)) continue;
+    for (const Alarm& alarm : survey.nodes.at(node.id).report->alarms) {
+      health.problems.emplace_back(alarm.code, fmt::format("node {}: {}", node.name, alarm.what), alarm.since,
+                                   alarm.danger,
+                                   alarm.code == kDivergenceAlarm ? divergence_cure(survey, node.id) : alarm.cure);
+      health.healthy = health.healthy && !alarm.unhealthy;
+    }
+  }
+}
+
+}  // namespace cairn::cluster

@@ -1,0 +1,13 @@
+// What health says about nodes, their devices and their alarms.
+#pragma once
+
+#include "cluster/health.h"
+#include "cluster/health/outlook.h"
+
+namespace cairn::cluster {
+
+// `health` has its nodes already.
+void explain_nodes(const Survey& survey, const Outlook& outlook, Health& health);
+void explain_alarms(const Survey& survey, Health& health);
+
+}  // namespace cairn::cluster
