@@ -43,8 +43,16 @@ std::vector<NodeSummary> summarise_nodes(const Survey& survey, const std::vector
   return nodes;
 }
 
-void count_groups(const std::vector<GroupCondition>& groups, Health& health) {
-  for (const GroupCondition& group : groups) {
+// The replicas of a node that has formed a cluster share it until other nodes join.
+bool waits_for_nodes(const control::ClusterMap& map, engine::GroupId id, const GroupCondition& group) {
+  return map.rule_of(id).domain != control::FailureDomain::device &&
+         map.nodes.size() + group.unplaced <= group.wanted &&
+         std::ranges::none_of(group.replicas, &ReplicaCondition::misplaced);
+}
+
+void count_groups(const control::ClusterMap& map, const std::vector<GroupCondition>& groups, Health& health) {
+  for (engine::GroupId id; id.value < groups.size(); ++id) {
+    const GroupCondition& group = groups[id.value];
     if (!group.leader) {
       ++health.unavailable_groups;
       continue;
@@ -52,9 +60,9 @@ void count_groups(const std::vector<GroupCondition>& groups, Health& health) {
     if (group.is_degraded()) ++health.degraded_groups;
     if (group.position) continue;
     size_t copies = 0;
-    const size_t moves = is_misplaced(group) ? std::max(group.unplaced, 1U) : 0;
+    const size_t moves = is_misplaced(group) && !waits_for_nodes(map, id, group) ? std::max(group.unplaced, 1U) : 0;
     for (const ReplicaCondition& replica : group.replicas) {
-      if (!replica.absent && !replica.is_whole() && !replica.leaving) ++copies;
+      if (!replica.absent && !replica.is_whole() && !replica.leaving && !replica.diverged) ++copies;
     }
     if (copies + moves > 0) ++health.copying_groups;
     health.bytes_to_copy += std::max(copies, moves) * group.bytes;
@@ -121,7 +129,7 @@ Health health_of(const Survey& survey) {
     return group.whole_replicas() >= group.wanted &&
            std::ranges::all_of(group.replicas, [](auto& replica) { return replica.leaving || replica.is_whole(); });
   });
-  count_groups(groups, health);
+  count_groups(survey.map, groups, health);
   explain_sets(survey, groups, health);
   estimate_rebuild(survey, health);
   const Outlook outlook = outlook_of(survey, groups);

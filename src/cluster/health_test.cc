@@ -211,5 +211,16 @@ TEST(NodeReport, SurvivesItsEncoding) {
   EXPECT_EQ(NodeReport::decode(report.encode().substr(1)).code(), Errc::corrupt);
 }
 
+TEST(Health, MirrorsThatHaveFormedAClusterLackNodesAndNotRoom) {
+  ModelCluster model = cluster_of(1, 8);
+  control::upgrade_format(model.map);
+  for (int device = 0; device < 2; ++device) model.add_device(0);
+  model.map.pools.front().domain = control::FailureDomain::device;
+  model.settle();
+  set_cluster_replicas(model.map, 3);
+  EXPECT_THAT(problem_in(model.survey(), "no_place").what, HasSubstr("need 3 nodes, and have only 1"));
+  EXPECT_EQ(health_of(model.survey()).copying_groups, 0U);
+}
+
 }  // namespace
 }  // namespace cairn::cluster

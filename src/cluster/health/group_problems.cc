@@ -16,6 +16,8 @@
 namespace cairn::cluster {
 namespace {
 
+constexpr const char* kChooseHistory = "replicas have diverged: choose a history with one of the commands listed here";
+
 // Rules that the cluster can't meet as it is. Returns whether there is one.
 bool explain_pools(const Survey& survey, const control::Topology& topology, Health& health) {
   const auto staying = static_cast<size_t>(std::ranges::count(survey.map.nodes, false, &control::NodeEntry::removing));
@@ -54,6 +56,38 @@ bool explain_pools(const Survey& survey, const control::Topology& topology, Heal
   return unmet;
 }
 
+void explain_lack_of_places(const control::ClusterMap& map, const std::vector<GroupCondition>& groups,
+                            size_t staying_nodes, Health& health) {
+  uint32_t lacking_nodes = 0;
+  uint32_t wanted = 0;
+  for (engine::GroupId id; id.value < groups.size(); ++id) {
+    const GroupCondition& group = groups[id.value];
+    if (group.position || group.wanted <= staying_nodes || map.rule_of(id).domain == control::FailureDomain::device)
+      continue;
+    ++lacking_nodes;
+    wanted = std::max(wanted, group.wanted);
+  }
+  if (lacking_nodes > 0) {
+    health.problems.emplace_back("no_place",
+                                 fmt::format("the replicas of {} need {} nodes, and have only {}",
+                                             count_of(lacking_nodes, "group"), wanted, staying_nodes),
+                                 Duration{}, "they stay on the nodes where they are, and missing ones are not rebuilt",
+                                 fmt::format("add {}: cairn cluster token", count_of(wanted - staying_nodes, "node")));
+  }
+  if (health.groups_without_place <= lacking_nodes) return;
+  health.problems.emplace_back("no_place",
+                               fmt::format("no {} has room for a replica of {}", health.is_cluster ? "node" : "device",
+                                           count_of(health.groups_without_place - lacking_nodes, "group")),
+                               Duration{}, "rebuilding and draining are blocked",
+                               "add a node or a device, or delete data");
+}
+
+// Neither an election nor a catch-up ends a divergence.
+bool needs_choice_of_history(const GroupCondition& group) {
+  return std::ranges::any_of(group.replicas,
+                             [](const ReplicaCondition& one) { return one.diverged && !one.absent && !one.leaving; });
+}
+
 }  // namespace
 
 void explain_groups(const Survey& survey, const std::vector<GroupCondition>& groups, const Outlook& outlook,
@@ -71,6 +105,8 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
   Duration degraded_for{};
   size_t fewest = SIZE_MAX;
   bool absences = false;
+  bool unavailable_diverged = false;
+  bool degraded_diverged = false;
   for (engine::GroupId id; id.value < groups.size(); ++id) {
     const GroupCondition& group = groups[id.value];
     if (group.position) continue;
@@ -78,6 +114,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
     lacks_quorum |= !group.leader && survey.map.groups[id.value].replicated();
     const auto absent = static_cast<size_t>(std::ranges::count(group.replicas, true, &ReplicaCondition::absent));
     lacks_replicas |= !group.leader && 2 * absent >= group.replicas.size();
+    (group.leader ? degraded_diverged : unavailable_diverged) |= needs_choice_of_history(group);
     if (group.is_degraded()) {
       ++degraded;
       if (survey.map.rule_of(id).domain != control::FailureDomain::device)
@@ -101,7 +138,8 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
     health.problems.emplace_back(
         "groups_unavailable", fmt::format("{} of {} groups have no quorum", unavailable, health.groups),
         unavailable_for, "reads and writes of their data fail",
-        needed.empty() ? "wait for the election; if this persists, check the network between the nodes"
+        needed.empty() && unavailable_diverged ? kChooseHistory
+        : needed.empty() ? "wait for the election; if this persists, check the network between the nodes"
         : !health.is_cluster && !lacks_replicas ? "wait for the election; if this lasts a minute, reattach the devices "
                                                   "listed here, or: cairn cluster recover"
         : !health.is_cluster
@@ -121,6 +159,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
     const std::string cure =
         staying < wanted_nodes ? fmt::format("add {}: cairn cluster token", count_of(wanted_nodes - staying, "node"))
         : absences             ? "repair the nodes and devices listed here"
+        : degraded_diverged    ? kChooseHistory
         : health.groups_without_place > 0 ? "make room for the missing replicas"
                                           : "wait while the replicas catch up: cairn health --wait 1h";
     health.problems.emplace_back(
@@ -133,17 +172,9 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
         cure);
   }
   const bool rule_unmet = explain_pools(survey, topology, health);
-  if (health.groups_without_place > 0 && staying >= wanted_nodes && !rule_unmet) {
-    health.problems.emplace_back(
-        "no_place",
-        fmt::format("no {} has room for a replica of {}", health.is_cluster ? "node" : "device",
-                    count_of(health.groups_without_place, "group")),
-        Duration{}, "rebuilding and draining are blocked",
-        staying < survey.map.replicas &&
-                survey.map.rule_of(control::kDefaultPool).domain != control::FailureDomain::device
-            ? fmt::format("add {}: cairn cluster token", count_of(survey.map.replicas - staying, "node"))
-            : "add a node or a device, or delete data");
-  }
+  // The degraded groups ask for nodes too, but a drain gives up waiting only for this problem.
+  if (health.groups_without_place > 0 && !rule_unmet && (staying >= wanted_nodes || health.stalled_moves > 0))
+    explain_lack_of_places(survey.map, groups, staying, health);
 }
 
 }  // namespace cairn::cluster

@@ -233,5 +233,12 @@ TEST(Recovery, NamesTheSurvivorsCorruptPagesEvenIfNoNodeIsLost) {
   }
 }
 
+TEST(Recovery, HealthDoesNotAdviseWaitingForDivergedReplicas) {
+  Survey degraded = cluster_of(3, 1).survey();
+  diverge_in(degraded, assess(degraded).front().replicas.back());
+  for (const Survey& survey : {degraded, survey_of_histories({"dd-"})})
+    EXPECT_TRUE(health_of(survey).problems.at(0).cure.contains("choose a history"));
+}
+
 }  // namespace
 }  // namespace cairn::cluster
