@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "base/log.h"
+#include "cluster/advice.h"
+#include "cluster/bucket_indexes.h"
 #include "cluster/join/token.h"
 #include "reactor/address.h"
 #include "reactor/turn.h"
@@ -131,11 +133,10 @@ Task<Result<void>> Member::change(MapChange change) {
 }
 
 Task<Survey> Member::survey_with_buckets() {
-  if (local_.map().pools.size() > 1) {
-    if (Result<BucketIndexes> read = co_await context_.read_bucket_indexes()) bucket_indexes_ = *std::move(read);
-  }
+  Result<BucketIndexes> listed = BucketIndexes();
+  if (local_.map().pools.size() > 1) listed = co_await context_.read_bucket_indexes();
   Survey survey = co_await controller_.survey();
-  survey.bucket_indexes = bucket_indexes_;
+  survey.bucket_indexes = possible_indexes(survey.map, listed);
   co_return survey;
 }
 
@@ -143,13 +144,13 @@ Task<Health> Member::health() {
   Survey survey = co_await controller_.survey();
   Health health = health_of(survey);
   if (!has_weaker_replicated_pool(health)) co_return health;
-  if (Result<BucketIndexes> read = co_await context_.read_bucket_indexes()) bucket_indexes_ = *std::move(read);
-  if (bucket_indexes_.empty()) co_return health;
-  survey.bucket_indexes = bucket_indexes_;
-  // The buckets may have been read with a newer map.
-  for (auto& [data, indexes] : survey.bucket_indexes)
-    std::erase_if(indexes, [&](control::PoolId index) { return index.value >= survey.map.pools.size(); });
-  co_return health_of(survey);
+  const Result<BucketIndexes> listed = co_await context_.read_bucket_indexes();
+  survey.bucket_indexes = possible_indexes(survey.map, listed);
+  if (survey.bucket_indexes.empty()) co_return health;
+  health.pools = summarise_pools(survey, assess(survey));
+  // A mere possibility is no reason to change a pool.
+  if (listed) health.advice = protection_advice(survey.map, survey.bucket_indexes);
+  co_return health;
 }
 
 Task<Result<void>> Member::reconfigure(std::function<Result<MapChange>(const Survey&)> prepare) {

@@ -101,7 +101,6 @@ class Member final : public Operations {
   PeerWatch peers_;
   Controller controller_;
   LocalController local_controller_;
-  BucketIndexes bucket_indexes_;  // as last read
   bool closed_ = false;
   ControlPlane* plane_ = nullptr;  // null: a single node, or closed
   Semaphore founding_;             // also held while a change is checked and applied

@@ -29,7 +29,7 @@ class Operations {
   // Also of a single node.
   virtual Task<Health> health() = 0;
   virtual Task<Survey> survey() = 0;
-  // With `bucket_indexes`, as last read if the system group does not respond.
+  // With `bucket_indexes`, which has all possible ones if the system group does not respond.
   virtual Task<Survey> survey_with_buckets() = 0;
   // Applies the change that `prepare` returns (pool_changes.h). Waits a while until the nodes that are up have it, and
   // new groups have leaders.

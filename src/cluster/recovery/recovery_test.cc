@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "cluster/bucket_indexes.h"
 #include "cluster/health.h"
 #include "cluster/planner/replica_planner.h"
 #include "cluster/pool_changes.h"
@@ -238,6 +239,19 @@ TEST(Recovery, HealthDoesNotAdviseWaitingForDivergedReplicas) {
   diverge_in(degraded, assess(degraded).front().replicas.back());
   for (const Survey& survey : {degraded, survey_of_histories({"dd-"})})
     EXPECT_TRUE(health_of(survey).problems.at(0).cure.contains("choose a history"));
+}
+
+TEST(Recovery, WithoutTheListOfBucketsAnyPoolMayHoldAnIndex) {
+  ModelCluster model = cluster_with_lost_scratch_groups();
+  Survey degraded = model.survey();
+  model.down.clear();
+  Survey whole = model.survey();
+  for (const auto& listed : {Result<BucketIndexes>(BucketIndexes()), Result<BucketIndexes>(Error(Errc::timed_out))}) {
+    whole.bucket_indexes = degraded.bucket_indexes = possible_indexes(model.map, listed);
+    EXPECT_EQ(health_of(whole).pools[0].tolerance.failures, listed ? 1U : 0U);
+    EXPECT_EQ(losses_without(degraded, kLostNode)->contains({control::kDefaultPool, GroupRecovery::Loss::index}),
+              !listed);
+  }
 }
 
 }  // namespace
