@@ -1,5 +1,6 @@
 // The operator's commands for a cluster that can't help itself.
 #include <algorithm>
+#include <utility>
 
 #include "base/log.h"
 #include "cluster/member.h"
@@ -62,7 +63,11 @@ Task<Result<Recovery>> Member::recover(RecoveryOptions options) {
   }
   co_await wait_for_leaders(recovery.plan);
   CO_TRY(co_await give_up_positions(recovery.plan.lost_nodes, pools_losing_fragments(recovery.losses)));
-  CO_TRY(co_await write_off(recovery.plan.lost_nodes, true));
+  if (Result<void> written_off = co_await write_off(recovery.plan.lost_nodes, true); !written_off) {
+    co_return std::move(written_off)
+        .error()
+        .with_context("the groups are recovered, but the lost nodes still need cairn node remove NODE --dead");
+  }
   co_return recovery;
 }
 
@@ -88,19 +93,19 @@ Task<Result<void>> Member::give_up_positions(std::set<Id128> owners, std::set<co
 }
 
 Task<Result<void>> Member::write_off(std::set<Id128> owners, bool lost) {
-  for (const Time until = context_.reactor.now() + kElectionTime; context_.reactor.now() < until;) {
+  for (const Time until = context_.reactor.now() + kElectionTime;;) {
     CO_TRY(require_planner());
     const Survey survey = co_await controller_.survey();
+    if (context_.reactor.now() >= until) co_return check_written_off(survey, owners);
     if (const std::optional<control::ClusterMap> next = plan_write_off(survey, owners, lost)) {
       const Result<void> changed = co_await change(replace_map_by(*next));
       if (changed) continue;
       if (changed.code() != Errc::condition_failed) co_return changed;
-    } else if (is_written_off(survey, owners)) {
-      break;
+    } else if (check_written_off(survey, owners)) {
+      co_return Result<void>();
     }
     CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
   }
-  co_return Result<void>();
 }
 
 Task<Result<uint32_t>> Member::accept_loss(Id128 owner) {

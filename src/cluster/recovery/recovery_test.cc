@@ -7,6 +7,7 @@
 #include "cluster/planner/replica_planner.h"
 #include "cluster/pool_changes.h"
 #include "cluster/recovery/divergence.h"
+#include "cluster/recovery/write_off.h"
 #include "cluster/testing/model_cluster.h"
 
 namespace cairn::cluster {
@@ -252,6 +253,14 @@ TEST(Recovery, WithoutTheListOfBucketsAnyPoolMayHoldAnIndex) {
     EXPECT_EQ(losses_without(degraded, kLostNode)->contains({control::kDefaultPool, GroupRecovery::Loss::index}),
               !listed);
   }
+}
+
+TEST(Recovery, AnUnfinishedWriteOffIsAnError) {
+  ModelCluster model = cluster_of(3, 1);
+  model.down[kLostNode] = seconds(60);
+  EXPECT_EQ(check_written_off(model.survey(), {kLostNode}).code(), Errc::busy);
+  model.map = plan_write_off(model.survey(), {kLostNode}, false).value();
+  EXPECT_TRUE(check_written_off(model.survey(), {kLostNode}));
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "cluster/recovery/write_off.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <vector>
 
@@ -27,12 +29,18 @@ std::optional<control::ClusterMap> plan_write_off(const Survey& survey, const st
   return map;
 }
 
-bool is_written_off(const Survey& survey, const std::set<Id128>& owners) {
-  return std::ranges::none_of(assess(survey), [&](const GroupCondition& group) {
+Result<void> check_written_off(const Survey& survey, const std::set<Id128>& owners) {
+  const auto left = std::ranges::count_if(assess(survey), [&](const GroupCondition& group) {
     return group.leader && std::ranges::any_of(group.replicas, [&](const ReplicaCondition& replica) {
              return replica.is_absent_on(owners) && (group.position || !replica.leaving);
            });
   });
+  if (left == 0) return {};
+  return Error(
+      Errc::busy,
+      fmt::format(
+          "{} groups can't give up their absent replicas or fragments yet; see cairn health, and repeat the removal",
+          left));
 }
 
 }  // namespace cairn::cluster

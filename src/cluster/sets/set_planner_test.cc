@@ -184,11 +184,11 @@ TEST(CodedPools, AHolderThatIsAbsentDuringItsDrainStaysUntilItIsWrittenOff) {
     (whole_node ? model.down : model.failed)[owner] = seconds(2);
     model.settle();
     EXPECT_EQ(model.replicas_on(owner), held);
-    EXPECT_FALSE(is_written_off(model.survey(), {owner}));
+    EXPECT_FALSE(check_written_off(model.survey(), {owner}));
 
     model.map = plan_write_off(model.survey(), {owner}, false).value_or(model.map);
     EXPECT_TRUE(model.map.check());
-    EXPECT_TRUE(is_written_off(model.survey(), {owner}));
+    EXPECT_TRUE(check_written_off(model.survey(), {owner}));
   }
 }
 

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <set>
 
 #include "base/hex.h"
 #include "base/log.h"
@@ -34,6 +35,13 @@ Task<Result<cluster::BucketIndexes>> read_bucket_indexes(StorageNode* node) {
     if (bucket.data_pool && index) indexes[*bucket.data_pool].insert(*index);
   }
   co_return indexes;
+}
+
+// The removal goes on to drain what is left, and fails by itself if replicas stay on the device.
+Task<Result<void>> write_off_device(cluster::Member* member, Id128 device, bool lost) {
+  const std::set<Id128> owners{device};
+  const Result<void> written_off = co_await member->write_off(owners, lost);
+  co_return written_off.code() == Errc::busy ? Result<void>() : written_off;
 }
 
 void stop_process() { ::kill(::getpid(), SIGTERM); }
@@ -79,7 +87,7 @@ Task<Result<void>> ClusterAgent::start() {
       [this](Reactors::Step step) { return on_other_reactors(std::move(step)); });
   map_.connect({.change = [this](cluster::MapChange change) { return member_.change(std::move(change)); },
                 .survey = [this] { return member_.survey(); },
-                .write_off = [this](Id128 device, bool lost) { return member_.write_off({device}, lost); }});
+                .write_off = [this](Id128 device, bool lost) { return write_off_device(&member_, device, lost); }});
   co_await clock_.start();
   member_.start(enrolment_.plane(), enrolment_.own_address(), enrolment_.marks());
   co_return Result<void>();
