@@ -342,5 +342,32 @@ TEST(Planner, ARemovalWaitsForTheNodeThatIsToTakeItsReplicas) {
   for (const control::GroupEntry& group : next.groups) EXPECT_TRUE(group.leaving.empty());
 }
 
+TEST(Planner, AMoveBetweenTheDevicesOfANodeCopiesFirst) {
+  for (const bool draining : {false, true}) {
+    ModelCluster model(8, 3, 1);
+    model.add_node(1);
+    model.add_node(1);
+    control::upgrade_format(model.map);
+    model.settle();
+    model.fewest_working = 100;
+    const Id128 added = model.add_device(0, 1);
+    model.map.devices.front().draining = draining;
+    model.settle();
+    EXPECT_GT(model.replicas_on(added), 0U);
+    EXPECT_EQ(model.replicas_on(nth(0)), model.map.group_count());
+    EXPECT_EQ(model.fewest_working, 3U);
+  }
+}
+
+TEST(Planner, ARemovalThatIsLeftWithTooFewNodesKeepsItsWorkingReplicas) {
+  for (const uint32_t replicas : {2U, 3U}) {
+    ModelCluster model = cluster_of(2, 4, replicas);
+    ASSERT_TRUE(set_departure(model.map, nth(1), Departure::remove));
+    model.settle();
+    EXPECT_EQ(model.replicas_on(nth(1)), 4U);
+    EXPECT_EQ(std::ranges::count(health_of(model.survey()).problems, std::string("no_place"), &Problem::code), 1);
+  }
+}
+
 }  // namespace
 }  // namespace cairn::cluster

@@ -15,7 +15,7 @@ using control::ShardLoads;
 
 // Copies assigned to one host at a time. It makes only a few at once; a short queue lets urgent ones overtake.
 constexpr uint32_t kCopiesPerHost = 16;
-// Groups that are a replica short because it moves within its node.
+// Groups in which a replica moves within its node at a time.
 constexpr uint32_t kLocalMoves = 4;
 // Such a move costs redundancy, so it must gain more than others; most of all if replicas can also change nodes.
 constexpr double kLocalTolerance = 0.05;
@@ -221,8 +221,8 @@ class ReplicaPlanner {
     const GroupCondition& group = groups_[number];
     for (const ReplicaCondition& replica : group.replicas) {
       if (fate_of(replica) == Fate::stays) continue;
-      const bool has_place = must_be_copied_first(number, replica) ? copy_on_own_host(number, replica, excluded)
-                                                                   : drop_for_own_host(number, replica, excluded);
+      const bool has_place = must_be_copied_first(replica) ? copy_on_own_host(number, replica, excluded)
+                                                           : drop_for_own_host(number, replica, excluded);
       if (has_place) return;
     }
     ++plan_.without_place;
@@ -235,15 +235,9 @@ class ReplicaPlanner {
            std::ranges::count(groups_[number].replicas, replica.node, &ReplicaCondition::node) > 1;
   }
 
-  // A replica that shares its host would not be replaced.
-  bool must_be_copied_first(uint32_t number, const ReplicaCondition& replica) const {
-    const GroupCondition& group = groups_[number];
-    if (!replica.is_whole() || survey_.map.format < control::kRecoveryFormat) return false;
-    if (!may_drop_replica(group, replica, DropGrounds::ordered)) return true;
-    const size_t others = others_whole(group, replica);
-    return !survey_.map.nodes[node_of(replica)].removing &&
-           (!may_drop_replica(group, replica, DropGrounds::unreplaced) || others + 1 < group.replicas.size() ||
-            shares_host(number, replica));
+  // The others may have corruption that only the copy finds, and that only this replica can repair.
+  bool must_be_copied_first(const ReplicaCondition& replica) const {
+    return replica.is_whole() && survey_.map.format >= control::kRecoveryFormat;
   }
 
   // These two return whether there is a place. The move itself may have to wait.
@@ -264,14 +258,14 @@ class ReplicaPlanner {
       return excluded.host_of(device) == excluded.host_of(replica.slot.device) && excluded.allows_domain_of(device);
     };
     if (others == 0) return false;
-    // A place that is only absent or full is worth waiting for.
-    const bool shrinks = survey_.map.nodes[node_of(replica)].removing &&
+    // A place that is only absent or full is worth waiting for. A replica that works waits for a new node.
+    const bool shrinks = !replica.is_whole() && survey_.map.nodes[node_of(replica)].removing &&
                          places_by_rule(topology_, plan_.groups[number].pool, domain_of(number), 1) < group.wanted;
     if (!shrinks && !loads_.best(engine::GroupId(number), group.bytes, own_host)) return false;
     // Older formats have no other way to drain a device within its node.
-    const bool is_ordered = shrinks || (replica.misplaced && survey_.map.format < control::kRecoveryFormat);
+    const bool is_ordered = !shrinks && replica.misplaced && survey_.map.format < control::kRecoveryFormat;
     const DropGrounds grounds = is_ordered ? DropGrounds::ordered : DropGrounds::unreplaced;
-    if (!may_drop_replica(group, replica, grounds)) return true;
+    if (!may_drop_replica(group, replica, grounds)) return !shrinks;
     if (fate_of(replica) == Fate::moves) {
       if (others + 1 < group.replicas.size() || short_groups_ >= kLocalMoves) return true;
       ++short_groups_;
@@ -296,7 +290,7 @@ class ReplicaPlanner {
   // Only with two replicas to spare: this costs redundancy while it runs.
   ShardLoads::Verdict move_within_its_node(ShardLoads::Replica replica) {
     const GroupCondition& group = groups_[replica.group.value];
-    if (group.wanted < 3 || short_groups_ >= kLocalMoves) return ShardLoads::Verdict::pool_waits;
+    if (group.wanted < 3 || short_groups_ + local_copies_ >= kLocalMoves) return ShardLoads::Verdict::pool_waits;
     if (changed(replica.group.value)) return ShardLoads::Verdict::stays;
     // Placement has evened out the shards of each device, and a move to another device costs no redundancy.
     if (spans_devices(replica.group.value)) return ShardLoads::Verdict::stays;
@@ -306,6 +300,11 @@ class ReplicaPlanner {
     const double tolerance = spare_nodes ? kLocalToleranceWithSpareNodes : kLocalTolerance;
     const auto place = loads_.better_on_its_node(replica, group.bytes, tolerance);
     if (!place) return ShardLoads::Verdict::stays;
+    // The map can't list two replicas of a group on one device.
+    if (must_be_copied_first(condition) && place->device != replica.slot.device) {
+      copy_locally(replica.group.value, condition, *place);
+      return ShardLoads::Verdict::moved;
+    }
     loads_.remove(replica);
     loads_.add({replica.group, *place}, group.bytes);
     ++short_groups_;
@@ -326,8 +325,8 @@ class ReplicaPlanner {
     loads_.offer(std::move(movable), [this](ShardLoads::Replica replica) { return move_within_its_node(replica); });
   }
 
-  // A group with no replica to spare gets the new one first. For a moment its node then has two votes, so a group that
-  // would survive the loss of that node does not move this way.
+  // For a moment the node has two votes, and the quorum needs it. Dropping the old replica first would make the quorum
+  // need all other nodes for the whole copy.
   bool may_copy_locally(uint32_t number, const ReplicaCondition& replica) const {
     const GroupCondition& group = groups_[number];
     const auto is_steady = [&](const ReplicaCondition& one) {
@@ -335,7 +334,7 @@ class ReplicaPlanner {
     };
     return survey_.map.format >= control::kRecoveryFormat && local_copies_ < kLocalMoves && group.stable &&
            !spans_devices(number) && !changed(number) && replica.is_whole() &&
-           std::ranges::all_of(group.replicas, is_steady) && (group.whole_replicas() < 3 || !is_at_rest(number));
+           std::ranges::all_of(group.replicas, is_steady);
   }
 
   void copy_locally(uint32_t number, const ReplicaCondition& replica, control::Slot place) {
@@ -372,7 +371,8 @@ class ReplicaPlanner {
     const ReplicaCondition& condition = *std::ranges::find(group.replicas, replica.slot, &ReplicaCondition::slot);
     if (!balances_ && is_at_rest(number)) (void)move_to_another_node(replica);
     if (!balances_ && is_at_rest(number)) (void)move_within_its_node(replica);
-    if (may_copy_locally(number, condition)) {
+    // move_within_its_node() has decided on the other groups.
+    if ((group.whole_replicas() < 3 || !is_at_rest(number)) && may_copy_locally(number, condition)) {
       const auto place = loads_.better_on_its_node(replica, group.bytes, kLocalTolerance);
       if (place) copy_locally(number, condition, *place);
     }

@@ -117,7 +117,7 @@ class ModelCluster {
   uint64_t pool_bytes = 0;  // if set, each group has its share of this instead
   uint64_t copied_bytes = 0;
   bool copies_finish = true;
-  bool copies_locally = false;  // the test expects a node to have two replicas of a group for a while
+  bool copies_locally = false;  // the test expects a node to have two replicas of a group, even outside a move
   uint32_t copies = 0;          // replicas that were added
   size_t fewest_working = 100;  // voters of any group, after a change of membership
 
@@ -232,7 +232,7 @@ class ModelCluster {
       std::set<Id128> nodes;
       for (size_t i = 0; i < entry.replicas.size(); ++i) {
         const bool is_second = !nodes.insert(next.find_device(entry.replicas[i].device)->node).second;
-        EXPECT_TRUE(!is_second || copies_locally ||
+        EXPECT_TRUE(!is_second || copies_locally || entry.replaced != 0 ||
                     next.rule_of(engine::GroupId(group)).domain == control::FailureDomain::device)
             << "twice on a node";
         const uint32_t member = entry.members[i];
