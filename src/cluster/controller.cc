@@ -7,6 +7,7 @@
 #include "cluster/addresses/own_address.h"
 #include "cluster/map_changes.h"
 #include "cluster/planner/planner.h"
+#include "cluster/recovery/divergence.h"
 #include "cluster/recovery/recovery_plan.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
@@ -136,6 +137,7 @@ Task<Result<void>> Controller::poll() {
 
 Task<Survey> Controller::survey() {
   Survey survey = co_await context_.peers.survey(live_nodes_);
+  diverged_.update(survey);
   survey.etcd = etcd_;
   if (!etcd_.problem.empty()) survey.etcd.failed_for = context_.reactor.now() - etcd_failing_since_;
   co_return survey;
@@ -146,7 +148,11 @@ Task<bool> Controller::steer() {
   // Others that etcd hears from may see the cluster better.
   const auto reached = std::ranges::count_if(live_nodes_, [&](const Id128& id) { return context_.peers.answers(id); });
   const auto is_fit = [&](const Id128& id) {
-    return seen.nodes.contains(id) && seen.is_up(id) && !seen.nodes.at(id).report->demoted;
+    if (!seen.nodes.contains(id) || !seen.is_up(id)) return false;
+    // The controller must still know of diverged replicas when their node has stopped.
+    const NodeReport& report = *seen.nodes.at(id).report;
+    return !report.demoted &&
+           std::ranges::none_of(report.alarms, [](const Alarm& alarm) { return alarm.code == kDivergenceAlarm; });
   };
   if (2 * static_cast<size_t>(reached) < live_nodes_.size() ||
       (!is_fit(context_.node) && std::ranges::any_of(live_nodes_, is_fit))) {

@@ -11,6 +11,7 @@
 #include "cluster/etcd/control_plane.h"
 #include "cluster/local_node.h"
 #include "cluster/peer_watch.h"
+#include "cluster/recovery/diverged_replicas.h"
 #include "reactor/offload.h"
 #include "reactor/scope.h"
 
@@ -54,6 +55,7 @@ class Controller {
   const Context context_;
   ControlPlane* plane_ = nullptr;
   EtcdObservation etcd_;
+  DivergedReplicas diverged_;
   bool member_failing_ = false;
   bool distrusts_member_ = false;
   control::NodeEntry self_;  // with the addresses at which this process listens

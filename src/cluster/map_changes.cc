@@ -159,8 +159,9 @@ Result<void> check_departure(const Survey& survey, const Id128& id, Departure ho
         fmt::format("node {0} does not respond; start it, or if it is lost: cairn node remove {0} --dead", node->name));
   }
   const auto has_diverged_there = [&](const GroupCondition& group) {
-    return std::ranges::any_of(
-        group.replicas, [&](const ReplicaCondition& one) { return one.node == id && one.diverged && !one.leaving; });
+    return std::ranges::any_of(group.replicas, [&](const ReplicaCondition& one) {
+      return one.node == id && one.diverged && !one.absent && !one.leaving;
+    });
   };
   if (std::ranges::any_of(assess(survey), has_diverged_there)) {
     return Error(Errc::condition_failed,

@@ -140,6 +140,8 @@ std::vector<GroupCondition> assess(const Survey& survey) {
   groups.reserve(survey.map.group_count());
   for (uint32_t group = 0; group < survey.map.group_count(); ++group) {
     groups.push_back(assess_group(topology, index, group));
+    for (ReplicaCondition& replica : groups.back().replicas)
+      replica.diverged |= survey.diverged.contains({group, replica.member});
     // A split is in flight until its child has a leader.
     const control::GroupEntry& entry = survey.map.groups[group];
     if (entry.split_epoch != 0 && !groups.back().leader &&

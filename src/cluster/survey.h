@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cluster/report.h"
@@ -57,7 +58,8 @@ struct Survey {
   std::map<Id128, NodeObservation> nodes{};  // Invariant: has every node of the map
   EtcdObservation etcd{};
   Duration rebuild_after = seconds(600);
-  BucketIndexes bucket_indexes{};  // only for health and for naming losses
+  BucketIndexes bucket_indexes{};                      // only for health and for naming losses
+  std::set<std::pair<uint32_t, uint32_t>> diverged{};  // groups and members; see DivergedReplicas
 
   bool is_up(const Id128& node) const { return nodes.at(node).state == NodeState::up; }
 };

@@ -9,7 +9,7 @@ namespace cairn::cluster {
 
 bool may_drop_replica(const GroupCondition& group, const ReplicaCondition& replica, DropGrounds grounds) {
   // It may have the only copy of some writes.
-  if (replica.diverged) return false;
+  if (replica.diverged && grounds != DropGrounds::loss_named) return false;
   const auto stays = [&](const ReplicaCondition& one) {
     return one.member != replica.member && one.is_whole() && !one.leaving;
   };

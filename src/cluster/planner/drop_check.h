@@ -6,7 +6,7 @@
 //   ordered      another intact replica                     k complete positions
 //   loss_named   another replica in sync                    nothing
 //
-// Only a recovery drops more, after losses_of() has named the cost.
+// A diverged replica needs loss_named. Only a recovery drops more, after losses_of() has named the cost.
 #pragma once
 
 #include <cstdint>

@@ -164,7 +164,10 @@ class ReplicaPlanner {
   void repair(uint32_t number) {
     const GroupCondition& group = groups_[number];
     if (!group.stable || !is_planned(number) || is_at_rest(number)) return;
-    if (!plan_.groups[number].leaving.empty()) return keep_needed_voter(number) ? void() : erase_departed(number);
+    if (!plan_.groups[number].leaving.empty()) {
+      if (!keep_diverged(number) && !keep_needed_voter(number)) erase_departed(number);
+      return;
+    }
     for (const ReplicaCondition& replica : group.replicas) {
       const ReplicaCondition* successor = successor_of(number, replica);
       if (successor == nullptr) continue;
@@ -175,7 +178,7 @@ class ReplicaPlanner {
       return;
     }
     for (const ReplicaCondition& replica : group.replicas) {
-      const bool useless = fate_of(replica) != Fate::stays && !replica.votes;
+      const bool useless = fate_of(replica) != Fate::stays && !replica.votes && !replica.diverged;
       if (useless && others_whole(group, replica) > 0) return retire(number, replica, DropGrounds::unreplaced);
     }
     for (Exclusion excluded = exclusion_of(number); excluded.domain_count() < group.wanted;) {
@@ -432,6 +435,16 @@ class ReplicaPlanner {
     if (absent == 0 || 2 * absent < std::ranges::count_if(replicas, stays) || needed == replicas.end()) return false;
     std::erase(edit(number).leaving, needed->member);
     return true;
+  }
+
+  // A replica that was told to leave during its absence may return, and turn out to have diverged.
+  bool keep_diverged(uint32_t number) {
+    const control::GroupEntry& entry = survey_.map.groups[number];
+    if (entry.recovered == entry.epoch) return false;  // The operator has given it up.
+    for (const ReplicaCondition& replica : groups_[number].replicas) {
+      if (replica.leaving && replica.diverged && !replica.absent) std::erase(edit(number).leaving, replica.member);
+    }
+    return changed(number);
   }
 
   void erase_departed(uint32_t number) {

@@ -42,6 +42,10 @@ Losses losses_despite_redundancy(const control::ClusterMap& map, const std::vect
     const auto is_intact = [&](const ReplicaCondition& one) { return is_left(one) && !one.corrupt; };
     if (std::ranges::any_of(group.replicas, is_left) && std::ranges::none_of(group.replicas, is_intact))
       losses[{pool, LossKind::corrupt_pages}].push_back(id);
+    const auto has_own_writes = [&](const ReplicaCondition& one) {
+      return one.diverged && !one.leaving && one.is_absent_on(owners);
+    };
+    if (std::ranges::any_of(group.replicas, has_own_writes)) losses[{pool, LossKind::other_history}].push_back(id);
   }
   return losses;
 }
@@ -66,6 +70,12 @@ bool keeps_only_corrupt(const GroupCondition& group, const control::GroupEntry& 
          std::ranges::none_of(group.replicas, is_intact);
 }
 
+bool drops_diverged(const GroupCondition& group, const control::GroupEntry& next) {
+  return std::ranges::any_of(group.replicas, [&](const ReplicaCondition& one) {
+    return one.diverged && (std::ranges::count(next.members, one.member) == 0 || next.is_leaving(one.member));
+  });
+}
+
 void add_index_losses(const Survey& survey, Losses& losses) {
   const control::ClusterMap& map = survey.map;
   for (size_t number = 0; number < map.pools.size(); ++number) {
@@ -87,13 +97,15 @@ Losses losses_of(const Survey& survey, const RecoveryPlan& plan, const std::set<
   const std::vector<GroupCondition> groups = assess(survey);
   Losses losses = losses_despite_redundancy(survey.map, groups, owners);
   for (const auto& [group, loss, entry] : plan.groups) {
-    const bool is_removed = is_removed_pool(survey.map, entry.pool);
-    if (!is_removed && keeps_only_corrupt(groups[group.value], entry)) {
-      std::vector<engine::GroupId>& corrupt = losses[{entry.pool, LossKind::corrupt_pages}];
-      if (std::ranges::count(corrupt, group) == 0) corrupt.push_back(group);
-      if (loss == LossKind::none) continue;
+    std::set<LossKind> kinds{loss};
+    if (keeps_only_corrupt(groups[group.value], entry)) kinds.insert(LossKind::corrupt_pages);
+    if (drops_diverged(groups[group.value], entry)) kinds.insert(LossKind::other_history);
+    if (kinds.size() > 1) kinds.erase(LossKind::none);
+    if (is_removed_pool(survey.map, entry.pool)) kinds = {LossKind::none};
+    for (const LossKind kind : kinds) {
+      std::vector<engine::GroupId>& affected = losses[{entry.pool, kind}];
+      if (std::ranges::count(affected, group) == 0) affected.push_back(group);
     }
-    losses[{entry.pool, is_removed ? LossKind::none : loss}].push_back(group);
   }
   add_index_losses(survey, losses);
   return losses;
@@ -135,7 +147,10 @@ Result<void> check_dispensable(const Survey& survey, const Id128& owner) {
         code ? fmt::format(
                    "{} sets of pool '{}' have fewer than {} positions that are known to have all their fragments",
                    lost.size() / code.width(), pool, code.data)
-             : fmt::format("{} groups of pool '{}' have corrupt pages on their other replicas", lost.size(), pool));
+             : fmt::format("{} groups of pool '{}' have {}", lost.size(), pool,
+                           what.second == LossKind::other_history ? "a diverged replica there"
+                                                                  : "corrupt pages on their other replicas"));
+    may_change &= what.second != LossKind::other_history;
     may_change &= std::ranges::all_of(lost, [&](engine::GroupId id) { return groups[id.value].leader.has_value(); });
   }
   if (reasons.empty()) return {};

@@ -6,6 +6,7 @@
 #include "cluster/health.h"
 #include "cluster/planner/replica_planner.h"
 #include "cluster/pool_changes.h"
+#include "cluster/recovery/diverged_replicas.h"
 #include "cluster/recovery/divergence.h"
 #include "cluster/recovery/write_off.h"
 #include "cluster/testing/model_cluster.h"
@@ -261,6 +262,43 @@ TEST(Recovery, AnUnfinishedWriteOffIsAnError) {
   EXPECT_EQ(check_written_off(model.survey(), {kLostNode}).code(), Errc::busy);
   model.map = plan_write_off(model.survey(), {kLostNode}, false).value();
   EXPECT_TRUE(check_written_off(model.survey(), {kLostNode}));
+}
+
+TEST(Recovery, AnAbsentDivergedReplicaStaysUntilItsLossIsNamed) {
+  ModelCluster model = cluster_of(3, 1);
+  Survey survey = model.survey();
+  const ReplicaCondition follower = assess(survey).front().replicas.back();
+  diverge_in(survey, follower);
+  DivergedReplicas diverged;
+  diverged.update(survey);
+
+  model.map.replicas = 2;
+  model.down[follower.node] = seconds(3600);
+  survey = model.survey();
+  ASSERT_TRUE(plan_replicas(survey, assess(survey)).groups[0].is_leaving(follower.member));
+  diverged.update(survey);
+  EXPECT_TRUE(plan_replicas(survey, assess(survey)).groups[0].leaving.empty());
+  EXPECT_EQ(check_dispensable(survey, follower.node).code(), Errc::condition_failed);
+  EXPECT_TRUE(check_departure(survey, follower.node, Departure::remove_lost));
+  EXPECT_TRUE(
+      losses_without(survey, follower.node)->contains({control::kDefaultPool, GroupRecovery::Loss::other_history}));
+  EXPECT_TRUE(plan_write_off(survey, {follower.node}, true));
+
+  model.down.clear();
+  survey = model.survey();
+  diverged.update(survey);
+  EXPECT_TRUE(survey.diverged.empty());
+}
+
+TEST(Recovery, ALeavingReplicaThatHasDivergedStaysUnlessItWasDiscarded) {
+  Survey survey = cluster_of(3, 1).survey();
+  const ReplicaCondition follower = assess(survey).front().replicas.back();
+  diverge_in(survey, follower);
+  control::GroupEntry& entry = survey.map.groups.front();
+  entry.leaving = {follower.member};
+  EXPECT_TRUE(plan_replicas(survey, assess(survey)).groups[0].leaving.empty());
+  entry.recovered = entry.epoch;
+  EXPECT_EQ(plan_replicas(survey, assess(survey)).groups[0].leaving, entry.leaving);
 }
 
 }  // namespace

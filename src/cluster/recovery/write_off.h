@@ -10,7 +10,7 @@
 namespace cairn::cluster {
 
 // The next map, or none if nothing can be given up at present. `lost`: the operator has accepted the loss of corrupt
-// pages. Only abandon_positions() gives up fragments that their set needs.
+// pages and diverged replicas. Only abandon_positions() gives up fragments that their set needs.
 std::optional<control::ClusterMap> plan_write_off(const Survey& survey, const std::set<Id128>& owners, bool lost);
 // Errors: busy (a group with a leader counts on an absent replica or holder there).
 Result<void> check_written_off(const Survey& survey, const std::set<Id128>& owners);
