@@ -15,6 +15,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import coded, suite  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.coded import MIB  # noqa: E402
+from cairntest.node import NodeError  # noqa: E402
 
 
 def corrupt_on(node, disks, objects):
@@ -120,6 +121,34 @@ class DeviceFiles(unittest.TestCase):
         objects.add(node.start().s3(), "later", 2)
         node.settings["device.path"] = original
         self.assertEqual(node.restart().answer("device", "list")["devices"][0]["path"], copy)
+        objects.check(node.s3())
+
+    def revert_last_disk(self, node, objects):
+        """Stops the node, and returns the new path of the current disk."""
+        disk = node.disks[-1]
+        node.kill()
+        suite.run(["cp", "--sparse=always", disk, disk + ".old"])
+        objects.add(node.start().s3(), "later", 24, MIB // 16)
+        node.stop()
+        os.rename(disk, disk + ".current")
+        os.rename(disk + ".old", disk)
+        return disk + ".current"
+
+    def test_an_outdated_copy_of_the_only_disk_is_used_only_on_request(self):
+        node, objects = self.one_copy(1)
+        self.revert_last_disk(node, coded.Objects("data"))
+        for _ in range(2):
+            with self.assertRaisesRegex(NodeError, "outdated copy.*journal_marks"):
+                node.start()
+        (node.data / "journal_marks").unlink()
+        objects.check(node.start().s3())
+
+    def test_an_outdated_copy_of_a_disk_counts_as_missing(self):
+        node, objects = self.one_copy(2)
+        current = self.revert_last_disk(node, objects)
+        self.assertFalse(node.start().health()["healthy"])
+        self.assertIn("outdated copy", node.cli("device", "add", node.disks[1]).stderr)
+        node.answer("device", "add", current)
         objects.check(node.s3())
 
     def test_a_start_restores_a_header_unless_the_disk_was_erased_offline(self):

@@ -211,6 +211,7 @@ class BitRot(suite.NodeTest):
                     found += got is None
                 self.node.kill()
             suite.run(["cp", "--sparse=always", saved, device])
+            (self.node.data / "journal_marks").unlink(missing_ok=True)  # The older state is wanted.
         self.assertGreater(found, 0, "none of it hit anything")
         self.node.start()
         self.s3 = type(self).s3 = self.node.s3()

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "cluster/advice.h"
 #include "node/devices/device_file.h"
+#include "node/devices/outdated_copies.h"
 #include "reactor/turn.h"
 
 namespace cairn::node {
@@ -45,7 +46,9 @@ Task<void> DeviceKeeper::stop() {
   co_await salvager_.close();
   co_await map_.rebalancer().close();
   co_await scope_.join();
-  if (devices_.has_started()) co_await usage_.update();
+  if (!devices_.has_started()) co_return;
+  co_await usage_.update();
+  co_await store_journal_positions(node_, map_.current());
 }
 
 void DeviceKeeper::log_missing(const MissingDevice& gone) const {
@@ -73,7 +76,8 @@ Task<void> DeviceKeeper::watch_latencies() {
 Task<void> DeviceKeeper::watch_devices() {
   Time next_note = node_.home().now();
   while (co_await node_.home().sleep(kLookInterval, map_.stopping())) {
-    if (node_.home().now() >= next_note) {
+    const bool is_note_due = node_.home().now() >= next_note;
+    if (is_note_due) {
       co_await usage_.update();
       next_note = node_.home().now() + kNoteInterval;
     }
@@ -83,6 +87,7 @@ Task<void> DeviceKeeper::watch_devices() {
     co_await wipes_.poll();
     co_await growth_.grow_enlarged_devices();
     co_await search_.poll();
+    if (is_note_due) co_await store_journal_positions(node_, map_.current());
   }
 }
 

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "engine/uring_device.h"
 #include "node/devices/device_file.h"
+#include "node/devices/outdated_copies.h"
 #include "node/directory/files.h"
 #include "node/groups/complete_keys.h"
 #include "node/reactors/part_status.h"
@@ -69,6 +70,7 @@ Task<Result<void>> DeviceSet::start() {
     metrics_.add_missing(device.id);
     co_await add_placeholders(device);
   }
+  co_await store_journal_positions(node_, map_.current());
   started_ = true;
   co_return Result<void>();
 }
@@ -112,7 +114,8 @@ DeviceSetup DeviceSet::setup() const {
           .machine = node_.machine,
           .directory = node_.directory,
           .directory_store = node_.store,
-          .map_epoch = map_.current().epoch};
+          .map_epoch = map_.current().epoch,
+          .map = &map_.current()};
 }
 
 Result<OwnDevice*> DeviceSet::find(Id128 device) const {
@@ -237,6 +240,7 @@ Task<Result<void>> DeviceSet::take_back(std::unique_ptr<OwnDevice> own) {
   const Result<void> noted = co_await offload(
       node_.helpers, node_.home(), [&] { return node_.directory.remember_device({id, device->disk.path()}); });
   if (!noted) LOG(warn, "device {}: {}", device->disk.path(), noted.error().message());
+  co_await store_journal_positions(node_, map_.current());  // a rebuild resets them
   LOG(info, "device {} ({}) is back", device->disk.path(), id.to_string());
   std::erase_if(missing_, [id](const MissingDevice& other) { return other.id == id; });
   map_.rebalancer().wake();

@@ -12,6 +12,7 @@
 #include "engine/uring_device.h"
 #include "node/cluster/cluster_file.h"
 #include "node/devices/device_file.h"
+#include "node/devices/outdated_copies.h"
 #include "node/directory/files.h"
 #include "node/store/directory_recovery.h"
 #include "node/store/header_check.h"
@@ -258,7 +259,9 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
       continue;
     }
     auto own = std::make_unique<OwnDevice>(*std::move(disk), **info, entry->first_shard);
-    Result<void> opened = open_store(setup, *own);
+    Result<void> opened =
+        co_await check_not_outdated(setup, own->disk, own->info, stored_journal_position(setup.directory, entry->id));
+    if (opened) opened = open_store(setup, *own);
     if (opened) opened = check_not_superseded(setup, *own, std::span(paths).subspan(i + 1), found.devices);
     if (!opened) {
       can_rebuild |= clustered && opened.code() == Errc::corrupt;
@@ -311,6 +314,9 @@ Task<Result<std::unique_ptr<OwnDevice>>> open_without_store(const DeviceSetup& s
 Task<Result<std::unique_ptr<OwnDevice>>> find_again(const DeviceSetup& setup, OffloadPool& helpers,
                                                     const MissingDevice& device) {
   CO_TRY(auto own, co_await open_without_store(setup, helpers, device));
+  const uint64_t position =
+      co_await offload(helpers, setup.reactor, [&] { return stored_journal_position(setup.directory, device.id); });
+  CO_TRY(co_await check_not_outdated(setup, own->disk, own->info, position));
   CO_TRY(co_await offload(helpers, setup.reactor, [&] { return open_store(setup, *own); }));
   if (own->is_self_contained() && own->store->found_record()->map_epoch > setup.map_epoch) {
     co_return Error(Errc::condition_failed, "the device has a newer cluster map than this node: restart the node");

@@ -46,6 +46,7 @@ struct DeviceSetup {
   uint64_t map_epoch = 0;
   uint64_t incarnation = 0;  // the last start that the data directory knows; for find_devices()
   bool blank_only = false;   // a node that joins must not take over what another node of the cluster has left
+  const control::ClusterMap* map = nullptr;  // for find_devices() and find_again()
 
   // Those of device.path, or DATA/device0.
   std::vector<std::string> paths() const;

@@ -27,7 +27,8 @@ Result<void> Process::find_own_devices(SetupReactor& setup, kv::OrderedStore& co
   const Id128 self = directory_->identity().node_id;
   const auto wait = [this](auto future) { return wait_while_starting(signals_, std::move(future)); };
   const auto open_devices_of_map = [&]() -> Result<void> {
-    const DeviceSetup with = device_setup(setup, stored->epoch);
+    DeviceSetup with = device_setup(setup, stored->epoch);
+    with.map = &*stored;
     TRY(auto found, wait(setup.worker().call(&find_devices, std::cref(with), devices_of(*stored, self))));
     devices_ = std::move(found.devices);
     missing_devices_ = std::move(found.missing);

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "cluster/device_move.h"
 #include "node/cluster/cluster_setup.h"
+#include "node/devices/outdated_copies.h"
 #include "node/directory/files.h"
 #include "reactor/offload.h"
 
@@ -111,6 +112,16 @@ Task<Result<std::optional<Id128>>> DeviceMoves::find_movable(std::string path) {
   }
   CO_TRY(check_not_given_up(map_.current(), entry, record->map_epoch, path));
   CO_TRY(check_unused(co_await map_.survey(), entry, path));
+  const uint64_t position =
+      co_await offload(node_.helpers, node_.home(), [&] { return stored_journal_position(node_.directory, entry.id); });
+  if (!co_await check_not_outdated(devices_.setup(), *disk, **info, position)) {
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format(
+            "{} is an outdated copy of device {}, which has the only replica of some groups: add the current device. "
+            "If that is lost, start a node from this copy and an empty data directory, which gives up the later writes",
+            path, entry.id.to_string().substr(0, 8)));
+  }
   co_return std::optional(entry.id);
 }
 

@@ -31,6 +31,7 @@ Task<Result<std::optional<admin::DeviceAdded>>> MissingDeviceSearch::take_back_f
   for (MissingDevice there : devices_.missing()) {
     there.path = path;
     auto found = co_await find_again(devices_.setup(), node_.helpers, there);
+    if (found.code() == Errc::invalid_argument) co_return found.error();  // it is truncated or outdated
     if (!found) continue;
     CO_TRY(co_await devices_.take_back(*std::move(found)));
     co_return admin::DeviceAdded{
