@@ -159,6 +159,9 @@ class DeviceFiles(unittest.TestCase):
         node.stop()
         zero_first_mib(node.disks[1])
         self.assertEqual(node.start().metric("node_device_missing"), 1)
+        self.assertFalse(node.health()["healthy"])
+        self.assertRegex(node.cli("device", "add", node.disks[1]).stderr, "zeroed.*--format")
+        node.answer("device", "add", node.disks[1], "--format")
 
     def test_a_zeroed_header_is_reported_and_an_add_restores_it(self):
         node, objects = self.one_copy(1)

@@ -9,6 +9,7 @@
 #include "node/devices/device_file.h"
 #include "node/directory/files.h"
 #include "node/store/directory_keys.h"
+#include "node/store/header_check.h"
 #include "reactor/offload.h"
 #include "reactor/turn.h"
 
@@ -93,6 +94,19 @@ Task<Result<std::unique_ptr<OwnDevice>>> DeviceAdder::prepare(std::string path, 
         fmt::format("{0} is the former device {1} of this cluster, and may still hold its data. To take back "
                     "what coded pools lack: cairn device salvage {0}. To erase it: cairn device add {0} --format",
                     path, found->device.to_string().substr(0, 8)));
+  }
+  if (!found && !format) {
+    const auto shard = co_await offload(node_.helpers, node_.home(), [&own] {
+      kv::PosixDevice raw(own->disk.fd());
+      return shard_behind_lost_header(raw);
+    });
+    if (shard && map_.current().find_device(shard->device) != nullptr) {
+      co_return Error(
+          Errc::condition_failed,
+          fmt::format("{0} is device {1} of this cluster. Its first MiB has been zeroed, so its data can't be read; "
+                      "see cairn health. To erase the rest and add it as a new device: cairn device add {0} --format",
+                      path, shard->device.to_string().substr(0, 8)));
+    }
   }
   CO_TRY(own->info, co_await format_device(with, own->disk, found.has_value()));
   own->first_shard = map_.current().next_shard(node_.id());
