@@ -176,7 +176,7 @@ class OneNode(CodedTest):
         coded.settle(node)
         objects.check(node.s3())
 
-    def test_a_page_that_can_not_be_decoded_is_left_alone_until_a_removed_disk_replaces_it(self):
+    def test_a_page_that_can_not_be_decoded_is_left_alone_until_a_removed_disk_replaces_it(self, has_bad_pages=False):
         node = self.enterContext(coded.Disks(3, 256))
         objects = coded.new_bucket(node, "2+1").add(node.s3(), "o", 1, 2 * MIB)
         first, second = (objects.body("o0")[at + 8192:][:64] for at in (0, MIB))
@@ -187,6 +187,11 @@ class OneNode(CodedTest):
         node.stop()
         node.corrupt(first)
         node.corrupt(second)
+        if has_bad_pages:
+            near, far = (objects.body("o0")[at:][:64] for at in (16384, MIB // 2))
+            present, node.disks = node.disks, [kept + ".out"]
+            node.corrupt(near), node.corrupt(far)
+            node.disks = present
         node.start().cli("check", "scrub")
         coded.await_problem(node, "objects_lost", "data/o0")
         self.assertLess(node.metric("engine_corrupt_pages_total"), 200)
@@ -194,6 +199,9 @@ class OneNode(CodedTest):
         node.cli("check", "scrub")
         coded.settle(node)
         objects.check(node.s3())
+
+    def test_a_salvage_reads_around_the_bad_pages_of_the_removed_disk(self):
+        self.test_a_page_that_can_not_be_decoded_is_left_alone_until_a_removed_disk_replaces_it(has_bad_pages=True)
 
     def test_health_names_a_corrupt_object_with_one_copy(self):
         node = self.enterContext(coded.Disks(1, 256))

@@ -3,21 +3,29 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <bit>
 #include <map>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "base/units.h"
+#include "erasure/decoding.h"
 #include "erasure/stripes.h"
 #include "object/chunk_range.h"
 #include "object/cleanup/references.h"
+#include "reactor/deadline.h"
 
 namespace cairn::object {
 namespace {
 
 constexpr size_t kSalvageListPage = 4096;
 constexpr size_t kSalvagesAtOnce = 4;
+// Small, because a decoding holds k such ranges outside any budget.
+constexpr uint32_t kSalvagePatchBytes = 16 * engine::kPageBytes;
+constexpr Duration kSalvagePatchTimeout = seconds(30);
+
+bool is_bad_media(Errc code) { return code == Errc::corrupt || code == Errc::io_error; }
 
 class ShardSalvage {
  public:
@@ -88,6 +96,38 @@ class ShardSalvage {
     co_return corrupt_[key].contains(fragment);
   }
 
+  // From the owner's copy, which may be corrupt elsewhere, or else from the other positions.
+  Task<Result<mem::BufChain>> read_from_pool(engine::ChunkId fragment, engine::Extent range) {
+    Deadline until(base_.loop, base_.loop.now() + kSalvagePatchTimeout, context_.cancel);
+    const client::CallContext context{.cancel = until.token()};
+    auto bytes = co_await client_.read(fragment, range, erasure::Use::repair, context);
+    if (bytes && bytes->size() == range.length) co_return bytes;
+    const uint32_t position = control::position_of(fragment);
+    CO_TRY(const erasure::Gathered sources,
+           co_await erasure::gather(&client_, control::fragment_of(fragment, 0), range, erasure::position_bit(position),
+                                    0, erasure::Use::repair, context));
+    CO_TRY(auto decoded,
+           co_await erasure::decode(&client_.pool(), client_.map().code_of(control::pool_of(fragment)), &sources,
+                                    std::vector(1, position), range.length, mem::Purpose::client, context.cancel));
+    co_return std::move(decoded.front());
+  }
+
+  // Bisects the range, which starts at a page, until the device or the pool can provide each part.
+  Task<Result<mem::BufChain>> read_patched(engine::ChunkId fragment, engine::Extent range) {
+    auto bytes = co_await shard_.read(fragment, range.offset, range.length, context_.cancel);
+    if (!is_bad_media(bytes.code())) co_return bytes;
+    if (range.length <= kSalvagePatchBytes) {
+      auto patch = co_await read_from_pool(fragment, range);
+      if (patch) co_return patch;
+    }
+    if (range.length <= engine::kPageBytes) co_return bytes;
+    const uint32_t half = std::bit_floor(range.length - 1);
+    CO_TRY(mem::BufChain first, co_await read_patched(fragment, {range.offset, half}));
+    CO_TRY(mem::BufChain second, co_await read_patched(fragment, {range.offset + half, range.length - half}));
+    first.append(std::move(second));
+    co_return first;
+  }
+
   Task<Result<void>> restore(engine::ChunkId fragment) {
     const erasure::Holder owner = erasure::owner_of(client_.map(), client_.map().group_of_chunk(fragment));
     if (client_.is_down(owner))
@@ -96,7 +136,9 @@ class ShardSalvage {
     const bool exists = (co_await client_.read_at(owner, fragment, {}, erasure::Use::rebuild, context_)).has_value();
     if (exists && !co_await is_corrupt_at(owner.place, fragment)) co_return Result<void>();
     auto bytes = co_await shard_.read(fragment, 0, erasure::kFragmentBytes, context_.cancel);
-    if (bytes.code() == Errc::corrupt || bytes.code() == Errc::io_error) {
+    if (const auto stat = shard_.stat(fragment); stat && stat->size > 0 && is_bad_media(bytes.code()))
+      bytes = co_await read_patched(fragment, {0, stat->size});
+    if (is_bad_media(bytes.code())) {
       ++counts_.unreadable;
       co_return Result<void>();
     }
