@@ -16,6 +16,7 @@ namespace cairn::object {
 namespace {
 
 constexpr Duration kLossWatchInterval = seconds(2);
+constexpr Duration kLossLeaderPoll = milliseconds(100);
 // Between searches while objects are lost, and nothing says that this has changed.
 constexpr Duration kLongestSearchPause = seconds(24 * 3600);
 // Between searches that failing requests cause.
@@ -29,10 +30,20 @@ constexpr std::string_view kFoundCoded = " coded";
 
 enum class LossOf : bool { any_pool, coded_pools };
 
+bool uses_erasure_code(const client::Client& client) {
+  return std::ranges::any_of(client.map().pools,
+                             [](const control::PoolEntry& pool) { return pool.code && !pool.removed; });
+}
+
+Task<Result<bool>> last_search_found_lost(const Base& base) {
+  CO_TRY(const auto searched, co_await base.client.kv_get(base.client.system_group(), std::string(keys::kLossSearched),
+                                                          base.background_call()));
+  co_return searched.value_or("").contains(kFoundLost);
+}
+
 uint64_t latest_loss(const client::Client& client, LossOf which) {
   const std::vector<control::PoolEntry>& pools = client.map().pools;
-  const bool has_coded_pool =
-      std::ranges::any_of(pools, [](const control::PoolEntry& pool) { return pool.code && !pool.removed; });
+  const bool has_coded_pool = uses_erasure_code(client);
   uint64_t latest = 0;
   for (engine::GroupId group; group.value < client.group_count(); ++group) {
     if (which == LossOf::any_pool || client.map().is_coded(group))
@@ -81,6 +92,12 @@ std::optional<Alarm> LossWatch::alarm() const {
         .unhealthy = found.has_coded};
   }
   if (!base_.client.is_near(base_.client.system_group())) return std::nullopt;
+  if (!state_.marks && uses_erasure_code(base_.client)) {
+    return Alarm{.code = "objects_unchecked",
+                 .what = "it has not read the result of the last search for lost objects yet",
+                 .danger = "lost objects would not be reported",
+                 .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h"};
+  }
   const std::string searched = state_.marks.value_or(Marks()).searched.value_or("");
   const bool is_coded =
       latest_loss(base_.client, LossOf::coded_pools) > client::loss_in_mark(searched) || searched.contains(kFoundCoded);
@@ -95,10 +112,23 @@ std::optional<Alarm> LossWatch::alarm() const {
 
 Task<void> LossWatch::run() {
   int handover_rounds = 0;
+  const engine::GroupId system = base_.client.system_group();
+  bool has_checked_since_start = false;
   // What fails is tried again in the next round.
-  while (co_await base_.loop.sleep_until(base_.next_tick(kLossWatchInterval), base_.background.token())) {
-    co_await announce();
-    if (base_.client.is_near(base_.client.system_group())) {
+  for (Time round = base_.next_tick(kLossWatchInterval);;) {
+    // Health waits for a new leader to read the marks, so a replica that may become one does not wait for the round.
+    const bool polls =
+        !state_.marks && (base_.client.is_near(system) || (uses_erasure_code(base_.client) && key_version_(system)));
+    const Time wake = polls ? std::min(round, base_.next_tick(kLossLeaderPoll)) : round;
+    if (!co_await base_.loop.sleep_until(wake, base_.background.token())) co_return;
+    if (wake == round) {
+      co_await announce();
+      round = base_.next_tick(kLossWatchInterval);
+    } else if (!base_.client.is_near(system)) {
+      continue;
+    }
+    if (base_.client.is_near(system)) {
+      has_checked_since_start = true;
       handover_rounds = kLossHandoverRounds;
       if (const Result<void> done = co_await lead(); !done)
         LOG(debug, "the search for lost objects waits: {}", done.error().to_string());
@@ -108,6 +138,11 @@ Task<void> LossWatch::run() {
     } else {
       state_ = {};
     }
+    if (has_checked_since_start) continue;
+    // A node that returns may bring lost objects back without any change of its signs.
+    const Result<bool> has_lost = co_await last_search_found_lost(base_);
+    has_checked_since_start = has_lost.has_value();
+    is_requested_ |= has_lost.value_or(false);
   }
 }
 

@@ -1,6 +1,7 @@
 // The object layer after a group has gone back, and beside a pool that is unavailable.
 #include "control/pools.h"
 #include "object/index/split_test_fixture.h"
+#include "object/keys.h"
 #include "object/losses/loss_watch.h"
 
 namespace cairn::object {
@@ -73,6 +74,33 @@ TEST_F(LostState, LostObjectsStayInHealthWhileTheLeaderChanges) {
   world.client.set_remote({system});
   EXPECT_EQ(code_after(seconds(3)), "objects_lost");
   EXPECT_EQ(code_after(seconds(5)), "");
+  loop.run(&Scope::close, &background);
+}
+
+TEST_F(LostState, ANewLeaderIsNotHealthyBeforeItHasReadTheLastSearch) {
+  add_scratch_pool();
+  control::ClusterMap map = world.client.map();
+  map.pools.back().code = {.data = 2, .parity = 2};
+  ++map.epoch;
+  world.client.set_map(std::move(map));
+  LossWatch watch(base, [] { return uint64_t{0}; }, [](engine::GroupId) { return std::optional<uint64_t>(); });
+  EXPECT_EQ(watch.alarm().value_or(Alarm()).code, "objects_unchecked");
+  background.spawn(&LossWatch::run, &watch);
+  loop.run_for(milliseconds(500));
+  EXPECT_FALSE(watch.alarm());
+  loop.run(&Scope::close, &background);
+}
+
+TEST_F(LostState, ANodeThatReturnsAsksForANewSearchIfObjectsAreLost) {
+  kv::Batch mark;
+  mark.mutations.push_back({std::string(keys::kLossSearched), "0 lost"});
+  ASSERT_TRUE(
+      run(&client::Client::kv_batch, &world.client, system, mark, mem::Purpose::internal, client::CallContext{}));
+  world.client.set_remote({system});
+  LossWatch watch(base, [] { return uint64_t{0}; }, [](engine::GroupId) { return std::optional<uint64_t>(); });
+  background.spawn(&LossWatch::run, &watch);
+  loop.run_for(seconds(7));
+  EXPECT_TRUE(world.client.contents(system).contains(std::string(keys::kLossSuspected)));
   loop.run(&Scope::close, &background);
 }
 
