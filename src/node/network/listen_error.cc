@@ -1,11 +1,25 @@
 #include "node/network/listen_error.h"
 
 #include <fmt/format.h>
+#include <sys/socket.h>
 
 #include <cerrno>
-#include <cstring>
+
+#include "base/fd.h"
 
 namespace cairn::node {
+namespace {
+
+// Errc::busy also stands for a lack of descriptors or memory, so the kernel is asked again.
+bool is_port_taken(const Address& at) {
+  const Fd probe(::socket(at.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+  if (!probe) return false;
+  const int yes = 1;
+  ::setsockopt(probe.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
+  return ::bind(probe.get(), at.raw(), at.raw_size()) != 0 && errno == EADDRINUSE;
+}
+
+}  // namespace
 
 Error listen_error(const Error& error, Service service, const Address& at) {
   const std::string_view name = service_name(service);
@@ -16,8 +30,7 @@ Error listen_error(const Error& error, Service service, const Address& at) {
           "port {} is in use by another process: stop that process, or choose another port with --set ports.{}=N (or "
           "ports.base=N for all)",
           at.port(), name);
-      // Too many open files has the same code.
-      if (error.message().ends_with(strerrordesc_np(EMFILE))) why = error.message() + "; raise `ulimit -n`";
+      if (!is_port_taken(at)) why = error.message() + "; if too many files are open, raise `ulimit -n`";
       break;
     case Errc::permission_denied:
       why = fmt::format("ports below 1024 require root: choose another with --set ports.{}=N", name);
