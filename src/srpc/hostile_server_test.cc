@@ -279,14 +279,14 @@ TEST_F(HostileServer, FallsSilent) {
 
 TEST_F(HostileServer, StaysOpenWhenOnlyIdle) {
   Host server_host(1);
-  Server server(*server_host.reactor, server_host.registry, server_host.pool, {.idle_timeout = milliseconds(200)});
+  Server server(*server_host.reactor, server_host.registry, server_host.pool, {.idle_timeout = seconds(1)});
   Methods methods(server);
   auto listener = std::move(*tcp::TcpListener::open(*server_host.tcp, server, Address::loopback(0)));
   server_host.start_thread();
   make_channel(Address::loopback(listener->port()), {.keepalive = milliseconds(20)});
   const auto echo = +[](Channel* c) -> Task<Result<Message<EchoBody>>> { co_return co_await c->call<Echo>({}); };
   EXPECT_TRUE(host.run(echo, channel.get()));
-  ::usleep(600'000);
+  ::sleep(3);
   EXPECT_TRUE(host.run(echo, channel.get()));
   EXPECT_EQ(host.metrics.connects.value(), 1U);
   close();

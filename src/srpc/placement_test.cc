@@ -1,5 +1,6 @@
 // Several poll groups behind one port: a connection is served where its client wants, and stays there.
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <memory>
 #include <optional>
@@ -108,7 +109,10 @@ TEST_F(PlacementTest, ServesWhereTheClientWants) {
   }
   for (auto& part : parts) {
     EXPECT_EQ(part->host.call([&] { return part->methods.echoes; }), uint64_t{kConnections} * kCalls);
-    EXPECT_EQ(part->host.call([&] { return part->server.connections(); }), 0U);
+    // The server sees a connection end after the client has closed it.
+    const auto connections = [&] { return part->host.call([&] { return part->server.connections(); }); };
+    for (int i = 0; i < 10'000 && connections() > 0; ++i) ::usleep(1000);
+    EXPECT_EQ(connections(), 0U);
   }
 }
 
