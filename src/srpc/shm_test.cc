@@ -8,6 +8,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <cstring>
 #include <memory>
 #include <thread>
 
@@ -86,22 +88,21 @@ TEST_F(ByteRingTest, CarriesBytesInOrderWhateverThePieces) {
   uint8_t next_in = 0;
   uint8_t next_out = 0;
   uint64_t moved = 0;
+  std::vector<std::byte> counting(256 + 300 + 6000);
+  for (size_t k = 0; k < counting.size(); ++k) counting[k] = static_cast<std::byte>(k);
   for (int i = 0; i < 20'000; ++i) {
-    std::vector<std::byte> a(1 + rng.below(300));
-    std::vector<std::byte> b(1 + rng.below(6000));
-    uint8_t number = next_in;
-    for (auto* piece : {&a, &b}) {
-      for (std::byte& byte : *piece) byte = std::byte{number++};
-    }
-    const iovec out[] = {vector_of(a), vector_of(b)};
-    const size_t written = producer.write(out, *producer.room());
+    const std::byte* from = &counting[next_in];
+    std::vector<std::byte> a(from, from + 1 + rng.below(300));
+    std::vector<std::byte> b(from + a.size(), from + a.size() + 1 + rng.below(6000));
+    const iovec pieces[] = {vector_of(a), vector_of(b)};
+    const size_t written = producer.write(pieces, *producer.room());
     next_in = static_cast<uint8_t>(next_in + written);
-    const iovec in[] = {vector_of(a), vector_of(b)};
-    const size_t read = consumer.read(in, *consumer.available());
-    for (size_t k = 0; k < read; ++k) {
-      const std::byte got = k < a.size() ? a[k] : b[k - a.size()];
-      ASSERT_EQ(got, std::byte{next_out++});
-    }
+    for (const iovec& piece : pieces) std::memset(piece.iov_base, 0, piece.iov_len);
+    const size_t read = consumer.read(pieces, *consumer.available());
+    const size_t first = std::min(read, a.size());
+    ASSERT_EQ(std::memcmp(a.data(), &counting[next_out], first), 0) << "round " << i;
+    ASSERT_EQ(std::memcmp(b.data(), &counting[next_out + first], read - first), 0) << "round " << i;
+    next_out = static_cast<uint8_t>(next_out + read);
     moved += read;
   }
   EXPECT_GT(moved, 10'000'000u);
