@@ -15,7 +15,7 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
 
-# Precompiled headers need the sloppiness (and -fno-pch-timestamp); the rest lets checkouts and build folders share.
+# Precompiled headers need the sloppiness (and -fno-pch-timestamp); the rest keeps paths out of the hashes.
 find_program(CCACHE ccache)
 if(CCACHE)
   set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime
