@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The FUSE mount, through the kernel: POSIX semantics, and what two mounts and NFS see of each other."""
 
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -163,13 +164,45 @@ class Fuse(files.FileTest):
         top, process = self.enterContext(files.mounted(self.node, self.name))
         first, second = self.open(top / "f", "w+b"), self.open(self.mount() / "f")
         fcntl.lockf(first, fcntl.LOCK_EX)
+        never_locked, last_locked = self.open(top / "f"), self.open(top / "f")
+        fcntl.lockf(last_locked, fcntl.LOCK_EX)
         process.send_signal(signal.SIGSTOP)
         try:
             fcntl.lockf(second, fcntl.LOCK_EX)
         finally:
             process.send_signal(signal.SIGCONT)
         self.assert_errno(errno.EIO, first.write, b"late")
+        self.assert_errno(errno.EIO, fcntl.lockf, last_locked, fcntl.LOCK_UN)
+        for file in (first, never_locked, last_locked):
+            self.assert_errno(errno.EIO, file.write, b"late")
         self.assertEqual((top / "f").read_bytes(), b"")
+
+    @unittest.skipUnless(FULL, "it waits for a lease to expire")
+    def test_a_mapping_that_has_lost_its_lock_is_not_stored_through_a_later_one(self):
+        top, process = self.enterContext(files.mounted(self.node, self.name))
+        (top / "f").write_bytes(b"...")
+        second, first = self.open(self.mount() / "f"), self.open(top / "f")
+        old = self.enterContext(mmap.mmap(first.fileno(), 0))
+        fcntl.lockf(first, fcntl.LOCK_EX)
+        process.send_signal(signal.SIGSTOP)
+        try:
+            fcntl.lockf(second, fcntl.LOCK_EX)
+            second.write(b"new")
+        finally:
+            process.send_signal(signal.SIGCONT)
+        self.assert_errno(errno.EIO, fcntl.lockf, first, fcntl.LOCK_UN)
+        later = self.open(top / "f")
+        self.enterContext(mmap.mmap(later.fileno(), 0))
+        # In a system call, a page that has been dropped again gives EFAULT instead of SIGBUS.
+        zeroes = self.open("/dev/zero", "rb")
+
+        def changes_page():
+            os.pread(later.fileno(), 3, 0)
+            with contextlib.suppress(OSError):
+                return zeroes.readinto(old) == 3
+        eventually(changes_page, "the old mapping is changed")
+        self.assert_errno(errno.EIO, old.flush)
+        self.assertEqual(os.pread(second.fileno(), 3, 0), b"new")
 
     def test_a_file_is_restored_from_a_snapshot(self):
         top = self.mount()

@@ -91,7 +91,7 @@ void Handlers::on_expiry() {
   LOG(warn,
       "this mount could not reach the file system for {} s; files that it had locked fail until they are reopened",
       kLeaseSeconds);
-  for (const auto& [owner, handle] : std::exchange(lock_owners_, {})) broken_handles_.insert(handle);
+  lock_owners_.expire();
 }
 
 Task<Result<void>> Handlers::begin() {

@@ -5,8 +5,6 @@
 #include <sys/stat.h>
 
 #include <cstdint>
-#include <map>
-#include <set>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -18,6 +16,7 @@
 #include "gateway/fuse/known_inodes.h"
 #include "gateway/fuse/late_writes.h"
 #include "gateway/fuse/libfuse.h"
+#include "gateway/fuse/lock_owners.h"
 #include "gateway/fuse/page_cache.h"
 #include "gateway/fuse/request_wait.h"
 #include "reactor/scope.h"
@@ -58,7 +57,6 @@ class Handlers {
   static constexpr uint64_t kPagedHandle = uint64_t{1} << 62;
   // Set in a handle that bypasses the page cache.
   static constexpr uint64_t kDirectHandle = uint64_t{1} << 63;
-  using LockOwner = std::pair<fuse_ino_t, uint64_t>;
 
   // operations.cc
   static Handlers& of(fuse_req_t request) { return *static_cast<Handlers*>(::fuse_req_userdata(request)); }
@@ -160,9 +158,7 @@ class Handlers {
   Scope requests_;
   std::unordered_map<pid_t, Retry> retries_;
   uint64_t last_handle_ = 0;
-  std::map<LockOwner, uint64_t> lock_owners_;  // who may hold locks, and through which handle
-  // Their locks have expired. Going on would overwrite what the next holder has written, so their I/O fails.
-  std::set<uint64_t> broken_handles_;
+  LockOwners lock_owners_;
 };
 
 }  // namespace cairn::fuse

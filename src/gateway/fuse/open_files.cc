@@ -81,15 +81,18 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   } else {
     delivered = ::fuse_reply_open(request, &info) == 0;
   }
-  if (delivered) co_return late_writes_.open({reply.node.file_id(), info.fh}, is_cached && access == O_RDWR);
+  if (delivered) {
+    const bool is_mappable = is_cached && access == O_RDWR;
+    lock_owners_.open({reply.node.file_id(), info.fh}, is_mappable);
+    co_return late_writes_.open({reply.node.file_id(), info.fh}, is_mappable);
+  }
   if (is_cached) cache_.close(reply.node.file_id(), false);
   co_await client_.close_file(reply.node, context());
 }
 
 bool Handlers::rely_on_locks(file::Request& request, fuse_ino_t id, uint64_t handle) const {
-  const auto owner = lock_owners_.lower_bound({id, 0});
-  if (!smb_ && owner != lock_owners_.end() && owner->first.first == id) request.session = session_.id();
-  return !broken_handles_.contains(handle);
+  if (!smb_ && lock_owners_.may_be_locked(id)) request.session = session_.id();
+  return !lock_owners_.is_broken({id, handle});
 }
 
 bool Handlers::misses_pages(fuse_ino_t id, uint64_t handle) const {
@@ -156,6 +159,7 @@ Task<Status> Handlers::store(fuse_req_t request, fuse_ino_t id, fuse_file_info i
                              std::string_view borrowed) {
   file::Request wanted = request_for(request, id, file::op::GetAttributes());
   if (!rely_on_locks(wanted, id, info.fh) || requests_.token().cancelled()) co_return Status::io_error;
+  if (info.writepage != 0 && lock_owners_.may_have_broken_mapping(id)) co_return Status::io_error;
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
   const std::optional<uint64_t> place = appends(info) ? std::nullopt : std::optional(offset);
@@ -222,7 +226,7 @@ Task<void> Handlers::test_lock(fuse_req_t request, fuse_ino_t id, file::Lock loc
 }
 
 Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, LockMode mode) {
-  if (broken_handles_.contains(handle)) co_return fail(request, Status::io_error);
+  if (lock_owners_.is_broken({id, handle})) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
   if (lock.kind == file::Lock::Kind::exclusive || lock_owners_.contains({id, lock.owner}))
     co_await cache_.prepare_lock_change(id, lock);
@@ -233,8 +237,8 @@ Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle
     const PageCache::Tick asked = cache_.tick();
     file::Reply reply = co_await session_.set_lock(node_of(id), {lock}, wait.context());
     const bool may_hold = reply.ok() || reply.status == Status::unavailable;
-    if (may_hold && lock.kind != file::Lock::Kind::none) lock_owners_[{id, lock.owner}] = handle;
-    if (reply.status == Status::session_expired && !broken_handles_.contains(handle)) continue;
+    if (may_hold && lock.kind != file::Lock::Kind::none) lock_owners_.add({id, lock.owner}, handle);
+    if (reply.status == Status::session_expired && !lock_owners_.is_broken({id, handle})) continue;
     if (reply.ok() && lock.kind != file::Lock::Kind::none) {
       // Earlier releases grant a lock without the attributes.
       if (!reply.file.after)
@@ -253,7 +257,7 @@ Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle
 
 Task<void> Handlers::unlock_all(LockOwner owner) {
   if (lock_owners_.contains(owner)) (void)co_await client_.flush(node_of(owner.first), requests_.token());
-  if (lock_owners_.erase(owner) > 0)
+  if (lock_owners_.remove(owner))
     (void)co_await session_.set_lock(node_of(owner.first), {{.owner = owner.second}}, context());
 }
 
@@ -271,13 +275,11 @@ Task<void> Handlers::flush(fuse_req_t request, LockOwner owner, uint64_t handle)
 // Locks that belong to the open file, as those of flock() do, get no flush.
 Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle) {
   const file::Node node = node_of(id);
+  // A refused page stays cached, and another mapping would write it back.
+  if (lock_owners_.is_broken({id, handle})) (void)co_await cache_.write_back(id, 0, UINT64_MAX);
   if ((handle & kPagedHandle) != 0) cache_.close(id, true);
-  std::vector<LockOwner> owners;
-  for (auto at = lock_owners_.lower_bound({id, 0}); at != lock_owners_.end() && at->first.first == id; ++at) {
-    if (at->second == handle) owners.push_back(at->first);
-  }
-  for (const LockOwner& owner : owners) co_await unlock_all(owner);
-  broken_handles_.erase(handle);
+  for (const LockOwner& owner : lock_owners_.owners_of({id, handle})) co_await unlock_all(owner);
+  lock_owners_.close({id, handle});
   appends_.close(handle);
   late_writes_.close({id, handle});
   fail(request, Status::ok);
