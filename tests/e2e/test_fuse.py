@@ -12,6 +12,7 @@ import random
 import signal
 import socket
 import stat
+import struct
 import subprocess
 import sys
 import threading
@@ -151,6 +152,14 @@ class Fuse(files.FileTest):
             self.assertEqual(waiter.wait(60), -signal.SIGTERM)
         finally:
             self.node.start()
+
+    def test_flock_leaves_the_ofd_locks_of_its_open_file(self):
+        top = self.mount()
+        first, second = self.open(top / "f", "w+b"), self.open(top / "f")
+        fcntl.fcntl(first, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", fcntl.F_RDLCK, os.SEEK_SET, 0, 1, 0))
+        fcntl.flock(first, fcntl.LOCK_SH)
+        fcntl.flock(first, fcntl.LOCK_UN)
+        self.assert_errno(errno.EAGAIN, fcntl.lockf, second, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
     def test_flock_ends_with_its_open_file(self):
         first, second = self.open(self.mount() / "f", "w+b"), self.open(self.mount() / "f")

@@ -209,6 +209,7 @@ void Handlers::add_data_operations(fuse_lowlevel_ops& table) {
   table.flock = [](fuse_req_t request, fuse_ino_t id, fuse_file_info* info, int how) {
     struct flock range{};
     range.l_type = (how & LOCK_UN) != 0 ? F_UNLCK : (how & LOCK_SH) != 0 ? F_RDLCK : F_WRLCK;
+    info->lock_owner = ~info->lock_owner;  // The kernel gives the open file's OFD locks the same owner.
     start(request, &Handlers::set_lock, id, info->fh, lock_of(*info, range),
           LockMode{.waits = (how & LOCK_NB) == 0, .drops_old = true});
   };
