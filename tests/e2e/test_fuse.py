@@ -213,6 +213,17 @@ class Fuse(files.FileTest):
         self.assert_errno(errno.EIO, old.flush)
         self.assertEqual(os.pread(second.fileno(), 3, 0), b"new")
 
+    def test_a_terminated_mount_stores_mapped_pages(self):
+        top, process = self.enterContext(files.mounted(self.node, self.name))
+        (top / "f").write_bytes(b"old")
+        with open(top / "f", "r+b") as file:
+            memory = mmap.mmap(file.fileno(), 0)
+        with memory:
+            memory[:] = b"new"
+            process.terminate()
+            self.assertEqual(process.wait(60), 0)
+        self.assertEqual(self.nfs.read(self.nfs.lookup(self.root, "f")), b"new")
+
     def test_a_file_is_restored_from_a_snapshot(self):
         top = self.mount()
         (top / "f").write_text("monday")

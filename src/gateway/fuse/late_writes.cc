@@ -32,6 +32,18 @@ void LateWrites::close(file::Descriptor descriptor) {
   mappable_.erase(descriptor);
 }
 
+void LateWrites::note_page_write(uint64_t inode, file::Status status) {
+  ++(status == file::Status::ok ? stored_page_writes_ : failed_page_writes_);
+  if (status != file::Status::ok) note_loss(inode, status);
+}
+
+Task<void> LateWrites::store_all_pages(CancelSource* done) {
+  std::set<uint64_t> inodes;
+  for (const file::Descriptor& descriptor : mappable_) inodes.insert(descriptor.inode);
+  for (const uint64_t inode : inodes) co_await store_pages(inode);
+  done->cancel();
+}
+
 Task<void> LateWrites::store_pages(uint64_t inode) {
   const auto first = mappable_.lower_bound({inode});
   if (first != mappable_.end() && first->inode == inode) (void)co_await pages_.write_back(inode, 0, UINT64_MAX);

@@ -11,6 +11,7 @@
 
 #include "file/cache/caching_client.h"
 #include "gateway/fuse/page_cache.h"
+#include "reactor/cancel.h"
 
 namespace cairn::fuse {
 
@@ -21,12 +22,16 @@ class LateWrites {
   // `is_mappable`: it allows a shared, writable mapping. The kernel doesn't say whether there is one.
   void open(file::Descriptor descriptor, bool is_mappable);
   void close(file::Descriptor descriptor);
-  void note_loss(uint64_t inode, file::Status status) { losses_[inode] = {status, std::nullopt}; }
+  void note_page_write(uint64_t inode, file::Status status);
+  uint64_t stored_page_writes() const { return stored_page_writes_; }
+  uint64_t failed_page_writes() const { return failed_page_writes_; }
   // The file has been emptied, or the kernel has evicted it.
   void forget_loss(uint64_t inode) { losses_.erase(inode); }
 
   // The request must not be sent if this fails. Not for a truncation, during which the kernel holds back write-back.
   Task<file::Status> prepare(const file::Request& request, client::CallContext call);
+  // Writes back the mapped pages of all files, and then cancels `done`.
+  Task<void> store_all_pages(CancelSource* done);
 
  private:
   struct Loss {
@@ -35,6 +40,7 @@ class LateWrites {
     std::optional<int64_t> reported_mtime;
   };
 
+  void note_loss(uint64_t inode, file::Status status) { losses_[inode] = {status, std::nullopt}; }
   Task<void> store_pages(uint64_t inode);
   Task<file::Status> prepare_move(file::Request source, file::Request target, client::CallContext call);
   Task<file::Status> report_loss(file::Request get_attributes, client::CallContext call);
@@ -43,6 +49,8 @@ class LateWrites {
   PageCache& pages_;
   std::set<file::Descriptor> mappable_;
   std::map<uint64_t, Loss> losses_;  // by inode
+  uint64_t stored_page_writes_ = 0;
+  uint64_t failed_page_writes_ = 0;
 };
 
 }  // namespace cairn::fuse

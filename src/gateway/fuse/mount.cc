@@ -15,12 +15,15 @@
 #include <system_error>
 
 #include "gateway/fuse/handlers.h"
+#include "reactor/deadline.h"
 #include "reactor/fd_watch.h"
+#include "reactor/scope.h"
 
 namespace cairn::fuse {
 namespace {
 
 constexpr int kRequestsOfRound = 32;
+constexpr Duration kWriteBackStallTime = seconds(10);
 
 Result<void> check_mount_point(const std::string& directory) {
   struct stat found{};
@@ -103,27 +106,49 @@ Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   co_return Result<void>{};
 }
 
-Task<void> Mount::serve(CancelToken cancel) {
-  fuse_buf buffer{};
-  {
-    CancelSource stop;
-    const auto end = [](void* source) { static_cast<CancelSource*>(source)->cancel(); };
-    const CancelCallback when_asked(cancel, end, &stop);
-    const CancelCallback when_ended(handlers_->ended(), end, &stop);
-    if (cancel.cancelled()) stop.cancel();
-    cancel = stop;
-    FdWatch watch(reactor_, ::fuse_session_fd(session_));
-    for (int served = 0; ::fuse_session_exited(session_) == 0 && !cancel.cancelled();) {
-      const int received = ::fuse_session_receive_buf(session_, &buffer);
-      if (received > 0) {
-        ::fuse_session_process_buf(session_, &buffer);
-        if (++served % kRequestsOfRound == 0) co_await reactor_.yield();
-      } else if (received == -EAGAIN) {
-        (void)co_await watch.readable(cancel);
-      } else if (received != -EINTR) {
-        break;
-      }
+Task<void> Mount::serve_requests(fuse_buf& buffer, CancelToken cancel) {
+  CancelSource stop;
+  const auto end = [](void* source) { static_cast<CancelSource*>(source)->cancel(); };
+  const CancelCallback when_asked(cancel, end, &stop);
+  const CancelCallback when_ended(handlers_->ended(), end, &stop);
+  if (cancel.cancelled() || handlers_->ended().cancelled()) stop.cancel();
+  cancel = stop;
+  FdWatch watch(reactor_, ::fuse_session_fd(session_));
+  for (int served = 0; ::fuse_session_exited(session_) == 0 && !cancel.cancelled();) {
+    const int received = ::fuse_session_receive_buf(session_, &buffer);
+    if (received > 0) {
+      ::fuse_session_process_buf(session_, &buffer);
+      if (++served % kRequestsOfRound == 0) co_await reactor_.yield();
+    } else if (received == -EAGAIN) {
+      (void)co_await watch.readable(cancel);
+    } else if (received != -EINTR) {
+      break;
     }
+  }
+}
+
+Task<bool> Mount::serve_write_back(fuse_buf& buffer, CancelToken done) {
+  const LateWrites& writes = handlers_->late_writes();
+  const uint64_t failed = writes.failed_page_writes();
+  for (bool progresses = true; progresses && !done.cancelled();) {
+    const uint64_t stored = writes.stored_page_writes();
+    Deadline limit(reactor_, reactor_.now() + kWriteBackStallTime, done);
+    co_await serve_requests(buffer, limit.token());
+    progresses = writes.stored_page_writes() != stored;
+  }
+  // An unmounted file system has no mappings, though the kernel may not have released every handle.
+  co_return (done.cancelled() || ::fuse_session_exited(session_) != 0) && writes.failed_page_writes() == failed;
+}
+
+Task<Result<void>> Mount::serve(CancelToken cancel) {
+  fuse_buf buffer{};
+  co_await serve_requests(buffer, cancel);
+  CancelSource written_back;
+  Scope write_back(reactor_);
+  bool is_stored = true;
+  if (cancel.cancelled()) {
+    write_back.spawn(&LateWrites::store_all_pages, &handlers_->late_writes(), &written_back);
+    is_stored = co_await serve_write_back(buffer, written_back);
   }
   notifier_->stop();
   handlers_->cancel();
@@ -132,8 +157,11 @@ Task<void> Mount::serve(CancelToken cancel) {
     (void)co_await reactor_.sleep(microseconds(100));
   }
   std::free(buffer.mem);
+  co_await write_back.join();
   co_await handlers_->end();
   ::fuse_session_unmount(session_);
+  if (is_stored) co_return Result<void>{};
+  co_return Error(Errc::io_error, "the mount has ended, but could not store all changes of memory-mapped files");
 }
 
 }  // namespace cairn::fuse

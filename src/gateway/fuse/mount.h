@@ -10,6 +10,7 @@
 #include "file/catalog.h"
 #include "reactor/reactor.h"
 
+struct fuse_buf;
 struct fuse_session;
 
 namespace cairn::fuse {
@@ -37,9 +38,14 @@ class Mount {
   // Errors say what is missing.
   Task<Result<void>> open(file::FileSystem file_system, Options options);
   // After open(): until it is unmounted or the token is cancelled. Then it is unmounted, and its locks are released.
-  Task<void> serve(CancelToken cancel);
+  // It fails if mapped pages could not be stored first.
+  Task<Result<void>> serve(CancelToken cancel);
 
  private:
+  Task<void> serve_requests(fuse_buf& buffer, CancelToken cancel);
+  // Serves requests until `done` is cancelled, or write-back stalls. False: pages may be lost.
+  Task<bool> serve_write_back(fuse_buf& buffer, CancelToken done);
+
   Reactor& reactor_;
   mem::Pool& pool_;
   file::FileClient& files_;

@@ -200,7 +200,7 @@ Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info inf
   }
   const Status status = co_await (appends(info) ? appends_.add(part, borrowed, store_data) : store_data(borrowed));
   if (drops_pages) (void)co_await cache_.write_back(id, offset, offset + kept.size() - 1);
-  if (status != Status::ok && info.writepage != 0) late_writes_.note_loss(id, status);
+  if (info.writepage != 0) late_writes_.note_page_write(id, status);
   status == Status::ok ? void(::fuse_reply_write(request, borrowed.size())) : fail(request, status);
 }
 

@@ -55,8 +55,8 @@ class MountProcess {
   // Calls `mounted` when it is.
   Result<void> run(const MountOptions& options, StopSignals& signals, const std::function<void()>& mounted) {
     worker_.start("cairn-mount");
-    Result<void> opened = worker_.call(&MountProcess::open, this, &options).get();
-    if (opened) {
+    Result<void> result = worker_.call(&MountProcess::open, this, &options).get();
+    if (result) {
       auto served = worker_.call(&MountProcess::serve, this);
       mounted();
       while (served.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
@@ -65,11 +65,11 @@ class MountProcess {
         worker_.reactor().post_from_any_thread([this] { stop_.cancel(); });
         break;
       }
-      (void)served.get();
+      result = served.get();
     }
     (void)worker_.call(&MountProcess::close, this).get();
     worker_.stop();
-    return opened;
+    return result;
   }
   bool has_connected() const { return has_connected_; }
 
@@ -82,10 +82,7 @@ class MountProcess {
     mount_.emplace(worker_.reactor(), pool_, remote_.files());
     co_return co_await mount_->open(std::move(found), options->mount);
   }
-  Task<Result<void>> serve() {
-    co_await mount_->serve(stop_);
-    co_return Result<void>{};
-  }
+  Task<Result<void>> serve() { co_return co_await mount_->serve(stop_); }
   Task<Result<void>> close() {
     mount_.reset();
     co_await remote_.close();
