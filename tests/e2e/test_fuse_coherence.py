@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import contextlib
+import ctypes
 import errno
 import fcntl
 import mmap
@@ -276,6 +277,20 @@ class TwoMounts(files.FileTest):
                 path.unlink(missing_ok=True)
 
         together(*((create_and_remove, path) for path in (self.here, self.there) * 2))
+
+    def test_an_unlock_waits_for_the_pages_that_munmap_has_sent(self):
+        # Python's mmap also closes a descriptor, which waits for them.
+        libc, size = ctypes.CDLL(None), 400 * PAGE
+        libc.mmap.restype = ctypes.c_void_p
+        fd = self.open(self.here)
+        os.ftruncate(fd, size)
+        handle = self.nfs.lookup(self.root, self.here.name)
+        with locked(fd, 0):
+            address = libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+            for offset in range(PAGE, size, 2 * PAGE):
+                ctypes.memset(address + offset, 1, 1)
+            self.assertEqual(libc.munmap(ctypes.c_void_p(address), ctypes.c_size_t(size)), 0)
+        self.assertEqual(self.nfs.read(handle, size - PAGE, 1), b"\1")
 
     def test_a_refused_flock_upgrade_gives_up_the_shared_lock(self):
         first, second = self.open(self.here), self.open(self.there)

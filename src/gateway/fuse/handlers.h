@@ -31,6 +31,7 @@ class Handlers {
   static fuse_lowlevel_ops operations();
 
   Handshake& handshake() { return handshake_; }
+  BackgroundRequests& background() { return cache_.background(); }
   LateWrites& late_writes() { return late_writes_; }
 
   Task<Result<void>> begin();

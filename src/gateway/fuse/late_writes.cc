@@ -46,7 +46,9 @@ Task<void> LateWrites::store_all_pages(CancelSource* done) {
 
 Task<void> LateWrites::store_pages(uint64_t inode) {
   const auto first = mappable_.lower_bound({inode});
-  if (first != mappable_.end() && first->inode == inode) (void)co_await pages_.write_back(inode, 0, UINT64_MAX);
+  if (first == mappable_.end() || first->inode != inode) co_return;
+  (void)co_await pages_.write_back(inode, 0, UINT64_MAX);
+  co_await pages_.await_page_writes(inode);
 }
 
 Task<file::Status> LateWrites::prepare(const file::Request& request, client::CallContext call) {

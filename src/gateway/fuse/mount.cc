@@ -95,9 +95,12 @@ Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   ::fcntl(device, F_SETFL, ::fcntl(device, F_GETFL) | O_NONBLOCK);
   fuse_custom_io io{};
   io.read = [](int from, void* buffer, size_t room, void* handlers) {
-    return static_cast<Handlers*>(handlers)->handshake().read(from, buffer, room);
+    const ssize_t bytes = static_cast<Handlers*>(handlers)->handshake().read(from, buffer, room);
+    if (bytes > 0) static_cast<Handlers*>(handlers)->background().note_request(buffer, static_cast<size_t>(bytes));
+    return bytes;
   };
   io.writev = [](int to, iovec* parts, int count, void* handlers) {
+    static_cast<Handlers*>(handlers)->background().note_reply(parts[0]);
     return static_cast<Handlers*>(handlers)->handshake().writev(to, parts, count);
   };
   const int refused = ::fuse_session_custom_io(session_, &io, device);

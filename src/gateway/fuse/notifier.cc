@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <linux/openat2.h>
+#include <poll.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <sys/xattr.h>
@@ -33,6 +34,11 @@ Task<void> Notifier::send(OffloadPool& threads, int code, Body body, iovec tail)
   ++in_flight_;
   co_await offload(threads, reactor_, [&, device = device_] { write_notification(device, code, body, tail); });
   --in_flight_;
+}
+
+bool Notifier::has_unread_requests() const {
+  pollfd device{device_, POLLIN, 0};
+  return ::poll(&device, 1, 0) < 0 || (device.revents & POLLIN) != 0;
 }
 
 bool Notifier::expire_attributes(uint64_t inode) const {

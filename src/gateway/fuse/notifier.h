@@ -33,6 +33,8 @@ class Notifier {
   }
   // Later notifications do nothing.
   void stop() { device_ = -1; }
+  bool is_stopped() const { return device_ < 0; }
+  bool has_unread_requests() const;
   bool is_busy() const { return in_flight_ > 0; }
 
   // These three make the kernel ignore the attributes in replies to requests that it has sent before.

@@ -81,11 +81,9 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   } else {
     delivered = ::fuse_reply_open(request, &info) == 0;
   }
-  if (delivered) {
-    const bool is_mappable = is_cached && access == O_RDWR;
-    lock_owners_.open({reply.node.file_id(), info.fh}, is_mappable);
-    co_return late_writes_.open({reply.node.file_id(), info.fh}, is_mappable);
-  }
+  const bool is_mappable = is_cached && access == O_RDWR;
+  if (delivered) lock_owners_.open({reply.node.file_id(), info.fh}, is_mappable);
+  if (delivered) co_return late_writes_.open({reply.node.file_id(), info.fh}, is_mappable);
   if (is_cached) cache_.close(reply.node.file_id(), false);
   co_await client_.close_file(reply.node, context());
 }

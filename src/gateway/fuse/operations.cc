@@ -9,6 +9,7 @@
 #include <cstdio>
 
 #include "file/acl.h"
+#include "gateway/fuse/background_requests.h"
 #include "gateway/fuse/handlers.h"
 
 namespace cairn::fuse {
@@ -80,7 +81,7 @@ void negotiate(void* /*handlers*/, fuse_conn_info* connection) {
   connection->want |= connection->capable & FUSE_CAP_AUTO_INVAL_DATA;
   connection->max_write =
       std::min(connection->max_write, 1U << 20);  // more with large pages; an append must fit a chunk
-  connection->max_background = 64;
+  connection->max_background = BackgroundRequests::kLimit;
   connection->time_gran = 1;
   connection->want |= connection->capable & (FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_EXPORT_SUPPORT);
 }

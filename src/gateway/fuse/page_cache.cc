@@ -14,6 +14,7 @@ constexpr Duration kGrowingTime = seconds(1);
 constexpr Duration kReadTime = milliseconds(1500);
 // Each check of a file that others keep changing costs them a recall.
 constexpr Duration kIdleCheckInterval = seconds(1);
+constexpr Duration kPageWritePollInterval = microseconds(200);
 
 auto permissions_of(auto& attributes) { return std::tie(attributes.mode, attributes.uid, attributes.gid); }
 
@@ -217,10 +218,17 @@ Task<void> PageCache::prepare_lock_change(uint64_t inode, file::Lock lock) {
   if (!file) co_return;
   file->was_write_locked |= lock.kind == file::Lock::Kind::exclusive;
   if (!file->was_write_locked || lock.kind == file::Lock::Kind::exclusive) co_return;
-  (void)co_await file->turn.take();
-  const Turn turn(file->turn);
-  co_await notifier_.invalidate(inode, lock.first, lock.last);
-  file->disturbed = tick();
+  (void)co_await write_back(inode, lock.first, lock.last);
+  co_await await_page_writes(inode);
+}
+
+Task<void> PageCache::await_page_writes(uint64_t inode) {
+  const uint64_t began = background_.received();
+  while (!notifier_.is_stopped() && !background_.have_pages_arrived(began, notifier_.has_unread_requests()))
+    (void)co_await loop_.sleep(kPageWritePollInterval);
+  const uint64_t arrived = background_.received();
+  while (!notifier_.is_stopped() && background_.is_writing_pages(inode, arrived))
+    (void)co_await loop_.sleep(kPageWritePollInterval);
 }
 
 Task<bool> PageCache::write_back(uint64_t inode, uint64_t first, uint64_t last) {

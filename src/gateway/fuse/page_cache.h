@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "file/types.h"
+#include "gateway/fuse/background_requests.h"
 #include "gateway/fuse/notifier.h"
 #include "gateway/fuse/page_readers.h"
 #include "reactor/sync.h"
@@ -80,6 +81,10 @@ class PageCache {
   Task<void> prepare_lock_change(uint64_t inode, file::Lock lock);
   // Sends what was written through a mapping to these bytes. `last` is inclusive. False: the file has no pages.
   Task<bool> write_back(uint64_t inode, uint64_t first, uint64_t last);
+  // Waits for the pages that munmap() or the kernel's flusher has sent. Not for READ, WRITE or RELEASE, behind which
+  // they may be queued.
+  Task<void> await_page_writes(uint64_t inode);
+  BackgroundRequests& background() { return background_; }
 
  private:
   struct File {
@@ -114,6 +119,7 @@ class PageCache {
 
   Loop& loop_;
   Notifier& notifier_;
+  BackgroundRequests background_;
   Tick clock_ = 0;
   std::unordered_map<uint64_t, std::shared_ptr<File>> files_;
   std::unordered_map<uint64_t, int64_t> closed_;  // the ctimes of their pages

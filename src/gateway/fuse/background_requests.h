@@ -1,0 +1,47 @@
+// BackgroundRequests: tells when the page writes that the kernel has started have ended.
+//
+// A kernel that writes back copies of pages, such as Linux 6.1, waits for them neither in munmap() nor in an
+// invalidation. It also holds them in a queue while kLimit background requests are active, and a lock request overtakes
+// that queue.
+#pragma once
+
+#include <sys/uio.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <unordered_map>
+
+namespace cairn::fuse {
+
+class BackgroundRequests {
+ public:
+  static constexpr unsigned kLimit = 64;
+  // A mount may never be idle. The kernel admits no other background I/O while page writes are queued, so this many
+  // requests without one also count as an empty queue.
+  static constexpr uint64_t kRequestsWithoutPages = 1024;
+
+  // With each message from the device, and the first part of each message to it.
+  void note_request(const void* message, size_t bytes);
+  void note_reply(const iovec& header);
+
+  // A count of requests, which the next two take as a point in time.
+  uint64_t received() const { return received_; }
+  // Whether all page writes that were started by then have arrived. `has_unread`: the device is readable.
+  bool have_pages_arrived(uint64_t then, bool has_unread) const;
+  // Whether one that had arrived by then is in flight.
+  bool is_writing_pages(uint64_t inode, uint64_t then) const;
+
+ private:
+  struct Request {
+    uint64_t number = 0;
+    uint64_t inode = 0;
+    bool writes_pages = false;
+  };
+
+  // By the kernel's id. It includes foreground reads and writes, which look the same.
+  std::unordered_map<uint64_t, Request> in_flight_;
+  uint64_t received_ = 0;
+  uint64_t last_page_write_ = 0;
+};
+
+}  // namespace cairn::fuse
