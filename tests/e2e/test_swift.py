@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Swift with its real clients, `swift` and rclone; objects that cross between Swift and S3; malformed requests."""
 
+import base64
 import concurrent.futures
 import hashlib
 import hmac
@@ -144,6 +145,19 @@ class Swift(suite.NodeTest):
         self.ann.ok("DELETE", path)
         self.assertEqual(self.ann.ok("GET", path).body, b"first")
         self.assertIn(b"colour", self.s3.get(self.bucket, "object", query=[("tagging", "")]).body)
+
+    def test_an_archive_refuses_an_object_with_a_customers_key(self):
+        key, stem = b"k" * 32, "x-amz-server-side-encryption-customer"
+        keyed = {f"{stem}-algorithm": "AES256", f"{stem}-key": base64.b64encode(key).decode(),
+                 f"{stem}-key-md5": base64.b64encode(hashlib.md5(key).digest()).decode()}
+        self.s3.put(self.bucket, "k", b"current", keyed)
+        for header in ("X-History-Location", "X-Versions-Location"):
+            archive = self.archive_by(header)
+            self.s3.put(archive, "001k/1", b"archived", keyed)
+            for method in ("PUT", "DELETE"):
+                self.assertEqual(self.ann.request(method, f"{self.bucket}/k").status, 400)
+            self.assertEqual(self.ann.names(archive), ["001k/1"])
+        self.assertEqual(self.s3.get(self.bucket, "k", keyed).body, b"current")
 
     def test_a_refused_restore_leaves_the_object_alone(self):
         archive, path = self.archive_by("X-Versions-Location"), f"{self.bucket}/object"

@@ -11,6 +11,7 @@ Task<Result<ObjectKey>> make_object_key(Core& core, Directory& directory, Encryp
   if (choice.mode == EncryptionMode::none) co_return ObjectKey{};
   ObjectKey out{.stored = {.mode = choice.mode, .key_arn = choice.key_arn}, .key = random_key(core.loop.rng())};
   if (choice.mode == EncryptionMode::customer) {
+    if (choice.key.size() != kKeyBytes) co_return Error(Errc::permission_denied, "customer key");
     out.stored.wrapped_key = wrap_key(choice.key, out.key);
     co_return out;
   }

@@ -117,6 +117,11 @@ class Archive {
   // Links are copied as they are.
   Answer copy(object::Reader& reader, NewObject object) {
     const object::ObjectInfo& info = reader.info();
+    if (info.encryption.mode == object::EncryptionMode::customer) {
+      co_return Failure{400, fmt::format("The object {} is encrypted with a customer's key, so it can't be archived or "
+                                         "restored: replace or delete it with S3.",
+                                         info.key)};
+    }
     const object::Attributes& old = info.attributes;
     object.requester = &owner_;
     object.commit.attributes = {.content_type = old.content_type,
@@ -125,7 +130,7 @@ class Archive {
                                 .tags = old.tags,
                                 .delete_at_unix_s = old.delete_at_unix_s,
                                 .link = old.link};
-    object.encryption = {info.encryption.mode, info.encryption.key_name};
+    object.encryption = {info.encryption.mode, info.encryption.key_name, info.encryption.key_arn};
     object.commit.event = object::EventKind::copy;
     CO_TRY(co_await write_copy(call_, std::move(object), reader, info.size));
     co_return Outcome<void>();
