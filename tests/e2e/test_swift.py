@@ -159,6 +159,13 @@ class Swift(suite.NodeTest):
             self.assertEqual(self.ann.names(archive), ["001k/1"])
         self.assertEqual(self.s3.get(self.bucket, "k", keyed).body, b"current")
 
+    def test_a_copy_onto_itself_stays_encrypted(self):
+        path, header = f"{self.bucket}/object", "x-amz-server-side-encryption"
+        self.s3.put(self.bucket, "object", b"secret", {header: "AES256"})
+        self.ann.ok("COPY", path, {"Destination": path})
+        read = self.s3.get(self.bucket, "object")
+        self.assertEqual((read.body, read.headers.get(header)), (b"secret", "AES256"))
+
     def test_a_refused_restore_leaves_the_object_alone(self):
         archive, path = self.archive_by("X-Versions-Location"), f"{self.bucket}/object"
         for body in (b"old", b"new"):

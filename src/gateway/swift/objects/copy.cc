@@ -112,8 +112,12 @@ Answer copy_object(Call& call) {
   objects::guard_self_copy(source.path, object.bucket->info.name, object.key, object.commit.conditions);
   object::Attributes& attributes = object.commit.attributes;
   attributes.content_type = original.attributes.content_type;
-  // Swift's clients change metadata by a copy onto the same name, and can neither see nor send tags.
-  if (source.bucket->id == object.bucket->id && source.key == object.key) attributes.tags = original.attributes.tags;
+  // Swift's clients change metadata by a copy onto the same name, and can neither see nor send tags or encryption.
+  if (source.bucket->id == object.bucket->id && source.key == object.key) {
+    attributes.tags = original.attributes.tags;
+    if (const object::Encryption& old = original.encryption; old.mode != object::EncryptionMode::customer)
+      object.encryption = {old.mode, old.key_name, old.key_arn};
+  }
   if (!is_true(call.headers().value("x-fresh-metadata"))) {
     attributes.headers = original.attributes.headers;
     attributes.user_metadata = original.attributes.user_metadata;
