@@ -166,6 +166,12 @@ class Swift(suite.NodeTest):
         read = self.s3.get(self.bucket, "object")
         self.assertEqual((read.body, read.headers.get(header)), (b"secret", "AES256"))
 
+    def test_a_dynamic_large_object_does_not_have_the_parts_of_its_manifest(self):
+        self.s3.multipart(self.bucket, "large", [b"x"])
+        self.ann.ok("PUT", f"{self.bucket}/segments/1", body=b"segment")
+        self.ann.ok("POST", f"{self.bucket}/large", {"X-Object-Manifest": f"{self.bucket}/segments/"})
+        self.assertEqual(self.s3.get(self.bucket, "large", query=[("partNumber", "1")]).body, b"segment")
+
     def test_a_refused_restore_leaves_the_object_alone(self):
         archive, path = self.archive_by("X-Versions-Location"), f"{self.bucket}/object"
         for body in (b"old", b"new"):

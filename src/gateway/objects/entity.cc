@@ -144,6 +144,7 @@ class LinkWalk final : public object::RangeChooser {
     entity_.manifest_etag = std::exchange(info.etag, link_.etag);
     info.size = link_.size;
     info.checksum.reset();
+    info.parts.clear();
     object::ByteRange range{0, info.size};
     if (chooser_ != nullptr) {
       CO_TRY(range, chooser_->choose(info));
