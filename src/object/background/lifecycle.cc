@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 namespace cairn::object {
 namespace {
@@ -79,6 +80,7 @@ class LifecyclePass {
 
  private:
   int64_t now_s() const { return earliest_unix_ns(wall_) / 1'000'000'000; }
+  size_t newer_noncurrent() const { return newer_.empty() ? 0 : newer_.size() - 1; }
   template <typename Test>
   bool has_rule(Test test) const {
     return std::ranges::any_of(bucket_->config.lifecycle,
@@ -89,7 +91,7 @@ class LifecyclePass {
     if (!version.latest) {
       return has_rule([&](const LifecycleRule& rule) {
         return rule.noncurrent_days && rule_covers(rule, version) &&
-               newer_noncurrent_ >= rule.noncurrent_kept.value_or(0) &&
+               newer_noncurrent() >= rule.noncurrent_kept.value_or(0) &&
                days_after(successor_unix_ns_, *rule.noncurrent_days) <= now_s();
       });
     }
@@ -113,7 +115,7 @@ class LifecyclePass {
           continue;
         const int64_t due_s = transition.unix_s.value_or(
             days_after(version.latest ? version.modified_unix_ns : successor_unix_ns_, transition.days));
-        const bool is_due = due_s <= now_s() && newer_noncurrent_ >= transition.noncurrent_kept.value_or(0);
+        const bool is_due = due_s <= now_s() && newer_noncurrent() >= transition.noncurrent_kept.value_or(0);
         if (!is_due && transition.storage_class == current) return {};
         const std::pair order(due_s, coldness_of(transition.storage_class));
         // Of AWS's classes the coldest wins. Others have only the order of their times.
@@ -146,21 +148,42 @@ class LifecyclePass {
   }
 
   Task<Result<void>> visit(const ObjectInfo& version) {
-    if (version.latest) newer_noncurrent_ = 0;
+    if (version.latest || version.key != successor_key_) newer_.clear();
     const bool knows_successor = version.latest || version.key == successor_key_;
     bool survives = true;
     if (knows_successor && is_due(version)) {
       CO_TRY(survives, co_await remove(version));
     }
     if (knows_successor && survives) CO_TRY(co_await transition(version));
-    if (!version.latest && survives) ++newer_noncurrent_;
+    // A current version that expires stays behind its delete marker.
+    if (version.latest || survives) newer_.push_back(version.version);
     successor_key_ = version.key;
     successor_unix_ns_ = version.modified_unix_ns;
     co_return Result<void>{};
   }
 
+  // If clients have deleted newer versions since the listing, this one may be among those to keep, or may have been
+  // current again. The next pass decides then.
+  Task<Result<bool>> has_newer_versions(const ObjectInfo& listed) {
+    size_t kept = 0;
+    for (const LifecycleRule& rule : bucket_->config.lifecycle) {
+      if (rule_covers(rule, listed)) kept = std::max<size_t>(kept, rule.noncurrent_kept.value_or(0));
+    }
+    for (size_t i = newer_.size() - std::min(newer_.size(), kept + 1); i < newer_.size(); ++i) {
+      const Result<ObjectInfo> found = co_await store_.head(bucket_->info.name, {listed.key, newer_[i]}, context_);
+      if (found || delete_marker_of(found.error())) continue;
+      if (found.code() == Errc::not_found) co_return false;
+      co_return found.error();
+    }
+    co_return true;
+  }
+
   // Returns whether the version is known to survive. After a failed condition, another request may have removed it.
   Task<Result<bool>> remove(const ObjectInfo& listed) {
+    if (!listed.latest) {
+      CO_TRY(const bool is_superseded, co_await has_newer_versions(listed));
+      if (!is_superseded) co_return true;
+    }
     const bool by_version = !listed.latest || listed.delete_marker;
     WriteConditions conditions{.by_lifecycle = true};
     conditions.check = [&](const ObjectInfo* now) -> Result<void> {
@@ -205,7 +228,7 @@ class LifecyclePass {
   // Of the version that was listed before this one: a version becomes noncurrent when its successor is written.
   std::string successor_key_;
   int64_t successor_unix_ns_ = 0;
-  uint32_t newer_noncurrent_ = 0;
+  std::vector<VersionId> newer_;  // The versions of that key that this pass has kept, from the current one on.
   uint64_t removed_ = 0;
 };
 

@@ -17,6 +17,22 @@ class LifecycleTest : public ConfiguredTest {
                std::cref(world.wall), CancelToken{})
         .value();
   }
+  // Calls `change` after a pass has listed all keys, while it is busy with the versions of the first.
+  void race_with_pass(const std::function<void()>& change) {
+    for (int i = 0; i < 100; ++i) write("a", "x");
+    const size_t before = records(keys::kVersions);
+    world.wall.offset = kTestDay * 2;
+    Scope scope(loop);
+    scope.spawn(&LifecycleTest::run_pass, this, wait(&Store::find_bucket).value());
+    while (scope.running() > 0 && records(keys::kVersions) == before) EXPECT_TRUE(read("a"));
+    change();
+    EXPECT_GT(scope.running(), 0U);
+    run(&Scope::join, &scope);
+  }
+  Task<void> run_pass(BucketPtr bucket) {
+    const Result<uint64_t> removed = co_await apply_lifecycle(*store, std::move(bucket), {}, world.wall, {});
+    EXPECT_TRUE(removed);
+  }
 };
 
 TEST(LifecycleExpiration, DaysEndAtMidnightAndTheEarliestRuleWins) {
@@ -74,6 +90,29 @@ TEST_F(LifecycleTest, AVersionThatOneRuleRemovesDoesNotCountAsKeptForAnother) {
   }));
   EXPECT_EQ(pass_on_day(2), 4U);
   EXPECT_EQ(versions(), (Lines{"key=7*", "key=6", "key=2", "key=1"}));
+}
+
+TEST_F(LifecycleTest, AVersionThatAClientDeletesDuringAPassDoesNotCountAsKept) {
+  set_versioning(Versioning::enabled);
+  write("key", "1");
+  write("key", "2");
+  const VersionId third = write("key", "3");
+  write("key", "4");
+  set_rule({.noncurrent_days = 1, .noncurrent_kept = 2});
+  race_with_pass([&] { EXPECT_TRUE(erase({"key", third})); });
+  EXPECT_EQ(versions({.prefix = "key"}), (Lines{"key=4*", "key=2", "key=1"}));
+}
+
+TEST_F(LifecycleTest, AVersionThatWasCurrentAgainDuringAPassIsKept) {
+  set_versioning(Versioning::enabled);
+  write("key", "restored");
+  const VersionId marker = hide("key");
+  set_rule({.noncurrent_days = 1});
+  race_with_pass([&] {
+    EXPECT_TRUE(erase({"key", marker}));
+    write("key", "new");
+  });
+  EXPECT_EQ(versions({.prefix = "key"}), (Lines{"key=new*", "key=restored"}));
 }
 
 TEST_F(LifecycleTest, AVersionIsHiddenThenRemovedAndThenItsMarker) {
