@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
-#include "erasure/stripe.h"
 #include "object/chunk_range.h"
 #include "object/core.h"
+#include "object/losses/suspect_chunks.h"
 #include "object/lost_keys.h"
 #include "object/records.h"
 
@@ -56,11 +56,8 @@ class LostObjects {
   Task<Result<LostReport>> find_permanent();
 
  private:
-  Task<void> list_corrupt_chunks();
   // `outcome`: of reading a part of an object.
   bool means_lost(Errc outcome);
-  Task<Errc> read_stripe(erasure::Stripe stripe);
-  Task<bool> has_corrupt_chunk(DataRef run);
   // A group that was recovered from a lagging replica lists chunks whose last writes it lacks.
   Task<bool> has_truncated_chunk(DataRef run);
   Task<Result<void>> look_at_all();
@@ -89,9 +86,9 @@ class LostObjects {
   const size_t range_chunks_;
   engine::ChunkId after_;  // the range is (after_, range_.last]
   ChunkRange range_;
-  std::set<DataId> known_;             // lost ones that other ranges may find again
-  std::set<Id128> later_;              // index ranges that are still to be looked at
-  std::set<engine::ChunkId> corrupt_;  // chunks and stripes with a corrupt page on some device
+  std::set<DataId> known_;  // lost ones that other ranges may find again
+  std::set<Id128> later_;   // index ranges that are still to be looked at
+  SuspectChunks suspects_{base_, context_};
   bool counts_unavailable_ = true;
   LostReport report_;
 };

@@ -81,6 +81,33 @@ class OneNode(CodedTest):
         self.assertEqual(node.s3().get("data", "big").body, bytes(MIB))
         coded.settle(node)
 
+    def test_an_upload_with_a_corrupt_part_does_not_replace_the_object(self, code=None):
+        def send_part():
+            query = [("partNumber", "1"), ("uploadId", upload)]
+            return [(1, node.s3().ok("PUT", "data", "big", query=query, body=body).etag)]
+
+        node, body = self.enterContext(coded.Disks(3 if code else 1, 256)), os.urandom(2 * MIB)
+        if code:
+            coded.new_bucket(node, code)
+        else:
+            node.answer("bucket", "create", "data")
+        node.s3().put("data", "big", b"intact")
+        upload = node.s3().ok("POST", "data", "big", query=[("uploads", "")]).xml.findtext("UploadId")
+        parts = send_part()
+        node.answer("checkpoint")
+        node.stop()
+        for fragment in (0, MIB):
+            node.corrupt(body[fragment + 81920:][:64])
+        node.start().cli("check", "scrub")
+        coded.await_problem(node, "objects_lost", upload)
+        self.assertIn(b"InvalidPart", node.s3().complete("data", "big", upload, parts).body)
+        self.assertEqual(node.s3().get("data", "big").body, b"intact")
+        self.assertEqual(node.s3().complete("data", "big", upload, send_part()).status, 200)
+        self.assertEqual(node.s3().get("data", "big").body, body)
+
+    def test_an_upload_with_a_corrupt_coded_part_does_not_replace_the_object(self):
+        self.test_an_upload_with_a_corrupt_part_does_not_replace_the_object("2+1")
+
     def test_a_disk_that_is_zeroed_under_the_node_stops_counting(self, forms_cluster=False):
         node = self.enterContext(coded.Disks(4, 256))
         coded.new_bucket(node, "3+1").add(node.s3(), "o", 12)

@@ -8,6 +8,7 @@
 #include "object/commits/freeze.h"
 #include "object/keys.h"
 #include "object/losses/loss_watch.h"
+#include "object/losses/suspect_chunks.h"
 #include "object/placement/coded_data.h"
 #include "object/records/layout.h"
 
@@ -17,27 +18,32 @@ namespace {
 Error no_upload() { return {Errc::not_found, "upload"}; }
 Error bad_part(uint32_t number) { return {Errc::invalid_argument, fmt::format("part {}", number)}; }
 
-// Errors: not_found if a chunk or stripe is lost.
-Task<Result<void>> check_stored(const Base& base, DataRef data, client::CallContext context) {
+// Errors: see is_data_loss().
+Task<Result<void>> check_stored(const Base& base, const SuspectChunks* suspects, DataRef data,
+                                client::CallContext context) {
   if (!data.striping) {
     for (uint32_t number = 0; number < data.chunk_count(); ++number) {
       const Piece last = last_byte_of_chunk(data, number);
       CO_TRY(const mem::BufChain byte, co_await base.client.chunk_read(last.chunk, last.offset, last.length, context));
       if (byte.empty()) co_return Error(Errc::not_found, "the end of a chunk");
     }
-    co_return Result<void>();
+    co_return co_await suspects->check_replicated(data);
   }
   CO_TRY(const erasure::StripeRun run, stripes_of(base, data));
-  for (uint32_t number = 0; number < run.count(); ++number)
+  for (uint32_t number = 0; number < run.count(); ++number) {
     CO_TRY(co_await base.stripes->check(run.at(number).id, context));
+    CO_TRY(co_await suspects->check_stripe(run.at(number)));
+  }
   co_return Result<void>();
 }
 
 // The client drops its own copy once the upload is complete.
 Task<Result<void>> check_parts_stored(const Base& base, const PartTable* table, client::CallContext context) {
+  SuspectChunks suspects(base, context);
+  co_await suspects.list();
   for (const TablePart& part : table->parts) {
-    const Result<void> stored = co_await check_stored(base, part.data, context);
-    if (!stored) co_return stored.code() == Errc::not_found ? bad_part(part.number) : stored.error();
+    const Result<void> stored = co_await check_stored(base, &suspects, part.data, context);
+    if (!stored) co_return is_data_loss(stored.code()) ? bad_part(part.number) : stored.error();
   }
   co_return Result<void>();
 }

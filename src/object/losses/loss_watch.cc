@@ -70,7 +70,13 @@ std::string names_of_lost(const LostReport& report) {
 
 Task<Result<bool>> may_have_lost_objects(const Base& base, client::CallContext context) {
   const uint64_t loss = latest_loss(base.client, LossOf::any_pool);
-  if (loss == 0) co_return false;
+  // The map does not record corruption, which only a store with a fragment client can list.
+  if (loss == 0 && base.stripes == nullptr) co_return false;
+  context.deadline = std::min(context.deadline, base.loop.now() + kLossWatchInterval);
+  // In this order, because a search replaces the first mark with the second.
+  CO_TRY(const auto suspected,
+         co_await base.client.kv_get(base.client.system_group(), std::string(keys::kLossSuspected), context));
+  if (suspected) co_return true;
   CO_TRY(const auto searched,
          co_await base.client.kv_get(base.client.system_group(), std::string(keys::kLossSearched), context));
   co_return loss > client::loss_in_mark(searched) || searched.value_or("").contains(kFoundLost);

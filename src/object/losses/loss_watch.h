@@ -17,7 +17,7 @@
 
 namespace cairn::object {
 
-// The cluster map records a loss, and no search has shown since that all objects and parts are whole.
+// A loss is recorded or suspected, and no search has shown since that all objects and parts are whole.
 Task<Result<bool>> may_have_lost_objects(const Base& base, client::CallContext context);
 
 class LossWatch {

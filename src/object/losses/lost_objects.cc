@@ -22,7 +22,7 @@ Task<Result<LostReport>> LostObjects::find() {
   co_await outages.probe(base_.client.all_groups(), context_.cancel);
   report_.unavailable_groups = outages.groups();
   base_.skipped = [this](engine::GroupId group) { return report_.unavailable_groups.contains(group); };
-  if (base_.stripes != nullptr) co_await list_corrupt_chunks();
+  co_await suspects_.list();
   do {
     CO_TRY(range_, co_await ChunkRange::list(base_, after_, last_chunk(), range_chunks_,
                                              ChunkRange::Missing::has_no_chunks, context_));
@@ -40,27 +40,11 @@ Task<Result<LostReport>> LostObjects::find_permanent() {
   return find();
 }
 
-Task<void> LostObjects::list_corrupt_chunks() {
-  const std::set<engine::ChunkId> chunks = co_await base_.stripes->fragments().all_corrupt_chunks(context_.cancel);
-  for (const engine::ChunkId& chunk : chunks)
-    corrupt_.insert(base_.client.map().code_of(control::pool_of(chunk)) ? control::fragment_of(chunk, 0) : chunk);
-}
-
 bool LostObjects::means_lost(Errc outcome) {
   if (outcome == Errc::ok) return false;
-  if (outcome == Errc::not_found || outcome == Errc::corrupt || outcome == Errc::io_error) return true;
+  if (is_data_loss(outcome)) return true;
   report_.has_unavailable = true;
   return counts_unavailable_;
-}
-
-Task<Errc> LostObjects::read_stripe(erasure::Stripe stripe) {
-  for (engine::Extent range; range.end() < stripe.bytes;) {
-    range = {.offset = range.end(), .length = stripe.bytes - range.end()};
-    range.length = base_.stripes->read_length(stripe, range);
-    const auto bytes = co_await base_.stripes->read(stripe, range, context_);
-    if (!bytes) co_return bytes.code();
-  }
-  co_return Errc::ok;
 }
 
 Task<bool> LostObjects::has_truncated_chunk(DataRef run) {
@@ -70,18 +54,6 @@ Task<bool> LostObjects::has_truncated_chunk(DataRef run) {
     if (base_.client.map().find_group(base_.client.group_of_chunk(last.chunk))->recovered == 0) continue;
     const auto byte = co_await base_.client.chunk_read(last.chunk, last.offset, last.length, context_);
     if (byte ? byte->empty() : means_lost(byte.code())) co_return true;
-  }
-  co_return false;
-}
-
-Task<bool> LostObjects::has_corrupt_chunk(DataRef run) {
-  constexpr uint32_t kStepBytes = 256 * 1024;
-  for (auto at = corrupt_.lower_bound(run.id.chunk(0)); at != corrupt_.end() && DataId::of_chunk(*at) == run.id; ++at) {
-    for (uint32_t offset = 0; offset < engine::kChunkBytes; offset += kStepBytes) {
-      const auto bytes = co_await base_.client.chunk_read(*at, offset, kStepBytes, context_);
-      if (means_lost(bytes.code())) co_return true;
-      if (!bytes || bytes->size() < kStepBytes) break;
-    }
   }
   co_return false;
 }
@@ -203,7 +175,7 @@ Task<Result<bool>> LostObjects::is_coded_lost(DataRef data) {
           stripe, {.deadline = base_.loop.now() + client::Outages::kProbeTimeout, .cancel = context_.cancel});
       outcome = whole.code();
     }
-    if (outcome == Errc::ok && corrupt_.contains(stripe)) outcome = co_await read_stripe(run.at(number));
+    if (outcome == Errc::ok) outcome = (co_await suspects_.check_stripe(run.at(number))).code();
     if (context_.cancel.cancelled()) co_return Error(context_.cancel.reason());
     if (outcome != Errc::ok) co_return means_lost(outcome);
   }
@@ -223,7 +195,7 @@ Task<Result<bool>> LostObjects::is_lost(engine::GroupId group, Id128 bucket, con
       if (lost) co_return true;
       continue;
     }
-    if (is_first_range() && co_await has_corrupt_chunk(run)) co_return true;
+    if (is_first_range() && means_lost((co_await suspects_.check_replicated(run)).code())) co_return true;
     if (co_await has_truncated_chunk(run)) co_return true;
     const auto chunk = missing_chunk(run);
     if (!chunk) continue;

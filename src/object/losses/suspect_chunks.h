@@ -1,0 +1,35 @@
+// SuspectChunks: the chunks and stripes that have a known corrupt page on some device. Only a read tells whether other
+// replicas or fragments make up for it.
+#pragma once
+
+#include <set>
+
+#include "erasure/stripe.h"
+#include "object/core.h"
+#include "object/records.h"
+
+namespace cairn::object {
+
+class SuspectChunks {
+ public:
+  // `base` outlives it.
+  SuspectChunks(const Base& base, client::CallContext context) : base_(base), context_(context) {}
+
+  // Asks all devices, and leaves out those that don't respond.
+  Task<void> list();
+  // Both read only what is suspect. A loss takes precedence over another chunk's error.
+  Task<Result<void>> check_replicated(DataRef run) const;
+  Task<Result<void>> check_stripe(erasure::Stripe stripe) const;
+
+ private:
+  const Base& base_;
+  const client::CallContext context_;
+  std::set<engine::ChunkId> chunks_;  // A stripe is named by its first fragment.
+};
+
+// Whether the outcome of a read means that the data is lost, rather than unavailable.
+inline bool is_data_loss(Errc outcome) {
+  return outcome == Errc::not_found || outcome == Errc::corrupt || outcome == Errc::io_error;
+}
+
+}  // namespace cairn::object
