@@ -149,7 +149,8 @@ std::vector<std::string> adopt_settings(BucketConfig& config, const BucketConfig
     setting = value;
   };
   const auto itself = [](const auto& value) { return value; };
-  if (wanted.versioning != object::Versioning::off && !config.object_lock)
+  // Suspending it would let later writes destroy versions.
+  if (wanted.versioning != object::Versioning::off && config.versioning != object::Versioning::enabled)
     adopt("versioning", config.versioning, wanted.versioning, itself);
   if (wanted.object_lock) {
     adopt("object lock", config.object_lock, true, itself);

@@ -221,6 +221,13 @@ class Migrate(tenants.TenantTest):
                                          "<Days>3</Days></Expiration></Rule></LifecycleConfiguration>"}
         self.assertIn("rule 'r' also deletes", " ".join(self.migrate(files, "--dry-run")["filled"]["notes"]))
 
+    def test_an_existing_bucket_keeps_its_versioning_enabled(self):
+        for status in ("Enabled", "Suspended"):
+            text = f"<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>"
+            item = self.migrate({"versioned/versioning.xml": text}, "--yes")["versioned"]
+            self.assertEqual(answer(self.node, "bucket", "show", "versioned")["versioning"], "enabled")
+        self.assertIn("keeps its versioning", " ".join(item["notes"]))
+
     def test_bucket_settings(self):
         files = {
             "moved/policy.json": policy(statement("Allow", "s3:GetObject", "moved/*", "*"),

@@ -64,8 +64,8 @@ Task<Result<void>> BucketMigrationRoutes::replace_settings(const Call& call, Mig
     wanted.policy = old->config.policy;
   }
   if (wanted.versioning != old->config.versioning &&
-      (old->config.object_lock || wanted.versioning == object::Versioning::off))
-    step.findings.note("the existing bucket keeps its versioning, which can't be switched off");
+      (old->config.versioning == object::Versioning::enabled || wanted.versioning == object::Versioning::off))
+    step.findings.note("the existing bucket keeps its versioning, which a migration never switches off");
   BucketConfig copy = old->config;
   step.replaced = migration::adopt_settings(copy, wanted);
   if (std::ranges::count(step.replaced, "lifecycle rules") > 0) note_expirations(wanted, step.findings);
