@@ -259,6 +259,11 @@ class Swift(suite.NodeTest):
         self.rclone("purge", remote)
         self.assertEqual(self.ann.request("HEAD", self.bucket).status, 404)
 
+    def test_rclone_moves_an_object_that_s3_uploaded_in_parts(self):
+        self.s3.multipart(self.bucket, "a", [b"part"])
+        self.rclone("moveto", "--disable", "copy", f"cairn:{self.bucket}/a", f"cairn:{self.bucket}/b")
+        self.assertEqual((self.ann.names(self.bucket), self.s3.get(self.bucket, "b").body), (["b"], b"part"))
+
     def test_s3_reads_what_swift_wrote(self):
         data = payload.make("from swift", 300_000)
         self.ann.ok("PUT", f"{self.bucket}/a b/ü", {"Content-Type": "text/x-a", "X-Object-Meta-Colour": "red"}, data)
