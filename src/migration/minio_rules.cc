@@ -100,7 +100,15 @@ s3::S3Result<std::vector<object::LifecycleRule>> lifecycle_of_minio(std::string_
     }
   }
   if (kept.empty()) return std::vector<object::LifecycleRule>();
-  return s3::parse_lifecycle(document_of(root.name, kept));
+  TRY(auto rules, s3::parse_lifecycle(document_of(root.name, kept)));
+  for (const object::LifecycleRule& rule : rules) {
+    if (!rule.enabled || !rule.noncurrent_kept || rule.tags.empty()) continue;
+    findings.note(
+        fmt::format("lifecycle rule '{}' may keep other versions than in MinIO: it goes by each version's "
+                    "own tags, and NewerNoncurrentVersions also counts versions without them",
+                    rule.id));
+  }
+  return rules;
 }
 
 s3::S3Result<std::vector<object::NotificationRule>> notifications_of_minio(std::string_view document,

@@ -228,6 +228,13 @@ class Migrate(tenants.TenantTest):
             self.assertEqual(answer(self.node, "bucket", "show", "versioned")["versioning"], "enabled")
         self.assertIn("keeps its versioning", " ".join(item["notes"]))
 
+    def test_the_plan_names_the_rules_that_keep_versions_by_tag(self):
+        files = {"drafts/lifecycle.xml": "<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Filter><Tag>"
+                                         "<Key>a</Key><Value>b</Value></Tag></Filter><NoncurrentVersionExpiration>"
+                                         "<NewerNoncurrentVersions>1</NewerNoncurrentVersions>"
+                                         "</NoncurrentVersionExpiration></Rule></LifecycleConfiguration>"}
+        self.assertIn("rule 'r' may keep other", " ".join(self.migrate(files, "--dry-run")["drafts"]["notes"]))
+
     def test_bucket_settings(self):
         files = {
             "moved/policy.json": policy(statement("Allow", "s3:GetObject", "moved/*", "*"),
