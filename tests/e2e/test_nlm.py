@@ -179,6 +179,10 @@ class Locks(files.FileTest):
         eventually(lambda: self.clients()[A]["statd_confirmed"], "the state is confirmed")
         self.a.notify("host", 1)
         self.expect(WHOLE_FILE, self.b, TEST)
+        for daemons.state, daemons.lockd_port in ((1, 112), (15, 112)):  # another machine has taken the address
+            asked = daemons.state_queries
+            eventually(lambda: daemons.state_queries >= asked + 2, "statd is asked")
+            self.expect(WHOLE_FILE, self.b, TEST)
         daemons.state, daemons.lockd_port = 5, 112
         eventually(lambda: self.b.ask(LOCK, self.file) == "GRANTED", "the lock is freed")
 

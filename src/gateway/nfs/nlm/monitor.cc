@@ -233,8 +233,10 @@ Task<void> Monitor::poll(MonitoredHost host, Semaphore* slots) {
   };
   const FsResult<BootRecord> boot = co_await update_boot_record(client_, host.address, observe, context);
   if (!boot) co_return;
+  // statd gives no host name, so any other number may be that of the address's next owner.
+  const bool is_next_boot = before && status->state == before->state + kStateStep;
   // A LOCK that has come meanwhile may be newer than the status.
-  if (boot->at_last_lock(host.session) == before && has_rebooted(*boot, host, *status)) {
+  if (is_next_boot && boot->at_last_lock(host.session) == before && has_rebooted(*boot, host, *status)) {
     (void)co_await release(host, context);
   } else if (!host.state_confirmed && knows_daemons(*boot, host)) {
     (void)co_await store_.confirm_state(host, context);
