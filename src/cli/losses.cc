@@ -17,7 +17,7 @@ std::string_view describe_group_loss(std::string_view loss) {
     return "restart from their most advanced replica; writes that had not reached it are lost";
   if (loss == "other_history") return "keep one of two histories; the writes of the other are lost";
   if (loss == "unreadable_keys")
-    return "give up the corrupt keys of their only current replica; those go back to older values, or are lost";
+    return "give up the corrupt keys of the replicas that are left; those go back to older values, or are lost";
   if (loss == "partial_copy")
     return "restart from a replica in the middle of a copy; it mixes old and new data, and SOME DATA IS LOST";
   if (loss == "fragments")

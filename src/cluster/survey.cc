@@ -65,6 +65,13 @@ bool is_wiped(const NodeObservation& node, const Id128& device) {
          });
 }
 
+bool has_lost_keys(const NodeObservation& node, const Id128& device) {
+  return node.report && std::ranges::any_of(node.report->alarms, [&](const Alarm& alarm) {
+           return alarm.code == kMetadataAlarm && alarm.what.starts_with(metadata_alarm_prefix(device)) &&
+                  !alarm.danger.starts_with(kNothingLost);
+         });
+}
+
 GroupCondition assess_group(const control::Topology& topology, const ReportIndex& index, uint32_t number) {
   const control::ClusterMap& map = topology.map();
   const control::GroupEntry& entry = map.groups[number];
@@ -89,7 +96,8 @@ GroupCondition assess_group(const control::Topology& topology, const ReportIndex
                               .absent = absence.has_value(),
                               .absent_for = absence.value_or(Duration{}),
                               .corrupt = report != nullptr && report->corrupt,
-                              .wiped = is_wiped(node, entry.replicas[i].device)});
+                              .wiped = is_wiped(node, entry.replicas[i].device),
+                              .lost_keys = has_lost_keys(node, entry.replicas[i].device)});
     if (report == nullptr || report->member != member) continue;
     group.replicas.back().diverged = !absence && report->log && report->log->diverged;
     group.bytes = std::max(group.bytes, report->bytes);
@@ -127,6 +135,10 @@ std::string_view name_of(NodeState state) {
 
 std::string wipe_alarm_prefix(const Id128& device) {
   return "device " + device.to_string().substr(0, 8) + " will not open again: ";
+}
+
+std::string metadata_alarm_prefix(const Id128& device) {
+  return "device " + device.to_string().substr(0, 8) + " has corrupt metadata in ";
 }
 
 size_t GroupCondition::whole_replicas() const {

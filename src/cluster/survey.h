@@ -28,6 +28,10 @@ std::string_view name_of(NodeState state);
 // The code of an alarm, and how its text begins, which is all that a report says about the device.
 inline constexpr const char* kWipeAlarm = "device_wiped";
 std::string wipe_alarm_prefix(const Id128& device);
+// Likewise. The device has lost keys unless the alarm's danger begins with kNothingLost.
+inline constexpr const char* kMetadataAlarm = "metadata_corrupt";
+inline constexpr const char* kNothingLost = "nothing is lost";
+std::string metadata_alarm_prefix(const Id128& device);
 
 struct NodeObservation {
   NodeState state = NodeState::suspect;
@@ -75,9 +79,10 @@ struct ReplicaCondition {
   bool in_sync = false;    // says the leader; never while it is absent
   bool absent = false;     // its node does not answer, or it has failed
   Duration absent_for{};
-  bool corrupt = false;   // it has pages that are not repaired yet
-  bool diverged = false;  // it has acknowledged writes that its group has lost
-  bool wiped = false;     // its device works, but will not open again
+  bool corrupt = false;    // it has pages that are not repaired yet
+  bool diverged = false;   // it has acknowledged writes that its group has lost
+  bool wiped = false;      // its device works, but will not open again
+  bool lost_keys = false;  // its device can't read some keys, which may be of this group
 
   bool is_whole() const { return votes && in_sync; }
   // `owners` are nodes or devices.

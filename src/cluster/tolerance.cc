@@ -51,11 +51,12 @@ uint32_t failures_of_group(const control::Topology& topology, const GroupConditi
       with_learners.push_back(topology.domain_of(domain, replica.slot.device));
   }
   // At any moment the leader may drop the leaving members, or promote a learner in the domain of another voter.
-  return std::min({survivable_failures(std::move(with_learners), members / 2 + 1),
-                   earlier.empty() ? UINT32_MAX : survivable_failures(domains_of(has_voted), earlier.size() / 2 + 1),
-                   quorum_survives([](const ReplicaCondition& one) { return one.votes; }),
-                   quorum_survives([](const ReplicaCondition& one) { return one.votes && !one.leaving; }),
-                   survivable_failures(domains_of([](const ReplicaCondition& one) { return !one.corrupt; }), 1)});
+  return std::min(
+      {survivable_failures(std::move(with_learners), members / 2 + 1),
+       earlier.empty() ? UINT32_MAX : survivable_failures(domains_of(has_voted), earlier.size() / 2 + 1),
+       quorum_survives([](const ReplicaCondition& one) { return one.votes; }),
+       quorum_survives([](const ReplicaCondition& one) { return one.votes && !one.leaving; }),
+       survivable_failures(domains_of([](const ReplicaCondition& one) { return !one.corrupt && !one.lost_keys; }), 1)});
 }
 
 uint32_t failures_of_pool(const control::Topology& topology, const std::vector<GroupCondition>& groups,

@@ -2,10 +2,12 @@
 //
 //   grounds      the group must have                        the set must have
 //   surplus      another intact replica                     all the position's fragments at its new owner
+//   cancelled    another replica in sync                    (never)
 //   unreplaced   two other intact replicas                  (never)
 //   ordered      another intact replica                     k complete positions
 //   loss_named   another replica in sync                    nothing
 //
+// A replica without a vote counts like any other: it may be a standby that has all data and is only absent or behind.
 // A diverged replica needs loss_named. Only a recovery drops more, after losses_of() has named the cost.
 #pragma once
 
@@ -18,6 +20,7 @@ namespace cairn::cluster {
 
 enum class DropGrounds : uint8_t {
   surplus,     // its replacement exists, or the pool's rule needs none
+  cancelled,   // it is the unfinished copy of a move
   unreplaced,  // its replacement can only be made afterwards
   ordered,     // the operator has asked to do without it
   loss_named,  // and has accepted the loss that the command has named

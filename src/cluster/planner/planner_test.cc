@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/rng.h"
+#include "cluster/device_move.h"
 #include "cluster/health.h"
 #include "cluster/planner/replica_planner.h"
 #include "cluster/testing/model_cluster.h"
@@ -367,6 +368,29 @@ TEST(Planner, ARemovalThatIsLeftWithTooFewNodesKeepsItsWorkingReplicas) {
     EXPECT_EQ(model.replicas_on(nth(1)), 4U);
     EXPECT_EQ(std::ranges::count(health_of(model.survey()).problems, std::string("no_place"), &Problem::code), 1);
   }
+}
+
+TEST(Planner, AnAbsentStandbyStaysUntilTwoOthersAreIntact) {
+  ModelCluster model(1, 3);
+  model.copies_finish = false;  // A leader reports an absent standby like an unfinished copy.
+  model.add_node();
+  model.settle();
+  model.down[nth(1)] = kAnHour;
+  model.step();
+  EXPECT_TRUE(model.map.groups.front().leaving.empty());
+  EXPECT_FALSE(check_device_move(model.survey(), model.map.devices.back().id, nth(0)));
+
+  model.add_node();
+  Survey seen = model.survey();
+  seen.map.groups = plan_replicas(seen, assess(seen)).groups;
+  seen.nodes[nth(0)].report->epoch = ++seen.map.epoch;
+  std::vector<GroupCondition> groups = assess(seen);
+  ASSERT_EQ(groups.front().replicas.size(), 3U);
+  ReplicaCondition& added = groups.front().replicas.back();
+  added.votes = added.in_sync = true;
+  EXPECT_TRUE(plan_replicas(seen, groups).groups.front().is_leaving(2));
+  added.corrupt = true;
+  EXPECT_FALSE(plan_replicas(seen, groups).groups.front().is_leaving(2));
 }
 
 }  // namespace

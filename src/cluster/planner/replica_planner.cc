@@ -171,15 +171,17 @@ class ReplicaPlanner {
     for (const ReplicaCondition& replica : group.replicas) {
       const ReplicaCondition* successor = successor_of(number, replica);
       if (successor == nullptr) continue;
-      if (successor->wiped && replica.is_whole() && !replica.wiped)
-        return retire(number, *successor, DropGrounds::surplus);
-      if (successor->is_whole()) return retire(number, replica, DropGrounds::surplus);
-      if (successor->absent || successor->misplaced) retire(number, *successor, DropGrounds::surplus);
+      const DropGrounds to_undo = successor->votes ? DropGrounds::surplus : DropGrounds::cancelled;
+      if (successor->wiped && replica.is_whole() && !replica.wiped) return retire(number, *successor, to_undo);
+      if (successor->is_whole() && may_drop_replica(group, replica, DropGrounds::surplus))
+        return retire(number, replica, DropGrounds::surplus);
+      if (successor->absent || successor->misplaced) retire(number, *successor, to_undo);
       return;
     }
     for (const ReplicaCondition& replica : group.replicas) {
-      const bool useless = fate_of(replica) != Fate::stays && !replica.votes && !replica.diverged;
-      if (useless && others_whole(group, replica) > 0) return retire(number, replica, DropGrounds::unreplaced);
+      const bool useless = fate_of(replica) != Fate::stays && !replica.votes;
+      if (useless && may_drop_replica(group, replica, DropGrounds::unreplaced))
+        return retire(number, replica, DropGrounds::unreplaced);
     }
     for (Exclusion excluded = exclusion_of(number); excluded.domain_count() < group.wanted;) {
       const ShardLoads::DeviceFilter allowed = excluded.filter();

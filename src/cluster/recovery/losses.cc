@@ -25,6 +25,28 @@ bool has_absent_on(const GroupCondition& group, const std::set<Id128>& owners) {
                              [&](const ReplicaCondition& replica) { return replica.is_absent_on(owners); });
 }
 
+// The known defects that all replicas which are left have. One that is given up may have that data.
+template <typename Predicate>
+std::set<LossKind> shared_defects(const GroupCondition& group, Predicate is_left) {
+  if (std::ranges::none_of(group.replicas, is_left)) return {};
+  std::set<LossKind> kinds{LossKind::corrupt_pages, LossKind::unreadable_keys};
+  for (const ReplicaCondition& one : group.replicas) {
+    if (!is_left(one)) continue;
+    if (!one.corrupt) kinds.erase(LossKind::corrupt_pages);
+    if (!one.lost_keys) kinds.erase(LossKind::unreadable_keys);
+  }
+  return kinds;
+}
+
+bool is_kept_by(const control::GroupEntry& next, const ReplicaCondition& replica) {
+  return !next.replicated() ||
+         (std::ranges::count(next.members, replica.member) > 0 && !next.is_leaving(replica.member));
+}
+
+bool drops_replica(const GroupCondition& group, const control::GroupEntry& next) {
+  return std::ranges::any_of(group.replicas, [&](const ReplicaCondition& one) { return !is_kept_by(next, one); });
+}
+
 Losses losses_despite_redundancy(const control::ClusterMap& map, const std::vector<GroupCondition>& groups,
                                  const std::set<Id128>& owners) {
   Losses losses;
@@ -39,9 +61,7 @@ Losses losses_despite_redundancy(const control::ClusterMap& map, const std::vect
     const control::PoolId pool = map.groups[id.value].pool;
     if (!map.groups[id.value].replicated() || !is_affected(id) || is_removed_pool(map, pool)) continue;
     const auto is_left = [&](const ReplicaCondition& one) { return group.leader ? one.is_whole() : !one.absent; };
-    const auto is_intact = [&](const ReplicaCondition& one) { return is_left(one) && !one.corrupt; };
-    if (std::ranges::any_of(group.replicas, is_left) && std::ranges::none_of(group.replicas, is_intact))
-      losses[{pool, LossKind::corrupt_pages}].push_back(id);
+    for (const LossKind kind : shared_defects(group, is_left)) losses[{pool, kind}].push_back(id);
     const auto has_own_writes = [&](const ReplicaCondition& one) {
       return one.diverged && !one.leaving && one.is_absent_on(owners);
     };
@@ -55,25 +75,24 @@ bool has_unreadable_keys(const Survey& survey, const Id128& device) {
   const std::optional<NodeReport>& report = survey.nodes.begin()->second.report;
   const std::string cure = fmt::format("{} --lost", device.to_string().substr(0, 8));
   return report && std::ranges::any_of(report->alarms, [&](const Alarm& alarm) {
-           return alarm.code == "metadata_corrupt" && alarm.cure.ends_with(cure);
+           return alarm.code == kMetadataAlarm && alarm.cure.ends_with(cure);
          });
 }
 
-// A replica that the recovery drops may have the pages which are corrupt on all that it keeps.
-bool keeps_only_corrupt(const GroupCondition& group, const control::GroupEntry& next) {
-  const auto is_kept = [&](const ReplicaCondition& one) {
-    return std::ranges::count(next.members, one.member) > 0 && !next.is_leaving(one.member);
-  };
-  const auto is_left = [&](const ReplicaCondition& one) { return is_kept(one) && !one.absent; };
-  const auto is_intact = [&](const ReplicaCondition& one) { return is_left(one) && !one.corrupt; };
-  return !std::ranges::all_of(group.replicas, is_kept) && std::ranges::any_of(group.replicas, is_left) &&
-         std::ranges::none_of(group.replicas, is_intact);
+std::set<LossKind> losses_of_dropped(const GroupCondition& group, const control::GroupEntry& next) {
+  if (!drops_replica(group, next)) return {};
+  std::set<LossKind> kinds =
+      shared_defects(group, [&](const ReplicaCondition& one) { return is_kept_by(next, one) && !one.absent; });
+  for (const ReplicaCondition& one : group.replicas) {
+    if (one.diverged && !is_kept_by(next, one)) kinds.insert(LossKind::other_history);
+  }
+  return kinds;
 }
 
-bool drops_diverged(const GroupCondition& group, const control::GroupEntry& next) {
-  return std::ranges::any_of(group.replicas, [&](const ReplicaCondition& one) {
-    return one.diverged && (std::ranges::count(next.members, one.member) == 0 || next.is_leaving(one.member));
-  });
+std::string_view why_replica_is_needed(LossKind kind) {
+  if (kind == LossKind::other_history) return "a diverged replica there";
+  if (kind == LossKind::unreadable_keys) return "their other replicas on devices with corrupt metadata";
+  return "corrupt pages on their other replicas";
 }
 
 void add_index_losses(const Survey& survey, Losses& losses) {
@@ -97,9 +116,8 @@ Losses losses_of(const Survey& survey, const RecoveryPlan& plan, const std::set<
   const std::vector<GroupCondition> groups = assess(survey);
   Losses losses = losses_despite_redundancy(survey.map, groups, owners);
   for (const auto& [group, loss, entry] : plan.groups) {
-    std::set<LossKind> kinds{loss};
-    if (keeps_only_corrupt(groups[group.value], entry)) kinds.insert(LossKind::corrupt_pages);
-    if (drops_diverged(groups[group.value], entry)) kinds.insert(LossKind::other_history);
+    std::set<LossKind> kinds = losses_of_dropped(groups[group.value], entry);
+    kinds.insert(loss);
     if (kinds.size() > 1) kinds.erase(LossKind::none);
     if (is_removed_pool(survey.map, entry.pool)) kinds = {LossKind::none};
     for (const LossKind kind : kinds) {
@@ -147,9 +165,7 @@ Result<void> check_dispensable(const Survey& survey, const Id128& owner) {
         code ? fmt::format(
                    "{} sets of pool '{}' have fewer than {} positions that are known to have all their fragments",
                    lost.size() / code.width(), pool, code.data)
-             : fmt::format("{} groups of pool '{}' have {}", lost.size(), pool,
-                           what.second == LossKind::other_history ? "a diverged replica there"
-                                                                  : "corrupt pages on their other replicas"));
+             : fmt::format("{} groups of pool '{}' have {}", lost.size(), pool, why_replica_is_needed(what.second)));
     may_change &= what.second != LossKind::other_history;
     may_change &= std::ranges::all_of(lost, [&](engine::GroupId id) { return groups[id.value].leader.has_value(); });
   }

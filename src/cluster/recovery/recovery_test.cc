@@ -301,5 +301,27 @@ TEST(Recovery, ALeavingReplicaThatHasDivergedStaysUnlessItWasDiscarded) {
   EXPECT_EQ(plan_replicas(survey, assess(survey)).groups[0].leaving, entry.leaving);
 }
 
+Survey with_corrupt_metadata(Survey survey, const std::string& danger) {
+  for (const control::DeviceEntry& device : survey.map.devices) {
+    if (auto& report = survey.nodes[device.node].report)
+      report->alarms.push_back({.code = kMetadataAlarm, .what = metadata_alarm_prefix(device.id), .danger = danger});
+  }
+  return survey;
+}
+
+TEST(Recovery, AReplicaWithLostKeysIsNotIntact) {
+  ModelCluster model = cluster_of(3, 1);
+  model.down[kLostNode] = seconds(60);
+  EXPECT_TRUE(check_dispensable(with_corrupt_metadata(model.survey(), kNothingLost), kLostNode));
+  const Survey survey = with_corrupt_metadata(model.survey(), "reads fail");
+  EXPECT_FALSE(check_dispensable(survey, kLostNode));
+  EXPECT_FALSE(plan_write_off(survey, {kLostNode}, false));
+  EXPECT_TRUE(plan_write_off(survey, {kLostNode}, true));
+
+  const Survey last = with_corrupt_metadata(survey_of_last_node(), "reads fail");
+  const Losses losses = losses_of(last, plan_recovery(last, {}).value(), {});
+  EXPECT_TRUE(losses.contains({control::kDefaultPool, GroupRecovery::Loss::unreadable_keys}));
+}
+
 }  // namespace
 }  // namespace cairn::cluster

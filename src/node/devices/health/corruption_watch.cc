@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "cluster/survey.h"
 #include "node/directory/files.h"
 #include "node/store/directory_repair.h"
 #include "node/store/header_check.h"
@@ -98,14 +99,14 @@ std::optional<Alarm> CorruptionWatch::alarm_of(const OwnDevice& device) const {
                  .cure = fmt::format("replace it if this recurs; to clear this message: cairn device check {}", id),
                  .unhealthy = false};
   }
-  Alarm alarm{.code = "metadata_corrupt",
-              .what = fmt::format("device {} has corrupt metadata in {}", id, damaged_names(status.damage)),
-              .danger = "nothing is lost, but the device does not take the repair",
+  Alarm alarm{.code = cluster::kMetadataAlarm,
+              .what = cluster::metadata_alarm_prefix(device.info.device) + damaged_names(status.damage),
+              .danger = fmt::format("{}, but the device does not take the repair", cluster::kNothingLost),
               .cure = fmt::format(
                   "add a device if there is no other, then: cairn device drain {0}; cairn device remove {0}", id)};
   if (!status.has_loss()) return alarm;
   if (status.damage.size() == 1 && status.damage.contains(kHeaderDamage)) {
-    alarm.danger = "nothing is lost yet, but the device may not open again";
+    alarm.danger = fmt::format("{} yet, but the device may not open again", cluster::kNothingLost);
     return alarm;
   }
   if (!map_.is_protected(device.info.device)) {
