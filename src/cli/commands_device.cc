@@ -147,6 +147,8 @@ Outcome remove_device(const Session& session, const DeviceName& name, bool lost)
   const std::string path = "/v1/devices/" + text_of(*device, "id");
   if (lost) {
     if (const auto agreed = announce_losses(session, path); !agreed) return std::unexpected(agreed.error());
+  } else if (number_of(*device, "groups") > 0) {
+    if (const auto agreed = announce_last_copy(session, path); !agreed) return std::unexpected(agreed.error());
   }
   return show(session, session.client.remove(path + (lost ? "?lost=true" : "")), &render_removed);
 }

@@ -4,6 +4,7 @@
 
 #include <cstdio>
 
+#include "base/printable.h"
 #include "cli/input.h"
 
 namespace cairn::cli {
@@ -28,6 +29,36 @@ std::string_view describe_group_loss(std::string_view loss) {
   return "have no whole replica and begin empty; ALL THEIR DATA IS LOST";
 }
 
+std::string render_unverified(const json& plan, const Style& style) {
+  std::string text;
+  for (const json& pool : list_of(plan, "unverified_pools")) {
+    if (!pool.is_string()) continue;
+    const std::string line =
+        fmt::format("pool '{}': the replicas that are kept are not verified, and whatever is corrupt in them is lost",
+                    printable(pool.get<std::string>()));
+    text += fmt::format("  {}\n", style(Tone::warning, line));
+  }
+  if (text.empty()) return text;
+  return text +
+         "  the other replicas are never read again, and a device that rejoins erases them\n"
+         "  to verify first: cairn check scrub --all; this command then names the corruption that was found\n";
+}
+
+std::expected<void, Failure> confirm_giving_up(const Session& session) {
+  if (!session.asks) return {};
+  return confirm("If it can be brought back, do that instead. Remove it?");
+}
+
+std::expected<void, Failure> warn_of_unverified(const Session& session, const json& plan) {
+  if (list_of(plan, "unverified_pools").empty()) return {};
+  if (session.json) {
+    fmt::print(stderr, "{}\n", plan.dump());
+    return {};
+  }
+  fmt::print(stderr, "Giving it up leaves one copy of some data:\n{}", render_unverified(plan, session.style));
+  return confirm_giving_up(session);
+}
+
 }  // namespace
 
 std::string render_losses(const json& plan, const Style& style) {
@@ -39,14 +70,24 @@ std::string render_losses(const json& plan, const Style& style) {
                     number_of(part, "pool_groups"), describe_group_loss(loss));
     text += fmt::format("  {}\n", loss == "none" ? line : style(Tone::warning, line));
   }
-  return text;
+  return text + render_unverified(plan, style);
+}
+
+std::expected<void, Failure> announce_last_copy(const Session& session, const std::string& path) {
+  const auto plan = session.client.get(path + "/losses");
+  // The removal itself refuses a known loss, and reports what else is wrong.
+  if (!plan) return {};
+  return warn_of_unverified(session, *plan);
 }
 
 std::expected<bool, Failure> announce_losses(const Session& session, const std::string& path) {
   const auto plan = session.client.get(path + "/losses");
   // An older release has no such route.
   if (!plan && !plan.error().message.starts_with("no such path")) return std::unexpected(plan.error());
-  if (plan && list_of(*plan, "losses").empty()) return false;
+  if (plan && list_of(*plan, "losses").empty()) {
+    if (const auto agreed = warn_of_unverified(session, *plan); !agreed) return std::unexpected(agreed.error());
+    return false;
+  }
   if (session.json) {
     // Standard error has one JSON document on each line.
     if (plan) fmt::print(stderr, "{}\n", plan->dump());
@@ -54,10 +95,8 @@ std::expected<bool, Failure> announce_losses(const Session& session, const std::
   }
   fmt::print(stderr, "Giving it up loses data, which cairn check lost names:\n{}",
              plan ? render_losses(*plan, session.style) : "  whatever has no other copy\n");
-  if (!session.asks) return false;
-  if (const auto agreed = confirm("If it can be brought back, do that instead. Remove it?"); !agreed)
-    return std::unexpected(agreed.error());
-  return plan.has_value();
+  if (const auto agreed = confirm_giving_up(session); !agreed) return std::unexpected(agreed.error());
+  return session.asks && plan.has_value();
 }
 
 }  // namespace cairn::cli

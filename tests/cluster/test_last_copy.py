@@ -255,6 +255,15 @@ class Corruption(unittest.TestCase):
         coded.settle(node)
         objects.check(node.s3())
 
+    def test_a_recovery_says_how_to_verify_the_replica_that_it_keeps(self):
+        node = self.enterContext(coded.Disks(2, 256))
+        node.answer("pool", "set", "default", "--replicas", "2", "--failure-domain", "device")
+        corrupt_on(node, node.disks[:1], self.fill(node))
+        node.restart_without(1)
+        self.assertRegex(node.cli("cluster", "recover").stdout, "(?s)not verified.*erases.*cairn check scrub --all")
+        node.cli("check", "scrub", "--all")
+        self.assertIn("have corrupt pages", node.cli("cluster", "recover").stdout)
+
     def test_one_of_two_replicas_is_copied_before_a_drain_drops_it(self):
         first = self.enterContext(coded.Disks(1, 256))
         token = first.answer("cluster", "init", "--replicas", "2")["join_token"]

@@ -146,6 +146,25 @@ Result<Losses> losses_without(const Survey& survey, const Id128& owner) {
   return losses;
 }
 
+std::set<control::PoolId> unverified_pools(const Survey& survey, const RecoveryPlan& plan,
+                                           const std::set<Id128>& owners) {
+  const std::vector<GroupCondition> groups = assess(survey);
+  std::set<control::PoolId> pools;
+  for (const auto& [group, loss, entry] : plan.groups) {
+    if (loss != LossKind::everything && drops_replica(groups[group.value], entry)) pools.insert(entry.pool);
+  }
+  for (size_t number = 0; number < groups.size(); ++number) {
+    const GroupCondition& group = groups[number];
+    const auto is_intact = [&](const ReplicaCondition& one) {
+      return (group.leader ? one.is_whole() : !one.absent) && !one.corrupt && !one.lost_keys;
+    };
+    if (!group.position && has_absent_on(group, owners) && std::ranges::count_if(group.replicas, is_intact) == 1)
+      pools.insert(survey.map.groups[number].pool);
+  }
+  std::erase_if(pools, [&](control::PoolId pool) { return is_removed_pool(survey.map, pool); });
+  return pools;
+}
+
 std::set<control::PoolId> pools_losing_fragments(const Losses& losses) {
   std::set<control::PoolId> pools;
   for (const auto& [what, groups] : losses) {

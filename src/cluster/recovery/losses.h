@@ -17,6 +17,10 @@ using Losses = std::map<std::pair<control::PoolId, GroupRecovery::Loss>, std::ve
 Losses losses_of(const Survey& survey, const RecoveryPlan& plan, const std::set<Id128>& owners);
 // Of declaring one node or device lost. Errors: as plan_recovery().
 Result<Losses> losses_without(const Survey& survey, const Id128& owner);
+// The pools in which corruption that nothing has found yet would become a loss: the plan drops replicas and keeps
+// others, or only one intact replica is left without `owners`.
+std::set<control::PoolId> unverified_pools(const Survey& survey, const RecoveryPlan& plan,
+                                           const std::set<Id128>& owners);
 std::set<control::PoolId> pools_losing_fragments(const Losses& losses);
 
 // Whether the pools with redundancy can do without what is absent on this node or device. Errors, which name the pools

@@ -60,6 +60,7 @@ Result<Recovery> Recovery::prepare(const Survey& survey, const RecoveryOptions& 
   if (recovery.restarts_etcd && 2 * silent.size() >= survey.map.nodes.size())
     recovery.plan.lost_nodes = std::move(silent);
   recovery.losses = losses_of(survey, recovery.plan, recovery.plan.lost_nodes);
+  recovery.unverified = unverified_pools(survey, recovery.plan, recovery.plan.lost_nodes);
   return recovery;
 }
 

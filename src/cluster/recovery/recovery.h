@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "cluster/recovery/losses.h"
@@ -21,6 +22,7 @@ struct Recovery {
   RecoveryPlan plan{};
   bool restarts_etcd = false;
   Losses losses{};
+  std::set<control::PoolId> unverified{};  // see unverified_pools()
 
   // Errors: condition_failed (a node runs an older release), busy (the survey is not conclusive), as plan_recovery().
   static Result<Recovery> prepare(const Survey& survey, const RecoveryOptions& options);

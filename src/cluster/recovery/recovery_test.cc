@@ -323,5 +323,14 @@ TEST(Recovery, AReplicaWithLostKeysIsNotIntact) {
   EXPECT_TRUE(losses.contains({control::kDefaultPool, GroupRecovery::Loss::unreadable_keys}));
 }
 
+TEST(Recovery, NamesThePoolsThatAreLeftWithUnverifiedReplicas) {
+  const Survey last = survey_of_last_node();
+  EXPECT_EQ(unverified_pools(last, plan_recovery(last, {}).value(), {}).size(), 1U);
+  ModelCluster three = cluster_of(3, 1);
+  three.down[kLostNode] = seconds(60);
+  EXPECT_TRUE(unverified_pools(three.survey(), {}, {kLostNode}).empty());
+  EXPECT_EQ(unverified_pools(last, {}, {kLostNode}).size(), 1U);
+}
+
 }  // namespace
 }  // namespace cairn::cluster

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 #include <vector>
 
 #include "admin/requests/input.h"
@@ -36,9 +37,16 @@ json losses_json(const control::ClusterMap& map, const cluster::Losses& groups) 
   return losses;
 }
 
+json pool_names_json(const control::ClusterMap& map, const std::set<control::PoolId>& pools) {
+  json names = json::array();
+  for (const control::PoolId pool : pools) names.emplace_back(control::name_of(map, pool));
+  return names;
+}
+
 Result<json> losses_without_json(const cluster::Survey& survey, const Id128& owner) {
   TRY(const cluster::Losses losses, cluster::losses_without(survey, owner));
-  return json{{"losses", losses_json(survey.map, losses)}};
+  return json{{"losses", losses_json(survey.map, losses)},
+              {"unverified_pools", pool_names_json(survey.map, cluster::unverified_pools(survey, {}, {owner}))}};
 }
 
 }  // namespace
@@ -105,6 +113,7 @@ JsonTask RecoveryRoutes::recover_cluster(const Call& call) {
                  {"plan", recovery.digest()},
                  {"lost_nodes", std::move(nodes)},
                  {"losses", losses_json(recovery.map, recovery.losses)},
+                 {"unverified_pools", pool_names_json(recovery.map, recovery.unverified)},
                  {"restarts_etcd", recovery.restarts_etcd},
                  {"upgrades_format", recovery.upgrades_format()},
                  {"electing_groups", recovery.plan.electing_groups},
