@@ -163,6 +163,16 @@ class DeviceFiles(unittest.TestCase):
         self.assertRegex(node.cli("device", "add", node.disks[1]).stderr, "zeroed.*--format")
         node.answer("device", "add", node.disks[1], "--format")
 
+    def test_an_add_restores_the_header_of_a_missing_disk(self):
+        node, objects = self.one_copy(2)
+        node.stop()
+        moved = node.disks[1] + ".moved"
+        os.rename(node.disks[1], moved)
+        zero_headers(moved)
+        self.assertIn("has lost its header", node.start().cli("device", "add", moved, "--format").stderr)
+        node.answer("device", "add", moved)
+        objects.check(node.s3())
+
     def test_a_zeroed_header_is_reported_and_an_add_restores_it(self):
         node, objects = self.one_copy(1)
         disk = node.disks[0]

@@ -75,25 +75,6 @@ engine::DeviceInfo with_shards(engine::DeviceInfo info, uint32_t shards) {
   return info;
 }
 
-// Only if its store still opens. That of a device which was erased on purpose does not, because the roots of its file
-// table were in the first MiB too. Blocks.
-void restore_lost_header(const DeviceSetup& setup, const engine::DiskFile& disk,
-                         const std::vector<control::DeviceEntry>& wanted) {
-  kv::PosixDevice raw(disk.fd());
-  const auto shard = shard_behind_lost_header(raw);
-  if (!shard) return;
-  const auto entry = std::ranges::find(wanted, shard->device, &control::DeviceEntry::id);
-  if (entry == wanted.end()) return;
-  const engine::DeviceInfo info{
-      .device = entry->id,
-      .cluster = setup.directory.identity().cluster_id,
-      .geometry = {.shard_count = entry->shards, .shard_bytes = shard->length, .journal_bytes = shard->journal_bytes},
-      .has_store = true};
-  if (info.geometry.end() > disk.size_bytes() || !DeviceStore::open(disk, info, setup.store_options())) return;
-  if (!rewrite_header(raw, info, disk.size_bytes())) return;
-  LOG(warn, "device {}: restored its lost header; to verify its data: cairn check scrub", disk.path());
-}
-
 bool is_among(const OwnDevices& devices, const std::string& path) {
   return std::ranges::any_of(devices,
                              [&](const auto& device) { return engine::same_device(device->disk.path(), path); });
@@ -221,6 +202,23 @@ Task<Result<OwnDevices>> make_devices(const DeviceSetup& setup) {
     log_device(*devices.back());
   }
   co_return devices;
+}
+
+void restore_lost_header(const DeviceSetup& setup, const engine::DiskFile& disk,
+                         const std::vector<control::DeviceEntry>& wanted) {
+  kv::PosixDevice raw(disk.fd());
+  const auto shard = shard_behind_lost_header(raw);
+  if (!shard) return;
+  const auto entry = std::ranges::find(wanted, shard->device, &control::DeviceEntry::id);
+  if (entry == wanted.end()) return;
+  const engine::DeviceInfo info{
+      .device = entry->id,
+      .cluster = setup.directory.identity().cluster_id,
+      .geometry = {.shard_count = entry->shards, .shard_bytes = shard->length, .journal_bytes = shard->journal_bytes},
+      .has_store = true};
+  if (info.geometry.end() > disk.size_bytes() || !DeviceStore::open(disk, info, setup.store_options())) return;
+  if (!rewrite_header(raw, info, disk.size_bytes())) return;
+  LOG(warn, "device {}: restored its lost header; to verify its data: cairn check scrub", disk.path());
 }
 
 Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<control::DeviceEntry> wanted) {

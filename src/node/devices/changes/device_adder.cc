@@ -14,6 +14,26 @@
 #include "reactor/turn.h"
 
 namespace cairn::node {
+namespace {
+
+Error lost_header_error(const std::string& path, Id128 device, bool is_blank) {
+  const std::string id = device.to_string().substr(0, 8);
+  if (is_blank) {
+    return Error(
+        Errc::condition_failed,
+        fmt::format("{0} is device {1} of this cluster. Its first MiB has been zeroed, so its data can't be read; "
+                    "see cairn health. To erase the rest and add it as a new device: cairn device add {0} --format",
+                    path, id));
+  }
+  return Error(
+      Errc::condition_failed,
+      fmt::format("{0} is device {1} of this cluster, and has lost its header. If its metadata is intact, its own "
+                  "node restores the header at a start, or when you add it there without --format. "
+                  "Otherwise remove it before you erase it: cairn device remove {1}",
+                  path, id));
+}
+
+}  // namespace
 
 Task<Result<admin::DeviceAdded>> DeviceAdder::add(std::string path, bool format) {
   if (path.empty() || path.front() != '/') {
@@ -82,7 +102,15 @@ Task<Result<std::unique_ptr<OwnDevice>>> DeviceAdder::prepare(std::string path, 
          co_await offload(node_.helpers, node_.home(), [&] { return find_or_create_device(path, node_.settings); }));
   auto own = std::make_unique<OwnDevice>(std::move(disk), engine::DeviceInfo{});
   const DeviceSetup with = devices_.setup();
-  CO_TRY(const auto found, co_await recognise_device(with, own->disk));
+  auto recognised = co_await recognise_device(with, own->disk);
+  const auto shard = co_await offload(node_.helpers, node_.home(), [&own] {
+    kv::PosixDevice raw(own->disk.fd());
+    return shard_behind_lost_header(raw);
+  });
+  // The error of recognise_device() would advise erasing it.
+  if (shard && map_.current().find_device(shard->device) != nullptr && (!recognised || !format))
+    co_return lost_header_error(path, shard->device, recognised.has_value());
+  CO_TRY(const auto found, std::move(recognised));
   if (found && map_.current().find_device(found->device) != nullptr) {
     co_return Error(Errc::already_exists,
                     fmt::format("{} is already device {} of this cluster{}", path, found->device.to_string(),
@@ -94,19 +122,6 @@ Task<Result<std::unique_ptr<OwnDevice>>> DeviceAdder::prepare(std::string path, 
         fmt::format("{0} is the former device {1} of this cluster, and may still hold its data. To take back "
                     "what coded pools lack: cairn device salvage {0}. To erase it: cairn device add {0} --format",
                     path, found->device.to_string().substr(0, 8)));
-  }
-  if (!found && !format) {
-    const auto shard = co_await offload(node_.helpers, node_.home(), [&own] {
-      kv::PosixDevice raw(own->disk.fd());
-      return shard_behind_lost_header(raw);
-    });
-    if (shard && map_.current().find_device(shard->device) != nullptr) {
-      co_return Error(
-          Errc::condition_failed,
-          fmt::format("{0} is device {1} of this cluster. Its first MiB has been zeroed, so its data can't be read; "
-                      "see cairn health. To erase the rest and add it as a new device: cairn device add {0} --format",
-                      path, shard->device.to_string().substr(0, 8)));
-    }
   }
   CO_TRY(own->info, co_await format_device(with, own->disk, found.has_value()));
   own->first_shard = map_.current().next_shard(node_.id());

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/assert.h"
+#include "reactor/offload.h"
 
 namespace cairn::node {
 namespace {
@@ -28,6 +30,15 @@ Task<void> MissingDeviceSearch::poll() {
 
 Task<Result<std::optional<admin::DeviceAdded>>> MissingDeviceSearch::take_back_from(std::string path) {
   ASSERT(devices_.is_locked());
+  std::vector<control::DeviceEntry> wanted;
+  wanted.reserve(devices_.missing().size());
+  for (const MissingDevice& gone : devices_.missing())
+    wanted.push_back({.id = gone.id, .node = node_.id(), .shards = gone.shards});
+  const DeviceSetup setup = devices_.setup();
+  co_await offload(node_.helpers, node_.home(), [&] {
+    if (wanted.empty()) return;
+    if (const auto disk = engine::DiskFile::open(path)) restore_lost_header(setup, *disk, wanted);
+  });
   for (MissingDevice there : devices_.missing()) {
     there.path = path;
     auto found = co_await find_again(devices_.setup(), node_.helpers, there);
