@@ -2,6 +2,7 @@
 """No drain, rule or repair gives up the last intact copy of something."""
 
 import contextlib
+import fcntl
 import json
 import os
 import pathlib
@@ -150,6 +151,15 @@ class DeviceFiles(unittest.TestCase):
         self.assertIn("outdated copy", node.cli("device", "add", node.disks[1]).stderr)
         node.answer("device", "add", current)
         objects.check(node.s3())
+
+    def test_an_outdated_copy_does_not_stand_in_for_a_busy_disk(self):
+        node, objects = self.one_copy(2)
+        current = self.revert_last_disk(node, objects)
+        node.settings["device.path"] = ",".join([current, *node.disks])
+        with open(current, "rb") as holder:
+            fcntl.flock(holder, fcntl.LOCK_EX)
+            self.assertRaises(NodeError, node.start)
+        objects.check(node.start().s3())
 
     def test_a_start_restores_a_header_unless_the_disk_was_erased_offline(self):
         node, objects = self.one_copy(2)
