@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Metadata that is corrupt beyond its redundancy on several nodes, and on devices that the last release wrote."""
 
+import mmap
 import pathlib
 import random
 import struct
@@ -9,7 +10,7 @@ import unittest
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "e2e")]
-from cairntest import corruption, device_files, payload, release, suite  # noqa: E402
+from cairntest import coded, corruption, device_files, payload, release, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 from cairntest.recovery import commands_in, problem  # noqa: E402
@@ -124,6 +125,27 @@ class WithAStaleReplica(unittest.TestCase):
         self.stale.answer(*command, "--yes")
         self.cluster.wait_healthy(300)
         self.assert_serves_all()
+
+
+class WithACodedPool(unittest.TestCase):
+    def test_a_device_that_is_being_rebuilt_serves_the_fragments_that_are_corrupt_elsewhere(self):
+        node = self.enterContext(coded.Disks(3, 256))
+        objects = coded.new_bucket(node, "2+1").add(node.s3(), "o", 12)
+        fill(node)
+        node.answer("checkpoint")
+        node.stop()
+        with open(node.disks[1], "r+b") as file, mmap.mmap(file.fileno(), 0) as content:
+            pieces = [objects.body(key)[at:at + 64] for key in objects.sizes for at in (0, coded.MIB // 2)]
+            offsets = [offset for offset in map(content.rfind, pieces) if offset >= 0]
+            self.assertTrue(offsets)
+            for offset in offsets:
+                content[offset] ^= 1
+        (node.data / "device0").symlink_to(node.disks[0])
+        damage_object(node, "20", with_redundancy=True)
+        (node.data / "device0").unlink()
+        node.start()
+        eventually(lambda: "is empty and intact" in node.log(), "the device is rebuilt", 120)
+        objects.check(node.s3())
 
 
 class BadSectors(unittest.TestCase):

@@ -85,6 +85,30 @@ bool can_serve_without(const cluster::Survey& survey, Id128 device, std::span<co
   return true;
 }
 
+RebuildNeed need_of_sets(const cluster::Survey& survey, Id128 device) {
+  const std::vector<cluster::GroupCondition> groups = cluster::assess(survey);
+  const auto is_here = [device](const cluster::ReplicaCondition& replica) { return replica.place.device == device; };
+  bool owns_position = false;
+  bool is_dispensable = true;
+  for (engine::GroupId id; id.value < groups.size(); ++id) {
+    if (!groups[id.value].position || std::ranges::none_of(groups[id.value].replicas, is_here)) continue;
+    owns_position |= is_here(groups[id.value].replicas.front());
+    uint32_t complete = 0;
+    bool has_fault = false;
+    for (const engine::GroupId other : control::set_of(survey.map, id)) {
+      const cluster::GroupCondition& group = groups[other.value];
+      const cluster::ReplicaCondition& owner = group.replicas.front();
+      if (is_here(owner) || !group.position) continue;
+      complete += group.position->complete ? 1 : 0;
+      has_fault |= owner.absent || owner.corrupt || !group.position->obstacle.empty();
+    }
+    if (complete >= survey.map.code_of(survey.map.groups[id.value].pool).data) continue;
+    if (has_fault) return RebuildNeed::open;
+    is_dispensable = false;
+  }
+  return owns_position && is_dispensable ? RebuildNeed::closed : RebuildNeed::nothing;
+}
+
 Task<Result<void>> read_keys_elsewhere(StorageNode* node, Loop* loop, engine::GroupId group,
                                        control::ReplicaEntry place) {
   kv::ScanOptions range{.keys_only = true};

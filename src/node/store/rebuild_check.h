@@ -1,6 +1,7 @@
 // Whether the replicas on a corrupt device can be given up without losing what only they have.
 #pragma once
 
+#include <cstdint>
 #include <span>
 
 #include "cluster/survey.h"
@@ -15,6 +16,14 @@ Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device);
 // Whether each group on the device has a quorum of intact replicas, or k intact positions, on other devices than that
 // and the `unreliable` ones.
 bool can_serve_without(const cluster::Survey& survey, Id128 device, std::span<const Id128> unreliable);
+
+// What the sets of coded pools need of a device whose rebuild has begun.
+enum class RebuildNeed : uint8_t {
+  nothing,
+  open,    // a set has met another fault, and can't do without the fragments there
+  closed,  // it still owns positions, which would wait for a free device as long as they work
+};
+RebuildNeed need_of_sets(const cluster::Survey& survey, Id128 device);
 
 // Reads all keys of the group from its other replicas. On the reactor of the one at `place`.
 Task<Result<void>> read_keys_elsewhere(StorageNode* node, Loop* loop, engine::GroupId group,

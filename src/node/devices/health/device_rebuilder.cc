@@ -1,5 +1,6 @@
 #include "node/devices/health/device_rebuilder.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
@@ -13,6 +14,7 @@ namespace cairn::node {
 namespace {
 
 constexpr Duration kRebuildPoll = milliseconds(500);
+constexpr Duration kRebuildSurveyInterval = seconds(2);
 constexpr Duration kRebuildRetry = seconds(30);
 // A device that is corrupt again so soon should be replaced.
 constexpr Duration kLeastTimeBetweenRebuilds = seconds(3600);
@@ -76,7 +78,8 @@ Task<Result<void>> DeviceRebuilder::advance_rebuild(Id128 device, Rebuild* rebui
   RebuildMarks marks(map_.control_store());
   const bool marked = (co_await marks.has(device)).value_or(false);
   const control::DeviceEntry* entry = map_.current().find_device(device);
-  if (entry == nullptr || (entry->draining && (!marked || map_.groups_on(device) > 0))) co_return Result<void>{};
+  if (entry == nullptr || (entry->draining && !marked)) co_return Result<void>{};
+  if (entry->draining && map_.groups_on(device) > 0) co_return co_await follow_sets(device, rebuild);
   if (!entry->draining) {
     if (co_await is_corrupt(device)) co_return co_await begin_rebuild(device, rebuild);
     rebuild->obstacle.clear();
@@ -146,6 +149,19 @@ Task<Result<void>> DeviceRebuilder::begin_rebuild(Id128 device, Rebuild* rebuild
   const control::DeviceEntry* entry = map_.current().find_device(device);
   if (entry != nullptr && entry->draining) co_await close_for_rebuild(device);
   co_return changed;
+}
+
+// Only the rebuild of the fragments reads the other positions, and it may find them corrupt.
+Task<Result<void>> DeviceRebuilder::follow_sets(Id128 device, Rebuild* rebuild) {
+  if (std::ranges::all_of(map_.current().pools, [](const auto& pool) { return !pool.code; })) co_return Result<void>{};
+  rebuild->next_try = node_.home().now() + kRebuildSurveyInterval;
+  CO_TRY(co_await devices_.lock());
+  const Turn turn(devices_.changing());
+  const RebuildNeed need = need_of_sets(co_await map_.survey(), device);
+  const control::DeviceEntry* entry = map_.current().find_device(device);
+  if (need == RebuildNeed::open) search_.postpone(device, {});
+  if (need == RebuildNeed::closed && entry != nullptr && entry->draining) co_await close_for_rebuild(device);
+  co_return Result<void>{};
 }
 
 Task<void> DeviceRebuilder::close_for_rebuild(Id128 device) {

@@ -36,6 +36,7 @@ class DeviceRebuilder {
   Task<bool> is_corrupt(Id128 device);
   Task<Result<void>> advance_rebuild(Id128 device, Rebuild* rebuild);
   Task<Result<void>> begin_rebuild(Id128 device, Rebuild* rebuild);
+  Task<Result<void>> follow_sets(Id128 device, Rebuild* rebuild);
   Task<void> close_for_rebuild(Id128 device);
   Task<Result<void>> reformat(Id128 device);
 
