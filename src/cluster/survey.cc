@@ -137,6 +137,10 @@ std::string wipe_alarm_prefix(const Id128& device) {
   return "device " + device.to_string().substr(0, 8) + " will not open again: ";
 }
 
+std::string rollback_alarm_prefix(const Id128& device) {
+  return "device " + device.to_string().substr(0, 8) + " has gone back to an earlier state";
+}
+
 std::string metadata_alarm_prefix(const Id128& device) {
   return "device " + device.to_string().substr(0, 8) + " has corrupt metadata in ";
 }

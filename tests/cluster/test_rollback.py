@@ -101,6 +101,21 @@ class Rollback(RecoveryTest):
         self.assertTrue({"objects_unchecked", "objects_lost"} & {one["code"] for one in c.health()["problems"]})
         coded.await_problem(c, "objects_lost", "coded/key")
 
+    def test_the_loss_of_groups_with_one_replica_is_reported_until_it_is_accepted(self):
+        cluster = self.cluster(replicas=1)
+        a, b, _ = cluster.nodes
+        objects = Objects(b)
+        snapshot = snapshot_of(a)
+        objects.write(b)
+        let_nodes_take_note()
+        a.kill()
+        copy_directory(snapshot, a.data)
+        a.start()
+        let_nodes_take_note()
+        [command] = commands_in(problem(b, "rolled_back")["cure"])
+        self.assertEqual([part["loss"] for part in b.answer(*command, "--yes")["losses"]], ["recent_writes"])
+        cluster.wait_healthy()
+
     def test_only_a_device_goes_back(self):
         cluster = self.cluster()
         a, b, c = cluster.nodes

@@ -183,7 +183,7 @@ class RecoveryPlanner {
       resolve_divergence(group, remnants);
       return {};
     }
-    if (unblock_copy(group, remnants) || groups_[group.value].leader) return {};
+    if (accept_rollback(group) || unblock_copy(group, remnants) || groups_[group.value].leader) return {};
     Remnants whole = remnants;
     std::erase_if(whole, [](const Remnant& one) { return !one.is_whole(); });
     const bool has_election = can_elect(remnants);
@@ -199,6 +199,20 @@ class RecoveryPlanner {
     if (!request_.keep && !request_.groups) TRY(check_one_history(whole));
     restart(group, whole, may_lack_writes(remnants, whole.front()) ? Loss::recent_writes : Loss::none);
     return {};
+  }
+
+  // A single replica has no vote to withhold, so it serves its earlier state and needs no restart.
+  bool accept_rollback(engine::GroupId group) {
+    const control::GroupEntry& entry = survey_.map.groups[group.value];
+    const ReplicaCondition& replica = groups_[group.value].replicas.front();
+    const std::optional<NodeReport>& report = survey_.nodes.at(replica.node).report;
+    if (entry.replicated() || request_.groups || replica.absent || !report) return false;
+    const auto is_its_rollback = [&](const Alarm& alarm) {
+      return alarm.code == kRollbackAlarm && alarm.what.starts_with(rollback_alarm_prefix(replica.place.device));
+    };
+    if (std::ranges::none_of(report->alarms, is_its_rollback)) return false;
+    plan_.groups.push_back({.group = group, .loss = Loss::recent_writes, .entry = entry});
+    return true;
   }
 
   static void put_most_advanced_first(Remnants& remnants) {
@@ -401,6 +415,8 @@ Result<void> apply_recovery(control::ClusterMap& map, const RecoveryPlan& plan) 
     const engine::HashRange range = entry.range;  // a map of format 1 had none
     entry = planned;
     entry.range = range;
+    // A single replica takes equal epochs to mean that the split may not be durable yet.
+    if (!entry.replicated() && entry.split_epoch == entry.epoch) entry.split_epoch = map.epoch;
     entry.epoch = entry.recovered = map.epoch;
     ++entry.losses;
     if (loses_chunks(loss)) entry.lost_chunks = map.epoch;

@@ -3,6 +3,7 @@
 //   what is left of the group                   what happens
 //   enough voters for an election               nothing
 //   a whole replica                             the most advanced one becomes the only voter; absent ones are dropped
+//   its only replica, rolled back               it goes on, and counts as recovered
 //   a parent that has not split it off yet      it continues where that parent does
 //   replicas with different committed entries   nothing, unless the request says which to keep
 //   one whole replica, with corrupt keys        the copy that waits for them goes on; absent replicas are dropped

@@ -332,5 +332,19 @@ TEST(Recovery, NamesThePoolsThatAreLeftWithUnverifiedReplicas) {
   EXPECT_EQ(unverified_pools(last, {}, {kLostNode}).size(), 1U);
 }
 
+TEST(Recovery, NamesTheWritesThatAnOnlyReplicaHasLostInARollback) {
+  ModelCluster model(2, 1);
+  control::upgrade_format(model.map);
+  Survey survey = model.survey();
+  survey.nodes[kLastNode].report->alarms = {
+      {.code = kRollbackAlarm, .what = rollback_alarm_prefix(model.map.devices.front().id)}};
+  const RecoveryPlan plan = plan_recovery(survey, {}).value();
+  EXPECT_TRUE(losses_of(survey, plan, {}).contains({control::kDefaultPool, GroupRecovery::Loss::recent_writes}));
+  ++model.map.epoch;
+  ASSERT_TRUE(apply_recovery(model.map, plan));
+  EXPECT_TRUE(model.map.check());
+  EXPECT_EQ(model.map.groups.front().recovered, model.map.epoch);
+}
+
 }  // namespace
 }  // namespace cairn::cluster

@@ -8,6 +8,7 @@
 #include "cluster/methods.h"
 #include "cluster/peer_watch.h"
 #include "cluster/recovery/divergence.h"
+#include "cluster/survey.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
 #include "replica/small_or_data.h"
@@ -22,6 +23,25 @@ constexpr Duration kMarksTimeout = seconds(3);
 constexpr Duration kMarksIdleTime = seconds(10);
 
 std::string rollback_key(const Id128& device) { return "rolled_back/" + device.to_string(); }
+
+Alarm rollback_alarm(const control::ClusterMap& map, const Id128& device) {
+  Alarm alarm{
+      .code = kRollbackAlarm,
+      .what = rollback_alarm_prefix(device) + ", as after the restore of a snapshot",
+      .danger = "its replicas do not vote until they have caught up with the others",
+      .cure =
+          "start all other nodes, and run: cairn health --wait 1h; if groups stay without a quorum: cairn cluster "
+          "recover; if clients have written since the rollback, add --keep NODE to choose one history"};
+  const auto sole = std::ranges::count_if(map.groups, [&](const control::GroupEntry& group) {
+    return !group.replicated() && !map.code_of(group.pool) && group.replicas.front().device == device;
+  });
+  if (sole == 0) return alarm;
+  alarm.danger = fmt::format("{} groups have no other replica, and serve that state without their later writes", sole);
+  alarm.cure =
+      "restore that node's latest state if you have it; otherwise start all other nodes, and accept the loss: cairn "
+      "cluster recover";
+  return alarm;
+}
 
 void report_divergence(Alarms& alarms, const Id128& node, ptrdiff_t groups) {
   if (groups == 0) return alarms.clear(kDivergenceAlarm);
@@ -314,14 +334,7 @@ Task<void> Witness::examine() {
 
 Task<void> Witness::distrust(Id128 device) {
   marks_.rolled_back.insert(device);
-  context_.alarms.raise(
-      rollback_key(device),
-      {.code = "rolled_back",
-       .what = fmt::format("device {} has gone back to an earlier state, as after the restore of a snapshot",
-                           device.to_string().substr(0, 8)),
-       .danger = "its replicas do not vote until they have caught up with the others",
-       .cure = "start all other nodes, and run: cairn health --wait 1h; if groups stay without a quorum: cairn cluster "
-               "recover; if clients have written since the rollback, add --keep NODE to choose one history"});
+  context_.alarms.raise(rollback_key(device), rollback_alarm(context_.node.map(), device));
   co_await context_.node.visit_hosts(
       [device, epoch = marks_.epoch](replica::GroupHost& host) { host.distrust(device, epoch); });
 }

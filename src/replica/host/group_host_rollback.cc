@@ -26,7 +26,12 @@ bool GroupHost::has_caught_up(Id128 device) {
   for (engine::GroupId id; id.value < map_.group_count(); ++id) {
     const control::GroupEntry& entry = map_.groups[id.value];
     const auto place = std::ranges::find(entry.replicas, device, &control::ReplicaEntry::device);
-    if (!entry.replicated() || place == entry.replicas.end() || find_shard(*place) == nullptr) continue;
+    if (map_.is_coded(id) || place == entry.replicas.end() || find_shard(*place) == nullptr) continue;
+    if (!entry.replicated()) {
+      // It has nothing to catch up with, so a recovery must accept the loss.
+      if (is_distrusted(device, id) && entry.recovered <= found->second.epoch) behind.insert(id);
+      continue;
+    }
     const Group* group = own_at(id, *place);
     const RaftLog* log = group == nullptr ? nullptr : group->raft();
     if (is_distrusted(device, id) && (log == nullptr || log->raft().abstains())) behind.insert(id);
