@@ -1,5 +1,7 @@
 #include "admin/routes/recovery/recovery_routes.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <set>
