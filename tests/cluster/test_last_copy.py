@@ -284,6 +284,18 @@ class Corruption(unittest.TestCase):
         node.cli("check", "scrub", "--all")
         self.assertIn("have corrupt pages", node.cli("cluster", "recover").stdout)
 
+    def test_a_start_without_the_survivor_keeps_the_disk_that_a_recovery_has_dropped(self):
+        node = self.enterContext(coded.Disks(2, 256))
+        node.answer("pool", "set", "default", "--replicas", "2", "--failure-domain", "device")
+        objects = self.fill(node)
+        node.restart_without(1).answer("cluster", "recover", "--yes")
+        self.assertRaisesRegex(NodeError, "--allow-missing-devices", node.restart_without, 0)
+        shutil.rmtree(node.data)
+        node.settings["device.path"] = node.disks[1]
+        node._command.append("--allow-missing-devices")
+        node.start().answer("cluster", "recover", "--yes")
+        objects.check(node.s3())
+
     def test_one_of_two_replicas_is_copied_before_a_drain_drops_it(self):
         first = self.enterContext(coded.Disks(1, 256))
         token = first.answer("cluster", "init", "--replicas", "2")["join_token"]

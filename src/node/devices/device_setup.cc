@@ -96,6 +96,26 @@ Result<void> check_not_superseded(const DeviceSetup& setup, const OwnDevice& dev
   return {};
 }
 
+// A start would erase the replicas that a recovery has dropped. Without the system group the node could serve nothing
+// in return, and they may be all that is left.
+Result<void> check_survivor_found(const control::ClusterMap& map, const OwnDevices& found) {
+  const control::GroupEntry& group = map.groups[control::kSystemGroup.value];
+  const auto has_replica = [&](const auto& own) {
+    return std::ranges::count(group.replicas, own->info.device, &control::ReplicaEntry::device) > 0;
+  };
+  if (map.is_cluster() || !group.replicated() || std::ranges::any_of(found, has_replica)) return {};
+  for (const auto& own : found) {
+    if (!own->is_self_contained() || own->store->found_record()->map_epoch >= group.recovered) continue;
+    return Error(Errc::condition_failed,
+                 fmt::format("a recovery has given up the replicas on {0}, so a start would erase them, but device {1} "
+                             "with the current ones is missing: attach it. If it is lost, you can go back to the "
+                             "state of {0}: start with an empty data directory, device.path={0} and "
+                             "--allow-missing-devices, and run cairn cluster recover",
+                             own->disk.path(), group.replicas.front().device.to_string().substr(0, 8)));
+  }
+  return {};
+}
+
 void log_device(const OwnDevice& device) {
   LOG(info, "device {}: {}, {} shards, id {}", device.disk.path(), format_size(device.disk.size_bytes()),
       device.info.geometry.shard_count, device.info.device.to_string());
@@ -287,6 +307,7 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
                              .first_shard = entry.first_shard,
                              .why = obstacle == obstacles.end() ? absent : obstacle->second});
   }
+  CO_TRY(check_survivor_found(*setup.map, found.devices));
   if (found.devices.size() == 1)
     found.devices.front()->stays_open = clustered && found.devices.front()->is_self_contained();
   if (!found.devices.empty() || can_rebuild) co_return found;
