@@ -222,6 +222,15 @@ class DeviceFiles(unittest.TestCase):
         os.rename(*node.disks)
         self.assertIn("different device", node.start().cli("--json", "device", "list").stdout)
 
+    def test_a_swapped_disk_names_its_node(self):
+        first = self.enterContext(coded.Disks(2, 256))
+        second = self.enterContext(coded.Disks(1, 256, token=first.answer("cluster", "init")["join_token"]))
+        owner = second.id[:8]
+        eventually(lambda: owner in first.cli("node", "list").stdout, "the first node knows the second")
+        second.stop(), first.stop()
+        os.rename(second.disks[0], first.disks[1])
+        self.assertIn(f"of node {owner}", first.start().cli("--json", "device", "list").stdout)
+
     def test_a_loss_is_named_in_json_too(self):
         node = self.enterContext(coded.Disks(2, 256))
         coded.settle(node)

@@ -34,6 +34,13 @@ Error nothing_there() { return {Errc::not_found, "the path does not exist"}; }
 
 Error another_one() { return {Errc::not_found, "the path now holds a blank, partly formatted or different device"}; }
 
+Error unwanted_device(const DeviceSetup& setup, const std::optional<engine::DeviceInfo>& info) {
+  const control::DeviceEntry* entry = info ? setup.map->find_device(info->device) : nullptr;
+  if (entry == nullptr || entry->node == setup.directory.identity().node_id) return another_one();
+  return Error(Errc::not_found, fmt::format("the path now holds a different device, {} of node {}",
+                                            entry->id.to_string().substr(0, 8), entry->node.to_string().substr(0, 8)));
+}
+
 // Why a start can't go on: what is at `path` is no device of ours, and `missing` is needed.
 Error instead_of(const DeviceSetup& setup, const std::string& path, const Error& error, Id128 missing) {
   if (error.code() != Errc::not_found) return error;
@@ -273,7 +280,7 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
     }
     const auto entry = *info ? std::ranges::find(wanted, (*info)->device, &control::DeviceEntry::id) : wanted.end();
     if (entry == wanted.end()) {
-      obstacles.emplace_back(path, another_one());
+      obstacles.emplace_back(path, unwanted_device(setup, *info));
       continue;
     }
     auto own = std::make_unique<OwnDevice>(*std::move(disk), **info, entry->first_shard);
