@@ -216,6 +216,14 @@ void Raft::on_lost(MemberId from, const Append& request) {
   if (found->second.state != Progress::State::copy) found->second.probe_from(request.prev + 1);
 }
 
+// The member may have the entry already, and only a probe that starts after it can show that.
+void Raft::on_unreadable(MemberId to, const Append& request, Index index) {
+  const auto found = progress_.find(to);
+  if (request.term != ballot_.term || found == progress_.end() || request.flight != found->second.flight) return;
+  on_lost(to, request);
+  if (found->second.state == Progress::State::probe && index < log_.last()) found->second.probe_from(index + 1);
+}
+
 bool Raft::may_send(const Progress& progress) const {
   if (progress.state == Progress::State::copy || progress.silent || progress.next > log_.last()) return false;
   if (progress.state == Progress::State::probe) return progress.requests == 0;

@@ -95,6 +95,8 @@ class Raft {
   void on_reply(MemberId from, const Append& request, Time sent, const AppendReply& reply);
   // It will never be answered. Lost votes and heartbeats needn't be told: there will be others.
   void on_lost(MemberId from, const Append& request);
+  // The request was not sent, because this replica can't read its entry `index`.
+  void on_unreadable(MemberId to, const Append& request, Index index);
 
   // --- What happens here ---
   // At least every heartbeat.

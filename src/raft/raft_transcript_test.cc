@@ -136,6 +136,41 @@ void play(const std::filesystem::path& path) {
   }
 }
 
+// Two replicas restart, and the new leader can't read entry 1. Returns its commit index.
+Index commit_with_unreadable_entry(bool follower_has_it) {
+  const MemberId first(1);
+  const MemberId second(2);
+  const Outline empty(Index(), Term(), {.voters = {first, second}, .leaving = {}, .learners = {}});
+  Outline full = empty;
+  full.append({.term = Term(1)});
+  SeededRng rng(1);
+  const Ballot ballot{.term = Term(1), .vote = {}};
+  Raft leader({.self = first}, rng, ballot, full, Time{});
+  Raft follower({.self = second}, rng, ballot, follower_has_it ? full : empty, Time{});
+  for (Time now{}; now < Time{} + seconds(5); now = now + milliseconds(10)) {
+    leader.tick(now);
+    leader.persisted(leader.log().last(), leader.log().last_term());
+    const Raft::Output output = leader.take(now);
+    for (const Request& request : output.requests) {
+      if (const auto* vote = std::get_if<VoteRequest>(&request.what)) {
+        leader.on_reply(second, *vote, follower.on_request(*vote, now), now);
+      } else if (const auto* heartbeat = std::get_if<Heartbeat>(&request.what)) {
+        leader.on_reply(second, *heartbeat, now, follower.on_request(*heartbeat, now));
+      } else if (const auto& append = std::get<Append>(request.what); append.prev == Index()) {
+        leader.on_unreadable(second, append, Index(1));
+      } else {
+        leader.on_reply(second, append, now, follower.on_request(append, now).reply);
+      }
+    }
+  }
+  return leader.commit();
+}
+
+TEST(RaftLeaderTest, AnUnreadableEntryIsCommittedOnlyIfTheFollowerHasIt) {
+  EXPECT_EQ(commit_with_unreadable_entry(true), Index(2));
+  EXPECT_EQ(commit_with_unreadable_entry(false), Index());
+}
+
 TEST(RaftTranscriptTest, StoriesEndAsTheyAreWritten) {
   size_t stories = 0;
   for (const auto& entry : std::filesystem::directory_iterator(CAIRN_RAFT_TRANSCRIPTS)) {

@@ -358,13 +358,16 @@ Task<void> RaftLog::send(raft::Request request, uint64_t saves) {
 Task<void> RaftLog::send_entries(raft::MemberId to, const raft::Append& request, uint64_t saves) {
   if (!co_await state_.saved(saves)) co_return;
   const Time sent = clock_.now();
-  const auto response = co_await appends_.send(to, &request, scope_.token());
+  raft::Index unreadable{};
+  const auto response = co_await appends_.send(to, &request, &unreadable, scope_.token());
   prefetch();
   if (status_.is_stopping()) co_return;
   if (response) {
     raft_->on_reply(to, request, sent, response->reply);
     note_report(to, response->report);
     asked_.set();
+  } else if (unreadable != raft::Index()) {
+    raft_->on_unreadable(to, request, unreadable);
   } else {
     LOG(debug, "group {}: member {} did not accept the entries starting at {}: {}", group_.value, to.value,
         request.prev.value + 1, response.error().to_string());

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/log.h"
 #include "reactor/turn.h"
 #include "replica/peers/entry_frames.h"
 
@@ -27,7 +28,7 @@ methods::RaftAppendRequest append_frame(engine::GroupId group, raft::MemberId to
 }  // namespace
 
 Task<Result<AppendSender::Response>> AppendSender::send(raft::MemberId to, const raft::Append* request,
-                                                        CancelToken cancel) {
+                                                        raft::Index* unreadable, CancelToken cancel) {
   Peers& peers = context_.peers;
   uint64_t bytes = 0;
   for (const raft::EntryInfo& entry : request->entries) bytes += entry.bytes;
@@ -36,7 +37,7 @@ Task<Result<AppendSender::Response>> AppendSender::send(raft::MemberId to, const
   if (awaiting_credit_ > 0 || !credit->try_take(bytes)) CO_TRY(co_await wait_for_credit(credit, bytes, cancel));
   const Turn taken(*credit, bytes);
   if (stopped_) co_return Error(Errc::closed);
-  if (!is_in_memory(*request)) CO_TRY(co_await load_payloads(request, cancel));
+  if (!is_in_memory(*request)) CO_TRY(co_await load_payloads(request, unreadable, cancel));
 
   EntryPacker packer;
   packer.reserve(request->entries.size());
@@ -76,7 +77,8 @@ bool AppendSender::is_in_memory(const raft::Append& request) const {
 }
 
 // After a restart, or when memory was short, payload is on the device alone.
-Task<Result<void>> AppendSender::load_payloads(const raft::Append* request, CancelToken cancel) {
+Task<Result<void>> AppendSender::load_payloads(const raft::Append* request, raft::Index* unreadable,
+                                               CancelToken cancel) {
   // Held here until all are there: while memory is short, the window loses each during the read of the next.
   std::vector<mem::BufChain> payloads;
   for (raft::Index index = request->prev + 1; index <= request->last(); ++index) {
@@ -84,7 +86,15 @@ Task<Result<void>> AppendSender::load_payloads(const raft::Append* request, Canc
     if (kept == nullptr) co_return Error(Errc::not_found);
     payloads.push_back(kept->pages);
     if (!kept->on_device) continue;
-    CO_TRY(payloads.back(), co_await context_.shard.read_payload(context_.group, kept->entry.index, cancel));
+    auto payload = co_await context_.shard.read_payload(context_.group, kept->entry.index, cancel);
+    if (payload.code() == Errc::corrupt || payload.code() == Errc::io_error) {
+      *unreadable = index;
+      if (const auto suppressed = read_failures_.open(context_.loop.now())) {
+        LOG(warn, "group {}: the leader can't read entry {} for a follower: {}{}", context_.group.value, index.value,
+            payload.error().message(), *suppressed);
+      }
+    }
+    CO_TRY(payloads.back(), std::move(payload));
   }
   for (raft::Index index = request->prev + 1; index <= request->last(); ++index) {
     if (find(*request, index) == nullptr) co_return Error(Errc::not_found);

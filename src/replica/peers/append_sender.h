@@ -2,6 +2,7 @@
 // follower within the link's credit. SRPC bundles the appends of all groups that share the link.
 #pragma once
 
+#include "base/log_gate.h"
 #include "engine/shard.h"
 #include "raft/raft.h"
 #include "replica/peers/peers.h"
@@ -25,8 +26,10 @@ class AppendSender {
     raft::AppendReply reply;
     FollowerReport report;
   };
-  // Errors: not_found (the log has changed meanwhile), those of the channel.
-  Task<Result<Response>> send(raft::MemberId to, const raft::Append* request, CancelToken cancel);
+  // Errors: not_found (the log has changed meanwhile), those of the channel, and those of the device,
+  // which set `unreadable` to the entry.
+  Task<Result<Response>> send(raft::MemberId to, const raft::Append* request, raft::Index* unreadable,
+                              CancelToken cancel);
   // No more leave.
   void stop() { stopped_ = true; }
 
@@ -35,11 +38,12 @@ class AppendSender {
   // Null: the log has another entry there now, or none.
   const KeptEntry* find(const raft::Append& request, raft::Index index) const;
   bool is_in_memory(const raft::Append& request) const;
-  Task<Result<void>> load_payloads(const raft::Append* request, CancelToken cancel);
+  Task<Result<void>> load_payloads(const raft::Append* request, raft::Index* unreadable, CancelToken cancel);
 
   const Context context_;
   size_t awaiting_credit_ = 0;
   bool stopped_ = false;
+  LogGate read_failures_;
 };
 
 }  // namespace cairn::replica
