@@ -61,6 +61,7 @@ class DirectSession final : private GatewayReactors, private LeasedReactors, pri
   Task<void> run();
   Task<Result<void>> find_generation(CancelToken cancel);
   Task<void> follow_single_node();
+  Task<void> watch_cluster();
   void check_volume();
   void give_up(const Error& error);
   Task<void> take_map(control::ClusterMap map);

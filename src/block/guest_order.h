@@ -5,7 +5,7 @@
 // highest ticket that has used the volume. docs/decisions/0133-guests-have-tickets.md has the reasons.
 //
 // Invariants:
-// - A guest's ticket is stored before its first request starts, and the stored ticket never decreases.
+// - A guest's ticket is stored before its first request starts, and no daemon lowers the stored ticket.
 // - After open(), no earlier daemon can change the record.
 #pragma once
 
@@ -43,6 +43,8 @@ class GuestOrder {
   // Before each request of a guest that is not current. Errors: permission_denied (the guest or this daemon has been
   // replaced), the token's reason.
   Task<Result<void>> claim(GuestTicket ticket, CancelToken cancel);
+  // Stores the record again if the system group has lost it, as in a recovery.
+  Task<Result<void>> restore(CancelToken cancel);
 
  private:
   struct Record {

@@ -9,7 +9,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import release, suite, vhost  # noqa: E402
-from cairntest.cluster import Cluster, Member  # noqa: E402
+from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 
 A, B, C = (letter * 4096 for letter in (b"a", b"b", b"c"))
 # Longer than every timeout after which a gateway fails a request.
@@ -87,6 +87,29 @@ class VhostSessionTest(vhost.VhostMixin, suite.unittest.TestCase):
             one.stop()
         daemon.start()
         self.assertEqual(disk.connect().status(vhost.WRITE, 0, A), vhost.IO_ERROR)
+
+    def test_a_replaced_guest_is_refused_after_a_recovery_from_a_stale_node(self):
+        stale = self.start_node()
+        self.cluster.start()
+        self.cluster.wait_healthy()
+        old, replaced = self.serve("v")
+        replaced.write(0, A)
+        old.stop()
+        stale.stop()
+        new, current = self.serve("v")
+        current.write(0, B)
+        for member in self.members[1:]:
+            member.kill()
+        stale.start()
+        eventually(lambda: "Recovered" in stale.cli("cluster", "recover", "--yes").stdout, "the recovery", 60)
+        old.launch()
+        current.write(0, C)
+        new.stop()
+        old.wait_ready()
+        self.assertEqual(replaced.connect().status(vhost.WRITE, 0, A), vhost.IO_ERROR)
+        old.stop()
+        new.start()
+        self.assertEqual(current.connect().read(0, 4096), C)
 
     def test_daemons_and_a_node_of_the_release_without_tickets(self):
         released = release.cairnd(release.FORMAT_3_COMMIT)

@@ -1,5 +1,6 @@
 #include "block/direct_session.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -12,6 +13,16 @@ namespace {
 // A dead holder of the slot is fenced by then: 3 s of silence, its lease, and a barrier in every group.
 constexpr Duration kSlotWait = seconds(15);
 constexpr Duration kSessionCheckInterval = milliseconds(500);
+// A running writer whose record is lost has rejoined by then, including its wait as a newcomer.
+constexpr Duration kWaitAfterRecovery = seconds(15);
+constexpr Duration kTicketRestoreTimeout = seconds(2);
+
+// Above all generations that a recovery of the system group can have lost, so that no ticket is issued twice.
+uint64_t lowest_generation(client::SrpcClient& client) {
+  const control::GroupEntry* group = client.map().find_group(client.system_group());
+  // The copy of a ticket in file locks has only 32 bits for the generation.
+  return group == nullptr || group->recovered == 0 ? 1 : (uint64_t{group->losses} << 20) + 1;
+}
 
 Error volume_gone() { return {Errc::not_found, "the volume has been deleted, or another daemon has taken it over"}; }
 
@@ -64,11 +75,19 @@ Task<Result<void>> DirectSession::open(CancelToken cancel) {
 }
 
 Task<Result<void>> DirectSession::find_generation(CancelToken cancel) {
+  bool has_waited = false;
   for (;;) {
     const auto last = co_await load_last_writer(context_.client, own_.direct->volume, {.cancel = cancel});
     if (!is_outage(last.code())) {
       CO_TRY(predecessor_, last);
-      own_.direct->generation = predecessor_ ? predecessor_->generation + 1 : 1;
+      const uint64_t lowest = lowest_generation(context_.client);
+      if (predecessor_ && predecessor_->generation < lowest && !std::exchange(has_waited, true)) {
+        LOG(warn, "a recovery may have lost the record of the volume's last daemon; waiting {} s for it to return",
+            kWaitAfterRecovery.ms() / 1000);
+        CO_TRY(co_await context_.loop.sleep(kWaitAfterRecovery, cancel));
+        continue;
+      }
+      own_.direct->generation = std::max(lowest, predecessor_ ? predecessor_->generation + 1 : 1);
       co_return Result<void>{};
     }
     CO_TRY(co_await context_.loop.sleep(kSessionCheckInterval, cancel));
@@ -80,8 +99,21 @@ Task<void> DirectSession::run() {
   if (!map.is_cluster() && map.nodes.size() == 1) co_await follow_single_node();
   if (scope_.token().cancelled()) co_return;
   co_await cluster_.start(own_, ClusterGateway::Hosts::none);
-  while (co_await context_.loop.sleep(kSessionCheckInterval, scope_.token())) check_volume();
+  co_await watch_cluster();
   co_await cluster_.close();
+}
+
+// Any outage may end in a recovery that loses the guest's ticket.
+Task<void> DirectSession::watch_cluster() {
+  bool must_restore = false;
+  while (co_await context_.loop.sleep(kSessionCheckInterval, scope_.token())) {
+    check_volume();
+    const bool has_lease = cluster_.health().has_value();
+    if (!guests_ || (has_lease && !must_restore)) continue;
+    Deadline soon(context_.loop, context_.loop.now() + kTicketRestoreTimeout, scope_.token());
+    const Result<void> restored = co_await guests_->restore(soon.token());
+    must_restore = !restored || !has_lease;
+  }
 }
 
 // Until the node has formed a cluster, or the client leaves.

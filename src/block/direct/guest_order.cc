@@ -84,6 +84,17 @@ Task<Result<void>> GuestOrder::claim(GuestTicket ticket, CancelToken cancel) {
                   "only when the other has ended");
 }
 
+Task<Result<void>> GuestOrder::restore(CancelToken cancel) {
+  if (record_.writer_generation == 0) co_return Result<void>{};  // open() has yet to store it
+  CO_TRY(co_await claiming_.take(1, cancel));
+  const Turn turn(claiming_);
+  // The records of a deleted volume must not come back.
+  CO_TRY(const auto writer, co_await load_last_writer(client_, own_.volume, {.cancel = cancel}));
+  if (!writer) co_return Error(Errc::not_found);
+  const Edit keep = [](Record&) {};
+  co_return co_await try_update(&keep, cancel);
+}
+
 Task<Result<void>> GuestOrder::update(Edit edit, CancelToken cancel) {
   for (;;) {
     Result<void> stored = co_await try_update(&edit, cancel);
@@ -104,10 +115,15 @@ Task<Result<void>> GuestOrder::try_update(const Edit* edit, CancelToken cancel) 
   }
   if (record.writer_generation > own_.generation)
     co_return Error(Errc::permission_denied, "another daemon has taken over the volume");
+  if (record.last < record_.last) record = record_;
   (*edit)(record);
   record.writer_generation = own_.generation;
   const StoredGuest next{record.writer_generation, record.last.generation, record.last.sequence,
                          uint64_t{record.last_has_no_ticket}};
+  if (value == seal_guest(next)) {
+    record_ = record;
+    co_return Result<void>{};
+  }
   kv::Batch batch{.conditions = {unchanged}, .mutations = {{unchanged.key, seal_guest(next)}}};
   CO_TRY(
       co_await client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::internal, {.cancel = cancel}));
