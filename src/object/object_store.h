@@ -109,6 +109,8 @@ struct WriteConditions {
   bool by_lifecycle = false;    // for event notifications
   bool only_if_stored = false;  // no delete marker is made for a key without a current version, expired or not
   bool only_if_known = false;   // a removal does and checks nothing if there is not even a delete marker
+  // While versioning is suspended, the change makes a version rather than replace a noncurrent null version.
+  bool keeps_noncurrent = false;
 };
 
 inline bool is_quota_error(const Error& error) {

@@ -291,6 +291,21 @@ class Swift(suite.NodeTest):
         self.assertEqual([entry["version_id"] for entry in self.ann.listing(self.bucket, "versions")], [second, first])
         self.assertEqual(self.s3.get(self.bucket, "o", query=[("versionId", first)]).body, b"one")
 
+    def test_disabling_versions_keeps_the_one_from_before_them(self):
+        path = f"{self.bucket}/o"
+        self.ann.ok("PUT", path, body=b"before")
+        self.ann.ok("POST", self.bucket, {"X-Versions-Enabled": "true"})
+        self.ann.ok("PUT", path, body=b"during")
+        self.ann.ok("POST", self.bucket, {"X-Versions-Enabled": "false"})
+        for method in ("PUT", "DELETE", "PUT"):
+            self.ann.ok(method, path)
+            self.assertEqual(self.ann.request("GET", path, query="version-id=null").body, b"before")
+        count = len(self.ann.listing(self.bucket, "versions"))
+        self.assertEqual(self.ann.request("DELETE", path, query="version-id=null").status, 204)
+        for _ in range(2):
+            self.ann.ok("PUT", path)
+            self.assertEqual(len(self.ann.listing(self.bucket, "versions")), count)
+
     def test_two_accounts_have_containers_of_one_name(self):
         bob = swift.User(self.node, "bob")
         self.assertEqual(bob.request("PUT", self.bucket).status, 201)

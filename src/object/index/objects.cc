@@ -206,7 +206,8 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
     if (replacement.sink != nullptr) record.data = replacement.sink->data();
     Change change{.data = record.data.id};
     PendingVersion* const pending = replacement.version;
-    const VersionId promised = pending != nullptr && pending->promised ? pending->id : kNullVersion;
+    VersionId promised = pending != nullptr && pending->promised ? pending->id : kNullVersion;
+    if (promised == kNullVersion && replacement.conditions.keeps_noncurrent) promised = old->id_that_keeps_noncurrent();
     if (promised != kNullVersion && promised <= old->newest_sequence())
       co_return fail(Error(Errc::busy, "the key has got a later version during this request; try again"));
     change.usage = old->add(change.commit, record, promised);

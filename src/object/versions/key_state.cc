@@ -125,6 +125,12 @@ std::optional<uint64_t> KeyState::sequence_of(VersionId version) const {
   return current_ ? std::optional(current_->sequence) : std::nullopt;
 }
 
+VersionId KeyState::id_that_keeps_noncurrent() const {
+  if (!null_version_ || null_version_->delete_marker || null_version_->sequence == newest_.front().sequence)
+    return kNullVersion;
+  return next_sequence(*core_, history_->newest);
+}
+
 std::string KeyState::version_key(const ObjectRecord& record) const {
   return keys::version(bucket_.id, key_, record.sequence);
 }

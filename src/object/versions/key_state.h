@@ -44,6 +44,8 @@ class KeyState {
   uint64_t newest_sequence() const { return history_ ? history_->newest : 0; }
   // Where this version stands among the key's, also if it has been deleted. None: a null version, and that isn't known.
   std::optional<uint64_t> sequence_of(VersionId version) const;
+  // For add(): a new id if it would otherwise replace a noncurrent null version with data, else kNullVersion.
+  VersionId id_that_keeps_noncurrent() const;
 
   // Each adds its conditions and mutations, and returns how the bucket's usage changes. At most one, once.
   //

@@ -37,7 +37,8 @@ Result<Removed> Objects::plan_removal(Change& change, const Buckets::Ref& ref, c
   if (versioned && !name.version) {
     if (conditions.only_if_stored && !state.current()) return removed;
     ObjectRecord marker{.modified_unix_ns = latest_unix_ns(core_.wall), .delete_marker = true};
-    change.usage = state.add(change.commit, marker);
+    const VersionId id = conditions.keeps_noncurrent ? state.id_that_keeps_noncurrent() : kNullVersion;
+    change.usage = state.add(change.commit, marker, id);
     removed.version = marker.version();
     removed.delete_marker = true;
     event = conditions.by_lifecycle ? EventKind::expired_marker_created : EventKind::marker_created;

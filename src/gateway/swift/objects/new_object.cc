@@ -57,6 +57,7 @@ Task<Outcome<object::ObjectInfo>> finish_write(Call& call, NewObject object, obj
   if (commit.attributes.content_type.empty()) commit.attributes.content_type = guess_content_type(object.key);
   if (object.requester == nullptr && !commit.conditions.if_none_match_any)
     CO_TRY(co_await archive_current(call, object.bucket, object.key, commit.conditions));
+  commit.conditions.keeps_noncurrent = true;
   auto info = co_await writer.commit(std::move(commit));
   if (!info) co_return call.failure(info.error());
   co_return *std::move(info);

@@ -168,6 +168,7 @@ Task<Outcome<object::Removed>> remove_object(Call& call, object::BucketPtr bucke
     CO_TRY(const bool restored, co_await archive_delete(call, bucket, name.key, conditions));
     if (restored) co_return object::Removed{.existed = true};
   }
+  conditions.keeps_noncurrent = true;
   const auto removed = co_await call.store().remove(bucket->info.name, std::move(name), std::move(conditions),
                                                     call.requester.context(bucket.get()));
   if (!removed) co_return call.failure(removed.error());
