@@ -341,6 +341,8 @@ export const zh = {
     "见主机上的 /etc/nvme/hostnqn 或 /etc/iscsi/initiatorname.iscsi。",
   "One file with the health, settings, metrics and recent log of all nodes, for a bug report.":
     "一个文件，包含所有节点的健康状况、设置、指标和近期日志，用于报告问题。",
+  "One unverified copy is left of these pools: {pools}. To verify it first, run “cairn check scrub --all”.":
+    "这些存储池只剩一份未经校验的副本：{pools}。如需先校验，请运行“cairn check scrub --all”。",
   "Only the rule is deleted. This is refused while a volume, bucket or file system uses the pool.":
     "只删除规则本身。仍有卷、存储桶或文件系统使用此存储池时无法删除。",
   "Only what policies allow": "仅限策略允许的操作",

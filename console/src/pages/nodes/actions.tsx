@@ -72,18 +72,25 @@ function lostGroups(count: number): string[] {
     : [];
 }
 
-/** Names the pools that lose data with the node or device at this path. Empty if none does. */
-async function describeLosses(path: string): Promise<string> {
-  const { losses } = await get<Losses>(`${path}/losses`);
-  const pools = [...new Set(losses.map((loss) => loss.pool))].join(", ");
-  return pools && t("Data of these pools is lost: {pools}. “cairn check lost” lists it.", { pools });
+/** Names the pools that lose data, or all but one copy, with the node or device at this path. Empty if none does. */
+async function describeLosses(path: string): Promise<[losses: string, unverified: string]> {
+  const plan = await get<Losses>(`${path}/losses`);
+  const pools = [...new Set(plan.losses.map((loss) => loss.pool))].join(", ");
+  const unverified = (plan.unverified_pools ?? []).join(", ");
+  return [
+    pools && t("Data of these pools is lost: {pools}. “cairn check lost” lists it.", { pools }),
+    unverified &&
+      t("One unverified copy is left of these pools: {pools}. To verify it first, run “cairn check scrub --all”.", {
+        pools: unverified,
+      }),
+  ];
 }
 
 export async function removeNode(node: Node): Promise<void> {
   const { name } = node;
   const path = url`/v1/nodes/${node.id}`;
   const isDead = node.state !== "up";
-  const losses = isDead ? await describeLosses(path) : "";
+  const [losses, unverified] = isDead ? await describeLosses(path) : ["", ""];
   ask({
     title: t("Remove node {name}?", { name }),
     consequences: isDead
@@ -96,6 +103,7 @@ export async function removeNode(node: Node): Promise<void> {
           ),
           losses ||
             t("The other nodes have all data. They rebuild the replicas, for which you may have to add a node."),
+          unverified !== "" && unverified,
         ]
       : [t("Its data moves to the other nodes first. Then it leaves the cluster for good.")],
     confirmWith: name,
@@ -149,11 +157,11 @@ export async function removeDevice(device: Device): Promise<void> {
   const name = device.path;
   const isLost = device.state === "missing" || device.state === "failed";
   const path = url`/v1/devices/${device.id}`;
-  const losses = isLost ? await describeLosses(path) : "";
+  const [losses, unverified] = isLost ? await describeLosses(path) : ["", ""];
   ask({
     title: t("Remove device {name}?", { name }),
     consequences: isLost
-      ? [t("Everything on this device is given up."), losses !== "" && losses]
+      ? [t("Everything on this device is given up."), losses !== "" && losses, unverified !== "" && unverified]
       : [t("Cairn erases its label and stops using it. The device must be drained first.")],
     confirmWith: isLost ? name.split("/").at(-1) : undefined,
     submit: t("Remove"),
