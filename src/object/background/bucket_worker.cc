@@ -71,6 +71,7 @@ Task<Result<void>> BucketWorker::delete_expired(engine::GroupId group) {
     return visible == nullptr ? Result<void>() : Errc::condition_failed;
   };
   conditions.only_if_stored = true;
+  conditions.keeps_noncurrent = true;
   Result<void> first_error;
   std::set<Id128> failed;  // ranges
   for (bool more = true; more;) {
