@@ -273,14 +273,19 @@ Task<void> Handlers::flush(fuse_req_t request, LockOwner owner, uint64_t handle)
 // Locks that belong to the open file, as those of flock() do, get no flush.
 Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle) {
   const file::Node node = node_of(id);
-  // A refused page stays cached, and another mapping would write it back.
-  if (lock_owners_.is_broken({id, handle})) (void)co_await cache_.write_back(id, 0, UINT64_MAX);
+  const bool is_broken = lock_owners_.is_broken({id, handle});
+  if (is_broken) {
+    // The reply comes first, because releases can take all the background slots that the write-back needs.
+    fail(request, Status::ok);
+    // A refused page stays cached, and another mapping would write it back.
+    (void)co_await cache_.write_back(id, 0, UINT64_MAX);
+  }
   if ((handle & kPagedHandle) != 0) cache_.close(id, true);
   for (const LockOwner& owner : lock_owners_.owners_of({id, handle})) co_await unlock_all(owner);
   lock_owners_.close({id, handle});
   appends_.close(handle);
   late_writes_.close({id, handle});
-  fail(request, Status::ok);
+  if (!is_broken) fail(request, Status::ok);
   co_await client_.close_file(node, context());
 }
 
