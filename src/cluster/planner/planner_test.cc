@@ -370,6 +370,24 @@ TEST(Planner, ARemovalThatIsLeftWithTooFewNodesKeepsItsWorkingReplicas) {
   }
 }
 
+TEST(Planner, AStandbyThatIsBehindIsDrainedWithinItsNode) {
+  ModelCluster model(1, 3);
+  control::upgrade_format(model.map);
+  model.copies_locally = true;
+  model.copies_finish = false;
+  model.add_node();
+  model.settle();
+  model.map.devices.back().draining = true;
+  const Id128 old = model.map.devices.back().id;
+  const Id128 added = model.add_device(1);
+  model.settle();
+  EXPECT_EQ(model.replicas_on(added), model.map.group_count());
+  EXPECT_EQ(model.replicas_on(old), model.map.group_count());
+  model.copies_finish = true;
+  model.settle();
+  EXPECT_EQ(model.replicas_on(old), 0U);
+}
+
 TEST(Planner, AnAbsentStandbyStaysUntilTwoOthersAreIntact) {
   ModelCluster model(1, 3);
   model.copies_finish = false;  // A leader reports an absent standby like an unfinished copy.

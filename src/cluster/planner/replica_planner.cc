@@ -226,8 +226,8 @@ class ReplicaPlanner {
     const GroupCondition& group = groups_[number];
     for (const ReplicaCondition& replica : group.replicas) {
       if (fate_of(replica) == Fate::stays) continue;
-      const bool has_place = must_be_copied_first(replica) ? copy_on_own_host(number, replica, excluded)
-                                                           : drop_for_own_host(number, replica, excluded);
+      const bool has_place = must_be_copied_first(group, replica) ? copy_on_own_host(number, replica, excluded)
+                                                                  : drop_for_own_host(number, replica, excluded);
       if (has_place) return;
     }
     ++plan_.without_place;
@@ -241,8 +241,12 @@ class ReplicaPlanner {
   }
 
   // The others may have corruption that only the copy finds, and that only this replica can repair.
-  bool must_be_copied_first(const ReplicaCondition& replica) const {
-    return replica.is_whole() && survey_.map.format >= control::kRecoveryFormat;
+  bool must_be_copied_first(const GroupCondition& group, const ReplicaCondition& replica) const {
+    if (survey_.map.format < control::kRecoveryFormat) return false;
+    // A standby on a full or failed device never catches up, and may not be dropped before it is replaced.
+    const bool is_stuck = !replica.votes && !replica.diverged && fate_of(replica) != Fate::stays &&
+                          !may_drop_replica(group, replica, DropGrounds::unreplaced);
+    return replica.is_whole() || is_stuck;
   }
 
   // These two return whether there is a place. The move itself may have to wait.
@@ -306,7 +310,7 @@ class ReplicaPlanner {
     const auto place = loads_.better_on_its_node(replica, group.bytes, tolerance);
     if (!place) return ShardLoads::Verdict::stays;
     // The map can't list two replicas of a group on one device.
-    if (must_be_copied_first(condition) && place->device != replica.slot.device) {
+    if (must_be_copied_first(group, condition) && place->device != replica.slot.device) {
       copy_locally(replica.group.value, condition, *place);
       return ShardLoads::Verdict::moved;
     }
@@ -335,11 +339,11 @@ class ReplicaPlanner {
   bool may_copy_locally(uint32_t number, const ReplicaCondition& replica) const {
     const GroupCondition& group = groups_[number];
     const auto is_steady = [&](const ReplicaCondition& one) {
-      return !one.leaving && one.votes && (one.absent || one.in_sync) && successor_of(number, one) == nullptr;
+      const bool is_settled = one.member == replica.member || (one.votes && (one.absent || one.in_sync));
+      return !one.leaving && is_settled && successor_of(number, one) == nullptr;
     };
-    return survey_.map.format >= control::kRecoveryFormat && local_copies_ < kLocalMoves && group.stable &&
-           !spans_devices(number) && !changed(number) && replica.is_whole() &&
-           std::ranges::all_of(group.replicas, is_steady);
+    return must_be_copied_first(group, replica) && local_copies_ < kLocalMoves && group.stable &&
+           !spans_devices(number) && !changed(number) && std::ranges::all_of(group.replicas, is_steady);
   }
 
   void copy_locally(uint32_t number, const ReplicaCondition& replica, control::Slot place) {
