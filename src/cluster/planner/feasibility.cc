@@ -41,6 +41,26 @@ uint32_t excused_replicas(const control::ClusterMap& map, engine::GroupId id, co
   return std::min(before.unplaced, wanted - std::min(wanted, static_cast<uint32_t>(map.nodes.size())));
 }
 
+uint32_t missing_domains(const control::Topology& topology, control::PoolId pool) {
+  const control::ReplicaRule rule = topology.map().rule_of(pool);
+  return rule.replicas - std::min(rule.replicas, places_by_rule(topology, pool, rule.domain, 1));
+}
+
+// A replica that is missing for a moment must not excuse a new rule that can never be met.
+Result<void> check_new_rules(const control::ClusterMap& map, const control::Topology& next,
+                             const control::ShardLoads& loads) {
+  const control::Topology before(map);
+  for (const control::PoolId pool : before.pools()) {
+    if (next.pool(pool).code || next.pool(pool).removed) continue;
+    const control::ReplicaRule from = map.rule_of(pool);
+    const control::ReplicaRule to = next.map().rule_of(pool);
+    const bool is_stricter = to.replicas > from.replicas || to.domain > from.domain;
+    if (is_stricter && missing_domains(next, pool) > missing_domains(before, pool))
+      return no_place(next, loads, pool, 0);
+  }
+  return {};
+}
+
 // Adds the group's missing replicas to the loads. False: more than `excused` have no place.
 bool place_missing(const control::Topology& topology, control::ShardLoads& loads, engine::GroupId id,
                    const GroupCondition& group, uint32_t excused) {
@@ -139,6 +159,7 @@ Result<void> check_feasible(const Survey& survey, const control::ClusterMap& nex
   const std::vector<GroupCondition> after = assess(changed);
   const control::Topology topology(next);
   control::ShardLoads loads = loads_of(survey, topology, after);
+  TRY(check_new_rules(survey.map, topology, loads));
   std::vector<uint32_t> order;
   std::vector<uint64_t> needed_bytes(topology.pools().size());
   for (uint32_t group = 0; group < after.size(); ++group) {

@@ -370,6 +370,13 @@ TEST(Planner, ARemovalThatIsLeftWithTooFewNodesKeepsItsWorkingReplicas) {
   }
 }
 
+TEST(Planner, AMissingReplicaDoesNotExcuseARuleThatCannotBeMet) {
+  ModelCluster model = cluster_of(4, 1);
+  control::upgrade_format(model.map);
+  ASSERT_EQ(model.apply(change_pool(model.survey(), "default", {.replicas = 4})), Errc::ok);
+  EXPECT_EQ(model.apply(change_pool(model.survey(), "default", {.replicas = 5})), Errc::condition_failed);
+}
+
 TEST(Planner, AStandbyThatIsBehindIsDrainedWithinItsNode) {
   ModelCluster model(1, 3);
   control::upgrade_format(model.map);
