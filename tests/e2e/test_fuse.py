@@ -153,6 +153,16 @@ class Fuse(files.FileTest):
         finally:
             self.node.start()
 
+    def wait_until_broken(self, file):
+        """An unlock succeeds until the mount learns that its session has expired."""
+        def unlock_fails():
+            try:
+                fcntl.lockf(file, fcntl.LOCK_UN)
+            except OSError as error:
+                return error.errno == errno.EIO
+            return False
+        eventually(unlock_fails, "the descriptor fails")
+
     def test_flock_leaves_the_ofd_locks_of_its_open_file(self):
         top = self.mount()
         first, second = self.open(top / "f", "w+b"), self.open(top / "f")
@@ -181,7 +191,7 @@ class Fuse(files.FileTest):
         finally:
             process.send_signal(signal.SIGCONT)
         self.assert_errno(errno.EIO, first.write, b"late")
-        self.assert_errno(errno.EIO, fcntl.lockf, last_locked, fcntl.LOCK_UN)
+        self.wait_until_broken(last_locked)
         for file in (first, never_locked, last_locked):
             self.assert_errno(errno.EIO, file.write, b"late")
         self.assertEqual((top / "f").read_bytes(), b"")
@@ -199,7 +209,7 @@ class Fuse(files.FileTest):
             second.write(b"new")
         finally:
             process.send_signal(signal.SIGCONT)
-        self.assert_errno(errno.EIO, fcntl.lockf, first, fcntl.LOCK_UN)
+        self.wait_until_broken(first)
         later = self.open(top / "f")
         self.enterContext(mmap.mmap(later.fileno(), 0))
         # In a system call, a page that has been dropped again gives EFAULT instead of SIGBUS.
