@@ -12,6 +12,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import coded, suite  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.coded import MIB  # noqa: E402
+from cairntest.s3 import S3Error  # noqa: E402
 
 
 class CodedTest(unittest.TestCase):
@@ -100,7 +101,7 @@ class OneNode(CodedTest):
             node.corrupt(body[fragment + 81920:][:64])
         node.start().cli("check", "scrub")
         coded.await_problem(node, "objects_lost", upload)
-        self.assertIn(b"InvalidPart", node.s3().complete("data", "big", upload, parts).body)
+        self.assertRaisesRegex(S3Error, "InvalidPart", node.s3().complete, "data", "big", upload, parts)
         self.assertEqual(node.s3().get("data", "big").body, b"intact")
         self.assertEqual(node.s3().complete("data", "big", upload, send_part()).status, 200)
         self.assertEqual(node.s3().get("data", "big").body, body)
