@@ -5,6 +5,7 @@ import collections
 import contextlib
 import pathlib
 import shutil
+import signal
 import sys
 import tempfile
 import unittest
@@ -189,8 +190,18 @@ class RewrittenEntries(unittest.TestCase):
                 client.put("filler", key, filler[key])
             return rewritten_records(node)
         rewritten = eventually(move_on, "entries are rewritten")
-        if after_checkpoint:
+
+        # Groups rewrite at different times, and the last one keeps the originals of all in the journal.
+        def freeze_without_originals():
             node.answer("checkpoint")
+            node.process.send_signal(signal.SIGSTOP)
+            if not rewritten_records(node):
+                return True
+            node.process.send_signal(signal.SIGCONT)
+            move_on()
+            return False
+        if after_checkpoint:
+            eventually(freeze_without_originals, "the originals leave the journal")
         node.kill()
         self.assertEqual(bool(rewritten_records(node)), not after_checkpoint)
         start_as(node, old)
