@@ -159,7 +159,7 @@ void Handlers::forget(fuse_ino_t id, uint64_t lookups) {
 }
 
 void Handlers::fail(fuse_req_t request, file::Status status) {
-  if (status == file::Status::stale) of(request).expect_retry(request);
+  if (status == file::Status::stale) of(request).retrying_.add(thread_of(request));
   ::fuse_reply_err(request, file::errno_of(status));
 }
 

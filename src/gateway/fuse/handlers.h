@@ -6,7 +6,6 @@
 
 #include <cstdint>
 #include <string>
-#include <unordered_map>
 #include <utility>
 
 #include "base/boot_clock.h"
@@ -19,6 +18,7 @@
 #include "gateway/fuse/lock_owners.h"
 #include "gateway/fuse/page_cache.h"
 #include "gateway/fuse/request_wait.h"
+#include "gateway/fuse/retrying_threads.h"
 #include "reactor/scope.h"
 
 namespace cairn::fuse {
@@ -45,11 +45,6 @@ class Handlers {
  private:
   // What the kernel expects when an operation has succeeded.
   enum class Answer : uint8_t { nothing, attributes, attributes_for_read, entry, link_target, usage };
-  // A thread that got ESTALE.
-  struct Retry {
-    Time until;
-    uint32_t files_left = 0;
-  };
   // What a lock does about a conflict.
   struct LockMode {
     bool waits = false;
@@ -111,8 +106,6 @@ class Handlers {
   Task<void> set_acl(fuse_req_t request, fuse_ino_t id, file::op::SetXattr change);
 
   // lookups.cc
-  void expect_retry(fuse_req_t request);
-  Retry* find_retry(fuse_req_t request);
   Task<void> close_later(file::Node node);
   Task<file::Reply> find(fuse_req_t request, fuse_ino_t parent, std::string name, client::CallContext call);
   Task<void> lookup(fuse_req_t request, fuse_ino_t parent, std::string name);
@@ -158,7 +151,7 @@ class Handlers {
   LateWrites late_writes_;
   Appends appends_;
   Scope requests_;
-  std::unordered_map<pid_t, Retry> retries_;
+  RetryingThreads retrying_{files_.loop()};
   uint64_t last_handle_ = 0;
   LockOwners lock_owners_;
 };

@@ -10,34 +10,14 @@
 #include "gateway/fuse/handlers.h"
 
 namespace cairn::fuse {
-namespace {
-
-constexpr Duration kRetryTime = seconds(5);
-// A retry looks its file up a few times. The thread's later calls need no holds.
-constexpr uint32_t kFilesOfRetry = 32;
-
-}  // namespace
-
-void Handlers::expect_retry(fuse_req_t request) {
-  const Time now = files_.loop().now();
-  std::erase_if(retries_, [now](const auto& entry) { return entry.second.until < now; });
-  retries_[::fuse_req_ctx(request)->pid] = {now + kRetryTime, kFilesOfRetry};
-}
-
-Handlers::Retry* Handlers::find_retry(fuse_req_t request) {
-  const auto found = retries_.find(::fuse_req_ctx(request)->pid);
-  const bool lasts =
-      found != retries_.end() && found->second.files_left > 0 && files_.loop().now() < found->second.until;
-  return lasts ? &found->second : nullptr;
-}
 
 Task<void> Handlers::close_later(file::Node node) {
-  (void)co_await files_.loop().sleep(kRetryTime, requests_.token());
+  (void)co_await files_.loop().sleep(RetryingThreads::kRetryTime, requests_.token());
   co_await client_.close_file(node, context());
 }
 
 Task<file::Reply> Handlers::find(fuse_req_t request, fuse_ino_t parent, std::string name, client::CallContext call) {
-  const bool holds = find_retry(request) != nullptr;
+  const bool holds = retrying_.contains(thread_of(request));
   for (;;) {
     file::Request wanted = request_for(request, parent, file::op::Lookup{name});
     file::Reply found = co_await inodes_.call(wanted, call);
@@ -47,7 +27,7 @@ Task<file::Reply> Handlers::find(fuse_req_t request, fuse_ino_t parent, std::str
     const file::Reply held = co_await client_.open(std::move(wanted), call);
     if (held.status == file::Status::stale) continue;
     if (held.ok()) requests_.spawn(&Handlers::close_later, this, found.node);
-    if (Retry* retry = find_retry(request)) --retry->files_left;
+    retrying_.count_file(thread_of(request));
     co_return found;
   }
 }

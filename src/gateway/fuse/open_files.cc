@@ -43,7 +43,7 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   if (!creates && node_of(id).snapshot != 0 && (info.flags & O_ACCMODE) != O_RDONLY)
     co_return fail(request, Status::read_only);
   RequestWait wait(requests_, request);
-  const bool is_last_try = creates && (info.flags & O_EXCL) == 0 && find_retry(request) != nullptr;
+  const bool is_last_try = creates && (info.flags & O_EXCL) == 0 && retrying_.contains(thread_of(request));
   file::Reply reply;
   kernel_.begin_request(id, operation);
   do {
@@ -55,7 +55,8 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
   // Another mount has made the file since the kernel looked. ESTALE makes the kernel look again, and check permissions.
   if (reply.status == Status::exists && (info.flags & O_EXCL) == 0) co_return fail(request, Status::stale);
   // The directory has been removed, and resolving its path again has led to no other.
-  if (creates && reply.status == Status::stale && find_retry(request) != nullptr) reply.status = Status::not_found;
+  if (creates && reply.status == Status::stale && retrying_.contains(thread_of(request)))
+    reply.status = Status::not_found;
   if (!reply.ok()) co_return fail(request, reply.status);
   // The cache would have an append at the wrong offset. Samba maps no files, and its clients have caches of their own.
   const int access = info.flags & O_ACCMODE;
