@@ -27,7 +27,9 @@ inline constexpr uint32_t kFirstFormat = 1;
 inline constexpr uint32_t kGrowthFormat = 2;
 // Format 3 has what recovery from corruption and from lost replicas needs, replicas within a node, and erasure coding.
 inline constexpr uint32_t kRecoveryFormat = 3;
-inline constexpr uint32_t kLatestFormat = 3;
+// Format 4 has what makes the cost of starts, catch-up and maintenance independent of the amount of stored data.
+inline constexpr uint32_t kScaleFormat = 4;
+inline constexpr uint32_t kLatestFormat = 4;
 
 struct NodeEntry {
   Id128 id;

@@ -62,6 +62,8 @@ class BlockDevice {
   virtual uint64_t size_bytes() const = 0;
   // Discarded ranges read as anything until written again; a device without discard completes it with ok.
   virtual bool supports_discard() const = 0;
+  // Whether it is a hard disk, on which a seek costs as much as transferring a MiB or more.
+  virtual bool is_rotational() const { return false; }
   virtual Loop& loop() = 0;
   // A device that can't stall needn't tell.
   virtual DeviceProgress progress() const { return {}; }

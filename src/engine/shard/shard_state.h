@@ -112,6 +112,7 @@ struct ShardState {
   bool scrub_moved = false;     // since it was saved
   std::optional<Error> damage;  // the shard serves nothing
   ReplayCases replay_cases;
+  bool has_scale_formats = false;  // see Shard::allow_scale_formats()
 };
 
 }  // namespace cairn::engine

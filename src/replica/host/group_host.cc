@@ -172,6 +172,7 @@ Task<void> GroupHost::open(std::vector<ShardRef> shards) {
 void GroupHost::follow_format(engine::Shard& shard) const {
   if (map_.format < control::kRecoveryFormat) return;
   shard.allow_map_deltas(peers_ != nullptr && peers_->bug() == raft::PlantedBug::delta_forgets_slots);
+  if (map_.format >= control::kScaleFormat) shard.allow_scale_formats();
 }
 
 void GroupHost::give_up(void* self) {
