@@ -22,12 +22,23 @@ namespace cairn::engine {
 // Offsets, lengths and memory addresses are multiples of this.
 inline constexpr uint32_t kBlockBytes = 4096;
 
+class ScrubTurns;
+
+// Decides the order in which waiting requests get to a slow disk. The most urgent class is first.
+enum class IoClass : uint8_t {
+  journal,     // what an append waits for
+  client,      // reads
+  internal,    // write-back, and reads for copies and repairs
+  background,  // the scrub and compaction
+};
+
 // One operation. The owner keeps it, its iovecs and their memory in place until `complete` is called, which happens in
 // every case and never inside submit().
 struct IoRequest {
   enum class Op : uint8_t { read, write, flush, discard };
 
   Op op = Op::read;
+  IoClass io_class = IoClass::internal;
   bool durable = false;  // of a write: see BlockDevice::submit
   uint64_t offset = 0;
   uint64_t length = 0;
@@ -44,9 +55,10 @@ struct IoRequest {
 
 // Of the requests since the device was opened. Discards don't count: they may take long, and no client waits for them.
 struct DeviceProgress {
-  Time oldest = Time::never();  // when the oldest in flight was submitted
+  Time oldest = Time::never();  // when the oldest in flight was sent to the disk
   uint64_t completed = 0;
-  uint64_t latency_ns = 0;  // of the completed ones, in sum
+  uint64_t latency_ns = 0;  // of the completed ones, in sum, without what the load explains
+  Time saturated_at{};      // when the disk last completed a request while others were queued for it
 };
 
 class BlockDevice {
@@ -64,6 +76,12 @@ class BlockDevice {
   virtual bool supports_discard() const = 0;
   // Whether it is a hard disk, on which a seek costs as much as transferring a MiB or more.
   virtual bool is_rotational() const { return false; }
+  // Whether it is a hard disk, or has lately been as slow as one.
+  virtual bool is_slow() const { return is_rotational(); }
+  // Whether a further read of a client would only wait, because enough of them are queued.
+  virtual bool has_read_backlog() const { return false; }
+  // Shared by all shards of the disk. Null: the scrub of each shard has it to itself.
+  virtual ScrubTurns* scrub_turns() { return nullptr; }
   virtual Loop& loop() = 0;
   // A device that can't stall needn't tell.
   virtual DeviceProgress progress() const { return {}; }

@@ -16,7 +16,10 @@ namespace cairn::engine {
 
 class DeviceGroup {
  public:
-  DeviceGroup(BlockDevice& device, size_t parts) : device_(device) { parts_.reserve(parts); }
+  DeviceGroup(BlockDevice& device, size_t parts, IoClass io_class = IoClass::internal)
+      : device_(device), io_class_(io_class) {
+    parts_.reserve(parts);
+  }
   DeviceGroup(const DeviceGroup&) = delete;
   DeviceGroup& operator=(const DeviceGroup&) = delete;
   ~DeviceGroup() { ASSERT(left_ == 0); }
@@ -59,6 +62,7 @@ class DeviceGroup {
     Part& part = parts_.emplace_back();
     part.group = this;
     part.op = op;
+    part.io_class = io_class_;
     part.offset = offset;
     part.length = length;
     part.complete = &Part::done_one;
@@ -66,6 +70,7 @@ class DeviceGroup {
   }
 
   BlockDevice& device_;
+  IoClass io_class_;
   boost::container::small_vector<Part, 1> parts_;
   size_t left_ = 0;
   Errc first_error_ = Errc::ok;
