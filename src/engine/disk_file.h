@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/fd.h"
@@ -22,7 +23,8 @@ class DiskFile {
   // With O_DIRECT where the file system has it, and locked: O_EXCL on a block device (which also refuses one that is
   // mounted), flock on a file. Errors: busy (in use by another process), not_found, permission_denied, unsupported
   // (neither a file nor a block device; blocks larger than ours), invalid_argument (too small).
-  static Result<DiskFile> open(const std::string& path);
+  // `rotational` overrides what sysfs says.
+  static Result<DiskFile> open(const std::string& path, std::optional<bool> rotational = {});
   // Makes a file of `size` bytes with its space allocated, so that writes can't run out of it later. Fails with
   // already_exists rather than touch what is there.
   static Result<DiskFile> create(const std::string& path, uint64_t size);
@@ -32,6 +34,8 @@ class DiskFile {
   // Whole blocks.
   uint64_t size_bytes() const { return size_; }
   bool is_block_device() const { return block_device_; }
+  // A hard disk, or a file on one.
+  bool is_rotational() const { return rotational_; }
   // A block device that says so, or a sparse file. A file whose space was allocated keeps it: giving it up would let
   // later writes fail for lack of it.
   bool supports_discard() const { return discard_; }
@@ -61,6 +65,7 @@ class DiskFile {
   Fd fd_;
   uint64_t size_ = 0;
   bool block_device_ = false;
+  bool rotational_ = false;
   bool discard_ = false;
   bool direct_ = true;
   bool durable_writes_ = false;

@@ -15,6 +15,7 @@
 
 #include "base/log.h"
 #include "engine/block_device.h"
+#include "engine/device/rotation.h"
 #include "reactor/offload.h"
 
 namespace cairn::engine {
@@ -26,9 +27,13 @@ Error in_use(const std::string& path) {
                                "it, or choose another device");
 }
 
+std::string sysfs_folder_of(dev_t device) {
+  return "/sys/dev/block/" + std::to_string(major(device)) + ":" + std::to_string(minor(device));
+}
+
 // What the disk's queue says in sysfs, or nothing.
 std::string read_queue(dev_t device, const char* name) {
-  const std::string base = "/sys/dev/block/" + std::to_string(major(device)) + ":" + std::to_string(minor(device));
+  const std::string base = sysfs_folder_of(device);
   // A partition's queue is its disk's.
   for (const char* queue : {"/queue/", "/../queue/"}) {
     const Fd fd(::open((base + queue + name).c_str(), O_RDONLY | O_CLOEXEC));
@@ -49,7 +54,7 @@ uint64_t read_queue_number(dev_t device, const char* name) {
 
 }  // namespace
 
-Result<DiskFile> DiskFile::open(const std::string& path) {
+Result<DiskFile> DiskFile::open(const std::string& path, std::optional<bool> rotational) {
   DiskFile file;
   file.path_ = path;
   const std::string what = "open device '" + path + "'";
@@ -75,6 +80,8 @@ Result<DiskFile> DiskFile::open(const std::string& path) {
     return error_from_errno(errno, "lock device '" + path + "'");
   }
   TRY(file.look());
+  file.rotational_ =
+      rotational.value_or(is_hard_disk(sysfs_folder_of(file.block_device_ ? status.st_rdev : status.st_dev)));
   if (file.block_device_ && file.discard_) file.discard_helper_ = std::make_shared<OffloadPool>("cairn-discard", 1);
   if (file.in_memory_ && !file.discard_) {
     // An optimisation only.

@@ -57,8 +57,14 @@ const Setting kTable[] = {
      .default_text = "auto",
      .min = 1,
      .max = 64,
-     .help = "number of shards of a new device, which are divided among the reactors; auto: one per reactor. "
-             "Fixed when the device is formatted; a node runs no more reactors than it has shards"},
+     .help = "number of shards of a new device, which are divided among the reactors; auto: one per reactor, "
+             "or one for a hard disk. Fixed when the device is formatted; a node without hard disks runs no more "
+             "reactors than it has shards"},
+    {.name = "device.rotational",
+     .member = &S::device_rotational,
+     .default_text = "auto",
+     .choices = "auto|true|false",
+     .help = "whether this node's devices are hard disks; auto: those that report a rotation rate"},
     {.name = "engine.cache",
      .member = &S::engine_cache,
      .unit = Unit::bytes,

@@ -182,6 +182,7 @@ TEST(Resources, FitTheMachine) {
   EXPECT_EQ(resolve_shards(Settings().values(), {2, kGiB}, 300 * kTiB), 3u);
   EXPECT_EQ(resolve_shards(Settings().values(), {4, kGiB}, 100 * kGiB), 3u);
   EXPECT_EQ(resolve_shards(Settings().values(), {64, kGiB}, 100 * kGiB), 16u);
+  EXPECT_EQ(resolve_shards(Settings().values(), {64, kGiB}, 20 * kTiB, true), 1u);
   EXPECT_EQ(resolve({"reactors=5"}, {8, 8 * kGiB})->reactors, 5u);
   EXPECT_THAT(resolve({"reactors=5"}, {8, 8 * kGiB}, 4).error().message(), HasSubstr("set reactors=4 or less"));
   EXPECT_EQ(resolve({"reactors=5", "device.shards=4"}, {8, 8 * kGiB}).code(), Errc::invalid_argument);

@@ -49,10 +49,15 @@ Result<void> check_device_path(const std::string& path) {
                fmt::format("device.path={}: ranges are not expanded; list the devices with commas", path));
 }
 
+Result<engine::DiskFile> open_disk(const std::string& path, const NodeSettings& settings) {
+  if (settings.device_rotational == "auto") return engine::DiskFile::open(path);
+  return engine::DiskFile::open(path, settings.device_rotational == "true");
+}
+
 Result<engine::DiskFile> find_or_create_device(const std::string& path, const NodeSettings& settings) {
   TRY(check_device_path(path));
   if (!exists(path)) TRY(create(path, settings));
-  return while_busy(seconds(5), [&] { return engine::DiskFile::open(path); });
+  return while_busy(seconds(5), [&] { return open_disk(path, settings); });
 }
 
 bool is_path_of(const engine::DiskFile& disk, const std::string& path) {

@@ -10,6 +10,8 @@
 
 namespace cairn::node {
 
+// DiskFile::open() with the setting device.rotational.
+Result<engine::DiskFile> open_disk(const std::string& path, const NodeSettings& settings);
 // Opens the device, or makes a file of device.size whose space is all allocated, so that no write can fail later
 // because somebody else filled the file system. A crash leaves no half-made device. Errors, besides DiskFile's:
 // not_found (the folder, or a path in /dev that isn't there), no_space.

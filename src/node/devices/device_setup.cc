@@ -124,8 +124,9 @@ Result<void> check_survivor_found(const control::ClusterMap& map, const OwnDevic
 }
 
 void log_device(const OwnDevice& device) {
-  LOG(info, "device {}: {}, {} shards, id {}", device.disk.path(), format_size(device.disk.size_bytes()),
-      device.info.geometry.shard_count, device.info.device.to_string());
+  LOG(info, "device {}: {}, {} shards, id {}{}", device.disk.path(), format_size(device.disk.size_bytes()),
+      device.info.geometry.shard_count, device.info.device.to_string(),
+      device.disk.is_rotational() ? ", a hard disk" : "");
 }
 
 }  // namespace
@@ -158,9 +159,10 @@ Task<Result<engine::DeviceInfo>> format_device(const DeviceSetup& setup, const e
   LOG(info, "formatting device {}", disk.path());
   Registry registry;
   engine::UringDevice device(setup.reactor, disk, registry);
-  const engine::FormatOptions options{.cluster = setup.directory.identity().cluster_id,
-                                      .shards = resolve_shards(setup.settings, setup.machine, disk.size_bytes()),
-                                      .force = again};
+  const engine::FormatOptions options{
+      .cluster = setup.directory.identity().cluster_id,
+      .shards = resolve_shards(setup.settings, setup.machine, disk.size_bytes(), disk.is_rotational()),
+      .force = again};
   auto formatted = co_await engine::format_device({device, setup.pool}, options, setup.rng);
   if (!formatted) co_return in_words(std::move(formatted).error(), disk.path());
   co_return *std::move(formatted);
@@ -328,7 +330,7 @@ Task<Result<std::unique_ptr<OwnDevice>>> open_without_store(const DeviceSetup& s
   // Whoever is about to let go of it has until the next look.
   CO_TRY(auto disk, co_await offload(helpers, setup.reactor, [&]() -> Result<engine::DiskFile> {
            if (!exists(device.path)) return nothing_there();
-           return engine::DiskFile::open(device.path);
+           return open_disk(device.path, setup.settings);
          }));
   CO_TRY(const auto info, co_await recognise_device(setup, disk));
   if (!info || info->device != device.id) {

@@ -49,10 +49,11 @@ Machine Machine::probe() {
   return {.cores = cores, .memory_bytes = std::min({physical_memory(), group_memory_limit(), address_space})};
 }
 
-// Each further shard of a reactor would split its journal writes.
-uint32_t resolve_shards(const NodeSettings& settings, const Machine& machine, uint64_t device_bytes) {
+// Each further shard of a reactor would split its journal writes. On a hard disk, each further journal costs seeks.
+uint32_t resolve_shards(const NodeSettings& settings, const Machine& machine, uint64_t device_bytes, bool rotational) {
   if (settings.device_shards) return static_cast<uint32_t>(*settings.device_shards);
-  return static_cast<uint32_t>(std::max(device_bytes / kLargestAutoShard + 1, wanted_reactors(settings, machine)));
+  const uint64_t wanted = rotational ? 1 : wanted_reactors(settings, machine);
+  return static_cast<uint32_t>(std::max(device_bytes / kLargestAutoShard + 1, wanted));
 }
 
 uint64_t resolve_store_cache(const NodeSettings& settings, const Machine& machine) {

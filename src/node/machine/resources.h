@@ -35,7 +35,8 @@ uint64_t resolve_store_cache(const NodeSettings& settings, const Machine& machin
 
 // device.shards for a new device. Small devices get few: data is spread over shards by chance, so the first shard is
 // full long before the last when each holds only a few chunks.
-uint32_t resolve_shards(const NodeSettings& settings, const Machine& machine, uint64_t device_bytes);
+uint32_t resolve_shards(const NodeSettings& settings, const Machine& machine, uint64_t device_bytes,
+                        bool rotational = false);
 
 // device.size for a new file on a file system with this much free space. no_space, with the cure, when even the
 // smallest default doesn't fit.

@@ -143,7 +143,10 @@ Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& map
   } else {
     TRY(find_own_devices(setup, control, stored));
   }
-  TRY(resources_, resolve_resources(line_.settings.values(), machine_, shard_count()));
+  // Hard disks have one shard each. The remaining reactors serve gateways, and the disks that are added later.
+  const bool has_hard_disk = std::ranges::any_of(devices_, [](const auto& own) { return own->disk.is_rotational(); });
+  TRY(resources_,
+      resolve_resources(line_.settings.values(), machine_, has_hard_disk ? engine::kMaxShards : shard_count()));
   TRY(set_up_map(worker, maps, std::move(stored)));
   for (const auto& device : devices_) {
     const control::DeviceEntry* entry = map_.find_device(device->info.device);
@@ -202,7 +205,7 @@ Result<void> Process::make_parts() {
                                .resources = resources_,
                                .directory = *directory_,
                                .map = map_,
-                               .shards = shard_count(),
+                               .shards = std::max(shard_count(), count),
                                .store = *store_,
                                .helpers = *helpers_,
                                .arena = *arena_,
