@@ -1,4 +1,4 @@
-// node list, drain, remove.
+// node list, maintenance, drain, remove.
 #include <fmt/format.h>
 
 #include <chrono>
@@ -22,6 +22,7 @@ constexpr Duration kBlockedTime = seconds(30);
 
 struct NodeArguments {
   std::string node;
+  std::string length;
   bool stop = false;
   bool dead = false;
   bool lost = false;
@@ -118,6 +119,44 @@ Outcome depart(const Session& session, const NodeArguments& given, bool removes)
   return session.json ? answer->dump(2) + "\n" : text;
 }
 
+// Until the node leads no group and is not the controller.
+std::expected<void, Failure> follow_handover(const Session& session, const std::string& id) {
+  const SystemClock clock;
+  for (const Time until = clock.now() + kBlockedTime;; std::this_thread::sleep_for(kDeparturePause)) {
+    const auto answer = session.client.get("/v1/nodes");
+    if (!answer) return std::unexpected(answer.error());
+    const auto& nodes = list_of(*answer, "nodes");
+    const auto node = std::find_if(nodes.begin(), nodes.end(), [&](auto& one) { return text_of(one, "id") == id; });
+    if (node == nodes.end() || !is_set(*node, "maintenance"))
+      return std::unexpected(Failure{Exit::error, "cancelled", "the maintenance has already ended"});
+    if (number_of(*node, "leaders") == 0 && !is_set(*node, "controller")) return {};
+    if (clock.now() < until) continue;
+    return std::unexpected(Failure{
+        Exit::error, "unavailable",
+        "the node is in maintenance, but has not handed over all leadership; see cairn health before you stop it"});
+  }
+}
+
+Outcome maintain(const Session& session, const NodeArguments& given) {
+  if (given.node.empty() || (given.length.empty() && !given.stop)) {
+    return std::unexpected(Failure{Exit::usage, "invalid_argument", "specify a node, and either --for TIME or --stop"});
+  }
+  const auto length = option_value("--for", parse_duration(given.stop ? "0s" : given.length));
+  if (!length) return std::unexpected(length.error());
+  const json body = given.stop ? json{{"stop", true}} : json{{"seconds", (length->ms() + 999) / 1000}};
+  const auto answer = session.client.post("/v1/nodes/" + percent_encode(given.node) + "/maintenance", body);
+  if (!answer) return std::unexpected(answer.error());
+  const std::string id = text_of(*answer, "id");
+  if (!given.stop && !given.no_wait) {
+    if (const auto done = follow_handover(session, id); !done) return std::unexpected(done.error());
+  }
+  if (session.json) return answer->dump(2) + "\n";
+  if (given.stop) return fmt::format("the maintenance of node {} has ended\n", id.substr(0, 8));
+  return fmt::format(
+      "node {0} is in maintenance for {1}, and {2}\nwhen the work is done: cairn node maintenance {0} --stop\n",
+      id.substr(0, 8), format_duration(*length), given.no_wait ? "its leaders are moving away" : "can be stopped");
+}
+
 }  // namespace
 
 std::string render_nodes(const json& answer, const Style& style) {
@@ -139,6 +178,10 @@ std::string render_nodes(const json& answer, const Style& style) {
     for (const char* flag : {"controller", "etcd", "demoted", is_set(node, "removing") ? "removing" : "draining"}) {
       if (is_set(node, flag)) notes.append(notes.empty() ? "" : ", ").append(flag);
     }
+    if (is_set(node, "maintenance")) {
+      const Duration left = seconds(static_cast<int64_t>(number_of(node, "maintenance_seconds")));
+      notes += fmt::format("{}maintenance ({} left)", notes.empty() ? "" : ", ", format_duration(left));
+    }
     table.add({text_of(node, "name"),
                {text_of(node, "state"), up ? Tone::good : Tone::bad},
                text_of(node, "address"),
@@ -156,10 +199,19 @@ std::string render_nodes(const json& answer, const Style& style) {
 
 void add_membership_commands(CLI::App& app, Action& chosen) {
   const auto given = std::make_shared<NodeArguments>();
-  auto* node = app.add_subcommand("node", "list, label, drain and remove the nodes of the cluster");
+  auto* node = app.add_subcommand("node", "list, label, maintain, drain and remove the nodes of the cluster");
   node->require_subcommand(1);
   node->add_subcommand("list", "list the nodes with their state and their replica and leader counts")
       ->callback([&chosen] { chosen = [](Session& s) { return show(s, s.client.get("/v1/nodes"), &render_nodes); }; });
+
+  auto* maintenance =
+      node->add_subcommand("maintenance", "prepare a node for a stop: move its leaders away and suspend its rebuilds");
+  maintenance->add_option("node", given->node, "the node's name, id or address")->required();
+  maintenance->add_option("--for", given->length, "how long from now, such as 1h; at most 7d")
+      ->type_name("TIME")
+      ->excludes(maintenance->add_flag("--stop", given->stop, "end the maintenance now"));
+  maintenance->add_flag("--no-wait", given->no_wait, "return before the leaders have moved");
+  maintenance->callback([&chosen, given] { chosen = [given](Session& s) { return maintain(s, *given); }; });
 
   auto* drain = node->add_subcommand("drain", "move all replicas off a node; it remains a gateway");
   auto* remove =

@@ -8,6 +8,7 @@
 #include "cluster/health/node_problems.h"
 #include "cluster/health/outlook.h"
 #include "cluster/links/link_problems.h"
+#include "cluster/maintenance.h"
 #include "cluster/planner/planner.h"
 #include "cluster/planner/split_planner.h"
 #include "cluster/sets/set_problems.h"
@@ -24,8 +25,9 @@ std::vector<NodeSummary> summarise_nodes(const Survey& survey, const std::vector
     const NodeObservation& seen = survey.nodes.at(entry.id);
     position[entry.id] = nodes.size();
     NodeSummary& node = nodes.emplace_back(entry, seen.state, seen.silent_for, entry.id == survey.etcd.controller);
+    node.maintenance_left = maintenance_left(survey, entry);
     if (!seen.report) continue;
-    node.demoted = seen.report->demoted;
+    node.demoted = seen.report->demoted && !entry.in_maintenance();
     for (const ShardReport& shard : seen.report->shards) {
       node.total_bytes += shard.total_bytes;
       node.used_bytes += shard.used_bytes;
@@ -135,6 +137,7 @@ Health health_of(const Survey& survey) {
   const Outlook outlook = outlook_of(survey, groups);
   explain_groups(survey, groups, outlook, health);
   explain_nodes(survey, outlook, health);
+  explain_maintenance(survey, groups, health);
   const bool etcd_down = !survey.etcd.problem.empty();
   if (etcd_down) {
     health.problems.emplace_back("etcd_unavailable", "etcd is unavailable: " + survey.etcd.problem,
@@ -150,7 +153,8 @@ Health health_of(const Survey& survey) {
   const bool has_slow =
       std::ranges::any_of(health.problems, [](const Problem& one) { return one.code.ends_with("_slow"); });
   const bool at_rest = std::ranges::all_of(groups, [&](const GroupCondition& group) {
-    return group.stable && (has_slow || group.leader == group.replicas.front().node) &&
+    const ReplicaCondition& preferred = group.replicas.front();
+    return group.stable && (has_slow || preferred.in_maintenance || group.leader == preferred.node) &&
            std::ranges::none_of(group.replicas, &ReplicaCondition::leaving);
   });
   // Without etcd the controller does nothing, so there is nothing to wait for. But one slow response is no outage.

@@ -31,6 +31,7 @@ struct NodeSummary {
   uint64_t used_bytes = 0;
   bool demoted = false;
   std::vector<Id128> devices{};
+  Duration maintenance_left{};
 };
 
 struct Health {

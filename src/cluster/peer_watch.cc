@@ -229,6 +229,7 @@ Task<void> PeerWatch::fetch_report(std::shared_ptr<Peer> peer, NodeObservation* 
 Task<Survey> PeerWatch::survey(std::vector<Id128> live_nodes) {
   follow_map();
   Survey survey{.map = context_.local.map(), .rebuild_after = context_.rebuild_after};
+  survey.unix_s = static_cast<uint64_t>(context_.wall.unix_ns() / seconds(1).ns);
   Scope asking(context_.loop);
   for (const control::NodeEntry& node : survey.map.nodes) {
     NodeObservation& seen = survey.nodes[node.id];
@@ -243,7 +244,7 @@ Task<Survey> PeerWatch::survey(std::vector<Id128> live_nodes) {
     seen.silent_for = context_.loop.now() - peer->failing_since;
     const bool heard_by_etcd = std::ranges::find(live_nodes, node.id) != live_nodes.end();
     if (seen.silent_for >= kDownAfter && !heard_by_etcd) seen.state = NodeState::down;
-    if (seen.silent_for >= context_.rebuild_after) seen.state = NodeState::out;
+    if (seen.silent_for >= context_.rebuild_after && !node.in_maintenance()) seen.state = NodeState::out;
   }
   NodeReport own = co_await context_.local.report();
   co_await asking.join();

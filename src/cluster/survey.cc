@@ -97,7 +97,8 @@ GroupCondition assess_group(const control::Topology& topology, const ReportIndex
                               .absent_for = absence.value_or(Duration{}),
                               .corrupt = report != nullptr && report->corrupt,
                               .wiped = is_wiped(node, entry.replicas[i].device),
-                              .lost_keys = has_lost_keys(node, entry.replicas[i].device)});
+                              .lost_keys = has_lost_keys(node, entry.replicas[i].device),
+                              .in_maintenance = map.nodes[topology.node_of(slot)].in_maintenance()});
     if (report == nullptr || report->member != member) continue;
     group.replicas.back().diverged = !absence && report->log && report->log->diverged;
     group.bytes = std::max(group.bytes, report->bytes);

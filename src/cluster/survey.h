@@ -66,6 +66,7 @@ struct Survey {
   Duration rebuild_after = seconds(600);
   BucketIndexes bucket_indexes{};                      // only for health and for naming losses
   std::set<std::pair<uint32_t, uint32_t>> diverged{};  // groups and members; see DivergedReplicas
+  uint64_t unix_s = 0;                                 // when it was taken
 
   bool is_up(const Id128& node) const { return nodes.at(node).state == NodeState::up; }
 };
@@ -81,10 +82,11 @@ struct ReplicaCondition {
   bool in_sync = false;    // says the leader; never while it is absent
   bool absent = false;     // its node does not answer, or it has failed
   Duration absent_for{};
-  bool corrupt = false;    // it has pages that are not repaired yet
-  bool diverged = false;   // it has acknowledged writes that its group has lost
-  bool wiped = false;      // its device works, but will not open again
-  bool lost_keys = false;  // its device can't read some keys, which may be of this group
+  bool corrupt = false;         // it has pages that are not repaired yet
+  bool diverged = false;        // it has acknowledged writes that its group has lost
+  bool wiped = false;           // its device works, but will not open again
+  bool lost_keys = false;       // its device can't read some keys, which may be of this group
+  bool in_maintenance = false;  // its node is, so its absence starts no rebuild
 
   bool is_whole() const { return votes && in_sync; }
   // `owners` are nodes or devices.

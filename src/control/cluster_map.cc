@@ -251,6 +251,7 @@ proto::Map to_proto(const ClusterMap& map) {
     out.set_rack(node.rack);
     out.set_zone(node.zone);
     out.set_host(node.host);
+    out.set_maintenance_until_unix_s(node.maintenance_until_unix_s);
   }
   for (const DeviceEntry& device : map.devices) {
     proto::Device& out = *message.add_devices();
@@ -340,7 +341,8 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                          .runs_etcd = node.runs_etcd(),
                          .rack = node.rack(),
                          .zone = node.zone(),
-                         .host = node.host()});
+                         .host = node.host(),
+                         .maintenance_until_unix_s = node.maintenance_until_unix_s()});
   }
   for (const proto::Device& device : message.devices()) {
     TRY(const Id128 id, parse_id(device.id(), kWhat));

@@ -47,7 +47,10 @@ struct NodeEntry {
   std::string zone = {};
   // From format 3 on: the host name that `address` was resolved from, if any.
   std::string host = {};
+  // From format 4 on: when the controller ends its maintenance (cluster/maintenance.h); 0: it is not in maintenance.
+  uint64_t maintenance_until_unix_s = 0;
 
+  bool in_maintenance() const { return maintenance_until_unix_s != 0; }
   bool operator==(const NodeEntry&) const = default;
 };
 

@@ -129,7 +129,9 @@ std::string danger_of_silent(const Survey& survey, const NodeSummary& node, cons
   }
   std::vector<std::string> dangers;
   if (replicated > 0) dangers.push_back("one replica is missing in " + count_of(replicated, "group"));
-  if (replicated > 0 && !outlook.outage && !outlook.needs_recovery) {
+  if (replicated > 0 && node.entry.in_maintenance()) {
+    dangers.emplace_back("it is not rebuilt during the node's maintenance");
+  } else if (replicated > 0 && !outlook.outage && !outlook.needs_recovery) {
     dangers.push_back(has_spare_node(survey, node)
                           ? fmt::format("after {} it is rebuilt on another node, if one has room",
                                         format_duration(survey.rebuild_after))

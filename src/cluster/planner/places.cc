@@ -48,6 +48,7 @@ control::ShardLoads loads_of(const Survey& survey, const control::Topology& topo
 }
 
 bool enough_nodes_are_up(const Survey& survey) {
+  if (std::ranges::any_of(survey.map.nodes, &control::NodeEntry::in_maintenance)) return false;
   size_t out = 0;
   for (const auto& [id, node] : survey.nodes) {
     if (node.state != NodeState::up && node.state != NodeState::out) return false;

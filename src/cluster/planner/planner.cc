@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/maintenance.h"
 #include "cluster/planner/leader_planner.h"
 #include "cluster/planner/replica_planner.h"
 #include "cluster/planner/split_planner.h"
@@ -139,6 +140,7 @@ bool has_work_in_flight(const std::vector<GroupCondition>& groups) {
 
 Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups) {
   if (!survey.map.is_cluster() && (!survey.map.is_single_node() || survey.map.redundant_groups() == 0)) return {};
+  if (auto ended = expire_maintenance(survey)) return {.map = std::move(ended)};
   const SplitsOf which = survey.map.is_cluster() ? SplitsOf::all_groups : SplitsOf::redundant_groups;
   if (auto split = plan_splits(survey, groups, which)) return {.map = std::move(split)};
   ReplicaPlan replicas = plan_replicas(survey, groups);

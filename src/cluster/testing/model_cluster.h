@@ -63,10 +63,11 @@ class ModelCluster {
   }
 
   Survey survey() const {
-    Survey seen{.map = map, .etcd = {.members = etcd_}};
+    Survey seen{.map = map, .etcd = {.members = etcd_}, .unix_s = unix_s};
     for (const control::NodeEntry& node : map.nodes) {
       if (const auto away = down.find(node.id); away != down.end()) {
-        const NodeState state = away->second >= seen.rebuild_after ? NodeState::out : NodeState::down;
+        const NodeState state =
+            away->second >= seen.rebuild_after && !node.in_maintenance() ? NodeState::out : NodeState::down;
         seen.nodes[node.id] = {.state = state, .silent_for = away->second};
       } else {
         seen.nodes[node.id] = {.state = NodeState::up, .report = NodeReport{.epoch = map.epoch}};
@@ -113,6 +114,7 @@ class ModelCluster {
   std::map<Id128, Duration> down;    // nodes, and for how long
   std::map<Id128, Duration> failed;  // devices
   std::set<Id128> etcd_fails;        // nodes whose member ends at each start
+  uint64_t unix_s = 0;
   uint64_t group_bytes = kMiB;
   uint64_t pool_bytes = 0;  // if set, each group has its share of this instead
   uint64_t copied_bytes = 0;

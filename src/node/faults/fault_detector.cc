@@ -37,6 +37,7 @@ Task<Result<void>> visit_reactor(StorageNode* storage, bool demoted, ReactorFind
 FaultDetector::FaultDetector(StorageNode& storage, const cluster::LinkWatch::Context& context)
     : storage_(storage),
       loop_(context.loop),
+      node_(context.node),
       links_(context),
       demoted_gauge_(context.registry.gauge("cluster_node_demoted",
                                             "1 while this node leaves leadership to others because of a fault")),
@@ -48,7 +49,14 @@ FaultDetector::FaultDetector(StorageNode& storage, const cluster::LinkWatch::Con
 
 const control::ClusterMap& FaultDetector::map() const { return storage_.groups().map(); }
 
-bool FaultDetector::is_demoted() const { return demotion_.is_demoted() || storage_.is_visit_overdue(); }
+bool FaultDetector::in_maintenance() const {
+  const control::NodeEntry* self = map().find_node(node_);
+  return self != nullptr && self->in_maintenance();
+}
+
+bool FaultDetector::is_demoted() const {
+  return demotion_.is_demoted() || in_maintenance() || storage_.is_visit_overdue();
+}
 
 void FaultDetector::start(OtherReactors others) {
   others_ = std::move(others);
@@ -72,7 +80,7 @@ Task<void> FaultDetector::run() {
 
 Task<void> FaultDetector::visit_reactors() {
   ReactorFindings found;
-  const Step step = [&found, demoted = demotion_.is_demoted()](StorageNode& one) {
+  const Step step = [&found, demoted = demotion_.is_demoted() || in_maintenance()](StorageNode& one) {
     return visit_reactor(&one, demoted, &found);
   };
   (void)co_await step(storage_);

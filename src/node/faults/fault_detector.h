@@ -32,6 +32,7 @@ class FaultDetector {
 
   // A fault is seen, and perhaps not confirmed yet.
   bool is_suspect() const { return !cause().empty(); }
+  // Also during maintenance.
   bool is_demoted() const;
   // Why requests through this node fail.
   Result<void> serves() const;
@@ -52,11 +53,13 @@ class FaultDetector {
   void decide();
   Task<void> read_system_group();
   bool is_isolated() const;
+  bool in_maintenance() const;
   // Empty: there is no fault.
   std::string cause() const;
 
   StorageNode& storage_;
   Loop& loop_;
+  const Id128 node_;
   OtherReactors others_;
   cluster::LinkWatch links_;
   std::map<Id128, Device> devices_;

@@ -17,6 +17,7 @@ namespace cairn::scenarios {
 
 cluster::Survey SimController::survey() {
   cluster::Survey survey{.map = world_.map, .rebuild_after = rebuild_after_};
+  survey.unix_s = static_cast<uint64_t>(world_.wall_clock().unix_ns() / seconds(1).ns);
   for (const auto& one : world_.machines) {
     Time& reported_at = reported_at_[one->number()];
     if (!one->running() || one->loop().frozen()) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/units.h"
+#include "cluster/maintenance.h"
 #include "cluster/map_changes.h"
 #include "cluster/recovery/recovery.h"
 #include "cluster/recovery/write_off.h"
@@ -61,6 +63,7 @@ Result<void> AdminShell::dispatch(const Words& words) {
   if (verb == "device remove") return remove_device(words);
   if (verb == "device salvage") return salvage_devices();
   if (verb == "node drain" || verb == "node remove") return depart(words);
+  if (verb == "node maintenance") return maintain(words);
   if (verb == "cluster recover") return recover();
   if (verb == "pool set") return set_pool(words);
   if (verb == "cluster token") {
@@ -210,6 +213,14 @@ Result<void> AdminShell::depart(const Words& words) {
   if (how == Departure::remove_dead || how == Departure::remove_lost)
     TRY(write_off({machine->id()}, how == Departure::remove_lost));
   return site_.change([&](control::ClusterMap& map) { return cluster::set_departure(map, machine->id(), how); });
+}
+
+Result<void> AdminShell::maintain(const Words& words) {
+  TRY(const control::NodeEntry node, cluster::find_node(site_.world.map, words[2]));
+  if (has_flag(words, "--stop")) return site_.change(cluster::end_maintenance(node.id));
+  TRY(const Duration length, parse_duration(option_in(words, "--for").value_or("")));
+  TRY(const cluster::MapChange change, cluster::begin_maintenance(site_.survey(), node, length));
+  return site_.change(change);
 }
 
 Result<void> AdminShell::recover() {

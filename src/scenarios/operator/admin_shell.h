@@ -36,6 +36,7 @@ class AdminShell {
   Result<void> remove_device(const Words& words);
   Result<void> salvage_devices();
   Result<void> depart(const Words& words);
+  Result<void> maintain(const Words& words);
   Result<void> recover();
   Result<void> set_pool(const Words& words);
   Result<void> accept_loss(Id128 owner);

@@ -39,6 +39,7 @@ class OperatorScenario {
   void type_any_command();
 
   void test_tolerance();
+  void test_maintenance();
   void test_salvage(std::set<Id128> abandoned);
   void test_healthy();
   void test_advice();
@@ -212,6 +213,21 @@ void OperatorScenario::test_tolerance() {
   reach("the pool does not survive what health has promised", seconds(30), [&] { return read_all(asked); });
 }
 
+// What could be read before an accepted maintenance can be read without all nodes that are in maintenance.
+void OperatorScenario::test_maintenance() {
+  const Time asked = world_.sim.now();
+  if (site_.any_node() == nullptr || !read_all(asked)) return;
+  const control::NodeEntry node = any_of(world_.map.nodes);
+  if (!shell_.run(fmt::format("node maintenance {} --for {}s", node.name, 1 + rng_.below(10)))) return;
+  for (const cluster::Health health = site_.health(); const cluster::Problem& problem : health.problems) {
+    if (problem.danger.starts_with("do not stop") && !problem.what.contains(node.name)) return;
+  }
+  for (const Site::Bay& bay : site_.bays()) {
+    if (world_.map.find_node(bay.machine->id())->in_maintenance()) power_off(*bay.machine);
+  }
+  reach("a maintenance has made data unavailable", seconds(30), [&] { return read_all(asked); });
+}
+
 // If the drives that were given up are intact, and nothing else was absent, all their objects can be had again.
 void OperatorScenario::test_salvage(std::set<Id128> abandoned) {
   const auto is_abandoned = [&](const Site::Bay& bay) {
@@ -240,6 +256,7 @@ void OperatorScenario::step() {
   if (dice < 10) return cure_while_stale();
   if (dice < 13) return follow_cure();
   if (dice < 16) return type_any_command();
+  if (dice == 18 && world_.map.is_cluster()) return test_maintenance();
   if (dice < 19) return test_tolerance();
   site_.split_set();
 }
@@ -337,7 +354,7 @@ RunOutcome OperatorScenario::run() {
   for (const char* const name :
        {"device_add", "device_drain", "device_remove", "node_drain", "node_remove", "cluster_recover", "pool_set",
         "removal_refused", "loss_named", "loss_undone", "fragments_taken_back", "object_named", "advice_followed",
-        "tolerance_when_healthy", "tolerance_when_degraded"})
+        "tolerance_when_healthy", "tolerance_when_degraded", "node_maintenance"})
     world_.coverage.expect(fmt::format("operator.{}", name));
   prepare();
   for (uint64_t left = 6 + rng_.below(14); left > 0 && check_.ok(); --left) {

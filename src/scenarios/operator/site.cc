@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "cluster/maintenance.h"
 #include "cluster/recovery/recovery_plan.h"
 #include "control/pool_names.h"
 #include "control/pools.h"
@@ -130,6 +131,7 @@ bool Site::remove_empty_nodes() {
 bool Site::control() {
   const cluster::Survey seen = survey();
   std::optional<control::ClusterMap> finished = cluster::finish_recoveries(seen, cluster::assess(seen));
+  if (!finished) finished = cluster::expire_maintenance(seen);
   if (finished) world.map = *finished;
   const bool changed = finished || controller_.plan(seen) || remove_empty_nodes();
   spread_map();

@@ -6,6 +6,7 @@
 #include "admin/requests/json_response.h"
 #include "admin/routes/pools/pool_routes.h"
 #include "base/units.h"
+#include "cluster/maintenance.h"
 
 namespace cairn::admin {
 namespace {
@@ -41,6 +42,8 @@ json nodes_of(const cluster::Health& health) {
                      {"etcd", node.entry.runs_etcd},
                      {"controller", node.controller},
                      {"demoted", node.demoted},
+                     {"maintenance", node.entry.in_maintenance()},
+                     {"maintenance_seconds", whole_seconds(node.maintenance_left)},
                      {"devices", std::move(devices)},
                      {"replicas", node.replicas},
                      {"leaders", node.leaders},
@@ -67,6 +70,17 @@ Result<uint64_t> sole_number(const Request& request, const char* name, uint64_t 
   TRY(const uint64_t number, member(body, name, missing));
   if (number >= least && number <= most) return number;
   return Error(Errc::invalid_argument, fmt::format("'{}' must be from {} to {}", name, least, most));
+}
+
+// Zero: the maintenance is to end.
+Result<Duration> maintenance_length(const Request& request) {
+  TRY(const json body, parse_body(request, {"seconds", "stop"}));
+  TRY(const bool stop, flag_member(body, "stop"));
+  TRY(const uint64_t count, number_member(body, "seconds", 0));
+  if (stop == has_member(body, "seconds")) return Error(Errc::invalid_argument, "specify either 'seconds' or 'stop'");
+  if (!stop && (count == 0 || count > static_cast<uint64_t>(whole_seconds(cluster::kLongestMaintenance))))
+    return Error(Errc::invalid_argument, "a maintenance lasts from 1 second to 7 days");
+  return seconds(static_cast<int64_t>(count));
 }
 
 Response token_response(const Result<cluster::IssuedToken>& token, int status) {
@@ -120,6 +134,7 @@ std::vector<Route> ClusterRoutes::routes() {
       {"POST", "/v1/cluster/rebuild-rate", kOperators, handler(&ClusterRoutes::limit_rebuild), Input::body},
       {"GET", "/v1/nodes", kViewers, handler(&ClusterRoutes::list_nodes), Input::none, Trait::monitor},
       {"POST", "/v1/nodes/{}/drain", kOperators, handler(&ClusterRoutes::drain_node), Input::body},
+      {"POST", "/v1/nodes/{}/maintenance", kOperators, handler(&ClusterRoutes::maintain_node), Input::body},
       {"DELETE", "/v1/nodes/{}", kAdministrators, handler(&ClusterRoutes::remove_node), Input::query},
   };
 }
@@ -186,6 +201,22 @@ Task<Response> ClusterRoutes::drain_node(const Call& call) {
       co_await node_.cluster().depart(call.name, *stop ? cluster::Departure::stay : cluster::Departure::drain);
   if (!node) co_return error_response(node.error());
   co_return json_response({{"id", node->node.to_string()}, {"draining", !*stop}});
+}
+
+Task<Response> ClusterRoutes::maintain_node(const Call& call) {
+  const auto length = maintenance_length(call.request);
+  if (!length) co_return error_response(length.error());
+  const bool begins = *length > Duration{};
+  control::NodeEntry node;
+  const auto prepare = [&](const cluster::Survey& survey) -> Result<cluster::MapChange> {
+    TRY(node, cluster::find_node(survey.map, call.name));
+    if (begins) return cluster::begin_maintenance(survey, node, *length);
+    return cluster::end_maintenance(node.id);
+  };
+  const auto changed = co_await node_.cluster().reconfigure(prepare);
+  if (!changed) co_return error_response(changed.error());
+  co_return json_response(
+      {{"id", node.id.to_string()}, {"maintenance", begins}, {"maintenance_seconds", whole_seconds(*length)}});
 }
 
 Task<Response> ClusterRoutes::remove_node(const Call& call) {

@@ -26,6 +26,7 @@ class ClusterRoutes final : public RouteGroup {
   Task<Response> upgrade_cluster(const Call& call);
   Task<Response> limit_rebuild(const Call& call);
   Task<Response> drain_node(const Call& call);
+  Task<Response> maintain_node(const Call& call);
   Task<Response> remove_node(const Call& call);
 
   NodeView& node_;

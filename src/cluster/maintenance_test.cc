@@ -1,0 +1,106 @@
+#include "cluster/maintenance.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "cluster/testing/model_cluster.h"
+
+namespace cairn::cluster {
+namespace {
+
+class MaintenanceTest : public testing::Test {
+ protected:
+  void form(uint32_t nodes, uint32_t replicas = 3) {
+    model_ = cluster_of(nodes, 8, replicas);
+    control::upgrade_format(model_.map);
+  }
+  Result<MapChange> begin(uint32_t node) const {
+    return begin_maintenance(model_.survey(), model_.map.nodes[node], seconds(3600));
+  }
+  std::string refusal(uint32_t node) const {
+    const auto change = begin(node);
+    return change ? "" : change.error().message();
+  }
+  void add_pool(const PoolRule& rule) { ASSERT_EQ(model_.apply(create_pool(model_.survey(), "p", rule)), Errc::ok); }
+
+  ModelCluster model_{1, 1};
+  const Id128 first_ = ModelCluster::node_id(0);
+};
+
+TEST_F(MaintenanceTest, SuspendsRebuildsUntilItExpires) {
+  form(4);
+  add_pool({.code = control::ErasureCode{2, 1}});
+  model_.settle();
+  const uint32_t replicas = model_.replicas_on(first_);
+  ASSERT_EQ(model_.apply(begin(0)), Errc::ok);
+  EXPECT_EQ(*control::ClusterMap::decode(model_.map.encode()), model_.map);
+  model_.down[first_] = seconds(3599);
+  model_.unix_s = 3599;
+  model_.settle();
+  EXPECT_EQ(model_.replicas_on(first_), replicas);
+  model_.unix_s = 3600;
+  model_.settle();
+  EXPECT_EQ(model_.replicas_on(first_), 0U);
+}
+
+TEST_F(MaintenanceTest, OtherNodesAreStillRebuilt) {
+  form(4);
+  ASSERT_EQ(model_.apply(begin(0)), Errc::ok);
+  model_.down[ModelCluster::node_id(1)] = seconds(600);
+  EXPECT_THAT(health_of(model_.survey()).problems,
+              testing::Contains(testing::Field(&Problem::danger, testing::StartsWith("do not stop it now"))));
+  model_.settle();
+  EXPECT_EQ(model_.replicas_on(ModelCluster::node_id(1)), 0U);
+}
+
+TEST_F(MaintenanceTest, CountsOtherNodesInMaintenanceAsStopped) {
+  form(3);
+  const auto concurrent = begin(1);
+  ASSERT_EQ(model_.apply(begin(0)), Errc::ok);
+  EXPECT_EQ((*concurrent)(model_.map).code(), Errc::busy);
+  EXPECT_THAT(refusal(1), testing::HasSubstr("cairn node maintenance n0 --stop"));
+  EXPECT_EQ(refusal(0), "");
+  ASSERT_EQ(model_.apply(end_maintenance(first_)), Errc::ok);
+  EXPECT_EQ(refusal(1), "");
+}
+
+TEST_F(MaintenanceTest, RefusesForAPoolWithTwoReplicas) {
+  form(3);
+  add_pool({.replicas = 2});
+  EXPECT_THAT(refusal(0), testing::StartsWith("without node n0, data of pool 'p' would be unavailable;"));
+}
+
+TEST_F(MaintenanceTest, RefusesForACodedPool) {
+  form(5, 5);
+  add_pool({.code = control::ErasureCode{4, 1}});
+  ASSERT_EQ(model_.apply(begin(0)), Errc::ok);
+  EXPECT_THAT(refusal(1), testing::StartsWith("without node n1, data of pool 'p' would be unavailable;"));
+}
+
+TEST_F(MaintenanceTest, RefusesForTheQuorumOfEtcd) {
+  form(3);
+  model_.etcd_fails.insert(first_);
+  EXPECT_THAT(refusal(1), testing::StartsWith("without node n1, etcd would have no quorum;"));
+  EXPECT_EQ(refusal(0), "");
+}
+
+TEST_F(MaintenanceTest, NeedsTheFormatThatStoresIt) {
+  form(3);
+  model_.map.format = control::kRecoveryFormat;
+  EXPECT_THAT(refusal(0), testing::HasSubstr("cairn cluster upgrade"));
+}
+
+TEST_F(MaintenanceTest, EndsWithARemovalOrAfterAWrongClock) {
+  form(4);
+  model_.unix_s = 100'000'000;
+  ASSERT_EQ(model_.apply(begin(0)), Errc::ok);
+  Survey survey = model_.survey();
+  EXPECT_FALSE(expire_maintenance(survey));
+  survey.unix_s = 0;
+  EXPECT_TRUE(expire_maintenance(survey));
+  ASSERT_TRUE(set_departure(model_.map, first_, Departure::remove));
+  EXPECT_TRUE(expire_maintenance(model_.survey()));
+}
+
+}  // namespace
+}  // namespace cairn::cluster
