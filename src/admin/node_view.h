@@ -3,10 +3,12 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "admin/device_hardware.h"
 #include "base/id.h"
 #include "base/status.h"
 #include "block/volume_manager.h"
@@ -77,6 +79,7 @@ struct DeviceStatus {
   DeviceStoreStatus store{};
   std::vector<ShardStatus> shards{};
   std::string device_class{};
+  std::optional<DeviceHardware> hardware{};  // none for a file
 };
 
 struct DeviceAdded {

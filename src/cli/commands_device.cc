@@ -10,6 +10,7 @@
 
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/device_hardware.h"
 #include "cli/initiators.h"
 #include "cli/input.h"
 #include "cli/losses.h"
@@ -285,7 +286,7 @@ std::string render_devices(const json& answer, const Style& style) {
       notes += style(Tone::bad, fmt::format("draining {} is stalled: {}", path, problem)) + "\n";
     }
   }
-  return table.render(style) + (notes.empty() ? "" : "\n" + notes);
+  return table.render(style) + (notes.empty() ? "" : "\n" + notes) + render_hardware(list_of(answer, "devices"), style);
 }
 
 std::string render_device_check(const json& answer, const Style& style) {
@@ -312,7 +313,7 @@ void add_device_commands(CLI::App& app, Action& chosen) {
       "Specify a device by its id or a prefix of it, on any node. A path means a device of the node that you ask,\n"
       "or of --node.");
 
-  auto* list = device->add_subcommand("list", "show each device: state, space, latency");
+  auto* list = device->add_subcommand("list", "show each device: state, space, latency, model, SMART data");
   // Options are written by the parser after this function has returned, so their values live with the callbacks.
   const auto name = std::make_shared<DeviceName>();
   const auto all = std::make_shared<bool>(false);

@@ -37,6 +37,7 @@ Task<Result<void>> DeviceKeeper::start() {
   scope_.spawn(&DeviceKeeper::watch_devices, this);
   scope_.spawn(&DeviceKeeper::watch_corruption, this);
   scope_.spawn(&DeviceRebuilder::run, &rebuilder_);
+  scope_.spawn(&HardwareMonitor::run, &hardware_);
   co_return Result<void>{};
 }
 
@@ -174,6 +175,7 @@ std::vector<admin::DeviceStatus> DeviceKeeper::status() const {
                    .missing = gone.why.message(),
                    .groups = map_.groups_on(gone.id)});
   }
+  for (admin::DeviceStatus& device : all) device.hardware = hardware_.find(device.id);
   return all;
 }
 

@@ -8,6 +8,7 @@
 #include "node/devices/changes/device_adder.h"
 #include "node/devices/changes/device_remover.h"
 #include "node/devices/device_set.h"
+#include "node/devices/hardware/hardware_monitor.h"
 #include "node/devices/health/wipe_detector.h"
 #include "node/services/node_context.h"
 #include "node/services/node_service.h"
@@ -56,6 +57,7 @@ class DeviceKeeper final : public NodeService {
   DeviceAdder adder_{node_, map_, devices_, search_, growth_, moves_, wipes_, salvager_};
   LossyDrain lossy_drain_{node_, map_, devices_};
   DeviceRemover remover_{node_, map_, devices_, usage_, lossy_drain_, corruption_};
+  HardwareMonitor hardware_{node_, map_, devices_};
   Scope scope_{node_.home()};
 };
 

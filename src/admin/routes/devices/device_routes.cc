@@ -2,12 +2,33 @@
 
 #include <fmt/format.h>
 
+#include <array>
+
 #include "admin/requests/input.h"
 #include "admin/requests/json_response.h"
 
 namespace cairn::admin {
 
 using nlohmann::json;
+
+namespace {
+
+json hardware_json(const DeviceHardware& hardware) {
+  constexpr std::array kStates = {"unknown", "ok", "hot", "warning", "failing"};
+  const SmartStatus& smart = hardware.smart;
+  json out = {{"model", hardware.model},
+              {"serial", hardware.serial},
+              {"media", hardware.media},
+              {"write_unit_bytes", hardware.write_unit_bytes},
+              {"smart", kStates.at(static_cast<size_t>(smart.state))},
+              {"findings", smart.findings},
+              {"standby", smart.standby}};
+  if (smart.wear_percent) out["wear_percent"] = *smart.wear_percent;
+  if (smart.temperature_celsius) out["temperature_celsius"] = *smart.temperature_celsius;
+  return out;
+}
+
+}  // namespace
 
 json to_json(const ShardStatus& shard) {
   return {{"id", shard.id},
@@ -58,6 +79,7 @@ json to_json(const DeviceStatus& device) {
                     {"has_key_copy", store.has_key_copy},   {"total_bytes", store.total_bytes},
                     {"left_bytes", store.left_bytes},       {"problem", store.problem}};
   }
+  if (device.hardware) out["hardware"] = hardware_json(*device.hardware);
   if (device.state == "draining") {
     out["drain"] = {{"left_bytes", device.drain.left_bytes},
                     {"eta_seconds", device.drain.eta_seconds},

@@ -1,0 +1,191 @@
+#include "node/devices/hardware/smart_report.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <utility>
+
+#include "base/printable.h"
+
+namespace cairn::node {
+namespace {
+
+using SmartState = admin::SmartStatus::State;
+
+// Set with --nocheck. The default, 2, also means that the disk could not be opened.
+constexpr int64_t kSmartctlStandby = 3;
+// Bit 3: the disk reports a failure. Bit 4: a pre-failure attribute is at its threshold. Higher bits are history.
+constexpr int64_t kSmartctlFailingBits = 0x18;
+constexpr int64_t kWornPercent = 90;
+// Sound disks remap a few sectors in their life.
+constexpr int64_t kManyRemappedSectors = 50;
+// ATA disks don't report their limit with the attributes.
+constexpr int64_t kHotHardDiskCelsius = 60;
+
+// A part of the report, which may be missing or have any type.
+class SmartField {
+ public:
+  explicit SmartField(const nlohmann::json* value) : value_(value) {}
+
+  SmartField operator[](const char* name) const {
+    return SmartField(value_ != nullptr && value_->contains(name) ? &(*value_)[name] : nullptr);
+  }
+  bool is(bool flag) const { return value_ != nullptr && *value_ == flag; }
+  std::optional<int64_t> number() const {
+    return value_ != nullptr && value_->is_number_integer() ? std::optional(value_->get<int64_t>()) : std::nullopt;
+  }
+  std::string text() const {
+    return value_ != nullptr && value_->is_string() ? printable(value_->get<std::string>().substr(0, 200)) : "";
+  }
+  std::vector<SmartField> items() const {
+    std::vector<SmartField> all;
+    if (value_ == nullptr || !value_->is_structured()) return all;
+    all.reserve(value_->size());
+    for (const nlohmann::json& item : *value_) all.emplace_back(&item);
+    return all;
+  }
+
+ private:
+  const nlohmann::json* value_;
+};
+
+void add_finding(admin::SmartStatus& smart, SmartState state, std::string text) {
+  smart.state = std::max(smart.state, state);
+  smart.findings.push_back(std::move(text));
+}
+
+void check_error_count(admin::SmartStatus& smart, std::string_view what, std::optional<int64_t> count, int64_t limit) {
+  if (count && *count >= limit) add_finding(smart, SmartState::warning, fmt::format("{}: {}", what, *count));
+}
+
+// By name, because vendors reuse the numbers, and smartctl's drive database knows which is which.
+void read_ata_report(SmartField report, admin::SmartStatus& smart) {
+  struct ErrorCounter {
+    std::string_view attribute;
+    std::string_view what;
+    int64_t limit;
+  };
+  constexpr std::array<ErrorCounter, 4> kCounters{
+      {{"Reallocated_Sector_Ct", "reallocated sectors", kManyRemappedSectors},
+       {"Current_Pending_Sector", "pending sectors", 1},
+       {"Offline_Uncorrectable", "uncorrectable sectors", 1},
+       {"Reported_Uncorrect", "uncorrected errors", 1}}};
+  constexpr std::array kLifeLeft = {"SSD_Life_Left", "Wear_Leveling_Count", "Media_Wearout_Indicator",
+                                    "Percent_Lifetime_Remain"};
+  for (const SmartField attribute : report["ata_smart_attributes"]["table"].items()) {
+    const std::string name = attribute["name"].text();
+    // The raw value may pack several counters, and its text begins with the main one.
+    if (const auto counter = std::ranges::find(kCounters, name, &ErrorCounter::attribute); counter != kCounters.end())
+      check_error_count(smart, counter->what, std::strtoll(attribute["raw"]["string"].text().c_str(), nullptr, 10),
+                        counter->limit);
+    // Drives that don't normalize the attribute report 0.
+    const int64_t value = attribute["value"].number().value_or(0);
+    if (std::count(kLifeLeft.begin(), kLifeLeft.end(), name) > 0 && value >= 1 && value <= 100)
+      smart.wear_percent = 100 - value;
+    if (attribute["when_failed"].text() == "now") {
+      add_finding(smart, name.contains("Temperature") ? SmartState::hot : SmartState::warning,
+                  fmt::format("the attribute {} has reached its threshold", name));
+    }
+  }
+  // The standard Percentage Used Endurance Indicator overrides the vendor's attributes.
+  for (const SmartField page : report["ata_device_statistics"]["pages"].items()) {
+    for (const SmartField row : page["table"].items()) {
+      if (page["number"].number() == 7 && row["offset"].number() == 8 && row["value"].number())
+        smart.wear_percent = row["value"].number();
+    }
+  }
+}
+
+void read_scsi_report(SmartField report, admin::SmartStatus& smart) {
+  check_error_count(smart, "grown defects", report["scsi_grown_defect_list"].number(), kManyRemappedSectors);
+  for (const char* kind : {"read", "write", "verify"}) {
+    check_error_count(smart, fmt::format("uncorrected {} errors", kind),
+                      report["scsi_error_counter_log"][kind]["total_uncorrected_errors"].number(), 1);
+  }
+  // The name depends on the version of smartctl.
+  smart.wear_percent = report["scsi_percentage_used_endurance_indicator"].number();
+  if (!smart.wear_percent) smart.wear_percent = report["endurance_used"]["current_percent"].number();
+  if (std::string exception = report["smart_status"]["scsi"]["ie_string"].text(); !exception.empty())
+    smart.findings.push_back(std::move(exception));
+}
+
+void read_nvme_report(SmartField report, admin::SmartStatus& smart) {
+  constexpr std::array kCriticalWarnings = {
+      std::pair("spare_below_threshold", "its spare capacity is nearly used up"),
+      std::pair("reliability_degraded", "its reliability is degraded"),
+      std::pair("media_read_only", "it has become read-only"),
+      std::pair("volatile_memory_backup_failed", "its power-loss protection has failed")};
+  for (const auto& [flag, text] : kCriticalWarnings) {
+    if (report["smart_status"]["nvme"][flag].is(true)) add_finding(smart, SmartState::failing, text);
+  }
+  const SmartField health = report["nvme_smart_health_information_log"];
+  check_error_count(smart, "media errors", health["media_errors"].number(), 1);
+  smart.wear_percent = health["percentage_used"].number();
+}
+
+void read_self_assessment(SmartField report, bool rotational, admin::SmartStatus& smart) {
+  const SmartField status = report["smart_status"];
+  if (status["passed"].is(true)) smart.state = SmartState::ok;
+  // NVMe and SCSI disks also fail it for their temperature alone, which a replacement would not cure.
+  const bool only_hot = status["nvme"]["value"].number() == 0x02 ||
+                        (status["scsi"]["asc"].number() == 0x0b && status["scsi"]["ascq"].number() == 0x01);
+  const int64_t exit_status = report["smartctl"]["exit_status"].number().value_or(0);
+  if (!only_hot && (status["passed"].is(false) || (exit_status & kSmartctlFailingBits) != 0))
+    add_finding(smart, SmartState::failing, "it has failed its SMART self-assessment");
+  smart.temperature_celsius = report["temperature"]["current"].number();
+  if (only_hot || (rotational && smart.temperature_celsius >= kHotHardDiskCelsius))
+    add_finding(smart, SmartState::hot, "its temperature is outside the operating range");
+}
+
+}  // namespace
+
+std::vector<std::string> smartctl_arguments(const SysfsDisk& disk) {
+  // Detecting the type of a SATA disk could spin it up.
+  return {
+      "--json",           "--nocheck=standby,3", "--info",      "--health",
+      "--attributes",     "--log=ssd",           "--log=error", disk.vendor == "ATA" ? "--device=sat" : "--device=auto",
+      "/dev/" + disk.name};
+}
+
+void apply_smart_failure(std::string_view why, admin::DeviceHardware& hardware) {
+  hardware.smart.standby = false;
+  hardware.smart.temperature_celsius.reset();
+  if (hardware.smart.state < SmartState::warning)
+    hardware.smart = {.findings = {fmt::format("no SMART data: {}", why)}};
+}
+
+void apply_smart_report(std::string_view output, admin::DeviceHardware& hardware) {
+  const auto parsed = nlohmann::json::parse(output, nullptr, false);
+  if (!parsed.is_object()) return apply_smart_failure("smartctl has printed no JSON", hardware);
+  const SmartField report(&parsed);
+  if (report["smartctl"]["exit_status"].number() == kSmartctlStandby) {
+    hardware.smart.standby = true;
+    hardware.smart.temperature_celsius.reset();
+    return;
+  }
+  for (const char* name : {"scsi_model_name", "model_name"}) {
+    if (!report[name].text().empty()) hardware.model = report[name].text();
+  }
+  if (!report["serial_number"].text().empty()) hardware.serial = report["serial_number"].text();
+
+  admin::SmartStatus smart;
+  read_self_assessment(report, hardware.media == "hdd", smart);
+  const std::string protocol = report["device"]["protocol"].text();
+  if (protocol == "ATA") read_ata_report(report, smart);
+  if (protocol == "SCSI") read_scsi_report(report, smart);
+  if (protocol == "NVMe") read_nvme_report(report, smart);
+  if (const int64_t wear = smart.wear_percent.value_or(0); wear >= kWornPercent)
+    add_finding(smart, SmartState::warning, fmt::format("{} % of its rated endurance is used", wear));
+  if (smart.state != SmartState::unknown) {
+    hardware.smart = std::move(smart);
+    return;
+  }
+  const std::vector<SmartField> messages = report["smartctl"]["messages"].items();
+  apply_smart_failure(messages.empty() ? "the disk reports none" : messages.front()["string"].text(), hardware);
+}
+
+}  // namespace cairn::node

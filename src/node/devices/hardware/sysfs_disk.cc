@@ -1,0 +1,89 @@
+#include "node/devices/hardware/sysfs_disk.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <fstream>
+
+#include "base/printable.h"
+#include "base/units.h"
+#include "engine/block_device.h"
+
+namespace cairn::node {
+namespace {
+
+// Empty if it is missing.
+std::string sysfs_text(const std::filesystem::path& file) {
+  std::ifstream in(file);
+  std::string line;
+  std::getline(in >> std::ws, line);
+  return printable(line.substr(0, line.find_last_not_of(' ') + 1));
+}
+
+uint64_t sysfs_number(const std::filesystem::path& file) {
+  return std::strtoull(sysfs_text(file).c_str(), nullptr, 10);
+}
+
+std::filesystem::path whole_disk_of(const std::filesystem::path& folder) {
+  std::error_code error;
+  const std::filesystem::path real = std::filesystem::canonical(folder, error);
+  if (error) return folder;
+  return sysfs_text(real / "partition").empty() ? real : real.parent_path();
+}
+
+std::filesystem::path lowest_disk_of(const std::filesystem::path& disk) {
+  std::error_code error;
+  const std::filesystem::directory_iterator end;
+  std::filesystem::directory_iterator below(disk / "slaves", error);
+  if (below == end) return disk;
+  const std::filesystem::path first = below->path();
+  return below.increment(error) == end ? lowest_disk_of(whole_disk_of(first)) : disk;
+}
+
+}  // namespace
+
+std::optional<SysfsDisk> SysfsDisk::read(const std::filesystem::path& folder) {
+  const std::filesystem::path top = whole_disk_of(folder);
+  const std::string rotates = sysfs_text(top / "queue/rotational");
+  if (rotates.empty()) return std::nullopt;
+  const std::string zones = sysfs_text(top / "queue/zoned");
+  const std::filesystem::path lowest = lowest_disk_of(top);
+  // The NVMe driver caps the physical block at the atomic write unit, so only the minimum I/O size shows the write
+  // granularity of a large QLC drive.
+  return SysfsDisk{.rotational = rotates == "1",
+                   .zoned = zones == "none" ? "" : zones,
+                   .write_unit_bytes = std::max(sysfs_number(top / "queue/physical_block_size"),
+                                                sysfs_number(top / "queue/minimum_io_size")),
+                   .name = lowest.filename(),
+                   .sequence = sysfs_text(lowest / "diskseq"),
+                   .vendor = sysfs_text(lowest / "device/vendor"),
+                   .model = sysfs_text(lowest / "device/model"),
+                   .serial = sysfs_text(lowest / "device/serial")};
+}
+
+std::optional<SysfsDisk> SysfsDisk::at(const std::string& path) {
+  struct stat status{};
+  if (::stat(path.c_str(), &status) != 0 || !S_ISBLK(status.st_mode)) return std::nullopt;
+  return read(fmt::format("/sys/dev/block/{}:{}", major(status.st_rdev), minor(status.st_rdev)));
+}
+
+Result<void> SysfsDisk::check_usable(const std::string& path) const {
+  if (zoned.empty()) return {};
+  return Error(Errc::unsupported,
+               fmt::format("{} is a zoned disk ({}): its zones must be written sequentially, and Cairn overwrites data "
+                           "in place; use a conventional disk",
+                           path, zoned));
+}
+
+std::optional<std::string> SysfsDisk::write_unit_warning() const {
+  if (write_unit_bytes <= engine::kBlockBytes) return std::nullopt;
+  return fmt::format(
+      "its write unit is {}, so it amplifies the 4 KiB writes of volumes, files and journals; it is best used for "
+      "large objects",
+      format_size_exact(write_unit_bytes));
+}
+
+}  // namespace cairn::node

@@ -1,0 +1,36 @@
+// What sysfs says about a block device. Reading it sends no command to the disk, but may block.
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <string>
+
+#include "base/status.h"
+
+namespace cairn::node {
+
+struct SysfsDisk {
+  // `folder` is an entry of /sys/dev/block. None: it has no request queue.
+  static std::optional<SysfsDisk> read(const std::filesystem::path& folder);
+  // None also if the path is not a block device.
+  static std::optional<SysfsDisk> at(const std::string& path);
+
+  std::string media() const { return rotational ? "hdd" : "ssd"; }
+  // Errors: unsupported, for a zoned disk.
+  Result<void> check_usable(const std::string& path) const;
+  std::optional<std::string> write_unit_warning() const;
+
+  bool rotational = false;
+  std::string zoned{};  // "host-managed" or "host-aware"; empty for a conventional disk
+  uint64_t write_unit_bytes = 0;
+
+  // Of the whole disk below partitions and device-mapper targets, if there is only one.
+  std::string name{};      // "sda"
+  std::string sequence{};  // differs for a disk that takes over the name
+  std::string vendor{};
+  std::string model{};
+  std::string serial{};
+};
+
+}  // namespace cairn::node
