@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "cluster/map_changes.h"
+#include "cluster/media_classes.h"
 #include "cluster/planner/places.h"
 #include "control/pools.h"
 
@@ -96,6 +97,7 @@ std::string advice_for_pool(const control::Topology& topology, control::PoolId i
   }
   if (advice.empty())
     advice = advice_for_index(topology, pool, control::kDefaultPool, map.rule_of(control::kSystemGroup));
+  if (advice.empty()) advice = advice_for_ssds(map, pool.index_pool);
   return advice;
 }
 

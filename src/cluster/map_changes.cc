@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cluster/media_classes.h"
 #include "cluster/planner/feasibility.h"
 #include "reactor/address.h"
 
@@ -111,6 +112,7 @@ Result<void> register_node(control::ClusterMap& map, const control::NodeEntry& s
     device.first_shard = map.next_shard(self.id);
     map.devices.push_back(device);
   }
+  settle_media_classes(map, map.devices.size() - devices.size());
   return {};
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/printable.h"
 #include "cluster/map_changes.h"
+#include "cluster/media_classes.h"
 #include "cluster/planner/feasibility.h"
 #include "cluster/planner/places.h"
 #include "cluster/pool_checks.h"
@@ -143,25 +144,44 @@ struct IndexPool {
   MapChange change = [](control::ClusterMap&) { return Result<void>(); };
 };
 
+// None: the default pool can't be as strong as `index`.
+std::optional<IndexPool> default_as_index_pool(const Survey& survey, const control::PoolEntry& index) {
+  const control::ReplicaRule now = survey.map.rule_of(control::kDefaultPool);
+  if (now.replicas >= index.replicas && now.domain >= index.domain) return IndexPool();
+  // More copies of existing data would be a costly surprise.
+  if (!stores_no_chunks(survey, control::kDefaultPool)) return std::nullopt;
+  const PoolRule stronger{.replicas = std::max(now.replicas, index.replicas),
+                          .domain = now.replicas > 1 ? std::max(now.domain, index.domain) : index.domain};
+  auto change = change_pool(survey, std::string(control::kDefaultPoolName), stronger);
+  if (!change) return std::nullopt;
+  return IndexPool{.change = *std::move(change)};
+}
+
+bool belongs_on_ssds(const Survey& survey, control::PoolEntry index) {
+  if (!has_mixed_media(survey.map) || (!index.device_class.empty() && index.device_class != kHddClass)) return false;
+  index.device_class = kSsdClass;
+  return places_for(survey, index) >= index.replicas;
+}
+
 Result<IndexPool> provide_index_pool(const Survey& survey, const control::PoolEntry& coded) {
   control::PoolEntry own{
       .name = coded.name + ".index", .replicas = 1, .domain = coded.domain, .device_class = coded.device_class};
   own.replicas = std::min({2 * coded.code.parity + 1, kMaxReplicas, places_for(survey, own)});
-  const control::ReplicaRule now = survey.map.rule_of(control::kDefaultPool);
-  if (now.replicas >= own.replicas && now.domain >= own.domain) return IndexPool();
-  // More copies of existing data would be a costly surprise.
-  if (stores_no_chunks(survey, control::kDefaultPool)) {
-    const PoolRule stronger{.replicas = std::max(now.replicas, own.replicas),
-                            .domain = now.replicas > 1 ? std::max(now.domain, own.domain) : own.domain};
-    if (auto change = change_pool(survey, std::string(control::kDefaultPoolName), stronger))
-      return IndexPool{.change = *std::move(change)};
-  }
+  const bool on_ssds = belongs_on_ssds(survey, own);
+  if (on_ssds) own.device_class = kSsdClass;
+  const std::optional<IndexPool> shared = default_as_index_pool(survey, own);
+  if (shared && (!on_ssds || survey.map.pools.front().device_class == kSsdClass)) return *shared;
+  // Volumes and files get the same protection wherever the index goes.
+  const MapChange raise_default = shared.value_or(IndexPool()).change;
   TRY(check_label("name for the index pool", own.name));
   // An earlier pool of this name has left it to its buckets.
   const std::optional<control::PoolId> earlier = control::find_pool(survey.map, own.name);
-  if (earlier && !survey.map.code_of(*earlier)) return IndexPool{.name = own.name};
-  TRY(MapChange change, add_pool(survey, own));
-  return IndexPool{.name = own.name, .change = std::move(change)};
+  if (earlier && !survey.map.code_of(*earlier)) return shared.value_or(IndexPool{.name = own.name});
+  TRY(const MapChange add, add_pool(survey, own));
+  return IndexPool{.name = own.name, .change = [raise_default, add](control::ClusterMap& map) -> Result<void> {
+                     TRY(raise_default(map));
+                     return add(map);
+                   }};
 }
 
 Result<MapChange> add_coded_pool(const Survey& survey, control::PoolEntry pool, bool may_share_domains) {

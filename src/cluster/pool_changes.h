@@ -40,7 +40,8 @@ struct NodeLabels {
 void set_cluster_replicas(control::ClusterMap& map, uint32_t replicas);
 
 // A coded pool gets an index pool that survives as many failures, if the failure domains allow: the default pool if it
-// does so already or stores no chunks yet, or else a new one. Errors: also already_exists, too_large.
+// does so already or stores no chunks yet, or else a new one. It is on the SSDs if they have enough domains.
+// Errors: also already_exists, too_large.
 Result<MapChange> create_pool(const Survey& survey, const std::string& name, const PoolRule& rule);
 Result<MapChange> change_pool(const Survey& survey, const std::string& name, PoolRule rule);
 // The caller has made sure that nothing uses the pool. Its groups stay, with the default pool's rule, so that what is

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 
+#include "base/log.h"
+#include "cluster/media_classes.h"
 #include "control/pools.h"
+#include "node/devices/hardware/sysfs_disk.h"
 
 namespace cairn::node {
 namespace {
@@ -39,12 +42,24 @@ void spread_by_capacity(control::ClusterMap& map, const OwnDevices& devices) {
   }
 }
 
+std::vector<cluster::ShardReport> empty_shards_of(const OwnDevices& devices) {
+  std::vector<cluster::ShardReport> shards;
+  for (const auto& device : devices) {
+    const engine::DeviceGeometry& geometry = device->info.geometry;
+    for (uint32_t shard = 0; shard < geometry.shard_count; ++shard)
+      shards.push_back(
+          {.place = {device->info.device, shard}, .total_bytes = geometry.shard_bytes - geometry.journal_bytes});
+  }
+  return shards;
+}
+
 }  // namespace
 
 std::vector<control::DeviceEntry> entries_of(const OwnDevices& devices, Id128 node) {
   std::vector<control::DeviceEntry> entries;
   for (const auto& device : devices) {
     entries.push_back({.id = device->info.device, .node = node, .shards = device->info.geometry.shard_count});
+    if (const auto disk = SysfsDisk::at(device->disk.path())) entries.back().device_class = disk->media();
   }
   return entries;
 }
@@ -66,12 +81,19 @@ Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& map
 
 Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optional<control::ClusterMap> stored,
                                            Id128 cluster, control::NodeEntry self, const OwnDevices& devices,
-                                           std::optional<uint64_t> groups) {
+                                           std::optional<uint64_t> groups,
+                                           std::optional<cluster::Protection> protection) {
   if (!stored) {
+    if (protection && !groups) groups = groups_for(devices) / protection->replicas();
     CO_TRY(auto formed, control::make_single_node_map(cluster, self, entries_of(devices, self.id),
                                                       static_cast<uint32_t>(groups.value_or(groups_for(devices)))));
     spread_by_capacity(formed, devices);
     control::upgrade_format(formed);
+    cluster::settle_media_classes(formed, 0);
+    if (protection) {
+      CO_TRY(formed, cluster::with_first_pools(formed, empty_shards_of(devices), *protection));
+      for (const std::string& line : cluster::describe_first_pools(formed)) LOG(info, "{}", line);
+    }
     CO_TRY(co_await maps.replace(formed));
     co_return formed;
   }

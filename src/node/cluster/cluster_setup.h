@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "cluster/first_pools.h"
 #include "control/map_store.h"
 #include "node/devices/own_device.h"
 #include "node/directory/data_directory.h"
@@ -17,8 +18,9 @@ Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& map
 // from what the map says about this node (its address, its number of poll groups), a newer map is kept first.
 Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optional<control::ClusterMap> stored,
                                            Id128 cluster, control::NodeEntry self, const OwnDevices& devices,
-                                           std::optional<uint64_t> groups);
-// As a map is to have them, not yet numbered.
+                                           std::optional<uint64_t> groups,
+                                           std::optional<cluster::Protection> protection);
+// As a map is to have them, not yet numbered, and with their media as their class. Blocks.
 std::vector<control::DeviceEntry> entries_of(const OwnDevices& devices, Id128 node);
 // What the map says about a node's devices.
 std::vector<control::DeviceEntry> devices_of(const control::ClusterMap& map, Id128 node);

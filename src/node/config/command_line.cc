@@ -1,6 +1,7 @@
 #include "node/config/command_line.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -22,6 +23,7 @@ namespace {
 constexpr const char* kFooter = R"(
 Examples:
   cairnd --data /var/lib/cairn
+  cairnd --data /var/lib/cairn --disks /dev/sd[b-g]  a store that survives failed disks
   cairnd --data ./run --set reactors=2 --set device.size=20GiB
   cairnd --data ./n1 --set ports.base=9100          S3 at 9100, admin at 9101, SRPC at 9102
   cairnd --data /var/lib/cairn --set cluster.address=192.0.2.2 --join TOKEN
@@ -102,6 +104,10 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   app.add_option("--ready-file", line.ready_file,
                  "write the endpoints and credentials to this JSON file when the node is ready")
       ->type_name("FILE");
+  std::vector<std::string> disks;
+  app.add_option("--disks", disks,
+                 "make a protected store of these blank disks; sets device.path, and device.protection=auto")
+      ->type_name("PATH");
   std::string token;
   const auto* join =
       app.add_option("--join", token, "join a cluster at the first start, with a token from cairn cluster token")
@@ -131,6 +137,12 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
 
   if (!config_file.empty()) {
     if (auto applied = apply_config_file(config_file, line.settings); !applied) return usage(applied.error().message());
+  }
+  if (!disks.empty()) {
+    auto set = line.settings.set("device.path", fmt::to_string(fmt::join(disks, ",")), "--disks");
+    if (set && line.settings.values().device_protection == "none")
+      set = line.settings.set("device.protection", "auto", "--disks");
+    if (!set) return usage(set.error().message());
   }
   for (const auto& assignment : assignments) {
     if (auto set = line.settings.set_assignment(assignment, "--set"); !set) return usage(set.error().message());

@@ -27,6 +27,7 @@ struct NodeSettings {
   std::vector<std::string> device_paths;  // empty: DATA/device0
   std::optional<uint64_t> device_size;
   std::optional<uint64_t> device_shards;
+  std::string device_protection;
   std::string device_smartctl;
   std::string device_smart_reports;
   std::string device_rotational;

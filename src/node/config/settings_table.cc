@@ -65,6 +65,12 @@ const Setting kTable[] = {
      .default_text = "auto",
      .choices = "auto|true|false",
      .help = "whether this node's devices are hard disks; auto: those that report a rotation rate"},
+    {.name = "device.protection",
+     .member = &S::device_protection,
+     .default_text = "none",
+     .choices = "none|auto|1|2|3",
+     .help = "how many failed devices a new single node survives, with coded objects and replicated volumes and files; "
+             "auto: by the number of devices; none: it keeps one copy. Used at the first start"},
     {.name = "device.smartctl",
      .member = &S::device_smartctl,
      .default_text = "smartctl",

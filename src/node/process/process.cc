@@ -7,6 +7,7 @@
 #include "control/map_store.h"
 #include "node/cluster/cluster_setup.h"
 #include "node/devices/device_setup.h"
+#include "node/devices/hardware/first_disks.h"
 #include "node/directory/files.h"
 #include "node/directory/last_run.h"
 #include "node/groups/node_map.h"
@@ -138,6 +139,7 @@ Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& map
   TRY(auto stored, wait_for(worker.call(&load_map, std::ref(maps), std::cref(directory_->identity()))));
   TRY(incarnation_, wait_for(worker.call(&load_incarnation, &control)));
   if (directory_->devices().empty()) {
+    TRY(check_first_disks(line_.settings.values(), enrolment_.has_token()));
     const DeviceSetup devices = device_setup(setup, 0);
     TRY(devices_, wait_for(worker.call(&make_devices, std::cref(devices))));
   } else {
@@ -171,7 +173,8 @@ Result<void> Process::set_up_map(Worker& worker, control::MapStore& maps, std::o
   TRY(const bool clustered, enrolment_.is_clustered(stored));
   if (!clustered) {
     TRY(map_, wait_for(worker.call(&join_map, std::ref(maps), std::move(stored), identity.cluster_id, self,
-                                   std::cref(devices_), line_.settings.values().cluster_groups)));
+                                   std::cref(devices_), line_.settings.values().cluster_groups,
+                                   protection_of(line_.settings.values()))));
     return {};
   }
   const srpc::KeyRing keys(directory_->cluster_keys());

@@ -6,7 +6,9 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "cluster/media_classes.h"
 #include "node/devices/device_file.h"
+#include "node/devices/hardware/sysfs_disk.h"
 #include "node/directory/files.h"
 #include "node/store/directory_keys.h"
 #include "node/store/header_check.h"
@@ -69,6 +71,8 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add(std::string path, bool format)
 }
 
 Task<Result<admin::DeviceAdded>> DeviceAdder::add_new(std::string path, bool format) {
+  const auto hardware = co_await offload(node_.helpers, node_.home(), [&] { return SysfsDisk::at(path); });
+  if (hardware) CO_TRY(hardware->check_usable(path));
   CO_TRY(auto own, co_await prepare(path, format));
   CO_TRY(const DeviceProbe measured, co_await probe_device(devices_.setup(), own->disk));
   CO_TRY(co_await clear_directory_keys(node_, own->first_shard, own->info.geometry.shard_count));
@@ -83,13 +87,17 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add_new(std::string path, bool for
     joined = co_await map_.change([&](control::ClusterMap& map) {
       if (map.find_device(id) != nullptr) return;
       map.devices.push_back({.id = id, .node = node_.id(), .shards = shards, .first_shard = device->first_shard});
+      if (hardware) map.devices.back().device_class = hardware->media();
+      cluster::settle_media_classes(map, map.devices.size() - 1);
     });
   }
   if (!joined) {
     if (joined.code() != Errc::closed && joined.code() != Errc::timed_out) co_await undo_add(id);
     co_return std::move(joined).error().with_context(fmt::format("device {}", path));
   }
-  const auto warning = warning_of(measured);
+  auto warning = warning_of(measured);
+  if (const auto unit = hardware.and_then(&SysfsDisk::write_unit_warning))
+    warning = warning ? fmt::format("{}; {}", *warning, *unit) : *unit;
   LOG(info, "added device {} ({}) with {} shards", device->disk.path(), id.to_string(), shards);
   if (warning) LOG(warn, "device {}: {}", device->disk.path(), *warning);
   map_.rebalancer().wake();

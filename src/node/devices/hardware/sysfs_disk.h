@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/status.h"
+#include "cluster/media_classes.h"
 
 namespace cairn::node {
 
@@ -16,7 +17,7 @@ struct SysfsDisk {
   // None also if the path is not a block device.
   static std::optional<SysfsDisk> at(const std::string& path);
 
-  std::string media() const { return rotational ? "hdd" : "ssd"; }
+  std::string media() const { return rotational ? cluster::kHddClass : cluster::kSsdClass; }
   // Errors: unsupported, for a zoned disk.
   Result<void> check_usable(const std::string& path) const;
   std::optional<std::string> write_unit_warning() const;

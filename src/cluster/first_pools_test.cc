@@ -1,0 +1,95 @@
+#include "cluster/first_pools.h"
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "cluster/advice.h"
+#include "cluster/media_classes.h"
+#include "cluster/testing/model_cluster.h"
+
+namespace cairn::cluster {
+namespace {
+
+void add_medium(control::ClusterMap& map, const char* media) {
+  const Id128 node = map.nodes.front().id;
+  map.devices.push_back({.id = Id128{{0xee, static_cast<uint8_t>(map.devices.size())}},
+                         .node = node,
+                         .shards = 1,
+                         .first_shard = map.next_shard(node),
+                         .device_class = media});
+}
+
+Result<control::ClusterMap> first_map_of(uint32_t hard_disks, uint32_t ssds, Protection protection = {}) {
+  control::ClusterMap map;
+  map.nodes.emplace_back().id = Id128{{1}};
+  std::vector<ShardReport> shards;
+  for (uint32_t number = 0; number < hard_disks + ssds; ++number) {
+    add_medium(map, number < hard_disks ? kHddClass : kSsdClass);
+    shards.push_back({.place = {map.devices.back().id, 0}, .total_bytes = number < hard_disks ? 20 * kTiB : kTiB});
+  }
+  TRY(map, control::make_single_node_map(Id128{{2}}, map.nodes.front(), map.devices, 8));
+  control::upgrade_format(map);
+  settle_media_classes(map, 0);
+  return with_first_pools(map, shards, protection);
+}
+
+TEST(FirstPools, FollowTheDevices) {
+  struct Row {
+    uint32_t hard_disks;
+    uint32_t ssds;
+    Protection protection;
+    const char* expected;
+  };
+  for (const Row& row : std::vector<Row>{{3, 0, {}, "2+1 on '', index 3 on '', default 3"},
+                                         {6, 0, {}, "4+2 on '', index 5 on '', default 3"},
+                                         {6, 0, {2}, "4+2 on '', index 5 on '', default 5"},
+                                         {7, 0, {3}, "3+3 on '', index 7 on '', default 7"},
+                                         {0, 24, {}, "8+3 on '', index 7 on '', default 3"},
+                                         {12, 2, {}, "8+3 on 'hdd', index 7 on 'hdd', default 3"},
+                                         {6, 4, {}, "4+2 on 'hdd', index 5 on 'hdd', default 3"},
+                                         {6, 5, {}, "4+2 on 'hdd', index 5 on 'ssd', default 3"},
+                                         {6, 3, {1}, "5+1 on 'hdd', index 3 on 'ssd', default 3"},
+                                         {1, 5, {}, "4+2 on '', index 5 on 'ssd', default 3"}}) {
+    SCOPED_TRACE(row.expected);
+    const auto map = first_map_of(row.hard_disks, row.ssds, row.protection);
+    ASSERT_TRUE(map) << map.error().message();
+    const control::PoolEntry& coded = map->pools[map->bucket_pool.value];
+    const control::PoolEntry& index = map->pools[coded.index_pool.value];
+    EXPECT_EQ(fmt::format("{}+{} on '{}', index {} on '{}', default {}", coded.code.data, coded.code.parity,
+                          coded.device_class, index.replicas, index.device_class, map->pools.front().replicas),
+              row.expected);
+    for (const GroupCondition& group : assess({.map = *map, .nodes = {{map->nodes.front().id, {}}}}))
+      EXPECT_EQ(group.unplaced, 0U);
+    EXPECT_THAT(protection_advice(*map), testing::IsEmpty());
+  }
+  EXPECT_EQ(first_map_of(2, 0).code(), Errc::condition_failed);
+}
+
+TEST(MediaClasses, HealthAdvisesSsdsOnceThereAreEnough) {
+  control::ClusterMap map = *first_map_of(6, 4);
+  EXPECT_THAT(describe_first_pools(map).back(), testing::EndsWith("would need 5 SSDs"));
+  add_medium(map, kSsdClass);
+  settle_media_classes(map, 10);
+  EXPECT_THAT(protection_advice(map),
+              testing::ElementsAre(testing::EndsWith("cairn pool set objects.index --class ssd")));
+}
+
+TEST(MediaClasses, AnIndexNeedsSsdsInEnoughFailureDomains) {
+  ModelCluster model = cluster_of(3, 4);
+  control::upgrade_format(model.map);
+  for (control::DeviceEntry& device : model.map.devices) device.device_class = kHddClass;
+  const auto index_class_with_ssd_on = [&model](uint32_t node, const std::string& pool) {
+    model.add_device(node);
+    model.map.devices.back().device_class = kSsdClass;
+    EXPECT_EQ(model.apply(create_pool(model.survey(), pool, {.code = control::ErasureCode{2, 1}})), Errc::ok);
+    return model.map.pools[model.map.pools.back().index_pool.value].device_class;
+  };
+  EXPECT_EQ(index_class_with_ssd_on(0, "a"), "");
+  EXPECT_EQ(index_class_with_ssd_on(0, "b"), "");
+  EXPECT_EQ(index_class_with_ssd_on(1, "c"), "");
+  EXPECT_EQ(index_class_with_ssd_on(2, "d"), kSsdClass);
+}
+
+}  // namespace
+}  // namespace cairn::cluster
