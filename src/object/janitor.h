@@ -65,7 +65,7 @@ class Janitor {
   // Returns what it has found before.
   Task<Result<OrphanReport>> delete_orphans(CallContext context);
   Task<Result<LostReport>> find_lost(CallContext context);
-  const LossWatch& losses() const { return losses_; }
+  LossWatch& losses() { return losses_; }
   // See salvage_fragments().
   Task<Result<void>> salvage(engine::Shard* shard, SalvageCounts* counts, CancelToken cancel);
 

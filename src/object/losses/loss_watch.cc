@@ -11,11 +11,13 @@
 #include "client/losses.h"
 #include "object/commits/commit.h"
 #include "object/keys.h"
+#include "reactor/deadline.h"
 
 namespace cairn::object {
 namespace {
 
 constexpr Duration kLossWatchInterval = seconds(2);
+// Only a leader that has not read the marks polls.
 constexpr Duration kLossLeaderPoll = milliseconds(100);
 // Between searches while objects are lost, and nothing says that this has changed.
 constexpr Duration kLongestSearchPause = seconds(24 * 3600);
@@ -116,18 +118,27 @@ std::optional<Alarm> LossWatch::alarm() const {
                .unhealthy = is_coded};
 }
 
+Task<void> LossWatch::refresh() {
+  if (state_.marks || !base_.client.is_near(base_.client.system_group()) || !uses_erasure_code(base_.client)) co_return;
+  marks_read_.reset();
+  wake_.set();
+  Deadline soon(base_.loop, base_.loop.now() + kLossLeaderPoll, base_.background.token());
+  (void)co_await marks_read_.wait(soon.token());
+}
+
 Task<void> LossWatch::run() {
   int handover_rounds = 0;
   const engine::GroupId system = base_.client.system_group();
   bool has_checked_since_start = false;
   // What fails is tried again in the next round.
   for (Time round = base_.next_tick(kLossWatchInterval);;) {
-    // Health waits for a new leader to read the marks, so a replica that may become one does not wait for the round.
-    const bool polls =
-        !state_.marks && (base_.client.is_near(system) || (uses_erasure_code(base_.client) && key_version_(system)));
-    const Time wake = polls ? std::min(round, base_.next_tick(kLossLeaderPoll)) : round;
-    if (!co_await base_.loop.sleep_until(wake, base_.background.token())) co_return;
-    if (wake == round) {
+    const bool polls = !state_.marks && base_.client.is_near(system);
+    Deadline next(base_.loop, polls ? std::min(round, base_.next_tick(kLossLeaderPoll)) : round,
+                  base_.background.token());
+    (void)co_await wake_.wait(next.token());
+    wake_.reset();
+    if (base_.background.token().cancelled()) co_return;
+    if (base_.loop.now() >= round) {
       co_await announce();
       round = base_.next_tick(kLossWatchInterval);
     } else if (!base_.client.is_near(system)) {
@@ -187,6 +198,7 @@ Task<Result<void>> LossWatch::lead() {
            co_await base_.client.kv_get(system, std::string(keys::kLossSuspected), base_.background_call()));
     state_.marks = marks;
     state_.key_version = version;
+    marks_read_.set();
   }
   const Time began = base_.loop.now();
   if (began < state_.earliest_search) co_return Result<void>();

@@ -14,6 +14,7 @@
 #include "base/alarms.h"
 #include "object/cleanup/reaper.h"
 #include "object/lost_objects.h"
+#include "reactor/sync.h"
 
 namespace cairn::object {
 
@@ -31,6 +32,8 @@ class LossWatch {
   // Until the base's background is cancelled.
   Task<void> run();
   void request_search() { is_requested_ = true; }
+  // Before alarm(): has a new leader read the marks at once, and waits briefly for that.
+  Task<void> refresh();
   std::optional<Alarm> alarm() const;
 
  private:
@@ -62,6 +65,8 @@ class LossWatch {
   bool is_requested_ = false;
   Time heeds_requests_from_{};
   State state_;
+  Event wake_{base_.loop};
+  Event marks_read_{base_.loop};
 };
 
 }  // namespace cairn::object

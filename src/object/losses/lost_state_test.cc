@@ -91,6 +91,24 @@ TEST_F(LostState, ANewLeaderIsNotHealthyBeforeItHasReadTheLastSearch) {
   loop.run(&Scope::close, &background);
 }
 
+TEST_F(LostState, AFollowerReadsTheLastSearchOnlyOnceItLeadsAndIsAsked) {
+  add_scratch_pool();
+  control::ClusterMap map = world.client.map();
+  map.pools.back().code = {.data = 2, .parity = 2};
+  ++map.epoch;
+  world.client.set_map(std::move(map));
+  world.client.set_remote({system});
+  uint64_t looks = 0;
+  LossWatch watch(base, [] { return uint64_t{0}; }, [&](engine::GroupId) { return std::optional(++looks); });
+  background.spawn(&LossWatch::run, &watch);
+  loop.run_for(seconds(5));
+  EXPECT_EQ(looks, 0U);
+  world.client.set_remote({});
+  loop.run(&LossWatch::refresh, &watch);
+  EXPECT_FALSE(watch.alarm());
+  loop.run(&Scope::close, &background);
+}
+
 TEST_F(LostState, ANodeThatReturnsAsksForANewSearchIfObjectsAreLost) {
   kv::Batch mark;
   mark.mutations.push_back({std::string(keys::kLossSearched), "0 lost"});
