@@ -10,6 +10,7 @@
 //     L/unnamed/ bucket                     BucketRecord: it was removed as lost, and may return
 //     M/ name                               named encryption key; the managed key's name is empty
 //     N/                                    the last session number
+//     N/ session                            the session's settled data (commits/settled_data.h)
 //     P/ pool                               an index in another pool may refer to its chunks (sweep_gaps.h)
 //     S/ session                            SessionRecord
 //     U/ name                               User
@@ -96,6 +97,7 @@ inline constexpr size_t kMaxObjectKey = 1'800;
 std::string bucket_entry(std::string_view name);
 std::string access_key(std::string_view id);
 std::string session(uint32_t number);
+std::string settled(uint32_t session);
 inline std::string shared_pool(control::PoolId pool) { return std::string("P/") + static_cast<char>(pool.value); }
 std::optional<uint32_t> session_of(std::string_view key);
 

@@ -1,9 +1,9 @@
 // Sweep: gives back what writers left behind that died before they committed, and counts what nobody refers to.
 //
-// For each dead session (session.h): fence it, so that no commit of it can succeed any more; list its chunks; mark what
-// records refer to; confirm that by a second walk; delete the rest; forget the session. A crash in between repeats it
-// from the start. Memory is bounded: chunks are looked at in ranges of ids, each with a walk over the records of its
-// own.
+// It fences the dead sessions (session.h), so that none of their commits can succeed any more; lists their chunks,
+// except for settled data; marks what records refer to; confirms that by a second walk; deletes the rest; and forgets
+// the sessions. A crash in between repeats it from the start. Memory is bounded: chunks are looked at in batches, each
+// with a walk over the records of its own. The sessions share the batches.
 #pragma once
 
 #include <map>
@@ -15,6 +15,7 @@
 #include "object/chunk_range.h"
 #include "object/cleanup/references.h"
 #include "object/cleanup/sweep_gaps.h"
+#include "object/commits/settled_data.h"
 #include "object/core.h"
 #include "object/records.h"
 #include "object/records/data_id.h"
@@ -56,7 +57,12 @@ class Sweep {
   Task<Result<Sessions>> list_sessions(client::CallContext context);
   Task<Result<void>> find_gaps(client::CallContext context);
   Task<Result<void>> sweep_sessions(Sessions sessions, client::CallContext context);
-  Task<Result<void>> sweep_session(uint32_t session, Id128 owner, client::CallContext context);
+  enum class Extent : uint8_t { unsettled_data, all_data };
+  Task<Result<void>> sweep_together(Sessions sessions, Extent extent, client::CallContext context);
+  Task<Result<SerialRanges>> ranges_of(uint32_t session, Extent extent, client::CallContext context);
+  Task<Result<void>> sweep_chunks(std::vector<engine::ChunkId> chunks, client::CallContext context);
+  // Once all their chunks are swept.
+  Task<Result<void>> finish_sessions(std::vector<uint32_t> sessions, client::CallContext context);
   // Returns how many. Errors: the client's, except for stripes that only the gaps keep.
   Task<Result<uint64_t>> delete_unreferenced(const std::vector<engine::ChunkId>& chunks, const References& references,
                                              client::CallContext context);

@@ -1,6 +1,7 @@
 // Space: readers of what is replaced, deleted data, crashes in between, a full cluster.
 #include <gmock/gmock.h>
 
+#include "control/pools.h"
 #include "object/commits/session.h"
 #include "object/data/stored_reader.h"
 #include "object/janitor.h"
@@ -304,6 +305,98 @@ TEST_F(SpaceTest, ManyRangesSweepTheSame) {
   EXPECT_EQ(after->chunks, 28u);
   EXPECT_EQ(after->orphans, 0u);
   EXPECT_TRUE(*body_of("large") == pattern(30 << 20, 1));
+}
+
+class SweepCostTest : public SpaceTest {
+ public:
+  static constexpr size_t kObjects = 100;
+
+  SweepCostTest() {
+    control::ClusterMap map = world.client.map();
+    control::upgrade_format(map);
+    world.client.set_map(std::move(map));
+  }
+  void fill() {
+    for (size_t i = 0; i < kObjects; ++i) ASSERT_TRUE(must_put("key" + std::to_string(i), pattern(kChunkedBytes, i)));
+  }
+  void begin_upload() {
+    uploads.push_back(*run(&Store::put, store.get(), std::string("b"), std::string("unfinished"), CallContext{}));
+    ASSERT_TRUE(run(&write_all, &world.pool, uploads.back().get(), pattern(64 << 10, 4), size_t{1} << 20));
+    loop.run_for(seconds(1));
+  }
+  void settle() { loop.run_for(Session::kSettleInterval * 2 + seconds(1)); }
+  void crash() {
+    world.client.power_off();
+    uploads.clear();
+    die();
+  }
+  // In batches of 16 chunks. Returns how many records of objects it has read.
+  size_t sweep() {
+    size_t read = 0;
+    world.client.set_scan_hook([&read](const kv::ScanOptions& options, const kv::ScanResult& result) {
+      if (options.begin.starts_with(keys::kObjects)) read += result.items.size();
+    });
+    JanitorMetrics metrics(world.registry);
+    Scope scope(loop);
+    Sweep sweeper({.loop = loop, .client = world.client, .wall = world.wall, .background = scope}, metrics, 16);
+    EXPECT_TRUE(run(&Sweep::run, &sweeper, Identity{.owner = kNode, .life = Id128{{3}}}, client::CallContext{}));
+    world.client.set_scan_hook({});
+    EXPECT_EQ(world.client.chunks().size(), kObjects);
+    EXPECT_EQ(records(keys::kSessionCounter), 1U);
+    return read;
+  }
+
+  std::vector<std::unique_ptr<Writer>> uploads;
+};
+
+TEST_F(SweepCostTest, ACrashLongAfterTheLastWriteReadsNoRecord) {
+  fill();
+  settle();
+  const uint64_t batches = world.client.calls(MemoryClient::Operation::kv_batch);
+  settle();
+  EXPECT_EQ(world.client.calls(MemoryClient::Operation::kv_batch), batches) << "an idle session writes nothing";
+  crash();
+  EXPECT_EQ(sweep(), 0U);
+}
+
+TEST_F(SweepCostTest, SessionsShareTheirWalks) {
+  fill();
+  settle();
+  for (int session = 0; session < 8; ++session) {
+    begin_upload();
+    crash();
+  }
+  EXPECT_EQ(sweep(), 2 * kObjects);
+}
+
+TEST_F(SweepCostTest, ALongUploadIsSweptAndHoldsNoOtherDataBack) {
+  begin_upload();
+  fill();
+  settle();
+  crash();
+  EXPECT_EQ(sweep(), 2 * kObjects);
+}
+
+TEST_F(SweepCostTest, ALongUploadCanStillCommit) {
+  begin_upload();
+  settle();
+  EXPECT_TRUE(run(&Writer::commit, uploads.front().get(), Writer::Commit{.etag = "e"}));
+}
+
+TEST_F(SweepCostTest, WhatFailedDeletesHaveLeftIsNeverSettled) {
+  for (size_t i = 0; i < SettledData::kMaxRanges + 4; ++i) {
+    begin_upload();
+    ASSERT_TRUE(must_put("small", "between the leaks"));
+  }
+  world.client.power_off();
+  uploads.clear();
+  loop.run_for(seconds(1));
+  world.client.power_on();
+  fill();
+  settle();
+  crash();
+  ASSERT_GT(world.client.chunks().size(), kObjects + SettledData::kMaxRanges);
+  EXPECT_LE(sweep(), 6 * (kObjects + 1));
 }
 
 // A writer that is taken for dead can't make anything visible whose data the sweep has deleted.

@@ -1,6 +1,7 @@
 #include "object/sweep.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/log.h"
 #include "client/outages.h"
@@ -63,8 +64,9 @@ Task<Result<void>> Sweep::delete_orphans(OrphanReport report, client::CallContex
   if (report.sessions.empty()) co_return Result<void>{};
   CO_TRY(Sessions known, co_await list_sessions(context));
   CO_TRY(co_await find_gaps(context));
-  for (const uint32_t number : report.sessions) CO_TRY(co_await sweep_session(number, known[number].owner, context));
-  co_return Result<void>{};
+  Sessions sessions;
+  for (const uint32_t number : report.sessions) sessions[number] = known[number];
+  co_return co_await sweep_together(std::move(sessions), Extent::all_data, context);
 }
 
 Task<Result<void>> Sweep::find_gaps(client::CallContext context) {
@@ -82,12 +84,9 @@ Task<Result<void>> Sweep::find_gaps(client::CallContext context) {
 Task<Result<void>> Sweep::sweep_sessions(Sessions sessions, client::CallContext context) {
   if (sessions.empty()) co_return Result<void>{};
   CO_TRY(co_await find_gaps(context));
-  for (const auto& [number, record] : sessions) {
-    if (partly_swept_.contains(number) && partly_swept_[number] == gaps_) continue;
-    partly_swept_.erase(number);
-    CO_TRY(co_await sweep_session(number, record.owner, context));
-    if (!gaps_.groups.empty()) partly_swept_[number] = gaps_;
-  }
+  std::erase_if(partly_swept_, [this](const auto& swept) { return swept.second != gaps_; });
+  std::erase_if(sessions, [this](const auto& session) { return partly_swept_.contains(session.first); });
+  CO_TRY(co_await sweep_together(std::move(sessions), Extent::unsettled_data, context));
   if (gaps_.groups.empty()) co_return Result<void>{};
   co_return Error(Errc::unavailable, fmt::format("group {} is unavailable", gaps_.groups.begin()->value));
 }
@@ -125,39 +124,61 @@ Task<Result<uint64_t>> Sweep::delete_unreferenced(const std::vector<engine::Chun
   co_return deleted;
 }
 
-Task<Result<void>> Sweep::sweep_session(uint32_t session, Id128 owner, client::CallContext context) {
-  CO_TRY(co_await fence_session(base_, session, owner, context));
-  // Counters start at 1, so the first id names no chunk.
-  engine::ChunkId after = DataId::make(session, 0).chunk(0);
-  const engine::ChunkId end = DataId::make(session, UINT64_MAX).chunk(UINT32_MAX);
-  uint64_t seen = 0;
-  uint64_t deleted = 0;
-  for (bool more = true; more;) {
-    CO_TRY(const auto range, co_await ChunkRange::list(base_, after, end, range_chunks_, kAll, context));
-    seen += range.chunks.size();
-    if (!range.chunks.empty()) {
-      References references = references_of(range.chunks);
-      CO_TRY(co_await references.mark(base_, context));
-      CO_TRY(co_await references.confirm_unreferenced(base_, context));
-      // Other nodes may reach those groups, and the session isn't fenced there.
-      CO_TRY(const SweepGaps now, co_await SweepGaps::around(base_, gaps_.groups, context));
-      if (now != gaps_) co_return Error(Errc::unavailable, "the buckets in unavailable groups have changed");
-      CO_TRY(const uint64_t count, co_await delete_unreferenced(range.chunks, references, context));
-      deleted += count;
+Task<Result<SerialRanges>> Sweep::ranges_of(uint32_t session, Extent extent, client::CallContext context) {
+  const SerialRanges all(1);
+  if (extent == Extent::all_data || base_.client.map().format < control::kScaleFormat) co_return all;
+  CO_TRY(const auto record, co_await base_.client.kv_get(base_.client.system_group(), keys::settled(session), context));
+  co_return record ? decode_unsettled(*record).value_or(all) : all;
+}
+
+Task<Result<void>> Sweep::sweep_together(Sessions sessions, Extent extent, client::CallContext context) {
+  std::vector<engine::ChunkId> chunks;
+  std::vector<uint32_t> listed;  // the sessions that have nothing left to sweep outside `chunks`
+  for (const auto& [session, record] : sessions) {
+    CO_TRY(co_await fence_session(base_, session, record.owner, context));
+    CO_TRY(const SerialRanges ranges, co_await ranges_of(session, extent, context));
+    for (const SerialRange& serials : ranges) {
+      // Counters start at 1, so the first id names no chunk.
+      engine::ChunkId after = DataId::make(session, std::max<uint64_t>(serials.first, 1) - 1).chunk(UINT32_MAX);
+      const engine::ChunkId end = DataId::make(session, serials.last).chunk(UINT32_MAX);
+      for (bool more = true; more;) {
+        if (chunks.size() >= range_chunks_) {
+          CO_TRY(co_await sweep_chunks(std::exchange(chunks, {}), context));
+          CO_TRY(co_await finish_sessions(std::exchange(listed, {}), context));
+        }
+        CO_TRY(const auto range, co_await ChunkRange::list(base_, after, end, range_chunks_, kAll, context));
+        chunks.insert(chunks.end(), range.chunks.begin(), range.chunks.end());
+        after = range.last;
+        more = !range.end;
+      }
     }
-    after = range.last;
-    more = !range.end;
-    if (more) LOG(info, "write session {}: scanned {} chunks, deleted {} unreferenced ones", session, seen, deleted);
+    listed.push_back(session);
   }
-  if (!gaps_.groups.empty()) co_return Result<void>{};
-  kv::Batch batch;
-  batch.mutations.push_back({keys::session(session), std::nullopt});
-  CO_TRY(
-      co_await base_.client.kv_batch(base_.client.system_group(), std::move(batch), mem::Purpose::internal, context));
-  metrics_.sweeps.add();
-  if (seen > 0) {
-    LOG(info, "cleaned up dead write session {}: scanned {} chunks, deleted {} unreferenced ones", session, seen,
-        deleted);
+  CO_TRY(co_await sweep_chunks(std::move(chunks), context));
+  co_return co_await finish_sessions(std::move(listed), context);
+}
+
+Task<Result<void>> Sweep::sweep_chunks(std::vector<engine::ChunkId> chunks, client::CallContext context) {
+  if (chunks.empty()) co_return Result<void>{};
+  References references = references_of(chunks);
+  CO_TRY(co_await references.mark(base_, context));
+  CO_TRY(co_await references.confirm_unreferenced(base_, context));
+  // Other nodes may reach those groups, and the sessions aren't fenced there.
+  CO_TRY(const SweepGaps now, co_await SweepGaps::around(base_, gaps_.groups, context));
+  if (now != gaps_) co_return Error(Errc::unavailable, "the buckets in unavailable groups have changed");
+  CO_TRY(const uint64_t deleted, co_await delete_unreferenced(chunks, references, context));
+  LOG(info, "cleaned up dead write sessions: scanned {} chunks, deleted {} unreferenced ones", chunks.size(), deleted);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Sweep::finish_sessions(std::vector<uint32_t> sessions, client::CallContext context) {
+  for (const uint32_t session : sessions) {
+    if (gaps_.groups.empty()) {
+      CO_TRY(co_await forget_session(base_, session, context));
+      metrics_.sweeps.add();
+    } else {
+      partly_swept_[session] = gaps_;
+    }
   }
   co_return Result<void>{};
 }

@@ -39,6 +39,7 @@ class Fences {
       : core_(core), session_(session), record_(std::move(record)) {}
 
   uint32_t session() const { return session_; }
+  const std::string& record() const { return record_; }
   // Runs `commit` under the session's fence. Blocked by Guard::session: the session is dead. By Guard::record also
   // when the request was lost and has been cancelled, so that the caller reads again and retries.
   Task<CommitOutcome> commit(Commit commit, engine::GroupId group, RetryBudget& budget);

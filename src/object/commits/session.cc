@@ -60,6 +60,9 @@ Task<Result<DataId>> Session::new_data(control::PoolId pool, CallContext context
       if (!opened) co_return std::move(opened).error().with_context("opening a write session");
     }
     const DataId id = next_id(pool);
+    settled_->note_issued(id);
+    if (core_.client.map().format >= control::kScaleFormat && !std::exchange(is_recording_, true))
+      core_.background.spawn(&Session::record_settled, this);
     if (avoided_.empty() || round > kProbeRounds || core_.client.map().code_of(pool)) co_return id;
     // A failed device or node takes many groups with it, and the session knows only some of them.
     std::vector<engine::GroupId> unknown;
@@ -70,6 +73,30 @@ Task<Result<DataId>> Session::new_data(control::PoolId pool, CallContext context
     co_await probe_new(unknown, context.cancel);
     if (std::ranges::none_of(unknown, [&](engine::GroupId group) { return avoided_.contains(group); })) co_return id;
   }
+}
+
+void Session::leaked(DataId data) {
+  clean_ = false;
+  if (const std::shared_ptr<SettledData> settled = settled_data(data)) settled->note_leaked(data);
+}
+
+Task<void> Session::record_settled() {
+  for (bool is_complete = false; fences_ && !is_complete;) {
+    // The record lags by one interval, so that each id in it has long reached its writer.
+    const std::shared_ptr<Fences> fences = fences_;
+    const uint64_t counter = counter_;
+    if (!co_await core_.loop.sleep(kSettleInterval, core_.background.token())) break;
+    if (fences_ != fences) continue;
+    const bool has_writers = settled_->has_holds();
+    kv::Batch batch;
+    batch.conditions.push_back(
+        {.key = keys::session(fences->session()), .kind = kv::Condition::Kind::equals, .value = fences->record()});
+    batch.mutations.push_back({keys::settled(fences->session()), encode_settled(settled_->settled_below(counter))});
+    const Result<void> stored = co_await core_.client.kv_batch(core_.client.system_group(), std::move(batch),
+                                                               mem::Purpose::internal, core_.background_call());
+    is_complete = (stored || stored.code() == Errc::condition_failed) && !has_writers && counter_ == counter;
+  }
+  is_recording_ = false;
 }
 
 Task<Result<void>> Session::share_pool(control::PoolId pool, CallContext context) {
@@ -116,6 +143,7 @@ Task<Result<void>> Session::open(control::PoolId pool, CallContext context) {
   probed_.clear();
   co_await probe_new(sample_of_pool(core_.client.map(), pool), context.cancel);
   fences_ = std::move(fences);
+  settled_ = std::make_shared<SettledData>();
   // After an unnoticed rollback the system group gives out a session's number again, while chunks of the first session
   // with that number still exist. A random start keeps their ids apart.
   counter_ = 1 + core_.loop.rng().below(kCounterStarts);
@@ -200,12 +228,7 @@ Task<void> Session::close() {
   // Not core_.background_call(): its scope is being cancelled.
   const client::CallContext context{.deadline = core_.loop.now() + seconds(5), .cancel = {}};
   Result<void> done = co_await fences->remove_all(context);
-  if (done) {
-    kv::Batch batch;
-    batch.mutations.push_back({keys::session(number), std::nullopt});
-    done =
-        co_await core_.client.kv_batch(core_.client.system_group(), std::move(batch), mem::Purpose::internal, context);
-  }
+  if (done) done = co_await forget_session(core_, number, context);
   if (!done) LOG(info, "write session {} will be cleaned up at the next start: {}", number, done.error().to_string());
 }
 
@@ -221,6 +244,12 @@ Task<Result<void>> fence_session(const Base& base, uint32_t number, Id128 owner,
     CO_TRY(co_await remove_fence(base, engine::GroupId(group), number, context));
   }
   co_return Result<void>{};
+}
+
+Task<Result<void>> forget_session(const Base& base, uint32_t number, client::CallContext context) {
+  kv::Batch batch;
+  batch.mutations = {{keys::session(number), std::nullopt}, {keys::settled(number), std::nullopt}};
+  return base.client.kv_batch(base.client.system_group(), std::move(batch), mem::Purpose::internal, context);
 }
 
 }  // namespace cairn::object

@@ -14,7 +14,8 @@ Task<Result<ChunkRange>> ChunkRange::list(const Base& base, engine::ChunkId afte
     if (base.skips(group)) continue;
     engine::ChunkId from = after;
     for (size_t got = 0; got < quota;) {
-      const size_t wanted = std::min<size_t>(quota - got, 10'000);
+      // The pages grow, because most of a large one would lie beyond a short range.
+      const size_t wanted = std::min(quota - got, std::clamp<size_t>(got * 8, 64, 10'000));
       const auto listed = co_await base.client.chunk_list(group, from, wanted, context);
       if (client::out_of_service(listed.code()) && missing == Missing::has_no_chunks) break;
       CO_TRY(const auto& page, listed);

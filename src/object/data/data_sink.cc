@@ -32,15 +32,17 @@ Task<Result<bool>> DataSink::move_to(control::PoolId pool, std::optional<uint64_
     co_return Error(Errc::unavailable, "this node's cluster map doesn't have the bucket's pool yet");
   if (!core.client.map().code_of(pool)) {
     CO_TRY(co_await state_->session.share_pool(pool, context_));
-    CO_TRY(state_->id, co_await state_->session.new_data(pool, context_));
+    CO_TRY(const DataId id, co_await state_->session.new_data(pool, context_));
+    state_->set_id(id);
     co_return true;
   }
   CO_TRY(const DataId id, co_await state_->session.new_data(pool, context_));
+  const SettledData::Hold hold(state_->session.settled_data(id), id);
   if (!co_await core.stripes->can_store(id.chunk(0), size, durability, context_.cancel)) co_return false;
   auto stripes =
       std::make_unique<erasure::StripeWriter>(*core.stripes, id.chunk(0), size, durability, context_.deadline);
   CO_TRY(co_await stripes->reserve(context_.cancel));
-  state_->id = id;
+  state_->set_id(id);
   state_->stripes = std::move(stripes);
   state_->first_epoch = core.client.epoch();
   co_return true;
@@ -53,13 +55,13 @@ DataRef DataSink::data() const {
 }
 
 void DataSink::keep() {
-  if (state_->stripes && state_->stripes->may_leave_fragments()) state_->session.leaked();
+  if (state_->stripes && state_->stripes->may_leave_fragments()) state_->session.leaked(state_->id);
   state_.reset();
 }
 
 void DataSink::abandon() {
   state_->core.metrics.unknown_outcomes.add();
-  if (state_->size > 0) state_->session.leaked();
+  if (state_->size > 0) state_->session.leaked(state_->id);
   state_.reset();
 }
 
@@ -125,7 +127,7 @@ Task<void> DataSink::write_piece(std::shared_ptr<State> state, Piece piece, mem:
         co_await state->core.client.chunk_write(piece.chunk, piece.offset, data, {.deadline = budget.deadline()});
     // Nobody writes other bytes there, so a write whose response was lost may be repeated.
     if (budget.take(written.code()) && !state->core.background.token().cancelled()) {
-      state->session.leaked();  // The lost write may still arrive after the chunk has been deleted.
+      state->session.leaked(state->id);  // The lost write may still arrive after the chunk has been deleted.
       continue;
     }
     if (client::out_of_service(written.code()) || written.code() == Errc::unavailable ||
@@ -196,7 +198,7 @@ Task<void> DataSink::delete_all(std::shared_ptr<State> state) {
   if (!deleted || unsure) {
     LOG(debug, "the data of an uncommitted write is left for the next sweep: {}",
         deleted ? "a write may still arrive" : deleted.error().to_string());
-    state->session.leaked();
+    state->session.leaked(state->id);
     // Too few fragments can't be repaired, so health would report their corruption until that sweep.
     if (data.striping && !state->core.background.token().cancelled()) (void)co_await queue_delete(state->core, data);
   }

@@ -57,10 +57,15 @@ class DataSink {
  private:
   // Shared with the writes under way.
   struct State {
-    State(Core& c, Session& s, DataId data_id) : core(c), session(s), id(data_id), window(c.loop, kWindowBytes) {}
+    State(Core& c, Session& s, DataId data_id) : core(c), session(s), window(c.loop, kWindowBytes) { set_id(data_id); }
+    void set_id(DataId data_id) {
+      id = data_id;
+      hold.emplace(session.settled_data(id), id);
+    }
     Core& core;
     Session& session;
     DataId id;
+    std::optional<SettledData::Hold> hold;
     uint64_t size = 0;                    // on its way into chunks, or there
     std::optional<uint64_t> first_epoch;  // of the cluster map at the first write
     Semaphore window;

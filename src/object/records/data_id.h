@@ -45,6 +45,12 @@ struct DataId {
   uint32_t session() const {
     return uint32_t{bytes[0]} << 24 | uint32_t{bytes[1]} << 16 | uint32_t{bytes[2]} << 8 | uint32_t{bytes[3]};
   }
+  // The pool and the counter, as make() takes them.
+  uint64_t serial() const {
+    uint64_t serial = 0;
+    for (size_t i = 4; i < bytes.size(); ++i) serial = serial << 8 | bytes[i];
+    return serial;
+  }
   engine::ChunkId chunk(uint32_t number) const {
     engine::ChunkId id;
     for (size_t i = 0; i < bytes.size(); ++i) id.bytes[i] = bytes[i];

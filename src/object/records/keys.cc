@@ -77,6 +77,12 @@ bool has_escaped_keys(std::string_view space) { return space.starts_with(kVersio
 std::string bucket_entry(std::string_view name) { return std::string(kBuckets).append(name); }
 std::string access_key(std::string_view id) { return std::string(kAccessKeys).append(id); }
 
+std::string settled(uint32_t session) {
+  std::string out(kSessionCounter);
+  append_big_endian(out, session);
+  return out;
+}
+
 std::string session(uint32_t number) {
   std::string out(kSessions);
   append_big_endian(out, number);

@@ -29,6 +29,7 @@ enum class RecordType : uint8_t {
   user = 14,
   secret = 15,
   conversion = 16,
+  settled = 17,
 };
 inline constexpr uint8_t kRecordVersion = 1;
 // Of a record with fields that the first release would ignore, such as an owner, a lock or an encryption key.
