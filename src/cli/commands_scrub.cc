@@ -102,6 +102,7 @@ AdminClient::Answer begin_scrub(const Session& session, const ScrubOptions& opti
 // Of a pass that was waited for. Empty: all data was read, and is intact.
 std::string scrub_failure(const json& answer) {
   if (number_of(answer, "damaged_pages") > 0 || !list_of(answer, "damaged_metadata").empty()) return "damaged";
+  if (number_of(answer, "parity_mismatches") > 0) return "damaged";
   return is_set(answer, "finished") ? "" : "unavailable";
 }
 
@@ -152,6 +153,9 @@ std::string render_scrub(const json& answer, const Style& style) {
                                 style(damaged == 0 ? Tone::good : Tone::bad, fmt::format("{} pages", damaged)));
   if (is_set(answer, "finished") && answer.contains("metadata_bytes")) {
     out += fmt::format("metadata   {} verified\n", format_size(number_of(answer, "metadata_bytes")));
+  }
+  if (const uint64_t wrong = number_of(answer, "parity_mismatches"); wrong > 0) {
+    out += "parity     " + style(Tone::bad, fmt::format("{} fragments do not match; see cairn health", wrong)) + "\n";
   }
   for (const json& file : list_of(answer, "damaged_metadata")) {
     if (file.is_string()) out += fmt::format("metadata   {}\n", printable(file.get<std::string>()));

@@ -23,6 +23,7 @@
 #include "engine/recovery/replay_cases.h"
 #include "engine/repair_source.h"
 #include "engine/types.h"
+#include "engine/unit_signer.h"
 #include "kv/ordered_store.h"
 #include "mem/pool.h"
 #include "reactor/loop.h"
@@ -62,6 +63,7 @@ struct ShardOptions {
   // Everything is read and checked once in this time. Zero: only when start_scrub() asks for it.
   Duration scrub_interval = seconds(14 * 24 * 3600);
   RepairSource* repair = nullptr;  // outlives the shard
+  UnitSigner* signer = nullptr;    // likewise
 };
 
 struct ChunkStat {
@@ -225,6 +227,12 @@ class Shard {
   virtual ScrubStatus scrub_status() const = 0;
   // What reads and the scrub have found, until it is repaired, written again or deleted; at most `limit` chunks.
   virtual std::vector<DamagedChunk> damaged(size_t limit) const = 0;
+  // One for each of these chunks of the group; none if it is absent, unreadable or skipped. Errors: the store's,
+  // closed, corrupt (damaged), the token's reason.
+  virtual Task<Result<ChunkSignatures>> signatures(GroupId /*group*/, std::vector<ChunkId> chunks,
+                                                   IfUnsigned /*if_unsigned*/, CancelToken /*token*/) {
+    co_return ChunkSignatures(chunks.size());
+  }
   // Another shard of the same device failed a write or flush.
   virtual void fence(Error why) = 0;
 

@@ -194,6 +194,31 @@ Task<Result<void>> FragmentClient::check(Holder holder, std::vector<engine::Chun
   co_return Result<void>();
 }
 
+Task<Result<mem::BufChain>> FragmentClient::signatures(Holder holder, std::vector<engine::ChunkId> stripes,
+                                                       engine::IfUnsigned if_unsigned, CallContext context) {
+  Request request = request_for({}, {.length = std::to_underlying(if_unsigned)}, Use::rebuild);
+  const std::string_view ids(reinterpret_cast<const char*>(stripes.data()), stripes.size() * sizeof(engine::ChunkId));
+  CO_TRY(request.data, co_await replica::metadata_chain(&pool_, ids, mem::Purpose::request, context.cancel));
+  CO_TRY(mem::BufChain reply, co_await call_at<methods::FragmentSign>(holder, std::move(request), context));
+  if (!reply.empty() && reply.size() != stripes.size() * sizeof(methods::SignatureEntry))
+    co_return Error(Errc::protocol_error, "fragment_sign: the response does not have one signature for each stripe");
+  co_return reply;
+}
+
+Task<Result<void>> FragmentClient::decode_at(Holder holder, engine::ChunkId fragment, CallContext context) {
+  CO_TRY(co_await call_at<methods::FragmentDecode>(holder, request_for(fragment, {}, Use::rebuild), context));
+  co_return Result<void>();
+}
+
+Task<Result<void>> FragmentClient::offer(Holder holder, engine::ChunkId fragment, mem::BufChain bytes,
+                                         CallContext context) {
+  Request request = request_for(fragment, {}, Use::rebuild);
+  mem::note_checksums(bytes);
+  request.data = std::move(bytes);
+  CO_TRY(co_await call_at<methods::FragmentOffer>(holder, std::move(request), context));
+  co_return Result<void>();
+}
+
 Task<FragmentClient::Results> FragmentClient::for_each(Positions positions,
                                                        std::function<Task<Result<void>>(uint32_t)> call) {
   Results results;

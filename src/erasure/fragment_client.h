@@ -64,6 +64,11 @@ class FragmentClient {
                                                   CallContext context);
   Task<Result<void>> check(Holder holder, std::vector<engine::ChunkId> stripes, methods::Doubt doubt,
                            CallContext context);
+  // The reply of methods::FragmentSign.
+  Task<Result<mem::BufChain>> signatures(Holder holder, std::vector<engine::ChunkId> stripes,
+                                         engine::IfUnsigned if_unsigned, CallContext context);
+  Task<Result<void>> decode_at(Holder holder, engine::ChunkId fragment, CallContext context);
+  Task<Result<void>> offer(Holder holder, engine::ChunkId fragment, mem::BufChain bytes, CallContext context);
 
   // The chunks in which this shard has found pages that it could not repair.
   Task<Result<std::vector<engine::ChunkId>>> corrupt_chunks(control::ReplicaEntry place, CallContext context);
@@ -82,6 +87,7 @@ class FragmentClient {
   // A read of this position is likely to fail, or to be slow.
   bool is_doubtful(engine::GroupId group);
   void mark_slow(const control::ReplicaEntry& place);
+  bool is_slow(const control::ReplicaEntry& place) { return loop_.now() < health_of(place).slow_until; }
   // Whether `needed` positions of each stripe take writes. Probes the places that were not used lately.
   Task<bool> have_writable(std::vector<engine::ChunkId> stripes, uint32_t needed, CancelToken cancel);
   // The same for all sets of the pool, by what is known.

@@ -9,6 +9,9 @@
 //   fragment_repair   a fragment
 //   fragment_note     a fragment   -, the positions that lack the stripe
 //   fragment_check                 -, a Doubt              ids of stripes
+//   fragment_sign                  -, an IfUnsigned        ids of stripes   a SignatureEntry for each
+//   fragment_decode   a fragment
+//   fragment_offer    a fragment                           all of it
 //   corrupt_chunks                                                       the ids of the shard's, in any pool
 //
 // Except for the last, caller and server must have the same epoch of the group. Errors: stale_epoch with the newer map,
@@ -21,6 +24,7 @@
 
 #include "base/endian.h"
 #include "base/id.h"
+#include "engine/unit_signer.h"
 #include "srpc/message.h"
 
 namespace cairn::erasure::methods {
@@ -46,6 +50,14 @@ struct FragmentRequest {
   std::array<uint8_t, 7> reserved{};
 };
 static_assert(sizeof(FragmentRequest) == 64);
+
+inline constexpr uint32_t kMaxSignedStripes = 512;
+
+struct SignatureEntry {
+  engine::ChunkSignature signature{};
+  uint8_t is_known = 0;
+};
+static_assert(sizeof(SignatureEntry) == 65);
 
 template <uint16_t kNumber>
 struct FragmentMethod {
@@ -82,6 +94,20 @@ struct FragmentCheck : FragmentMethod<0x0908> {
 };
 struct CorruptChunks : FragmentMethod<0x0909> {
   static constexpr std::string_view kName = "corrupt_chunks";
+};
+
+// The following need cluster format 4.
+
+// The reply is empty while the shard runs a requested scrub.
+struct FragmentSign : FragmentMethod<0x090a> {
+  static constexpr std::string_view kName = "fragment_sign";
+};
+// If the owner lacks the fragment, it rebuilds it now, and offers the other rebuilding positions theirs.
+struct FragmentDecode : FragmentMethod<0x090b> {
+  static constexpr std::string_view kName = "fragment_decode";
+};
+struct FragmentOffer : FragmentMethod<0x090c> {
+  static constexpr std::string_view kName = "fragment_offer";
 };
 
 }  // namespace cairn::erasure::methods

@@ -18,10 +18,8 @@ using Empty = srpc::Message<srpc::None>;
 
 // On the request's shard.
 std::vector<engine::DamagedChunk> damaged_at(const replica::GroupHost& host, const methods::FragmentRequest& request) {
-  for (const replica::GroupHost::ShardRef& ref : host.shards()) {
-    if (ref.device == request.device && ref.number == request.shard) return ref.shard->damaged(kMostListedStripes);
-  }
-  return {};
+  const engine::Shard* shard = shard_at(host, {.device = request.device, .shard = request.shard});
+  return shard == nullptr ? std::vector<engine::DamagedChunk>() : shard->damaged(kMostListedStripes);
 }
 
 bool is_known_corrupt(const replica::GroupHost& host, const methods::FragmentRequest& request, engine::Extent range) {
@@ -31,6 +29,14 @@ bool is_known_corrupt(const replica::GroupHost& host, const methods::FragmentReq
   return std::ranges::any_of(damaged_at(host, request), [&](const engine::DamagedChunk& damaged) {
     return damaged.chunk == request.chunk && std::ranges::any_of(damaged.pages, is_in_range);
   });
+}
+
+Result<std::vector<engine::ChunkId>> stripes_in(const mem::BufChain& data) {
+  if (data.size() % sizeof(engine::ChunkId) != 0)
+    return Error(Errc::invalid_argument, "the list of stripes is truncated");
+  std::vector<engine::ChunkId> stripes(data.size() / sizeof(engine::ChunkId));
+  data.copy_metadata_to(std::as_writable_bytes(std::span(stripes)));
+  return stripes;
 }
 
 Task<Result<Empty>> reply_with_ids(srpc::CallContext* context, std::vector<engine::ChunkId> ids) {
@@ -45,7 +51,8 @@ Task<Result<Empty>> reply_with_ids(srpc::CallContext* context, std::vector<engin
 Service::Service(const Context& context)
     : context_(context),
       repair_(context.host, context.stripes, context.registry),
-      rebuilder_(context.host, context.stripes.fragments(), repair_, context.registry, context.alarms) {}
+      parity_scrub_(context.host, context.stripes.fragments(), repair_, context.registry, context.alarms),
+      rebuilder_(context.host, context.stripes.fragments(), repair_, parity_scrub_) {}
 
 void Service::register_with(srpc::Server& server) {
   constexpr srpc::MethodOptions kNoData{.max_data = 0};
@@ -56,6 +63,10 @@ void Service::register_with(srpc::Server& server) {
   server.register_method<methods::CorruptChunks>(*this, &Service::list_corrupt, {.max_concurrent = 16, .max_data = 0});
   server.register_method<methods::FragmentProbe>(*this, &Service::probe, kNoData);
   server.register_method<methods::FragmentRepair>(*this, &Service::repair, kNoData);
+  server.register_method<methods::FragmentDecode>(*this, &Service::decode_for_all, kNoData);
+  server.register_method<methods::FragmentOffer>(*this, &Service::accept_offer, {.max_data = kFragmentBytes});
+  server.register_method<methods::FragmentSign>(*this, &Service::list_signatures,
+                                                {.max_data = methods::kMaxSignedStripes * sizeof(engine::ChunkId)});
   server.register_method<methods::FragmentNote>(*this, &Service::note, kNoData);
   server.register_method<methods::FragmentCheck>(*this, &Service::check,
                                                  {.max_data = MissingStripes::kMostNamed * sizeof(engine::ChunkId)});
@@ -175,6 +186,45 @@ Service::Reply Service::repair(srpc::CallContext& context, Request request) {
   co_return Empty();
 }
 
+Service::Reply Service::decode_for_all(srpc::CallContext& context, Request request) {
+  CO_TRY(find_for_fragment(context, request.meta, Role::owner));
+  // After a failure the caller decodes by itself. An error would make it repeat the call.
+  (void)co_await repair_.repair(request.meta.chunk, FragmentRepair::Pace::by_caller, context.cancel);
+  co_return Empty();
+}
+
+Service::Reply Service::accept_offer(srpc::CallContext& context, Request request) {
+  CO_TRY(find_for_fragment(context, request.meta, Role::owner));
+  CO_TRY(co_await repair_.accept(request.meta.chunk, std::move(request.data), context.cancel));
+  co_return Empty();
+}
+
+bool Service::signs(const engine::ChunkId& chunk) const {
+  static_assert(kFragmentBytes <= engine::kMaxSignedUnits * engine::kUnitBytes);
+  return static_cast<bool>(context_.host.map().code_of(control::pool_of(chunk)));
+}
+
+Service::Reply Service::list_signatures(srpc::CallContext& context, Request request) {
+  CO_TRY(const replica::Group* group, find(context, request.meta, Role::owner));
+  CO_TRY(auto fragments, stripes_in(request.data));
+  request.data.clear();
+  engine::Shard* shard = shard_at(context_.host, {.device = request.meta.device, .shard = request.meta.shard});
+  if (shard == nullptr) co_return Error(Errc::unavailable, "the position is not open yet");
+  if (shard->scrub_status().asked) co_return Empty();
+  const uint32_t position = context_.host.map().groups[group->id().value].position;
+  for (engine::ChunkId& id : fragments) id = control::fragment_of(id, position);
+  const auto if_unsigned = request.meta.length == 0 ? engine::IfUnsigned::skip : engine::IfUnsigned::read;
+  CO_TRY(const auto found, co_await shard->signatures(group->id(), std::move(fragments), if_unsigned, context.cancel));
+  std::string bytes;
+  for (const std::optional<engine::ChunkSignature>& signature : found) {
+    const auto entry = signature ? methods::SignatureEntry{*signature, 1} : methods::SignatureEntry();
+    bytes.append(reinterpret_cast<const char*>(&entry), sizeof entry);
+  }
+  Empty reply;
+  CO_TRY(reply.data, co_await replica::metadata_chain(&context.pool, bytes, mem::Purpose::request, context.cancel));
+  co_return reply;
+}
+
 Service::Reply Service::note(srpc::CallContext& context, Request request) {
   CO_TRY(const replica::Group* group, find_for_fragment(context, request.meta, Role::owner));
   rebuilder_.add_others(*group, control::fragment_of(request.meta.chunk, 0), request.meta.length);
@@ -185,10 +235,7 @@ Service::Reply Service::check(srpc::CallContext& context, Request request) {
   CO_TRY(const replica::Group* group, find(context, request.meta, Role::owner));
   if (const Result<void> health = group->status().health; !health && health.code() != Errc::no_space)
     co_return health.error();
-  if (request.data.size() % sizeof(engine::ChunkId) != 0)
-    co_return Error(Errc::invalid_argument, "the list of stripes is truncated");
-  std::vector<engine::ChunkId> stripes(request.data.size() / sizeof(engine::ChunkId));
-  request.data.copy_metadata_to(std::as_writable_bytes(std::span(stripes)));
+  CO_TRY(const auto stripes, stripes_in(request.data));
   const uint32_t doubt = request.meta.length;
   rebuilder_.add_own(*group, {.named = {stripes.begin(), stripes.end()},
                               .any_other = doubt != std::to_underlying(methods::Doubt::none),

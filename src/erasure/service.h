@@ -1,16 +1,17 @@
 // Service: the positions of one reactor as SRPC methods (methods.h), with their rebuilds. It is also where the
-// reactor's shards get the right bytes of corrupt pages.
+// reactor's shards get the right bytes of corrupt pages, and the signatures of fragments.
 #pragma once
 
 #include <vector>
 
 #include "engine/repair_source.h"
 #include "erasure/rebuild/rebuilder.h"
+#include "erasure/scrub/linear_signature.h"
 #include "replica/service.h"
 
 namespace cairn::erasure {
 
-class Service final : public engine::RepairSource {
+class Service final : public engine::RepairSource, public engine::UnitSigner {
  public:
   // All outlive the service.
   struct Context {
@@ -26,9 +27,12 @@ class Service final : public engine::RepairSource {
   // Before the server accepts anything.
   void register_with(srpc::Server& server);
   Rebuilder& rebuilder() { return rebuilder_; }
+  ParityScrub& parity_scrub() { return parity_scrub_; }
 
   Task<Result<mem::BufChain>> fetch(engine::ChunkId chunk, uint32_t first_page, std::vector<uint32_t> crcs,
                                     CancelToken token) override;
+  bool signs(const engine::ChunkId& chunk) const override;
+  engine::UnitSignature sign(std::span<const std::byte> pages) override { return signature_.of(pages); }
 
  private:
   using Request = srpc::Message<methods::FragmentRequest>;
@@ -42,6 +46,9 @@ class Service final : public engine::RepairSource {
   Reply repair(srpc::CallContext& context, Request request);
   Reply note(srpc::CallContext& context, Request request);
   Reply check(srpc::CallContext& context, Request request);
+  Reply list_signatures(srpc::CallContext& context, Request request);
+  Reply decode_for_all(srpc::CallContext& context, Request request);
+  Reply accept_offer(srpc::CallContext& context, Request request);
   Reply list_corrupt(srpc::CallContext& context, Request request);
 
   enum class Role : bool { any_holder, owner };
@@ -53,6 +60,8 @@ class Service final : public engine::RepairSource {
 
   const Context context_;
   FragmentRepair repair_;
+  LinearSignature signature_;
+  ParityScrub parity_scrub_;
   Rebuilder rebuilder_;
   std::vector<CancelToken> for_repairs_;  // of the reads with Use::repair
 };

@@ -149,6 +149,7 @@ class StorageNode {
   replica::GroupHost& groups() { return host_; }
   erasure::FragmentClient& fragment_client() { return stripes_.fragments(); }
   const erasure::Rebuilder& rebuilder() { return fragments_.rebuilder(); }
+  erasure::ParityScrub& parity_scrub() { return fragments_.parity_scrub(); }
   replica::OldClients& old_clients() { return service_.old_clients(); }
   struct OwnShard {
     Id128 device;

@@ -122,6 +122,7 @@ enum class KeySpace : char {
   scrub = 'p',
   group_state = 'r',
   identity = 's',
+  signature = 'v',
   split = 'x'
 };
 std::string key_prefix(KeySpace space);

@@ -120,7 +120,9 @@ Task<void> Scrubber::step(CancelToken token) {
   if (mark.after.is_zero() && mark.checked_units == 0) co_await check_journal(token);
   const auto next = state_.chunks.upper_bound(mark.after);
   if (next == state_.chunks.end()) {
-    finish_pass();
+    const uint64_t ending = begun_;
+    co_await state_.signatures.finish_pass(token);
+    if (begun_ == ending) finish_pass();
     co_return;
   }
   const ChunkId chunk = next->first;
@@ -236,7 +238,10 @@ Task<void> Scrubber::check(ChunkId chunk, std::vector<Target> targets) {
     for (const Target& target : targets) state_.damaged.forget_unit(chunk, target.index);
   }
   for (const Target& target : targets) {
-    if (done && mismatches(target.slot, target.pages, target.memory.bytes()) == 0) continue;
+    if (done && mismatches(target.slot, target.pages, target.memory.bytes()) == 0) {
+      state_.signatures.add(chunk, target.index, target.pages, target.memory.bytes());
+      continue;
+    }
     // Once more, by itself: what a cable or a moment has spoiled isn't damage.
     const uint16_t bad = co_await read_and_check(state_, target.slot, target.pages, target.memory);
     const uint16_t spoiled = still_spoiled(state_, chunk, target.index, target.slot, bad);

@@ -170,6 +170,7 @@ Task<void> ShardImpl::close() {
   state_.cache.clear();  // before: a read may be waiting for memory
   co_await state_.slots.stop();
   co_await reader_.stop();
+  co_await state_.signatures.close();
 }
 
 }  // namespace cairn::engine

@@ -73,6 +73,10 @@ class ShardImpl final : public Shard,
   void start_scrub() override { scrubber_.start_now(); }
   ScrubStatus scrub_status() const override { return scrubber_.status(); }
   std::vector<DamagedChunk> damaged(size_t limit) const override { return state_.damaged.list(limit); }
+  Task<Result<ChunkSignatures>> signatures(GroupId group, std::vector<ChunkId> chunks, IfUnsigned if_unsigned,
+                                           CancelToken token) override {
+    return state_.signatures.find(this, group, std::move(chunks), if_unsigned, token);
+  }
   void fence(Error why) override { journal_.fence(std::move(why)); }
 
   Task<Result<void>> split(Split split) override;

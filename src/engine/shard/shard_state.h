@@ -22,6 +22,7 @@
 #include "engine/recovery/replay_cases.h"
 #include "engine/scrub/damaged_pages.h"
 #include "engine/scrub/scrub_mark.h"
+#include "engine/scrub/signature_table.h"
 #include "engine/shard.h"
 #include "engine/shard/metrics.h"
 #include "engine/shard/splits.h"
@@ -111,6 +112,7 @@ struct ShardState {
   ScrubMark scrub;
   bool scrub_moved = false;     // since it was saved
   std::optional<Error> damage;  // the shard serves nothing
+  SignatureTable signatures{context.loop, *this};
   ReplayCases replay_cases;
   bool has_scale_formats = false;  // see Shard::allow_scale_formats()
 };

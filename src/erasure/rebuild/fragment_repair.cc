@@ -4,6 +4,7 @@
 
 #include "erasure/decoding.h"
 #include "mem/compare.h"
+#include "reactor/deadline.h"
 #include "reactor/turn.h"
 #include "replica/copy_rate.h"
 
@@ -15,6 +16,8 @@ constexpr Duration kDeletesRememberedFor = seconds(90);
 constexpr size_t kMostRememberedDeletes = 1 << 17;
 // A rebuild leaves this part of a shard to clients.
 constexpr uint64_t kKeptFreeDivisor = 32;
+// A companion that takes longer is left to its own rebuild for a while.
+constexpr Duration kCompanionTimeout = seconds(5);
 constexpr engine::Extent kWholeFragment{0, kFragmentBytes};
 
 bool has_room_for_rebuild(const replica::Group& group) {
@@ -36,6 +39,9 @@ FragmentRepair::FragmentRepair(replica::GroupHost& host, Stripes& stripes, Regis
       client_(stripes.fragments()),
       budget_bytes_(client_.pool().total_bytes() / 8),
       budget_(client_.loop(), budget_bytes_),
+      rebuilt_(client_.loop()),
+      read_bytes_(registry.counter("erasure_repair_read_bytes_total",
+                                   "Bytes that were read to rebuild or verify fragments by decoding")),
       repaired_bytes_(
           registry.counter("erasure_repaired_bytes_total", "Bytes of fragments that were rebuilt or moved here")) {}
 
@@ -92,30 +98,50 @@ Task<Result<std::vector<mem::BufChain>>> FragmentRepair::compute(std::vector<eng
   const control::ErasureCode code = host_.map().code_of(control::pool_of(fragments.front()));
   std::vector<uint32_t> targets(fragments.size());
   std::ranges::transform(fragments, targets.begin(), &control::position_of);
-  Positions excluded = 0;
-  for (const uint32_t position : targets) excluded |= position_bit(position);
+  // The source of a companion may have its fragment, so the stripe must not count as deleted without asking it.
+  const Positions excluded = position_bit(targets.front());
   CO_TRY(const Gathered sources, co_await gather(&client_, control::fragment_of(fragments.front(), 0), kWholeFragment,
                                                  excluded, 0, Use::rebuild, {.cancel = cancel}));
+  for (const mem::BufChain& source : sources.bytes) read_bytes_.add(source.size());
   if (sources.longest() == 0) co_return std::vector<mem::BufChain>(fragments.size());
   co_return co_await decode(&client_.pool(), code, &sources, std::move(targets), sources.longest(),
                             mem::Purpose::request, cancel);
 }
 
-std::vector<engine::ChunkId> FragmentRepair::with_companions(const engine::ChunkId& fragment) const {
-  const control::ClusterMap& map = host_.map();
-  const control::ErasureCode code = map.code_of(control::pool_of(fragment));
-  std::vector<engine::ChunkId> fragments{fragment};
-  for (uint32_t position = 0; position < code.width() && fragments.size() < code.parity; ++position) {
-    const engine::ChunkId other = control::fragment_of(fragment, position);
-    const engine::GroupId id = map.group_of_chunk(other);
-    if (other == fragment || !map.groups[id.value].rebuilding || source_of(map, id)) continue;
-    if (budget_for(fragment, fragments.size() + 1) == budget_bytes_) break;
-    const Result<replica::Group*> group = owner_here(other);
-    const bool can_store = group && (*group)->status().health && has_room_for_rebuild(**group) &&
-                           !host_.fitness().stalled_devices.contains(owner_of(map, id).place.device);
-    if (can_store && !(*group)->chunk_stat(other)) fragments.push_back(other);
+Task<std::vector<Companion>> FragmentRepair::lacking_companions(engine::ChunkId fragment, CancelToken cancel) {
+  const control::ErasureCode code = host_.map().code_of(control::pool_of(fragment));
+  std::vector<Companion> lacking;
+  for (const Companion& other : companions_of(client_, fragment)) {
+    if (lacking.size() + 1 == code.parity || budget_for(fragment, lacking.size() + 2) == budget_bytes_) break;
+    if (owner_here(other.fragment)) {
+      if (needs_repair(other.fragment, Pace::as_rebuild).value_or(false)) lacking.push_back(other);
+    } else if (host_.map().format >= control::kScaleFormat) {
+      const CallContext context{.deadline = client_.loop().now() + kCompanionTimeout, .cancel = cancel};
+      const Errc outcome = (co_await client_.read_at(other.owner, other.fragment, {}, Use::rebuild, context)).code();
+      if (outcome == Errc::not_found) lacking.push_back(other);
+    }
   }
-  return fragments;
+  co_return lacking;
+}
+
+Task<Result<void>> FragmentRepair::offer(Companion companion, mem::BufChain bytes, CancelToken cancel) {
+  if (owner_here(companion.fragment)) co_return co_await accept(companion.fragment, std::move(bytes), cancel);
+  if (host_.map().format < control::kScaleFormat) co_return Error(Errc::stale_epoch, "the position has moved");
+  const CallContext context{.deadline = client_.loop().now() + kCompanionTimeout, .cancel = cancel};
+  const Result<void> stored = co_await client_.offer(companion.owner, companion.fragment, std::move(bytes), context);
+  if (stored.code() == Errc::timed_out || stored.code() == Errc::no_space) client_.mark_slow(companion.owner.place);
+  co_return stored;
+}
+
+Task<Result<void>> FragmentRepair::accept(engine::ChunkId fragment, mem::BufChain bytes, CancelToken cancel) {
+  CO_TRY(const bool is_needed, needs_repair(fragment, Pace::as_rebuild));
+  if (!is_needed) co_return Result<void>();
+  // The write would hold memory that the other devices need.
+  const auto& stalled = host_.fitness().stalled_devices;
+  const auto found = stalled.find(owner_of(host_.map(), host_.map().group_of_chunk(fragment)).place.device);
+  if (found != stalled.end() && found->second >= replica::kDeviceStalledAfter)
+    co_return Error(Errc::timed_out, "the device stalls");
+  co_return co_await store(fragment, std::move(bytes), cancel);
 }
 
 Task<Result<void>> FragmentRepair::store(engine::ChunkId fragment, mem::BufChain bytes, CancelToken cancel) {
@@ -137,16 +163,74 @@ Task<Result<void>> FragmentRepair::pay(uint64_t read_bytes, uint64_t written_byt
   co_return Result<void>();
 }
 
+Result<bool> FragmentRepair::needs_repair(const engine::ChunkId& fragment, Pace pace) const {
+  TRY(const replica::Group* group, owner_here(fragment));
+  if (group->chunk_stat(fragment) || deleted_.contains(fragment)) return false;
+  if (pace != Pace::at_once && host_.map().find_group(group->id())->rebuilding && !has_room_for_rebuild(*group))
+    return Error(Errc::no_space, "the position's new device is nearly full; add a device, or delete data");
+  return true;
+}
+
 Task<Result<void>> FragmentRepair::repair(engine::ChunkId fragment, Pace pace, CancelToken cancel) {
-  const std::vector<engine::ChunkId> fragments =
-      pace == Pace::as_rebuild ? with_companions(fragment) : std::vector{fragment};
+  std::optional<Cost> cost;
+  if (pace == Pace::as_rebuild) {
+    CO_TRY(const bool is_needed, needs_repair(fragment, pace));
+    if (!is_needed) co_return Result<void>();
+    cost = co_await ask_companions(fragment, cancel);
+  }
+  if (!cost) {
+    CO_TRY(cost, co_await restore_in_turn(fragment, pace, cancel));
+  }
+  if (pace != Pace::as_rebuild || cost->written_bytes == 0) co_return Result<void>();
+  co_return co_await pay(cost->read_bytes, cost->written_bytes, cancel);
+}
+
+// It holds neither memory nor a stripe's turn meanwhile, and the callee asks nobody, so no cycle can form.
+Task<std::optional<FragmentRepair::Cost>> FragmentRepair::ask_companions(engine::ChunkId fragment, CancelToken cancel) {
+  if (host_.map().format < control::kScaleFormat || budget_for(fragment, 2) == budget_bytes_ ||
+      !rebuilds_by_decoding(client_, host_.map().group_of_chunk(fragment)))
+    co_return std::nullopt;
+  const uint64_t sources = host_.map().code_of(control::pool_of(fragment)).data;
+  for (const Companion& other : companions_of(client_, fragment)) {
+    if (other.fragment > fragment || owner_here(other.fragment)) break;
+    const CallContext context{.deadline = client_.loop().now() + kCompanionTimeout * 2, .cancel = cancel};
+    if ((co_await client_.decode_at(other.owner, other.fragment, context)).code() == Errc::timed_out)
+      client_.mark_slow(other.owner.place);
+    const Result<replica::Group*> group = owner_here(fragment);
+    if (!group) break;
+    if (const auto stat = (*group)->chunk_stat(fragment)) co_return Cost{stat->size * sources, stat->size};
+  }
+  co_return std::nullopt;
+}
+
+Task<Result<FragmentRepair::Cost>> FragmentRepair::restore_in_turn(engine::ChunkId fragment, Pace pace,
+                                                                   CancelToken cancel) {
+  if (pace == Pace::at_once) co_return co_await restore(fragment, pace, cancel);
+  const engine::ChunkId stripe = control::fragment_of(fragment, 0);
+  // The wait is bounded, because the other repair may be writing to a device that hangs.
+  for (Deadline until(client_.loop(), client_.loop().now() + kCompanionTimeout * 2, cancel);
+       !rebuilding_.insert(stripe).second;) {
+    if (!co_await rebuilt_.wait(until.token())) co_return co_await restore(fragment, pace, cancel);
+  }
+  const Result<Cost> cost = co_await restore(fragment, pace, cancel);
+  rebuilding_.erase(stripe);
+  rebuilt_.set();
+  rebuilt_.reset();
+  co_return cost;
+}
+
+Task<Result<FragmentRepair::Cost>> FragmentRepair::restore(engine::ChunkId fragment, Pace pace, CancelToken cancel) {
+  CO_TRY(bool is_needed, needs_repair(fragment, pace));
+  if (!is_needed) co_return Cost();
+  std::vector<Companion> companions;
+  if (pace != Pace::at_once) companions = co_await lacking_companions(fragment, cancel);
+  std::vector<engine::ChunkId> fragments{fragment};
+  for (const Companion& other : companions) fragments.push_back(other.fragment);
   const uint64_t budget = budget_for(fragment, fragments.size());
   CO_TRY(co_await budget_.take(budget, cancel));
-  std::optional<Turn> turn(std::in_place, budget_, budget);
-  CO_TRY(const replica::Group* group, owner_here(fragment));
-  if (group->chunk_stat(fragment) || deleted_.contains(fragment)) co_return Result<void>();
-  if (pace == Pace::as_rebuild && host_.map().find_group(group->id())->rebuilding && !has_room_for_rebuild(*group))
-    co_return Error(Errc::no_space, "the position's new device is nearly full; add a device, or delete data");
+  const Turn turn(budget_, budget);
+  CO_TRY(is_needed, needs_repair(fragment, pace));
+  if (!is_needed) co_return Cost();
   Result<mem::BufChain> copied = co_await copy(fragment, cancel);
   const Errc of_source = copied.code();
   Result<std::vector<mem::BufChain>> bytes = std::vector<mem::BufChain>();
@@ -165,13 +249,19 @@ Task<Result<void>> FragmentRepair::repair(engine::ChunkId fragment, Pace pace, C
   const uint64_t written_bytes = size * bytes->size();
   // A companion that fails here is left to the rebuild of its own position.
   const FragmentClient::Results stored =
-      co_await client_.for_each(position_bit(static_cast<uint32_t>(bytes->size())) - 1,
-                                [&](uint32_t i) { return store(fragments[i], std::move((*bytes)[i]), cancel); });
+      co_await client_.for_each(position_bit(static_cast<uint32_t>(bytes->size())) - 1, [&](uint32_t i) {
+        return i == 0 ? store(fragment, std::move((*bytes)[i]), cancel)
+                      : offer(companions[i - 1], std::move((*bytes)[i]), cancel);
+      });
+  // A companion that has restarted meanwhile has forgotten the delete.
+  if (deleted_.contains(fragment)) {
+    for (const Companion& other : companions)
+      (void)co_await client_.remove(other.fragment,
+                                    {.deadline = client_.loop().now() + kCompanionTimeout, .cancel = cancel});
+  }
   CO_TRY(stored.front());
-  turn.reset();
-  if (pace == Pace::at_once) co_return Result<void>();
-  co_return co_await pay(of_source == Errc::ok ? size : size * host_.map().code_of(control::pool_of(fragment)).data,
-                         written_bytes, cancel);
+  co_return Cost{of_source == Errc::ok ? size : size * host_.map().code_of(control::pool_of(fragment)).data,
+                 written_bytes};
 }
 
 Task<Result<bool>> FragmentRepair::verify(engine::ChunkId fragment, CancelToken cancel) {

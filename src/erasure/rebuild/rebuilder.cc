@@ -1,12 +1,9 @@
 #include "erasure/rebuild/rebuilder.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <tuple>
 #include <utility>
 
-#include "base/log.h"
 #include "erasure/rebuild/list_merge.h"
 #include "reactor/deadline.h"
 
@@ -23,14 +20,10 @@ constexpr Duration kTellTimeout = seconds(1);
 constexpr Duration kToldReportedFor = seconds(2);
 constexpr size_t kPositionsAtOnce = 4;
 constexpr size_t kRepairsAtOnce = 4;
-// Between two looks for more urgent work.
-constexpr uint32_t kVerifiedAtOnce = 256;
 
 uint64_t scrubs_of(const replica::GroupHost& host, const control::ReplicaEntry& place) {
-  for (const replica::GroupHost::ShardRef& ref : host.shards()) {
-    if (ref.device == place.device && ref.number == place.shard) return ref.shard->scrub_status().passes;
-  }
-  return 0;
+  const engine::Shard* shard = shard_at(host, place);
+  return shard == nullptr ? 0 : shard->scrub_status().passes;
 }
 
 // A full metadata store stops no repair that has room.
@@ -49,14 +42,12 @@ struct Rebuilder::Batch {
   size_t next = 0;
 };
 
-Rebuilder::Rebuilder(replica::GroupHost& host, FragmentClient& client, FragmentRepair& repair, Registry& registry,
-                     Alarms& alarms)
+Rebuilder::Rebuilder(replica::GroupHost& host, FragmentClient& client, FragmentRepair& repair,
+                     ParityScrub& parity_scrub)
     : host_(host),
       client_(client),
       repair_(repair),
-      alarms_(alarms),
-      mismatches_(registry.counter("erasure_parity_mismatches_total",
-                                   "Parity fragments that a scrub found not to match their stripe")),
+      parity_scrub_(parity_scrub),
       wanted_(client.loop()),
       scope_(client.loop()) {}
 
@@ -72,6 +63,7 @@ Task<void> Rebuilder::run() {
     if (has_coded_pools) {
       follow_groups();
       start_work();
+      parity_scrub_.poll();
       if (short_stripes_.is_due()) scope_.spawn(&ShortStripes::confirm, &short_stripes_, scope_.token());
     }
     Deadline next(loop, has_coded_pools ? loop.now() + poll : Time::never(), scope_.token());
@@ -107,10 +99,7 @@ void Rebuilder::follow_groups() {
     Position& position = position_of(group);
     owned[group.id()] = positions_[group.id()];
     const uint64_t scrubs = scrubs_of(host_, place);
-    if (std::exchange(position.scrubs, scrubs) >= scrubs) return;
-    position.compare_due = true;
-    const control::GroupEntry& entry = map.groups[group.id().value];
-    if (entry.position >= map.code_of(entry.pool).data && !position.verify_after) position.verify_after.emplace();
+    position.compare_due |= std::exchange(position.scrubs, scrubs) < scrubs;
   });
   for (const auto& [id, position] : positions_) position->gone = !owned.contains(id);
   positions_ = std::move(owned);
@@ -166,7 +155,7 @@ void Rebuilder::start_work() {
   for (const auto& [id, position] : positions_) {
     is_repairing |= position->is_behind || position->own.certain || map.groups[id.value].rebuilding;
     if (!position->others.empty() && position->telling.empty() && position->tell_at <= now) tellers.push_back(position);
-    const bool has_work = !position->own.empty() || position->compare_due || position->verify_after;
+    const bool has_work = !position->own.empty() || position->compare_due;
     if (position->working || !has_work || now < position->retry_at) continue;
     const auto is_weak = [&](engine::GroupId other) {
       return map.groups[other.value].rebuilding || client_.is_down(owner_of(map, other));
@@ -222,8 +211,6 @@ Task<void> Rebuilder::work(PositionPtr position) {
   if (std::exchange(position->compare_due, false) || missing.any_other) {
     co_await compare(position.get(), &left);
     left.certain |= left.any_other && missing.certain;
-  } else if (missing.empty()) {
-    co_await verify_some(position.get());
   }
   co_await repair_all(position.get(), {missing.named.begin(), missing.named.end()}, missing.certain, &left);
   if (left.empty()) {
@@ -266,15 +253,6 @@ Task<void> Rebuilder::compare(Position* position, MissingStripes* left) {
 
 Task<void> Rebuilder::repair_all(Position* position, std::vector<engine::ChunkId> stripes, bool certain,
                                  MissingStripes* left) {
-  // A repair also serves the other rebuilding positions of its reactor. From opposite ends, two of them don't decode
-  // the same stripes at the same time.
-  const control::ClusterMap& map = host_.map();
-  const auto rebuilds_before = [&](engine::GroupId other) {
-    return map.groups[other.value].rebuilding &&
-           map.groups[other.value].position < map.groups[position->group.value].position;
-  };
-  if (std::ranges::count_if(control::set_of(map, position->group), rebuilds_before) % 2 == 1)
-    std::ranges::reverse(stripes);
   Batch batch{.position = *position, .stripes = std::move(stripes), .certain = certain, .left = *left};
   Scope repairs(client_.loop());
   for (size_t i = 0; i < std::min(kRepairsAtOnce, batch.stripes.size()); ++i)
@@ -295,34 +273,6 @@ Task<void> Rebuilder::repair_next(Batch* batch) {
     batch->left.certain |= batch->certain;
     position.obstacle = repaired.error().message();
   }
-}
-
-Task<void> Rebuilder::verify_some(Position* position) {
-  const uint32_t own = host_.map().groups[position->group.value].position;
-  const auto stripes =
-      co_await client_.list(owner_of(host_.map(), position->group), position->verify_after.value_or(engine::ChunkId()),
-                            kVerifiedAtOnce, {.cancel = scope_.token()});
-  if (!stripes) {
-    position->retry_at = client_.loop().now() + kLongestRetryPause;
-    co_return;
-  }
-  for (const engine::ChunkId& stripe : *stripes) {
-    if (position->gone || !position->own.empty() || scope_.token().cancelled()) co_return;
-    position->verify_after = stripe;
-    // A stripe that can't be read is reported by those who hold its other fragments.
-    if ((co_await repair_.verify(control::fragment_of(stripe, own), scope_.token())).value_or(true)) continue;
-    mismatches_.add();
-    const std::string what = fmt::format("the parity of stripe {} does not match its data", stripe.to_string());
-    LOG(error, "{}", what);
-    alarms_.raise(
-        "parity",
-        {.code = "parity_mismatch",
-         .what = what,
-         .danger = "its object may be read wrongly while a device is missing",
-         .cure =
-             "test the machines' memory, then copy the pool's objects anew: cairn bucket convert BUCKET --pool OTHER"});
-  }
-  if (stripes->size() < kVerifiedAtOnce) position->verify_after.reset();
 }
 
 }  // namespace cairn::erasure

@@ -2,8 +2,7 @@
 //
 //   a position opens, or gets a new owner  ──▶ it compares its list with the others', and tells them to do the same
 //   a writer could not reach a position    ──▶ the others remember the stripe, and tell that position when it responds
-//   the shard has been scrubbed            ──▶ it compares the lists; a parity position also computes its fragments
-//   anew
+//   the shard has been scrubbed            ──▶ it compares the lists, and the ParityScrub checks a parity position
 //
 // Invariant: a position that lacks a fragment knows so, or is yet to compare its list, or another is yet to tell it.
 // All that is in memory only, and a restart leads to the comparisons that replace it.
@@ -14,18 +13,17 @@
 #include <optional>
 #include <string>
 
-#include "base/alarms.h"
 #include "erasure/rebuild/fragment_repair.h"
 #include "erasure/rebuild/missing_stripes.h"
 #include "erasure/rebuild/short_stripes.h"
+#include "erasure/scrub/parity_scrub.h"
 
 namespace cairn::erasure {
 
 class Rebuilder {
  public:
   // All outlive it.
-  Rebuilder(replica::GroupHost& host, FragmentClient& client, FragmentRepair& repair, Registry& registry,
-            Alarms& alarms);
+  Rebuilder(replica::GroupHost& host, FragmentClient& client, FragmentRepair& repair, ParityScrub& parity_scrub);
 
   void start() { scope_.spawn(&Rebuilder::run, this); }
   // After a change of the map.
@@ -73,8 +71,7 @@ class Rebuilder {
     Time retry_at{};
     Duration retry_pause{};
     std::string obstacle{};
-    bool compare_due = false;                       // without a reason for doubt
-    std::optional<engine::ChunkId> verify_after{};  // none: no verification is due
+    bool compare_due = false;  // without a reason for doubt
 
     std::map<uint32_t, MissingStripes> others{};  // by position
     std::map<uint32_t, MissingStripes> telling{};
@@ -96,13 +93,11 @@ class Rebuilder {
   Task<void> compare(Position* position, MissingStripes* left);
   Task<void> repair_all(Position* position, std::vector<engine::ChunkId> stripes, bool certain, MissingStripes* left);
   Task<void> repair_next(Batch* batch);
-  Task<void> verify_some(Position* position);
 
   replica::GroupHost& host_;
   FragmentClient& client_;
   FragmentRepair& repair_;
-  Alarms& alarms_;
-  Counter& mismatches_;
+  ParityScrub& parity_scrub_;
   std::map<engine::GroupId, PositionPtr> positions_;
   ShortStripes short_stripes_{client_};
   // Apart, since a rebuild may take hours, and a position counts as incomplete while its comparison waits.

@@ -31,6 +31,9 @@ void add_scrub_status(StorageNode& storage, bool start, admin::ScrubReport& repo
       report.damaged.push_back({.shard = own.number, .id = chunk.chunk.to_string(), .pages = std::move(chunk.pages)});
     }
   }
+  if (start) storage.parity_scrub().request();
+  report.asked |= storage.parity_scrub().is_requested();
+  report.parity_mismatches += storage.parity_scrub().mismatches();
 }
 
 }  // namespace

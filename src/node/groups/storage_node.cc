@@ -121,6 +121,7 @@ StorageNode::StorageNode(const Context& context, Options options)
   file_service_.register_with(server_);
   fragments_.register_with(server_);
   options_.shard.repair = &fragments_;
+  options_.shard.signer = &fragments_;
   if (options_.poll_group == 0) {
     faults_ =
         std::make_unique<FaultDetector>(*this, cluster::LinkWatch::Context{context.loop, context.registry, routes_,
@@ -227,6 +228,7 @@ Task<void> StorageNode::close_clients() {
   co_await objects_.close();
   co_await file_service_.close();
   co_await fragments_.rebuilder().close();
+  co_await fragments_.parity_scrub().close();
   co_await stripes_.close();
   co_await client_.close();
 }

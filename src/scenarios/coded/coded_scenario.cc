@@ -191,7 +191,9 @@ void CodedScenario::repair() {
     machine->disk().faults() = {};
     if (!machine->running()) start(*machine);
     // Otherwise the next faults could meet corruption that nobody has found.
-    if (victims_.erase(machine->number()) > 0) machine->shard().start_scrub();
+    if (victims_.erase(machine->number()) == 0) continue;
+    machine->shard().start_scrub();
+    machine->node().parity_scrub().request();
   }
 }
 
@@ -209,7 +211,9 @@ void CodedScenario::settle() {
     const bool moves = controller_.control();
     const cluster::Survey seen = controller_.survey();
     const cluster::Health health = cluster::health_of(seen);
-    const auto is_scrubbing = [](const auto& machine) { return machine->shard().scrub_status().asked; };
+    const auto is_scrubbing = [](const auto& machine) {
+      return machine->shard().scrub_status().asked || machine->node().parity_scrub().is_requested();
+    };
     const auto is_at_rest = [this](const control::GroupEntry& group) {
       return group.replicas.size() == world_.map.replicas_of(group.pool);
     };

@@ -125,6 +125,7 @@ json to_json(const ScrubReport& report) {
           {"seconds_left", report.seconds_left},
           {"damaged_pages", report.damaged_pages},
           {"repaired_pages", report.repaired_pages},
+          {"parity_mismatches", report.parity_mismatches},
           {"metadata_bytes", report.metadata_bytes},
           {"damaged_metadata", report.damaged_metadata},
           {"damaged", std::move(damaged)}};

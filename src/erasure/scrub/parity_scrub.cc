@@ -1,0 +1,163 @@
+#include "erasure/scrub/parity_scrub.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/log.h"
+#include "erasure/scrub/signature_check.h"
+
+namespace cairn::erasure {
+namespace {
+
+constexpr Duration kParityRetryPause = milliseconds(400);
+// After so many failures a page is checked without signatures, and after twice as many the check is given up.
+constexpr uint32_t kSignatureAttempts = 4;
+// A scheduled check works for a tenth of the time, and a requested one for half of it.
+constexpr int64_t kScheduledRestFactor = 9;
+constexpr Duration kLongestParityRest = seconds(2);
+
+}  // namespace
+
+engine::Shard* shard_at(const replica::GroupHost& host, const control::ReplicaEntry& place) {
+  for (const replica::GroupHost::ShardRef& ref : host.shards()) {
+    if (ref.device == place.device && ref.number == place.shard) return ref.shard;
+  }
+  return nullptr;
+}
+
+ParityScrub::ParityScrub(replica::GroupHost& host, FragmentClient& client, FragmentRepair& repair, Registry& registry,
+                         Alarms& alarms)
+    : host_(host),
+      client_(client),
+      repair_(repair),
+      alarms_(alarms),
+      mismatches_(registry.counter("erasure_parity_mismatches_total",
+                                   "Parity fragments that a scrub found not to match their stripe")),
+      scope_(client.loop()) {}
+
+void ParityScrub::follow_scrubs() {
+  const control::ClusterMap& map = host_.map();
+  std::set<engine::GroupId> owned;
+  host_.for_each([&](const replica::Group& group, const control::ReplicaEntry& place) {
+    if (!map.is_coded(group.id())) return;
+    const control::GroupEntry& entry = map.groups[group.id().value];
+    if (entry.position < map.code_of(entry.pool).data || place != entry.replicas.front()) return;
+    const engine::Shard* shard = shard_at(host_, place);
+    if (shard == nullptr || !shard->health()) return;
+    owned.insert(group.id());
+    const engine::ScrubStatus scrub = shard->scrub_status();
+    Check& check = checks_.try_emplace(group.id(), Check{.passes = scrub.passes}).first->second;
+    if (std::exchange(check.passes, scrub.passes) < scrub.passes && !check.after) check.after.emplace();
+    if (scrub.asked) check.retry_at = client_.loop().now() + milliseconds(1);
+  });
+  std::erase_if(checks_, [&](const auto& entry) { return !owned.contains(entry.first) && entry.first != running_; });
+}
+
+void ParityScrub::poll() {
+  if (scope_.running() == 0 && !scope_.token().cancelled()) scope_.spawn(&ParityScrub::run, this);
+}
+
+void ParityScrub::request() {
+  if (!is_requested()) mismatches_at_request_ = mismatches_.value();
+  follow_scrubs();
+  for (auto& [group, check] : checks_) check.starts_over = true;
+}
+
+bool ParityScrub::is_requested() const {
+  return std::ranges::any_of(checks_,
+                             [](const auto& entry) { return entry.second.is_requested || entry.second.starts_over; });
+}
+
+Task<void> ParityScrub::run() {
+  const auto is_due = [this](const auto& entry) {
+    return (entry.second.after || entry.second.starts_over) && entry.second.retry_at <= client_.loop().now();
+  };
+  // The positions take turns, so that frequent scrubs of one shard do not starve the others.
+  for (engine::GroupId group; !scope_.token().cancelled();) {
+    follow_scrubs();
+    auto next = std::find_if(checks_.upper_bound(group), checks_.end(), is_due);
+    if (next == checks_.end()) next = std::ranges::find_if(checks_, is_due);
+    if (next == checks_.end()) co_return;
+    running_ = group = next->first;
+    Check& check = next->second;
+    if (check.starts_over) check = {.passes = check.passes, .after = engine::ChunkId(), .is_requested = true};
+    const Result<void> checked = co_await check_page(group, &check);
+    running_.reset();
+    check.failures = checked ? 0 : check.failures + 1;
+    if (!checked) check.retry_at = client_.loop().now() + kParityRetryPause * check.failures;
+    if (check.failures == 2 * kSignatureAttempts) {
+      LOG(warn, "group {}: its parity stays unchecked until the next scrub: {}", group.value,
+          checked.error().to_string());
+      check.after.reset();
+      check.failures = 0;
+    }
+    if (!check.after) check.is_requested = false;
+  }
+}
+
+Task<Result<void>> ParityScrub::check_page(engine::GroupId group, Check* check) {
+  const Time began = client_.loop().now();
+  CO_TRY(const auto stripes,
+         co_await client_.list(owner_of(host_.map(), group), check->after.value_or(engine::ChunkId()),
+                               methods::kMaxSignedStripes, {.cancel = scope_.token()}));
+  const bool uses_signatures = host_.map().format >= control::kScaleFormat && check->failures < kSignatureAttempts;
+  SignatureCheck found{.unproven = stripes};
+  if (uses_signatures && !stripes.empty()) {
+    CO_TRY(found, co_await check_signatures(&client_, group, stripes, engine::IfUnsigned::skip, scope_.token()));
+  }
+  if (found.must_wait) {
+    check->retry_at = client_.loop().now() + kParityRetryPause;
+    co_return Result<void>();
+  }
+  co_await rest(check, began);
+  for (const engine::ChunkId& stripe : found.unproven) {
+    if (scope_.token().cancelled() || check->starts_over) co_return Result<void>();
+    if (!can_decode(group)) co_return Error(Errc::unavailable, "too few positions respond");
+    const Time reading_began = client_.loop().now();
+    co_await check_by_reading(group, stripe, uses_signatures);
+    check->after = stripe;
+    co_await rest(check, reading_began);
+  }
+  check->after = stripes.size() < methods::kMaxSignedStripes ? std::nullopt : std::optional(stripes.back());
+  co_return Result<void>();
+}
+
+bool ParityScrub::can_decode(engine::GroupId group) {
+  const control::ClusterMap& map = host_.map();
+  const auto responds = [&](engine::GroupId one) { return !client_.fails_probes(owner_of(map, one)); };
+  return responds(group) && std::cmp_greater(std::ranges::count_if(control::set_of(map, group), responds),
+                                             map.code_of(map.groups[group.value].pool).data);
+}
+
+Task<void> ParityScrub::check_by_reading(engine::GroupId group, engine::ChunkId stripe, bool uses_signatures) {
+  if (uses_signatures) {
+    const auto found =
+        co_await check_signatures(&client_, group, std::vector(1, stripe), engine::IfUnsigned::read, scope_.token());
+    if (found && !found->must_wait && found->unproven.empty()) co_return;
+  }
+  const engine::ChunkId fragment = control::fragment_of(stripe, host_.map().groups[group.value].position);
+  // A stripe that can't be read is reported by those who hold its other fragments.
+  if ((co_await repair_.verify(fragment, scope_.token())).value_or(true)) co_return;
+  mismatches_.add();
+  const std::string what = fmt::format("the parity of stripe {} does not match its data", stripe.to_string());
+  LOG(error, "{}", what);
+  alarms_.raise(
+      "parity",
+      {.code = "parity_mismatch",
+       .what = what,
+       .danger = "its object may be read wrongly while a device is missing",
+       .cure =
+           "test the machines' memory, then copy the pool's objects anew: cairn bucket convert BUCKET --pool OTHER"});
+}
+
+Task<void> ParityScrub::rest(const Check* check, Time began) {
+  const Duration pause = (client_.loop().now() - began) * (check->is_requested ? 1 : kScheduledRestFactor);
+  (void)co_await client_.loop().sleep(std::clamp(pause, microseconds(1), kLongestParityRest), scope_.token());
+}
+
+}  // namespace cairn::erasure

@@ -1,0 +1,69 @@
+// ParityScrub: checks each parity position of one reactor after every scrub of its shard.
+// docs/decisions/0152-coded-pools-read-once.md has the reasons.
+//
+// A stripe takes the next step only if the last one has not shown its parity to be right:
+//
+//   1 compare the signatures that the scrubs have stored
+//   2 have the holders read the fragments that lack a signature, and compare again
+//   3 compute the parity fragment from k others; only this step reports a mismatch
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "base/alarms.h"
+#include "erasure/rebuild/fragment_repair.h"
+
+namespace cairn::erasure {
+
+// Null: the place is not on this reactor.
+engine::Shard* shard_at(const replica::GroupHost& host, const control::ReplicaEntry& place);
+
+class ParityScrub {
+ public:
+  // All outlive it.
+  ParityScrub(replica::GroupHost& host, FragmentClient& client, FragmentRepair& repair, Registry& registry,
+              Alarms& alarms);
+
+  // Starts the checks that have become due.
+  void poll();
+  Task<void> close() { return scope_.close(); }
+
+  // Follows Shard::start_scrub(): checks all positions as soon as those scrubs end.
+  void request();
+  // A requested check has not ended.
+  bool is_requested() const;
+  // Since the last request, or the start.
+  uint64_t mismatches() const { return mismatches_.value() - mismatches_at_request_; }
+
+ private:
+  struct Check {
+    uint64_t passes = 0;                     // of its shard
+    std::optional<engine::ChunkId> after{};  // none: it is not due
+    bool is_requested = false;
+    bool starts_over = false;
+    uint32_t failures = 0;  // in a row
+    Time retry_at{};
+  };
+
+  // Invariant: only this adds or removes checks, and never removes the one that is running.
+  void follow_scrubs();
+  Task<void> run();
+  Task<Result<void>> check_page(engine::GroupId group, Check* check);
+  Task<void> check_by_reading(engine::GroupId group, engine::ChunkId stripe, bool uses_signatures);
+  bool can_decode(engine::GroupId group);
+  Task<void> rest(const Check* check, Time began);
+
+  replica::GroupHost& host_;
+  FragmentClient& client_;
+  FragmentRepair& repair_;
+  Alarms& alarms_;
+  Counter& mismatches_;
+  uint64_t mismatches_at_request_ = 0;
+  std::map<engine::GroupId, Check> checks_;
+  std::optional<engine::GroupId> running_;
+  Scope scope_;
+};
+
+}  // namespace cairn::erasure
