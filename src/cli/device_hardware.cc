@@ -27,7 +27,7 @@ std::string render_hardware(const nlohmann::json& devices, const Style& style) {
       return disk.contains(name) ? fmt::format("{} {}", real_of(disk, name), unit) : "-";
     };
     table.add({{path, Tone::strong},
-               text_of(disk, "media"),
+               text_or(disk, "media", "-"),
                text_or(disk, "model", "-"),
                text_or(disk, "serial", "-"),
                {is_set(disk, "standby") ? state + " (standby)" : state, tone},

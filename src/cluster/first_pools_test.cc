@@ -30,7 +30,6 @@ Result<control::ClusterMap> first_map_of(uint32_t hard_disks, uint32_t ssds, Pro
   }
   TRY(map, control::make_single_node_map(Id128{{2}}, map.nodes.front(), map.devices, 8));
   control::upgrade_format(map);
-  settle_media_classes(map, 0);
   return with_first_pools(map, shards, protection);
 }
 
@@ -41,10 +40,10 @@ TEST(FirstPools, FollowTheDevices) {
     Protection protection;
     const char* expected;
   };
-  for (const Row& row : std::vector<Row>{{3, 0, {}, "2+1 on '', index 3 on '', default 3"},
-                                         {6, 0, {}, "4+2 on '', index 5 on '', default 3"},
-                                         {6, 0, {2}, "4+2 on '', index 5 on '', default 5"},
-                                         {7, 0, {3}, "3+3 on '', index 7 on '', default 7"},
+  for (const Row& row : std::vector<Row>{{3, 0, {}, "2+1 on 'hdd', index 3 on 'hdd', default 3"},
+                                         {6, 0, {}, "4+2 on 'hdd', index 5 on 'hdd', default 3"},
+                                         {6, 0, {2}, "4+2 on 'hdd', index 5 on 'hdd', default 5"},
+                                         {7, 0, {3}, "3+3 on 'hdd', index 7 on 'hdd', default 7"},
                                          {0, 24, {}, "8+3 on '', index 7 on '', default 3"},
                                          {12, 2, {}, "8+3 on 'hdd', index 7 on 'hdd', default 3"},
                                          {6, 4, {}, "4+2 on 'hdd', index 5 on 'hdd', default 3"},

@@ -59,7 +59,8 @@ std::vector<control::DeviceEntry> entries_of(const OwnDevices& devices, Id128 no
   std::vector<control::DeviceEntry> entries;
   for (const auto& device : devices) {
     entries.push_back({.id = device->info.device, .node = node, .shards = device->info.geometry.shard_count});
-    if (const auto disk = SysfsDisk::at(device->disk.path())) entries.back().device_class = disk->media();
+    if (const auto disk = SysfsDisk::at(device->disk.path()))
+      entries.back().device_class = disk->media(device->disk.is_rotational());
   }
   return entries;
 }
@@ -89,11 +90,11 @@ Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optiona
                                                       static_cast<uint32_t>(groups.value_or(groups_for(devices)))));
     spread_by_capacity(formed, devices);
     control::upgrade_format(formed);
-    cluster::settle_media_classes(formed, 0);
     if (protection) {
       CO_TRY(formed, cluster::with_first_pools(formed, empty_shards_of(devices), *protection));
       for (const std::string& line : cluster::describe_first_pools(formed)) LOG(info, "{}", line);
     }
+    cluster::settle_media_classes(formed, 0);
     CO_TRY(co_await maps.replace(formed));
     co_return formed;
   }

@@ -87,7 +87,7 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add_new(std::string path, bool for
     joined = co_await map_.change([&](control::ClusterMap& map) {
       if (map.find_device(id) != nullptr) return;
       map.devices.push_back({.id = id, .node = node_.id(), .shards = shards, .first_shard = device->first_shard});
-      if (hardware) map.devices.back().device_class = hardware->media();
+      if (hardware) map.devices.back().device_class = hardware->media(device->disk.is_rotational());
       cluster::settle_media_classes(map, map.devices.size() - 1);
     });
   }

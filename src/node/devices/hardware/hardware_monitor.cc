@@ -49,8 +49,10 @@ Task<void> HardwareMonitor::run() {
     forget_removed_devices();
     std::map<Id128, std::string> due;
     for (const auto& own : devices_.open()) {
-      if (own->disk.is_block_device() && watched_[own->info.device].due <= node_.home().now())
-        due[own->info.device] = own->disk.path();
+      if (!own->disk.is_block_device()) continue;
+      Watched& watched = watched_[own->info.device];
+      watched.is_hard_disk = own->disk.is_rotational();
+      if (watched.due <= node_.home().now()) due[own->info.device] = own->disk.path();
     }
     for (const auto& [device, path] : due) {
       if (!map_.stopping().cancelled()) co_await inspect(device, path);
@@ -59,12 +61,13 @@ Task<void> HardwareMonitor::run() {
 }
 
 void HardwareMonitor::forget_removed_devices() {
-  std::erase_if(watched_, [this](const auto& item) {
-    if (devices_.find(item.first)) return false;
+  for (auto& [device, watched] : watched_) {
+    if (devices_.find(device)) continue;
     // A missing device has a problem of its own in health, with another cure.
-    node_.parts.first().storage().alarms().clear(smart_alarm_key(item.first));
-    return devices_.find_missing(item.first) == nullptr;
-  });
+    node_.parts.first().storage().alarms().clear(smart_alarm_key(device));
+    watched.due = {};
+  }
+  std::erase_if(watched_, [this](const auto& item) { return devices_.find(item.first).code() == Errc::not_found; });
 }
 
 Task<void> HardwareMonitor::inspect(Id128 device, std::string path) {
@@ -78,7 +81,7 @@ Task<void> HardwareMonitor::inspect(Id128 device, std::string path) {
   admin::DeviceHardware hardware =
       find(device).value_or(admin::DeviceHardware{.model = disk->model,
                                                   .serial = disk->serial,
-                                                  .media = disk->media(),
+                                                  .media = disk->media(watched_[device].is_hard_disk),
                                                   .write_unit_bytes = disk->write_unit_bytes});
   // Virtual disks and arrays have no model, and no SMART data.
   if (!disk->model.empty()) {

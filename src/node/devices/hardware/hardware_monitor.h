@@ -30,6 +30,7 @@ class HardwareMonitor {
  private:
   struct Watched {
     std::optional<admin::DeviceHardware> hardware{};
+    bool is_hard_disk = false;
     Time due{};
   };
 

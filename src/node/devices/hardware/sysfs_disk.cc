@@ -10,6 +10,7 @@
 
 #include "base/printable.h"
 #include "base/units.h"
+#include "cluster/media_classes.h"
 #include "engine/block_device.h"
 
 namespace cairn::node {
@@ -68,6 +69,11 @@ std::optional<SysfsDisk> SysfsDisk::at(const std::string& path) {
   struct stat status{};
   if (::stat(path.c_str(), &status) != 0 || !S_ISBLK(status.st_mode)) return std::nullopt;
   return read(fmt::format("/sys/dev/block/{}:{}", major(status.st_rdev), minor(status.st_rdev)));
+}
+
+std::string SysfsDisk::media(bool is_hard_disk) const {
+  if (!rotational) return cluster::kSsdClass;
+  return is_hard_disk ? cluster::kHddClass : "";
 }
 
 Result<void> SysfsDisk::check_usable(const std::string& path) const {

@@ -7,7 +7,6 @@
 #include <string>
 
 #include "base/status.h"
-#include "cluster/media_classes.h"
 
 namespace cairn::node {
 
@@ -17,7 +16,8 @@ struct SysfsDisk {
   // None also if the path is not a block device.
   static std::optional<SysfsDisk> at(const std::string& path);
 
-  std::string media() const { return rotational ? cluster::kHddClass : cluster::kSsdClass; }
+  // "hdd", "ssd", or "" if it is unknown. Virtual disks claim to rotate too, so DiskFile::is_rotational() must agree.
+  std::string media(bool is_hard_disk) const;
   // Errors: unsupported, for a zoned disk.
   Result<void> check_usable(const std::string& path) const;
   std::optional<std::string> write_unit_warning() const;

@@ -1,0 +1,112 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include "node/devices/hardware/smart_report.h"
+#include "node/devices/hardware/sysfs_disk.h"
+
+namespace cairn::node {
+namespace {
+
+using DiskState = admin::SmartStatus::State;
+
+TEST(SmartReport, IsJudgedByItsProtocol) {
+  struct Row {
+    std::string protocol;
+    std::string members;
+    DiskState state;
+    std::optional<int64_t> wear{};
+  };
+  const auto attribute = [](const std::string& members) {
+    return R"("ata_smart_attributes":{"table":[{)" + members + "}]}";
+  };
+  const std::vector<Row> rows{
+      {"ATA", R"("smartctl":{"exit_status":100})", DiskState::ok},
+      {"ATA", R"("smartctl":{"exit_status":24})", DiskState::failing},
+      {"ATA", R"("temperature":{"current":61})", DiskState::hot},
+      {"ATA", attribute(R"("name":"Current_Pending_Sector","raw":{"string":"8"})"), DiskState::warning},
+      {"ATA", attribute(R"x("name":"Reallocated_Sector_Ct","raw":{"value":65536,"string":"0 (0 1)"})x"), DiskState::ok},
+      {"ATA", attribute(R"("name":"Wear_Leveling_Count","value":97)"), DiskState::ok, 3},
+      {"ATA", R"("ata_device_statistics":{"pages":[{"number":7,"table":[{"offset":8,"value":5}]}]})", DiskState::ok, 5},
+      {"ATA", R"("ata_smart_attributes":{"table":[1,{"name":2,"raw":[]}]},"temperature":"x")", DiskState::ok},
+      {"SCSI", R"("scsi_percentage_used_endurance_indicator":7)", DiskState::ok, 7},
+      {"SCSI", R"("endurance_used":{"current_percent":95})", DiskState::warning, 95},
+      {"SCSI", R"("scsi_grown_defect_list":300)", DiskState::warning},
+      {"SCSI", R"("scsi_error_counter_log":{"read":{"total_uncorrected_errors":1}})", DiskState::warning},
+      {"SCSI", R"("smart_status":{"passed":false,"scsi":{"asc":93,"ascq":16}})", DiskState::failing},
+      {"SCSI", R"("smart_status":{"passed":false,"scsi":{"asc":11,"ascq":1}})", DiskState::hot},
+      {"NVMe", R"("nvme_smart_health_information_log":{"percentage_used":2,"media_errors":1})", DiskState::warning, 2},
+      {"NVMe", R"("smart_status":{"passed":false,"nvme":{"value":2}},"smartctl":{"exit_status":8})", DiskState::hot},
+      {"NVMe", R"("smart_status":{"passed":false,"nvme":{"value":3}})", DiskState::failing}};
+  for (const Row& row : rows) {
+    admin::DeviceHardware hardware{.media = "hdd"};
+    std::string report = R"({"smart_status":{"passed":true},"device":{"protocol":")";
+    apply_smart_report(report.append(row.protocol).append("\"},").append(row.members).append("}"), hardware);
+    EXPECT_EQ(hardware.smart.state, row.state) << report;
+    EXPECT_EQ(hardware.smart.wear_percent, row.wear) << report;
+  }
+}
+
+TEST(SmartReport, OnlyNewDataWithdrawsAWarning) {
+  constexpr std::string_view kDenied = R"({"smartctl":{"exit_status":2,"messages":[{"string":"Permission denied"}]}})";
+  admin::DeviceHardware hardware;
+  apply_smart_report(R"({"smart_status":{"passed":false},"serial_number":"Z1"})", hardware);
+  for (const std::string_view output :
+       std::vector<std::string_view>{"", "{", "[]", kDenied, R"({"smartctl":{"exit_status":3}})"}) {
+    apply_smart_report(output, hardware);
+    EXPECT_EQ(hardware.smart.state, DiskState::failing);
+    EXPECT_EQ(hardware.serial, "Z1");
+  }
+  EXPECT_TRUE(hardware.smart.standby);
+  apply_smart_report(R"({"smart_status":{"passed":true}})", hardware);
+  EXPECT_EQ(hardware.smart.state, DiskState::ok);
+  apply_smart_report(kDenied, hardware);
+  EXPECT_EQ(hardware.smart.state, DiskState::unknown);
+  EXPECT_THAT(hardware.smart.findings, testing::ElementsAre("no SMART data: Permission denied"));
+}
+
+class SysfsDiskTest : public testing::Test {
+ protected:
+  void SetUp() override { put("sda/queue/rotational", "1"); }
+  void TearDown() override { std::filesystem::remove_all(root_); }
+  void put(const char* name, const char* text) const {
+    std::filesystem::create_directories((root_ / name).parent_path());
+    std::ofstream(root_ / name) << text << "\n";
+  }
+  SysfsDisk disk(const char* name) const { return SysfsDisk::read(root_ / name).value(); }
+
+  const std::filesystem::path root_ = testing::TempDir() + "sysfs-disk-" + std::to_string(::getpid());
+};
+
+TEST_F(SysfsDiskTest, RefusesZones) {
+  for (const char* model : {"host-managed", "host-aware"}) {
+    put("sda/queue/zoned", model);
+    EXPECT_EQ(disk("sda").check_usable("/dev/sda").code(), Errc::unsupported);
+  }
+  put("sda/queue/zoned", "none");
+  EXPECT_TRUE(disk("sda").check_usable("/dev/sda"));
+}
+
+TEST_F(SysfsDiskTest, NoticesALargeWriteUnit) {
+  put("sda/queue/physical_block_size", "4096");
+  EXPECT_FALSE(disk("sda").write_unit_warning());
+  put("sda/queue/minimum_io_size", "65536");
+  EXPECT_THAT(disk("sda").write_unit_warning(), testing::Optional(testing::HasSubstr("64KiB")));
+}
+
+TEST_F(SysfsDiskTest, FindsTheDiskBelowAnEncryptedPartition) {
+  put("sda/device/vendor", "ATA     ");
+  put("sda/sda1/partition", "1");
+  put("dm-0/queue/rotational", "1");
+  std::filesystem::create_directory(root_ / "dm-0/slaves");
+  std::filesystem::create_symlink("../../sda/sda1", root_ / "dm-0/slaves/sda1");
+  EXPECT_THAT(smartctl_arguments(disk("dm-0")), testing::IsSupersetOf({"--device=sat", "/dev/sda"}));
+  put("dm-0/slaves/sdb/size", "1");
+  EXPECT_EQ(disk("dm-0").name, "dm-0");
+}
+
+}  // namespace
+}  // namespace cairn::node
