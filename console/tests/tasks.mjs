@@ -39,6 +39,9 @@ story("an administrator's tasks", (it) => {
     const path = `${nodes[0].folder}/second`;
     await go(page, "nodes", (await api("GET", "status")).node_id);
     await sees(page, nodes[0].folder);
+    await perform(page, "Begin maintenance", { "Minutes from now": "5" });
+    await sees(page, /^In maintenance/);
+    await perform(page, "End maintenance");
     await perform(page, "Add device", { Path: path });
     await perform(page, `Set class ${path}`, { Class: "nvme" });
     await sees(card(page, "Devices"), "nvme");

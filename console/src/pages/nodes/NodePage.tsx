@@ -12,6 +12,7 @@ import { Card, Facts, Page } from "../../ui/Page";
 import { Badge, Empty, Loaded, Meter, Notice } from "../../ui/Status";
 import { Table } from "../../ui/Table";
 import * as actions from "./actions";
+import { Hardware } from "./Hardware";
 import { deviceState, nodeState } from "./states";
 
 function DeviceState({ device }: { device: Device }): ReactNode {
@@ -106,6 +107,7 @@ function NodeDetails({ node }: { node: Node }): ReactNode {
       <Facts
         facts={[
           [t("State"), <Badge tone={tone}>{state}</Badge>],
+          [t("Maintenance ends in"), node.maintenance && formatDuration(node.maintenance_seconds ?? 0)],
           [t("Machine"), node.host],
           [t("Address"), node.address],
           [t("Rack"), node.rack],
@@ -129,6 +131,7 @@ function NodeDetails({ node }: { node: Node }): ReactNode {
           <Empty>{t("The node does not respond.")}</Empty>
         )}
       </Card>
+      {isUp && status.data && <Hardware devices={status.data.devices} />}
     </>
   );
 }
@@ -141,6 +144,14 @@ export function NodePage({ name: id }: { name: string }): ReactNode {
       <Action label={t("Set rack and zone")} needs="operate" run={() => actions.placeNode(node)} />
       {health?.cluster && (
         <>
+          <Action
+            label={node.maintenance ? t("Extend maintenance") : t("Begin maintenance")}
+            needs="operate"
+            run={() => actions.beginMaintenance(node)}
+          />
+          {node.maintenance && (
+            <Action label={t("End maintenance")} needs="operate" run={() => actions.endMaintenance(node)} />
+          )}
           <Action
             label={node.draining ? t("Stop draining") : t("Drain")}
             needs="operate"

@@ -61,6 +61,32 @@ export function drain(path: string, name: string, stop: boolean): void {
   });
 }
 
+export function beginMaintenance({ id, name, maintenance }: Node): void {
+  const title = maintenance ? t("Extend maintenance") : t("Begin maintenance");
+  ask({
+    title,
+    about: t("Its leaders move away, and its data is not rebuilt while it is down. Stop it once it has no leaders."),
+    fields: [{ name: "minutes", label: t("Minutes from now"), initial: "60" }],
+    submit: title,
+    run: async (values) => {
+      await post(url`/v1/nodes/${id}/maintenance`, { seconds: 60 * values.count("minutes") });
+      return { done: t("Node {name} is in maintenance", { name }) };
+    },
+  });
+}
+
+export function endMaintenance({ id, name }: Node): void {
+  ask({
+    title: t("End maintenance"),
+    about: t("The node leads again. If it stays down, its data is rebuilt elsewhere."),
+    submit: t("End maintenance"),
+    run: async () => {
+      await post(url`/v1/nodes/${id}/maintenance`, { stop: true });
+      return { done: t("The maintenance of node {name} has ended", { name }) };
+    },
+  });
+}
+
 function lostGroups(count: number): string[] {
   return count > 0
     ? [
