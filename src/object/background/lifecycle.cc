@@ -2,6 +2,7 @@
 #include "base/bounded_clock.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -60,11 +61,31 @@ class LifecyclePass {
     if (bucket_->config.from_minio ||
         has_rule([](const LifecycleRule& rule) { return rule.abort_upload_days.has_value(); }))
       CO_TRY(co_await abort_uploads());
-    const auto is_about_versions = [](const LifecycleRule& rule) {
-      return rule.expire_days || rule.expire_unix_s || rule.noncurrent_days || rule.remove_sole_markers == true ||
-             !rule.transitions.empty();
-    };
-    for (ListQuery query{.within = part_}; has_rule(is_about_versions);) {
+    for (const std::string& prefix : covered_prefixes()) CO_TRY(co_await visit_prefix(prefix));
+    co_return removed_;
+  }
+
+ private:
+  static bool is_about_versions(const LifecycleRule& rule) {
+    return rule.expire_days || rule.expire_unix_s || rule.noncurrent_days || rule.remove_sole_markers == true ||
+           !rule.transitions.empty();
+  }
+
+  // Ascending, and none begins with another.
+  std::vector<std::string> covered_prefixes() const {
+    std::set<std::string> all;
+    for (const LifecycleRule& rule : bucket_->config.lifecycle) {
+      if (rule.enabled && is_about_versions(rule)) all.insert(rule.prefix.value_or(""));
+    }
+    std::vector<std::string> prefixes;
+    for (const std::string& prefix : all) {
+      if (prefixes.empty() || !prefix.starts_with(prefixes.back())) prefixes.push_back(prefix);
+    }
+    return prefixes;
+  }
+
+  Task<Result<void>> visit_prefix(std::string prefix) {
+    for (ListQuery query{.prefix = std::move(prefix), .within = part_}; has_rule(&is_about_versions);) {
       CO_TRY(const ListResult page, co_await store_.list_versions(bucket_->info.name, query, context_));
       for (const ObjectInfo& version : page.objects) {
         // A pass can take hours, and a rule that has been deleted must remove nothing more.
@@ -75,10 +96,9 @@ class LifecyclePass {
       query.start_after = page.next;
       query.after_version = page.next_version;
     }
-    co_return removed_;
+    co_return Result<void>{};
   }
 
- private:
   int64_t now_s() const { return earliest_unix_ns(wall_) / 1'000'000'000; }
   size_t newer_noncurrent() const { return newer_.empty() ? 0 : newer_.size() - 1; }
   template <typename Test>

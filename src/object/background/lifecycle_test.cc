@@ -45,6 +45,23 @@ TEST(LifecycleExpiration, DaysEndAtMidnightAndTheEarliestRuleWins) {
   EXPECT_EQ(found.rule, &config.lifecycle[1]);
 }
 
+TEST_F(LifecycleTest, APassReadsOnlyThePrefixesOfItsRules) {
+  for (const char* key : {"data/1", "data/2", "log/new", "log/old/1", "more", "tmp/1"}) write(key, "x");
+  ASSERT_TRUE(configure([](BucketConfig& config) {
+    config.lifecycle = {{.id = "a", .enabled = true, .prefix = "tmp/", .expire_days = 1},
+                        {.id = "b", .enabled = true, .prefix = "log/old/", .expire_days = 1},
+                        {.id = "c", .enabled = true, .prefix = "log/", .expire_days = 9},
+                        {.id = "d", .enabled = true, .prefix = std::string(5000, 'a'), .expire_days = 1}};
+  }));
+  size_t scanned = 0;
+  world.client.set_scan_hook([&](const kv::ScanOptions& options, const kv::ScanResult& result) {
+    if (options.begin.starts_with(keys::kObjects)) scanned += result.items.size();
+  });
+  EXPECT_EQ(pass_on_day(3), 2U);
+  EXPECT_EQ(scanned, 3U);
+  world.client.set_scan_hook({});
+}
+
 TEST_F(LifecycleTest, ARuleExpiresOnlyWhatAllOfItsFilterMatches) {
   const Attributes tagged{.tags = {{"kind", "log"}, {"other", "tag"}}};
   write("log/match", "123", tagged);
