@@ -5,6 +5,9 @@
 // which no scrub of a device sees, with their checksums. Objects come and go meanwhile, so what seems to be lost is
 // looked up again before it is reported. The ranges of a split index are read in key order, the direction in which
 // splits move objects, so none is missed; one that moves may be counted twice.
+//
+// Each range of chunks costs a walk over all records. Where those far outnumber the chunks of a range, the second walk
+// is the last, and asks for each remaining chunk by itself.
 #pragma once
 
 #include <cstdint>
@@ -59,7 +62,7 @@ class LostObjects {
   // `outcome`: of reading a part of an object.
   bool means_lost(Errc outcome);
   // A group that was recovered from a lagging replica lists chunks whose last writes it lacks.
-  Task<bool> has_truncated_chunk(DataRef run);
+  Task<Result<bool>> has_truncated_chunk(DataRef run);
   Task<Result<void>> look_at_all();
   // At the first ranges of its buckets. It notes the others, and adds the second ones to `chains`.
   Task<Result<void>> look_at_group(engine::GroupId group, std::vector<Id128>& chains);
@@ -78,7 +81,9 @@ class LostObjects {
   // Its runs of bytes. None: it was replaced meanwhile.
   Task<Result<std::optional<std::vector<DataRef>>>> runs_of(engine::GroupId group, Id128 bucket, ObjectRecord record);
   // A chunk of the run that belongs to this range and isn't there.
-  std::optional<engine::ChunkId> missing_chunk(const DataRef& run) const;
+  Task<Result<std::optional<engine::ChunkId>>> missing_chunk(DataRef run);
+  // The chunk belongs to this range, and its group is available and has it.
+  Task<Result<bool>> is_present(engine::ChunkId chunk);
   bool is_first_range() const { return after_ == engine::ChunkId{}; }
 
   Base base_;
@@ -86,8 +91,9 @@ class LostObjects {
   const size_t range_chunks_;
   engine::ChunkId after_;  // the range is (after_, range_.last]
   ChunkRange range_;
-  std::set<DataId> known_;  // lost ones that other ranges may find again
-  std::set<Id128> later_;   // index ranges that are still to be looked at
+  bool is_unlisted_ = false;  // range_.chunks is not filled
+  std::set<DataId> known_;    // lost ones that other ranges may find again
+  std::set<Id128> later_;     // index ranges that are still to be looked at
   SuspectChunks suspects_{base_, context_};
   bool counts_unavailable_ = true;
   LostReport report_;

@@ -81,6 +81,8 @@ Task<void> Reader::stop() {
 Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t length, CancelToken token,
                                          mem::Purpose purpose) {
   if (refusing_) co_return Error(Errc::closed, "the shard is closing");
+  // An empty read only asks whether the chunk exists, which needs no map from the store.
+  if (length == 0 && !state_.damage && state_.chunks.contains(id)) co_return mem::BufChain();
   const UnderWay under_way(*this);
   const ReadStreams::Advice advice = streams_.note(id, offset, length);
   if (advice.from != advice.to) read_ahead(id, advice);

@@ -15,6 +15,12 @@
 #include "object/small_data.h"
 
 namespace cairn::object {
+namespace {
+
+// About so many records can be scanned in the time of one call.
+constexpr uint64_t kRecordsPerProbe = 16;
+
+}  // namespace
 
 Task<Result<LostReport>> LostObjects::find() {
   CO_TRY(co_await require_index_groups(base_, context_));
@@ -24,8 +30,12 @@ Task<Result<LostReport>> LostObjects::find() {
   base_.skipped = [this](engine::GroupId group) { return report_.unavailable_groups.contains(group); };
   co_await suspects_.list();
   do {
-    CO_TRY(range_, co_await ChunkRange::list(base_, after_, last_chunk(), range_chunks_,
-                                             ChunkRange::Missing::has_no_chunks, context_));
+    is_unlisted_ = report_.objects > kRecordsPerProbe * range_.chunks.size();
+    range_ = {.chunks = {}, .last = last_chunk(), .end = true};
+    if (!is_unlisted_) {
+      CO_TRY(range_, co_await ChunkRange::list(base_, after_, last_chunk(), range_chunks_,
+                                               ChunkRange::Missing::has_no_chunks, context_));
+    }
     CO_TRY(co_await look_at_all());
     after_ = range_.last;
   } while (!range_.end);
@@ -47,11 +57,21 @@ bool LostObjects::means_lost(Errc outcome) {
   return counts_unavailable_;
 }
 
-Task<bool> LostObjects::has_truncated_chunk(DataRef run) {
+Task<Result<bool>> LostObjects::is_present(engine::ChunkId chunk) {
+  if (!is_unlisted_) co_return std::ranges::binary_search(range_.chunks, chunk);
+  if (chunk <= after_ || base_.skips(base_.client.group_of_chunk(chunk))) co_return false;
+  const auto nothing = co_await base_.client.chunk_read(chunk, 0, 0, context_);
+  if (nothing || nothing.code() == Errc::not_found || client::out_of_service(nothing.code()))
+    co_return nothing.has_value();
+  co_return nothing.error();
+}
+
+Task<Result<bool>> LostObjects::has_truncated_chunk(DataRef run) {
   for (uint32_t number = 0; number < run.chunk_count(); ++number) {
     const Piece last = last_byte_of_chunk(run, number);
-    if (!std::ranges::binary_search(range_.chunks, last.chunk)) continue;
     if (base_.client.map().find_group(base_.client.group_of_chunk(last.chunk))->recovered == 0) continue;
+    CO_TRY(const bool present, co_await is_present(last.chunk));
+    if (!present) continue;
     const auto byte = co_await base_.client.chunk_read(last.chunk, last.offset, last.length, context_);
     if (byte ? byte->empty() : means_lost(byte.code())) co_return true;
   }
@@ -144,15 +164,16 @@ Task<Result<std::optional<std::vector<DataRef>>>> LostObjects::runs_of(engine::G
   co_return std::optional(std::move(runs));
 }
 
-std::optional<engine::ChunkId> LostObjects::missing_chunk(const DataRef& run) const {
+Task<Result<std::optional<engine::ChunkId>>> LostObjects::missing_chunk(DataRef run) {
   // Only what is in the range: the ids of a run's chunks follow each other.
   for (uint32_t number = 0; number < run.chunk_count(); ++number) {
     const engine::ChunkId chunk = run.id.chunk(number);
     if (chunk <= after_) continue;
     if (chunk > range_.last) break;
-    if (!std::ranges::binary_search(range_.chunks, chunk)) return chunk;
+    CO_TRY(const bool present, co_await is_present(chunk));
+    if (!present) co_return std::optional(chunk);
   }
-  return std::nullopt;
+  co_return std::optional<engine::ChunkId>();
 }
 
 Task<Result<bool>> LostObjects::is_small_lost(engine::GroupId group, Id128 bucket, const ObjectRecord& record) {
@@ -167,8 +188,10 @@ Task<Result<bool>> LostObjects::is_coded_lost(DataRef data) {
   for (uint32_t number = 0; number < run.count(); ++number) {
     const engine::ChunkId stripe = run.at(number).id;
     uint32_t listed = 0;
-    for (uint32_t position = 0; position < run.code.width(); ++position)
-      listed += std::ranges::binary_search(range_.chunks, control::fragment_of(stripe, position)) ? 1 : 0;
+    for (uint32_t position = 0; position < run.code.width() && listed < run.code.data; ++position) {
+      CO_TRY(const bool present, co_await is_present(control::fragment_of(stripe, position)));
+      listed += present ? 1 : 0;
+    }
     Errc outcome = Errc::ok;
     if (listed < run.code.data) {
       const Result<void> whole = co_await base_.stripes->check(
@@ -196,8 +219,9 @@ Task<Result<bool>> LostObjects::is_lost(engine::GroupId group, Id128 bucket, con
       continue;
     }
     if (is_first_range() && means_lost((co_await suspects_.check_replicated(run)).code())) co_return true;
-    if (co_await has_truncated_chunk(run)) co_return true;
-    const auto chunk = missing_chunk(run);
+    CO_TRY(const bool is_truncated, co_await has_truncated_chunk(run));
+    if (is_truncated) co_return true;
+    CO_TRY(const auto chunk, co_await missing_chunk(run));
     if (!chunk) continue;
     if (base_.skips(base_.client.group_of_chunk(*chunk))) co_return means_lost(Errc::unavailable);
     // Written after the chunks were listed, or gone since the records were.

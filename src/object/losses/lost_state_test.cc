@@ -232,6 +232,21 @@ TEST_F(LostState, AnObjectWithHalfAChunkIsLost) {
   EXPECT_EQ(count_lost(), 1U);
 }
 
+TEST_F(LostState, ASearchAmongManyObjectsWalksTheirRecordsTwice) {
+  constexpr size_t kObjects = 300;
+  for (size_t i = 0; i < kObjects; ++i) ASSERT_TRUE(put_in("b", std::to_string(i)));
+  for (const engine::ChunkId chunk : {world.client.chunks().front(), world.client.chunks().back()})
+    ASSERT_TRUE(run(&client::Client::chunk_delete, &world.client, chunk, client::CallContext{}));
+  size_t scanned = 0;
+  world.client.set_scan_hook([&](const kv::ScanOptions& options, const kv::ScanResult& result) {
+    if (options.begin.starts_with(keys::kObjects)) scanned += result.items.size();
+  });
+  LostObjects finder(base, {}, 16);
+  EXPECT_EQ(run(&LostObjects::find, &finder).value().lost, 2U);
+  EXPECT_EQ(scanned, 2 * kObjects);
+  world.client.set_scan_hook({});
+}
+
 TEST_F(LostState, NoKeysAreReportedOfABucketThatIsGone) {
   fill(60);
   split_all({.versions = 16});
