@@ -104,6 +104,27 @@ class Package(unittest.TestCase):
             self.add_a_block_device(second)
             self.stop(first)
 
+    def test_the_node_can_read_what_the_privileged_service_reports(self):
+        with self.system(1) as system:
+            system.apt("install", self.new, "systemd")
+            system.run("systemctl", "mask", "etcd")
+            system.path("/usr/sbin/smartctl").write_text("#!/bin/sh\ngrep CapEff /proc/self/status\n")
+            system.path("/usr/sbin/smartctl").chmod(0o755)
+            system.path("/srv/block/fake0/device").mkdir(parents=True)
+            for name in ("diskseq", "device/model"):
+                system.path(f"/srv/block/fake0/{name}").write_text("1\n")
+            system.boot()
+            system.run("mount", "--bind", "/srv/block", "/sys/block")
+            self.configure(system)
+            system.run("systemctl", "start", "cairn")
+            read = ("runuser", "-u", "cairn", "--", "cat", "/run/cairn-smart/fake0-1.json")
+            eventually(lambda: system.run(*read, check=False).returncode == 0, "the report is readable", 30)
+            # CAP_SYS_ADMIN, CAP_SYS_RAWIO and CAP_DAC_READ_SEARCH, as far as this system has them.
+            available = int(system.output("smartctl").split()[1], 16)
+            self.assertEqual(int(system.output(*read).split()[1], 16), 0x220004 & available)
+            system.run("systemctl", "stop", "cairn")
+            eventually(lambda: system.unit("ActiveState", "cairn-smart") == "inactive", "it stops with the node")
+
     def test_a_slow_start_loses_no_mount_and_does_not_hold_up_the_boot(self):
         with self.system(3) as system:
             system.apt("install", self.new, "systemd")

@@ -1,0 +1,64 @@
+#!/usr/bin/env python3
+"""`cairn node maintenance` on four nodes, so that a rebuild would have a place."""
+
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import coded, suite  # noqa: E402
+from cairntest.admin_api import AdminApi  # noqa: E402
+from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
+
+
+class Maintenance(unittest.TestCase):
+    def refused(self, node, text, *arguments):
+        done = node.cli("node", "maintenance", *arguments)
+        self.assertNotEqual(done.returncode, 0, done.stdout)
+        self.assertIn(text, done.stderr)
+
+    def test_wrong_requests(self):
+        with Member("256MiB") as node:
+            self.refused(node, "all data would be unavailable", node.id, "--for", "1h")
+            self.refused(node, "--for TIME or --stop", node.id)
+            self.refused(node, "7 days", node.id, "--for", "8d")
+            self.refused(node, "nobody", "nobody", "--stop")
+            for body in ({}, {"seconds": 0}, {"seconds": -1}, {"seconds": 5, "stop": True}):
+                self.assertEqual(AdminApi(node).call("POST", f"/v1/nodes/{node.id}/maintenance", body).status, 400)
+
+    def test_the_controller_is_maintained(self):
+        cluster = self.enterContext(Cluster(4, "512MiB", {"cluster.rebuild_after": "5s"}))
+        node, other, *_ = sorted(cluster.nodes, key=lambda one: not cluster.listed()[one.id]["controller"])
+
+        def listed(field):
+            return cluster.listed()[node.id][field]
+
+        other.s3().create_bucket("data")
+        objects = coded.Objects("data").add(other.s3(), "before", 4)
+        replicas = listed("replicas")
+        self.assertIn("can be stopped", other.cli("node", "maintenance", node.id, "--for", "1h").stdout)
+        self.assertEqual((listed("leaders"), listed("controller")), (0, False))
+        self.assertRegex(other.cli("node", "list").stdout, r"maintenance \(.* left\)")
+        self.assertIn("node_maintenance", [one["code"] for one in cluster.wait_healthy()["problems"]])
+        self.refused(node, "pool 'default' would be unavailable", other.id, "--for", "1h")
+
+        node.kill()
+        objects.add(other.s3(), "during", 4)
+        eventually(lambda: listed("silent_seconds") >= 10, "twice the time for a rebuild passes")
+        self.assertEqual((listed("state"), listed("replicas")), ("down", replicas))
+        node.start()
+        cluster.wait_healthy()
+        self.assertEqual((listed("maintenance"), listed("leaders")), (True, 0))
+        node.answer("node", "maintenance", node.id, "--stop")
+        cluster.wait_healthy()
+        self.assertGreater(listed("leaders"), 0)
+
+        AdminApi(other).ok("POST", f"/v1/nodes/{node.id}/maintenance", {"seconds": 8})
+        node.kill()
+        eventually(lambda: listed("replicas") == 0, "the maintenance expires, and the node is rebuilt")
+        self.assertFalse(listed("maintenance"))
+        objects.check(other.s3())
+
+
+if __name__ == "__main__":
+    suite.main()
