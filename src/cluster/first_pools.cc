@@ -63,7 +63,6 @@ Result<control::ClusterMap> with_first_pools(control::ClusterMap map, std::vecto
   TRY(replicate_first_groups(survey, survey.map.group_count(), protection.replicas()));
   // No group reports that it is empty, so the default pool keeps its rule, and a stronger index gets its own pool.
   TRY(const MapChange add, create_pool(survey, kFirstCodedPool, first_coded_rule(survey.map, protection)));
-  ++survey.map.epoch;
   TRY(add(survey.map));
   static_assert(control::kSystemGroup.value == 0);
   if (const uint32_t replicas = survey.map.rule_of(control::kSystemGroup).replicas; replicas > protection.replicas())

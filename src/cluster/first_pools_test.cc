@@ -53,6 +53,7 @@ TEST(FirstPools, FollowTheDevices) {
     SCOPED_TRACE(row.expected);
     const auto map = first_map_of(row.hard_disks, row.ssds, row.protection);
     ASSERT_TRUE(map) << map.error().message();
+    EXPECT_EQ(map->epoch, 1U);
     const control::PoolEntry& coded = map->pools[map->bucket_pool.value];
     const control::PoolEntry& index = map->pools[coded.index_pool.value];
     EXPECT_EQ(fmt::format("{}+{} on '{}', index {} on '{}', default {}", coded.code.data, coded.code.parity,

@@ -22,7 +22,7 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& storage = services.add<StorageService>(node, devices, ports_.srpc.address(), *web_->webhook_threads);
   auto& keeper = services.add<DeviceKeeper>(node, map, devices);
   auto& cluster = services.add<ClusterAgent>(node, enrolment_, map, storage, keeper.remover());
-  access_key_ = &services.add<FirstAccessKey>(node);
+  access_key_ = &services.add<FirstAccessKey>(node, incarnation_ == 1);
 
   auto& volumes = services.add<VolumeKeeper>(node, *shared_, cluster, ports_, *verbs_);
   auto& web = services.add<WebService>(node, *web_, ports_.s3.address());

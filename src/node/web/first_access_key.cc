@@ -30,7 +30,9 @@ Task<Result<bool>> FirstAccessKey::ensure() {
   StorageNode& storage = node_.parts.first().storage();
   const control::ClusterMap& map = storage.groups().map();
   const Credentials& credentials = node_.directory.credentials();
-  const bool clustered = map.is_cluster() || map.groups.front().replicated();
+  const bool clustered = map.is_cluster() || (map.groups.front().replicated() && !is_first_start_);
+  // Otherwise the key was stored before the system group got its replicas.
+  const bool began_protected = !map.is_cluster() && map.groups.front().founders > 1;
   const Duration timeout = map.is_cluster() ? kClusterKeyCheckTime : clustered ? kLocalElectionTime : seconds(30);
   const object::CallContext context{.deadline = node_.home().now() + timeout, .cancel = {}};
   auto keys = co_await storage.objects().list_access_keys(context);
@@ -43,7 +45,7 @@ Task<Result<bool>> FirstAccessKey::ensure() {
   }
   if (!keys) co_return std::move(keys.error()).with_context("reading the access keys");
   // No key at all: the first start, or one that ended before this. Otherwise whoever deleted the first one meant it.
-  if (clustered || !keys->empty()) {
+  if ((clustered && !began_protected) || !keys->empty()) {
     co_return std::ranges::any_of(*keys, [&](const auto& key) { return key.access_key == credentials.access_key; });
   }
   auto put = co_await storage.objects().put_access_key({.access_key = credentials.access_key,

@@ -8,7 +8,7 @@ namespace cairn::node {
 
 class FirstAccessKey final : public NodeService {
  public:
-  explicit FirstAccessKey(const NodeContext& node) : node_(node) {}
+  FirstAccessKey(const NodeContext& node, bool is_first_start) : node_(node), is_first_start_(is_first_start) {}
 
   Task<Result<void>> start() override;
   // After start(). False: an operator has deleted the key.
@@ -18,6 +18,7 @@ class FirstAccessKey final : public NodeService {
   Task<Result<bool>> ensure();
 
   const NodeContext& node_;
+  const bool is_first_start_;  // then a single node waits for its quorum, since it has no key yet
   bool valid_ = false;
 };
 
