@@ -76,6 +76,8 @@ class BlockDevice {
   virtual bool supports_discard() const = 0;
   // Whether it is a hard disk, on which a seek costs as much as transferring a MiB or more.
   virtual bool is_rotational() const { return false; }
+  // Whether seeks are known to cost nothing. A RAID volume or a virtual disk is usually neither this nor rotational.
+  virtual bool is_solid_state() const { return false; }
   // Whether it is a hard disk, or has lately been as slow as one.
   virtual bool is_slow() const { return is_rotational(); }
   // Whether a further read of a client would only wait, because enough of them are queued.

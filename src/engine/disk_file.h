@@ -36,6 +36,7 @@ class DiskFile {
   bool is_block_device() const { return block_device_; }
   // A hard disk, or a file on one.
   bool is_rotational() const { return rotational_; }
+  bool is_solid_state() const { return solid_state_; }
   // A block device that says so, or a sparse file. A file whose space was allocated keeps it: giving it up would let
   // later writes fail for lack of it.
   bool supports_discard() const { return discard_; }
@@ -66,6 +67,7 @@ class DiskFile {
   uint64_t size_ = 0;
   bool block_device_ = false;
   bool rotational_ = false;
+  bool solid_state_ = false;
   bool discard_ = false;
   bool direct_ = true;
   bool durable_writes_ = false;

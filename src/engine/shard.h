@@ -62,6 +62,8 @@ struct ShardOptions {
   Duration discard_pause = seconds(30);
   // Everything is read and checked once in this time. Zero: only when start_scrub() asks for it.
   Duration scrub_interval = seconds(14 * 24 * 3600);
+  // A chunk of a volume or file is defragmented when writes make it take more seeks to read. Not on SSDs.
+  uint32_t max_chunk_seeks = 8;
   RepairSource* repair = nullptr;  // outlives the shard
   UnitSigner* signer = nullptr;    // likewise
 };

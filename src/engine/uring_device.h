@@ -30,6 +30,7 @@ class UringDevice final : public BlockDevice {
   void submit(IoRequest& request) override;
   uint64_t size_bytes() const override { return file_.size_bytes(); }
   bool supports_discard() const override { return file_.supports_discard() && !discard_refused_; }
+  bool is_solid_state() const override { return file_.is_solid_state(); }
   bool is_rotational() const override { return file_.is_rotational(); }
   Loop& loop() override { return reactor_; }
   DeviceProgress progress() const override;

@@ -80,8 +80,9 @@ Result<DiskFile> DiskFile::open(const std::string& path, std::optional<bool> rot
     return error_from_errno(errno, "lock device '" + path + "'");
   }
   TRY(file.look());
-  file.rotational_ =
-      rotational.value_or(is_hard_disk(sysfs_folder_of(file.block_device_ ? status.st_rdev : status.st_dev)));
+  const std::string sysfs = sysfs_folder_of(file.block_device_ ? status.st_rdev : status.st_dev);
+  file.rotational_ = rotational.value_or(is_hard_disk(sysfs));
+  file.solid_state_ = rotational ? !*rotational : file.in_memory_ || is_solid_state_disk(sysfs);
   if (file.block_device_ && file.discard_) file.discard_helper_ = std::make_shared<OffloadPool>("cairn-discard", 1);
   if (file.in_memory_ && !file.discard_) {
     // An optimisation only.

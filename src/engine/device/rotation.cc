@@ -41,13 +41,21 @@ bool reports_rotation_rate(const std::string& folder) {
   return rpm > 0x400 && rpm < 0xffff;
 }
 
+std::string whole_disk_folder(const std::string& folder) {
+  return attribute_head(folder + "/partition").empty() ? folder : folder + "/..";
+}
+
 }  // namespace
 
 bool is_hard_disk(const std::string& folder) {
-  const std::string disk = attribute_head(folder + "/partition").empty() ? folder : folder + "/..";
+  const std::string disk = whole_disk_folder(folder);
   if (!attribute_head(disk + "/queue/rotational").starts_with('1')) return false;
   const std::vector<std::string> below = underlying_devices(disk);
   return below.empty() ? reports_rotation_rate(disk) : std::ranges::all_of(below, is_hard_disk);
+}
+
+bool is_solid_state_disk(const std::string& folder) {
+  return attribute_head(whole_disk_folder(folder) + "/queue/rotational").starts_with('0');
 }
 
 }  // namespace cairn::engine

@@ -11,5 +11,7 @@ namespace cairn::engine {
 // disk must also report a rotation rate. A hard disk that hides it is still found to be slow at run time, whereas an
 // SSD that was formatted as a hard disk would keep its single shard.
 bool is_hard_disk(const std::string& folder);
+// Whether Linux knows that it does not rotate.
+bool is_solid_state_disk(const std::string& folder);
 
 }  // namespace cairn::engine

@@ -54,6 +54,7 @@ ReadStreams::Advice ReadStreams::note(ChunkId chunk, uint32_t offset, uint32_t l
   } else {
     advice.in_order = true;
     stream->window = std::min(most_ahead_, std::max({stream->window * 2, length * 2, kFirstWindow}));
+    advice.window = stream->window;
     stream->ahead = std::max(stream->ahead, end);
     // In pieces of half a window, not with each small read.
     if (stream->ahead - end <= stream->window / 2) {

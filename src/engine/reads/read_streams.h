@@ -26,6 +26,7 @@ class ReadStreams {
     // Nothing when they are equal.
     uint32_t from = 0;
     uint32_t to = 0;
+    uint32_t window = 0;  // grows with the length of the stream
   };
   // Of each read, in the order of their beginnings.
   Advice note(ChunkId chunk, uint32_t offset, uint32_t length);

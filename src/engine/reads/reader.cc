@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "engine/journal/journal.h"
+#include "engine/reads/disk_order.h"
 #include "engine/scrub/unit_check.h"
 #include "mem/checksums.h"
 
@@ -85,6 +86,7 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
   if (length == 0 && !state_.damage && state_.chunks.contains(id)) co_return mem::BufChain();
   const UnderWay under_way(*this);
   const ReadStreams::Advice advice = streams_.note(id, offset, length);
+  if (may_start_sweep(id, {offset, length}, advice)) co_await start_sweep(id, offset);
   if (advice.from != advice.to) read_ahead(id, advice);
   if (!coming_.empty()) CO_TRY(co_await wait_for_coming(id, offset, length, token));
   ChunkPin pin;
@@ -150,11 +152,12 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
 }
 
 void Reader::add_reads(DeviceGroup& group, const ReadPlan& plan, mem::BufChain memory) {
-  for (const ReadPiece& piece : plan.pieces) {
-    if (piece.source != ReadPiece::Source::device && piece.source != ReadPiece::Source::journal) continue;
-    const uint64_t at = piece.source == ReadPiece::Source::device ? state_.layout.page_offset(piece.home)
-                                                                  : Journal::device_offset(state_.layout, piece.lsn);
-    group.add(IoRequest::Op::read, at, memory.split_front(size_t{piece.pages} * kPageBytes));
+  if (plan.pieces.size() == 1 && plan.pieces.front().source == ReadPiece::Source::device) {
+    group.add(IoRequest::Op::read, state_.layout.page_offset(plan.pieces.front().home), std::move(memory));
+  } else {
+    for (DeviceRead& one : reads_in_disk_order(state_.layout, plan, memory)) {
+      group.add(IoRequest::Op::read, one.offset, std::move(one.memory));
+    }
   }
   state_.metrics.read_bytes.add(plan.device_bytes);
 }

@@ -11,8 +11,10 @@
 //
 // For clients that read in order (read_streams.h) the next pieces are brought into the cache meanwhile
 // (reader_ahead.cc). A read of what is on its way waits for it instead of asking the device again.
+// A fragmented chunk is read ahead in one sweep across the disk instead, so that each of its regions costs one seek.
 #pragma once
 
+#include <array>
 #include <list>
 
 #include "engine/device/device_group.h"
@@ -90,8 +92,16 @@ class Reader {
     ChunkId chunk;
     uint32_t offset = 0;
     uint32_t end = 0;
+    bool is_sweep = false;
   };
 
+  // The most that one sweep reads. Zero: there are no sweeps.
+  uint32_t sweep_bytes() const;
+  bool needs_sweep(ChunkId id, const Chunk& chunk) const;
+  // Whether the read belongs to a stream that has reached a range for which no sweep has been considered.
+  bool may_start_sweep(ChunkId id, Extent range, const ReadStreams::Advice& advice) const;
+  Task<void> start_sweep(ChunkId id, uint32_t offset);
+  Task<Errc> sweep(const ReadPlan* plan, mem::BufChain memory);
   void read_ahead(ChunkId id, const ReadStreams::Advice& advice);
   Task<void> bring(Piece piece);
   Task<void> bring_into_cache(Piece piece);
@@ -118,6 +128,7 @@ class Reader {
   Event idle_;
   ReadStreams streams_;
   std::list<Piece> coming_;
+  std::array<Piece, 16> considered_{};  // for sweeps; the latest is first
   Event arrived_;
   Scope ahead_;
 };

@@ -158,8 +158,7 @@ bool Mender::take_over(ChunkId chunk, uint32_t index, const std::vector<UnitSlot
   Chunk& found = state_.chunks.find(chunk)->second;
   // Free once a later batch than all that may name them is below the journal's tail. A checkpoint that is under way now
   // has an older tail than that, and the old map.
-  SlotUnits(state_).clear(found, index, journal_.next());
-  found.slot(index) = whole;
+  SlotUnits(state_).relocate(found, index, whole, journal_.next());
   listener_.on_unit_moved();
   return true;
 }

@@ -14,7 +14,7 @@ struct ShardMetrics {
   Counter& journal_bytes;   // batches, their inline payload included
   Counter& payload_bytes;   // large writes to units
   Counter& home_bytes;      // small writes to their homes
-  Counter& gathered_bytes;  // pages of slots whose clones are gone
+  Counter& gathered_bytes;  // by compaction and defragmentation
   Counter& batches;
   Counter& batch_entries;
   Counter& flushes;

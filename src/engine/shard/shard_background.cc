@@ -113,6 +113,7 @@ Task<void> ShardImpl::checkpoint_loop() {
     ++checkpoints_begun_;
     state_.context.loop.disarm(interval_timer_);
     const uint64_t corrupt_before = state_.metrics.corrupt_pages.value();
+    defragmenter_.on_checkpoint_begin();
     last_checkpoint_ = co_await checkpointer_.run();
     // It may have found small writes that the journal has lost.
     if (state_.metrics.corrupt_pages.value() > corrupt_before) {
@@ -151,6 +152,7 @@ Task<void> ShardImpl::close() {
   ASSERT(!closing_);
   admission_.close();
   gatherer_.stop();
+  defragmenter_.stop();
   if (appending_ > 0) (void)co_await appended_.wait();
   if (health() && (!checkpointer_.is_idle() || state_.scrub_moved)) (void)co_await checkpoint();
   closing_ = true;

@@ -79,6 +79,7 @@ ShardImpl::ShardImpl(const Context& context, const ShardExtent& extent, const Sh
       admission_(state_, journal_, *this),
       checkpointer_(state_, journal_, *this),
       gatherer_(state_, journal_, checkpointer_),
+      defragmenter_(state_, journal_, reader_, *this),
       recycler_(state_, *this),
       scrubber_(state_, journal_, *this),
       checkpoint_wanted_(context.loop),
@@ -100,6 +101,7 @@ Task<Result<void>> ShardImpl::start() {
   CO_TRY(co_await reader_.start());
   scope_.spawn(&Journal::run, &journal_);
   scope_.spawn(&ShardImpl::checkpoint_loop, this);
+  scope_.spawn(&Defragmenter::run, &defragmenter_, scope_.token());
   scope_.spawn(&Recycler::run, &recycler_);
   scope_.spawn(&Scrubber::run, &scrubber_, scope_.token());
   state_.update_space_metrics();
@@ -177,7 +179,12 @@ void ShardImpl::prepare_write(PendingEntry& pending, const mem::BufChain& payloa
   pending.reserved_units = inline_units(record.plan, record.offset, record.length);
   ASSERT(need.units == record.plan.unit_count + pending.reserved_units);
 
-  state_.space.take(record.plan.unit_count, runs);
+  if (const uint32_t count = record.plan.unit_count; count > 0) {
+    const auto found = state_.chunks.find(record.chunk);
+    const Chunk* chunk = found != state_.chunks.end() ? &found->second : nullptr;
+    const uint32_t slot = (record.offset / kPageBytes + record.plan.head_pages) / kPagesPerUnit;
+    state_.space.take(count, runs, state_.placer.choose(record.chunk, chunk, slot, count));
+  }
   record.units.reserve(record.plan.unit_count);
   for (const UnitRun& run : runs) {
     for (uint32_t i = 0; i < run.count; ++i) record.units.push_back(run.first + i);

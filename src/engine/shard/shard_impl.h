@@ -10,6 +10,7 @@
 #include "engine/shard.h"
 #include "engine/shard/shard_state.h"
 #include "engine/space/admission.h"
+#include "engine/space/defragmenter.h"
 #include "engine/space/gatherer.h"
 #include "engine/space/recycler.h"
 #include "engine/space/space_walk.h"
@@ -133,6 +134,7 @@ class ShardImpl final : public Shard,
   Admission admission_;
   Checkpointer checkpointer_;
   Gatherer gatherer_;
+  Defragmenter defragmenter_;
   Recycler recycler_;
   Scrubber scrubber_;
   std::vector<Entry> recovered_;

@@ -26,8 +26,10 @@
 #include "engine/shard.h"
 #include "engine/shard/metrics.h"
 #include "engine/shard/splits.h"
+#include "engine/space/fragmentation.h"
 #include "engine/space/space.h"
 #include "engine/space/space_alarm.h"
+#include "engine/space/unit_placer.h"
 #include "engine/writes/dirty_pages.h"
 
 namespace cairn::engine {
@@ -42,6 +44,8 @@ struct ShardState {
         metrics(its_context.registry, its_extent.device, its_extent.shard),
         image(chunks),
         space(its_layout.unit_count, reserve_units(its_layout.unit_count)),
+        fragmented(its_context.loop, its_options.max_chunk_seeks, its_layout.unit_count / 16),
+        placer(space.allocator(), fragmented),
         dirty(its_options.dirty_bytes),
         cache(its_options.cache_bytes, metrics.cache_bytes),
         damaged(chunks, dirty),
@@ -95,6 +99,8 @@ struct ShardState {
   std::set<ChunkId> scattered;  // all chunks with slots in several units, and some that had them
   MapImage image;
   Space space;
+  FragmentedChunks fragmented;
+  UnitPlacer placer;
   SpaceAlarm space_alarm;
   DirtyPages dirty;
   PageCache cache;

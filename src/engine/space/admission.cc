@@ -55,7 +55,7 @@ bool Admission::has_homes(const Entry& entry, Extent range) const {
   if (found == state_.chunks.end()) return false;
   for (uint32_t i = range.offset / kUnitBytes; i <= (range.end() - 1) / kUnitBytes; ++i) {
     const UnitSlot* slot = found->second.find_slot(i);
-    if (slot == nullptr || !slot->mapped() || state_.space.is_shared(slot->unit)) return false;
+    if (slot == nullptr || !slot->mapped() || !state_.space.is_exclusive(slot->unit)) return false;
   }
   return true;
 }

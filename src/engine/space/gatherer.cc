@@ -71,7 +71,7 @@ void Gatherer::add_moves(ChunkId id, const Chunk& chunk, uint32_t index, Moves& 
   const UnitSlot& slot = chunk.slots[index];
   for (const Inherited& one : chunk.slots.inherited()) {
     if (one.slot != index || state_.space.is_shared(one.unit) || state_.space.is_shared(slot.unit)) continue;
-    if (state_.dirty.none_of(one.unit)) {
+    if (state_.dirty.none_of(one.unit) && state_.space.is_exclusive(slot.unit)) {
       moves.push_back({.chunk = id,
                        .slot = index,
                        .from = one.unit,
@@ -80,7 +80,7 @@ void Gatherer::add_moves(ChunkId id, const Chunk& chunk, uint32_t index, Moves& 
                        .crc = slot.crc,
                        .pin = state_.slots.pin(id)});
     } else {
-      postponed_ = true;  // until the pages are home
+      postponed_ = true;  // until the next checkpoint
     }
   }
 }
@@ -149,7 +149,7 @@ bool Gatherer::take_effect(const Move& move) {
   if (found == state_.chunks.end()) return true;
   Chunk& chunk = found->second;
   const UnitSlot* slot = chunk.find_slot(move.slot);
-  if (slot == nullptr || slot->unit != move.to || state_.space.is_shared(move.to)) return false;
+  if (slot == nullptr || slot->unit != move.to || !state_.space.is_exclusive(move.to)) return false;
   const Inherited same{.unit = move.from, .pages = move.pages, .slot = static_cast<uint8_t>(move.slot)};
   const auto& inherited = chunk.slots.inherited();
   if (std::ranges::find(inherited, same) == inherited.end()) return false;

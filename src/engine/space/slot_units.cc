@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/assert.h"
-
 #include "engine/space/unit_table.h"
 
 namespace cairn::engine {
@@ -66,22 +65,44 @@ void SlotUnits::clear_pages(Chunk& chunk, uint32_t index, uint16_t pages, Lsn by
 
 bool SlotUnits::has_own(const Chunk& chunk, uint32_t slot) const {
   const UnitSlot* found = chunk.find_slot(slot);
-  return found != nullptr && found->mapped() && !state_.space.is_shared(found->unit);
+  return found != nullptr && found->mapped() && state_.space.is_exclusive(found->unit);
 }
 
-void SlotUnits::give_own(Chunk& chunk, uint32_t index, Unit fresh) {
+void SlotUnits::give_own(Chunk& chunk, uint32_t index, Unit fresh, Lsn by) {
   UnitSlot& slot = chunk.slot(index);
   if (slot.mapped()) {
+    state_.fragmented.on_redirect();
     const auto own = static_cast<uint16_t>(slot.present & ~chunk.inherited_pages(index));
     if (own == 0) {
-      const bool last = state_.space.drop(slot.unit, Lsn{});
-      ASSERT(!last);  // it was shared
+      drop(slot.unit, by);
     } else {
       chunk.slots.change().inherited.push_back({slot.unit, own, static_cast<uint8_t>(index)});
     }
   }
   slot.unit = fresh;
   state_.cache.erase_unit(fresh);  // what a checkpoint kept of its former contents
+}
+
+void SlotUnits::protect_inherited(const Chunk& chunk, uint32_t slot, Lsn by) {
+  for (const Inherited& one : chunk.slots.inherited()) {
+    if (one.slot == slot) state_.space.write_protect(one.unit, by);
+  }
+}
+
+void SlotUnits::relocate(Chunk& chunk, uint32_t slot, const UnitSlot& copy, Lsn by) {
+  ASSERT(chunk.slots[slot].present == copy.present);
+  state_.space.write_protect(chunk.slots[slot].unit, by);
+  protect_inherited(chunk, slot, by);
+  clear(chunk, slot, by);
+  chunk.slot(slot) = copy;
+}
+
+void SlotUnits::relocate_inherited(Chunk& chunk, Inherited copy, Lsn by) {
+  ASSERT(copy.pages != 0 && (copy.pages & ~chunk.inherited_pages(copy.slot)) == 0);
+  protect_inherited(chunk, copy.slot, by);
+  Slots::Body& body = chunk.slots.change();
+  take_out(body, copy.slot, copy.pages, by);
+  body.inherited.push_back(copy);
 }
 
 HomePage SlotUnits::place(Chunk& chunk, uint32_t page, Lsn by) {

@@ -29,7 +29,10 @@ class SlotUnits {
   // The slot can take small writes: it has a unit, and nobody else names that.
   bool has_own(const Chunk& chunk, uint32_t slot) const;
   // It gets one.
-  void give_own(Chunk& chunk, uint32_t slot, Unit fresh);
+  void give_own(Chunk& chunk, uint32_t slot, Unit fresh, Lsn by);
+  // Without a journal entry, the slot or some of its inherited pages move to a durable copy.
+  void relocate(Chunk& chunk, uint32_t slot, const UnitSlot& copy, Lsn by);
+  void relocate_inherited(Chunk& chunk, Inherited copy, Lsn by);
   // Where the page is written to, in the slot's own unit. Its bit and CRC are the caller's, and so is what the cache
   // has of that place: the caller makes the page dirty, or erases it there.
   HomePage place(Chunk& chunk, uint32_t page, Lsn by);
@@ -40,6 +43,7 @@ class SlotUnits {
 
  private:
   void drop(Unit unit, Lsn by);
+  void protect_inherited(const Chunk& chunk, uint32_t slot, Lsn by);
   void forget(HomePage home);
   void take_out(Slots::Body& body, uint32_t slot, uint16_t pages, Lsn by);
 

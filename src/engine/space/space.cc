@@ -18,16 +18,23 @@ void Space::unreserve(uint64_t count) {
   reserved_ -= count;
 }
 
-void Space::take(uint32_t count, std::vector<UnitRun>& out) {
+void Space::take(uint32_t count, std::vector<UnitRun>& out, Unit at) {
   unreserve(count);
-  allocator_.allocate(count, out);
+  if (at == kNoUnit) {
+    allocator_.allocate(count, out);
+  } else {
+    for (uint32_t i = 0; i < count; ++i) allocator_.mark_used(at + i);
+    out.push_back({at, count});
+  }
   pending_ += count;
 }
 
-Unit Space::take_home() {
+Unit Space::take_home(Unit at) {
   unreserve(1);
   ++used_;
-  return allocator_.allocate_one();
+  if (at == kNoUnit) return allocator_.allocate_one();
+  allocator_.mark_used(at);
+  return at;
 }
 
 bool Space::claim_used(Unit unit) {
@@ -75,6 +82,12 @@ void Space::share(Unit unit) {
   shares_.add(unit);
 }
 
+void Space::write_protect(Unit unit, Lsn by) {
+  if (!is_shared(unit)) return;
+  Lsn& until = write_protected_[unit];
+  until = std::max(until, by);
+}
+
 bool Space::drop(Unit unit, Lsn by) {
   ASSERT(used_ > 0 && allocator_.in_use(unit));
   if (shares_.more(unit) > 0) {
@@ -82,6 +95,7 @@ bool Space::drop(Unit unit, Lsn by) {
     if (shares_.more(unit) == 0) ++came_to_one_name_;
     return false;
   }
+  write_protected_.erase(unit);
   --used_;
   ++freeing_;
   superseded_[by].push_back(unit);
@@ -118,6 +132,7 @@ void Space::leave_read(uint64_t ticket) {
 }
 
 void Space::release_below(Lsn tail) {
+  std::erase_if(write_protected_, [tail](const auto& item) { return item.second < tail; });
   while (!promised_until_.empty() && promised_until_.begin()->first < tail) {
     unreserve(promised_until_.begin()->second);
     unreserving_ -= promised_until_.begin()->second;

@@ -62,9 +62,10 @@ class Space {
   void reserve_again(uint64_t count) { reserved_ += count; }
   void unreserve(uint64_t count);
 
-  // Out of reserved units.
-  void take(uint32_t count, std::vector<UnitRun>& out);
-  Unit take_home();
+  const UnitAllocator& allocator() const { return allocator_; }
+  // Out of reserved units: the free ones that begin at `at`, or any.
+  void take(uint32_t count, std::vector<UnitRun>& out, Unit at = kNoUnit);
+  Unit take_home(Unit at = kNoUnit);
   // At opening, for each name that the maps have. False when there is no such unit.
   bool claim_used(Unit unit);
   // At opening, for the units of an entry. False when the unit is in use already.
@@ -82,6 +83,11 @@ class Space {
   void share(Unit unit);
   bool in_use(Unit unit) const { return allocator_.in_use(unit); }
   bool is_shared(Unit unit) const { return shares_.more(unit) > 0; }
+  // Whether the slot that refers to the unit may write to it in place.
+  bool is_exclusive(Unit unit) const { return !is_shared(unit) && !write_protected_.contains(unit); }
+  // A slot is about to give up the unit without a journal entry, so a crash can undo that. The unit is not exclusive
+  // until the journal's tail has passed `by`.
+  void write_protect(Unit unit, Lsn by);
   uint32_t names(Unit unit) const { return shares_.more(unit) + 1; }
   // A slot doesn't name it any more, because of an entry in the batch at `by`. True when it was the last one.
   bool drop(Unit unit, Lsn by);
@@ -129,6 +135,7 @@ class Space {
   uint64_t in_store_ = 0;
   uint64_t came_to_one_name_ = 0;
   std::map<Lsn, std::vector<Unit>> superseded_;
+  std::map<Unit, Lsn> write_protected_;  // Invariant: all are used
   std::map<Lsn, uint64_t> promised_until_;
   uint64_t unreserving_ = 0;       // the sum of these
   std::deque<Released> released_;  // `after` ascends

@@ -45,6 +45,28 @@ TEST(UnitAllocatorTest, NeverBeyondTheEnd) {
   EXPECT_EQ(allocator.allocate_one(), Unit(69));
 }
 
+TEST(UnitAllocatorTest, LeavesPartlyUsedRegionsForLast) {
+  UnitAllocator allocator(3 * kRegionUnits);
+  allocator.mark_used(Unit(5));
+  EXPECT_EQ(take(allocator, 2 * kRegionUnits), (std::vector<UnitRun>{{first_unit_of(1), 2 * kRegionUnits}}));
+  EXPECT_EQ(allocator.allocate_one(), Unit(0));
+}
+
+TEST(BitTreeTest, FindsMembersAcrossAllLevels) {
+  constexpr uint32_t kSize = 64 * 64 * 64 + 70;
+  const std::set<uint32_t> members{3, 64, 4095, 100'000, kSize - 1};
+  BitTree tree(kSize);
+  for (uint32_t number = 0; number < kSize; ++number) tree.set(number, false);
+  EXPECT_TRUE(tree.empty());
+  for (const uint32_t member : members) tree.set(member, true);
+  uint32_t from = 0;
+  for (const uint32_t member : members) {
+    EXPECT_EQ(tree.next(from), member);
+    from = member + 1;
+  }
+  EXPECT_EQ(tree.next(from), std::nullopt);
+}
+
 // Against a set, with every mix of sizes.
 TEST(UnitAllocatorTest, AgreesWithAModel) {
   SeededRng rng(7);

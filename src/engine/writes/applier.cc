@@ -24,6 +24,7 @@ SlotMask slots_changed_by(const Record& record) {
 void Applier::apply(PendingEntry& entry) {
   if (entry.covered) return;
   const GroupUnits counted(state_, entry.record.group);
+  if (is_of_chunk(entry.record.kind)) state_.fragmented.on_apply(entry.record);
   switch (entry.record.kind) {
     case EntryKind::chunk_write:
     case EntryKind::chunk_scatter:
@@ -84,6 +85,8 @@ void Applier::write_units(PendingEntry& entry, Chunk& chunk) {
   const uint32_t end = static_cast<uint32_t>(record.page_crcs.size()) - plan.tail_pages;
   for (uint32_t i = 0; i < plan.unit_count; ++i) {
     const uint32_t pages = std::min(kPagesPerUnit, end - page);
+    const UnitSlot* old = chunk.find_slot(first_unit + i);
+    if (old != nullptr && old->mapped() && state_.space.is_shared(old->unit)) state_.fragmented.on_redirect();
     units_.clear(chunk, first_unit + i, entry.batch);
     UnitSlot& slot = chunk.slot(first_unit + i);
     slot.unit = record.units[i];
@@ -114,7 +117,8 @@ bool Applier::make_home(PendingEntry& entry, Chunk& chunk, uint32_t slot) {
     return false;
   }
   --entry.reserved_units;
-  units_.give_own(chunk, slot, state_.space.take_home());
+  const Unit fresh = state_.space.take_home(state_.placer.choose(entry.record.chunk, &chunk, slot, 1));
+  units_.give_own(chunk, slot, fresh, entry.batch);
   return true;
 }
 

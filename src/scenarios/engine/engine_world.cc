@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/units.h"
+#include "engine/placement_hash.h"
 #include "kv/batch.h"
 
 namespace cairn::scenarios {
@@ -61,6 +62,8 @@ EngineSizes EngineSizes::draw(Rng& rng) {
   if (rng.chance(1, 3)) sizes.apply_delay_max = microseconds(static_cast<int64_t>(rng.below(3000)));
   // Often so short that it never rests.
   if (rng.chance(1, 2)) sizes.options.scrub_interval = milliseconds(1 + static_cast<int64_t>(rng.below(50)));
+  // Chunks this small take few seeks, so they are defragmented only if none is tolerated.
+  if (sizes.chunks % 2 == 0) sizes.options.max_chunk_seeks = 0;
   sizes.options.discard = rng.chance(7, 8);
   sizes.options.discard_pause = milliseconds(static_cast<int64_t>(rng.below(20)));
   if (rng.chance(1, 4)) sizes.options.read_ahead_bytes = 0;
@@ -103,6 +106,7 @@ engine::ShardExtent EngineWorld::extent() const {
 engine::ChunkId EngineWorld::chunk_id(uint32_t number) const {
   engine::ChunkId id;
   id.bytes[0] = static_cast<uint8_t>(number * 37);
+  if (number % 2 == 1) id.bytes[0] |= engine::kFirstVersionedTag;
   id.bytes[1] = 0xc1;  // all zeroes would mean "none"
   id.bytes[11] = static_cast<uint8_t>(number >> 8);
   id.bytes[15] = static_cast<uint8_t>(number);
